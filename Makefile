@@ -61,7 +61,7 @@ failover: ## Measures how soon others serve when a node or a leader fails, besid
 	scripts/ui --if-possible
 	cargo build --workspace --locked
 	cargo test --workspace --locked --no-run
-	ROUNDS=$(ROUNDS) scripts/with-docker scripts/lab failover::somebody failover::docker_swarm lost steady
+	ROUNDS=$(ROUNDS) scripts/with-docker scripts/lab failover::measures_ lost steady
 
 ui: ## Builds the web UI; the next build of the program has it in it.
 	scripts/ui

@@ -15,14 +15,14 @@ fn main() -> io::Result<()> {
     let built = sources.join("../../ui/dist");
     println!("cargo::rerun-if-changed={}", built.display());
     let out = PathBuf::from(std::env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?);
-    let mut files = page(&built)?;
-    files.extend(files_of(&built.join("assets"))?);
+    let mut files = index_page(&built)?;
+    files.extend(list_files(&built.join("assets"))?);
     files.sort();
     let mut table = "&[\n".to_owned();
     for (n, file) in files.iter().enumerate() {
         let content = fs::read(file)?;
         let packed = out.join(format!("ui-{n}.gz"));
-        fs::write(&packed, pack(&content)?)?;
+        fs::write(&packed, gzip(&content)?)?;
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         let (hash, packed) = (hash(&content), packed.display().to_string());
         let _ = writeln!(
@@ -35,14 +35,14 @@ fn main() -> io::Result<()> {
 }
 
 /// Returns `index.html`, if it was built.
-fn page(built: &Path) -> io::Result<Vec<PathBuf>> {
+fn index_page(built: &Path) -> io::Result<Vec<PathBuf>> {
     let page = built.join("index.html");
     Ok(if page.try_exists()? { vec![page] } else { Vec::new() })
 }
 
 /// Lists a directory. A missing directory counts as empty.
-fn files_of(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    match fs::read_dir(folder) {
+fn list_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    match fs::read_dir(directory) {
         Ok(entries) => entries.map(|it| Ok(it?.path())).collect(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         Err(error) => Err(error),
@@ -50,7 +50,7 @@ fn files_of(folder: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Compresses without a timestamp, so that builds are reproducible.
-fn pack(content: &[u8]) -> io::Result<Vec<u8>> {
+fn gzip(content: &[u8]) -> io::Result<Vec<u8>> {
     let mut encoder = GzBuilder::new().mtime(0).write(Vec::new(), Compression::best());
     encoder.write_all(content)?;
     encoder.finish()

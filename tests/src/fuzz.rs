@@ -4,12 +4,12 @@
 //! has one directory per target, with inputs that preserve coverage or once exposed a bug, and `tests/tests/corpus.rs`
 //! replays them on every test run.
 
+mod backends;
 mod definitions;
-mod engines;
 mod files;
 mod history;
-mod link;
 mod log;
+mod rpc;
 mod server;
 mod texts;
 
@@ -49,11 +49,11 @@ pub const TARGETS: [Target; 19] = [
     // snapshot, and every per-entry invariant holds.
     target("changes", history::changes),
     // Input from servers and agents. Raft frames round-trip.
-    target("raft-frames", link::frames),
+    target("raft-frames", rpc::frames),
     // A server survives any message from a peer.
-    target("member", link::member),
+    target("member", rpc::member),
     // An agent can only change instances on its own node.
-    target("agent", link::agent),
+    target("agent", rpc::agent),
     // On-disk data. A log is either rejected or opens, and then reopens with the same content.
     target("log", log::segment),
     // A logged or forwarded command is either rejected or can be applied.
@@ -61,9 +61,9 @@ pub const TARGETS: [Target; 19] = [
     // A snapshot that loads also round-trips.
     target("snapshot", log::snapshot),
     // The agent's dependencies. No Docker response makes the agent stop a container without a stop command.
-    target("docker", engines::docker),
+    target("docker", backends::docker),
     // No Consul response makes the agent change entries that it does not own.
-    target("consul", engines::consul),
+    target("consul", backends::consul),
 ];
 
 const fn target(name: &'static str, read: fn(&[u8])) -> Target {

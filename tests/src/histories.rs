@@ -32,18 +32,18 @@ pub enum Op {
 
 /// The result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Told {
+pub enum OpResult {
     /// The write succeeded.
     Done {
         /// The app's new version, if the response includes it.
         version: Option<String>,
     },
     /// A read returned this app.
-    Is(App),
+    Found(App),
     /// The app does not exist.
     NoApp,
     /// The operation failed without effect.
-    Refused,
+    Failed,
     /// Indeterminate: the operation may have taken effect, or may do so later.
     Unknown,
 }
@@ -68,7 +68,7 @@ pub struct History {
 
 /// Statistics of a linearizable history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Figures {
+pub struct HistoryStats {
     /// Distinct apps.
     pub apps: u64,
     /// Completed writes.
@@ -76,9 +76,9 @@ pub struct Figures {
     /// Completed reads.
     pub reads: u64,
     /// Indeterminate writes.
-    pub open: u64,
+    pub indeterminate: u64,
     /// Apps that were left unchecked because they had too many concurrent operations.
-    pub given_up: u64,
+    pub unchecked: u64,
 }
 
 /// A response that no linearization explains.
@@ -87,23 +87,23 @@ pub struct Counterexample {
     /// The app.
     pub app: String,
     /// The response and the events before it.
-    pub how: String,
+    pub detail: String,
 }
 
 /// The response is wrong at this point of the order.
-struct Misfit;
+struct Mismatch;
 
 #[derive(Clone, Debug)]
 struct Call {
     app: String,
     op: Op,
-    told: Option<Told>,
+    result: Option<OpResult>,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
-    Asked(usize),
-    Answered(usize),
+    Called(usize),
+    Returned(usize),
 }
 
 /// The search budget per response. It covers eight concurrent writers, and all the indeterminate writes of a simulation
@@ -116,8 +116,8 @@ const LINES: usize = 16;
 impl History {
     /// Records a request before it is sent. Returns its id for [`History::returned`].
     pub fn call(&mut self, app: &str, op: Op) -> usize {
-        self.calls.push(Call { app: app.to_owned(), op, told: None });
-        self.events.push(Event::Asked(self.calls.len() - 1));
+        self.calls.push(Call { app: app.to_owned(), op, result: None });
+        self.events.push(Event::Called(self.calls.len() - 1));
         self.calls.len() - 1
     }
 
@@ -126,9 +126,9 @@ impl History {
     /// # Panics
     ///
     /// Panics if `id` is unknown.
-    pub fn returned(&mut self, id: usize, told: Told) {
-        self.calls[id].told = Some(told);
-        self.events.push(Event::Answered(id));
+    pub fn returned(&mut self, id: usize, reported: OpResult) {
+        self.calls[id].result = Some(reported);
+        self.events.push(Event::Returned(id));
     }
 
     /// Returns the number of requests.
@@ -146,27 +146,27 @@ impl History {
     /// # Errors
     ///
     /// Returns the first response that no linearization explains.
-    pub fn check(&self) -> Result<Figures, Counterexample> {
+    pub fn check(&self) -> Result<HistoryStats, Counterexample> {
         let mut apps: BTreeMap<&str, Vec<Event>> = BTreeMap::new();
         for event in &self.events {
-            let (Event::Asked(id) | Event::Answered(id)) = *event;
+            let (Event::Called(id) | Event::Returned(id)) = *event;
             apps.entry(&self.calls[id].app).or_default().push(*event);
         }
-        let told = |it: &&Call| !matches!(it.told, None | Some(Told::Refused | Told::Unknown));
+        let reported = |it: &&Call| !matches!(it.result, None | Some(OpResult::Failed | OpResult::Unknown));
         let (reads, writes): (Vec<&Call>, _) = self.calls.iter().partition(|it| it.op == Op::Read);
-        let mut figures = Figures {
+        let mut figures = HistoryStats {
             apps: apps.len() as u64,
-            writes: writes.iter().copied().filter(told).count() as u64,
-            reads: reads.iter().copied().filter(told).count() as u64,
-            open: writes.iter().filter(|it| it.is_open()).count() as u64,
-            given_up: 0,
+            writes: writes.iter().copied().filter(reported).count() as u64,
+            reads: reads.iter().copied().filter(reported).count() as u64,
+            indeterminate: writes.iter().filter(|it| it.is_indeterminate()).count() as u64,
+            unchecked: 0,
         };
         for (app, events) in apps {
             match self.check_one(&events) {
                 Ok(()) => {}
-                Err(None) => figures.given_up += 1,
+                Err(None) => figures.unchecked += 1,
                 Err(Some(at)) => {
-                    return Err(Counterexample { app: app.to_owned(), how: self.tell(&events[..=at]) });
+                    return Err(Counterexample { app: app.to_owned(), detail: self.describe(&events[..=at]) });
                 }
             }
         }
@@ -175,14 +175,14 @@ impl History {
 
     /// Checks one app. The error is the index of the offending event, or `None` if the search budget ran out.
     fn check_one(&self, events: &[Event]) -> Result<(), Option<usize>> {
-        let mut ways = Ways::default();
-        ways.take(Way::default(), &self.calls);
+        let mut ways = Configurations::default();
+        ways.insert(Configuration::default(), &self.calls);
         let mut under_way: Vec<usize> = Vec::new();
         for (at, event) in events.iter().enumerate() {
             match *event {
-                Event::Asked(id) if self.calls[id].counts() => under_way.push(id),
-                Event::Answered(id) if self.calls[id].counts() && !self.calls[id].is_open() => {
-                    ways = self.answer(ways, id, &under_way).ok_or(None)?;
+                Event::Called(id) if self.calls[id].is_relevant() => under_way.push(id),
+                Event::Returned(id) if self.calls[id].is_relevant() && !self.calls[id].is_indeterminate() => {
+                    ways = self.advance(ways, id, &under_way).ok_or(None)?;
                     if ways.is_empty() {
                         return Err(Some(at));
                     }
@@ -196,12 +196,12 @@ impl History {
 
     /// Returns all configurations that are possible after the response to `id`, or `None` if the search budget runs
     /// out.
-    fn answer(&self, before: Ways, id: usize, under_way: &[usize]) -> Option<Ways> {
-        let (mut after, mut seen, mut n_steps) = (Ways::default(), Ways::default(), 0);
-        let mut next: VecDeque<Way> = before.into_iter().collect();
+    fn advance(&self, before: Configurations, id: usize, under_way: &[usize]) -> Option<Configurations> {
+        let (mut after, mut seen, mut n_steps) = (Configurations::default(), Configurations::default(), 0);
+        let mut next: VecDeque<Configuration> = before.into_iter().collect();
         while let Some(way) = next.pop_front() {
             if way.done.contains(&id) {
-                after.take(way.without(id), &self.calls);
+                after.insert(way.without(id), &self.calls);
                 continue;
             }
             n_steps += under_way.len();
@@ -209,13 +209,13 @@ impl History {
                 return None;
             }
             for it in under_way.iter().filter(|it| !way.done.contains(it)) {
-                let Ok(app) = self.calls[*it].does(way.app.as_ref()) else { continue };
+                let Ok(app) = self.calls[*it].apply_to(way.app.as_ref()) else { continue };
                 let mut done = way.done.clone();
                 done.insert(*it);
-                let way = Way { app, done };
+                let way = Configuration { app, done };
                 if *it == id {
-                    after.take(way.without(id), &self.calls);
-                } else if seen.take(way.clone(), &self.calls) {
+                    after.insert(way.without(id), &self.calls);
+                } else if seen.insert(way.clone(), &self.calls) {
                     next.push_back(way);
                 }
             }
@@ -223,13 +223,13 @@ impl History {
         Some(after)
     }
 
-    fn tell(&self, events: &[Event]) -> String {
+    fn describe(&self, events: &[Event]) -> String {
         let mut text = "no linearization explains the last response:".to_owned();
         for event in events.iter().skip(events.len().saturating_sub(LINES)) {
             // Writing to a `String` cannot fail.
             let _ = match *event {
-                Event::Asked(id) => write!(text, "\n    {id} calls {:?}", self.calls[id].op),
-                Event::Answered(id) => write!(text, "\n    {id} returns {:?}", self.calls[id].told),
+                Event::Called(id) => write!(text, "\n    {id} calls {:?}", self.calls[id].op),
+                Event::Returned(id) => write!(text, "\n    {id} returns {:?}", self.calls[id].result),
             };
         }
         text
@@ -238,43 +238,43 @@ impl History {
 
 impl Call {
     /// Returns whether the call observed or may have changed anything.
-    fn counts(&self) -> bool {
-        self.told != Some(Told::Refused) && !(self.op == Op::Read && self.is_open())
+    fn is_relevant(&self) -> bool {
+        self.result != Some(OpResult::Failed) && !(self.op == Op::Read && self.is_indeterminate())
     }
 
-    const fn is_open(&self) -> bool {
-        matches!(self.told, None | Some(Told::Unknown))
+    const fn is_indeterminate(&self) -> bool {
+        matches!(self.result, None | Some(OpResult::Unknown))
     }
 
     /// Applies the call to `there`, or fails if that contradicts its response. Unknown fields match anything.
-    fn does(&self, there: Option<&App>) -> Result<Option<App>, Misfit> {
-        let version = match &self.told {
-            Some(Told::Done { version }) => version.clone(),
+    fn apply_to(&self, there: Option<&App>) -> Result<Option<App>, Mismatch> {
+        let version = match &self.result {
+            Some(OpResult::Done { version }) => version.clone(),
             _ => None,
         };
-        match (&self.op, &self.told) {
-            (_, Some(Told::NoApp)) => there.map_or(Ok(None), |_| Err(Misfit)),
+        match (&self.op, &self.result) {
+            (_, Some(OpResult::NoApp)) => there.map_or(Ok(None), |_| Err(Mismatch)),
             (Op::Put { mark, instances }, _) => {
                 let instances = instances.or_else(|| there?.instances);
                 Ok(Some(App { mark: Some(mark.clone()), instances, version }))
             }
             (Op::Scale { instances }, _) => {
-                let mark = there.ok_or(Misfit)?.mark.clone();
+                let mark = there.ok_or(Mismatch)?.mark.clone();
                 Ok(Some(App { mark, instances: Some(*instances), version }))
             }
             // A repeated delete also succeeds while the app is being removed.
             (Op::Remove, _) => Ok(None),
-            (Op::Read, Some(Told::Is(app))) => there.ok_or(Misfit)?.meets(app).map(Some),
-            (Op::Read, _) => Err(Misfit),
+            (Op::Read, Some(OpResult::Found(app))) => there.ok_or(Mismatch)?.merge(app).map(Some),
+            (Op::Read, _) => Err(Mismatch),
         }
     }
 }
 
 impl App {
     /// Merges two observations of one app, or fails if they conflict.
-    fn meets(&self, other: &Self) -> Result<Self, Misfit> {
-        fn both<T: Clone + PartialEq>(a: Option<&T>, b: Option<&T>) -> Result<Option<T>, Misfit> {
-            if a.is_some() && b.is_some() && a != b { Err(Misfit) } else { Ok(a.or(b).cloned()) }
+    fn merge(&self, other: &Self) -> Result<Self, Mismatch> {
+        fn both<T: Clone + PartialEq>(a: Option<&T>, b: Option<&T>) -> Result<Option<T>, Mismatch> {
+            if a.is_some() && b.is_some() && a != b { Err(Mismatch) } else { Ok(a.or(b).cloned()) }
         }
         Ok(Self {
             mark: both(self.mark.as_ref(), other.mark.as_ref())?,
@@ -286,13 +286,13 @@ impl App {
 
 /// The result of one ordering of the calls so far.
 #[derive(Clone, Debug, Default)]
-struct Way {
+struct Configuration {
     app: Option<App>,
     /// Calls that have taken effect but not yet returned.
     done: BTreeSet<usize>,
 }
 
-impl Way {
+impl Configuration {
     fn without(mut self, id: usize) -> Self {
         self.done.remove(&id);
         self
@@ -302,14 +302,14 @@ impl Way {
 /// A set of possible configurations. If two differ only in indeterminate calls, the one that applied a subset of them
 /// subsumes the other.
 #[derive(Debug, Default)]
-struct Ways(BTreeMap<(Option<App>, CallIds), Vec<CallIds>>);
+struct Configurations(BTreeMap<(Option<App>, CallIds), Vec<CallIds>>);
 
 type CallIds = BTreeSet<usize>;
 
-impl Ways {
+impl Configurations {
     /// Adds a configuration. Returns false if an existing one subsumes it.
-    fn take(&mut self, way: Way, calls: &[Call]) -> bool {
-        let (open, awaited): (BTreeSet<usize>, _) = way.done.into_iter().partition(|it| calls[*it].is_open());
+    fn insert(&mut self, way: Configuration, calls: &[Call]) -> bool {
+        let (open, awaited): (BTreeSet<usize>, _) = way.done.into_iter().partition(|it| calls[*it].is_indeterminate());
         let alike = self.0.entry((way.app, awaited)).or_default();
         if alike.iter().any(|it| it.is_subset(&open)) {
             return false;
@@ -323,17 +323,17 @@ impl Ways {
         self.0.is_empty()
     }
 
-    fn into_iter(self) -> impl Iterator<Item = Way> {
+    fn into_iter(self) -> impl Iterator<Item = Configuration> {
         self.0.into_iter().flat_map(|((app, awaited), open)| {
             let done = move |it: BTreeSet<usize>| it.into_iter().chain(awaited.iter().copied()).collect();
-            open.into_iter().map(done).map(move |done| Way { app: app.clone(), done }).collect::<Vec<_>>()
+            open.into_iter().map(done).map(move |done| Configuration { app: app.clone(), done }).collect::<Vec<_>>()
         })
     }
 }
 
 impl fmt::Display for Counterexample {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.app, self.how)
+        write!(f, "{}: {}", self.app, self.detail)
     }
 }
 

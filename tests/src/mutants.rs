@@ -295,17 +295,17 @@ thread_local! {
 }
 
 /// Sets the injected bug for the runs on this thread.
-pub fn plant(mutant: Option<Mutant>) {
+pub fn inject(mutant: Option<Mutant>) {
     PLANTED.set(mutant);
 }
 
 /// Returns whether this bug is injected.
-pub fn planted(mutant: Mutant) -> bool {
+pub fn is_injected(mutant: Mutant) -> bool {
     PLANTED.get() == Some(mutant)
 }
 
 /// Returns whether any bug is injected.
-pub fn is_any_planted() -> bool {
+pub fn is_any_injected() -> bool {
     PLANTED.get().is_some()
 }
 
@@ -315,12 +315,12 @@ pub fn enter(member: u64) {
 }
 
 /// The server that single-server bugs affect.
-pub const BROKEN_MEMBER: u64 = 1;
+pub const BROKEN_SERVER: u64 = 1;
 
 /// The number of initial servers under [`Mutant::IgnoresNewMembers`].
-pub const FOUNDERS: u64 = 3;
+pub const INITIAL_SERVERS: u64 = 3;
 
 /// Returns whether this bug is injected into the server whose code is running.
-pub fn planted_here(mutant: Mutant) -> bool {
-    planted(mutant) && MEMBER.get() == BROKEN_MEMBER
+pub fn is_injected_here(mutant: Mutant) -> bool {
+    is_injected(mutant) && MEMBER.get() == BROKEN_SERVER
 }

@@ -12,8 +12,8 @@ fn corpus_replays_without_panics() {
     let mut faults = Vec::new();
     for target in TARGETS {
         let (begun, mut n) = (Instant::now(), 0);
-        let folder = corpus.join(target.name);
-        let files = std::fs::read_dir(&folder).unwrap_or_else(|it| panic!("{}: {it}", folder.display()));
+        let directory = corpus.join(target.name);
+        let files = std::fs::read_dir(&directory).unwrap_or_else(|it| panic!("{}: {it}", directory.display()));
         for file in files.map(|it| it.expect("read directory entry").path()) {
             let bytes = std::fs::read(&file).expect("read corpus file");
             if catch_unwind(|| (target.read)(&bytes)).is_err() {

@@ -4,12 +4,12 @@
 //! The reference evaluates each node on its own, with its own bookkeeping, following the documented rules and
 //! `cluster::Operator`.
 
-use cluster::scheduling::place::{Room, place};
+use cluster::scheduling::place::{PlannedCapacity, place};
 use cluster::testing;
 use cluster::{
-    App, AppId, AppSpec, ClusterId, Command, Constraint, Entry, Expect, Moment, NodeDescription, NodeId, Operator,
-    PortRange, PortSpec, Principal, Protocol, Resources, State, Step, Timestamp, Unreachable, UpgradeStrategy,
-    WantedHostPort,
+    App, AppId, AppSpec, ClusterId, ClusterTime, Command, Constraint, Entry, Expect, HostPortSpec, NodeDescription,
+    NodeId, Operator, PortRange, PortSpec, Principal, Protocol, Resources, State, Step, Timestamp, Unreachable,
+    UpgradeStrategy,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use tests::sim::rng::Rng;
@@ -19,7 +19,7 @@ const CASES: u64 = 4_000;
 
 /// A node's free resources, as the reference tracks them.
 #[derive(Clone, Debug)]
-struct Place {
+struct ReferenceNode {
     node: NodeId,
     free: Resources,
     taken: BTreeSet<u16>,
@@ -28,27 +28,27 @@ struct Place {
     range: PortRange,
     attributes: BTreeMap<String, String>,
     /// The app's instances on this node.
-    here: u32,
+    n_instances: u32,
 }
 
-impl Place {
+impl ReferenceNode {
     fn field(&self, name: &str) -> Option<&str> {
         if name == "hostname" { Some(self.node.as_str()) } else { self.attributes.get(name).map(String::as_str) }
     }
 }
 
 /// Returns whether one more instance may be placed on `at`.
-fn is_allowed(spec: &AppSpec, all: &[Place], at: &Place) -> bool {
+fn is_allowed(spec: &AppSpec, all: &[ReferenceNode], at: &ReferenceNode) -> bool {
     let wanted = spec.run.resources;
     let fixed: Vec<u16> = spec.run.ports.iter().filter_map(|it| fixed(it.host_port)).collect();
-    let drawn = spec.run.ports.iter().filter(|it| it.host_port == WantedHostPort::Any).count();
+    let drawn = spec.run.ports.iter().filter(|it| it.host_port == HostPortSpec::Any).count();
     let rest = (at.range.first..=at.range.last).filter(|it| !at.taken.contains(it) && !fixed.contains(it)).count();
     wanted.cpu_milli <= at.free.cpu_milli
         && wanted.memory_bytes <= at.free.memory_bytes
         && wanted.disk_bytes <= at.free.disk_bytes
         && spec.run.ports.iter().all(|it| fixed_held(it).iter().all(|it| !at.held.contains(it)))
         && drawn <= rest
-        && spec.policy.constraints.iter().all(|it| holds(it, all, at))
+        && spec.policy.constraints.iter().all(|it| satisfies(it, all, at))
 }
 
 /// Returns the port and transport pairs that a fixed host port occupies.
@@ -66,22 +66,22 @@ fn held(number: u16, protocol: Protocol) -> Vec<(u16, &'static str)> {
 
 /// Returns the port and transport pairs that an instance's host ports occupy.
 fn all_held<'a>(spec: &'a AppSpec, ports: &'a [u16]) -> impl Iterator<Item = (u16, &'static str)> + 'a {
-    let wanted = spec.run.ports.iter().filter(|it| it.host_port != WantedHostPort::None);
+    let wanted = spec.run.ports.iter().filter(|it| it.host_port != HostPortSpec::None);
     ports.iter().zip(wanted).flat_map(|(number, it)| held(*number, it.protocol))
 }
 
-fn fixed(port: WantedHostPort) -> Option<u16> {
-    if let WantedHostPort::Fixed(port) = port { Some(port) } else { None }
+fn fixed(port: HostPortSpec) -> Option<u16> {
+    if let HostPortSpec::Fixed(port) = port { Some(port) } else { None }
 }
 
-fn holds(constraint: &Constraint, all: &[Place], at: &Place) -> bool {
+fn satisfies(constraint: &Constraint, all: &[ReferenceNode], at: &ReferenceNode) -> bool {
     let Constraint { field, operator, value } = constraint;
     let Some(found) = at.field(field) else { return *operator == Operator::Unlike };
     // Count the app's instances by field value.
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
-    for place in all.iter().filter(|it| it.here > 0) {
+    for place in all.iter().filter(|it| it.n_instances > 0) {
         if let Some(value) = place.field(field) {
-            *counts.entry(value).or_default() += place.here;
+            *counts.entry(value).or_default() += place.n_instances;
         }
     }
     let same = counts.get(found).copied().unwrap_or(0);
@@ -104,12 +104,12 @@ fn holds(constraint: &Constraint, all: &[Place], at: &Place) -> bool {
 }
 
 /// A small random cluster.
-struct World {
+struct RandomCluster {
     state: State,
     rng: Rng,
 }
 
-impl World {
+impl RandomCluster {
     fn new(seed: u64) -> Self {
         let mut world = Self { state: State::new(), rng: Rng::new(seed) };
         world.apply(Command::Found { cluster: ClusterId(1) });
@@ -143,7 +143,7 @@ impl World {
 
     fn apply(&mut self, command: Command) -> bool {
         let (index, now) = (self.state.index() + 1, self.state.time().0 + 1);
-        let (time, moment) = (Timestamp(now), Moment(now));
+        let (time, moment) = (Timestamp(now), ClusterTime(now));
         self.state.apply(Entry { index, time, moment, principal: Principal::Leader, command }).is_ok()
     }
 
@@ -159,23 +159,23 @@ impl World {
     }
 
     /// Builds the reference's view of the nodes for one app.
-    fn places(&self, id: &AppId) -> Vec<Place> {
+    fn places(&self, id: &AppId) -> Vec<ReferenceNode> {
         let place = |node: &std::sync::Arc<cluster::Node>| {
-            let mut place = Place {
+            let mut place = ReferenceNode {
                 node: node.id().clone(),
                 free: node.description.capacity,
                 taken: BTreeSet::new(),
                 held: BTreeSet::new(),
                 range: node.description.ports,
                 attributes: node.description.attributes.clone(),
-                here: 0,
+                n_instances: 0,
             };
             for instance in self.state.instances().filter(|it| it.node == place.node) {
                 place.free = place.free.minus(&instance.resources);
                 place.taken.extend(&instance.ports);
                 let launched = &self.state.app(&instance.app).expect("nothing is removed").versions[&instance.run];
                 place.held.extend(all_held(&launched.spec, &instance.ports));
-                place.here += u32::from(instance.app == *id);
+                place.n_instances += u32::from(instance.app == *id);
             }
             place
         };
@@ -187,10 +187,10 @@ fn spec(name: &str, rng: &mut Rng) -> AppSpec {
     let port = |rng: &mut Rng| PortSpec {
         container_port: 80,
         host_port: *rng.pick(&[
-            WantedHostPort::Any,
-            WantedHostPort::None,
-            WantedHostPort::Fixed(31_000),
-            WantedHostPort::Fixed(8_080),
+            HostPortSpec::Any,
+            HostPortSpec::None,
+            HostPortSpec::Fixed(31_000),
+            HostPortSpec::Fixed(8_080),
         ]),
         service_port: 0,
         protocol: *rng.pick(&[Protocol::Tcp, Protocol::Udp, Protocol::Both]),
@@ -230,14 +230,14 @@ fn constraint(rng: &mut Rng) -> Constraint {
 }
 
 /// Places instances one at a time, comparing each with the reference. Returns how many were placed.
-fn check_one_by_one(world: &mut World, id: &AppId, seed: u64) -> u32 {
+fn check_one_by_one(world: &mut RandomCluster, id: &AppId, seed: u64) -> u32 {
     let mut placed = 0;
     for _ in 0..6 {
         let before = world.places(id);
         let app = world.app(id).clone();
         let (spec, version) = (app.current.spec.clone(), app.current.version);
         let fitting: Vec<_> = before.iter().filter(|it| is_allowed(&spec, &before, it)).map(|it| &it.node).collect();
-        let mut room = Room::of(&world.state);
+        let mut room = PlannedCapacity::of(&world.state);
         match place(&world.state, &mut room, &app, 1, world.state.moment()).into_iter().next() {
             None => {
                 assert!(fitting.is_empty(), "seed {seed}: {id} fits on {fitting:?} but was not placed: {before:?}");
@@ -261,9 +261,9 @@ fn check_one_by_one(world: &mut World, id: &AppId, seed: u64) -> u32 {
     placed
 }
 
-fn check_ports(spec: &AppSpec, all: &[Place], placed: &cluster::scheduling::place::Placed, seed: u64) {
+fn check_ports(spec: &AppSpec, all: &[ReferenceNode], placed: &cluster::scheduling::place::Placement, seed: u64) {
     let at = all.iter().find(|it| it.node == placed.node).expect("a known node");
-    let wanted = spec.run.ports.iter().map(|it| it.host_port).filter(|it| *it != WantedHostPort::None);
+    let wanted = spec.run.ports.iter().map(|it| it.host_port).filter(|it| *it != HostPortSpec::None);
     let wanted: Vec<_> = wanted.collect();
     assert_eq!(wanted.len(), placed.ports.len(), "seed {seed}: one host port per request");
     for (wanted, port) in wanted.iter().zip(&placed.ports) {
@@ -277,11 +277,11 @@ fn check_ports(spec: &AppSpec, all: &[Place], placed: &cluster::scheduling::plac
 }
 
 /// Places all instances in one batch, and checks each against the reference in order.
-fn check_at_once(world: &World, id: &AppId, seed: u64) -> usize {
+fn check_batch(world: &RandomCluster, id: &AppId, seed: u64) -> usize {
     let app = world.app(id);
     let spec = &app.current.spec;
     let mut places = world.places(id);
-    let mut room = Room::of(&world.state);
+    let mut room = PlannedCapacity::of(&world.state);
     let all = place(&world.state, &mut room, app, spec.instances, world.state.moment());
     for it in &all {
         let at = places.iter().position(|place| place.node == it.node).expect("a known node");
@@ -290,7 +290,7 @@ fn check_at_once(world: &World, id: &AppId, seed: u64) -> usize {
         places[at].free = places[at].free.minus(&spec.run.resources);
         places[at].taken.extend(&it.ports);
         places[at].held.extend(all_held(spec, &it.ports));
-        places[at].here += 1;
+        places[at].n_instances += 1;
     }
     if all.len() < spec.instances as usize {
         let left = places.iter().find(|it| is_allowed(spec, &places, it));
@@ -303,11 +303,11 @@ fn check_at_once(world: &World, id: &AppId, seed: u64) -> usize {
 fn placement_matches_brute_force() {
     let (mut placed, mut refused) = (0, 0);
     for seed in 0..CASES {
-        let mut world = World::new(seed);
+        let mut world = RandomCluster::new(seed);
         for name in ["/a", "/b"] {
             let id = world.put(name);
             let wanted = world.app(&id).current.spec.instances;
-            let at_once = check_at_once(&world, &id, seed);
+            let at_once = check_batch(&world, &id, seed);
             let one_by_one = check_one_by_one(&mut world, &id, seed);
             placed += one_by_one;
             refused += u32::from(at_once < wanted as usize);

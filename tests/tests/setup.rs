@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 /// A sandbox whose `PATH` has only the listed commands.
-struct Machine(PathBuf);
+struct Sandbox(PathBuf);
 
-impl Machine {
+impl Sandbox {
     /// Creates a sandbox whose `apt-get` is this script. The script can log its calls to `$calls`.
     fn new(name: &str, apt_get: &str) -> Self {
         let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
@@ -47,7 +47,7 @@ impl Machine {
 
 #[test]
 fn setup_retries_while_apt_is_locked() {
-    let machine = Machine::new(
+    let machine = Sandbox::new(
         "apt-is-busy",
         r#"echo "$*" >>"$calls"
         [ "$(grep -c . "$calls")" -gt 3 ] && exit 0
@@ -55,9 +55,9 @@ fn setup_retries_while_apt_is_locked() {
         exit 100"#,
     );
     let output = machine.set_up();
-    let told = String::from_utf8(output.stdout).expect("UTF-8");
-    assert!(output.status.success(), "{told}");
-    assert!(told.contains("held by process 7") && told.contains("set up: dig;"), "{told}");
+    let reported = String::from_utf8(output.stdout).expect("UTF-8");
+    assert!(output.status.success(), "{reported}");
+    assert!(reported.contains("held by process 7") && reported.contains("set up: dig;"), "{reported}");
     let calls = fs::read_to_string(machine.calls()).expect("apt-get was called");
     assert_eq!(calls.lines().count(), 4, "{calls}");
     assert!(calls.lines().all(|it| it.contains("DPkg::Lock::Timeout=")), "{calls}");
@@ -66,16 +66,16 @@ fn setup_retries_while_apt_is_locked() {
 #[test]
 fn setup_reports_other_apt_errors_immediately() {
     let machine =
-        Machine::new("apt-knows-nothing", r#"echo "$*" >>"$calls"; echo "E: Unable to locate package" >&2; exit 100"#);
+        Sandbox::new("apt-knows-nothing", r#"echo "$*" >>"$calls"; echo "E: Unable to locate package" >&2; exit 100"#);
     let output = machine.set_up();
-    let (told, trouble) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(told.contains("not available: no package bind9-dnsutils"), "{told}");
+    let (reported, trouble) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert!(reported.contains("not available: no package bind9-dnsutils"), "{reported}");
     assert!(trouble.contains("Unable to locate package"), "{trouble}");
 }
 
 /// Returns the exit code of `.ci/run` when only `make <target>` fails.
-fn ci_where(target: &str) -> Option<i32> {
-    let machine = Machine::new(&format!("ci-{target}"), "exit 0");
+fn ci_exit_code(target: &str) -> Option<i32> {
+    let machine = Sandbox::new(&format!("ci-{target}"), "exit 0");
     for program in ["dirname", "nice", "setsid", "cat"] {
         symlink(Path::new("/usr/bin").join(program), machine.0.join("bin").join(program)).expect("a link");
     }
@@ -92,8 +92,8 @@ fn ci_where(target: &str) -> Option<i32> {
 
 #[test]
 fn ci_fails_if_any_step_fails() {
-    assert_eq!(ci_where("nothing"), Some(0));
+    assert_eq!(ci_exit_code("nothing"), Some(0));
     for target in ["lint", "test", "demo", "chaos"] {
-        assert_eq!(ci_where(target), Some(1), "{target}");
+        assert_eq!(ci_exit_code(target), Some(1), "{target}");
     }
 }

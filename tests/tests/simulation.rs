@@ -4,17 +4,17 @@ use cluster::RunOutcome;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tests::mutants::{Mutant, SEEDS_PER_MUTANT};
 use tests::sim::jobs;
-use tests::sim::life::LONG_LIVED;
-use tests::sim::world::{Figures, Verdict, play};
+use tests::sim::time_scale::FIRST_LONG_SEED;
+use tests::sim::world::{RunResult, RunStats, simulate};
 
 /// The number of short runs.
-const WORLDS: u64 = 220;
+const SHORT_RUNS: u64 = 220;
 
 /// The number of long runs.
-const LONG_WORLDS: u64 = 25;
+const LONG_RUNS: u64 = 25;
 
 /// A seed to skip: it rereads a 10,000-entry log repeatedly and takes minutes.
-const SLOW: u64 = LONG_LIVED + 24;
+const SLOW_SEED: u64 = FIRST_LONG_SEED + 24;
 
 /// The minimum total simulated hours of the long runs.
 const HOURS: u64 = 100;
@@ -40,53 +40,53 @@ fn for_each<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec
 }
 
 /// Returns each violation with the command that replays it.
-fn complaints(verdicts: &[Verdict]) -> Vec<String> {
+fn violations(verdicts: &[RunResult]) -> Vec<String> {
     let broken = verdicts.iter().filter_map(|it| Some((it.seed, it.violation.as_ref()?)));
     broken.map(|(seed, violation)| format!("{violation}\n    replay: make sim SEED={seed}")).collect()
 }
 
 #[test]
 fn invariants_hold_in_short_runs() {
-    let seeds: Vec<u64> = (1..=WORLDS).collect();
-    let verdicts = for_each(&seeds, |seed| play(*seed, None, false));
-    let complaints = complaints(&verdicts);
+    let seeds: Vec<u64> = (1..=SHORT_RUNS).collect();
+    let verdicts = for_each(&seeds, |seed| simulate(*seed, None, false));
+    let complaints = violations(&verdicts);
     assert!(complaints.is_empty(), "{} runs violated an invariant:\n{}", complaints.len(), complaints.join("\n"));
 
     // An idle run satisfies every invariant, so check that enough happened.
-    let all: Figures = verdicts.iter().map(|it| it.figures).sum();
-    println!("{WORLDS} runs: {all}");
-    assert!(all.faults > 10 * WORLDS, "too few faults");
-    assert!(all.starts > 20 * WORLDS, "too few containers");
-    assert!(all.reads > WORLDS, "too few reads");
-    assert!(all.renames > WORLDS / 8, "too few node renames");
+    let all: RunStats = verdicts.iter().map(|it| it.stats).sum();
+    println!("{SHORT_RUNS} runs: {all}");
+    assert!(all.faults > 10 * SHORT_RUNS, "too few faults");
+    assert!(all.starts > 20 * SHORT_RUNS, "too few containers");
+    assert!(all.reads > SHORT_RUNS, "too few reads");
+    assert!(all.renames > SHORT_RUNS / 8, "too few node renames");
     let (copies, refused) = (all.copies, all.copies_refused);
-    assert!(copies > WORLDS / 5, "too few copied directories: {copies}");
+    assert!(copies > SHORT_RUNS / 5, "too few copied directories: {copies}");
     // Some copies stop before both agents connect, or while there is no leader.
     assert!(10 * refused > 9 * copies, "both agents were rejected for only {refused} of {copies} copied directories");
-    assert!(2 * all.answered > all.asked, "too few completed requests");
+    assert!(2 * all.completed > all.requests, "too few completed requests");
 }
 
 #[test]
 fn invariants_hold_in_long_runs() {
-    let seeds: Vec<u64> = (LONG_LIVED + 1..).filter(|it| *it != SLOW).take(LONG_WORLDS as usize).collect();
-    let verdicts = for_each(&seeds, |seed| play(*seed, None, false));
-    let complaints = complaints(&verdicts);
+    let seeds: Vec<u64> = (FIRST_LONG_SEED + 1..).filter(|it| *it != SLOW_SEED).take(LONG_RUNS as usize).collect();
+    let verdicts = for_each(&seeds, |seed| simulate(*seed, None, false));
+    let complaints = violations(&verdicts);
     assert!(complaints.is_empty(), "{} runs violated an invariant:\n{}", complaints.len(), complaints.join("\n"));
-    let all: Figures = verdicts.iter().map(|it| it.figures).sum();
-    println!("{LONG_WORLDS} long runs: {all}");
+    let all: RunStats = verdicts.iter().map(|it| it.stats).sum();
+    println!("{LONG_RUNS} long runs: {all}");
     assert!(all.simulated_ms > HOURS * 3_600_000, "too few hours");
     assert!(all.faults > 10 * HOURS, "too few faults");
     assert!(all.starts > 20 * HOURS, "too few containers");
-    assert!(2 * all.answered > all.asked && all.answered > 20 * HOURS, "too few completed requests");
+    assert!(2 * all.completed > all.requests && all.completed > 20 * HOURS, "too few completed requests");
 }
 
 #[test]
 fn release_commands_jobs_and_previews_keep_their_invariants() {
     let seeds: Vec<u64> = tests::sim::stack::SEEDS.take(40).collect();
-    let verdicts = for_each(&seeds, |seed| play(*seed, None, false));
-    let complaints = complaints(&verdicts);
+    let verdicts = for_each(&seeds, |seed| simulate(*seed, None, false));
+    let complaints = violations(&verdicts);
     assert!(complaints.is_empty(), "{}", complaints.join("\n"));
-    let all: Figures = verdicts.iter().map(|it| it.figures).sum();
+    let all: RunStats = verdicts.iter().map(|it| it.stats).sum();
     assert!(all.starts > 10 * seeds.len() as u64, "too few containers: {all}");
 }
 
@@ -94,12 +94,12 @@ fn release_commands_jobs_and_previews_keep_their_invariants() {
 #[test]
 fn scheduled_job_runs_exactly_once_across_failovers() {
     let seeds: Vec<u64> = (1..=8).collect();
-    for (seed, runs) in seeds.iter().zip(for_each(&seeds, |seed| jobs::play(*seed, 25))) {
+    for (seed, runs) in seeds.iter().zip(for_each(&seeds, |seed| jobs::simulate(*seed, 25))) {
         assert_eq!(runs.leaders_killed, 25);
         let times: Vec<u64> = runs.times.keys().copied().collect();
         assert!(times.len() > 40, "seed {seed}: too few scheduled times: {times:?}");
         for pair in times.windows(2) {
-            assert_eq!(pair[1] - pair[0], jobs::EVERY_MS, "seed {seed}: a run is missing between {pair:?}");
+            assert_eq!(pair[1] - pair[0], jobs::INTERVAL_MS, "seed {seed}: a run is missing between {pair:?}");
         }
         for (time, ends) in &runs.times {
             assert_eq!(ends.len(), 1, "seed {seed}: {time} had several runs: {ends:?}");
@@ -117,25 +117,25 @@ fn regression_seeds_pass() {
     let text = include_str!("../seeds/regress.txt");
     let first = |line: &str| line.split_whitespace().next().and_then(|it| it.parse().ok());
     let seeds: Vec<u64> = text.lines().filter(|it| !it.starts_with('#')).filter_map(first).collect();
-    let complaints = complaints(&for_each(&seeds, |seed| play(*seed, None, false)));
+    let complaints = violations(&for_each(&seeds, |seed| simulate(*seed, None, false)));
     assert!(complaints.is_empty(), "{}", complaints.join("\n"));
 }
 
 #[test]
 fn runs_are_deterministic() {
     for seed in [2, 5, 8] {
-        let (first, second) = (play(seed, None, false), play(seed, None, true));
-        assert_eq!((first.hash, first.figures), (second.hash, second.figures), "seed {seed}");
+        let (first, second) = (simulate(seed, None, false), simulate(seed, None, true));
+        assert_eq!((first.hash, first.stats), (second.hash, second.stats), "seed {seed}");
         assert!(second.trace.len() > 100, "the trace of seed {seed} is too short");
     }
-    assert_ne!(play(2, None, false).hash, play(3, None, false).hash);
+    assert_ne!(simulate(2, None, false).hash, simulate(3, None, false).hash);
 }
 
 /// Returns a seed for which an expected checker detects the bug. Tries `last`, the seed that worked last time, first.
 fn find(mutant: Mutant, promises: &[&str], last: u64) -> Option<u64> {
     std::iter::once(last).chain(1..=SEEDS_PER_MUTANT).find(|seed| {
-        let violation = play(*seed, Some(mutant), false).violation;
-        violation.is_some_and(|it| promises.contains(&it.promise))
+        let violation = simulate(*seed, Some(mutant), false).violation;
+        violation.is_some_and(|it| promises.contains(&it.invariant))
     })
 }
 
@@ -187,7 +187,7 @@ fn every_checker_has_an_injected_bug() {
 #[test]
 fn old_state_derives_cluster_time_from_timestamp() {
     use cluster::{
-        Command, Entry, Moment, NodeDescription, NodeId, NodeStatus, PortRange, Principal, Resources, State,
+        ClusterTime, Command, Entry, NodeDescription, NodeId, NodeStatus, PortRange, Principal, Resources, State,
     };
     let node = NodeDescription {
         id: NodeId::new("n1"),
@@ -202,7 +202,7 @@ fn old_state_derives_cluster_time_from_timestamp() {
     let mut state = State::new();
     for command in [Command::Register { node: node.clone() }, Command::Lose { node: node.id }] {
         let (index, time) = (state.index() + 1, cluster::Timestamp(1_700_000_000_000));
-        state.apply(Entry { index, time, moment: Moment(5), principal: Principal::Leader, command }).unwrap();
+        state.apply(Entry { index, time, moment: ClusterTime(5), principal: Principal::Leader, command }).unwrap();
     }
     let mut older = serde_json::to_value(&state).unwrap();
     let fields = older.as_object_mut().unwrap();

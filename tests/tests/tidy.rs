@@ -73,13 +73,13 @@ fn libraries_are_used_only_by_their_owners() {
 #[test]
 fn pure_crates_have_no_io_dependencies() {
     for name in ["cluster", "perf"] {
-        assert_eq!(impure(&reach(&metadata(), name)), NOTHING, "{name}");
+        assert_eq!(impure(&transitive_dependencies(&metadata(), name)), NOTHING, "{name}");
     }
 }
 
 #[test]
 fn modules_have_no_cycles() {
-    assert_eq!(circles(&sources()), NOTHING);
+    assert_eq!(module_cycles(&sources()), NOTHING);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn binaries_and_tests_use_the_same_features() {
 
 #[test]
 fn every_source_has_a_module_comment() {
-    assert_eq!(over_sources(without_purpose), NOTHING);
+    assert_eq!(over_sources(without_module_comment), NOTHING);
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn no_file_names_a_package_registry() {
 #[test]
 fn ui_has_few_and_pinned_packages() {
     let file = std::fs::read_to_string(root().join("ui/package.json")).expect("the UI's packages");
-    assert_eq!(loose_packages(&serde_json::from_str(&file).expect("JSON")), NOTHING);
+    assert_eq!(unpinned_packages(&serde_json::from_str(&file).expect("JSON")), NOTHING);
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn impure(reached: &BTreeSet<String>) -> Vec<String> {
 }
 
 /// Returns the dependency cycles among each crate's top-level modules.
-fn circles(files: &[File]) -> Vec<String> {
+fn module_cycles(files: &[File]) -> Vec<String> {
     let mut needs: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
     for file in files.iter().filter(|it| it.is("rs")) {
         let Some((name, path)) = file.path.strip_prefix("crates/").and_then(|it| it.split_once("/src/")) else {
@@ -193,7 +193,7 @@ fn circles(files: &[File]) -> Vec<String> {
         let module = path.split(['/', '.']).next().unwrap_or_default();
         // Skip test code, and the crate root, which refers to every module.
         if !path.contains("test") && !matches!(module, "lib" | "main") {
-            needs.entry((name, module)).or_default().extend(named(&file.text));
+            needs.entry((name, module)).or_default().extend(referenced_modules(&file.text));
         }
     }
     let mut found = BTreeSet::new();
@@ -218,7 +218,7 @@ fn circles(files: &[File]) -> Vec<String> {
 }
 
 /// Returns the top-level modules that a source refers to, outside its tests and comments.
-fn named(text: &str) -> impl Iterator<Item = &str> {
+fn referenced_modules(text: &str) -> impl Iterator<Item = &str> {
     let code = text.split("#[cfg(test)]").next().unwrap_or_default();
     let code = code.lines().filter(|line| !line.trim_start().starts_with("//"));
     code.flat_map(|line| line.split("crate::").skip(1)).filter_map(|rest| {
@@ -227,7 +227,7 @@ fn named(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-fn without_purpose(file: &File) -> Vec<String> {
+fn without_module_comment(file: &File) -> Vec<String> {
     let bare = file.is("rs") && !file.text.starts_with("//! ");
     if bare { vec![format!("{}:1: does not start with `//!`", file.path)] } else { vec![] }
 }
@@ -254,7 +254,7 @@ fn names_a_registry(file: &File) -> Vec<String> {
 }
 
 /// Checks that the UI has at most twelve direct packages, so that they stay reviewable, each pinned to one version.
-fn loose_packages(package: &Value) -> Vec<String> {
+fn unpinned_packages(package: &Value) -> Vec<String> {
     const PACKAGES_MAX: usize = 12;
     let kinds = ["dependencies", "devDependencies", "optionalDependencies", "peerDependencies"];
     let named: Vec<_> = kinds.iter().filter_map(|it| package[it].as_object()).flatten().collect();
@@ -334,7 +334,7 @@ fn packages(metadata: &Value) -> Vec<Package> {
 }
 
 /// Returns the transitive dependencies of `from`, excluding dev-dependencies.
-fn reach(metadata: &Value, from: &str) -> BTreeSet<String> {
+fn transitive_dependencies(metadata: &Value, from: &str) -> BTreeSet<String> {
     let names: BTreeMap<_, _> =
         list(&metadata["packages"]).map(|package| (text(&package["id"]), text(&package["name"]))).collect();
     let nodes: BTreeMap<_, _> = list(&metadata["resolve"]["nodes"]).map(|node| (text(&node["id"]), node)).collect();
@@ -385,7 +385,7 @@ fn run(program: &str, args: &[&str]) -> String {
 mod planted {
     use super::*;
 
-    fn house() -> Vec<Package> {
+    fn allowed_packages() -> Vec<Package> {
         EDGES.iter().map(|(name, edges)| package(name, edges)).collect()
     }
 
@@ -399,9 +399,9 @@ mod planted {
 
     #[test]
     fn detects_extra_missing_and_unlisted_dependencies() {
-        assert_eq!(wrong_edges(&house()), NOTHING);
+        assert_eq!(wrong_edges(&allowed_packages()), NOTHING);
 
-        let mut packages = house();
+        let mut packages = allowed_packages();
         packages[1].dependencies.insert("scheduler".into());
         packages[4].dependencies.clear();
         packages.push(package("utils", &["serde"]));
@@ -455,7 +455,7 @@ mod planted {
                 { "id": "a", "deps": [] },
             ] },
         });
-        assert_eq!(impure(&reach(&metadata, "cluster")), ["a pure crate depends on tokio"]);
+        assert_eq!(impure(&transitive_dependencies(&metadata, "cluster")), ["a pure crate depends on tokio"]);
     }
 
     #[test]
@@ -478,12 +478,12 @@ mod planted {
     #[test]
     fn detects_unpinned_and_excess_packages() {
         let exact = serde_json::json!({ "dependencies": { "a": "1.2.3" }, "devDependencies": { "b": "10.0.1" } });
-        assert_eq!(loose_packages(&exact), NOTHING);
+        assert_eq!(unpinned_packages(&exact), NOTHING);
         let loose = serde_json::json!({ "devDependencies": { "a": "^1.2.3", "b": "latest" } });
-        assert_eq!(loose_packages(&loose).len(), 2);
+        assert_eq!(unpinned_packages(&loose).len(), 2);
         let names = (0..13).map(|n| (format!("p{n}"), serde_json::json!("1.0.0")));
         let many = serde_json::json!({ "dependencies": names.collect::<serde_json::Map<_, _>>() });
-        assert_eq!(loose_packages(&many), ["13 packages, at most 12"]);
+        assert_eq!(unpinned_packages(&many), ["13 packages, at most 12"]);
     }
 
     #[test]
@@ -493,20 +493,20 @@ mod planted {
             file(&format!("crates/a/src/{module}.rs"), &names.concat())
         };
         let straight = [needs("lib", &["top"]), needs("top", &["middle", "low"]), needs("middle/part", &["low"])];
-        assert_eq!(circles(&straight), NOTHING);
+        assert_eq!(module_cycles(&straight), NOTHING);
         let more = [needs("low", &["low", "top"]), needs("aside", &["top"])];
         let round: Vec<_> = straight.into_iter().chain(more).collect();
-        assert_eq!(circles(&round), ["a: low, middle, top"]);
+        assert_eq!(module_cycles(&round), ["a: low, middle, top"]);
         let harmless = "// as in crate::top\n#[cfg(test)]\nmod tests { use crate::top::Thing; }\n";
-        let told = [needs("top", &["low"]), file("crates/a/src/low.rs", harmless), needs("tests/all", &["top"])];
-        assert_eq!(circles(&told), NOTHING);
+        let reported = [needs("top", &["low"]), file("crates/a/src/low.rs", harmless), needs("tests/all", &["top"])];
+        assert_eq!(module_cycles(&reported), NOTHING);
     }
 
     #[test]
     fn detects_missing_module_comment() {
-        assert_eq!(without_purpose(&file("a.rs", "use std::fs;\n")), ["a.rs:1: does not start with `//!`"]);
-        assert_eq!(without_purpose(&file("a.rs", "//! Files.\n")), NOTHING);
-        assert_eq!(without_purpose(&file("a.toml", "[package]\n")), NOTHING);
+        assert_eq!(without_module_comment(&file("a.rs", "use std::fs;\n")), ["a.rs:1: does not start with `//!`"]);
+        assert_eq!(without_module_comment(&file("a.rs", "//! Files.\n")), NOTHING);
+        assert_eq!(without_module_comment(&file("a.toml", "[package]\n")), NOTHING);
     }
 
     #[test]

@@ -6,41 +6,41 @@
 //!
 //! The cluster sends the server list whenever it changes. The configured addresses are the fallback.
 
-use model::protocol::Pace;
+use model::protocol::HeartbeatTiming;
 use std::collections::BTreeSet;
 
-/// Delay after the first failed attempt. Doubles up to the maximum in `Pace`.
-const AGAIN_MS: u64 = 100;
+/// Delay after the first failed attempt. Doubles up to the maximum in `HeartbeatTiming`.
+const RETRY_MS: u64 = 100;
 
 /// Delay after a rejection, which only an operator can fix. It is shorter than the time the leader waits for a previous
 /// agent process to reconnect ([`cluster::liveness::claims`]), so the original wins when two agents were rejected as clones.
-const AFTER_REFUSAL_MS: u64 = 2_000;
+const REJECTED_RETRY_MS: u64 = 2_000;
 
 /// A session that lasts this long resets the failure count.
-pub const GOOD_FOR_MS: u64 = 2_000;
+pub const STABLE_SESSION_MS: u64 = 2_000;
 
 /// How often a relayed agent checks whether it can reach the leader directly.
-pub const DETOUR_MS: u64 = 60_000;
+pub const RELAY_RECHECK_MS: u64 = 60_000;
 
 /// Chooses the server to dial.
 #[derive(Clone, Debug)]
 pub struct Dialer {
     /// Addresses configured by the operator.
-    named: Vec<String>,
+    configured: Vec<String>,
     /// All candidate servers.
     servers: Vec<Server>,
     turn: usize,
     /// Overrides the round-robin order for the next attempt.
-    next: Option<Call>,
+    next: Option<DialAttempt>,
     /// Servers that just timed out or were unreachable. An entry is cleared when the server responds or another session
     /// is established.
-    silent: BTreeSet<String>,
+    unresponsive: BTreeSet<String>,
     /// The delay still owed after a server responded without leading to the leader, in milliseconds.
     pause_left_ms: Option<u64>,
     /// Consecutive sessions that the agent abandoned immediately.
-    n_spurned: u32,
+    n_abandoned: u32,
     failures: u32,
-    pace: Pace,
+    timing: HeartbeatTiming,
     random: u64,
 }
 
@@ -51,50 +51,50 @@ struct Server {
     /// Whether it is in the last known server list.
     is_member: bool,
     /// Skip its next turn: it just timed out, or it is not a member and did not respond.
-    rests: bool,
+    skip_once: bool,
     /// It did not respond to the last attempt.
-    was_away: bool,
+    was_unavailable: bool,
 }
 
 impl Server {
     fn new(address: &str, is_member: bool) -> Self {
-        Self { address: address.to_owned(), is_member, rests: !is_member, was_away: false }
+        Self { address: address.to_owned(), is_member, skip_once: !is_member, was_unavailable: false }
     }
 }
 
 /// A connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Call {
+pub struct DialAttempt {
     /// The address to dial, as `host:port`.
     pub server: String,
     /// The unreachable leader. If set, `server` is asked to relay the session to the current leader.
-    pub instead_of: Option<String>,
+    pub relay_for: Option<String>,
     /// The server that redirected the agent here.
-    named_by: Option<String>,
+    redirected_by: Option<String>,
 }
 
-impl Call {
+impl DialAttempt {
     /// Records that the dialed server is the leader, so the session is direct even if a relay was requested.
-    pub fn met_leader(&mut self) {
-        self.instead_of = None;
+    pub fn mark_direct(&mut self) {
+        self.relay_for = None;
     }
 }
 
 /// The outcome of a connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ended {
+pub enum DialOutcome {
     /// The session was established and later closed, possibly with the next leader's address.
-    Served(Option<String>),
+    Closed(Option<String>),
     /// The session was established and later timed out.
-    Silent,
+    TimedOut,
     /// The session was established and the agent abandoned it.
-    GivenUp,
+    Abandoned,
     /// The server was unreachable or did not respond.
     Unreachable,
     /// The server is not the leader. Contains the leader's address, if known.
-    Elsewhere(Option<String>),
+    NotLeader(Option<String>),
     /// The server rejected the agent.
-    Refused,
+    Rejected,
 }
 
 impl Dialer {
@@ -102,29 +102,29 @@ impl Dialer {
     /// lockstep.
     pub fn new(servers: Vec<String>, seed: u64) -> Self {
         let all = servers.iter().map(|it| Server::new(it, true)).collect();
-        let (named, pace) = (servers, Pace::UNTOLD);
+        let (configured, timing) = (servers, HeartbeatTiming::INITIAL);
         let mut it = Self {
-            named,
+            configured,
             servers: all,
             turn: 0,
             next: None,
-            silent: BTreeSet::new(),
+            unresponsive: BTreeSet::new(),
             pause_left_ms: None,
-            n_spurned: 0,
+            n_abandoned: 0,
             failures: 0,
-            pace,
+            timing,
             random: seed | 1,
         };
-        it.turn = it.roll(it.servers.len() as u64) as usize;
+        it.turn = it.random_below(it.servers.len() as u64) as usize;
         it
     }
 
     /// Updates the server list from the cluster. An empty list is ignored.
-    pub fn know(&mut self, members: &[String]) {
+    pub fn set_servers(&mut self, members: &[String]) {
         if members.is_empty() {
             return;
         }
-        let others = self.named.iter().filter(|it| !members.contains(it));
+        let others = self.configured.iter().filter(|it| !members.contains(it));
         let all = members.iter().map(|it| (it, true)).chain(others.map(|it| (it, false)));
         let server = |(address, is_member): (&String, bool)| {
             let known = self.servers.iter().find(|it| it.address == *address && it.is_member == is_member);
@@ -139,13 +139,13 @@ impl Dialer {
     }
 
     /// Adopts the cluster's timing settings.
-    pub fn keep_pace(&mut self, pace: Pace) {
-        self.pace = pace;
+    pub fn set_timing(&mut self, pace: HeartbeatTiming) {
+        self.timing = pace;
     }
 
     /// Returns the timing settings.
-    pub const fn pace(&self) -> Pace {
-        self.pace
+    pub const fn timing(&self) -> HeartbeatTiming {
+        self.timing
     }
 
     /// Returns the number of consecutive failed attempts.
@@ -154,61 +154,61 @@ impl Dialer {
     }
 
     /// Returns the next attempt to make.
-    pub fn call(&mut self) -> Call {
+    pub fn next_attempt(&mut self) -> DialAttempt {
         self.next.take().unwrap_or_else(|| {
             loop {
                 self.turn = (self.turn + 1) % self.servers.len();
                 let server = &mut self.servers[self.turn];
-                if !std::mem::take(&mut server.rests) {
-                    return Call { server: server.address.clone(), instead_of: None, named_by: None };
+                if !std::mem::take(&mut server.skip_once) {
+                    return DialAttempt { server: server.address.clone(), relay_for: None, redirected_by: None };
                 }
             }
         })
     }
 
     /// Records the outcome of an attempt that took `took_ms`. Returns the delay before the next one in milliseconds.
-    pub fn ended(&mut self, call: &Call, ended: Ended, took_ms: u64) -> u64 {
+    pub fn record_outcome(&mut self, call: &DialAttempt, ended: DialOutcome, took_ms: u64) -> u64 {
         let pause_left_ms = self.pause_left_ms.take();
-        let is_away = matches!(ended, Ended::Silent | Ended::Unreachable);
-        self.servers.iter_mut().filter(|it| it.address == call.server).for_each(|it| it.was_away = is_away);
-        self.silent.remove(&call.server);
+        let is_away = matches!(ended, DialOutcome::TimedOut | DialOutcome::Unreachable);
+        self.servers.iter_mut().filter(|it| it.address == call.server).for_each(|it| it.was_unavailable = is_away);
+        self.unresponsive.remove(&call.server);
         match ended {
-            Ended::Served(leader) => {
-                self.begin_anew();
-                self.next = leader.map(|server| Call { server, instead_of: None, named_by: None });
-                return self.some_of(AGAIN_MS);
+            DialOutcome::Closed(leader) => {
+                self.reset();
+                self.next = leader.map(|server| DialAttempt { server, relay_for: None, redirected_by: None });
+                return self.jitter(RETRY_MS);
             }
-            Ended::GivenUp => {
-                let n_spurned = if took_ms <= GOOD_FOR_MS { self.n_spurned.saturating_add(1) } else { 0 };
+            DialOutcome::Abandoned => {
+                let n_spurned = if took_ms <= STABLE_SESSION_MS { self.n_abandoned.saturating_add(1) } else { 0 };
                 // One abandoned session may be a deposed leader. More indicate a problem that needs an operator.
-                let ended = if n_spurned > 1 { Ended::Refused } else { Ended::Served(None) };
-                let pause_ms = self.ended(call, ended, took_ms);
-                self.n_spurned = n_spurned;
+                let ended = if n_spurned > 1 { DialOutcome::Rejected } else { DialOutcome::Closed(None) };
+                let pause_ms = self.record_outcome(call, ended, took_ms);
+                self.n_abandoned = n_spurned;
                 return pause_ms;
             }
-            Ended::Silent => {
-                self.begin_anew();
+            DialOutcome::TimedOut => {
+                self.reset();
                 // The leader may be reachable again, and the relay's connectivity may be worse than the agent's.
-                let stood_in_for = call.instead_of.clone();
-                self.next = stood_in_for.map(|server| Call { server, instead_of: None, named_by: None });
+                let stood_in_for = call.relay_for.clone();
+                self.next = stood_in_for.map(|server| DialAttempt { server, relay_for: None, redirected_by: None });
                 // Never skip the only server.
                 if self.servers.len() > 1 {
-                    self.servers.iter_mut().filter(|it| it.address == call.server).for_each(|it| it.rests = true);
-                    self.silent.insert(call.server.clone());
+                    self.servers.iter_mut().filter(|it| it.address == call.server).for_each(|it| it.skip_once = true);
+                    self.unresponsive.insert(call.server.clone());
                 }
                 return 0;
             }
-            Ended::Refused => {
+            DialOutcome::Rejected => {
                 self.failures = self.failures.saturating_add(1);
-                return self.some_of(AFTER_REFUSAL_MS);
+                return self.jitter(REJECTED_RETRY_MS);
             }
-            Ended::Unreachable => {
+            DialOutcome::Unreachable => {
                 let others = self.servers.iter_mut().filter(|it| !it.is_member && it.address == call.server);
-                others.for_each(|it| it.rests = true);
-                self.silent.insert(call.server.clone());
-                if let Some(follower) = &call.named_by {
-                    let instead_of = Some(call.server.clone());
-                    self.next = Some(Call { server: follower.clone(), instead_of, named_by: None });
+                others.for_each(|it| it.skip_once = true);
+                self.unresponsive.insert(call.server.clone());
+                if let Some(follower) = &call.redirected_by {
+                    let relay_for = Some(call.server.clone());
+                    self.next = Some(DialAttempt { server: follower.clone(), relay_for, redirected_by: None });
                     return 0;
                 }
                 // One delay between two responding servers is enough, and time spent on a timeout counts toward it.
@@ -217,47 +217,50 @@ impl Dialer {
                 }
             }
             // A second redirect means that the servers disagree on the leader. Or the server cannot relay.
-            Ended::Elsewhere(Some(leader)) if call.named_by.is_some() || call.instead_of.as_ref() == Some(&leader) => {}
-            Ended::Elsewhere(Some(leader)) if self.silent.remove(&leader) => {
-                self.next = Some(Call { server: call.server.clone(), instead_of: Some(leader), named_by: None });
+            DialOutcome::NotLeader(Some(leader))
+                if call.redirected_by.is_some() || call.relay_for.as_ref() == Some(&leader) => {}
+            DialOutcome::NotLeader(Some(leader)) if self.unresponsive.remove(&leader) => {
+                self.next =
+                    Some(DialAttempt { server: call.server.clone(), relay_for: Some(leader), redirected_by: None });
                 return 0;
             }
-            Ended::Elsewhere(Some(leader)) => {
-                self.next = Some(Call { server: leader, instead_of: None, named_by: Some(call.server.clone()) });
+            DialOutcome::NotLeader(Some(leader)) => {
+                self.next =
+                    Some(DialAttempt { server: leader, relay_for: None, redirected_by: Some(call.server.clone()) });
                 return 0;
             }
-            Ended::Elsewhere(None) => {}
+            DialOutcome::NotLeader(None) => {}
         }
-        let pause = AGAIN_MS.saturating_mul(1 << self.failures.min(10)).min(self.pace.pause_max_ms);
+        let pause = RETRY_MS.saturating_mul(1 << self.failures.min(10)).min(self.timing.pause_max_ms);
         self.failures = self.failures.saturating_add(1);
-        let pause = self.some_of(pause);
+        let pause = self.jitter(pause);
         if is_away {
             return pause;
         }
         // A configured address may be an alias of an unavailable server.
-        let put_off = if self.next_in_turn().is_some_and(|it| it.was_away || !it.is_member) { pause } else { 0 };
+        let put_off = if self.next_in_turn().is_some_and(|it| it.was_unavailable || !it.is_member) { pause } else { 0 };
         self.pause_left_ms = Some(put_off);
         pause - put_off
     }
 
     fn next_in_turn(&self) -> Option<&Server> {
-        self.servers.iter().cycle().skip(self.turn + 1).take(self.servers.len()).find(|it| !it.rests)
+        self.servers.iter().cycle().skip(self.turn + 1).take(self.servers.len()).find(|it| !it.skip_once)
     }
 
     /// Resets the failure history, which is stale after a session of unknown length.
-    fn begin_anew(&mut self) {
-        (self.failures, self.n_spurned) = (0, 0);
-        self.silent.clear();
-        self.servers.iter_mut().for_each(|it| it.rests = !it.is_member);
+    fn reset(&mut self) {
+        (self.failures, self.n_abandoned) = (0, 0);
+        self.unresponsive.clear();
+        self.servers.iter_mut().for_each(|it| it.skip_once = !it.is_member);
     }
 
     /// Returns a random duration between `ms / 2` and `ms`.
-    fn some_of(&mut self, ms: u64) -> u64 {
-        ms - self.roll(ms / 2 + 1)
+    fn jitter(&mut self, ms: u64) -> u64 {
+        ms - self.random_below(ms / 2 + 1)
     }
 
     /// Returns a random number below `n`, or 0 if `n` is 0.
-    fn roll(&mut self, n: u64) -> u64 {
+    fn random_below(&mut self, n: u64) -> u64 {
         // xorshift64 (G. Marsaglia, 2003).
         self.random ^= self.random << 13;
         self.random ^= self.random >> 7;
@@ -277,19 +280,19 @@ mod tests {
 
     /// Dials until a session is established, with only the servers in `reached` reachable. Returns the attempts and
     /// their total duration.
-    fn find(dialer: &mut Dialer, reached: &[&str], leader: &str) -> (Vec<Call>, u64) {
+    fn find(dialer: &mut Dialer, reached: &[&str], leader: &str) -> (Vec<DialAttempt>, u64) {
         let (mut calls, mut took_ms) = (Vec::new(), 0);
         while calls.len() < 20 {
-            let call = dialer.call();
+            let call = dialer.next_attempt();
             calls.push(call.clone());
             let (ended, waited_ms) = if !reached.contains(&call.server.as_str()) {
-                (Ended::Unreachable, dialer.pace().connect_ms)
-            } else if call.server == leader || call.instead_of.is_some() {
+                (DialOutcome::Unreachable, dialer.timing().connect_ms)
+            } else if call.server == leader || call.relay_for.is_some() {
                 return (calls, took_ms);
             } else {
-                (Ended::Elsewhere(Some(leader.to_owned())), 0)
+                (DialOutcome::NotLeader(Some(leader.to_owned())), 0)
             };
-            took_ms += waited_ms + dialer.ended(&call, ended, waited_ms);
+            took_ms += waited_ms + dialer.record_outcome(&call, ended, waited_ms);
         }
         panic!("no session after {calls:?}");
     }
@@ -300,11 +303,11 @@ mod tests {
             for (seed, leader) in (0..50).zip(["a", "b", "c"].iter().cycle()) {
                 for reached in [&["a", "b", "c"][..], &["a", "b"], &["b", "c"], &["a", "c"], &["a"], &["b"], &["c"]] {
                     let mut dialer = Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), seed);
-                    dialer.keep_pace(Pace::of(loss_after_ms));
+                    dialer.set_timing(HeartbeatTiming::of(loss_after_ms));
                     let (calls, took_ms) = find(&mut dialer, reached, leader);
-                    let pace = dialer.pace();
+                    let pace = dialer.timing();
                     let direct = reached.contains(leader);
-                    assert_eq!(calls.last().is_some_and(|it| it.instead_of.is_some()), !direct, "{calls:?}");
+                    assert_eq!(calls.last().is_some_and(|it| it.relay_for.is_some()), !direct, "{calls:?}");
                     if reached.len() > 1 {
                         assert!(took_ms <= 2 * pace.connect_ms + pace.pause_max_ms, "{took_ms} ms: {calls:?}");
                     }
@@ -320,18 +323,21 @@ mod tests {
             for other in ["a", "b", "c"].iter().filter(|it| *it != leader) {
                 let mut dialer = Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), seed);
                 let (calls, _) = find(&mut dialer, &["a", "b", "c"], leader);
-                assert_eq!(dialer.ended(calls.last().expect("a successful attempt"), Ended::Silent, 0), 0);
+                assert_eq!(
+                    dialer.record_outcome(calls.last().expect("a successful attempt"), DialOutcome::TimedOut, 0),
+                    0
+                );
                 let (calls, took_ms) = find(&mut dialer, &[other], leader);
                 assert!(
-                    took_ms <= dialer.pace().connect_ms + AGAIN_MS,
+                    took_ms <= dialer.timing().connect_ms + RETRY_MS,
                     "{took_ms} ms spent on an unavailable server: {calls:?}"
                 );
                 let last = calls.last().expect("a successful attempt");
-                assert_eq!(last.instead_of.as_deref(), Some(*leader), "{calls:?}");
+                assert_eq!(last.relay_for.as_deref(), Some(*leader), "{calls:?}");
                 // The leader is reachable again.
-                dialer.ended(last, Ended::Served(last.instead_of.clone()), 0);
-                let call = dialer.call();
-                assert_eq!((call.server.as_str(), call.instead_of), (*leader, None));
+                dialer.record_outcome(last, DialOutcome::Closed(last.relay_for.clone()), 0);
+                let call = dialer.next_attempt();
+                assert_eq!((call.server.as_str(), call.relay_for), (*leader, None));
             }
         }
     }
@@ -341,64 +347,65 @@ mod tests {
         let mut dialer = dialer();
         let (calls, _) = find(&mut dialer, &["b"], "a");
         let relayed = calls.last().expect("a successful attempt");
-        assert_eq!((&*relayed.server, relayed.instead_of.as_deref()), ("b", Some("a")));
-        assert_eq!(dialer.ended(relayed, Ended::Silent, 0), 0);
+        assert_eq!((&*relayed.server, relayed.relay_for.as_deref()), ("b", Some("a")));
+        assert_eq!(dialer.record_outcome(relayed, DialOutcome::TimedOut, 0), 0);
         let (calls, took_ms) = find(&mut dialer.clone(), &["a"], "a");
         assert_eq!((calls.len(), took_ms), (1, 0), "{calls:?}");
         // The leader is still down, and is tried only once.
         let (calls, took_ms) = find(&mut dialer, &["c"], "a");
-        assert!(took_ms <= dialer.pace().connect_ms + AGAIN_MS, "{took_ms} ms: {calls:?}");
-        assert_eq!(calls.last().map(|it| (&*it.server, it.instead_of.as_deref())), Some(("c", Some("a"))));
+        assert!(took_ms <= dialer.timing().connect_ms + RETRY_MS, "{took_ms} ms: {calls:?}");
+        assert_eq!(calls.last().map(|it| (&*it.server, it.relay_for.as_deref())), Some(("c", Some("a"))));
     }
 
     #[test]
     fn finds_new_leader_quickly_without_relay() {
-        let pace = Pace::of(4_000);
+        let pace = HeartbeatTiming::of(4_000);
         for (seed, elected_ms) in (0..).zip((0..8_000).step_by(7)) {
             let mut dialer = Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), seed);
-            dialer.keep_pace(pace);
+            dialer.set_timing(pace);
             // The successor was down when the session with the old leader began.
             let (calls, _) = find(&mut dialer, &["a", "c"], "a");
-            let mut now_ms = dialer.ended(calls.last().expect("a successful attempt"), Ended::Silent, 0);
+            let mut now_ms =
+                dialer.record_outcome(calls.last().expect("a successful attempt"), DialOutcome::TimedOut, 0);
             loop {
-                let call = dialer.call();
-                assert_eq!(call.instead_of, None, "seed {seed}");
+                let call = dialer.next_attempt();
+                assert_eq!(call.relay_for, None, "seed {seed}");
                 let ended = match call.server.as_str() {
-                    "a" => Ended::Unreachable,
-                    _ if now_ms < elected_ms => Ended::Elsewhere(None),
+                    "a" => DialOutcome::Unreachable,
+                    _ if now_ms < elected_ms => DialOutcome::NotLeader(None),
                     "b" => break,
-                    _ => Ended::Elsewhere(Some("b".to_owned())),
+                    _ => DialOutcome::NotLeader(Some("b".to_owned())),
                 };
-                let took_ms = if ended == Ended::Unreachable { pace.connect_ms } else { 0 };
-                now_ms += took_ms + dialer.ended(&call, ended, took_ms);
+                let took_ms = if ended == DialOutcome::Unreachable { pace.connect_ms } else { 0 };
+                now_ms += took_ms + dialer.record_outcome(&call, ended, took_ms);
             }
-            assert!(now_ms - elected_ms <= pace.seek_ms() - SLACK_MS, "at {now_ms} for {elected_ms}");
+            assert!(now_ms - elected_ms <= pace.reconnect_ms() - SLACK_MS, "at {now_ms} for {elected_ms}");
         }
     }
 
     #[test]
     fn finds_new_leader_after_failed_relay_and_with_aliases() {
-        let (pace, members) = (Pace::of(4_000), ["b", "a", "c"].map(str::to_owned));
+        let (pace, members) = (HeartbeatTiming::of(4_000), ["b", "a", "c"].map(str::to_owned));
         for (seed, elected_ms) in (0..).zip((0..8_000).step_by(7)) {
             let named = if seed % 2 == 0 { ["a", "b", "c"] } else { ["a.example", "b.example", "c.example"] };
             let mut dialer = Dialer::new(named.map(str::to_owned).to_vec(), seed);
-            dialer.keep_pace(pace);
-            dialer.know(&["a", "b", "c"].map(str::to_owned));
+            dialer.set_timing(pace);
+            dialer.set_servers(&["a", "b", "c"].map(str::to_owned));
             let (calls, _) = find(&mut dialer, &["a", "b", "c"], "a");
-            dialer.ended(calls.last().expect("a successful attempt"), Ended::Silent, 60_000);
-            dialer.know(&members);
-            let follower = dialer.call();
-            let mut now_ms = dialer.ended(&follower, Ended::Elsewhere(Some("a".to_owned())), 0);
+            dialer.record_outcome(calls.last().expect("a successful attempt"), DialOutcome::TimedOut, 60_000);
+            dialer.set_servers(&members);
+            let follower = dialer.next_attempt();
+            let mut now_ms = dialer.record_outcome(&follower, DialOutcome::NotLeader(Some("a".to_owned())), 0);
             loop {
-                let call = dialer.call();
+                let call = dialer.next_attempt();
                 let (ended, took_ms) = match call.server.as_str() {
-                    "a" | "a.example" => (Ended::Unreachable, pace.connect_ms),
-                    _ if now_ms < elected_ms => (Ended::Elsewhere(None), 0),
+                    "a" | "a.example" => (DialOutcome::Unreachable, pace.connect_ms),
+                    _ if now_ms < elected_ms => (DialOutcome::NotLeader(None), 0),
                     _ => break,
                 };
-                now_ms += took_ms + dialer.ended(&call, ended, took_ms);
+                now_ms += took_ms + dialer.record_outcome(&call, ended, took_ms);
             }
-            assert!(now_ms - elected_ms <= pace.seek_ms() - SLACK_MS, "at {now_ms} for {elected_ms}");
+            assert!(now_ms - elected_ms <= pace.reconnect_ms() - SLACK_MS, "at {now_ms} for {elected_ms}");
         }
     }
 
@@ -407,20 +414,20 @@ mod tests {
         let mut dialer = dialer();
         let (mut n_asked, mut now_ms) = (0, 0);
         while n_asked < 100 {
-            let call = dialer.call();
-            let ended = if call.server == "a" { Ended::Unreachable } else { Ended::Elsewhere(None) };
+            let call = dialer.next_attempt();
+            let ended = if call.server == "a" { DialOutcome::Unreachable } else { DialOutcome::NotLeader(None) };
             n_asked += u64::from(call.server != "a");
-            now_ms += dialer.ended(&call, ended, 0);
+            now_ms += dialer.record_outcome(&call, ended, 0);
         }
-        assert!(now_ms >= n_asked * dialer.pace().pause_max_ms / 2, "{n_asked} times in {now_ms} ms");
+        assert!(now_ms >= n_asked * dialer.timing().pause_max_ms / 2, "{n_asked} times in {now_ms} ms");
     }
 
     #[test]
     fn session_is_direct_when_relay_becomes_leader() {
         let mut dialer = dialer();
         let mut call = find(&mut dialer, &["b"], "a").0.pop().expect("a successful attempt");
-        call.met_leader();
-        dialer.ended(&call, Ended::Silent, 60_000);
+        call.mark_direct();
+        dialer.record_outcome(&call, DialOutcome::TimedOut, 60_000);
         assert_eq!(dialer.next, None, "the previous leader must not be tried first");
     }
 
@@ -428,17 +435,17 @@ mod tests {
     fn repeatedly_abandoned_sessions_back_off_like_rejections() {
         let mut dialer = dialer();
         let mut waits_long = |ended, took_ms| {
-            let call = dialer.call();
-            dialer.ended(&call, ended, took_ms) >= AFTER_REFUSAL_MS / 2
+            let call = dialer.next_attempt();
+            dialer.record_outcome(&call, ended, took_ms) >= REJECTED_RETRY_MS / 2
         };
-        assert!(!waits_long(Ended::GivenUp, 10), "that leader may have been deposed");
-        assert!(!waits_long(Ended::Elsewhere(Some("a".to_owned())), 1));
-        assert!(waits_long(Ended::GivenUp, 10));
-        assert!(waits_long(Ended::GivenUp, 10));
-        assert!(!waits_long(Ended::GivenUp, GOOD_FOR_MS + 1), "that session was stable");
-        assert!(!waits_long(Ended::GivenUp, 10));
-        assert!(!waits_long(Ended::Served(None), 10));
-        assert!(!waits_long(Ended::GivenUp, 10), "not in a row");
+        assert!(!waits_long(DialOutcome::Abandoned, 10), "that leader may have been deposed");
+        assert!(!waits_long(DialOutcome::NotLeader(Some("a".to_owned())), 1));
+        assert!(waits_long(DialOutcome::Abandoned, 10));
+        assert!(waits_long(DialOutcome::Abandoned, 10));
+        assert!(!waits_long(DialOutcome::Abandoned, STABLE_SESSION_MS + 1), "that session was stable");
+        assert!(!waits_long(DialOutcome::Abandoned, 10));
+        assert!(!waits_long(DialOutcome::Closed(None), 10));
+        assert!(!waits_long(DialOutcome::Abandoned, 10), "not in a row");
     }
 
     #[test]
@@ -446,28 +453,31 @@ mod tests {
         let mut dialer = dialer();
         let (calls, _) = find(&mut dialer, &["b", "c"], "a");
         let relayed = calls.last().expect("a successful attempt");
-        assert!(dialer.clone().ended(relayed, Ended::Elsewhere(Some("a".to_owned())), 0) > 0, "it cannot relay");
-        assert_eq!(dialer.ended(relayed, Ended::Elsewhere(Some("x".to_owned())), 0), 0);
-        assert_eq!(dialer.call().server, "x");
+        assert!(
+            dialer.clone().record_outcome(relayed, DialOutcome::NotLeader(Some("a".to_owned())), 0) > 0,
+            "it cannot relay"
+        );
+        assert_eq!(dialer.record_outcome(relayed, DialOutcome::NotLeader(Some("x".to_owned())), 0), 0);
+        assert_eq!(dialer.next_attempt().server, "x");
     }
 
     #[test]
     fn new_session_clears_earlier_timeouts() {
         let mut dialer = dialer();
         let (calls, _) = find(&mut dialer, &["b"], "a");
-        dialer.ended(calls.last().expect("an attempt relayed by b"), Ended::Silent, 0);
+        dialer.record_outcome(calls.last().expect("an attempt relayed by b"), DialOutcome::TimedOut, 0);
         let (calls, _) = find(&mut dialer, &["a"], "a");
-        dialer.ended(calls.last().expect("an attempt to the leader"), Ended::Silent, 0);
-        let next = BTreeSet::from([dialer.call().server, dialer.call().server]);
+        dialer.record_outcome(calls.last().expect("an attempt to the leader"), DialOutcome::TimedOut, 0);
+        let next = BTreeSet::from([dialer.next_attempt().server, dialer.next_attempt().server]);
         assert_eq!(Vec::from_iter(next), ["b", "c"]);
     }
 
     #[test]
     fn redials_the_only_server() {
         let mut dialer = Dialer::new(vec!["a".to_owned()], 7);
-        let call = dialer.call();
-        dialer.ended(&call, Ended::Silent, 0);
-        assert_eq!(dialer.call().server, "a");
+        let call = dialer.next_attempt();
+        dialer.record_outcome(&call, DialOutcome::TimedOut, 0);
+        assert_eq!(dialer.next_attempt().server, "a");
     }
 
     #[test]
@@ -475,14 +485,14 @@ mod tests {
         let members = || ["x", "y", "z"].map(str::to_owned).to_vec();
         for (seed, leader) in (0..50).zip(["x", "y", "z"].iter().cycle()) {
             let mut dialer = Dialer::new(["a", "b", "c"].map(str::to_owned).to_vec(), seed);
-            dialer.keep_pace(Pace::of(10_000));
-            dialer.know(&members());
-            let first = dialer.call();
-            dialer.ended(&first, Ended::Served(None), 0);
-            dialer.know(&members());
+            dialer.set_timing(HeartbeatTiming::of(10_000));
+            dialer.set_servers(&members());
+            let first = dialer.next_attempt();
+            dialer.record_outcome(&first, DialOutcome::Closed(None), 0);
+            dialer.set_servers(&members());
             let (calls, took_ms) = find(&mut dialer, &["x", "y", "z"], leader);
             assert!(calls.iter().all(|it| members().contains(&it.server)), "{calls:?}");
-            assert!(took_ms < dialer.pace().connect_ms, "{took_ms} ms: {calls:?}");
+            assert!(took_ms < dialer.timing().connect_ms, "{took_ms} ms: {calls:?}");
             // The server list from the cluster is now stale.
             let (calls, _) = find(&mut dialer, &["a", "b", "c"], "b");
             assert_eq!(calls.last().map(|it| it.server.as_str()), Some("b"), "{calls:?}");
@@ -492,15 +502,15 @@ mod tests {
     #[test]
     fn follows_one_redirect_but_not_a_chain() {
         let mut dialer = dialer();
-        let first = dialer.call();
-        assert_eq!(dialer.ended(&first, Ended::Elsewhere(Some("x".to_owned())), 0), 0);
-        let named = dialer.call();
+        let first = dialer.next_attempt();
+        assert_eq!(dialer.record_outcome(&first, DialOutcome::NotLeader(Some("x".to_owned())), 0), 0);
+        let named = dialer.next_attempt();
         assert_eq!(named.server, "x");
         assert!(
-            dialer.ended(&named, Ended::Elsewhere(Some(first.server.clone())), 0) > 0,
+            dialer.record_outcome(&named, DialOutcome::NotLeader(Some(first.server.clone())), 0) > 0,
             "two servers redirect to each other"
         );
-        assert_ne!(dialer.call().server, "x");
+        assert_ne!(dialer.next_attempt().server, "x");
     }
 
     #[test]
@@ -509,17 +519,20 @@ mod tests {
         let mut seen = BTreeSet::new();
         let mut last = 0;
         for _ in 0..12 {
-            let call = dialer.call();
+            let call = dialer.next_attempt();
             seen.insert(call.server.clone());
-            last = dialer.ended(&call, Ended::Elsewhere(None), 0);
-            assert!(last <= dialer.pace().pause_max_ms);
+            last = dialer.record_outcome(&call, DialOutcome::NotLeader(None), 0);
+            assert!(last <= dialer.timing().pause_max_ms);
         }
         assert_eq!(seen.len(), 3);
-        assert!(last >= dialer.pace().pause_max_ms / 2);
-        let call = dialer.call();
-        assert!(dialer.ended(&call, Ended::Served(None), 0) <= AGAIN_MS, "a successful session resets the backoff");
-        let call = dialer.call();
-        dialer.ended(&call, Ended::Served(Some("x".to_owned())), 0);
-        assert_eq!(dialer.call().server, "x", "a deposed leader names its successor");
+        assert!(last >= dialer.timing().pause_max_ms / 2);
+        let call = dialer.next_attempt();
+        assert!(
+            dialer.record_outcome(&call, DialOutcome::Closed(None), 0) <= RETRY_MS,
+            "a successful session resets the backoff"
+        );
+        let call = dialer.next_attempt();
+        dialer.record_outcome(&call, DialOutcome::Closed(Some("x".to_owned())), 0);
+        assert_eq!(dialer.next_attempt().server, "x", "a deposed leader names its successor");
     }
 }

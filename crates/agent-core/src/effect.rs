@@ -1,11 +1,11 @@
 //! Inputs and outputs of the agent state machine.
 
-use super::{Container, Exit, Outcome};
-use model::catalog::{Gone, Wish, Writer};
+use super::{Container, Exit, ProbeOutcome};
+use model::catalog::{DesiredServices, GoneWriters, Writer};
 use model::protocol::{Assignment, Observation};
 use model::{
-    AppId, CheckResult, ClusterId, End, Evidence, Footprint, Gap, HealthAnswer, HealthCheck, InstanceId, Readiness,
-    ReadinessResponse, Stranger, Version,
+    AppId, CheckResult, ClusterId, Diagnostics, Footprint, Gap, HealthCheck, HealthCheckFailure, InstanceId, Readiness,
+    ReadinessResponse, Termination, UnassignedContainer, Version,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -41,7 +41,7 @@ pub enum Input {
         complete: bool,
     },
     /// A dependency other than Docker became unavailable or recovered.
-    Tied {
+    DependencyStatus {
         /// Why new instances cannot start.
         reason: Option<String>,
     },
@@ -51,22 +51,22 @@ pub enum Input {
         sequence: u64,
     },
     /// Other agents of the cluster have registrations at this node's Consul agent.
-    Written {
+    ConsulWriters {
         /// The owners of those registrations.
         writers: BTreeSet<Writer>,
     },
     /// Response to [`Output::Writers`].
-    Gone {
+    WritersGone {
         /// The owners that are no longer agents of the cluster.
-        gone: Gone,
+        gone: GoneWriters,
     },
     /// Response to [`Output::List`]: all of the cluster's containers on the Docker daemon, regardless of creator or
     /// name.
-    Listed {
+    ContainersListed {
         /// The request's epoch.
         epoch: u64,
         /// The containers.
-        containers: Vec<Listed>,
+        containers: Vec<ListedContainer>,
     },
     /// Listing failed because Docker is down or hanging.
     ListFailed {
@@ -103,27 +103,27 @@ pub enum Input {
         message: String,
     },
     /// A Docker call has been pending for several seconds.
-    Slow,
+    DockerSlow,
     /// Docker's disk usage.
-    Filled {
+    DiskUsage {
         /// Current usage in percent.
         used: u8,
         /// The usage at which new instances are blocked. 100 disables the limit.
         max: u8,
     },
     /// The single response to each [`Output::Start`], [`Output::Stop`] and [`Output::Remove`].
-    Done {
+    Completed {
         /// The instance.
         instance: InstanceId,
         /// The result.
-        result: Done,
+        result: OperationResult,
     },
-    /// Response to [`Output::Keep`].
-    Kept {
+    /// Response to [`Output::SaveDiagnostics`].
+    DiagnosticsSaved {
         /// The instance.
         instance: InstanceId,
         /// The result.
-        result: Keeping,
+        result: SaveDiagnosticsResult,
     },
     /// Response to [`Output::Probe`].
     Probed {
@@ -132,7 +132,7 @@ pub enum Input {
         /// The number of the check.
         check: u32,
         /// The result.
-        outcome: Outcome,
+        outcome: ProbeOutcome,
     },
     /// Response to [`Output::Destroy`].
     Destroyed {
@@ -141,8 +141,8 @@ pub enum Input {
         /// The result.
         result: Result<(), String>,
     },
-    /// Response to [`Output::Ask`].
-    Answered {
+    /// Response to [`Output::ProbeReadiness`].
+    ReadinessProbed {
         /// The instance.
         instance: InstanceId,
         /// The response, or an error message.
@@ -164,18 +164,18 @@ pub enum Input {
 
 /// The result of a container operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Done {
+pub enum OperationResult {
     /// The operation succeeded. Contains the container's new state.
-    Now(Container),
+    Succeeded(Container),
     /// Docker rejected the operation.
-    Refused {
+    Rejected {
         /// The error message.
         message: String,
         /// The container's current state.
         container: Container,
     },
     /// Docker rejected the operation because its disk is full.
-    Full {
+    DiskFull {
         /// The error message.
         message: String,
         /// The container's current state.
@@ -187,22 +187,22 @@ pub enum Done {
         message: String,
     },
     /// The operation was cancelled before it had any effect.
-    Abandoned,
+    Cancelled,
 }
 
 /// The result of saving an instance's diagnostics.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Keeping {
+pub enum SaveDiagnosticsResult {
     /// Saved to the node's disk. Contains the summary to report.
-    Safe(Arc<Evidence>),
+    Saved(Arc<Diagnostics>),
     /// Neither the container nor any diagnostics exist.
     Gone,
     /// Some data could not be read or written. A retry may succeed.
-    Partly {
+    Partial {
         /// The error message.
         message: String,
         /// The summary to report.
-        evidence: Arc<Evidence>,
+        evidence: Arc<Diagnostics>,
     },
     /// Docker did not respond.
     Unavailable {
@@ -213,18 +213,18 @@ pub enum Keeping {
 
 /// A container in Docker's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub struct ListedContainer {
     /// The instance.
     pub instance: InstanceId,
     /// The listed state.
-    pub listing: Listing,
+    pub listing: ListedState,
     /// The container's origin.
-    pub maker: Maker,
+    pub origin: ContainerOrigin,
 }
 
 /// A container's origin, app and resources, read from its labels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Maker {
+pub struct ContainerOrigin {
     /// The app's path.
     pub app: String,
     /// The name of the node that created it.
@@ -237,7 +237,7 @@ pub struct Maker {
 
 /// A container's state in Docker's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Listing {
+pub enum ListedState {
     /// Created but never started.
     Created,
     /// Running.
@@ -248,7 +248,7 @@ pub enum Listing {
         ipv6: Option<String>,
     },
     /// Exited. An inspection gives the exit status.
-    Ended,
+    Exited,
 }
 
 /// An action requested by the agent state machine.
@@ -273,7 +273,7 @@ pub enum Output {
         assignment: Assignment,
     },
     /// Cancel a start that has not reached the container yet.
-    Abandon {
+    CancelStart {
         /// The instance.
         instance: InstanceId,
     },
@@ -290,7 +290,7 @@ pub enum Output {
         instance: InstanceId,
     },
     /// Save an exited instance's diagnostics on the node: exit statuses and last log lines.
-    Keep {
+    SaveDiagnostics {
         /// The instance.
         instance: InstanceId,
         /// Its app.
@@ -298,7 +298,7 @@ pub enum Output {
         /// The app version that it was launched with.
         version: Version,
         /// The last response to a failing health check.
-        health: Option<HealthAnswer>,
+        health: Option<HealthCheckFailure>,
     },
     /// Remove a stopped container.
     Remove {
@@ -322,11 +322,11 @@ pub enum Output {
         timeout_ms: u64,
     },
     /// Run a readiness probe.
-    Ask {
+    ProbeReadiness {
         /// The instance.
         instance: InstanceId,
         /// The request to send.
-        get: Get,
+        get: HttpGet,
         /// The probe's timeout in milliseconds.
         timeout_ms: u64,
         /// The instance uses the host network. Another process may respond instead, and its response must not be shown
@@ -342,10 +342,10 @@ pub enum Output {
         /// Reservations whose volumes were destroyed as requested.
         destroyed: Vec<InstanceId>,
     },
-    /// Send [`model::protocol::FromAgent::Strangers`].
-    Strangers {
+    /// Send [`model::protocol::FromAgent::Orphans`].
+    Orphans {
         /// All of the cluster's containers on this node that have no assignment.
-        strangers: Vec<Stranger>,
+        strangers: Vec<UnassignedContainer>,
     },
     /// Send [`model::protocol::FromAgent::Writers`].
     Writers {
@@ -357,7 +357,7 @@ pub enum Output {
         /// Why new instances cannot start.
         reason: Option<String>,
         /// Why new instances cannot be registered for discovery.
-        mute: Option<String>,
+        discovery_error: Option<String>,
     },
     /// Reconcile Consul with the desired registrations. Supersedes earlier requests.
     Publish {
@@ -366,7 +366,7 @@ pub enum Output {
         /// The assignment generation that the request is based on.
         generation: u64,
         /// The desired registrations.
-        wish: Wish,
+        desired: DesiredServices,
     },
     /// Close the connection and dial again.
     Reconnect {
@@ -381,7 +381,7 @@ pub enum Output {
 
 /// An HTTP GET request. Redirects are not followed, so only the instance is contacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Get {
+pub struct HttpGet {
     /// The target host.
     pub host: String,
     /// The target port.
@@ -398,10 +398,10 @@ pub enum Probe {
     /// 200–399 is a success.
     Http {
         /// The request to send.
-        get: Get,
+        get: HttpGet,
         /// Ignore 1xx responses.
         ignore_1xx: bool,
-        /// The instance uses the host network. See [`Output::Ask`].
+        /// The instance uses the host network. See [`Output::ProbeReadiness`].
         host_network: bool,
     },
     /// Succeeds if the instance accepts a connection.
@@ -444,7 +444,7 @@ pub enum Note {
         message: String,
     },
     /// The agent gave up saving an instance's complete diagnostics.
-    NotKept {
+    DiagnosticsNotSaved {
         /// The instance.
         instance: InstanceId,
         /// The error message.
@@ -458,16 +458,16 @@ pub enum Note {
         message: String,
     },
     /// An instance exited unexpectedly.
-    Ended {
+    Exited {
         /// The instance.
         instance: InstanceId,
         /// Its app.
         app: AppId,
         /// How it exited.
-        end: End,
+        end: Termination,
     },
     /// An exited instance is restarted locally because no scheduler is reachable to replace it.
-    Again {
+    RestartedLocally {
         /// The instance.
         instance: InstanceId,
         /// Its app.
@@ -478,7 +478,7 @@ pub enum Note {
 /// The agent's persistent state. It lets health checks and Consul registration resume after a restart without a
 /// scheduler.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Saved {
+pub struct SavedState {
     /// The cluster that the agent belongs to, if any.
     pub cluster: Option<ClusterId>,
     /// The newest generation of assignments.
@@ -497,7 +497,7 @@ pub struct SavedInstance {
     /// The health checks' results.
     pub checks: Vec<CheckResult>,
     /// How it exited, if it did.
-    pub ended: Option<End>,
+    pub ended: Option<Termination>,
     /// The agent saw it running.
     pub ran: bool,
     /// The cluster has committed the instance's exit.
@@ -508,7 +508,7 @@ pub struct SavedInstance {
     pub readiness: Readiness,
     /// Set once the diagnostics are saved.
     #[serde(default)]
-    pub kept: Option<Kept>,
+    pub kept: Option<SavedDiagnostics>,
     /// The health checks in effect and their version, if they differ from the assignment's.
     #[serde(default)]
     pub judged: Option<(Version, Vec<HealthCheck>)>,
@@ -516,7 +516,7 @@ pub struct SavedInstance {
 
 /// Marks an instance's diagnostics as saved or abandoned.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Kept {
+pub struct SavedDiagnostics {
     /// The summary to report, if any.
-    pub evidence: Option<Arc<Evidence>>,
+    pub evidence: Option<Arc<Diagnostics>>,
 }

@@ -9,29 +9,29 @@
 //! a glitch that hit all instances would otherwise deregister them all. To remove a broken instance quickly anyway, the
 //! check is repeated after one second. These rechecks do not count toward killing the instance.
 
-use model::{CheckResult, Health, HealthAnswer, HealthCheck, Timestamp};
+use model::{CheckResult, Health, HealthCheck, HealthCheckFailure, Timestamp};
 
 /// Delay after the first failed probe of a check that has never succeeded. Doubles after each failure.
-const FIRST_PAUSE_MS: u64 = 100;
+const FIRST_RETRY_MS: u64 = 100;
 
 /// Marathon's maximum delay before the first probe when there is no grace period.
 const FIRST_PROBE_MS: u64 = 5_000;
 
 /// How long to wait for a result after a probe's deadline before discarding the probe.
-const ANSWER_MARGIN_MS: u64 = 5_000;
+const RESULT_MARGIN_MS: u64 = 5_000;
 
 /// Delay between a tolerated failure and the recheck.
-const SECOND_LOOK_MS: u64 = 1_000;
+const RECHECK_MS: u64 = 1_000;
 
 /// The result of a health probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum ProbeOutcome {
     /// The probe succeeded.
     Success,
     /// The probe failed for this reason.
     Failure(String),
     /// The instance sent an HTTP response that counts as a failure.
-    Answered(Answer),
+    HttpFailure(FailedResponse),
     /// Nothing listens on the port. This is not transient, so the instance is deregistered immediately.
     Refused(String),
     /// The response is ignored or the probe could not run. Missing information never makes an instance unhealthy.
@@ -40,7 +40,7 @@ pub enum Outcome {
 
 /// The HTTP response to a failed health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct FailedResponse {
     /// The status code.
     pub status: u16,
     /// Why the response counts as a failure.
@@ -51,7 +51,7 @@ pub struct Answer {
 
 /// The health checks of one running instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Checks {
+pub struct HealthChecker {
     /// When the agent first saw the container running.
     since: Timestamp,
     list: Vec<Check>,
@@ -64,24 +64,24 @@ struct Check {
     spec: HealthCheck,
     result: CheckResult,
     /// Whether any result has counted yet.
-    answered: bool,
+    has_result: bool,
     /// Consecutive failures, including rechecks.
     misses: u32,
     /// The next or current probe is a recheck.
-    second_look: bool,
+    is_recheck: bool,
     /// The last probe found nothing listening.
     refused: bool,
     /// When to probe next.
     due: Timestamp,
     /// The deadline of the probe in progress.
-    asked_until: Option<Timestamp>,
+    deadline: Option<Timestamp>,
     /// The next delay while failures do not count.
     pause_ms: u64,
     /// The last response, if it was a failure.
-    last_answer: Option<HealthAnswer>,
+    last_response: Option<HealthCheckFailure>,
 }
 
-impl Checks {
+impl HealthChecker {
     /// Creates the checks for an instance first seen running at `since`.
     ///
     /// `known` holds results from before an agent restart, so a healthy instance stays healthy until a probe fails.
@@ -90,8 +90,8 @@ impl Checks {
         let known = if known.len() == specs.len() { known } else { &[] };
         let checks = specs.iter().enumerate().map(|(n, spec)| {
             let result = known.get(n).cloned().unwrap_or_default();
-            let answered = result.alive || result.consecutive_failures > 0;
-            let wait_ms = if answered {
+            let has_result = result.alive || result.consecutive_failures > 0;
+            let wait_ms = if has_result {
                 spread % spec.interval_ms.clamp(1, FIRST_PROBE_MS)
             } else if spec.mesos && spec.delay_ms > 0 {
                 spec.delay_ms
@@ -107,19 +107,19 @@ impl Checks {
                 // Keep the registration state until the next probe.
                 refused: !result.alive && !result.forgiven,
                 result,
-                answered,
-                second_look: false,
+                has_result,
+                is_recheck: false,
                 due,
-                asked_until: None,
-                pause_ms: FIRST_PAUSE_MS,
-                last_answer: None,
+                deadline: None,
+                pause_ms: FIRST_RETRY_MS,
+                last_response: None,
             }
         });
         Self { since, list: checks.collect(), first: 0 }
     }
 
     /// Returns whether the checks have exactly these definitions.
-    pub fn are(&self, specs: &[HealthCheck]) -> bool {
+    pub fn has_specs(&self, specs: &[HealthCheck]) -> bool {
         self.list.len() == specs.len() && self.list.iter().zip(specs).all(|(check, spec)| check.spec == *spec)
     }
 
@@ -129,12 +129,12 @@ impl Checks {
     }
 
     /// Returns whether `specs` define the same probes, ignoring timing and thresholds.
-    pub fn ask(&self, specs: &[HealthCheck]) -> bool {
-        self.list.iter().map(|it| it.spec.question()).eq(specs.iter().map(HealthCheck::question))
+    pub fn has_same_probes(&self, specs: &[HealthCheck]) -> bool {
+        self.list.iter().map(|it| it.spec.probe_key()).eq(specs.iter().map(HealthCheck::probe_key))
     }
 
     /// Returns the first unused check number.
-    pub fn end(&self) -> u32 {
+    pub fn next_number(&self) -> u32 {
         self.first + self.list.len() as u32
     }
 
@@ -146,11 +146,11 @@ impl Checks {
         for check in &mut new.list {
             check.due = check.due.max(now);
             let same = |it: &&Check| it.spec == check.spec;
-            let asks_the_same = |it: &&Check| it.spec.question() == check.spec.question();
+            let asks_the_same = |it: &&Check| it.spec.probe_key() == check.spec.probe_key();
             if let Some(old) = self.list.iter().find(same).or_else(|| self.list.iter().find(asks_the_same)) {
                 // Repeat a probe in progress, because its result would arrive under the old number.
-                let next = if old.asked_until.is_some() { now } else { now.plus_ms(check.spec.interval_ms.max(1)) };
-                *check = Check { spec: check.spec.clone(), due: old.due.min(next), asked_until: None, ..old.clone() };
+                let next = if old.deadline.is_some() { now } else { now.plus_ms(check.spec.interval_ms.max(1)) };
+                *check = Check { spec: check.spec.clone(), due: old.due.min(next), deadline: None, ..old.clone() };
             }
         }
         new
@@ -161,15 +161,15 @@ impl Checks {
         self.list.get(check.checked_sub(self.first)? as usize).map(|it| &it.spec)
     }
 
-    /// Returns the checks to probe now. Each stays in progress until [`Checks::answered`].
+    /// Returns the checks to probe now. Each stays in progress until [`HealthChecker::answered`].
     pub fn due(&mut self, now: Timestamp) -> Vec<u32> {
         let mut due = Vec::new();
         for (n, check) in self.list.iter_mut().enumerate() {
-            if check.asked_until.is_some_and(|until| now > until) {
-                check.asked_until = None;
+            if check.deadline.is_some_and(|until| now > until) {
+                check.deadline = None;
             }
-            if check.asked_until.is_none() && check.due <= now {
-                check.asked_until = Some(now.plus_ms(check.spec.timeout_ms + ANSWER_MARGIN_MS));
+            if check.deadline.is_none() && check.due <= now {
+                check.deadline = Some(now.plus_ms(check.spec.timeout_ms + RESULT_MARGIN_MS));
                 check.due = now.plus_ms(check.spec.interval_ms.max(1));
                 due.push(self.first + n as u32);
             }
@@ -177,35 +177,38 @@ impl Checks {
         due
     }
 
-    /// Returns when [`Checks::due`] must be called next.
+    /// Returns when [`HealthChecker::due`] must be called next.
     pub fn wake_at(&self) -> Option<Timestamp> {
-        self.list.iter().map(|it| it.asked_until.map_or(it.due, |until| until.plus_ms(1))).min()
+        self.list.iter().map(|it| it.deadline.map_or(it.due, |until| until.plus_ms(1))).min()
     }
 
     /// Records a probe's result. Returns whether to report it: a first success, a status change, a failure that counts,
     /// or a new failure cause. A healthy instance stays registered for fewer than `leave_after` consecutive failures.
-    pub fn answered(&mut self, check: u32, outcome: Outcome, leave_after: u32, now: Timestamp) -> bool {
+    pub fn record(&mut self, check: u32, outcome: ProbeOutcome, leave_after: u32, now: Timestamp) -> bool {
         let Some(n) = check.checked_sub(self.first) else { return false };
         let Some(check) = self.list.get_mut(n as usize) else { return false };
-        check.asked_until = None;
-        let counts = check.answered || now.since_ms(self.since) >= check.spec.grace_ms;
-        let is_second_look = std::mem::take(&mut check.second_look);
+        check.deadline = None;
+        let counts = check.has_result || now.since_ms(self.since) >= check.spec.grace_ms;
+        let is_second_look = std::mem::take(&mut check.is_recheck);
         match &outcome {
-            Outcome::Success => check.last_answer = None,
-            Outcome::Failure(cause) | Outcome::Refused(cause) => {
-                check.last_answer = Some(HealthAnswer { at: now, cause: cause.clone(), ..HealthAnswer::default() });
+            ProbeOutcome::Success => check.last_response = None,
+            ProbeOutcome::Failure(cause) | ProbeOutcome::Refused(cause) => {
+                check.last_response =
+                    Some(HealthCheckFailure { at: now, cause: cause.clone(), ..HealthCheckFailure::default() });
             }
-            Outcome::Answered(Answer { status, cause, body }) => {
+            ProbeOutcome::HttpFailure(FailedResponse { status, cause, body }) => {
                 let (cause, body) = (cause.clone(), body.clone());
-                check.last_answer = Some(HealthAnswer { at: now, status: Some(*status), cause, body });
+                check.last_response = Some(HealthCheckFailure { at: now, status: Some(*status), cause, body });
             }
-            Outcome::Ignored => {}
+            ProbeOutcome::Ignored => {}
         }
         let (cause, refused) = match outcome {
-            Outcome::Success => return check.succeeded(now),
-            Outcome::Failure(cause) | Outcome::Answered(Answer { cause, .. }) => (Some(cause), false),
-            Outcome::Refused(cause) => (Some(cause), true),
-            Outcome::Ignored => (None, false),
+            ProbeOutcome::Success => return check.succeeded(now),
+            ProbeOutcome::Failure(cause) | ProbeOutcome::HttpFailure(FailedResponse { cause, .. }) => {
+                (Some(cause), false)
+            }
+            ProbeOutcome::Refused(cause) => (Some(cause), true),
+            ProbeOutcome::Ignored => (None, false),
         };
         if !counts {
             check.due = check.due.min(now.plus_ms(check.pause_ms));
@@ -218,7 +221,7 @@ impl Checks {
                 check.failed(cause, is_second_look, leave_after, now);
                 true
             }
-            Some(cause) => check.said(cause, now),
+            Some(cause) => check.record_grace_failure(cause, now),
         }
     }
 
@@ -227,9 +230,9 @@ impl Checks {
         let failed = |it: &Check| it.spec.max_failures > 0 && it.result.consecutive_failures >= it.spec.max_failures;
         if self.list.iter().any(failed) {
             Health::Failed
-        } else if self.list.iter().any(|it| it.answered && !it.result.alive) {
+        } else if self.list.iter().any(|it| it.has_result && !it.result.alive) {
             Health::Unhealthy
-        } else if self.list.is_empty() || self.list.iter().any(|it| !it.answered) {
+        } else if self.list.is_empty() || self.list.iter().any(|it| !it.has_result) {
             Health::Unknown
         } else {
             Health::Healthy
@@ -237,14 +240,14 @@ impl Checks {
     }
 
     /// Returns whether the instance is unhealthy but still below the deregistration threshold.
-    pub fn are_forgiven(&self) -> bool {
+    pub fn is_below_threshold(&self) -> bool {
         self.health() == Health::Unhealthy && self.list.iter().all(|it| it.result.alive || it.result.forgiven)
     }
 
     /// Returns whether every check passes, or has failed only once after passing.
     pub fn missed_one(&self) -> bool {
         let missed_one = |it: &Check| it.misses == 1 && !it.refused && it.result.first_success.is_some();
-        !self.list.is_empty() && self.list.iter().all(|it| it.answered && (it.result.alive || missed_one(it)))
+        !self.list.is_empty() && self.list.iter().all(|it| it.has_result && (it.result.alive || missed_one(it)))
     }
 
     /// Returns why the instance is unhealthy.
@@ -253,8 +256,8 @@ impl Checks {
     }
 
     /// Returns the latest response to a failing check.
-    pub fn last_answer(&self) -> Option<HealthAnswer> {
-        self.list.iter().filter_map(|it| it.last_answer.as_ref()).max_by_key(|it| it.at).cloned()
+    pub fn last_response(&self) -> Option<HealthCheckFailure> {
+        self.list.iter().filter_map(|it| it.last_response.as_ref()).max_by_key(|it| it.at).cloned()
     }
 
     /// Returns the results in definition order, or an empty list if there are none yet.
@@ -269,8 +272,8 @@ impl Checks {
 
 impl Check {
     fn succeeded(&mut self, now: Timestamp) -> bool {
-        let news = !self.answered || !self.result.alive;
-        self.answered = true;
+        let news = !self.has_result || !self.result.alive;
+        self.has_result = true;
         (self.misses, self.refused) = (0, false);
         if news {
             self.result.alive = true;
@@ -283,7 +286,7 @@ impl Check {
     }
 
     fn failed(&mut self, cause: String, is_second_look: bool, leave_after: u32, now: Timestamp) {
-        self.answered = true;
+        self.has_result = true;
         self.misses = self.misses.saturating_add(1);
         let result = &mut self.result;
         let served = result.alive || result.forgiven;
@@ -295,15 +298,15 @@ impl Check {
         result.forgiven = served && !self.refused && !given_up && self.misses < leave_after;
         result.last_failure = Some(now);
         result.last_failure_cause = Some(cause);
-        let soon = now.plus_ms(SECOND_LOOK_MS);
+        let soon = now.plus_ms(RECHECK_MS);
         if result.forgiven && soon < self.due {
             self.due = soon;
-            self.second_look = true;
+            self.is_recheck = true;
         }
     }
 
     /// Records a failure that does not count yet. Returns whether its cause is new.
-    fn said(&mut self, cause: String, now: Timestamp) -> bool {
+    fn record_grace_failure(&mut self, cause: String, now: Timestamp) -> bool {
         let news = self.result.last_failure_cause.as_ref() != Some(&cause);
         if news {
             self.result.last_failure = Some(now);
@@ -335,52 +338,61 @@ mod tests {
         }
     }
 
-    fn fail() -> Outcome {
-        Outcome::Failure("refused".into())
+    fn fail() -> ProbeOutcome {
+        ProbeOutcome::Failure("refused".into())
     }
 
     /// Feeds timed results to one check. Returns the health and the report flag after each.
-    fn check_history(spec: HealthCheck, answers: &[(u64, Outcome)]) -> Vec<(Health, bool)> {
-        let mut checks = Checks::new(&[spec], START, &[], 0);
-        let after = |(ms, outcome): &(u64, Outcome)| {
-            let news = checks.answered(0, outcome.clone(), 1, START.plus_ms(*ms));
+    fn check_history(spec: HealthCheck, responses: &[(u64, ProbeOutcome)]) -> Vec<(Health, bool)> {
+        let mut checks = HealthChecker::new(&[spec], START, &[], 0);
+        let after = |(ms, outcome): &(u64, ProbeOutcome)| {
+            let news = checks.record(0, outcome.clone(), 1, START.plus_ms(*ms));
             (checks.health(), news)
         };
-        answers.iter().map(after).collect()
+        responses.iter().map(after).collect()
     }
 
     #[test]
     fn failures_count_after_the_grace_period_or_the_first_success() {
         use Health::{Failed, Healthy, Unhealthy, Unknown};
-        for (spec, answers, expect) in [
+        for (spec, responses, expect) in [
             (check(5_000, 3), vec![(0, fail()), (4_999, fail())], vec![(Unknown, true), (Unknown, false)]),
             (check(5_000, 3), vec![(5_000, fail())], vec![(Unhealthy, true)]),
-            (check(5_000, 3), vec![(10, Outcome::Success), (20, fail())], vec![(Healthy, true), (Unhealthy, true)]),
+            (
+                check(5_000, 3),
+                vec![(10, ProbeOutcome::Success), (20, fail())],
+                vec![(Healthy, true), (Unhealthy, true)],
+            ),
             (
                 check(0, 2),
-                vec![(0, fail()), (1, fail()), (2, Outcome::Success), (3, fail())],
+                vec![(0, fail()), (1, fail()), (2, ProbeOutcome::Success), (3, fail())],
                 vec![(Unhealthy, true), (Failed, true), (Healthy, true), (Unhealthy, true)],
             ),
             (check(0, 0), vec![(0, fail()), (1, fail()), (2, fail())], vec![(Unhealthy, true); 3]),
             (
                 check(0, 1),
-                vec![(0, Outcome::Ignored), (1, Outcome::Success), (2, Outcome::Success), (3, Outcome::Ignored)],
+                vec![
+                    (0, ProbeOutcome::Ignored),
+                    (1, ProbeOutcome::Success),
+                    (2, ProbeOutcome::Success),
+                    (3, ProbeOutcome::Ignored),
+                ],
                 vec![(Unknown, false), (Healthy, true), (Healthy, false), (Healthy, false)],
             ),
         ] {
-            assert_eq!(check_history(spec, &answers), expect, "{answers:?}");
+            assert_eq!(check_history(spec, &responses), expect, "{responses:?}");
         }
     }
 
     #[test]
     fn probes_starting_instance_immediately_then_backs_off() {
-        let mut checks = Checks::new(&[check(60_000, 3)], START, &[], 0);
+        let mut checks = HealthChecker::new(&[check(60_000, 3)], START, &[], 0);
         let mut asked = Vec::new();
         let mut now = START;
         while now <= START.plus_ms(25_000) {
             if !checks.due(now).is_empty() {
                 asked.push(now.since_ms(START));
-                checks.answered(0, fail(), 1, now);
+                checks.record(0, fail(), 1, now);
             }
             now = checks.wake_at().unwrap();
         }
@@ -394,51 +406,53 @@ mod tests {
             (check(9_000, 3), 0),
             (HealthCheck { mesos: true, delay_ms: 15_000, ..check(9_000, 3) }, 15_000),
         ] {
-            let mut checks = Checks::new(&[spec], START, &[], 0);
+            let mut checks = HealthChecker::new(&[spec], START, &[], 0);
             assert_eq!(checks.wake_at(), Some(START.plus_ms(first_ms)));
             let first = START.plus_ms(first_ms);
             assert_eq!(checks.due(first), [0]);
             assert_eq!(checks.due(first), [0; 0], "one probe at a time");
-            checks.answered(0, Outcome::Success, 1, first.plus_ms(7));
+            checks.record(0, ProbeOutcome::Success, 1, first.plus_ms(7));
             assert_eq!(checks.wake_at(), Some(first.plus_ms(10_000)));
         }
     }
 
     #[test]
     fn retries_lost_probe_without_changing_health() {
-        let mut checks = Checks::new(&[check(0, 1)], START, &[], 0);
+        let mut checks = HealthChecker::new(&[check(0, 1)], START, &[], 0);
         let first = START.plus_ms(5_000);
         assert_eq!(checks.due(first), [0]);
         let again = checks.wake_at().unwrap();
-        assert!(again > first.plus_ms(2_000 + ANSWER_MARGIN_MS));
+        assert!(again > first.plus_ms(2_000 + RESULT_MARGIN_MS));
         checks.due(again);
         assert_eq!(checks.health(), Health::Unknown);
     }
 
     #[test]
     fn results_survive_restart_and_new_limits_but_not_new_probe() {
-        let mut checks = Checks::new(&[check(0, 3), check(7, 3)], START, &[], 0);
-        checks.answered(0, Outcome::Success, 1, START);
+        let mut checks = HealthChecker::new(&[check(0, 3), check(7, 3)], START, &[], 0);
+        checks.record(0, ProbeOutcome::Success, 1, START);
         assert_eq!(checks.health(), Health::Unknown, "one check has no result yet");
-        checks.answered(1, Outcome::Success, 1, START);
+        checks.record(1, ProbeOutcome::Success, 1, START);
         assert_eq!(checks.health(), Health::Healthy);
 
         let later = START.plus_ms(500_000);
-        let adopted = Checks::new(&[check(0, 3), check(7, 3)], later, &checks.results(), 12_345);
+        let adopted = HealthChecker::new(&[check(0, 3), check(7, 3)], later, &checks.results(), 12_345);
         assert_eq!((adopted.health(), adopted.results()), (Health::Healthy, checks.results()));
         assert!(adopted.wake_at().unwrap() < later.plus_ms(5_000));
 
-        let redefined = checks.redefined(&[check(7, 3)], checks.end(), later);
+        let redefined = checks.redefined(&[check(7, 3)], checks.next_number(), later);
         assert_eq!(redefined.health(), Health::Healthy);
-        let redefined = checks.redefined(&[HealthCheck { interval_ms: 500, ..check(8, 1) }], checks.end(), START);
+        let redefined =
+            checks.redefined(&[HealthCheck { interval_ms: 500, ..check(8, 1) }], checks.next_number(), START);
         assert_eq!((redefined.health(), redefined.wake_at()), (Health::Healthy, Some(START.plus_ms(500))));
         let other = HealthKind::Command { value: "true".into() };
-        let mut redefined = checks.redefined(&[HealthCheck { kind: other, ..check(7, 3) }], checks.end(), later);
+        let mut redefined =
+            checks.redefined(&[HealthCheck { kind: other, ..check(7, 3) }], checks.next_number(), later);
         assert_eq!((redefined.health(), redefined.wake_at()), (Health::Unknown, Some(later)));
-        assert!(!redefined.answered(0, Outcome::Success, 1, later), "that result belongs to the old definition");
+        assert!(!redefined.record(0, ProbeOutcome::Success, 1, later), "that result belongs to the old definition");
         let [number] = redefined.due(later)[..] else { panic!("expected one probe") };
         assert!(redefined.spec(number).is_some());
-        assert!(redefined.answered(number, Outcome::Success, 1, later));
+        assert!(redefined.record(number, ProbeOutcome::Success, 1, later));
         assert_eq!(redefined.health(), Health::Healthy);
     }
 }

@@ -4,28 +4,31 @@
 //! that turns an [`Input`] and the time into [`Output`]s, and [`next`] makes every decision about a container.
 //! `crates/agent` executes the outputs against Docker, and the simulator against a fake.
 
+mod assembler;
+mod daemon_status;
 mod dial;
 mod effect;
-mod engine;
 mod health;
 pub mod images;
-mod known;
 mod machine;
-mod parts;
 mod plan;
 mod pod;
 mod readiness;
 mod reporter;
+mod tracked_instance;
 mod volumes;
 
 #[cfg(test)]
 mod tests;
 
-pub use dial::{Call, DETOUR_MS, Dialer, Ended, GOOD_FOR_MS};
-pub use effect::{Done, Get, Input, Keeping, Kept, Listed, Listing, Maker, Note, Output, Probe, Saved, SavedInstance};
-pub use health::{Answer, Checks, Outcome};
-pub use machine::{Agent, Counts, Runs, Settings};
-pub use parts::Parts;
-pub use plan::{Container, Exit, Next, Wanted, end_of, next};
-pub use pod::{Part, Role, fold, fold_list};
-pub use volumes::{Fate, SANDBOX, dir_name, fate, mount_point};
+pub use assembler::AssignmentAssembler;
+pub use dial::{DialAttempt, DialOutcome, Dialer, RELAY_RECHECK_MS, STABLE_SESSION_MS};
+pub use effect::{
+    ContainerOrigin, HttpGet, Input, ListedContainer, ListedState, Note, OperationResult, Output, Probe,
+    SaveDiagnosticsResult, SavedDiagnostics, SavedInstance, SavedState,
+};
+pub use health::{FailedResponse, HealthChecker, ProbeOutcome};
+pub use machine::{Agent, Counts, RunningInstance, Settings};
+pub use plan::{Container, ContainerAction, DesiredState, Exit, classify_exit, next};
+pub use pod::{ContainerRole, InstanceContainer, fold, fold_list};
+pub use volumes::{SANDBOX, VolumeDirAction, dir_name, mount_point, volume_dir_action};

@@ -1,24 +1,24 @@
 //! The agent state machine. It consumes inputs and the current time and produces outputs.
 
-mod alone;
-mod doomed;
-mod orders;
-mod settle;
-mod sights;
+mod assignments;
+mod disconnected;
+mod reconcile;
+mod results;
+mod volume_deletes;
 
-use super::engine::Engine;
-use super::known::Known;
-use super::readiness::Asking;
+use super::daemon_status::DaemonStatus;
+use super::readiness::ReadinessProber;
 use super::reporter::Reporter;
-use super::{Checks, Input, Next, Output, Saved, SavedInstance};
-use doomed::Doomed;
-use model::catalog::{Gone, Wish, Writer};
-use model::protocol::{Assignment, Remembered};
-use model::{AppId, ClusterId, Gap, InstanceId, NodeId, Stranger, Timestamp};
+use super::tracked_instance::TrackedInstance;
+use super::{ContainerAction, HealthChecker, Input, Output, SavedInstance, SavedState};
+use model::catalog::{DesiredServices, GoneWriters, Writer};
+use model::protocol::{AdoptableOrphan, Assignment};
+use model::{AppId, ClusterId, Gap, InstanceId, NodeId, Timestamp, UnassignedContainer};
 use std::collections::{BTreeMap, BTreeSet};
+use volume_deletes::PendingVolumeDelete;
 
 /// Maximum time to wait for Consul deregistration before stopping a container.
-const LEAVE_WITHIN_MS: u64 = 1_000;
+const DEREGISTER_TIMEOUT_MS: u64 = 1_000;
 
 /// Number of removed instances to remember, in case their containers appear late.
 const MAX_GONE: usize = 256;
@@ -58,7 +58,7 @@ pub struct Counts {
 
 /// A running instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Runs {
+pub struct RunningInstance {
     /// Its app.
     pub app: AppId,
     /// Requested CPU in millicores, or 0 if it is stopping.
@@ -78,39 +78,39 @@ pub struct Agent {
     generation: u64,
     connected: bool,
     /// When the agent lost contact with the scheduler. `None` while connected.
-    alone_since: Option<Timestamp>,
+    disconnected_since: Option<Timestamp>,
     /// History that the cluster lost in a restore.
     gaps: Vec<Gap>,
     /// Orders operations and observations, so that a stale observation never overrides a newer operation.
     epoch: u64,
-    instances: BTreeMap<InstanceId, Known>,
+    instances: BTreeMap<InstanceId, TrackedInstance>,
     gone: BTreeMap<InstanceId, Assignment>,
     /// Listed containers that have no assignment.
-    quarantined: BTreeMap<InstanceId, Stranger>,
+    quarantined: BTreeMap<InstanceId, UnassignedContainer>,
     /// A full assignment set has arrived since this process started, so anything missing from it is an orphan.
-    spoken: bool,
+    has_synced: bool,
     /// A full assignment set has arrived on this connection.
     complete: bool,
     /// The orphans last reported on this connection, and when.
-    strangers_told: Option<(Vec<Stranger>, Timestamp)>,
+    orphans_reported: Option<(Vec<UnassignedContainer>, Timestamp)>,
     /// Other agents of the cluster with registrations at this node's Consul agent.
     writers: BTreeSet<Writer>,
-    writers_told: Option<(BTreeSet<Writer>, Timestamp)>,
+    writers_reported: Option<(BTreeSet<Writer>, Timestamp)>,
     /// The writers that have left the cluster.
-    gone_writers: Gone,
+    gone_writers: GoneWriters,
     /// Reservations whose volumes must be destroyed.
-    doomed: BTreeMap<InstanceId, Doomed>,
-    engine: Engine,
+    pending_deletes: BTreeMap<InstanceId, PendingVolumeDelete>,
+    daemon: DaemonStatus,
     reporter: Reporter,
     /// Why a dependency other than Docker is unavailable.
-    tied: Option<String>,
+    dependency_error: Option<String>,
     /// Why Consul cannot be updated.
-    mute: Option<String>,
+    discovery_error: Option<String>,
     /// The last reported reasons why new instances cannot start and cannot be registered.
     degraded: [Option<String>; 2],
     revision: u64,
-    wish: Option<Wish>,
-    wish_stale: bool,
+    registrations: Option<DesiredServices>,
+    registrations_stale: bool,
     /// Publish the registrations even if unchanged, because they now have a trusted generation.
     republish: bool,
     dirty: BTreeSet<InstanceId>,
@@ -119,34 +119,34 @@ pub struct Agent {
 
 impl Agent {
     /// Creates an agent from its saved state.
-    pub fn new(settings: Settings, saved: Saved) -> Self {
-        let known = |it: SavedInstance| (it.assignment.instance, Known::remembered(it));
+    pub fn new(settings: Settings, saved: SavedState) -> Self {
+        let known = |it: SavedInstance| (it.assignment.instance, TrackedInstance::restored(it));
         Self {
             settings,
             cluster: saved.cluster,
             generation: saved.generation,
             connected: false,
-            alone_since: None,
+            disconnected_since: None,
             gaps: Vec::new(),
             epoch: 0,
             instances: saved.instances.into_iter().map(known).collect(),
             gone: saved.gone.into_iter().map(|it| (it.instance, it)).collect(),
             quarantined: BTreeMap::new(),
-            spoken: false,
+            has_synced: false,
             complete: false,
-            strangers_told: None,
+            orphans_reported: None,
             writers: BTreeSet::new(),
-            writers_told: None,
-            gone_writers: Gone::default(),
-            doomed: BTreeMap::new(),
-            engine: Engine::default(),
+            writers_reported: None,
+            gone_writers: GoneWriters::default(),
+            pending_deletes: BTreeMap::new(),
+            daemon: DaemonStatus::default(),
             reporter: Reporter::default(),
-            tied: None,
-            mute: None,
+            dependency_error: None,
+            discovery_error: None,
             degraded: [None, None],
             revision: 0,
-            wish: None,
-            wish_stale: true,
+            registrations: None,
+            registrations_stale: true,
             republish: false,
             dirty: BTreeSet::new(),
             outputs: Vec::new(),
@@ -154,11 +154,11 @@ impl Agent {
     }
 
     /// Returns the state to persist.
-    pub fn saved(&self) -> Saved {
-        Saved {
+    pub fn saved(&self) -> SavedState {
+        SavedState {
             cluster: self.cluster,
             generation: self.generation,
-            instances: self.instances.values().map(Known::saved).collect(),
+            instances: self.instances.values().map(TrackedInstance::saved).collect(),
             gone: self.gone.values().cloned().collect(),
         }
     }
@@ -185,37 +185,37 @@ impl Agent {
             }
             Input::Assigned { generation, assignments, forget, destroy, complete } => {
                 if self.assign(generation, assignments, &forget, complete, now) {
-                    self.doom(&destroy);
+                    self.queue_volume_deletes(&destroy);
                 }
             }
-            Input::Reported { sequence } => self.reported(sequence),
-            Input::Listed { epoch, containers } => self.take_list(epoch, containers, now),
-            Input::ListFailed { message } => self.engine.list_failed(&message, now),
-            Input::Hint { instance } => self.hint(instance),
-            Input::Died { instance, exit } => self.died(instance, exit, now),
-            Input::Inspected { instance, epoch, container } => self.take_look(instance, epoch, container, now),
-            Input::Progress { instance, message } => self.progress(instance, message),
-            Input::Slow => self.engine.doubted(now),
-            Input::Filled { used, max } => self.engine.is_filled(used, max),
-            Input::Done { instance, result } => self.take_result(instance, result, now),
-            Input::Kept { instance, result } => self.take_kept(instance, result, now),
-            Input::Probed { instance, check, outcome } => self.take_probe(instance, check, outcome, now),
-            Input::Answered { instance, answer } => self.take_answer(instance, answer, now),
-            Input::Destroyed { reservation, result } => self.take_destruction(reservation, result, now),
+            Input::Reported { sequence } => self.on_report_committed(sequence),
+            Input::ContainersListed { epoch, containers } => self.on_list(epoch, containers, now),
+            Input::ListFailed { message } => self.daemon.list_failed(&message, now),
+            Input::Hint { instance } => self.on_hint(instance),
+            Input::Died { instance, exit } => self.on_exit(instance, exit, now),
+            Input::Inspected { instance, epoch, container } => self.on_inspection(instance, epoch, container, now),
+            Input::Progress { instance, message } => self.on_progress(instance, message),
+            Input::DockerSlow => self.daemon.on_slow_call(now),
+            Input::DiskUsage { used, max } => self.daemon.on_disk_usage(used, max),
+            Input::Completed { instance, result } => self.on_operation_result(instance, result, now),
+            Input::DiagnosticsSaved { instance, result } => self.on_diagnostics_saved(instance, result, now),
+            Input::Probed { instance, check, outcome } => self.on_probe(instance, check, outcome, now),
+            Input::ReadinessProbed { instance, answer } => self.on_readiness_probe(instance, answer, now),
+            Input::Destroyed { reservation, result } => self.on_volumes_destroyed(reservation, result, now),
             Input::Published { revision } => {
-                self.mute = None;
-                self.published(Some(revision), now);
+                self.discovery_error = None;
+                self.on_published(Some(revision), now);
             }
             Input::PublishFailed { reason } => {
-                self.mute = Some(reason);
-                self.published(None, now);
+                self.discovery_error = Some(reason);
+                self.on_published(None, now);
             }
-            Input::Written { writers } => self.writers = writers,
-            Input::Gone { gone } => self.know_gone(gone),
-            Input::Tied { reason } => self.tied = reason,
+            Input::ConsulWriters { writers } => self.writers = writers,
+            Input::WritersGone { gone } => self.set_gone_writers(gone),
+            Input::DependencyStatus { reason } => self.dependency_error = reason,
             Input::Tick => self.dirty.extend(self.instances.keys()),
         }
-        self.settle(now);
+        self.reconcile(now);
     }
 
     /// Returns the outputs produced since the last call, in order.
@@ -226,24 +226,24 @@ impl Agent {
     /// Returns when the next [`Input::Tick`] is due.
     pub fn wake_at(&self) -> Option<Timestamp> {
         self.cluster?;
-        let kills = self.instances.values().filter_map(Known::kill_at);
+        let kills = self.instances.values().filter_map(TrackedInstance::kill_at);
         let idle = self.instances.values().filter(|it| it.busy.is_none());
         let instances = idle.filter_map(|it| {
-            let probe = it.checks.as_ref().filter(|_| it.assignment.spec.is_some()).and_then(Checks::wake_at);
-            let step = (it.next() != Next::Nothing).then(|| match it.leaving {
+            let probe = it.checks.as_ref().filter(|_| it.assignment.spec.is_some()).and_then(HealthChecker::wake_at);
+            let step = (it.next() != ContainerAction::Nothing).then(|| match it.deregistration {
                 Some(leaving) => it.retry_at.max(leaving.until),
                 None => it.retry_at,
             });
-            let question = it.asking.as_ref().map(Asking::wake_at);
+            let question = it.readiness_probe.as_ref().map(ReadinessProber::wake_at);
             let trial = it.trial_wakes_at().filter(|_| it.assignment.spec.is_some());
             probe.into_iter().chain(question).chain(trial).chain(step).min()
         });
-        let doomed = self.doomed.values().filter(|it| self.engine.listed && !it.busy).map(|it| it.retry_at);
+        let doomed = self.pending_deletes.values().filter(|it| self.daemon.listed && !it.busy).map(|it| it.retry_at);
         instances
             .chain(kills)
             .chain(doomed)
-            .chain(self.goes_on_at())
-            .chain(self.engine.wake_at())
+            .chain(self.local_restart_at())
+            .chain(self.daemon.wake_at())
             .chain(self.reporter.wake_at())
             .min()
     }
@@ -254,15 +254,15 @@ impl Agent {
     }
 
     /// Returns the saved assignments of running orphans.
-    pub fn remembered(&self) -> Vec<Remembered> {
-        self.instances.values().filter_map(Known::remembers).collect()
+    pub fn adoptable_orphans(&self) -> Vec<AdoptableOrphan> {
+        self.instances.values().filter_map(TrackedInstance::adoptable).collect()
     }
 
     /// Returns the running instances.
-    pub fn running(&self) -> impl Iterator<Item = (InstanceId, Runs)> {
+    pub fn running(&self) -> impl Iterator<Item = (InstanceId, RunningInstance)> {
         self.instances.values().filter(|it| it.is_running()).map(|it| {
             let cpu_milli = it.assignment.spec.as_ref().map_or(0, |it| it.run.resources.cpu_milli);
-            (it.id(), Runs { app: it.assignment.app.clone(), cpu_milli, adopted: it.adopted })
+            (it.id(), RunningInstance { app: it.assignment.app.clone(), cpu_milli, adopted: it.adopted })
         })
     }
 

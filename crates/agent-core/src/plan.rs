@@ -13,15 +13,15 @@
 //! A pod is treated as a unit. If one container exits, the others are stopped regardless of the desired state. If one
 //! was never created, the others are removed.
 
-use model::{End, EndKind, signal};
+use model::{Termination, TerminationKind, signal};
 
 /// The desired state of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wanted {
+pub enum DesiredState {
     /// It should be running.
     Run {
         /// It has already run or exited, so it must not be started.
-        over: bool,
+        has_run: bool,
     },
     /// It should be stopped and its container removed.
     Stop,
@@ -57,12 +57,12 @@ pub struct Exit {
     /// The first container of a pod to exit. Empty for an app.
     pub container: String,
     /// Other containers of the pod are still running and must be stopped.
-    pub rest: bool,
+    pub others_running: bool,
 }
 
 /// The next action on a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum ContainerAction {
     /// It is in the desired state, or its state is unknown.
     Nothing,
     /// Create and start it.
@@ -70,43 +70,48 @@ pub enum Next {
     /// Stop it gracefully.
     Stop,
     /// Save its diagnostics.
-    Keep,
+    SaveDiagnostics,
     /// Remove it.
     Remove,
 }
 
 /// Chooses the next action. `container` is `None` if the state is unknown, which never causes an action. `kept` is true
 /// if the diagnostics are saved or the container never ran.
-pub const fn next(wanted: Wanted, container: Option<&Container>, kept: bool) -> Next {
-    let Some(container) = container else { return Next::Nothing };
+pub const fn next(wanted: DesiredState, container: Option<&Container>, kept: bool) -> ContainerAction {
+    let Some(container) = container else { return ContainerAction::Nothing };
     match (wanted, container) {
-        (Wanted::Run { over: false }, Container::Absent | Container::Created) => Next::Start,
-        (Wanted::Run { over: true } | Wanted::Stop, Container::Created)
-        | (_, Container::Exited(Exit { rest: false, .. }))
+        (DesiredState::Run { has_run: false }, Container::Absent | Container::Created) => ContainerAction::Start,
+        (DesiredState::Run { has_run: true } | DesiredState::Stop, Container::Created)
+        | (_, Container::Exited(Exit { others_running: false, .. }))
             if !kept =>
         {
-            Next::Keep
+            ContainerAction::SaveDiagnostics
         }
         // Clean up the container left by a failed start.
         (_, Container::Created)
-        | (Wanted::Stop | Wanted::Run { over: false }, Container::Exited(Exit { rest: false, .. })) => Next::Remove,
-        (Wanted::Stop, Container::Running { .. }) | (_, Container::Exited(Exit { rest: true, .. })) => Next::Stop,
-        (Wanted::Run { .. }, Container::Running { .. } | Container::Exited(_)) | (_, Container::Absent) => {
-            Next::Nothing
+        | (
+            DesiredState::Stop | DesiredState::Run { has_run: false },
+            Container::Exited(Exit { others_running: false, .. }),
+        ) => ContainerAction::Remove,
+        (DesiredState::Stop, Container::Running { .. }) | (_, Container::Exited(Exit { others_running: true, .. })) => {
+            ContainerAction::Stop
+        }
+        (DesiredState::Run { .. }, Container::Running { .. } | Container::Exited(_)) | (_, Container::Absent) => {
+            ContainerAction::Nothing
         }
     }
 }
 
 /// Classifies an exit. `stopped` is true if the agent stopped the container.
-pub fn end_of(exit: &Exit, stopped: bool) -> End {
+pub fn classify_exit(exit: &Exit, stopped: bool) -> Termination {
     let (kind, mut message) = match exit.code {
-        _ if stopped => (EndKind::Killed, "stopped by Ekiden".to_owned()),
+        _ if stopped => (TerminationKind::Killed, "stopped by Ekiden".to_owned()),
         _ if exit.out_of_memory => {
-            (EndKind::OutOfMemory, "killed by the kernel: the container exceeded its memory limit".to_owned())
+            (TerminationKind::OutOfMemory, "killed by the kernel: the container exceeded its memory limit".to_owned())
         }
-        Some(0) => (EndKind::Finished, "exited with code 0".to_owned()),
-        Some(code) => (EndKind::Failed, format!("exited with code {code}{}", in_words(code))),
-        None => (EndKind::Failed, "exited with unknown status".to_owned()),
+        Some(0) => (TerminationKind::Finished, "exited with code 0".to_owned()),
+        Some(code) => (TerminationKind::Failed, format!("exited with code {code}{}", exit_code_hint(code))),
+        None => (TerminationKind::Failed, "exited with unknown status".to_owned()),
     };
     if !stopped && !exit.container.is_empty() {
         message = format!("container {}: {message}", exit.container);
@@ -114,11 +119,11 @@ pub fn end_of(exit: &Exit, stopped: bool) -> End {
     if !exit.error.is_empty() {
         message = format!("{message}: {}", exit.error);
     }
-    End { kind, exit_code: exit.code, message }
+    Termination { kind, exit_code: exit.code, message }
 }
 
 /// Describes the conventional meaning of an exit code.
-fn in_words(code: i64) -> String {
+fn exit_code_hint(code: i64) -> String {
     match (code, signal(code)) {
         (126, _) => " (the command cannot be executed)".to_owned(),
         (127, _) => " (the command was not found)".to_owned(),
@@ -133,17 +138,17 @@ mod tests {
 
     #[test]
     fn follows_decision_table() {
-        use Next::{Keep, Nothing, Remove, Start, Stop};
+        use ContainerAction::{Nothing, Remove, SaveDiagnostics, Start, Stop};
         let running = Container::Running { ip: None, ipv6: None };
         let exited = Container::Exited(Exit::default());
         let containers = [None, Some(&Container::Absent), Some(&Container::Created), Some(&running), Some(&exited)];
         for (wanted, kept, expect) in [
-            (Wanted::Run { over: false }, false, [Nothing, Start, Start, Nothing, Keep]),
-            (Wanted::Run { over: true }, false, [Nothing, Nothing, Keep, Nothing, Keep]),
-            (Wanted::Stop, false, [Nothing, Nothing, Keep, Stop, Keep]),
-            (Wanted::Run { over: false }, true, [Nothing, Start, Start, Nothing, Remove]),
-            (Wanted::Run { over: true }, true, [Nothing, Nothing, Remove, Nothing, Nothing]),
-            (Wanted::Stop, true, [Nothing, Nothing, Remove, Stop, Remove]),
+            (DesiredState::Run { has_run: false }, false, [Nothing, Start, Start, Nothing, SaveDiagnostics]),
+            (DesiredState::Run { has_run: true }, false, [Nothing, Nothing, SaveDiagnostics, Nothing, SaveDiagnostics]),
+            (DesiredState::Stop, false, [Nothing, Nothing, SaveDiagnostics, Stop, SaveDiagnostics]),
+            (DesiredState::Run { has_run: false }, true, [Nothing, Start, Start, Nothing, Remove]),
+            (DesiredState::Run { has_run: true }, true, [Nothing, Nothing, Remove, Nothing, Nothing]),
+            (DesiredState::Stop, true, [Nothing, Nothing, Remove, Stop, Remove]),
         ] {
             assert_eq!(containers.map(|it| next(wanted, it, kept)), expect, "{wanted:?}, kept: {kept}");
         }
@@ -151,32 +156,32 @@ mod tests {
 
     #[test]
     fn stops_pod_when_one_container_exits() {
-        let exit = Exit { code: Some(3), container: "log".into(), rest: true, ..Exit::default() };
+        let exit = Exit { code: Some(3), container: "log".into(), others_running: true, ..Exit::default() };
         let pod = Container::Exited(exit.clone());
-        for wanted in [Wanted::Run { over: false }, Wanted::Run { over: true }, Wanted::Stop] {
-            assert_eq!(next(wanted, Some(&pod), false), Next::Stop, "{wanted:?}");
+        for wanted in [DesiredState::Run { has_run: false }, DesiredState::Run { has_run: true }, DesiredState::Stop] {
+            assert_eq!(next(wanted, Some(&pod), false), ContainerAction::Stop, "{wanted:?}");
         }
-        assert_eq!(end_of(&exit, false).message, "container log: exited with code 3");
-        assert_eq!(end_of(&exit, true).message, "stopped by Ekiden");
+        assert_eq!(classify_exit(&exit, false).message, "container log: exited with code 3");
+        assert_eq!(classify_exit(&exit, true).message, "stopped by Ekiden");
     }
 
     #[test]
     fn describes_exits() {
         let exit = |code, out_of_memory| Exit { code, out_of_memory, ..Exit::default() };
         for (exit, stopped, kind, message) in [
-            (exit(Some(0), false), false, EndKind::Finished, "exited with code 0"),
-            (exit(Some(3), false), false, EndKind::Failed, "exited with code 3"),
-            (exit(Some(137), false), false, EndKind::Failed, "exited with code 137 (signal KILL)"),
+            (exit(Some(0), false), false, TerminationKind::Finished, "exited with code 0"),
+            (exit(Some(3), false), false, TerminationKind::Failed, "exited with code 3"),
+            (exit(Some(137), false), false, TerminationKind::Failed, "exited with code 137 (signal KILL)"),
             (
                 exit(Some(137), true),
                 false,
-                EndKind::OutOfMemory,
+                TerminationKind::OutOfMemory,
                 "killed by the kernel: the container exceeded its memory limit",
             ),
-            (exit(Some(143), false), true, EndKind::Killed, "stopped by Ekiden"),
-            (exit(None, false), false, EndKind::Failed, "exited with unknown status"),
+            (exit(Some(143), false), true, TerminationKind::Killed, "stopped by Ekiden"),
+            (exit(None, false), false, TerminationKind::Failed, "exited with unknown status"),
         ] {
-            let end = end_of(&exit, stopped);
+            let end = classify_exit(&exit, stopped);
             assert_eq!((end.kind, end.message.as_str(), end.exit_code), (kind, message, exit.code));
         }
     }

@@ -7,15 +7,15 @@
 //! | all are running | running |
 //! | otherwise (some not created or not started) | created |
 
-use super::{Container, Exit, Listed, Listing, Maker};
+use super::{Container, ContainerOrigin, Exit, ListedContainer, ListedState};
 use model::InstanceId;
 use std::collections::BTreeMap;
 
 /// One container of an instance, identified by its labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct InstanceContainer {
     /// Its role in the instance.
-    pub role: Role,
+    pub role: ContainerRole,
     /// Its state. The exit status may be unknown.
     pub container: Container,
     /// Its exit time from Docker (RFC 3339, UTC). Empty if it has not exited or the time is unknown.
@@ -24,7 +24,7 @@ pub struct Part {
 
 /// A container's role in its instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum ContainerRole {
     /// The only container of an app.
     Sole,
     /// The container that holds a pod's shared network.
@@ -37,8 +37,8 @@ pub enum Role {
 }
 
 /// Combines the states of an instance's containers.
-pub fn fold(parts: &[Part]) -> Container {
-    if let Some(sole) = parts.iter().find(|it| it.role == Role::Sole) {
+pub fn fold(parts: &[InstanceContainer]) -> Container {
+    if let Some(sole) = parts.iter().find(|it| it.role == ContainerRole::Sole) {
         return sole.container.clone();
     }
     if parts.iter().all(|it| it.container == Container::Absent) {
@@ -46,31 +46,31 @@ pub fn fold(parts: &[Part]) -> Container {
     }
     let mut network = &Container::Absent;
     let mut expected: &[String] = &[];
-    let mut members: Vec<(&str, &Part)> = Vec::new();
+    let mut members: Vec<(&str, &InstanceContainer)> = Vec::new();
     for part in parts {
         match &part.role {
-            Role::Sole => {}
-            Role::Network { members } => (network, expected) = (&part.container, members),
-            Role::Member(name) => members.push((name, part)),
+            ContainerRole::Sole => {}
+            ContainerRole::Network { members } => (network, expected) = (&part.container, members),
+            ContainerRole::Member(name) => members.push((name, part)),
         }
     }
     let is_running = |it: &Container| matches!(it, Container::Running { .. });
-    let rest = parts.iter().any(|it| is_running(&it.container));
+    let others_running = parts.iter().any(|it| is_running(&it.container));
     let mut ended: Vec<_> = members.iter().filter(|it| matches!(it.1.container, Container::Exited(_))).collect();
-    ended.sort_by_key(|it| moment(&it.1.ended_at));
+    ended.sort_by_key(|it| timestamp_sort_key(&it.1.ended_at));
     if let Some((name, part)) = ended.first()
         && let Container::Exited(exit) = &part.container
     {
-        return Container::Exited(Exit { container: (*name).to_owned(), rest, ..exit.clone() });
+        return Container::Exited(Exit { container: (*name).to_owned(), others_running, ..exit.clone() });
     }
     match network {
         Container::Exited(exit) => {
             let error = "the pod's network container exited".to_owned();
-            Container::Exited(Exit { error, rest, ..exit.clone() })
+            Container::Exited(Exit { error, others_running, ..exit.clone() })
         }
-        Container::Absent if rest => {
+        Container::Absent if others_running => {
             let error = "the pod's network container is gone".to_owned();
-            Container::Exited(Exit { error, rest, ..Exit::default() })
+            Container::Exited(Exit { error, others_running, ..Exit::default() })
         }
         Container::Running { .. }
             if expected
@@ -84,25 +84,25 @@ pub fn fold(parts: &[Part]) -> Container {
 }
 
 /// Combines Docker's container list into one entry per instance.
-pub fn fold_list(parts: Vec<(InstanceId, Maker, Part)>) -> Vec<Listed> {
-    let mut instances: BTreeMap<InstanceId, (Maker, Vec<Part>)> = BTreeMap::new();
-    for (instance, maker, part) in parts {
-        instances.entry(instance).or_insert_with(|| (maker, Vec::new())).1.push(part);
+pub fn fold_list(parts: Vec<(InstanceId, ContainerOrigin, InstanceContainer)>) -> Vec<ListedContainer> {
+    let mut instances: BTreeMap<InstanceId, (ContainerOrigin, Vec<InstanceContainer>)> = BTreeMap::new();
+    for (instance, origin, part) in parts {
+        instances.entry(instance).or_insert_with(|| (origin, Vec::new())).1.push(part);
     }
-    let listed = |(instance, (maker, parts)): (InstanceId, (Maker, Vec<Part>))| {
+    let listed = |(instance, (origin, parts)): (InstanceId, (ContainerOrigin, Vec<InstanceContainer>))| {
         let listing = match fold(&parts) {
             Container::Absent => return None,
-            Container::Created => Listing::Created,
-            Container::Running { ip, ipv6 } => Listing::Running { ip, ipv6 },
-            Container::Exited(_) => Listing::Ended,
+            Container::Created => ListedState::Created,
+            Container::Running { ip, ipv6 } => ListedState::Running { ip, ipv6 },
+            Container::Exited(_) => ListedState::Exited,
         };
-        Some(Listed { instance, listing, maker })
+        Some(ListedContainer { instance, listing, origin })
     };
     instances.into_iter().filter_map(listed).collect()
 }
 
 /// Returns a sort key for a Docker timestamp, which omits trailing zeros in the fraction. Unknown times sort last.
-fn moment(text: &str) -> (bool, &str, u64) {
+fn timestamp_sort_key(text: &str) -> (bool, &str, u64) {
     let text = text.trim_end_matches('Z');
     let (seconds, fraction) = text.split_once('.').unwrap_or((text, ""));
     let padded: String = fraction.chars().chain(std::iter::repeat('0')).take(9).collect();
@@ -122,21 +122,21 @@ mod tests {
         Container::Exited(Exit { code: Some(code), ..Exit::default() })
     }
 
-    fn network(container: Container) -> Part {
-        let role = Role::Network { members: vec!["web".into(), "log".into()] };
-        Part { role, container, ended_at: String::new() }
+    fn network(container: Container) -> InstanceContainer {
+        let role = ContainerRole::Network { members: vec!["web".into(), "log".into()] };
+        InstanceContainer { role, container, ended_at: String::new() }
     }
 
-    fn member(name: &str, container: Container) -> Part {
-        Part { role: Role::Member(name.into()), container, ended_at: String::new() }
+    fn member(name: &str, container: Container) -> InstanceContainer {
+        InstanceContainer { role: ContainerRole::Member(name.into()), container, ended_at: String::new() }
     }
 
     #[test]
     fn pod_runs_when_all_run_and_exits_when_one_does() {
         use Container::{Absent, Created};
-        let ended = |container: &str, code: Option<i64>, error: &str, rest: bool| {
+        let ended = |container: &str, code: Option<i64>, error: &str, others_running: bool| {
             let (container, error) = (container.to_owned(), error.to_owned());
-            Container::Exited(Exit { code, error, container, rest, ..Exit::default() })
+            Container::Exited(Exit { code, error, container, others_running, ..Exit::default() })
         };
         let up = || running("172.17.0.2");
         let no_network = "the pod's network container is gone";
@@ -144,7 +144,7 @@ mod tests {
         for (what, parts, expect) in [
             ("nothing", vec![], Absent),
             ("all of it gone", vec![network(Absent), member("web", Absent)], Absent),
-            ("an app", vec![Part { role: Role::Sole, ..network(exited(3)) }], exited(3)),
+            ("an app", vec![InstanceContainer { role: ContainerRole::Sole, ..network(exited(3)) }], exited(3)),
             ("all run", vec![network(up()), member("log", running("")), member("web", running(""))], up()),
             ("half made", vec![network(Created)], Created),
             ("one is not made", vec![network(up()), member("web", running(""))], Created),
@@ -184,7 +184,7 @@ mod tests {
             ("2026-11-21T09:00:00Z", "2026-11-21T08:59:59.9Z", "log"),
             ("", "2026-11-21T08:59:59.9Z", "log"),
         ] {
-            let at = |name, ended_at: &str| Part { ended_at: ended_at.into(), ..member(name, exited(1)) };
+            let at = |name, ended_at: &str| InstanceContainer { ended_at: ended_at.into(), ..member(name, exited(1)) };
             let Container::Exited(exit) = fold(&[network(exited(137)), at("web", web), at("log", log)]) else {
                 panic!("expected an exit")
             };
@@ -195,7 +195,7 @@ mod tests {
     #[test]
     fn lists_each_instance_once() {
         let id = |n| InstanceId::derive(ClusterId(7), 1, n);
-        let sole = |container| Part { role: Role::Sole, ..network(container) };
+        let sole = |container| InstanceContainer { role: ContainerRole::Sole, ..network(container) };
         let parts = vec![
             (id(1), member("web", running(""))),
             (id(2), sole(exited(0))),
@@ -203,9 +203,12 @@ mod tests {
             (id(1), member("log", running(""))),
             (id(3), sole(Container::Created)),
         ];
-        let parts = parts.into_iter().map(|(id, part)| (id, Maker::default(), part)).collect();
-        let listing = |n, listing| Listed { instance: id(n), listing, maker: Maker::default() };
-        let pod = Listing::Running { ip: Some("172.17.0.2".into()), ipv6: None };
-        assert_eq!(fold_list(parts), [listing(1, pod), listing(2, Listing::Ended), listing(3, Listing::Created)]);
+        let parts = parts.into_iter().map(|(id, part)| (id, ContainerOrigin::default(), part)).collect();
+        let listing = |n, listing| ListedContainer { instance: id(n), listing, origin: ContainerOrigin::default() };
+        let pod = ListedState::Running { ip: Some("172.17.0.2".into()), ipv6: None };
+        assert_eq!(
+            fold_list(parts),
+            [listing(1, pod), listing(2, ListedState::Exited), listing(3, ListedState::Created)]
+        );
     }
 }

@@ -7,55 +7,55 @@
 use model::{Readiness, ReadinessCheck, ReadinessResponse, Timestamp};
 
 /// Delay after the first failed probe. Doubles after each failure.
-const FIRST_PAUSE_MS: u64 = 100;
+const FIRST_RETRY_MS: u64 = 100;
 
 /// How long to wait for a result after a probe's deadline before discarding the probe.
-const ANSWER_MARGIN_MS: u64 = 5_000;
+const RESULT_MARGIN_MS: u64 = 5_000;
 
 /// The readiness check of a running instance that is not ready yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Asking {
+pub(super) struct ReadinessProber {
     spec: ReadinessCheck,
     due: Timestamp,
-    asked_until: Option<Timestamp>,
+    deadline: Option<Timestamp>,
     pause_ms: u64,
 }
 
-impl Asking {
+impl ReadinessProber {
     pub(super) fn new(spec: &ReadinessCheck, now: Timestamp) -> Self {
-        Self { spec: spec.clone(), due: now, asked_until: None, pause_ms: FIRST_PAUSE_MS }
+        Self { spec: spec.clone(), due: now, deadline: None, pause_ms: FIRST_RETRY_MS }
     }
 
     pub(super) const fn spec(&self) -> &ReadinessCheck {
         &self.spec
     }
 
-    /// Returns whether a probe is due. If so, it stays in progress until [`Asking::answered`].
+    /// Returns whether a probe is due. If so, it stays in progress until [`ReadinessProber::record`].
     pub(super) fn is_due(&mut self, now: Timestamp) -> bool {
-        if self.asked_until.is_some_and(|until| now > until) {
-            self.asked_until = None;
+        if self.deadline.is_some_and(|until| now > until) {
+            self.deadline = None;
         }
-        let due = self.asked_until.is_none() && self.due <= now;
+        let due = self.deadline.is_none() && self.due <= now;
         if due {
-            self.asked_until = Some(now.plus_ms(self.spec.timeout_ms + ANSWER_MARGIN_MS));
+            self.deadline = Some(now.plus_ms(self.spec.timeout_ms + RESULT_MARGIN_MS));
             self.due = now.plus_ms(self.spec.interval_ms.max(1));
         }
         due
     }
 
-    /// Returns when [`Asking::is_due`] must be called next.
+    /// Returns when [`ReadinessProber::is_due`] must be called next.
     pub(super) fn wake_at(&self) -> Timestamp {
-        self.asked_until.map_or(self.due, |until| until.plus_ms(1))
+        self.deadline.map_or(self.due, |until| until.plus_ms(1))
     }
 
     /// Records a result and returns the new readiness. `Err` keeps the previous response for display.
-    pub(super) fn answered(
+    pub(super) fn record(
         &mut self,
         answer: Result<ReadinessResponse, String>,
         before: &Readiness,
         now: Timestamp,
     ) -> Readiness {
-        self.asked_until = None;
+        self.deadline = None;
         self.due = self.due.min(now.plus_ms(self.pause_ms));
         self.pause_ms = self.pause_ms.saturating_mul(2);
         let ready = before.ready || answer.as_ref().is_ok_and(|it| self.spec.codes.contains(&it.status));
@@ -100,23 +100,26 @@ mod tests {
             (false, Ok(response(500)), false, None),
             (false, away(), false, None),
         ] {
-            let found = Asking::new(&check(keep), START).answered(answer.clone(), &before, START);
+            let found = ReadinessProber::new(&check(keep), START).record(answer.clone(), &before, START);
             assert_eq!(found, Readiness { ready, response: kept.map(Box::new) }, "{keep} {answer:?}");
         }
         let ready = Readiness { ready: true, response: None };
-        assert!(Asking::new(&check(false), START).answered(away(), &ready, START).ready, "once ready, always ready");
+        assert!(
+            ReadinessProber::new(&check(false), START).record(away(), &ready, START).ready,
+            "once ready, always ready"
+        );
     }
 
     #[test]
     fn probes_immediately_then_backs_off_to_interval() {
-        let mut asking = Asking::new(&check(false), START);
+        let mut asking = ReadinessProber::new(&check(false), START);
         let mut asked = Vec::new();
         let mut now = START;
         while now <= START.plus_ms(9_000) {
             if asking.is_due(now) {
                 asked.push(now.since_ms(START));
                 assert!(!asking.is_due(now), "one probe at a time");
-                asking.answered(Err("refused".into()), &Readiness::default(), now);
+                asking.record(Err("refused".into()), &Readiness::default(), now);
             }
             now = asking.wake_at();
         }
@@ -125,10 +128,10 @@ mod tests {
 
     #[test]
     fn retries_lost_probe() {
-        let mut asking = Asking::new(&check(false), START);
+        let mut asking = ReadinessProber::new(&check(false), START);
         assert!(asking.is_due(START));
         let again = asking.wake_at();
-        assert!(again > START.plus_ms(1_000 + ANSWER_MARGIN_MS));
+        assert!(again > START.plus_ms(1_000 + RESULT_MARGIN_MS));
         assert!(asking.is_due(again));
     }
 }

@@ -1,12 +1,12 @@
 //! Builds reports for the scheduler. Only the latest state of each instance is sent; nothing is queued.
 
-use model::protocol::{Observation, Seen};
-use model::protocol::{bound_observation, weight};
+use model::protocol::{Observation, ObservedState};
+use model::protocol::{estimated_size, limit_observation};
 use model::{InstanceId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A report that is not acknowledged in this time is assumed lost with its leader.
-const ACKNOWLEDGED_WITHIN_MS: u64 = 10_000;
+const ACK_TIMEOUT_MS: u64 = 10_000;
 
 /// Maximum observations per report. The rest go in the next one.
 const MAX_OBSERVATIONS: usize = 1_000;
@@ -20,15 +20,15 @@ pub(super) struct Reporter {
     connected: bool,
     sequence: u64,
     /// The report in flight. There is only one at a time, so later changes are batched.
-    awaited: Option<(u64, Timestamp)>,
-    told: BTreeMap<InstanceId, Observation>,
+    in_flight: Option<(u64, Timestamp)>,
+    sent: BTreeMap<InstanceId, Observation>,
     pending: BTreeSet<InstanceId>,
     /// Reservations whose volumes were destroyed. Reported until acknowledged.
     destroyed: BTreeSet<InstanceId>,
     /// The destroyed reservations in the report in flight.
-    told_destroyed: Vec<InstanceId>,
+    sent_destroyed: Vec<InstanceId>,
     /// The exited instances in the report in flight.
-    told_ends: Vec<InstanceId>,
+    sent_exits: Vec<InstanceId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,30 +62,30 @@ impl Reporter {
     }
 
     pub(super) fn forget(&mut self, instance: InstanceId) {
-        self.told.remove(&instance);
+        self.sent.remove(&instance);
         self.pending.remove(&instance);
     }
 
     /// Handles an acknowledgement. Returns the instances whose exits were in the report.
     pub(super) fn acknowledged(&mut self, sequence: u64) -> Vec<InstanceId> {
-        if self.awaited.is_none_or(|(awaited, _)| awaited > sequence) {
+        if self.in_flight.is_none_or(|(awaited, _)| awaited > sequence) {
             return Vec::new();
         }
-        self.awaited = None;
-        for reservation in std::mem::take(&mut self.told_destroyed) {
+        self.in_flight = None;
+        for reservation in std::mem::take(&mut self.sent_destroyed) {
             self.destroyed.remove(&reservation);
         }
-        std::mem::take(&mut self.told_ends)
+        std::mem::take(&mut self.sent_exits)
     }
 
     /// Whether a report was lost.
     pub(super) fn is_overdue(&self, now: Timestamp) -> bool {
-        self.awaited.is_some_and(|(_, until)| until <= now)
+        self.in_flight.is_some_and(|(_, until)| until <= now)
     }
 
     /// Returns when the report in flight becomes overdue.
     pub(super) fn wake_at(&self) -> Option<Timestamp> {
-        self.awaited.map(|(_, until)| until)
+        self.in_flight.map(|(_, until)| until)
     }
 
     /// Returns the next report, if there are changes and none is in flight.
@@ -94,21 +94,21 @@ impl Reporter {
         observe: impl Fn(InstanceId) -> Option<Observation>,
         now: Timestamp,
     ) -> Option<Report> {
-        if !self.connected || self.awaited.is_some() {
+        if !self.connected || self.in_flight.is_some() {
             return None;
         }
         let (mut observations, mut bytes) = (Vec::new(), 0);
         while observations.len() < MAX_OBSERVATIONS && bytes < MAX_BYTES {
             let Some(instance) = self.pending.pop_first() else { break };
             let observation = observe(instance).map(|mut it| {
-                bound_observation(&mut it);
+                limit_observation(&mut it);
                 it
             });
             if let Some(observation) = observation
-                && self.told.get(&instance) != Some(&observation)
+                && self.sent.get(&instance) != Some(&observation)
             {
-                bytes += weight(&observation);
-                self.told.insert(instance, observation.clone());
+                bytes += estimated_size(&observation);
+                self.sent.insert(instance, observation.clone());
                 observations.push(observation);
             }
         }
@@ -116,10 +116,10 @@ impl Reporter {
             return None;
         }
         self.sequence += 1;
-        self.awaited = Some((self.sequence, now.plus_ms(ACKNOWLEDGED_WITHIN_MS)));
-        self.told_destroyed = self.destroyed.iter().copied().collect();
-        let ends = observations.iter().filter(|it| matches!(it.seen, Seen::Ended(_)));
-        self.told_ends = ends.map(|it| it.instance).collect();
-        Some(Report { sequence: self.sequence, observations, destroyed: self.told_destroyed.clone() })
+        self.in_flight = Some((self.sequence, now.plus_ms(ACK_TIMEOUT_MS)));
+        self.sent_destroyed = self.destroyed.iter().copied().collect();
+        let ends = observations.iter().filter(|it| matches!(it.seen, ObservedState::Ended(_)));
+        self.sent_exits = ends.map(|it| it.instance).collect();
+        Some(Report { sequence: self.sequence, observations, destroyed: self.sent_destroyed.clone() })
     }
 }

@@ -39,22 +39,22 @@ pub fn dir_name(text: &str) -> String {
 
 /// How to prepare a persistent volume's directory for an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum VolumeDirAction {
     /// It exists.
     Use,
     /// It never existed, so create it.
-    Make,
+    Create,
     /// It existed and is now missing: the data is lost or its disk is not mounted. An instance must not silently start
     /// on an empty volume.
     Lost,
 }
 
 /// Decides how to prepare a persistent volume's directory. `made` is true if the agent has a record of creating it.
-pub const fn fate(made: bool, is_there: bool) -> Fate {
+pub const fn volume_dir_action(made: bool, is_there: bool) -> VolumeDirAction {
     match (made, is_there) {
-        (_, true) => Fate::Use,
-        (false, false) => Fate::Make,
-        (true, false) => Fate::Lost,
+        (_, true) => VolumeDirAction::Use,
+        (false, false) => VolumeDirAction::Create,
+        (true, false) => VolumeDirAction::Lost,
     }
 }
 
@@ -97,10 +97,13 @@ mod tests {
 
     #[test]
     fn does_not_recreate_lost_volume() {
-        for (made, is_there, expect) in
-            [(false, false, Fate::Make), (false, true, Fate::Use), (true, true, Fate::Use), (true, false, Fate::Lost)]
-        {
-            assert_eq!(fate(made, is_there), expect);
+        for (made, is_there, expect) in [
+            (false, false, VolumeDirAction::Create),
+            (false, true, VolumeDirAction::Use),
+            (true, true, VolumeDirAction::Use),
+            (true, false, VolumeDirAction::Lost),
+        ] {
+            assert_eq!(volume_dir_action(made, is_there), expect);
         }
     }
 }

@@ -4,9 +4,9 @@
 mod image_gc;
 mod resources;
 
-use crate::fetch::{self, FetchConfig, Reach};
+use crate::fetch::{self, AllowedNetworks, FetchConfig};
 use consul_agent::{ClientCertificate, Config as ConsulConfig};
-use model::{BY_GRANT, Grants, NodeId, PortRange, Resources};
+use model::{Grants, NodeId, PortRange, RESTRICTED_PARAMETERS, Resources};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs, UdpSocket};
@@ -62,7 +62,7 @@ pub struct Args {
     /// The store for app data snapshots.
     pub data: store::Args,
     /// Retention of failure diagnostics.
-    pub evidence: EvidenceArgs,
+    pub evidence: DiagnosticsArgs,
     /// The local Consul agent.
     pub consul: ConsulArgs,
 }
@@ -126,7 +126,7 @@ pub struct FetchArgs {
 /// Retention of failure diagnostics: the exit details and last log lines of exited instances.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct EvidenceArgs {
+pub struct DiagnosticsArgs {
     /// Retention in hours. Defaults to 24.
     pub keep_h: Option<u64>,
     /// The limit per app in MiB, applied separately to diagnostics and to logs. Defaults to 64.
@@ -193,7 +193,7 @@ pub struct Config {
     /// The store for app data snapshots.
     pub data: store::Config,
     /// Retention of failure diagnostics.
-    pub evidence: EvidenceConfig,
+    pub diagnostics: DiagnosticsConfig,
     /// The local Consul agent, if configured.
     pub consul: Option<ConsulConfig>,
     /// The delay between deregistering an instance and sending its stop signal.
@@ -205,7 +205,7 @@ pub struct Config {
 pub enum ConfigError {
     /// A key has an invalid value.
     #[error("{key}: {problem}")]
-    Bad {
+    Invalid {
         /// The key, as written in the file.
         key: String,
         /// The reason.
@@ -217,13 +217,13 @@ pub enum ConfigError {
 const LOG_MIB: std::ops::RangeInclusive<u64> = 1..=1_048_576;
 
 /// Valid diagnostics retention: one hour to one year.
-const EVIDENCE_HOURS: std::ops::RangeInclusive<u64> = 1..=8_784;
+const DIAGNOSTICS_HOURS: std::ops::RangeInclusive<u64> = 1..=8_784;
 
 /// Valid diagnostics size limits per app. The minimum holds several consecutive exits.
-const EVIDENCE_MIB: std::ops::RangeInclusive<u64> = 1..=1_048_576;
+const DIAGNOSTICS_MIB: std::ops::RangeInclusive<u64> = 1..=1_048_576;
 
 fn bad(key: impl Into<String>, problem: impl Into<String>) -> ConfigError {
-    ConfigError::Bad { key: key.into(), problem: problem.into() }
+    ConfigError::Invalid { key: key.into(), problem: problem.into() }
 }
 
 impl Args {
@@ -261,7 +261,7 @@ impl Args {
         }
         let grants = self.parameters_allowed.map_or_else(Grants::default, |it| Grants(it.into_iter().collect()));
         if let Some(entry) = grants.0.iter().find(|it| !Grants::is_known(it)) {
-            let known: Vec<&str> = BY_GRANT.iter().map(|(name, _)| *name).collect();
+            let known: Vec<&str> = RESTRICTED_PARAMETERS.iter().map(|(name, _)| *name).collect();
             let known = known.join(", ");
             return Err(bad("parameters_allowed", format!("'{entry}' is not one of network=host, {known}")));
         }
@@ -295,7 +295,7 @@ impl Args {
             drain: Duration::from_millis(self.consul.drain_ms.unwrap_or(250)),
             fetch: self.fetch.check()?,
             data: self.data.check(&snapshots).map_err(|(key, why)| bad(format!("data.{key}"), why))?,
-            evidence: self.evidence.check()?,
+            diagnostics: self.evidence.check()?,
             consul: self.consul.check()?,
             name: NodeId::new(&name),
             servers: self.servers,
@@ -325,10 +325,10 @@ impl DockerArgs {
 
 impl FetchArgs {
     fn check(self) -> Result<FetchConfig, ConfigError> {
-        let reach = match self.reach.as_deref() {
-            None | Some("public") => Reach::Public,
-            Some("private") => Reach::Private,
-            Some("any") => Reach::Any,
+        let allowed_networks = match self.reach.as_deref() {
+            None | Some("public") => AllowedNetworks::Public,
+            Some("private") => AllowedNetworks::Private,
+            Some("any") => AllowedNetworks::Any,
             Some(it) => return Err(bad("fetch.reach", format!("'{it}' must be public, private or any"))),
         };
         for uri in &self.uris {
@@ -343,14 +343,14 @@ impl FetchArgs {
             }
         }
         if let Some(file) = &self.ca_file {
-            fetch::authorities(file).map_err(|problem| bad("fetch.ca_file", problem))?;
+            fetch::load_ca_file(file).map_err(|problem| bad("fetch.ca_file", problem))?;
         }
         let mib = |it: Option<u64>, default: u64| it.unwrap_or(default).saturating_mul(1 << 20);
         Ok(FetchConfig {
             enabled: self.enabled,
             uris: self.uris,
             files: self.files,
-            reach,
+            allowed_networks,
             ca_file: self.ca_file,
             max_bytes: mib(self.max_mib, 1024),
             timeout: Duration::from_secs(self.timeout_s.unwrap_or(300)),
@@ -361,23 +361,24 @@ impl FetchArgs {
 
 /// Retention limits for failure diagnostics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EvidenceConfig {
+pub struct DiagnosticsConfig {
     /// The maximum age.
-    pub keep: Duration,
+    pub retention: Duration,
     /// The size limit per app in bytes. The oldest records are removed first.
     pub app_bytes: u64,
 }
 
-impl EvidenceArgs {
-    fn check(&self) -> Result<EvidenceConfig, ConfigError> {
+impl DiagnosticsArgs {
+    fn check(&self) -> Result<DiagnosticsConfig, ConfigError> {
         let (hours, mib) = (self.keep_h.unwrap_or(24), self.app_mib.unwrap_or(64));
-        for (key, value, range) in [("evidence.keep_h", hours, EVIDENCE_HOURS), ("evidence.app_mib", mib, EVIDENCE_MIB)]
+        for (key, value, range) in
+            [("evidence.keep_h", hours, DIAGNOSTICS_HOURS), ("evidence.app_mib", mib, DIAGNOSTICS_MIB)]
         {
             if !range.contains(&value) {
                 return Err(bad(key, format!("must be from {} to {}", range.start(), range.end())));
             }
         }
-        Ok(EvidenceConfig { keep: Duration::from_hours(hours), app_bytes: mib << 20 })
+        Ok(DiagnosticsConfig { retention: Duration::from_hours(hours), app_bytes: mib << 20 })
     }
 }
 
@@ -536,7 +537,7 @@ mod tests {
             ("servers = ['a:1']\n[consul]\naddress = 'https://x'\nkey_file = '/k'", "consul.cert_file"),
             ("servers = ['a:1']\n[consul]\naddress = 'http://x'\ncert_file = '/c'\nkey_file = '/k'", "consul.address"),
         ] {
-            let ConfigError::Bad { key: found, .. } = args(text).check().unwrap_err();
+            let ConfigError::Invalid { key: found, .. } = args(text).check().unwrap_err();
             assert_eq!(found, key, "{text}");
         }
         assert!(toml::from_str::<Args>("servres = []").is_err(), "unknown keys are rejected");

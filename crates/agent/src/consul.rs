@@ -7,20 +7,20 @@
 use crate::metrics::Metrics;
 use agent_core::Input;
 use link::causes::with_causes;
-use model::catalog::{Difference, META_AGAIN, Owner, Service, Wish, Writer, diff, other_writers};
+use model::catalog::{DesiredServices, META_REWRITE, Owner, Service, ServiceDiff, Writer, diff, other_writers};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
 /// The resync interval, within which outside changes to our registrations are repaired.
-const COMPARE_EVERY: Duration = Duration::from_secs(15);
+const RESYNC_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The first retry delay. It doubles up to [`AGAIN_MAX`].
-const AGAIN: Duration = Duration::from_millis(250);
+/// The first retry delay. It doubles up to [`RETRY_DELAY_MAX`].
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// The longest retry delay, which bounds how long a recovery goes unnoticed.
-const AGAIN_MAX: Duration = Duration::from_secs(5);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// After this many failed writes, Consul is assumed to be down and the rest wait for the next attempt.
 const MAX_FAILURES: usize = 3;
@@ -55,7 +55,7 @@ pub trait Registry: Send + Sync + 'static {
 
 /// The desired registrations at one point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Order {
+pub struct SyncRequest {
     /// Increases with each request.
     pub revision: u64,
     /// The assignment generation that it is based on.
@@ -63,29 +63,29 @@ pub struct Order {
     /// The owner of the registrations.
     pub owner: Owner,
     /// The services to register.
-    pub wish: Wish,
+    pub desired: DesiredServices,
 }
 
 /// Keeps the registry in sync with the latest request until the channel closes. Reports each success or failure.
-pub(crate) async fn keep<R: Registry>(
+pub(crate) async fn sync_loop<R: Registry>(
     registry: R,
-    mut orders: watch::Receiver<Option<Order>>,
-    answers: mpsc::UnboundedSender<Input>,
+    mut orders: watch::Receiver<Option<SyncRequest>>,
+    responses: mpsc::UnboundedSender<Input>,
     metrics: Metrics,
 ) {
-    let mut tokens = Tokens::new();
+    let mut tokens = TokenBucket::new();
     let mut failures = 0u32;
     let mut written = BTreeSet::new();
     loop {
         let order = orders.borrow_and_update().clone();
-        let mut next = Instant::now() + COMPARE_EVERY;
+        let mut next = Instant::now() + RESYNC_INTERVAL;
         if let Some(order) = order {
-            let reconciled = match look(&registry, &metrics).await {
+            let reconciled = match list_services(&registry, &metrics).await {
                 Ok(registered) => {
                     let writers: BTreeSet<Writer> = other_writers(&registered, &order.owner);
                     if written != writers {
                         written.clone_from(&writers);
-                        let _ = answers.send(Input::Written { writers });
+                        let _ = responses.send(Input::ConsulWriters { writers });
                     }
                     reconcile(&registry, &registered, &order, &mut tokens, &orders, &metrics).await
                 }
@@ -97,7 +97,7 @@ pub(crate) async fn keep<R: Registry>(
                         tracing::info!("Consul is available again");
                     }
                     failures = 0;
-                    let _ = answers.send(Input::Published { revision: order.revision });
+                    let _ = responses.send(Input::Published { revision: order.revision });
                 }
                 // Superseded by a newer request.
                 Ok(false) => continue,
@@ -105,8 +105,8 @@ pub(crate) async fn keep<R: Registry>(
                     if failures == 0 {
                         tracing::warn!(%error, "cannot update Consul; retrying");
                     }
-                    let _ = answers.send(Input::PublishFailed { reason: error.to_string() });
-                    next = Instant::now() + AGAIN.saturating_mul(1 << failures.min(10)).min(AGAIN_MAX);
+                    let _ = responses.send(Input::PublishFailed { reason: error.to_string() });
+                    next = Instant::now() + RETRY_DELAY.saturating_mul(1 << failures.min(10)).min(RETRY_DELAY_MAX);
                     failures = failures.saturating_add(1);
                 }
             }
@@ -118,7 +118,7 @@ pub(crate) async fn keep<R: Registry>(
     }
 }
 
-async fn look<R: Registry>(registry: &R, metrics: &Metrics) -> Result<Vec<Service>, Error> {
+async fn list_services<R: Registry>(registry: &R, metrics: &Metrics) -> Result<Vec<Service>, Error> {
     let registered = registry.list().await;
     metrics.consul("list", registered.is_ok());
     registered
@@ -131,16 +131,16 @@ async fn look<R: Registry>(registry: &R, metrics: &Metrics) -> Result<Vec<Servic
 async fn reconcile<R: Registry>(
     registry: &R,
     registered: &[Service],
-    order: &Order,
-    tokens: &mut Tokens,
-    orders: &watch::Receiver<Option<Order>>,
+    order: &SyncRequest,
+    tokens: &mut TokenBucket,
+    orders: &watch::Receiver<Option<SyncRequest>>,
     metrics: &Metrics,
 ) -> Result<bool, Error> {
     // Leave entries from a newer writer alone, even if they are not in the catalog yet.
-    let Order { wish, owner, generation, .. } = order;
-    let is_newer = |it: &&Service| it.rev() > if it.is_of(owner) { *generation } else { wish.gone.as_of };
+    let SyncRequest { desired, owner, generation, .. } = order;
+    let is_newer = |it: &&Service| it.rev() > if it.is_owned_by(owner) { *generation } else { desired.gone.as_of };
     let newer: BTreeSet<&str> = registered.iter().filter(is_newer).map(|it| it.id.as_str()).collect();
-    let mut difference = diff(wish, registered, owner, *generation);
+    let mut difference = diff(desired, registered, owner, *generation);
     for _ in 0..2 {
         if !write(registry, &difference, tokens, orders, metrics).await? {
             return Ok(false);
@@ -149,7 +149,7 @@ async fn reconcile<R: Registry>(
         metrics.consul("catalog", known.is_ok());
         // Without catalog access, trust the Consul agent.
         let Some(known) = known? else { return Ok(true) };
-        difference = diff(wish, &known, owner, *generation);
+        difference = diff(desired, &known, owner, *generation);
         difference.register.retain(|it| !newer.contains(it.id.as_str()));
         difference.deregister.retain(|it| !newer.contains(it.as_str()));
         if difference.is_empty() {
@@ -159,10 +159,10 @@ async fn reconcile<R: Registry>(
         let forgotten = known.into_iter().filter(|it| difference.deregister.contains(&it.id));
         difference.register.extend(forgotten);
         for it in &mut difference.register {
-            it.meta.insert(META_AGAIN.to_owned(), tokens.written.to_string());
+            it.meta.insert(META_REWRITE.to_owned(), tokens.written.to_string());
         }
     }
-    let Difference { register, deregister } = difference;
+    let ServiceDiff { register, deregister } = difference;
     let (what, names) = if deregister.is_empty() {
         ("do not list", register.iter().map(|it| it.id.as_str()).collect())
     } else {
@@ -178,9 +178,9 @@ async fn reconcile<R: Registry>(
 /// Applies the difference. Returns `false` if a newer request arrived. One rejected entry does not block the others.
 async fn write<R: Registry>(
     registry: &R,
-    difference: &Difference,
-    tokens: &mut Tokens,
-    orders: &watch::Receiver<Option<Order>>,
+    difference: &ServiceDiff,
+    tokens: &mut TokenBucket,
+    orders: &watch::Receiver<Option<SyncRequest>>,
     metrics: &Metrics,
 ) -> Result<bool, Error> {
     let register = difference.register.iter().map(Write::Register);
@@ -195,7 +195,7 @@ async fn write<R: Registry>(
             Write::Register(service) => registry.register(service).await,
             Write::Deregister(id) => registry.deregister(id).await,
         };
-        write.note(&result, metrics);
+        write.record(&result, metrics);
         errors.extend(result.err());
         if errors.len() >= MAX_FAILURES {
             break;
@@ -211,7 +211,7 @@ enum Write<'a> {
 }
 
 impl Write<'_> {
-    fn note(self, result: &Result<(), Error>, metrics: &Metrics) {
+    fn record(self, result: &Result<(), Error>, metrics: &Metrics) {
         let operation = match self {
             Self::Register(_) => "register",
             Self::Deregister(_) => "deregister",
@@ -229,14 +229,14 @@ impl Write<'_> {
 }
 
 /// A token bucket that limits the write rate.
-struct Tokens {
+struct TokenBucket {
     left: f64,
     /// Total tokens taken.
     written: u64,
     filled: Instant,
 }
 
-impl Tokens {
+impl TokenBucket {
     fn new() -> Self {
         Self { left: WRITES_BURST, written: 0, filled: Instant::now() }
     }

@@ -14,10 +14,10 @@ mod take;
 mod tests;
 mod unpack;
 
+use crate::blocking_pool::BlockingPool;
 use crate::dirs::Dirs;
 use crate::docker::Docker;
-use crate::hands::Hands;
-use model::protocol::{DataAnswer, DataQuery, DataState};
+use model::protocol::{DataQuery, DataResponse, DataState};
 use model::{DataSnapshot, InstanceId, PathId, SnapshotName, Timestamp};
 use snapshots::Store;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,16 +38,16 @@ struct Inner {
     config: store::Config,
     store: OnceLock<Store>,
     dirs: Dirs,
-    hands: Hands,
+    pool: BlockingPool,
     attempts: Mutex<Attempts>,
     /// Instances whose restore command did not finish, and whose containers may still be running.
     interrupted: Mutex<BTreeSet<InstanceId>>,
 }
 
 impl Data {
-    pub(crate) fn new(config: store::Config, dirs: Dirs, hands: Hands) -> Self {
-        let interrupted = Mutex::new(dirs.beginnings().into_iter().collect());
-        let inner = Inner { config, store: OnceLock::new(), dirs, hands, attempts: Mutex::default(), interrupted };
+    pub(crate) fn new(config: store::Config, dirs: Dirs, pool: BlockingPool) -> Self {
+        let interrupted = Mutex::new(dirs.unfinished_restores().into_iter().collect());
+        let inner = Inner { config, store: OnceLock::new(), dirs, pool, attempts: Mutex::default(), interrupted };
         Self { inner: Arc::new(inner) }
     }
 
@@ -74,25 +74,25 @@ impl Data {
         work: impl FnOnce(&Dirs) -> Result<T, crate::dirs::Error> + Send + 'static,
     ) -> Result<T, String> {
         let dirs = self.inner.dirs.clone();
-        self.inner.hands.run(move || work(&dirs)).await.map_err(|it| it.to_string())?.map_err(|it| it.to_string())
+        self.inner.pool.run(move || work(&dirs)).await.map_err(|it| it.to_string())?.map_err(|it| it.to_string())
     }
 
     /// Handles a server's query.
-    pub(crate) async fn answer(&self, docker: &Docker, query: DataQuery) -> Result<Vec<DataAnswer>, String> {
+    pub(crate) async fn handle(&self, docker: &Docker, query: DataQuery) -> Result<Vec<DataResponse>, String> {
         match query {
             DataQuery::List => self.list().await,
-            DataQuery::Take(request) => self.begin_to_take(docker.clone(), *request).map(|()| Vec::new()),
+            DataQuery::Take(request) => self.start_snapshot(docker.clone(), *request).map(|()| Vec::new()),
             DataQuery::Remove(name) => self.remove(&name).await.map(|()| Vec::new()),
         }
     }
 
-    async fn list(&self) -> Result<Vec<DataAnswer>, String> {
+    async fn list(&self) -> Result<Vec<DataResponse>, String> {
         // Attempts are read first: one that finishes while the store is being listed must not be missing from both.
         let attempts = self.attempts().clone();
         let stored = self.store()?.list(None).await?;
         let mut all: Attempts = stored.into_iter().map(|it| ((it.0.taken, it.0.name.clone()), it)).collect();
         all.extend(attempts);
-        Ok(all.into_values().map(|(snapshot, state)| DataAnswer::Snapshot(snapshot, state)).collect())
+        Ok(all.into_values().map(|(snapshot, state)| DataResponse::Snapshot(snapshot, state)).collect())
     }
 
     async fn remove(&self, name: &SnapshotName) -> Result<(), String> {
@@ -107,8 +107,8 @@ impl Data {
     }
 
     /// Cleans up temporary files, paused containers and unfinished restores left by an earlier agent process.
-    pub(crate) fn tidy(&self, docker: Docker) -> impl Future<Output = ()> + Send + 'static {
-        if let Err(error) = self.inner.dirs.forget_packed() {
+    pub(crate) fn clean_up(&self, docker: Docker) -> impl Future<Output = ()> + Send + 'static {
+        if let Err(error) = self.inner.dirs.clear_snapshot_staging() {
             tracing::warn!(%error, "cannot remove temporary snapshot files of an earlier process");
         }
         let data = self.clone();

@@ -14,9 +14,9 @@
 //! containers mount, are world-writable because a container can run as any user. Their private parents keep other users
 //! of the host out.
 
-mod beginnings;
+mod restores;
 
-use agent_core::{Fate, dir_name, fate};
+use agent_core::{VolumeDirAction, dir_name, volume_dir_action};
 use model::InstanceId;
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
@@ -102,13 +102,13 @@ impl Dirs {
         self.root.join(SANDBOXES).join(instance.to_string())
     }
 
-    fn note(&self, reservation: InstanceId) -> PathBuf {
+    fn record_path(&self, reservation: InstanceId) -> PathBuf {
         self.root.join(RESERVATIONS).join(reservation.to_string())
     }
 
     /// Ensures that these persistent volumes exist. Never replaces a lost volume with an empty one.
     pub(crate) fn make_volumes(&self, reservation: InstanceId, container_paths: &[&str]) -> Result<(), Error> {
-        let note = self.note(reservation);
+        let note = self.record_path(reservation);
         let noted = match fs::read_to_string(&note) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -119,10 +119,10 @@ impl Dirs {
         for container_path in container_paths {
             let path = self.volume(reservation, container_path);
             let name = dir_name(container_path);
-            match fate(made.contains(&name), path.is_dir()) {
-                Fate::Use => {}
-                Fate::Make => open_dir(&path)?,
-                Fate::Lost => {
+            match volume_dir_action(made.contains(&name), path.is_dir()) {
+                VolumeDirAction::Use => {}
+                VolumeDirAction::Create => create_writable_dir(&path)?,
+                VolumeDirAction::Lost => {
                     return Err(Error::Lost { volume: (*container_path).to_owned(), reservation, path });
                 }
             }
@@ -139,12 +139,12 @@ impl Dirs {
 
     /// Deletes a reservation's volumes and their data.
     pub(crate) fn destroy_volumes(&self, reservation: InstanceId) -> Result<(), Error> {
-        let dir = self.reserved(reservation);
+        let dir = self.reservation_dir(reservation);
         // Remove the record first, so that a half-deleted volume is not reported as lost.
-        let note = self.note(reservation);
-        absent_is_fine(&note, fs::remove_file(&note))?;
-        absent_is_fine(&dir, fs::remove_dir_all(&dir))?;
-        self.has_begun(reservation)
+        let note = self.record_path(reservation);
+        ignore_not_found(&note, fs::remove_file(&note))?;
+        ignore_not_found(&dir, fs::remove_dir_all(&dir))?;
+        self.clear_restore_marker(reservation)
     }
 
     /// Returns whether the sandboxes are fully prepared, in which case containers may be using them.
@@ -155,11 +155,11 @@ impl Dirs {
     /// Recreates the instance's sandboxes, empty.
     pub(crate) fn make_sandboxes(&self, instance: InstanceId, dirs: &[PathBuf]) -> Result<(), Error> {
         self.remove_sandboxes(instance)?;
-        dirs.iter().try_for_each(|it| open_dir(it))
+        dirs.iter().try_for_each(|it| create_writable_dir(it))
     }
 
     /// Marks the sandboxes as fully prepared.
-    pub(crate) fn prepared(&self, instance: InstanceId) -> Result<(), Error> {
+    pub(crate) fn mark_prepared(&self, instance: InstanceId) -> Result<(), Error> {
         let path = self.instance(instance).join(PREPARED);
         let made = private().create(true).truncate(true).write(true).open(&path);
         made.map(drop).map_err(|source| Error::Io { path, source })
@@ -168,7 +168,7 @@ impl Dirs {
     /// Removes the instance's sandboxes.
     pub(crate) fn remove_sandboxes(&self, instance: InstanceId) -> Result<(), Error> {
         let dir = self.instance(instance);
-        absent_is_fine(&dir, fs::remove_dir_all(&dir))
+        ignore_not_found(&dir, fs::remove_dir_all(&dir))
     }
 
     /// Returns the instances that have sandboxes.
@@ -211,7 +211,7 @@ fn restrict(path: &Path, mode: u32) -> io::Result<()> {
 }
 
 /// Creates a world-writable directory under private parents.
-fn open_dir(path: &Path) -> Result<(), Error> {
+fn create_writable_dir(path: &Path) -> Result<(), Error> {
     let at = |source| Error::Io { path: path.to_owned(), source };
     DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(at)?;
     fs::set_permissions(path, Permissions::from_mode(0o777)).map_err(at)
@@ -234,7 +234,7 @@ fn write_synced(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     sync_dir(dir)
 }
 
-fn absent_is_fine(path: &Path, result: io::Result<()>) -> Result<(), Error> {
+fn ignore_not_found(path: &Path, result: io::Result<()>) -> Result<(), Error> {
     match result {
         Err(source) if source.kind() != io::ErrorKind::NotFound => Err(Error::Io { path: path.to_owned(), source }),
         _ => Ok(()),
@@ -294,7 +294,7 @@ mod tests {
         dirs.make_volumes(id(1), &["data"]).unwrap();
         let sandbox = dirs.sandbox(id(1), "");
         dirs.make_sandboxes(id(1), std::slice::from_ref(&sandbox)).unwrap();
-        dirs.prepared(id(1)).unwrap();
+        dirs.mark_prepared(id(1)).unwrap();
         fs::create_dir(root.join(CACHE)).unwrap();
         let files = [format!("{RESERVATIONS}/{}", id(1)), format!("{CACHE}/file"), "id".to_owned()];
         for file in &files[1..] {
@@ -334,7 +334,7 @@ mod tests {
         assert!(!dirs.is_prepared(id(1)));
         dirs.make_sandboxes(id(1), std::slice::from_ref(&sandbox)).unwrap();
         assert!(!sandbox.join("half").exists());
-        dirs.prepared(id(1)).unwrap();
+        dirs.mark_prepared(id(1)).unwrap();
         assert!(dirs.is_prepared(id(1)));
         assert_eq!(dirs.with_sandboxes(), [id(1)]);
         dirs.remove_sandboxes(id(1)).unwrap();

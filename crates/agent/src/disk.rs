@@ -1,6 +1,6 @@
 //! Measures the disks on which Docker stores images and containers.
 
-use crate::docker::{About, Docker};
+use crate::docker::{DaemonInfo, Docker};
 use crate::driver::Event;
 use agent_core::Input;
 use std::path::{Path, PathBuf};
@@ -36,7 +36,7 @@ impl Disks {
     /// host.
     pub(crate) async fn used_percent(&mut self) -> Option<u8> {
         if self.refreshed.is_none_or(|it| it.elapsed() > REFRESH_EVERY)
-            && let Ok(about) = self.docker.about().await
+            && let Ok(about) = self.docker.daemon_info().await
         {
             let config = std::fs::read_to_string(CONTAINERD_CONFIG).unwrap_or_default();
             self.directories = directories(&about, self.containerd_root.as_deref(), &config);
@@ -52,7 +52,7 @@ impl Disks {
     pub(crate) async fn watch(mut self, max: u8, events: mpsc::UnboundedSender<Event>) {
         loop {
             if let Some(used) = self.used_percent().await
-                && events.send(Event::Input(Input::Filled { used, max })).is_err()
+                && events.send(Event::Input(Input::DiskUsage { used, max })).is_err()
             {
                 return;
             }
@@ -62,7 +62,7 @@ impl Disks {
 }
 
 /// Returns Docker's data root, and containerd's if it stores the images. The Engine API does not report the latter.
-fn directories(about: &About, configured: Option<&Path>, containerd_config: &str) -> Vec<PathBuf> {
+fn directories(about: &DaemonInfo, configured: Option<&Path>, containerd_config: &str) -> Vec<PathBuf> {
     let detected = || {
         let top_level = containerd_config.lines().take_while(|it| !it.trim_start().starts_with('['));
         let mut settings = top_level.filter_map(|it| it.split_once('='));
@@ -101,8 +101,10 @@ mod tests {
             (&system, None, "version = 2\nroot = '/mnt/images' # moved", Some("/mnt/images")),
             (&system, Some("/big"), "root = \"/mnt/images\"", Some("/big")),
         ] {
-            let about =
-                About { root: "/docker".into(), ..About::from_info(serde_json::from_value(info.clone()).unwrap()) };
+            let about = DaemonInfo {
+                root: "/docker".into(),
+                ..DaemonInfo::from_info(serde_json::from_value(info.clone()).unwrap())
+            };
             let expect: Vec<PathBuf> = std::iter::once("/docker").chain(expect).map(PathBuf::from).collect();
             assert_eq!(directories(&about, configured.map(Path::new), config), expect, "{info}, {config}");
         }

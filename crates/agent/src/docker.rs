@@ -4,28 +4,28 @@
 mod api_version;
 mod attach;
 mod auth;
-mod bound;
+mod bind_mounts;
+mod convert;
 mod error;
+mod events;
 mod exec;
+mod exec_tracker;
 mod freeze;
-mod heard;
 mod image_store;
 mod images;
-mod inside;
 mod ledger;
-mod log_bound;
 mod log_files;
+mod log_limit;
 mod names;
 mod networks;
 mod output;
 mod owner;
+#[cfg(feature = "testing")]
+pub mod parse;
 mod parts;
 mod pause;
+mod post_mortem;
 mod registry;
-mod remains;
-#[cfg(feature = "testing")]
-pub mod said;
-mod seen;
 mod spec;
 mod volumes;
 
@@ -36,34 +36,34 @@ pub use spec::{
 };
 pub use volumes::VolumeError;
 
-pub(crate) use bound::Places;
+pub(crate) use bind_mounts::StagingDir;
 pub(crate) use error::Error;
 pub(crate) use log_files::LogFile;
-pub(crate) use remains::{Remain, Remains};
+pub(crate) use post_mortem::{ContainerPostMortem, PostMortem};
 
+use crate::blocking_pool::BlockingPool;
 use crate::capture::Captures;
 use crate::dirs::Dirs;
 use crate::fetch::{self, Fetcher};
-use crate::hands::Hands;
 use crate::metrics::Metrics;
-use agent_core::{Container, Done, Input, Listed, Role, fold_list};
+use agent_core::{Container, ContainerRole, Input, ListedContainer, OperationResult, fold_list};
 use api_version::ApiVersion;
+use bind_mounts::StagedMounts;
 use bollard::errors::Error as Bollard;
 use bollard::models::SystemInfo;
 use bollard::query_parameters::{CreateContainerOptions, EventsOptions, ListContainersOptions, StartContainerOptions};
-use bound::Bound;
-use error::{explained, is_missing_image};
+use convert::{inspected, listed};
+use error::{explain_docker_error, is_missing_image};
+use events::{EVENTS, EventInterpreter};
+use exec_tracker::ExecTracker;
 use futures::{Stream, StreamExt};
-use heard::{EVENTS, Heard};
 use images::Images;
-use inside::Inside;
-use log_bound::LogBound;
+use log_limit::LogLimit;
 use model::LOGIN_NAME;
 use model::protocol::Assignment;
-use model::{Clear, ClusterId, Grants, InstanceId, Network, NodeId};
+use model::{ClusterId, Grants, InstanceId, Network, NodeId, Plaintext};
 use names::Names;
-use seen::{inspected, listed};
-use spec::{Piece, Place};
+use spec::{ContainerRequest, HostContext};
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::pin::Pin;
@@ -104,22 +104,22 @@ struct Inner {
     names: Names,
     registry_timeouts: registry::Timeouts,
     metrics: Metrics,
-    place: PlaceOfNode,
+    place: NodeContext,
     images: Images,
-    inside: Inside,
+    inside: ExecTracker,
     captures: Captures,
-    stills: freeze::Stills,
-    heard: Heard,
+    paused: freeze::PauseLog,
+    event_filter: EventInterpreter,
     starts: Semaphore,
     /// The default log size limit.
-    log_bound: OnceCell<LogBound>,
+    log_limit: OnceCell<LogLimit>,
     /// Held while creating a network.
     networks: tokio::sync::Mutex<()>,
 }
 
-/// The node-specific parts of a [`Place`].
+/// The node-specific parts of a [`HostContext`].
 #[derive(Clone, Debug)]
-pub(crate) struct PlaceOfNode {
+pub(crate) struct NodeContext {
     /// The agent ID from the data directory.
     pub(crate) agent: u64,
     /// The node's name.
@@ -138,7 +138,7 @@ pub(crate) struct PlaceOfNode {
     /// The instances' directories.
     pub(crate) dirs: Dirs,
     /// Runs blocking work on those directories.
-    pub(crate) hands: Hands,
+    pub(crate) pool: BlockingPool,
     /// Fetches files into sandboxes.
     pub(crate) fetcher: Fetcher,
     /// The registry credentials file.
@@ -149,7 +149,7 @@ pub(crate) struct PlaceOfNode {
 
 /// Information about the Docker daemon.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct About {
+pub(crate) struct DaemonInfo {
     /// The daemon's version.
     pub(crate) version: String,
     /// Whether containers survive a daemon restart.
@@ -160,7 +160,7 @@ pub(crate) struct About {
     pub(crate) has_external_image_store: bool,
 }
 
-impl About {
+impl DaemonInfo {
     /// Extracts it from the response to `GET /info`.
     pub(crate) fn from_info(info: SystemInfo) -> Self {
         let uses_containerd =
@@ -177,7 +177,7 @@ impl About {
 }
 
 /// Callbacks for the progress of a start.
-pub(crate) struct Listener {
+pub(crate) struct StartListener {
     /// Receives progress messages.
     pub(crate) progress: Box<dyn Fn(String) + Send + Sync>,
     /// Called when the daemon is slow.
@@ -186,11 +186,11 @@ pub(crate) struct Listener {
 
 impl Docker {
     /// Creates a client for the daemon at `host`, without connecting.
-    pub(crate) fn new(host: &str, place: PlaceOfNode, metrics: Metrics) -> Self {
-        let (images, inside) = (Images::new(place.credentials.clone(), &place.data_dir), Inside::new(place.agent));
+    pub(crate) fn new(host: &str, place: NodeContext, metrics: Metrics) -> Self {
+        let (images, inside) = (Images::new(place.credentials.clone(), &place.data_dir), ExecTracker::new(place.agent));
         let (host, client) = (host.to_owned(), OnceLock::new());
         let (starts, networks) = (Semaphore::new(MAX_STARTS), tokio::sync::Mutex::new(()));
-        let log_bound = OnceCell::new();
+        let log_limit = OnceCell::new();
         Self {
             inner: Arc::new(Inner {
                 host,
@@ -203,10 +203,10 @@ impl Docker {
                 images,
                 inside,
                 captures: Captures::default(),
-                stills: freeze::Stills::default(),
-                heard: Heard::default(),
+                paused: freeze::PauseLog::default(),
+                event_filter: EventInterpreter::default(),
                 starts,
-                log_bound,
+                log_limit,
                 networks,
             }),
         }
@@ -246,27 +246,27 @@ impl Docker {
         };
         let result = match timeout(deadline, negotiated).await {
             Ok(result) => result.map_err(Error::from),
-            Err(_) => Err(Error::Away(format!("{operation} timed out after {} s", deadline.as_secs()))),
+            Err(_) => Err(Error::Unavailable(format!("{operation} timed out after {} s", deadline.as_secs()))),
         };
-        if matches!(result, Err(Error::Away(_))) {
+        if matches!(result, Err(Error::Unavailable(_))) {
             self.inner.api_version.reset();
         }
         let outcome = match &result {
             Ok(_) => "ok",
             Err(Error::Refused { .. }) => "refused",
-            Err(Error::Away(_)) => "away",
+            Err(Error::Unavailable(_)) => "away",
         };
         self.inner.metrics.docker(operation, outcome, begun.elapsed());
         result
     }
 
     /// Queries the daemon's information.
-    pub(crate) async fn about(&self) -> Result<About, Error> {
-        self.call("info", READ_DEADLINE, bollard::Docker::info).await.map(About::from_info)
+    pub(crate) async fn daemon_info(&self) -> Result<DaemonInfo, Error> {
+        self.call("info", READ_DEADLINE, bollard::Docker::info).await.map(DaemonInfo::from_info)
     }
 
     /// Lists all containers with this cluster's label, whichever agent created them.
-    pub(crate) async fn list(&self, cluster: ClusterId) -> Result<Vec<Listed>, Error> {
+    pub(crate) async fn list(&self, cluster: ClusterId) -> Result<Vec<ListedContainer>, Error> {
         let options = ListContainersOptions { all: true, filters: Some(Self::filters(cluster)), ..Default::default() };
         let containers = self.call("list", LIST_DEADLINE, |it| it.list_containers(Some(options))).await?;
         let (mut parts, mut names) = (Vec::new(), Vec::new());
@@ -276,7 +276,9 @@ impl Docker {
             let name = own.find(|it| !it.contains('/')).map(str::to_owned);
             let Some((instance, maker, part)) = listed(container) else { continue };
             let is_running = matches!(part.container, Container::Running { .. });
-            names.extend(name.filter(|_| !matches!(part.role, Role::Member(_))).map(|it| (is_running, instance, it)));
+            names.extend(
+                name.filter(|_| !matches!(part.role, ContainerRole::Member(_))).map(|it| (is_running, instance, it)),
+            );
             parts.push((instance, maker, part));
         }
         // If an instance has two containers, the running one is inserted last and wins.
@@ -300,43 +302,43 @@ impl Docker {
         &self,
         cluster: ClusterId,
         assignment: &Assignment,
-        listener: Listener,
+        listener: StartListener,
         abandoned: CancellationToken,
-    ) -> Done {
+    ) -> OperationResult {
         let instance = assignment.instance;
-        let PlaceOfNode { agent, node, address, volume_drivers, grants, dirs, fetcher, .. } = self.inner.place.clone();
-        let places = Places::new(agent);
-        let log = self.log_bound().await;
-        let place = Place { cluster, agent, node, address, volume_drivers, grants, log, dirs, places };
+        let NodeContext { agent, node, address, volume_drivers, grants, dirs, fetcher, .. } = self.inner.place.clone();
+        let staging = StagingDir::new(agent);
+        let log = self.log_limit().await;
+        let place = HostContext { cluster, agent, node, address, volume_drivers, grants, log, dirs, staging };
         // An agent of an earlier release may have created the container, under the instance id alone.
-        let name = match self.found(&instance.to_string(), instance).await {
+        let name = match self.find_container(&instance.to_string(), instance).await {
             Ok(Some(legacy)) => legacy.name,
             Ok(None) => names::name_for(&assignment.app, instance),
-            Err(error) => return Done::Unavailable { message: error.to_string() },
+            Err(error) => return OperationResult::Unavailable { message: error.to_string() },
         };
         let pieces = match spec::containers(assignment, &place, &name) {
             Ok(pieces) => pieces,
-            Err(error) => return self.failed(instance, refusal(error.to_string()), "").await,
+            Err(error) => return self.handle_failed_start(instance, local_rejection(error.to_string()), "").await,
         };
         // Held until the containers have started or failed.
         let _bound = match self.bind(&pieces).await {
             Ok(bound) => bound,
-            Err(error) => return self.failed(instance, refusal(error.to_string()), "").await,
+            Err(error) => return self.handle_failed_start(instance, local_rejection(error.to_string()), "").await,
         };
-        let image_of = |it: &Piece| it.body.image.clone().unwrap_or_default();
+        let image_of = |it: &ContainerRequest| it.body.image.clone().unwrap_or_default();
         let mut pull: BTreeSet<String> = pieces.iter().filter(|it| it.force_pull).map(image_of).collect();
         let mut pulled = BTreeSet::new();
-        if let Err(error) = self.make_ready(assignment, &place.dirs).await {
-            return self.failed(instance, error, "").await;
+        if let Err(error) = self.prepare_host(assignment, &place.dirs).await {
+            return self.handle_failed_start(instance, error, "").await;
         }
-        match fill(assignment, &place.dirs, &fetcher, &listener, &abandoned).await {
+        match fetch_into_sandboxes(assignment, &place.dirs, &fetcher, &listener, &abandoned).await {
             Ok(()) => {}
-            Err(fetch::Error::CalledOff) => return Done::Abandoned,
-            Err(error) => return self.failed(instance, refusal(error.to_string()), "").await,
+            Err(fetch::Error::Cancelled) => return OperationResult::Cancelled,
+            Err(error) => return self.handle_failed_start(instance, local_rejection(error.to_string()), "").await,
         }
         // Nothing writes to the sandbox between this check and the start.
         if let Err(error) = spec::check_fetched(assignment, &place.dirs) {
-            return self.failed(instance, refusal(error.to_string()), "").await;
+            return self.handle_failed_start(instance, local_rejection(error.to_string()), "").await;
         }
         loop {
             while let Some(image) = pull.pop_first() {
@@ -345,13 +347,13 @@ impl Docker {
                     .await
                 {
                     Some(Ok(())) => {}
-                    Some(Err(error)) => return self.failed(instance, error, &image).await,
-                    None => return Done::Abandoned,
+                    Some(Err(error)) => return self.handle_failed_start(instance, error, &image).await,
+                    None => return OperationResult::Cancelled,
                 }
                 pulled.insert(image);
             }
             let turn = abandoned.run_until_cancelled(self.inner.starts.acquire()).await;
-            let Some(Ok(turn)) = turn else { return Done::Abandoned };
+            let Some(Ok(turn)) = turn else { return OperationResult::Cancelled };
             let mut start = std::pin::pin!(self.create_and_start(assignment, &pieces));
             let started = if let Ok(started) = timeout(SLOW, &mut start).await {
                 started
@@ -362,37 +364,37 @@ impl Docker {
             // Release the slot before inspecting the result.
             drop(turn);
             match started {
-                Ok(()) => return self.look(instance).await,
+                Ok(()) => return self.current_state(instance).await,
                 Err((Error::Refused { status: 404, message }, at))
                     if is_missing_image(&message) && !pulled.contains(&image_of(&pieces[at])) =>
                 {
                     pull.insert(image_of(&pieces[at]));
                 }
-                Err((error, at)) => return self.failed(instance, error, &image_of(&pieces[at])).await,
+                Err((error, at)) => return self.handle_failed_start(instance, error, &image_of(&pieces[at])).await,
             }
         }
     }
 
     /// Bind-mounts the instance's host paths at the locations that are passed to Docker.
-    async fn bind(&self, pieces: &[Piece]) -> Result<Bound, VolumeError> {
+    async fn bind(&self, pieces: &[ContainerRequest]) -> Result<StagedMounts, VolumeError> {
         let wanted: Vec<_> = pieces.iter().flat_map(|it| it.wanted.clone()).collect();
-        let Some(first) = wanted.first().map(|it| it.path.clone()) else { return Ok(Bound::default()) };
+        let Some(first) = wanted.first().map(|it| it.path.clone()) else { return Ok(StagedMounts::default()) };
         let failed = |problem| VolumeError::Bind { path: first.clone(), problem };
-        bound::engine_sees_mounts(&self.inner.host).await.map_err(failed)?;
+        bind_mounts::check_mount_namespace(&self.inner.host).await.map_err(failed)?;
         let allowed = self.inner.place.volumes_allowed.clone();
-        let bound = tokio::task::spawn_blocking(move || Bound::all(&wanted, &allowed)).await;
+        let bound = tokio::task::spawn_blocking(move || StagedMounts::mount_all(&wanted, &allowed)).await;
         bound.unwrap_or_else(|it| Err(failed(it.to_string())))
     }
 
     /// Creates the directories and networks that the containers need.
-    async fn make_ready(&self, assignment: &Assignment, dirs: &Dirs) -> Result<(), Error> {
+    async fn prepare_host(&self, assignment: &Assignment, dirs: &Dirs) -> Result<(), Error> {
         let Some(run) = assignment.spec.as_ref().map(|it| &it.run) else { return Ok(()) };
         let paths: Vec<String> = spec::persistent(run).map(str::to_owned).collect();
         let sandboxes: Vec<PathBuf> = spec::sandboxes(assignment, dirs).into_iter().map(|it| it.0).collect();
         let (instance, reservation) = (assignment.instance, assignment.reservation);
         if !paths.is_empty() || !sandboxes.is_empty() {
             let dirs = dirs.clone();
-            let made = self.inner.place.hands.run(move || {
+            let made = self.inner.place.pool.run(move || {
                 if let Some(reservation) = reservation.filter(|_| !paths.is_empty()) {
                     dirs.make_volumes(reservation, &paths.iter().map(String::as_str).collect::<Vec<_>>())?;
                 }
@@ -402,15 +404,15 @@ impl Docker {
                 dirs.make_sandboxes(instance, &sandboxes)
             });
             let made = made.await.unwrap_or(Ok(()));
-            made.map_err(|it: crate::dirs::Error| refusal(it.to_string()))?;
+            made.map_err(|it: crate::dirs::Error| local_rejection(it.to_string()))?;
         }
         if let Network::Container { name, .. } = &run.network {
-            self.make_network(name).await?;
+            self.ensure_network(name).await?;
         }
         Ok(())
     }
 
-    async fn pull(&self, image: &str, login: Option<&Clear>, listener: &Listener) -> Result<(), Error> {
+    async fn pull(&self, image: &str, login: Option<&Plaintext>, listener: &StartListener) -> Result<(), Error> {
         if image == pause::IMAGE {
             return self.make_pause_image().await;
         }
@@ -423,7 +425,11 @@ impl Docker {
     }
 
     /// Creates missing containers, then starts those that were never started. An error includes the container's index.
-    async fn create_and_start(&self, assignment: &Assignment, pieces: &[Piece]) -> Result<(), (Error, usize)> {
+    async fn create_and_start(
+        &self,
+        assignment: &Assignment,
+        pieces: &[ContainerRequest],
+    ) -> Result<(), (Error, usize)> {
         let instance = assignment.instance;
         if let Some(first) = pieces.first() {
             self.inner.names.insert(instance, &first.name);
@@ -435,23 +441,23 @@ impl Docker {
             }
         }
         for (n, piece) in to_start {
-            self.give_secrets(piece).await.map_err(|it| (of_piece(it, piece), n))?;
+            self.chown_secrets(piece).await.map_err(|it| (with_container_name(it, piece), n))?;
             self.capture_job(assignment, &piece.name).await;
             let options = None::<StartContainerOptions>;
             let started = self.call("start", WRITE_DEADLINE, |it| it.start_container(&piece.name, options)).await;
-            started.map_err(|it| (of_piece(it, piece), n))?;
+            started.map_err(|it| (with_container_name(it, piece), n))?;
         }
         Ok(())
     }
 
     /// Creates a container unless its name exists. Returns `false` if it was started before.
-    async fn create(&self, instance: InstanceId, piece: &Piece) -> Result<bool, Error> {
+    async fn create(&self, instance: InstanceId, piece: &ContainerRequest) -> Result<bool, Error> {
         let options = CreateContainerOptions { name: Some(piece.name.clone()), ..Default::default() };
         let body = piece.body.clone();
         match self.call("create", WRITE_DEADLINE, |it| it.create_container(Some(options), body)).await {
             Ok(_) => Ok(true),
             // If the labels match, an earlier start created it and the response was lost. Never create a second one.
-            Err(Error::Refused { status: 409, message }) => match self.found(&piece.name, instance).await? {
+            Err(Error::Refused { status: 409, message }) => match self.find_container(&piece.name, instance).await? {
                 Some(found) => Ok(found.part.container == Container::Created),
                 None => Err(Error::Refused { status: 409, message }),
             },
@@ -460,18 +466,18 @@ impl Docker {
     }
 
     /// Fails a start for a reason of the agent's own, and cleans up.
-    pub(crate) async fn give_up(&self, instance: InstanceId, reason: String) -> Done {
-        self.failed(instance, refusal(reason), "").await
+    pub(crate) async fn abort_start(&self, instance: InstanceId, reason: String) -> OperationResult {
+        self.handle_failed_start(instance, local_rejection(reason), "").await
     }
 
     /// Classifies a failed start and cleans up after it.
-    async fn failed(&self, instance: InstanceId, error: Error, image: &str) -> Done {
+    async fn handle_failed_start(&self, instance: InstanceId, error: Error, image: &str) -> OperationResult {
         match error {
-            Error::Away(message) => Done::Unavailable { message },
+            Error::Unavailable(message) => OperationResult::Unavailable { message },
             Error::Refused { status, message } => {
                 let container = match self.inspect(instance).await {
                     Ok(Container::Created | Container::Absent) => match self.remove(instance).await {
-                        Done::Now(container) => container,
+                        OperationResult::Succeeded(container) => container,
                         _ => Container::Created,
                     },
                     Ok(container) => container,
@@ -479,24 +485,26 @@ impl Docker {
                 };
                 if message.contains("no space left on device") {
                     let message = format!("Docker's disk is full: {message}");
-                    return Done::Full { message, container };
+                    return OperationResult::DiskFull { message, container };
                 }
-                Done::Refused { message: explained(status, message, image), container }
+                OperationResult::Rejected { message: explain_docker_error(status, message, image), container }
             }
         }
     }
 
-    async fn look(&self, instance: InstanceId) -> Done {
+    async fn current_state(&self, instance: InstanceId) -> OperationResult {
         match self.inspect(instance).await {
-            Ok(container) => Done::Now(container),
-            Err(error) => Done::Unavailable { message: error.to_string() },
+            Ok(container) => OperationResult::Succeeded(container),
+            Err(error) => OperationResult::Unavailable { message: error.to_string() },
         }
     }
 
-    async fn refused(&self, instance: InstanceId, error: Error) -> Done {
-        match (error, self.look(instance).await) {
-            (Error::Refused { message, .. }, Done::Now(container)) => Done::Refused { message, container },
-            (error, _) => Done::Unavailable { message: error.to_string() },
+    async fn handle_refusal(&self, instance: InstanceId, error: Error) -> OperationResult {
+        match (error, self.current_state(instance).await) {
+            (Error::Refused { message, .. }, OperationResult::Succeeded(container)) => {
+                OperationResult::Rejected { message, container }
+            }
+            (error, _) => OperationResult::Unavailable { message: error.to_string() },
         }
     }
 
@@ -510,35 +518,37 @@ impl Docker {
         filters.insert("event".to_owned(), EVENTS.map(str::to_owned).into());
         let options = EventsOptions { filters: Some(filters), ..Default::default() };
         let (events, inner) = (self.client()?.events(Some(options)), Arc::clone(&self.inner));
-        inner.heard.begin_anew();
-        Ok(Box::pin(events.filter_map(move |it| std::future::ready(it.ok().and_then(|it| inner.heard.means(it))))))
+        inner.event_filter.reset();
+        Ok(Box::pin(
+            events.filter_map(move |it| std::future::ready(it.ok().and_then(|it| inner.event_filter.interpret(it)))),
+        ))
     }
 }
 
 /// Fetches files into an instance's sandboxes. Runs only once, because containers may be using them afterwards.
-async fn fill(
+async fn fetch_into_sandboxes(
     assignment: &Assignment,
     dirs: &Dirs,
     fetcher: &Fetcher,
-    listener: &Listener,
+    listener: &StartListener,
     abandoned: &CancellationToken,
 ) -> Result<(), fetch::Error> {
     let (instance, sandboxes) = (assignment.instance, spec::sandboxes(assignment, dirs));
     if sandboxes.is_empty() || dirs.is_prepared(instance) {
         return Ok(());
     }
-    let start = fetch::Start { instance, abandoned, progress: &*listener.progress };
+    let start = fetch::FetchContext { instance, abandoned, progress: &*listener.progress };
     fetcher.fetch_all(&sandboxes, &start).await?;
-    dirs.prepared(instance).map_err(fetch::Error::Dirs)
+    dirs.mark_prepared(instance).map_err(fetch::Error::Dirs)
 }
 
 /// Returns an error for a request that the agent itself rejects.
-fn refusal(message: String) -> Error {
+fn local_rejection(message: String) -> Error {
     Error::Refused { status: 400, message }
 }
 
 /// Prefixes an error with the name of the pod container.
-fn of_piece(error: Error, piece: &Piece) -> Error {
+fn with_container_name(error: Error, piece: &ContainerRequest) -> Error {
     match (error, piece.body.labels.as_ref().and_then(|it| it.get(LABEL_CONTAINER))) {
         (Error::Refused { status, message }, Some(name)) => {
             Error::Refused { status, message: format!("container {name}: {message}") }

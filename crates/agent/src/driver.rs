@@ -1,20 +1,20 @@
 //! The agent's event loop: feeds events to the pure [`Agent`] state machine and performs its outputs.
 
+use crate::blocking_pool::{BlockingPool, WorkerFailed};
 use crate::clock::Clock;
-use crate::consul::Order;
+use crate::consul::SyncRequest;
 use crate::data::Data;
+use crate::diagnostics::{DiagnosticsStore, ExitedInstance};
 use crate::dirs::Dirs;
-use crate::docker::{Docker, Error as DockerError, Listener};
-use crate::evidence::{Archive, Ended};
-use crate::hands::{Dropped, Hands};
+use crate::docker::{Docker, Error as DockerError, StartListener};
 use crate::metrics::Metrics;
-use crate::probe::Asker;
-use crate::state::{Error as StateError, Keeper};
+use crate::probe::Prober;
+use crate::state::{Error as StateError, StateWriter};
 use crate::stats::{Meter, Running};
-use agent_core::{Agent, Container, Done, Input, Listed, Note, Outcome, Output};
+use agent_core::{Agent, Container, Input, ListedContainer, Note, OperationResult, Output, ProbeOutcome};
 use futures::{StreamExt, TryFutureExt};
 use model::catalog::Owner;
-use model::protocol::{FromAgent, Remembered};
+use model::protocol::{AdoptableOrphan, FromAgent};
 use model::{ClusterId, InstanceId, NodeId};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, tim
 use tokio_util::sync::CancellationToken;
 
 /// Delay before saving changed state, so that a deployment's changes are written together.
-const KEEP_AFTER: Duration = Duration::from_millis(200);
+const SAVE_DELAY: Duration = Duration::from_millis(200);
 
 /// Maximum events handled before their outputs are performed.
 const BATCH: usize = 256;
@@ -33,13 +33,13 @@ const BATCH: usize = 256;
 const MAX_PROBES: usize = 64;
 
 /// How often the loop signals liveness and checks its blocking pools.
-const PULSE: Duration = Duration::from_secs(1);
+const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long shutdown waits for the final save.
-const KEPT_WITHIN: Duration = Duration::from_secs(5);
+const FINAL_SAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Delay before resubscribing to Docker events.
-const EVENTS_AGAIN: Duration = Duration::from_millis(500);
+const RESUBSCRIBE_DELAY: Duration = Duration::from_millis(500);
 
 /// An event for the loop.
 #[derive(Debug)]
@@ -54,7 +54,7 @@ pub(crate) enum Event {
         outbox: mpsc::UnboundedSender<FromAgent>,
     },
     /// The result of saving the assignments.
-    Kept(Result<Result<(), StateError>, Dropped>),
+    Saved(Result<Result<(), StateError>, WorkerFailed>),
     /// The result of a scan for sandboxes.
     Sandboxes {
         /// The instances that have sandboxes.
@@ -63,19 +63,19 @@ pub(crate) enum Event {
         containers: BTreeSet<InstanceId>,
     },
     /// A query for the details of orphaned containers.
-    Remembers(oneshot::Sender<Vec<Remembered>>),
+    OrphanQuery(oneshot::Sender<Vec<AdoptableOrphan>>),
 }
 
 /// The loop's liveness signal. An agent whose loop is stalled cannot act on its assignments.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pulse {
+pub(crate) struct Liveness {
     /// The newest assignment generation received.
     pub(crate) generation: u64,
     /// The time of the last iteration.
     pub(crate) at: Instant,
 }
 
-impl Pulse {
+impl Liveness {
     /// Returns a signal for the current time.
     pub(crate) fn of(agent: &Agent) -> Self {
         Self { generation: agent.generation(), at: Instant::now() }
@@ -92,88 +92,88 @@ pub(crate) struct Driver {
     pub(crate) data: Data,
     pub(crate) dirs: Dirs,
     /// The failure diagnostics store.
-    pub(crate) archive: Archive,
-    pub(crate) asker: Asker,
+    pub(crate) diagnostics: DiagnosticsStore,
+    pub(crate) prober: Prober,
     pub(crate) metrics: Metrics,
-    pub(crate) keeper: Keeper,
+    pub(crate) state_store: StateWriter,
     pub(crate) events: mpsc::UnboundedSender<Event>,
     pub(crate) inbox: mpsc::UnboundedReceiver<Event>,
     pub(crate) cluster: watch::Sender<Option<ClusterId>>,
-    pub(crate) orders: watch::Sender<Option<Order>>,
+    pub(crate) consul_requests: watch::Sender<Option<SyncRequest>>,
     pub(crate) outbox: Option<mpsc::UnboundedSender<FromAgent>>,
     pub(crate) starts: HashMap<InstanceId, CancellationToken>,
     pub(crate) probes: Arc<Semaphore>,
-    pub(crate) pulse: watch::Sender<Pulse>,
+    pub(crate) liveness: watch::Sender<Liveness>,
     /// The running instances, for the resource meter.
     pub(crate) running: watch::Sender<Running>,
     pub(crate) meter: Meter,
     /// The pool for short disk operations.
-    pub(crate) hands: Hands,
+    pub(crate) disk_pool: BlockingPool,
     /// The pool for unpacking and writing large files.
-    pub(crate) file_hands: Hands,
+    pub(crate) file_pool: BlockingPool,
     /// The pool for saving assignments.
-    pub(crate) keeping: Hands,
-    pub(crate) is_keeping: bool,
-    pub(crate) is_tied: bool,
+    pub(crate) save_pool: BlockingPool,
+    pub(crate) is_saving: bool,
+    pub(crate) is_stalled: bool,
 }
 
 impl Driver {
     /// Creates the semaphore that limits concurrent probes.
-    pub(crate) fn probe_turns() -> Arc<Semaphore> {
+    pub(crate) fn probe_semaphore() -> Arc<Semaphore> {
         Arc::new(Semaphore::new(MAX_PROBES))
     }
 
     /// Runs until `shutdown`. Containers keep running afterwards.
     pub(crate) async fn run(mut self, shutdown: CancellationToken) {
         let mut keep_at: Option<Instant> = None;
-        let mut pulse = interval(PULSE);
+        let mut pulse = interval(LIVENESS_INTERVAL);
         pulse.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.agent.handle(Input::Tick, self.clock.now());
         loop {
             keep_at = self.perform_all(keep_at);
-            self.pulse.send_replace(Pulse::of(&self.agent));
+            self.liveness.send_replace(Liveness::of(&self.agent));
             let wake_at = self.agent.wake_at().map(|it| Instant::from_std(self.clock.instant(it)));
             tokio::select! {
                 () = shutdown.cancelled() => break,
                 event = self.inbox.recv() => {
                     let Some(event) = event else { break };
-                    self.take(event);
+                    self.handle_event(event);
                     for _ in 1..BATCH {
                         let Ok(event) = self.inbox.try_recv() else { break };
-                        self.take(event);
+                        self.handle_event(event);
                     }
                 }
                 () = sleep_until_some(wake_at) => self.agent.handle(Input::Tick, self.clock.now()),
                 _ = pulse.tick() => {
-                    self.look_at_hands();
-                    self.show_running();
+                    self.check_pools();
+                    self.publish_running();
                 }
-                () = sleep_until_some(keep_at.filter(|_| !self.is_keeping)) => {
+                () = sleep_until_some(keep_at.filter(|_| !self.is_saving)) => {
                     keep_at = None;
-                    self.keep();
+                    self.save_state();
                 }
             }
         }
-        let (keeper, saved) = (self.keeper.clone(), self.agent.saved());
-        let kept = timeout(KEPT_WITHIN, self.keeping.run(move || keeper.keep(&saved))).await;
+        let (keeper, saved) = (self.state_store.clone(), self.agent.saved());
+        let kept = timeout(FINAL_SAVE_TIMEOUT, self.save_pool.run(move || keeper.save(&saved))).await;
         if let Ok(kept) = kept {
-            say_kept(kept);
+            log_save_result(kept);
         } else {
             tracing::warn!("the disk is unresponsive; the latest assignments may not be saved");
         }
     }
 
     /// Notifies the state machine when disk work stalls or recovers.
-    fn look_at_hands(&mut self) {
-        let reason = [&self.keeping, &self.hands, &self.file_hands].iter().find_map(|it| it.tied());
+    fn check_pools(&mut self) {
+        let reason = [&self.save_pool, &self.disk_pool, &self.file_pool].iter().find_map(|it| it.stall_reason());
         // Keep the first reason: each change would add a Raft log entry.
-        if reason.is_some() != self.is_tied {
-            self.is_tied = reason.is_some();
-            self.agent.handle(Input::Tied { reason }, self.clock.now());
+        if reason.is_some() != self.is_stalled {
+            self.is_stalled = reason.is_some();
+            self.agent.handle(Input::DependencyStatus { reason }, self.clock.now());
         }
     }
 
-    fn show_running(&self) {
+    fn publish_running(&self) {
         let running: Running = self.agent.running().collect();
         self.running.send_if_modified(|it| {
             let has_changed = *it != running;
@@ -182,27 +182,27 @@ impl Driver {
         });
     }
 
-    fn take(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         let input = match event {
             Event::Input(input) => input,
             Event::Connected { cluster, outbox } => {
                 self.outbox = Some(outbox);
                 Input::Connected { cluster }
             }
-            Event::Kept(kept) => {
-                self.is_keeping = false;
-                return say_kept(kept);
+            Event::Saved(kept) => {
+                self.is_saving = false;
+                return log_save_result(kept);
             }
             Event::Sandboxes { found, containers } => return self.sweep(found, &containers),
             // The caller may have disconnected.
-            Event::Remembers(answer) => return drop(answer.send(self.agent.remembered())),
+            Event::OrphanQuery(response) => return drop(response.send(self.agent.adoptable_orphans())),
         };
         match &input {
             Input::Disconnected => self.outbox = None,
-            Input::Listed { containers, .. } => self.look_for_sandboxes(containers),
-            Input::Done { instance, result } => {
+            Input::ContainersListed { containers, .. } => self.scan_sandboxes(containers),
+            Input::Completed { instance, result } => {
                 let started = self.starts.remove(instance).is_some();
-                if started && matches!(result, Done::Now(Container::Running { .. })) {
+                if started && matches!(result, OperationResult::Succeeded(Container::Running { .. })) {
                     tracing::info!(%instance, "running");
                 }
             }
@@ -212,11 +212,11 @@ impl Driver {
     }
 
     /// Starts a scan for sandboxes.
-    fn look_for_sandboxes(&self, containers: &[Listed]) {
+    fn scan_sandboxes(&self, containers: &[ListedContainer]) {
         let containers = containers.iter().map(|it| it.instance).collect();
-        let (hands, dirs, events) = (self.hands.clone(), self.dirs.clone(), self.events.clone());
+        let (pool, dirs, events) = (self.disk_pool.clone(), self.dirs.clone(), self.events.clone());
         tokio::spawn(async move {
-            if let Ok(found) = hands.run(move || dirs.with_sandboxes()).await {
+            if let Ok(found) = pool.run(move || dirs.with_sandboxes()).await {
                 let _ = events.send(Event::Sandboxes { found, containers });
             }
         });
@@ -231,7 +231,7 @@ impl Driver {
         if dead.is_empty() {
             return;
         }
-        let (hands, dirs) = (self.hands.clone(), self.dirs.clone());
+        let (pool, dirs) = (self.disk_pool.clone(), self.dirs.clone());
         let remove = move || {
             for instance in dead {
                 if let Err(error) = dirs.remove_sandboxes(instance) {
@@ -239,17 +239,17 @@ impl Driver {
                 }
             }
         };
-        tokio::spawn(async move { hands.run(remove).await });
+        tokio::spawn(async move { pool.run(remove).await });
     }
 
     /// Saves the assignments in the background.
-    fn keep(&mut self) {
-        self.is_keeping = true;
-        let (keeper, saved, events) = (self.keeper.clone(), self.agent.saved(), self.events.clone());
-        let keeping = self.keeping.clone();
+    fn save_state(&mut self) {
+        self.is_saving = true;
+        let (keeper, saved, events) = (self.state_store.clone(), self.agent.saved(), self.events.clone());
+        let keeping = self.save_pool.clone();
         tokio::spawn(async move {
-            let kept = keeping.run(move || keeper.keep(&saved)).await;
-            let _ = events.send(Event::Kept(kept));
+            let kept = keeping.run(move || keeper.save(&saved)).await;
+            let _ = events.send(Event::Saved(kept));
         });
     }
 
@@ -263,7 +263,7 @@ impl Driver {
         self.cluster.send_if_modified(|it| std::mem::replace(it, cluster) != cluster);
         for output in outputs {
             if output == Output::Save {
-                keep_at.get_or_insert_with(|| Instant::now() + KEEP_AFTER);
+                keep_at.get_or_insert_with(|| Instant::now() + SAVE_DELAY);
             } else {
                 self.perform(output, cluster);
             }
@@ -280,7 +280,7 @@ impl Driver {
                 let data = self.data.clone();
                 self.spawn(async move {
                     match data.stop_interrupted(&docker).and_then(|()| docker.list(cluster)).await {
-                        Ok(containers) => Input::Listed { epoch, containers },
+                        Ok(containers) => Input::ContainersListed { epoch, containers },
                         Err(error) => Input::ListFailed { message: error.to_string() },
                     }
                 });
@@ -304,15 +304,15 @@ impl Driver {
                 };
                 let events = self.events.clone();
                 let slow = move || {
-                    let _ = events.send(Event::Input(Input::Slow));
+                    let _ = events.send(Event::Input(Input::DockerSlow));
                 };
                 self.spawn(async move {
-                    let listener = Listener { progress: Box::new(progress), slow: Box::new(slow) };
+                    let listener = StartListener { progress: Box::new(progress), slow: Box::new(slow) };
                     let result = Box::pin(data.start(&docker, cluster, &assignment, listener, abandoned)).await;
-                    Input::Done { instance, result }
+                    Input::Completed { instance, result }
                 });
             }
-            Output::Abandon { instance } => {
+            Output::CancelStart { instance } => {
                 if let Some(start) = self.starts.get(&instance) {
                     start.cancel();
                 }
@@ -321,7 +321,7 @@ impl Driver {
                 tracing::info!(%instance, grace_ms, "stopping");
                 self.spawn(async move {
                     let result = docker.stop(instance, grace_ms).await;
-                    Input::Done { instance, result }
+                    Input::Completed { instance, result }
                 });
             }
             Output::Kill { instance } => {
@@ -332,49 +332,50 @@ impl Driver {
                     }
                 });
             }
-            Output::Keep { instance, app, version, health } => {
-                let archive = self.archive.clone();
+            Output::SaveDiagnostics { instance, app, version, health } => {
+                let archive = self.diagnostics.clone();
                 self.spawn(async move {
-                    let result = archive.keep(&docker, Ended { instance, app, version, health }).await;
-                    Input::Kept { instance, result }
+                    let result = archive.save(&docker, ExitedInstance { instance, app, version, health }).await;
+                    Input::DiagnosticsSaved { instance, result }
                 });
             }
             Output::Remove { instance } => self.spawn(async move {
                 let result = docker.remove(instance).await;
-                Input::Done { instance, result }
+                Input::Completed { instance, result }
             }),
             Output::Probe { instance, check, probe, timeout_ms } => {
-                let (turns, metrics, asker) = (Arc::clone(&self.probes), self.metrics.clone(), self.asker.clone());
+                let (turns, metrics, caller) = (Arc::clone(&self.probes), self.metrics.clone(), self.prober.clone());
                 let deadline = Duration::from_millis(timeout_ms);
                 self.spawn(async move {
                     let begun = Instant::now();
                     let outcome = match turns.acquire().await {
-                        Ok(_turn) => asker.probe(&docker, instance, &probe, deadline).await,
-                        Err(_) => Outcome::Ignored,
+                        Ok(_turn) => caller.probe(&docker, instance, &probe, deadline).await,
+                        Err(_) => ProbeOutcome::Ignored,
                     };
-                    let outcome = if docker.stood_still(instance, begun) { Outcome::Ignored } else { outcome };
+                    let outcome =
+                        if docker.was_paused_since(instance, begun) { ProbeOutcome::Ignored } else { outcome };
                     metrics.probe(&outcome);
                     Input::Probed { instance, check, outcome }
                 });
             }
-            Output::Ask { instance, get, timeout_ms, host_network } => {
-                let (turns, asker) = (Arc::clone(&self.probes), self.asker.clone());
+            Output::ProbeReadiness { instance, get, timeout_ms, host_network } => {
+                let (turns, caller) = (Arc::clone(&self.probes), self.prober.clone());
                 self.spawn(async move {
                     let answer = match turns.acquire().await {
                         Ok(_turn) => {
                             let sharer = host_network.then_some((&docker, instance));
-                            asker.ready(&get, Duration::from_millis(timeout_ms), sharer).await
+                            caller.ready(&get, Duration::from_millis(timeout_ms), sharer).await
                         }
                         Err(error) => Err(error.to_string()),
                     };
-                    Input::Answered { instance, answer }
+                    Input::ReadinessProbed { instance, answer }
                 });
             }
             Output::Destroy { reservation } => {
                 tracing::info!(%reservation, "destroying volumes");
-                let (dirs, hands) = (self.dirs.clone(), self.hands.clone());
+                let (dirs, pool) = (self.dirs.clone(), self.disk_pool.clone());
                 self.spawn(async move {
-                    let result = destroy(&docker, dirs, &hands, reservation).await;
+                    let result = destroy(&docker, dirs, &pool, reservation).await;
                     Input::Destroyed { reservation, result }
                 });
             }
@@ -382,27 +383,27 @@ impl Driver {
                 self.metrics.report();
                 self.send(FromAgent::Report { sequence, observations, destroyed });
             }
-            Output::Strangers { strangers } => self.send(FromAgent::Strangers { strangers }),
+            Output::Orphans { strangers } => self.send(FromAgent::Strangers { strangers }),
             Output::Writers { writers } => self.send(FromAgent::Writers { writers }),
-            Output::Degraded { reason, mute } => {
+            Output::Degraded { reason, discovery_error } => {
                 if let Some(reason) = &reason {
                     tracing::warn!(reason, "this node is not accepting new instances");
                 }
-                self.send(FromAgent::Degraded { reason, mute });
+                self.send(FromAgent::Degraded { reason, mute: discovery_error });
             }
-            Output::Publish { revision, generation, wish } => {
+            Output::Publish { revision, generation, desired } => {
                 let owner = Owner { cluster, node: self.node.clone(), agent: self.identity };
-                self.orders.send_replace(Some(Order { revision, generation, owner, wish }));
+                self.consul_requests.send_replace(Some(SyncRequest { revision, generation, owner, desired }));
             }
             Output::Reconnect { reason } => {
                 tracing::warn!(reason, "reconnecting");
                 self.outbox = None;
             }
             Output::Note(note) => {
-                if let Note::Ended { instance, app, end } = &note {
-                    self.meter.ended(*instance, app, end.kind);
+                if let Note::Exited { instance, app, end } = &note {
+                    self.meter.record_exit(*instance, app, end.kind);
                 }
-                say(&note);
+                log_note(&note);
             }
             Output::Save => {}
         }
@@ -424,12 +425,12 @@ impl Driver {
 }
 
 /// Destroys a reservation's volumes, unless any container, even an orphan, mounts them.
-async fn destroy(docker: &Docker, dirs: Dirs, hands: &Hands, reservation: InstanceId) -> Result<(), String> {
+async fn destroy(docker: &Docker, dirs: Dirs, pool: &BlockingPool, reservation: InstanceId) -> Result<(), String> {
     let users = docker.with_reservation(reservation).await.map_err(|it| format!("cannot list containers: {it}"))?;
     if !users.is_empty() {
         return Err(format!("the containers of {} still mount them", users.join(", ")));
     }
-    let done = hands.run(move || dirs.destroy_volumes(reservation)).await;
+    let done = pool.run(move || dirs.destroy_volumes(reservation)).await;
     done.map_err(|it| it.to_string())?.map_err(|it| it.to_string())
 }
 
@@ -440,7 +441,7 @@ async fn sleep_until_some(when: Option<Instant>) {
     }
 }
 
-fn say_kept(kept: Result<Result<(), StateError>, Dropped>) {
+fn log_save_result(kept: Result<Result<(), StateError>, WorkerFailed>) {
     let error = match kept {
         Ok(Ok(())) => return,
         Ok(Err(error)) => error.to_string(),
@@ -449,7 +450,7 @@ fn say_kept(kept: Result<Result<(), StateError>, Dropped>) {
     tracing::warn!(error, "cannot save assignments; they would be lost in a restart with no server available");
 }
 
-fn say(note: &Note) {
+fn log_note(note: &Note) {
     match note {
         Note::Quarantined(instance) => {
             tracing::warn!(%instance, "found an orphaned container that the cluster does not know; leaving it alone (see `ekiden \
@@ -461,16 +462,18 @@ fn say(note: &Note) {
         Note::Stuck { instance, message } => {
             tracing::warn!(%instance, reason = message, "cannot stop or remove the container; retrying");
         }
-        Note::NotKept { instance, message } => {
+        Note::DiagnosticsNotSaved { instance, message } => {
             tracing::warn!(%instance, reason = message, "could not save all failure diagnostics");
         }
         Note::NotDestroyed { reservation, message } => {
             tracing::warn!(%reservation, reason = message, "cannot destroy volumes; retrying");
         }
-        Note::Again { instance, app } => {
+        Note::RestartedLocally { instance, app } => {
             tracing::warn!(%instance, %app, "restarted locally: no server is available to replace the instance");
         }
-        Note::Ended { instance, end, .. } => tracing::info!(%instance, kind = ?end.kind, reason = end.message, "ended"),
+        Note::Exited { instance, end, .. } => {
+            tracing::info!(%instance, kind = ?end.kind, reason = end.message, "ended")
+        }
     }
 }
 
@@ -495,14 +498,14 @@ pub(crate) async fn watch_docker(
                 }
             }
         }
-        sleep(EVENTS_AGAIN).await;
+        sleep(RESUBSCRIBE_DELAY).await;
     }
 }
 
 /// Polls Docker until it responds, then adds its version to the node description for the next connection.
 pub(crate) async fn describe_docker(docker: Docker, description: watch::Sender<model::NodeDescription>) {
     loop {
-        match docker.about().await {
+        match docker.daemon_info().await {
             Ok(about) => {
                 tracing::info!(version = about.version, "connected to Docker");
                 if !about.live_restore {

@@ -9,13 +9,13 @@ use tokio::sync::mpsc;
 use tokio::time::{interval, timeout};
 
 /// The keepalive interval.
-const ALIVE_EVERY: Duration = Duration::from_secs(5);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long the server may take to read the rest of the output and disconnect.
 const LINGER: Duration = Duration::from_hours(1);
 
 /// Messages buffered in each direction before the sender blocks.
-const WAITING_MAX: usize = 16;
+const CHANNEL_CAPACITY: usize = 16;
 
 /// Runs the command and relays its input and output. Kills the command if the server disconnects.
 pub(crate) async fn serve(docker: &Docker, query: ExecQuery, link: Link<Stream>) -> Result<(), Error> {
@@ -25,12 +25,12 @@ pub(crate) async fn serve(docker: &Docker, query: ExecQuery, link: Link<Stream>)
         return to_member.send(&FromExec::Failed { reason }).await;
     }
     tracing::info!(instance = %query.instance, command = ?query.command, "running a user command in a container");
-    let (say, said) = mpsc::channel::<ToExec>(WAITING_MAX);
-    let (tell, mut told) = mpsc::channel::<FromExec>(WAITING_MAX);
+    let (say, output) = mpsc::channel::<ToExec>(CHANNEL_CAPACITY);
+    let (tell, mut reported) = mpsc::channel::<FromExec>(CHANNEL_CAPACITY);
     let docker = docker.clone();
     // A separate task, so that it cleans up even if the server disconnects.
     tokio::spawn(async move {
-        let end = match docker.exec(&query, said, &tell).await {
+        let end = match docker.exec(&query, output, &tell).await {
             Ok(Some(code)) => FromExec::Ended { code },
             Ok(None) => FromExec::Failed { reason: "Docker did not report an exit code".to_owned() },
             Err(error) => FromExec::Failed { reason: error.to_string() },
@@ -44,11 +44,11 @@ pub(crate) async fn serve(docker: &Docker, query: ExecQuery, link: Link<Stream>)
         }
     };
     let speak = async {
-        let mut alive = interval(ALIVE_EVERY);
+        let mut alive = interval(KEEPALIVE_INTERVAL);
         alive.tick().await;
         loop {
             let word = tokio::select! {
-                word = told.recv() => match word {
+                word = reported.recv() => match word {
                     Some(word) => word,
                     None => return Ok::<(), Error>(()),
                 },

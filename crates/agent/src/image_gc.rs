@@ -3,7 +3,7 @@
 use crate::config::ImageGcConfig;
 use crate::disk::Disks;
 use crate::docker::Docker;
-use crate::members::{self, Known};
+use crate::known_servers::{self, ClusterInfo};
 use agent_core::images::{NodeImage, Policy, Removal, removals};
 use identity::Identity;
 use link::{Error, Greeting, Link};
@@ -31,7 +31,7 @@ pub(crate) struct ImageGc {
     pub(crate) identity: Identity,
     /// The servers in the configuration.
     pub(crate) servers: Vec<String>,
-    pub(crate) known: watch::Receiver<Known>,
+    pub(crate) known: watch::Receiver<ClusterInfo>,
     pub(crate) cluster: watch::Receiver<Option<ClusterId>>,
 }
 
@@ -87,7 +87,7 @@ impl ImageGc {
 
     /// Returns the images that retained versions need, or `None` if no server can confirm them with the leader.
     async fn needed(&self, request: &NeededImagesRequest) -> Option<BTreeSet<String>> {
-        let servers = members::servers(&self.known.borrow().members, &self.servers);
+        let servers = known_servers::candidates(&self.known.borrow().servers, &self.servers);
         for server in servers {
             let query = async {
                 let mut link = Link::new(self.identity.connect(&server, None).await?);

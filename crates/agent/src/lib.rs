@@ -21,73 +21,73 @@
 //! | `diagnostics` | failure diagnostics |
 //! | `blocking_pool` | thread pools for disk work |
 //! | `probe` | health and readiness checks |
-//! | `http_client` | single HTTP requests for probes and fetches |
+//! | `http_get` | single HTTP requests for probes and fetches |
 //! | `processes` | host processes: leftovers of checks, and listening ports |
 //! | [`consul`] | service registration |
 //! | `state` | state that survives a restart |
 //!
 //! Containers keep running when the agent stops or restarts.
 
-mod answer;
+mod blocking_pool;
 mod capture;
 mod clock;
 pub mod config;
+mod connection;
 pub mod consul;
 mod data;
+mod diagnostics;
 mod dirs;
 mod disk;
 mod docker;
 mod driver;
-mod evidence;
 mod exec;
 mod fetch;
-mod hands;
+mod http_get;
 mod image_gc;
 pub mod inventory;
-mod line;
+mod known_servers;
 mod logs;
-mod members;
 mod metrics;
-#[cfg(test)]
-mod patience;
 mod probe;
 mod processes;
+mod query_handler;
 mod renewal;
 mod state;
 mod stats;
-mod web;
+#[cfg(test)]
+mod test_wait;
 
-pub use config::{Args, Config, ConfigError, EvidenceConfig};
+pub use config::{Args, Config, ConfigError, DiagnosticsConfig};
 pub use consul_agent::Config as ConsulConfig;
 #[cfg(feature = "testing")]
-pub use docker::said;
+pub use docker::parse;
 pub use docker::{
     LABEL_AGENT, LABEL_APP, LABEL_CLUSTER, LABEL_CONTAINER, LABEL_GRACE, LABEL_INSTANCE, LABEL_NETWORK, LABEL_NODE,
     LABEL_POD, LABEL_RESERVATION, LABEL_VERSION, VolumeError,
 };
-pub use fetch::{FetchConfig, Reach};
-pub use state::{Error as StateError, identity_of, is_in_use};
+pub use fetch::{AllowedNetworks, FetchConfig};
+pub use state::{Error as StateError, is_in_use, node_id_of};
 
 use agent_core::{Agent, Settings};
-use answer::Answerer;
+use blocking_pool::BlockingPool;
 use clock::Clock;
+use connection::Connector;
 use consul::Consul;
 use data::Data;
+use diagnostics::DiagnosticsStore;
 use dirs::Dirs;
 use disk::Disks;
-use docker::{Docker, PlaceOfNode, Places};
-use driver::{Driver, Event, Pulse};
-use evidence::Archive;
+use docker::{Docker, NodeContext, StagingDir};
+use driver::{Driver, Event, Liveness};
 use fetch::Fetcher;
-use hands::Hands;
 use identity::{Identity, Role};
 use image_gc::ImageGc;
-use line::Line;
-use logs::Shelf;
-use members::Known;
+use known_servers::ClusterInfo;
+use logs::LogStore;
 use metrics::Metrics;
 use model::NodeDescription;
-use probe::Asker;
+use probe::Prober;
+use query_handler::QueryHandler;
 use stats::{Meter, Running};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -102,7 +102,7 @@ pub enum Error {
     State(#[from] StateError),
     /// The certificate is not an agent's.
     #[error("the certificate is for {0}, which is not an agent")]
-    NoAgent(Role),
+    NotAnAgent(Role),
     /// The node description is invalid.
     #[error("{0}")]
     Description(String),
@@ -126,7 +126,7 @@ pub async fn run(
     shutdown: CancellationToken,
 ) -> Result<(), Error> {
     let Role::Agent(certified) = identity.subject().role else {
-        return Err(Error::NoAgent(identity.subject().role));
+        return Err(Error::NotAnAgent(identity.subject().role));
     };
     let metrics = Metrics::new(&registry)?;
     let meter = Meter::new(&config.name, &registry)?;
@@ -141,9 +141,9 @@ pub async fn run(
     };
     let agent = Agent::new(settings, saved);
     let dirs = Dirs::new(&config.data_dir);
-    let (hands, file_hands) = (Hands::for_directories(), Hands::for_files(config.fetch.timeout));
-    let data = Data::new(config.data.clone(), dirs.clone(), Hands::for_data());
-    let place = PlaceOfNode {
+    let (disk_pool, file_pool) = (BlockingPool::for_directories(), BlockingPool::for_files(config.fetch.timeout));
+    let data = Data::new(config.data.clone(), dirs.clone(), BlockingPool::for_data());
+    let place = NodeContext {
         agent: dir.id,
         node: config.name.clone(),
         address: config.address.clone(),
@@ -152,14 +152,26 @@ pub async fn run(
         grants: config.grants.clone(),
         log_max_mib: config.log_max_mib,
         dirs: dirs.clone(),
-        hands: hands.clone(),
-        fetcher: Fetcher::new(config.fetch.clone(), dirs.clone(), &config.address, hands.clone(), file_hands.clone()),
+        pool: disk_pool.clone(),
+        fetcher: Fetcher::new(
+            config.fetch.clone(),
+            dirs.clone(),
+            &config.address,
+            disk_pool.clone(),
+            file_pool.clone(),
+        ),
         credentials: config.docker_config.clone(),
         data_dir: config.data_dir.clone(),
     };
-    let shelf = Shelf::new(&config.data_dir, config.evidence, hands.clone());
-    let archive = Archive::new(&config.data_dir, config.name.clone(), config.evidence, hands.clone(), shelf.clone());
-    Places::new(dir.id).clear();
+    let store = LogStore::new(&config.data_dir, config.diagnostics, disk_pool.clone());
+    let diagnostics = DiagnosticsStore::new(
+        &config.data_dir,
+        config.name.clone(),
+        config.diagnostics,
+        disk_pool.clone(),
+        store.clone(),
+    );
+    StagingDir::new(dir.id).clear();
     let docker = Docker::new(&config.docker_host, place, metrics.clone());
     let description = NodeDescription {
         id: config.name.clone(),
@@ -171,28 +183,33 @@ pub async fn run(
         versions: BTreeMap::from([("agent".to_owned(), env!("CARGO_PKG_VERSION").to_owned())]),
         grants: config.grants.clone(),
     };
-    if let Some(reason) = description.objection() {
+    if let Some(reason) = description.validation_error() {
         return Err(Error::Description(reason));
     }
     tracing::info!(node = %config.name, address = config.address, dir = %config.data_dir.display(), "agent starting");
 
     let (events, inbox) = mpsc::unbounded_channel();
     let (cluster, watched_cluster) = watch::channel(agent.cluster());
-    let (orders, watched_orders) = watch::channel(None);
+    let (consul_requests, watched_orders) = watch::channel(None);
     let (description, watched_description) = watch::channel(description);
     let mut tasks = tokio::task::JoinSet::new();
     tasks.spawn(driver::describe_docker(docker.clone(), description));
     let disks = Disks::new(docker.clone(), config.containerd_root.clone());
     tasks.spawn(disks.clone().watch(config.disk_max_percent, events.clone()));
-    tasks.spawn(archive.clone().tidy());
-    tasks.spawn(shelf.clone().run(docker.clone()));
-    tasks.spawn(data.tidy(docker.clone()));
+    tasks.spawn(diagnostics.clone().prune_forever());
+    tasks.spawn(store.clone().run(docker.clone()));
+    tasks.spawn(data.clean_up(docker.clone()));
     let tidied = docker.clone();
-    tasks.spawn(async move { tidied.tidy_inside().await });
+    tasks.spawn(async move { tidied.kill_leftovers_forever().await });
     tasks.spawn(driver::watch_docker(docker.clone(), watched_cluster.clone(), events.clone()));
-    let (pulse, watched_pulse) = watch::channel(Pulse::of(&agent));
-    let (known, watched_known) = watch::channel(Known::load(&config.data_dir));
-    tasks.spawn(renewal::keep(identity.clone(), config.servers.clone(), watched_known.clone(), metrics.clone()));
+    let (liveness, watched_pulse) = watch::channel(Liveness::of(&agent));
+    let (known, watched_known) = watch::channel(ClusterInfo::load(&config.data_dir));
+    tasks.spawn(renewal::renew_forever(
+        identity.clone(),
+        config.servers.clone(),
+        watched_known.clone(),
+        metrics.clone(),
+    ));
     let image_gc = ImageGc {
         config: config.image_gc,
         docker: docker.clone(),
@@ -203,25 +220,25 @@ pub async fn run(
         cluster: watched_cluster.clone(),
     };
     tasks.spawn(image_gc.run());
-    tasks.spawn(members::keep(config.data_dir.clone(), watched_known));
-    let line = Line {
+    tasks.spawn(known_servers::persist_changes(config.data_dir.clone(), watched_known));
+    let line = Connector {
         identity: identity.clone(),
         servers: config.servers.clone(),
         known,
         description: watched_description,
         cluster: watched_cluster,
         events: events.clone(),
-        pulse: watched_pulse,
-        answerer: Answerer::new(identity, shelf, docker.clone(), meter.clone(), data.clone(), events.clone()),
+        liveness: watched_pulse,
+        query_handler: QueryHandler::new(identity, store, docker.clone(), meter.clone(), data.clone(), events.clone()),
     };
     let (running, watched_running) = watch::channel(Running::new());
     tasks.spawn(meter.clone().run(docker.clone(), watched_running));
     tasks.spawn(line.dial());
     if let Some(consul) = &config.consul {
         let consul = Consul::new(consul)?;
-        let (answers, mut answered) = mpsc::unbounded_channel();
+        let (responses, mut answered) = mpsc::unbounded_channel();
         let inputs = events.clone();
-        tasks.spawn(consul::keep(consul, watched_orders, answers, metrics.clone()));
+        tasks.spawn(consul::sync_loop(consul, watched_orders, responses, metrics.clone()));
         tasks.spawn(async move {
             while let Some(input) = answered.recv().await {
                 if inputs.send(Event::Input(input)).is_err() {
@@ -238,26 +255,26 @@ pub async fn run(
         docker,
         data,
         dirs,
-        archive,
-        asker: Asker::new(),
+        diagnostics,
+        prober: Prober::new(),
         metrics,
-        keeper: dir.keeper(),
+        state_store: dir.writer(),
         events,
         inbox,
         cluster,
-        orders,
+        consul_requests,
         outbox: None,
         starts: HashMap::new(),
-        probes: Driver::probe_turns(),
-        pulse,
+        probes: Driver::probe_semaphore(),
+        liveness,
         running,
         meter,
-        hands,
-        file_hands,
+        disk_pool,
+        file_pool,
         // A single thread, because every save rewrites the same file.
-        keeping: Hands::new(1, "saved assignments", Duration::from_secs(10)),
-        is_keeping: false,
-        is_tied: false,
+        save_pool: BlockingPool::new(1, "saved assignments", Duration::from_secs(10)),
+        is_saving: false,
+        is_stalled: false,
     };
     driver.run(shutdown).await;
     tasks.shutdown().await;

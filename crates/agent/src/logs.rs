@@ -21,25 +21,25 @@
 //!
 //! All calls block and use bounded memory. Run them on a dedicated thread, one call per batch.
 
-mod answer;
 mod entry;
 mod exact;
 mod file;
 mod files;
 mod filter;
 mod line;
+mod log_store;
 mod merge;
-mod pieces;
 mod reader;
-mod shelf;
+mod reassembly;
+mod serve;
 mod start;
 mod walk;
 
 #[cfg(test)]
 mod tests;
 
-pub(crate) use answer::answer;
-pub(crate) use shelf::Shelf;
+pub(crate) use log_store::LogStore;
+pub(crate) use serve::serve_query;
 
 use filter::Filter;
 use line::{Cursor, Gap, Item};

@@ -1,6 +1,6 @@
 //! The agent's metrics. None are labelled by instance.
 
-use agent_core::{Counts, Outcome};
+use agent_core::{Counts, ProbeOutcome};
 use prometheus::{
     HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, exponential_buckets,
 };
@@ -93,11 +93,11 @@ impl Metrics {
     }
 
     /// Counts a probe result.
-    pub(crate) fn probe(&self, outcome: &Outcome) {
+    pub(crate) fn probe(&self, outcome: &ProbeOutcome) {
         let result = match outcome {
-            Outcome::Success => "success",
-            Outcome::Failure(_) | Outcome::Answered(_) | Outcome::Refused(_) => "failure",
-            Outcome::Ignored => "ignored",
+            ProbeOutcome::Success => "success",
+            ProbeOutcome::Failure(_) | ProbeOutcome::HttpFailure(_) | ProbeOutcome::Refused(_) => "failure",
+            ProbeOutcome::Ignored => "ignored",
         };
         self.probes.with_label_values(&[result]).inc();
     }

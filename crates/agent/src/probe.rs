@@ -4,8 +4,8 @@ mod listeners;
 mod tcp;
 
 use crate::docker::Docker;
-use crate::web::{self, Question, Tls};
-use agent_core::{Answer as Failed, Get, Outcome, Probe};
+use crate::http_get::{self, GetRequest, Tls};
+use agent_core::{FailedResponse as Failed, HttpGet, Probe, ProbeOutcome};
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, StatusCode};
 use link::causes::with_causes;
@@ -26,41 +26,41 @@ const MAX_CONTENT_TYPE: usize = 200;
 
 /// Runs checks against instances. Clones share state.
 #[derive(Clone)]
-pub(crate) struct Asker {
+pub(crate) struct Prober {
     tls: Tls,
 }
 
 /// Why a request got no response.
-struct Silence {
+struct RequestError {
     /// The error message.
-    why: String,
+    message: String,
     /// Whether the connection was refused.
     refused: bool,
 }
 
-impl From<String> for Silence {
-    fn from(why: String) -> Self {
-        Self { why, refused: false }
+impl From<String> for RequestError {
+    fn from(message: String) -> Self {
+        Self { message, refused: false }
     }
 }
 
-impl From<Silence> for Outcome {
-    fn from(it: Silence) -> Self {
-        if it.refused { Self::Refused(it.why) } else { Self::Failure(it.why) }
+impl From<RequestError> for ProbeOutcome {
+    fn from(it: RequestError) -> Self {
+        if it.refused { Self::Refused(it.message) } else { Self::Failure(it.message) }
     }
 }
 
 /// The relevant parts of an HTTP response.
-struct Answer {
+struct ProbeResponse {
     status: StatusCode,
     content_type: String,
     body: Vec<u8>,
 }
 
-impl Asker {
+impl Prober {
     pub(crate) fn new() -> Self {
         // An instance's certificate names a service, not the probed address. Marathon does not verify it either.
-        Self { tls: Tls::trusting_anybody() }
+        Self { tls: Tls::insecure() }
     }
 
     /// Runs a health check. Returns within `deadline`, or slightly later if it must call Docker.
@@ -70,22 +70,23 @@ impl Asker {
         instance: InstanceId,
         probe: &Probe,
         deadline: Duration,
-    ) -> Outcome {
+    ) -> ProbeOutcome {
         match probe {
             Probe::Http { get, ignore_1xx, host_network } => {
-                let Answer { status, body, .. } = match self.get(get, MAX_FAILED_BODY, is_failure, deadline).await {
-                    Ok(answer) => answer,
-                    Err(silence) => return silence.into(),
-                };
+                let ProbeResponse { status, body, .. } =
+                    match self.get(get, MAX_FAILED_BODY, is_failure, deadline).await {
+                        Ok(response) => response,
+                        Err(silence) => return silence.into(),
+                    };
                 if !is_failure(status) {
-                    return Outcome::Success;
+                    return ProbeOutcome::Success;
                 }
                 if status.is_informational() && *ignore_1xx {
-                    return Outcome::Ignored;
+                    return ProbeOutcome::Ignored;
                 }
-                let is_shown = !body.is_empty() && (!host_network || is_its_own(docker, instance, get).await);
+                let is_shown = !body.is_empty() && (!host_network || owns_port(docker, instance, get).await);
                 let body = if is_shown { String::from_utf8_lossy(&body).into_owned() } else { String::new() };
-                Outcome::Answered(Failed { status: status.as_u16(), cause: format!("returned {status}"), body })
+                ProbeOutcome::HttpFailure(Failed { status: status.as_u16(), cause: format!("returned {status}"), body })
             }
             Probe::Tcp { host, port, forwarded_to, host_network } => {
                 let check = TcpCheck { docker, instance, host, port: *port, timeout: deadline };
@@ -95,7 +96,9 @@ impl Asker {
                     None => check.direct().await,
                 }
             }
-            Probe::Command { container, command } => docker.run_inside(instance, container, command, deadline).await,
+            Probe::Command { container, command } => {
+                docker.run_check_command(instance, container, command, deadline).await
+            }
         }
     }
 
@@ -103,15 +106,15 @@ impl Asker {
     /// The body is then returned only if the instance owns it, so that an app cannot read other services' responses.
     pub(crate) async fn ready(
         &self,
-        get: &Get,
+        get: &HttpGet,
         deadline: Duration,
         sharer: Option<(&Docker, InstanceId)>,
     ) -> Result<ReadinessResponse, String> {
-        let Answer { status, content_type, body } =
-            self.get(get, MAX_BODY, |_| true, deadline).await.map_err(|it| it.why)?;
+        let ProbeResponse { status, content_type, body } =
+            self.get(get, MAX_BODY, |_| true, deadline).await.map_err(|it| it.message)?;
         let status = status.as_u16();
         if let Some((docker, instance)) = sharer
-            && !is_its_own(docker, instance, get).await
+            && !owns_port(docker, instance, get).await
         {
             let body = "(hidden: cannot verify that this port on the node belongs to the instance)";
             return Ok(ReadinessResponse { status, content_type: "text/plain".to_owned(), body: body.to_owned() });
@@ -124,35 +127,37 @@ impl Asker {
     /// redirects, so a check can reach only its own instance.
     async fn get(
         &self,
-        get: &Get,
+        get: &HttpGet,
         max_body: usize,
         wants_body: impl Fn(StatusCode) -> bool,
         deadline: Duration,
-    ) -> Result<Answer, Silence> {
+    ) -> Result<ProbeResponse, RequestError> {
         let until = Instant::now() + deadline;
-        let asked = timeout_at(until, self.ask(get)).await;
-        let mut answer = asked.unwrap_or_else(|_| Err(late(deadline).into()))?;
+        let asked = timeout_at(until, self.send_request(get)).await;
+        let mut response = asked.unwrap_or_else(|_| Err(timeout_message(deadline).into()))?;
         let mut body = Vec::new();
-        while wants_body(answer.status)
+        while wants_body(response.status)
             && body.len() < max_body
-            && let Ok(Ok(Some(chunk))) = timeout_at(until, answer.chunk()).await
+            && let Ok(Ok(Some(chunk))) = timeout_at(until, response.chunk()).await
         {
             body.extend_from_slice(&chunk);
         }
         body.truncate(max_body);
-        Ok(Answer { status: answer.status, content_type: content_type(&answer.headers), body })
+        Ok(ProbeResponse { status: response.status, content_type: content_type(&response.headers), body })
     }
 
-    async fn ask(&self, get: &Get) -> Result<web::Answer, Silence> {
-        let Get { host, port, path, .. } = get;
+    async fn send_request(&self, get: &HttpGet) -> Result<http_get::GetResponse, RequestError> {
+        let HttpGet { host, port, path, .. } = get;
         let authority = authority(get);
         let stream = TcpStream::connect((host.as_str(), *port)).await;
-        let stream = stream
-            .map_err(|it| Silence { refused: is_refusal(&it), why: format!("cannot connect to {authority}: {it}") })?;
+        let stream = stream.map_err(|it| RequestError {
+            refused: is_refusal(&it),
+            message: format!("cannot connect to {authority}: {it}"),
+        })?;
         let tls = get.tls.then_some(&self.tls);
-        let answer = web::get(stream, &Question { tls, host, authority: &authority, target: path }).await;
+        let response = http_get::get(stream, &GetRequest { tls, host, authority: &authority, target: path }).await;
         let scheme = if get.tls { "https" } else { "http" };
-        answer.map_err(|it| format!("GET {scheme}://{authority}{path}: {}", with_causes(&it)).into())
+        response.map_err(|it| format!("GET {scheme}://{authority}{path}: {}", with_causes(&it)).into())
     }
 }
 
@@ -166,9 +171,9 @@ fn is_refusal(error: &std::io::Error) -> bool {
 }
 
 /// Returns whether only the instance listens on the probed address.
-async fn is_its_own(docker: &Docker, instance: InstanceId, get: &Get) -> bool {
+async fn owns_port(docker: &Docker, instance: InstanceId, get: &HttpGet) -> bool {
     let (Ok(containers), Ok(addresses)) =
-        (docker.first_processes(instance).await, lookup_host((get.host.as_str(), get.port)).await)
+        (docker.main_pids(instance).await, lookup_host((get.host.as_str(), get.port)).await)
     else {
         return false;
     };
@@ -185,11 +190,11 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// Formats `host:port`, with brackets around an IPv6 address.
-fn authority(get: &Get) -> String {
+fn authority(get: &HttpGet) -> String {
     if get.host.contains(':') { format!("[{}]:{}", get.host, get.port) } else { format!("{}:{}", get.host, get.port) }
 }
 
-fn late(deadline: Duration) -> String {
+fn timeout_message(deadline: Duration) -> String {
     format!("no response within {} ms", deadline.as_millis())
 }
 
@@ -200,7 +205,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     /// Starts a server that sends `answer` on every connection, and counts the connections.
-    async fn server(answer: &'static str) -> (Get, tokio::sync::watch::Receiver<u32>) {
+    async fn server(response: &'static str) -> (HttpGet, tokio::sync::watch::Receiver<u32>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let (asked, count) = tokio::sync::watch::channel(0);
@@ -209,10 +214,10 @@ mod tests {
                 asked.send_modify(|it| *it += 1);
                 let mut request = [0; 1024];
                 let _ = stream.read(&mut request).await;
-                let _ = stream.write_all(answer.as_bytes()).await;
+                let _ = stream.write_all(response.as_bytes()).await;
             }
         });
-        (Get { host: "127.0.0.1".into(), port, path: "/ready".into(), tls: false }, count)
+        (HttpGet { host: "127.0.0.1".into(), port, path: "/ready".into(), tls: false }, count)
     }
 
     const SECOND: Duration = Duration::from_secs(1);
@@ -223,23 +228,23 @@ mod tests {
             format!("HTTP/1.1 503 Busy\r\ncontent-type: text/x\r\ncontent-length: 5000\r\n\r\n{}", "x".repeat(5000))
                 .leak();
         let (get, _) = server(long).await;
-        let answer = Asker::new().ready(&get, SECOND, None).await.unwrap();
-        assert_eq!((answer.status, answer.content_type.as_str(), answer.body.len()), (503, "text/x", 1_000));
+        let response = Prober::new().ready(&get, SECOND, None).await.unwrap();
+        assert_eq!((response.status, response.content_type.as_str(), response.body.len()), (503, "text/x", 1_000));
     }
 
     #[tokio::test]
     async fn stalled_body_still_yields_status() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let get = Get { host: "127.0.0.1".into(), port, path: "/".into(), tls: false };
+        let get = HttpGet { host: "127.0.0.1".into(), port, path: "/".into(), tls: false };
         tokio::spawn(async move {
             let (mut stream, _) = listener.accept().await.unwrap();
-            let answer = b"HTTP/1.1 503 Busy\r\ncontent-length: 5000\r\n\r\nno database";
-            stream.write_all(answer).await.unwrap();
+            let response = b"HTTP/1.1 503 Busy\r\ncontent-length: 5000\r\n\r\nno database";
+            stream.write_all(response).await.unwrap();
             std::future::pending::<()>().await;
         });
-        let answer = Asker::new().get(&get, 1_000, is_failure, 2 * SECOND).await.ok().unwrap();
-        assert_eq!((answer.status.as_u16(), answer.body.as_slice()), (503, &b"no database"[..]));
+        let response = Prober::new().get(&get, 1_000, is_failure, 2 * SECOND).await.ok().unwrap();
+        assert_eq!((response.status.as_u16(), response.body.as_slice()), (503, &b"no database"[..]));
     }
 
     #[tokio::test]
@@ -248,15 +253,15 @@ mod tests {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
         socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
         let port = socket.local_addr().unwrap().port();
-        let asker = Asker::new();
-        let get = |tls| Get { host: "127.0.0.1".into(), port, path: "/".into(), tls };
+        let caller = Prober::new();
+        let get = |tls| HttpGet { host: "127.0.0.1".into(), port, path: "/".into(), tls };
         for tls in [false, true] {
-            let silence = asker.get(&get(tls), 0, |_| false, SECOND).await.err().unwrap();
-            assert!(silence.refused, "tls: {tls}: {}", silence.why);
+            let silence = caller.get(&get(tls), 0, |_| false, SECOND).await.err().unwrap();
+            assert!(silence.refused, "tls: {tls}: {}", silence.message);
         }
         let (mute, _) = server("").await;
-        let silence = asker.get(&mute, 0, |_| false, Duration::from_millis(100)).await.err().unwrap();
-        assert!(!silence.refused, "{}", silence.why);
+        let silence = caller.get(&mute, 0, |_| false, Duration::from_millis(100)).await.err().unwrap();
+        assert!(!silence.refused, "{}", silence.message);
     }
 
     #[tokio::test]
@@ -266,15 +271,15 @@ mod tests {
             format!("HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:{}/\r\ncontent-length: 0\r\n\r\n", target.port)
                 .leak();
         let (get, _) = server(redirect).await;
-        assert_eq!(Asker::new().ready(&get, SECOND, None).await.unwrap().status, 302);
+        assert_eq!(Prober::new().ready(&get, SECOND, None).await.unwrap().status, 302);
         assert_eq!(*asked.borrow(), 0);
     }
 
     #[tokio::test]
     async fn https_check_fails_against_plain_http() {
         let (get, _) = server("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
-        let answer = Asker::new().ready(&Get { tls: true, ..get.clone() }, SECOND, None).await;
-        let message = answer.unwrap_err();
+        let response = Prober::new().ready(&HttpGet { tls: true, ..get.clone() }, SECOND, None).await;
+        let message = response.unwrap_err();
         assert!(message.starts_with(&format!("GET https://127.0.0.1:{}/ready: ", get.port)), "{message}");
     }
 
@@ -313,23 +318,23 @@ mod tests {
             eprintln!("skipped: no openssl");
             return;
         };
-        let get = Get { host: "127.0.0.1".into(), port: server.1, path: "/ready".into(), tls: true };
-        let asker = Asker::new();
-        let mut answer = asker.ready(&get, SECOND, None).await;
+        let get = HttpGet { host: "127.0.0.1".into(), port: server.1, path: "/ready".into(), tls: true };
+        let caller = Prober::new();
+        let mut response = caller.ready(&get, SECOND, None).await;
         for _ in 0..100 {
-            if answer.is_ok() {
+            if response.is_ok() {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
-            answer = asker.ready(&get, SECOND, None).await;
+            response = caller.ready(&get, SECOND, None).await;
         }
-        let answer = answer.unwrap();
-        assert_eq!((answer.status, answer.body.as_str()), (200, "fine"));
+        let response = response.unwrap();
+        assert_eq!((response.status, response.body.as_str()), (200, "fine"));
     }
 
     #[test]
     fn brackets_ipv6_addresses() {
-        let get = Get { host: "fd00::2".into(), port: 80, path: "/".into(), tls: false };
+        let get = HttpGet { host: "fd00::2".into(), port: 80, path: "/".into(), tls: false };
         assert_eq!(authority(&get), "[fd00::2]:80");
     }
 }

@@ -10,19 +10,19 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 /// The environment variable that holds the tag.
-pub(crate) const MARK: &str = "EKIDEN_CHECK";
+pub(crate) const TAG_VAR: &str = "EKIDEN_CHECK";
 
 /// The polling interval after a signal. A process exits within microseconds unless it is blocked on I/O.
-const LOOK_AGAIN: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A process that outlasts this is blocked on a disk or network file system, and exits when that responds.
-const END_WITHIN: Duration = Duration::from_secs(5);
+const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A parent that has not reaped a child within this time is assumed never to do so.
-const REAPED_WITHIN: Duration = Duration::from_millis(200);
+const REAP_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// A unique process identity: its PID and its start time in clock ticks.
-pub(crate) type Name = (i32, u64);
+pub(crate) type ProcessKey = (i32, u64);
 
 /// The relevant fields of `/proc/PID/stat`.
 #[derive(Clone, Copy, Debug)]
@@ -30,13 +30,17 @@ struct Process {
     parent: i32,
     session: i32,
     /// The start time in clock ticks.
-    began: u64,
+    start_time: u64,
     /// It has exited but has not been reaped.
-    over: bool,
+    is_zombie: bool,
 }
 
 /// Returns the processes whose tag matches `is_ours`, and their descendants.
-fn carriers(is_ours: &dyn Fn(&str) -> bool, since: Option<i32>, sessions: &mut BTreeSet<i32>) -> BTreeMap<i32, u64> {
+fn tagged_processes(
+    is_ours: &dyn Fn(&str) -> bool,
+    since: Option<i32>,
+    sessions: &mut BTreeSet<i32>,
+) -> BTreeMap<i32, u64> {
     let last = last_pid();
     // PIDs wrap around: descendants lie between the first PID and the last one assigned.
     let is_later = |pid: &i32| match (since, last) {
@@ -44,12 +48,12 @@ fn carriers(is_ours: &dyn Fn(&str) -> bool, since: Option<i32>, sessions: &mut B
         (Some(first), Some(last)) => *pid >= first || *pid <= last,
         _ => true,
     };
-    let all: BTreeMap<i32, Process> = numbers().filter(is_later).filter_map(|it| Some((it, look(it)?))).collect();
-    let alive = || all.iter().filter(|(_, it)| !it.over);
+    let all: BTreeMap<i32, Process> = all_pids().filter(is_later).filter_map(|it| Some((it, read_stat(it)?))).collect();
+    let alive = || all.iter().filter(|(_, it)| !it.is_zombie);
     let mut found = BTreeMap::new();
     for (pid, process) in alive() {
-        if mark_of(*pid).is_some_and(|it| is_ours(&it)) {
-            found.insert(*pid, process.began);
+        if tag_of(*pid).is_some_and(|it| is_ours(&it)) {
+            found.insert(*pid, process.start_time);
             if process.session == *pid {
                 sessions.insert(*pid);
             }
@@ -67,7 +71,7 @@ fn carriers(is_ours: &dyn Fn(&str) -> bool, since: Option<i32>, sessions: &mut B
             return found;
         }
         for (pid, process) in more {
-            found.insert(pid, process.began);
+            found.insert(pid, process.start_time);
             if process.session == pid {
                 sessions.insert(pid);
             }
@@ -80,19 +84,19 @@ fn carriers(is_ours: &dyn Fn(&str) -> bool, since: Option<i32>, sessions: &mut B
 ///
 /// # Errors
 /// Returns the number of processes that remain after a timeout.
-pub(crate) async fn end(
+pub(crate) async fn kill_tagged(
     is_ours: impl Fn(&str) -> bool + Send + Sync,
     first: Option<i32>,
-) -> Result<BTreeSet<Name>, usize> {
+) -> Result<BTreeSet<ProcessKey>, usize> {
     let begun = Instant::now();
     let mut sessions = BTreeSet::new();
     let mut stopped = BTreeSet::new();
     loop {
-        let found = carriers(&is_ours, first, &mut sessions);
+        let found = tagged_processes(&is_ours, first, &mut sessions);
         if found.is_empty() {
             return Ok(stopped);
         }
-        if begun.elapsed() > END_WITHIN {
+        if begun.elapsed() > KILL_TIMEOUT {
             return Err(found.len());
         }
         let new: Vec<(i32, u64)> =
@@ -102,7 +106,7 @@ pub(crate) async fn end(
             for (pid, began) in found {
                 signal(pid, began, Signal::KILL);
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         for (pid, began) in new {
             signal(pid, began, Signal::STOP);
@@ -113,25 +117,25 @@ pub(crate) async fn end(
 
 /// Returns the killed processes that remain as zombies. If their parent is a container's PID 1, they remain for the
 /// life of the container.
-pub(crate) async fn unreaped(ended: &BTreeSet<Name>) -> BTreeSet<Name> {
+pub(crate) async fn unreaped(ended: &BTreeSet<ProcessKey>) -> BTreeSet<ProcessKey> {
     let begun = Instant::now();
     loop {
-        let left: BTreeSet<Name> = ended.iter().copied().filter(|it| is_unreaped(*it)).collect();
-        if left.is_empty() || begun.elapsed() > REAPED_WITHIN {
+        let left: BTreeSet<ProcessKey> = ended.iter().copied().filter(|it| is_unreaped(*it)).collect();
+        if left.is_empty() || begun.elapsed() > REAP_TIMEOUT {
             return left;
         }
-        tokio::time::sleep(LOOK_AGAIN).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Returns whether a process is a zombie.
-pub(crate) fn is_unreaped((pid, began): Name) -> bool {
-    look(pid).is_some_and(|it| it.over && it.began == began)
+pub(crate) fn is_unreaped((pid, began): ProcessKey) -> bool {
+    read_stat(pid).is_some_and(|it| it.is_zombie && it.start_time == began)
 }
 
 /// Returns whether the host process `pid` has this tag.
-pub(crate) fn carries(pid: i32, mark: &str) -> bool {
-    mark_of(pid).is_some_and(|it| it == mark)
+pub(crate) fn has_tag(pid: i32, mark: &str) -> bool {
+    tag_of(pid).is_some_and(|it| it == mark)
 }
 
 /// Signals a process only if its start time matches, which guards against PID reuse.
@@ -139,33 +143,33 @@ fn signal(pid: i32, began: u64, signal: Signal) {
     let Some(number) = Pid::from_raw(pid) else { return };
     // Open the pidfd first, so that the check and the signal refer to the same process.
     let Ok(process) = pidfd_open(number, PidfdFlags::empty()) else { return };
-    if look(pid).is_some_and(|it| it.began == began) {
+    if read_stat(pid).is_some_and(|it| it.start_time == began) {
         let _ = pidfd_send_signal(&process, signal);
     }
 }
 
 /// Returns all PIDs.
-fn numbers() -> impl Iterator<Item = i32> {
+fn all_pids() -> impl Iterator<Item = i32> {
     let entries = fs::read_dir("/proc").into_iter().flatten();
     entries.filter_map(|it| it.ok()?.file_name().to_str()?.parse().ok())
 }
 
-fn look(pid: i32) -> Option<Process> {
+fn read_stat(pid: i32) -> Option<Process> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The command name may contain spaces and parentheses, so split at the last one.
     let fields: Vec<&str> = text.rsplit_once(')')?.1.split_ascii_whitespace().collect();
     let number = |n: usize| fields.get(n)?.parse().ok();
     Some(Process {
-        over: matches!(*fields.first()?, "Z" | "X" | "x"),
+        is_zombie: matches!(*fields.first()?, "Z" | "X" | "x"),
         parent: number(1)?,
         session: number(3)?,
-        began: fields.get(19)?.parse().ok()?,
+        start_time: fields.get(19)?.parse().ok()?,
     })
 }
 
-fn mark_of(pid: i32) -> Option<String> {
+fn tag_of(pid: i32) -> Option<String> {
     let environment = fs::read(format!("/proc/{pid}/environ")).ok()?;
-    let prefix = format!("{MARK}=");
+    let prefix = format!("{TAG_VAR}=");
     let value = environment.split(|it| *it == 0).find_map(|it| it.strip_prefix(prefix.as_bytes()))?;
     Some(String::from_utf8_lossy(value).into_owned())
 }
@@ -178,13 +182,13 @@ fn last_pid() -> Option<i32> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::patience::until;
+    use crate::test_wait::until;
     use std::process::{Child, Command, Stdio};
 
     /// Runs a tagged shell command and waits for its first output.
     fn marked(mark: &str, line: &str) -> Child {
         let mut command = Command::new("sh");
-        command.args(["-c", line]).env(MARK, mark).stdout(Stdio::piped());
+        command.args(["-c", line]).env(TAG_VAR, mark).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let mut first = [0];
         std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut first).unwrap();
@@ -200,24 +204,27 @@ mod tests {
              env -i sh -c 'sleep 1000; true' & (setsid sleep 1000 &) ; (sleep 1000 &); echo; sleep 1000; true",
         );
         let other = marked(&format!("{mark}-other"), "echo; sleep 1000; true");
-        let sleepers = || -> BTreeSet<Name> {
+        let sleepers = || -> BTreeSet<ProcessKey> {
             let sleeps = |pid: i32| fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|it| it.starts_with(b"sleep"));
-            carriers(&|it| it == mark, None, &mut BTreeSet::new()).into_iter().filter(|it| sleeps(it.0)).collect()
+            tagged_processes(&|it| it == mark, None, &mut BTreeSet::new())
+                .into_iter()
+                .filter(|it| sleeps(it.0))
+                .collect()
         };
         // The shell prints its line before its background jobs have started.
         until("all six `sleep` processes run", || sleepers().len() == 6);
         let before = sleepers();
-        let ended = end(|it| it == mark, Some(child.id() as i32)).await.unwrap();
+        let ended = kill_tagged(|it| it == mark, Some(child.id() as i32)).await.unwrap();
         assert!(ended.is_superset(&before), "{ended:?} of {before:?}");
         // This test is the parent and has not reaped it yet.
         let id = child.id() as i32;
-        let is_child = |it: &Name| it.0 == id;
+        let is_child = |it: &ProcessKey| it.0 == id;
         assert!(unreaped(&ended).await.iter().any(is_child));
         assert!(!child.wait().unwrap().success());
         assert!(!unreaped(&ended).await.iter().any(is_child));
-        assert!(carriers(&|it| it == mark, None, &mut BTreeSet::new()).is_empty());
-        assert!(carries(other.id() as i32, &format!("{mark}-other")));
-        end(|it| it == format!("{mark}-other"), None).await.unwrap();
+        assert!(tagged_processes(&|it| it == mark, None, &mut BTreeSet::new()).is_empty());
+        assert!(has_tag(other.id() as i32, &format!("{mark}-other")));
+        kill_tagged(|it| it == format!("{mark}-other"), None).await.unwrap();
         let mut other = other;
         other.wait().unwrap();
     }

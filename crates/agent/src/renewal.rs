@@ -1,47 +1,53 @@
 //! Renews the agent's certificate before it expires, or promptly if the cluster's trusted CAs differ from the agent's.
 
-use crate::members::{self, Known};
+use crate::known_servers::{self, ClusterInfo};
 use crate::metrics::Metrics;
-use identity::registry::{Answer, Application};
-use identity::{Identity, Request, Role};
+use identity::registry::{CertRequest, CertResponse};
+use identity::{Identity, Role, SigningRequest};
 use link::{Error, Greeting, Link};
 use std::time::{Duration, SystemTime};
 use tokio::sync::watch;
 use tokio::time::{interval, timeout};
 
 /// The check interval. It counts from each agent's start, which spreads out renewals during a CA rotation.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The timeout for one server.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
+const RENEW_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Checks the certificate periodically. Any server can renew it. `named` has the configured servers.
-pub(crate) async fn keep(identity: Identity, named: Vec<String>, known: watch::Receiver<Known>, metrics: Metrics) {
-    let mut look = interval(LOOK_EVERY);
+pub(crate) async fn renew_forever(
+    identity: Identity,
+    named: Vec<String>,
+    known: watch::Receiver<ClusterInfo>,
+    metrics: Metrics,
+) {
+    let mut look = interval(CHECK_INTERVAL);
     let mut last_words = String::new();
     loop {
-        metrics.certificate(identity.valid().to, identity.believes().len());
+        metrics.certificate(identity.validity().to, identity.trusted_cas().len());
         look.tick().await;
-        let Known { members, authorities } = known.borrow().clone();
-        let words = match keep_up(&identity, &members::servers(&members, &named), &authorities).await {
+        let ClusterInfo { servers, ca_fingerprints } = known.borrow().clone();
+        let words = match renew_if_due(&identity, &known_servers::candidates(&servers, &named), &ca_fingerprints).await
+        {
             Ok(()) => String::new(),
             Err(words) => words,
         };
         if !words.is_empty() && words != last_words {
-            tracing::error!(reason = words, valid = %identity.valid(), "cannot renew the certificate");
+            tracing::error!(reason = words, valid = %identity.validity(), "cannot renew the certificate");
         }
         last_words = words;
     }
 }
 
 /// Renews the certificate if half its lifetime has passed or `authorities` differ from the trusted CAs.
-async fn keep_up(identity: &Identity, servers: &[String], authorities: &[String]) -> Result<(), String> {
-    let (now, valid) = (SystemTime::now(), identity.valid());
-    let is_behind = !authorities.is_empty() && identity.believes() != authorities;
+async fn renew_if_due(identity: &Identity, servers: &[String], authorities: &[String]) -> Result<(), String> {
+    let (now, valid) = (SystemTime::now(), identity.validity());
+    let is_behind = !authorities.is_empty() && identity.trusted_cas() != authorities;
     if !valid.is_half_over(now) && !is_behind {
         return Ok(());
     }
-    if !valid.has(now) {
+    if !valid.contains(now) {
         let (Role::Agent(number) | Role::Member(number)) = identity.subject().role;
         return Err(format!(
             "it is expired or not yet valid, so servers reject this agent; containers keep running. Run `ekiden \
@@ -51,9 +57,9 @@ async fn keep_up(identity: &Identity, servers: &[String], authorities: &[String]
     }
     let mut why = "no servers are known".to_owned();
     for server in servers {
-        match timeout(ANSWERED_WITHIN, renew(identity, server)).await.unwrap_or(Err("timed out".to_owned())) {
+        match timeout(RENEW_TIMEOUT, renew(identity, server)).await.unwrap_or(Err("timed out".to_owned())) {
             Ok(()) => {
-                tracing::info!(server, valid = %identity.valid(), "renewed the certificate");
+                tracing::info!(server, valid = %identity.validity(), "renewed the certificate");
                 return Ok(());
             }
             Err(reason) => why = format!("{server}: {reason}"),
@@ -63,58 +69,59 @@ async fn keep_up(identity: &Identity, servers: &[String], authorities: &[String]
 }
 
 async fn renew(identity: &Identity, server: &str) -> Result<(), String> {
-    let request = Request::new().map_err(|it| it.to_string())?;
+    let request = SigningRequest::new().map_err(|it| it.to_string())?;
     let asked = async {
         let mut link = Link::new(identity.connect(server, None).await?);
-        link.send(&Greeting::<(), _>::Certify(Application::renewal(&request))).await?;
-        link.receive::<Answer>().await
+        link.send(&Greeting::<(), _>::Certify(CertRequest::renewal(&request))).await?;
+        link.receive::<CertResponse>().await
     };
-    let answer: Result<Answer, Error> = asked.await;
-    let grant = answer.map_err(|it| it.to_string())??;
-    let papers = request.granted(&grant.certificate, &grant.authorities).map_err(|it| it.to_string())?;
-    identity.renew(papers).map_err(|it| it.to_string())
+    let response: Result<CertResponse, Error> = asked.await;
+    let grant = response.map_err(|it| it.to_string())??;
+    let credentials = request.to_credentials(&grant.certificate, &grant.authorities).map_err(|it| it.to_string())?;
+    identity.renew(credentials).map_err(|it| it.to_string())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use identity::registry::answer;
-    use identity::{Authority, LIFETIME, Subject};
+    use identity::registry::handle_request;
+    use identity::{Ca, LIFETIME, Subject};
 
     #[tokio::test]
     async fn renews_certificate_at_half_of_its_lifetime() {
         let now = SystemTime::now();
         let (server, own) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let authority = Authority::found("test", now).unwrap();
-        let papers =
-            |role, now| authority.papers(&Subject { cluster: "test".to_owned(), role, since: 0 }, now).unwrap();
+        let authority = Ca::generate("test", now).unwrap();
+        let credentials = |role, now| {
+            authority.issue_credentials(&Subject { cluster: "test".to_owned(), role, since: 0 }, now).unwrap()
+        };
         authority.store(server.path()).unwrap();
-        papers(Role::Member(1), now).store(server.path()).unwrap();
-        papers(Role::Agent(7), now - LIFETIME * 2 / 3).store(own.path()).unwrap();
+        credentials(Role::Member(1), now).store(server.path()).unwrap();
+        credentials(Role::Agent(7), now - LIFETIME * 2 / 3).store(own.path()).unwrap();
         let load = |dir: &tempfile::TempDir| Identity::load(dir.path()).unwrap().unwrap();
         let (member, agent) = (load(&server), load(&own));
-        assert!(agent.valid().has(now) && agent.valid().is_half_over(now));
+        assert!(agent.validity().contains(now) && agent.validity().is_half_over(now));
 
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         // The first server is unreachable.
         let servers = vec!["127.0.0.1:1".to_owned(), listener.local_addr().unwrap().to_string()];
-        let (_known, known) = watch::channel(Known::default());
+        let (_known, known) = watch::channel(ClusterInfo::default());
         let metrics = Metrics::new(&prometheus::Registry::new()).unwrap();
-        let keeping = tokio::spawn(keep(agent.clone(), servers, known, metrics));
+        let keeping = tokio::spawn(renew_forever(agent.clone(), servers, known, metrics));
         let stream = member.accept(listener.accept().await.unwrap().0).await.unwrap();
         let shown = stream.subject();
         let mut link = Link::new(stream);
         let Greeting::<(), _>::Certify(application) = link.receive().await.unwrap() else {
             panic!("expected a certificate request")
         };
-        link.send(&answer(&member, shown.as_ref(), &application, now, |_| Err(String::new()))).await.unwrap();
+        link.send(&handle_request(&member, shown.as_ref(), &application, now, |_| Err(String::new()))).await.unwrap();
         let renewed = async {
-            while agent.valid().is_half_over(now) {
+            while agent.validity().is_half_over(now) {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
         timeout(Duration::from_secs(20), renewed).await.expect("the certificate is renewed");
-        assert_eq!(load(&own).valid(), agent.valid(), "the new certificate is saved");
+        assert_eq!(load(&own).validity(), agent.validity(), "the new certificate is saved");
         keeping.abort();
     }
 }

@@ -4,7 +4,7 @@
 //! file is moved aside and never prevents startup.
 
 use crate::dirs::{make_private, private};
-use agent_core::Saved;
+use agent_core::SavedState;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, TryLockError};
 use std::io::{Read, Write};
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 const LOCK: &str = "lock";
 const ID: &str = "id";
-const KEPT: &str = "assignments";
+const ASSIGNMENTS: &str = "assignments";
 
 /// The format version of the assignments file.
 const FORMAT: u32 = 1;
@@ -31,7 +31,7 @@ pub enum Error {
         "{} belongs to node {known:016x}, but its certificate is for node {certified:016x}: join again with a token \
          from `ekiden server join-token agent --node-id {known:016x}`", dir.display()
     )]
-    Other {
+    WrongNode {
         /// The directory.
         dir: PathBuf,
         /// The node ID in the directory.
@@ -59,13 +59,13 @@ pub(crate) struct Dir {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Kept<S> {
+struct SavedFile<S> {
     format: u32,
     saved: S,
 }
 
 /// Returns the node ID in a data directory, if it has one.
-pub fn identity_of(dir: &Path) -> Option<u64> {
+pub fn node_id_of(dir: &Path) -> Option<u64> {
     fs::read_to_string(dir.join(ID)).ok().and_then(|it| u64::from_str_radix(it.trim(), 16).ok())
 }
 
@@ -89,8 +89,10 @@ impl Dir {
             Err(TryLockError::WouldBlock) => return Err(Error::InUse { dir: path.to_owned() }),
             Err(TryLockError::Error(source)) => return Err(Error::Io { path: file, source }),
         }
-        match identity_of(path) {
-            Some(known) if known != certified => return Err(Error::Other { dir: path.to_owned(), known, certified }),
+        match node_id_of(path) {
+            Some(known) if known != certified => {
+                return Err(Error::WrongNode { dir: path.to_owned(), known, certified });
+            }
             Some(_) => {}
             None => write(path, ID, format!("{certified:016x}\n").as_bytes()).map_err(at(&path.join(ID)))?,
         }
@@ -98,53 +100,53 @@ impl Dir {
     }
 
     /// Loads the saved state, or the default if it is unreadable.
-    pub(crate) fn load(&self) -> Saved {
-        let file = self.path.join(KEPT);
-        let Ok(bytes) = fs::read(&file) else { return Saved::default() };
+    pub(crate) fn load(&self) -> SavedState {
+        let file = self.path.join(ASSIGNMENTS);
+        let Ok(bytes) = fs::read(&file) else { return SavedState::default() };
         match decode(&bytes) {
             Ok(saved) => saved,
             Err(problem) => {
                 tracing::warn!(file = %file.display(), problem, "cannot read the saved assignments; starting without them");
                 let _ = fs::rename(&file, self.path.join("assignments.bad"));
-                Saved::default()
+                SavedState::default()
             }
         }
     }
 
     /// Returns a handle for saving from a blocking thread.
-    pub(crate) fn keeper(&self) -> Keeper {
-        Keeper { path: self.path.clone() }
+    pub(crate) fn writer(&self) -> StateWriter {
+        StateWriter { path: self.path.clone() }
     }
 }
 
 /// Saves the agent's state.
 #[derive(Clone, Debug)]
-pub(crate) struct Keeper {
+pub(crate) struct StateWriter {
     path: PathBuf,
 }
 
-impl Keeper {
+impl StateWriter {
     /// Saves the state. Blocks on disk I/O.
-    pub(crate) fn keep(&self, saved: &Saved) -> Result<(), Error> {
-        let at = |source| Error::Io { path: self.path.join(KEPT), source };
-        let kept = Kept { format: FORMAT, saved };
+    pub(crate) fn save(&self, saved: &SavedState) -> Result<(), Error> {
+        let at = |source| Error::Io { path: self.path.join(ASSIGNMENTS), source };
+        let kept = SavedFile { format: FORMAT, saved };
         let bytes = rmp_serde::to_vec_named(&kept).map_err(std::io::Error::other).map_err(at)?;
-        write(&self.path, KEPT, &with_sum(bytes)).map_err(at)
+        write(&self.path, ASSIGNMENTS, &with_checksum(bytes)).map_err(at)
     }
 }
 
 /// Appends a checksum, so that a torn file is detected.
-fn with_sum(mut bytes: Vec<u8>) -> Vec<u8> {
+fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     let sum = crc32fast::hash(&bytes);
     bytes.extend(sum.to_be_bytes());
     bytes
 }
 
-fn decode(bytes: &[u8]) -> Result<Saved, String> {
+fn decode(bytes: &[u8]) -> Result<SavedState, String> {
     let current = bytes.split_last_chunk().filter(|(content, sum)| crc32fast::hash(content).to_be_bytes() == **sum);
     let legacy = || bytes.split_last_chunk().filter(|(content, sum)| fnv1a(content).to_be_bytes() == **sum);
     let content = current.map(|it| it.0).or_else(|| legacy().map(|it| it.0)).ok_or("checksum mismatch")?;
-    let kept: Kept<Saved> = rmp_serde::from_slice(content).map_err(|it| it.to_string())?;
+    let kept: SavedFile<SavedState> = rmp_serde::from_slice(content).map_err(|it| it.to_string())?;
     if kept.format == FORMAT { Ok(kept.saved) } else { Err(format!("unsupported format version {}", kept.format)) }
 }
 
@@ -164,7 +166,7 @@ pub(crate) fn write(dir: &Path, name: &str, bytes: &[u8]) -> std::io::Result<()>
 }
 
 /// Returns a random ID for this process, or 0 if no randomness is available.
-pub(crate) fn draw() -> u64 {
+pub(crate) fn random_id() -> u64 {
     random().unwrap_or(0)
 }
 
@@ -177,33 +179,33 @@ fn random() -> std::io::Result<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::patience::until;
+    use crate::test_wait::until;
     use model::ClusterId;
 
-    fn saved() -> Saved {
-        Saved { cluster: Some(ClusterId(7)), generation: 9, ..Saved::default() }
+    fn saved() -> SavedState {
+        SavedState { cluster: Some(ClusterId(7)), generation: 9, ..SavedState::default() }
     }
 
     #[test]
     fn directory_has_one_agent_and_one_id() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(identity_of(dir.path()), None);
+        assert_eq!(node_id_of(dir.path()), None);
         let first = Dir::open(dir.path(), 7).unwrap();
         assert!(matches!(Dir::open(dir.path(), 7), Err(Error::InUse { .. })));
         drop(first);
         until("a different ID is rejected", || {
-            matches!(Dir::open(dir.path(), 8), Err(Error::Other { known: 7, certified: 8, .. }))
+            matches!(Dir::open(dir.path(), 8), Err(Error::WrongNode { known: 7, certified: 8, .. }))
         });
         until("its own ID is accepted", || Dir::open(dir.path(), 7).is_ok_and(|it| it.id == 7));
-        assert_eq!(identity_of(dir.path()), Some(7));
+        assert_eq!(node_id_of(dir.path()), Some(7));
     }
 
     #[test]
     fn saved_state_survives_restart() {
         let dir = tempfile::tempdir().unwrap();
         let agent = Dir::open(dir.path(), 7).unwrap();
-        assert_eq!(agent.load(), Saved::default());
-        agent.keeper().keep(&saved()).unwrap();
+        assert_eq!(agent.load(), SavedState::default());
+        agent.writer().save(&saved()).unwrap();
         assert_eq!(agent.load(), saved());
     }
 
@@ -211,14 +213,14 @@ mod tests {
     fn ignores_damaged_file() {
         let dir = tempfile::tempdir().unwrap();
         let agent = Dir::open(dir.path(), 7).unwrap();
-        agent.keeper().keep(&saved()).unwrap();
-        let whole = fs::read(dir.path().join(KEPT)).unwrap();
+        agent.writer().save(&saved()).unwrap();
+        let whole = fs::read(dir.path().join(ASSIGNMENTS)).unwrap();
         for n in 0..whole.len() {
             let mut flipped = whole.clone();
             flipped[n] ^= 1;
             for damaged in [&whole[..n], &flipped[..]] {
-                fs::write(dir.path().join(KEPT), damaged).unwrap();
-                assert_eq!(agent.load(), Saved::default(), "byte {n}");
+                fs::write(dir.path().join(ASSIGNMENTS), damaged).unwrap();
+                assert_eq!(agent.load(), SavedState::default(), "byte {n}");
             }
         }
     }

@@ -10,51 +10,51 @@
 //! | `ledger` | aggregation and retention of samples |
 //! | `series` | Prometheus metrics |
 
-mod groups;
-mod ledger;
+mod cgroups;
+mod history;
 mod series;
 
 #[cfg(test)]
 mod tests;
 
 use crate::docker::Docker;
-use agent_core::Runs;
-use groups::{Container, Hierarchies};
-use ledger::Ledger;
-use model::protocol::{InstanceUse, MEASURED_EVERY_MS, StatsQuery};
-use model::{AppId, EndKind, InstanceId, NodeId};
+use agent_core::RunningInstance;
+use cgroups::{Container, Hierarchies};
+use history::UsageHistory;
+use model::protocol::{InstanceUsage, SAMPLE_INTERVAL_MS, StatsQuery};
+use model::{AppId, InstanceId, NodeId, TerminationKind};
 use prometheus::Registry;
-use series::Series;
+use series::InstanceMetrics;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::watch;
 
 /// The retry interval for locating a container.
-const ASK_AGAIN: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Instances per response message.
-const TOLD: usize = 64;
+const BATCH_SIZE: usize = 64;
 
 /// The instances that run on this node.
-pub(crate) type Running = BTreeMap<InstanceId, Runs>;
+pub(crate) type Running = BTreeMap<InstanceId, RunningInstance>;
 
 /// Measures the node's instances. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Meter {
-    ledger: Arc<Mutex<Ledger>>,
+    ledger: Arc<Mutex<UsageHistory>>,
 }
 
 impl Meter {
     /// Creates a meter that exports its metrics through `registry`.
     pub(crate) fn new(node: &NodeId, registry: &Registry) -> Result<Self, prometheus::Error> {
-        let series = Series::new(node.as_str(), registry)?;
-        Ok(Self { ledger: Arc::new(Mutex::new(Ledger::new(series))) })
+        let series = InstanceMetrics::new(node.as_str(), registry)?;
+        Ok(Self { ledger: Arc::new(Mutex::new(UsageHistory::new(series))) })
     }
 
     /// Samples the running instances until dropped.
     pub(crate) async fn run(self, docker: Docker, running: watch::Receiver<Running>) {
-        match Hierarchies::of_machine() {
+        match Hierarchies::of_host() {
             Ok(hierarchies) => {
                 tokio::join!(self.find(&docker, &hierarchies, running), self.measure());
             }
@@ -64,26 +64,26 @@ impl Meter {
 
     /// Locates the cgroups of newly started instances.
     async fn find(&self, docker: &Docker, hierarchies: &Hierarchies, mut running: watch::Receiver<Running>) {
-        let mut told = false;
+        let mut reported = false;
         loop {
             let all = running.borrow_and_update().clone();
-            let wanted = self.ledger().keep(&all, now_ms());
+            let wanted = self.ledger().retain_running(&all, now_ms());
             for instance in &wanted {
                 let Some(runs) = all.get(instance) else { continue };
-                let Ok(processes) = docker.first_processes(*instance).await else { break };
+                let Ok(processes) = docker.main_pids(*instance).await else { break };
                 match containers(&processes, hierarchies) {
                     Ok((containers, missing)) if !containers.is_empty() => {
-                        self.ledger().found(*instance, runs, containers, missing);
+                        self.ledger().start_measuring(*instance, runs, containers, missing);
                     }
                     // Warn only if the running set is unchanged; usually the instance has just exited.
-                    Err(error) if !told && all == *running.borrow() => {
-                        told = true;
+                    Err(error) if !reported && all == *running.borrow() => {
+                        reported = true;
                         tracing::warn!(%instance, %error, "cannot measure an instance's resource usage");
                     }
                     Ok(_) | Err(_) => {}
                 }
             }
-            let again = tokio::time::sleep(ASK_AGAIN);
+            let again = tokio::time::sleep(RETRY_INTERVAL);
             tokio::select! {
                 changed = running.changed() => if changed.is_err() { return },
                 () = again => {}
@@ -94,7 +94,7 @@ impl Meter {
     /// Reads all counters every five seconds, aligned to the wall clock.
     async fn measure(&self) {
         loop {
-            let wait = MEASURED_EVERY_MS - now_ms() % MEASURED_EVERY_MS;
+            let wait = SAMPLE_INTERVAL_MS - now_ms() % SAMPLE_INTERVAL_MS;
             tokio::time::sleep(Duration::from_millis(wait)).await;
             let containers = self.ledger().containers();
             let read = tokio::task::spawn_blocking(move || {
@@ -104,30 +104,30 @@ impl Meter {
                 containers.into_iter().map(read).collect()
             });
             // Round to the nearest interval, because the timer may fire early.
-            let number = (now_ms() + MEASURED_EVERY_MS / 2) / MEASURED_EVERY_MS;
+            let number = (now_ms() + SAMPLE_INTERVAL_MS / 2) / SAMPLE_INTERVAL_MS;
             if let Ok(read) = read.await {
-                self.ledger().take(number, Instant::now(), read);
+                self.ledger().add_measurement(number, Instant::now(), read);
             }
         }
     }
 
     /// Records an unexpected exit.
-    pub(crate) fn ended(&self, instance: InstanceId, app: &AppId, kind: EndKind) {
-        self.ledger().failed(instance, app, kind == EndKind::OutOfMemory, now_ms());
+    pub(crate) fn record_exit(&self, instance: InstanceId, app: &AppId, kind: TerminationKind) {
+        self.ledger().record_failure(instance, app, kind == TerminationKind::OutOfMemory, now_ms());
     }
 
     /// Returns the requested usage in batches.
-    pub(crate) fn answer(&self, query: &StatsQuery) -> impl Iterator<Item = Vec<InstanceUse>> + use<'_> {
-        let asked = self.ledger().asked(query);
+    pub(crate) fn query(&self, query: &StatsQuery) -> impl Iterator<Item = Vec<InstanceUsage>> + use<'_> {
+        let asked = self.ledger().matching_records(query);
         let query = query.clone();
         let some = move |numbers: Vec<u32>| {
             let ledger = self.ledger();
-            numbers.iter().filter_map(|it| ledger.answer(*it, &query)).collect()
+            numbers.iter().filter_map(|it| ledger.instance_usage(*it, &query)).collect()
         };
-        asked.chunks(TOLD).map(<[u32]>::to_vec).collect::<Vec<_>>().into_iter().map(some)
+        asked.chunks(BATCH_SIZE).map(<[u32]>::to_vec).collect::<Vec<_>>().into_iter().map(some)
     }
 
-    fn ledger(&self) -> MutexGuard<'_, Ledger> {
+    fn ledger(&self) -> MutexGuard<'_, UsageHistory> {
         self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

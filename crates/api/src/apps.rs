@@ -1,9 +1,9 @@
 //! Apps, pods, groups and their instances.
 
-pub(crate) mod apps;
 pub(crate) mod explain;
 pub(crate) mod groups;
 pub(crate) mod pods;
+pub(crate) mod queries;
 pub(crate) mod queue;
 pub(crate) mod routes;
 pub(crate) mod selector;

@@ -1,24 +1,24 @@
 //! The state shared by all request handlers: the control plane, configuration and caches.
 
-use crate::images::Images;
-use crate::login::{Login, Provider};
+use crate::images::ImageResolver;
+use crate::login::{OidcConfig, Provider};
 use crate::scoped::Scoped;
 use crate::shared::archive::Archive;
 use crate::shared::audit::Audit;
 use crate::shared::backups::{Backups, Schedule};
 use crate::shared::callbacks::{Callbacks, Source};
-use crate::shared::line::Waiting;
+use crate::shared::definition_cache::DefinitionCache;
+use crate::shared::event_cache::{EventCache, Frame, Position};
 use crate::shared::logging::Logging;
 use crate::shared::metrics::HttpMetrics;
-use crate::shared::printed::Definitions;
-use crate::shared::told::{Frame, Position, Told};
-use crate::transport::bodies::Bodies;
+use crate::shared::wait_queue::WaitingRequests;
+use crate::transport::bodies::BodyBudget;
 use crate::transport::connection::Limits;
 use crate::transport::error::Error;
-use crate::transport::origin::Hosts;
+use crate::transport::origin::AllowedHosts;
 use crate::transport::proxy::Proxy;
-use crate::transport::readers::{Readers, ReadersMax};
 use crate::transport::request::Request;
+use crate::transport::subscribers::{SubscriberLimits, Subscribers};
 use crate::transport::ui::Asset;
 use cluster::{Applied, Command, PathId, State};
 use control::{ControlPlane, Freshness, SubmitError};
@@ -65,11 +65,11 @@ pub struct Config {
     /// Hosts that may receive event callbacks, as `host:port` or a bare host for port 80. Empty by default.
     pub event_callbacks: Vec<String>,
     /// The allowed host names, which are also the origins that may make changes.
-    pub hosts: Hosts,
+    pub allowed_hosts: AllowedHosts,
     /// Whether the servers' APIs use TLS, so that their URLs start with `https`.
     pub is_secure: bool,
     /// Limits on concurrent event stream subscribers.
-    pub readers_max: ReadersMax,
+    pub readers_max: SubscriberLimits,
     /// Changes log levels at runtime, if supported.
     pub logging: Option<Arc<dyn Logging>>,
     /// The web UI's files. Empty if the binary was built without the UI.
@@ -81,7 +81,7 @@ pub struct Config {
     /// The file for the initial admin token. If `None`, no token is required until one is created.
     pub first_token: Option<PathBuf>,
     /// OIDC settings, if single sign-on is enabled.
-    pub login: Option<Login>,
+    pub login: Option<OidcConfig>,
     /// The backup schedule. If `None`, snapshots are only taken on request.
     pub backup: Option<Schedule>,
 }
@@ -96,9 +96,9 @@ impl Default for Config {
             body_timeout: Duration::from_secs(10),
             heartbeat: Duration::from_secs(10),
             event_callbacks: Vec::new(),
-            hosts: Hosts::default(),
+            allowed_hosts: AllowedHosts::default(),
             is_secure: false,
-            readers_max: ReadersMax::beside(Limits::default().connections_max),
+            readers_max: SubscriberLimits::for_connections(Limits::default().connections_max),
             logging: None,
             ui: &[],
             archive: None,
@@ -117,16 +117,16 @@ pub struct Api {
     pub(crate) config: Arc<Config>,
     pub(crate) metrics: HttpMetrics,
     pub(crate) shutdown: CancellationToken,
-    pub(crate) definitions: Definitions,
+    pub(crate) definitions: DefinitionCache,
     pub(crate) callbacks: Callbacks,
-    pub(crate) told: Told,
+    pub(crate) rendered: EventCache,
     /// Events that do not come from the log, such as subscribers attaching.
     pub(crate) notices: broadcast::Sender<Frame>,
     pub(crate) proxy: Proxy,
-    pub(crate) bodies: Bodies,
-    pub(crate) readers: Readers,
+    pub(crate) bodies: BodyBudget,
+    pub(crate) readers: Subscribers,
     /// Requests waiting for locks.
-    pub(crate) waiting: Waiting,
+    pub(crate) waiting: WaitingRequests,
     /// Finished deployments on this server's disk.
     pub(crate) archive: Option<Archive>,
     /// The audit log on this server's disk.
@@ -134,13 +134,13 @@ pub struct Api {
     /// This server's scheduled backups.
     pub(crate) backups: Option<Backups>,
     /// Resolves image names to digests.
-    pub(crate) images: Images,
+    pub(crate) images: ImageResolver,
     /// The OIDC identity provider.
     pub(crate) provider: Option<Provider>,
     /// Limits the threads that process large bodies.
     pub(crate) long_work: Arc<Semaphore>,
     /// Scoped copies of this API, by scope.
-    pub(crate) parts: Arc<Mutex<BTreeMap<PathId, Self>>>,
+    pub(crate) scoped_apis: Arc<Mutex<BTreeMap<PathId, Self>>>,
 }
 
 impl Api {
@@ -148,25 +148,25 @@ impl Api {
     pub fn new(control: impl ControlPlane, config: Config, metrics: HttpMetrics, shutdown: CancellationToken) -> Self {
         let control = Scoped::new(control);
         Self {
-            bodies: Bodies::new(config.bodies_bytes_max, config.body_timeout),
-            readers: Readers::new(config.readers_max),
-            waiting: Waiting::new(config.bodies_bytes_max),
+            bodies: BodyBudget::new(config.bodies_bytes_max, config.body_timeout),
+            readers: Subscribers::new(config.readers_max),
+            waiting: WaitingRequests::new(config.bodies_bytes_max),
             long_work: Arc::new(Semaphore::new(LONG_WORK_THREADS)),
             archive: config.archive.clone().map(Archive::new),
             audit: config.archive.clone().map(Audit::new),
-            backups: config.backup.clone().and_then(|it| metrics.of_backups(it, &config.cluster)),
-            images: Images::default(),
+            backups: config.backup.clone().and_then(|it| metrics.register_backups(it, &config.cluster)),
+            images: ImageResolver::default(),
             provider: config.login.clone().map(Provider::new),
             proxy: Proxy::new(control.clone()),
             control,
             config: Arc::new(config),
             metrics,
             shutdown,
-            definitions: Definitions::default(),
+            definitions: DefinitionCache::default(),
             callbacks: Callbacks::new(),
-            told: Told::default(),
+            rendered: EventCache::default(),
             notices: broadcast::channel(NOTICES_WAITING_MAX).0,
-            parts: Arc::default(),
+            scoped_apis: Arc::default(),
         }
     }
 }
@@ -178,15 +178,15 @@ impl Api {
     }
 
     /// Returns the local state immediately. It may be stale.
-    pub(crate) async fn recent(&self) -> Result<Arc<State>, Error> {
+    pub(crate) async fn local_state(&self) -> Result<Arc<State>, Error> {
         Ok(self.control.view(Freshness::Local).await?)
     }
 
     /// Returns the latest index if the client's position is beyond it. Such a position comes from another cluster or
     /// from before a restore, and the client would otherwise wait without an error.
-    pub(crate) async fn newest_before(&self, told: Option<Position>) -> Option<u64> {
-        let is_later = |newest: &u64| told.is_some_and(|it| it.index > *newest);
-        self.recent().await.ok().map(|it| it.index()).filter(is_later)?;
+    pub(crate) async fn latest_index_if_ahead(&self, reported: Option<Position>) -> Option<u64> {
+        let is_later = |newest: &u64| reported.is_some_and(|it| it.index > *newest);
+        self.local_state().await.ok().map(|it| it.index()).filter(is_later)?;
         // This server may just be lagging.
         self.state().await.ok().map(|it| it.index()).filter(is_later)
     }
@@ -215,7 +215,7 @@ impl Api {
     pub(crate) fn source(&self) -> Source {
         Source {
             control: self.control.clone(),
-            told: self.told.clone(),
+            rendered: self.rendered.clone(),
             notices: self.notices.clone(),
             shutdown: self.shutdown.clone(),
         }

@@ -6,32 +6,32 @@
 
 use crate::scoped::Scoped;
 use cluster::{AppSpec, Command, GroupUpdate, PathId, State, registry_of};
-use control::{ControlPlane, Freshness};
+use control::Freshness;
 use futures::{StreamExt, stream};
-use model::protocol::ImageAnswer;
+use model::protocol::ImageResponse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
-use wire::from_wire::Warning;
+use wire::parse::Warning;
 
 /// Number of concurrent lookups.
-const ASKED_AT_ONCE: usize = 16;
+const LOOKUP_CONCURRENCY: usize = 16;
 
 /// Number of nodes to try before a registry is considered unreachable.
-const NODES_ASKED: usize = 2;
+const LOOKUP_NODES_MAX: usize = 2;
 
 /// How long a request waits for all its lookups. A tag that is still unresolved then is deployed unpinned.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// How long to skip an unreachable registry, so that not every deploy waits for it.
-const LEFT_ALONE_FOR: Duration = Duration::from_mins(1);
+const REGISTRY_BACKOFF: Duration = Duration::from_mins(1);
 
 /// Resolves image tags. Clones share state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Images {
+pub(crate) struct ImageResolver {
     /// When each registry was last found unreachable.
-    silent: Arc<Mutex<BTreeMap<String, Instant>>>,
+    unreachable: Arc<Mutex<BTreeMap<String, Instant>>>,
 }
 
 /// The tags that one request could not pin.
@@ -52,7 +52,7 @@ impl Unpinned {
 /// A tag's digest; `None` if there is nothing to pin; or why the lookup failed.
 type Resolution = Result<Option<String>, String>;
 
-impl Images {
+impl ImageResolver {
     /// Resolves the new tags in a command.
     pub(crate) async fn look_up_in(&self, control: &Scoped, command: &mut Command, unpinned: &Unpinned) {
         let mut specs = Vec::new();
@@ -87,7 +87,7 @@ impl Images {
             for spec in &*specs {
                 let login = state.registry_login(spec).map(|it| it.path.clone());
                 for name in spec.run.tagged().filter(|it| !spec.run.digests.contains_key(*it) && !tried.contains(*it)) {
-                    if refreshed || !has(&state, spec, name) {
+                    if refreshed || !uses_image(&state, spec, name) {
                         let apps = names.entry(name.to_owned()).or_default();
                         apps.entry(login.clone()).or_insert_with(|| AppSpec::clone(spec));
                     }
@@ -106,7 +106,7 @@ impl Images {
             (name, resolution)
         };
         let found: BTreeMap<String, Resolution> =
-            stream::iter(names).map(resolve).buffer_unordered(ASKED_AT_ONCE).collect().await;
+            stream::iter(names).map(resolve).buffer_unordered(LOOKUP_CONCURRENCY).collect().await;
         for spec in specs {
             let own = spec.run.tagged().filter_map(|it| Some((it.to_owned(), found.get(it)?.clone().ok()??)));
             let own: Vec<_> = own.collect();
@@ -123,18 +123,18 @@ impl Images {
 
     async fn resolve(&self, control: &Scoped, name: &str, spec: &AppSpec, deadline: Instant) -> Resolution {
         let registry = registry_of(name);
-        let is_silent = |at: &Instant| at.elapsed() < LEFT_ALONE_FOR;
-        if lock(&self.silent).get(registry).is_some_and(is_silent) {
+        let is_silent = |at: &Instant| at.elapsed() < REGISTRY_BACKOFF;
+        if lock(&self.unreachable).get(registry).is_some_and(is_silent) {
             return Err(format!("a lookup in {registry} got no response less than a minute ago"));
         }
         // One node's failure does not prove that the registry is down.
         let (mut reasons, mut is_unresponsive) = (Vec::new(), true);
-        for node in control.answering().into_iter().take(NODES_ASKED) {
+        for node in control.answering().into_iter().take(LOOKUP_NODES_MAX) {
             match timeout_at(deadline, control.image(&node, name, spec).next()).await {
-                Ok(Some(ImageAnswer::Digest(digest))) => return Ok(Some(digest)),
-                Ok(Some(ImageAnswer::End) | None) => return Ok(None),
-                Ok(Some(ImageAnswer::Failed { reason })) => reasons.push(format!("{node}: {reason}")),
-                Ok(Some(ImageAnswer::Unresolved { reason })) => {
+                Ok(Some(ImageResponse::Digest(digest))) => return Ok(Some(digest)),
+                Ok(Some(ImageResponse::End) | None) => return Ok(None),
+                Ok(Some(ImageResponse::Failed { reason })) => reasons.push(format!("{node}: {reason}")),
+                Ok(Some(ImageResponse::Unresolved { reason })) => {
                     is_unresponsive = false;
                     reasons.push(format!("{node}: {reason}"));
                 }
@@ -146,7 +146,7 @@ impl Images {
         }
         let Some(reason) = reasons.into_iter().next() else { return Ok(None) };
         if is_unresponsive {
-            let mut silent = lock(&self.silent);
+            let mut silent = lock(&self.unreachable);
             silent.retain(|_, at| is_silent(at));
             silent.insert(registry.to_owned(), Instant::now());
         }
@@ -165,7 +165,7 @@ fn warning(name: &str, reason: &str, refreshed: bool) -> Warning {
     };
     let message =
         format!("cannot pin the tag to a digest ({reason}), so {effect}. Run `ekiden deploy --refresh` to try again");
-    Warning { path: name.to_owned(), message, is_void: false }
+    Warning { path: name.to_owned(), message, has_no_effect: false }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -173,7 +173,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Returns whether the app already uses this image name, pinned or not.
-fn has(state: &State, spec: &AppSpec, name: &str) -> bool {
+fn uses_image(state: &State, spec: &AppSpec, name: &str) -> bool {
     state.live_app(&spec.id).is_some_and(|it| it.current.spec.run.tagged().any(|there| there == name))
 }
 

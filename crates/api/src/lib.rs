@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`control`] | The interface to the control plane |
 //! | [`routes`] | The route table |
-//! | [`from_wire`], [`to_wire`] | Conversion between JSON and cluster types |
+//! | [`parse`], [`render`] | Conversion between JSON and cluster types |
 //! | [`v2`], [`v3`] | JSON types |
 //! | [`codes`], `problem` | `/v3` error responses |
 //! | [`definition`] | Offline parsing of definitions |

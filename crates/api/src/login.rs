@@ -12,24 +12,24 @@
 mod claims;
 mod client_auth;
 mod graph;
+mod http_client;
 mod provider;
-mod web;
 
-pub(crate) use provider::{Progress, Provider};
+pub(crate) use provider::{DevicePoll, Provider};
 
-use cluster::{PathId, Principal, Role, Sum, TokenTerms};
+use cluster::{Hash128, PathId, Principal, Role, TokenOptions};
 use serde_json::{Map, Value};
 use std::path::PathBuf;
 use std::time::Duration;
 
 /// The group that matches every user.
-const EVERYBODY: &str = "*";
+const ANY_GROUP: &str = "*";
 /// Maximum number of groups listed in a denial.
-const NAMED_MAX: usize = 20;
+const LISTED_GROUPS_MAX: usize = 20;
 
 /// Identity provider configuration.
 #[derive(Clone, Debug)]
-pub struct Login {
+pub struct OidcConfig {
     /// Display name.
     pub name: String,
     /// Issuer URL, exactly as the provider reports it.
@@ -49,7 +49,7 @@ pub struct Login {
     /// The claim that holds the user's groups.
     pub groups_claim: String,
     /// Session lifetime.
-    pub lasts: Duration,
+    pub session_ttl: Duration,
     /// Role grants. The first that matches the user applies.
     pub groups: Vec<Grant>,
 }
@@ -104,18 +104,18 @@ impl Grant {
         Ok(Self { domains: domains.iter().map(|it| it.to_lowercase()).collect(), ..self })
     }
 
-    fn includes_group_of(&self, person: &Person) -> bool {
-        self.group == EVERYBODY || person.groups.contains(&self.group)
+    fn includes_group_of(&self, person: &OidcUser) -> bool {
+        self.group == ANY_GROUP || person.groups.contains(&self.group)
     }
 
-    fn includes_domain_of(&self, person: &Person) -> bool {
+    fn includes_domain_of(&self, person: &OidcUser) -> bool {
         self.domains.is_empty() || person.domain.as_ref().is_some_and(|it| self.domains.contains(it))
     }
 }
 
 /// A user authenticated by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Person {
+pub(crate) struct OidcUser {
     pub(crate) name: String,
     groups: Vec<String>,
     /// The verified domain, in lower case.
@@ -124,19 +124,19 @@ pub(crate) struct Person {
 
 /// A login failure.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum LoginError {
     /// No provider is configured.
     #[error("single sign-on is not configured; log in with a token")]
-    Unknown,
+    NotConfigured,
     /// The provider is unavailable.
     #[error("{0}")]
-    Away(String),
+    Unavailable(String),
     /// The provider or its response does not match the configuration.
     #[error("{0}")]
-    Unfit(String),
+    Misconfigured(String),
     /// The login cannot be completed.
     #[error("{0}")]
-    Unfinished(String),
+    Incomplete(String),
     /// No grant matches the user.
     #[error("'{name}' has no access: {reason}")]
     NoRole {
@@ -147,9 +147,9 @@ pub enum Fault {
     },
 }
 
-fn groups_seen(groups: &[String]) -> String {
-    let more = groups.len().saturating_sub(NAMED_MAX);
-    let named: Vec<_> = groups.iter().take(NAMED_MAX).map(|it| format!("'{}'", it.escape_debug())).collect();
+fn unmatched_groups_message(groups: &[String]) -> String {
+    let more = groups.len().saturating_sub(LISTED_GROUPS_MAX);
+    let named: Vec<_> = groups.iter().take(LISTED_GROUPS_MAX).map(|it| format!("'{}'", it.escape_debug())).collect();
     match (groups, more) {
         ([], _) => "the provider reported no groups for this user".to_owned(),
         (_, 0) => format!("no role is granted to the groups {}", named.join(", ")),
@@ -157,9 +157,9 @@ fn groups_seen(groups: &[String]) -> String {
     }
 }
 
-impl Login {
+impl OidcConfig {
     /// Returns whether these claims contain everything needed to choose a grant.
-    fn is_enough(&self, claims: &Map<String, Value>) -> bool {
+    fn has_required_claims(&self, claims: &Map<String, Value>) -> bool {
         let needs_domain = self.groups.iter().any(|it| !it.domains.is_empty());
         [&self.name_claim, &self.groups_claim].iter().all(|it| claim(claims, it).is_some())
             && (!needs_domain || claims::domain(&self.issuer, claims).is_some())
@@ -167,18 +167,18 @@ impl Login {
 
     /// Whether the role depends on groups that the provider left out of these claims.
     fn needs_group_lookup(&self, claims: &Map<String, Value>) -> bool {
-        self.groups.iter().any(|it| it.group != EVERYBODY) && graph::has_overage(claims, &self.groups_claim)
+        self.groups.iter().any(|it| it.group != ANY_GROUP) && graph::has_overage(claims, &self.groups_claim)
     }
 
     /// Whether every Google account in the world gets a role.
     fn admits_any_google_account(&self) -> bool {
-        self.issuer == claims::GOOGLE && self.groups.iter().any(|it| it.group == EVERYBODY && it.domains.is_empty())
+        self.issuer == claims::GOOGLE && self.groups.iter().any(|it| it.group == ANY_GROUP && it.domains.is_empty())
     }
 
     /// Explains why no grant applies to a user.
-    fn denial_reason(&self, person: &Person) -> String {
+    fn denial_reason(&self, person: &OidcUser) -> String {
         match &person.domain {
-            _ if !self.groups.iter().any(|it| it.includes_group_of(person)) => groups_seen(&person.groups),
+            _ if !self.groups.iter().any(|it| it.includes_group_of(person)) => unmatched_groups_message(&person.groups),
             Some(domain) => format!("no role is granted to users of the domain '{}'", domain.escape_debug()),
             None => {
                 format!("access is limited to certain domains, and {} did not verify this user's domain", self.name)
@@ -187,23 +187,23 @@ impl Login {
     }
 
     /// Extracts the user from the claims.
-    fn person(&self, claims: &Map<String, Value>) -> Result<Person, Fault> {
+    fn user_from_claims(&self, claims: &Map<String, Value>) -> Result<OidcUser, LoginError> {
         let Self { name: provider, name_claim, .. } = self;
         let name = claim(claims, name_claim).and_then(Value::as_str).ok_or_else(|| {
             let there: Vec<_> = claims.keys().map(String::as_str).collect();
             let there = there.join(", ");
-            Fault::Unfit(format!(
+            LoginError::Misconfigured(format!(
                 "{provider} did not send the claim '{name_claim}', which holds the user name; it sent {there}"
             ))
         })?;
         if name_claim == "email" && claims::flag(claims, "email_verified") == Some(false) {
-            return Err(Fault::Unfinished(format!(
+            return Err(LoginError::Incomplete(format!(
                 "{provider} has not verified the address {name}; verify it with the provider"
             )));
         }
         if !Principal::is_name(name) {
             let (name, max) = (name.escape_debug(), Principal::NAME_CHARS_MAX);
-            return Err(Fault::Unfit(format!(
+            return Err(LoginError::Misconfigured(format!(
                 "invalid user name '{name}': names have at most {max} printable characters"
             )));
         }
@@ -212,7 +212,7 @@ impl Login {
             Some(Value::String(group)) => vec![group.clone()],
             _ => Vec::new(),
         };
-        Ok(Person { name: name.to_owned(), groups, domain: claims::domain(&self.issuer, claims) })
+        Ok(OidcUser { name: name.to_owned(), groups, domain: claims::domain(&self.issuer, claims) })
     }
 
     /// Returns the options for a logged-in user's token.
@@ -220,16 +220,17 @@ impl Login {
     /// # Errors
     ///
     /// Fails if no grant matches the user.
-    pub(crate) fn terms(&self, person: &Person, sum: Sum) -> Result<TokenTerms, Fault> {
+    pub(crate) fn token_options(&self, person: &OidcUser, sum: Hash128) -> Result<TokenOptions, LoginError> {
         let name = &person.name;
         let grant = self.groups.iter().find(|it| it.includes_group_of(person) && it.includes_domain_of(person));
-        let grant = grant.ok_or_else(|| Fault::NoRole { name: name.clone(), reason: self.denial_reason(person) })?;
-        Ok(TokenTerms {
+        let grant =
+            grant.ok_or_else(|| LoginError::NoRole { name: name.clone(), reason: self.denial_reason(person) })?;
+        Ok(TokenOptions {
             name: name.clone(),
             sum,
             role: grant.role,
             scope: grant.scope.clone(),
-            for_ms: Some(u64::try_from(self.lasts.as_millis()).unwrap_or(u64::MAX)),
+            for_ms: Some(u64::try_from(self.session_ttl.as_millis()).unwrap_or(u64::MAX)),
             replaces: false,
             of_login: true,
         })
@@ -247,9 +248,9 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn login() -> Login {
+    fn login() -> OidcConfig {
         let grant = |(group, role, scope)| Grant::parse(group, role, scope).unwrap();
-        Login {
+        OidcConfig {
             name: "Example".to_owned(),
             issuer: "https://id.example".to_owned(),
             client_id: "ekiden".to_owned(),
@@ -259,14 +260,14 @@ mod tests {
             scopes: Vec::new(),
             name_claim: "email".to_owned(),
             groups_claim: "groups".to_owned(),
-            lasts: Duration::from_hours(12),
+            session_ttl: Duration::from_hours(12),
             groups: [("sre", "admin", "/"), ("pay", "deployer", "/pay")].map(grant).to_vec(),
         }
     }
 
-    fn may(login: &Login, claims: &Value) -> Result<(String, Role, String), String> {
-        let person = login.person(claims.as_object().unwrap()).map_err(|it| it.to_string())?;
-        let terms = login.terms(&person, Sum(1, 2)).map_err(|it| it.to_string())?;
+    fn authorize(login: &OidcConfig, claims: &Value) -> Result<(String, Role, String), String> {
+        let person = login.user_from_claims(claims.as_object().unwrap()).map_err(|it| it.to_string())?;
+        let terms = login.token_options(&person, Hash128(1, 2)).map_err(|it| it.to_string())?;
         assert!(terms.of_login && terms.for_ms == Some(12 * 60 * 60 * 1000));
         Ok((terms.name, terms.role, terms.scope.to_string()))
     }
@@ -274,7 +275,7 @@ mod tests {
     #[test]
     fn first_matching_group_determines_role() {
         let login = login();
-        let anna = |groups: Value| may(&login, &json!({ "email": "anna@pay.example", "groups": groups }));
+        let anna = |groups: Value| authorize(&login, &json!({ "email": "anna@pay.example", "groups": groups }));
         let expect = |role, scope: &str| Ok(("anna@pay.example".to_owned(), role, scope.to_owned()));
         assert_eq!(anna(json!(["all", "pay"])), expect(Role::Deployer, "/pay"));
         assert_eq!(anna(json!(["pay", "sre"])), expect(Role::Admin, "/"));
@@ -289,13 +290,13 @@ mod tests {
 
         let mut open = login.clone();
         open.groups.push(Grant::parse("*", "viewer", "/").unwrap());
-        let role = may(&open, &json!({ "email": "ben@pay.example" })).map(|it| it.1);
+        let role = authorize(&open, &json!({ "email": "ben@pay.example" })).map(|it| it.1);
         assert_eq!(role, Ok(Role::Viewer));
     }
 
-    fn limited_to(domain: &str) -> Login {
+    fn limited_to(domain: &str) -> OidcConfig {
         let grant = Grant::parse("*", "viewer", "/").unwrap().limit_to_domains(&[domain.to_owned()]).unwrap();
-        Login { groups: vec![grant], ..login() }
+        OidcConfig { groups: vec![grant], ..login() }
     }
 
     #[test]
@@ -312,17 +313,18 @@ mod tests {
             ("pay.example@other.example", "email_verified", json!(true), false),
             ("pay.example", "email_verified", json!(true), false),
         ] {
-            let result = may(&login, &json!({ "email": email, claim: verified }));
+            let result = authorize(&login, &json!({ "email": email, claim: verified }));
             assert_eq!(result.is_ok(), is_admitted, "{email} {claim} {verified}: {result:?}");
         }
-        let error = may(&login, &json!({ "email": "a@b.example", "email_verified": true })).unwrap_err();
+        let error = authorize(&login, &json!({ "email": "a@b.example", "email_verified": true })).unwrap_err();
         assert!(error.ends_with("no role is granted to users of the domain 'b.example'"), "{error}");
     }
 
     #[test]
     fn a_domain_limit_uses_the_hosted_domain_of_a_google_account() {
-        let mut login = Login { issuer: claims::GOOGLE.to_owned(), ..limited_to("pay.example") };
-        let with = |hd: Value| may(&login, &json!({ "email": "anna@pay.example", "email_verified": true, "hd": hd }));
+        let mut login = OidcConfig { issuer: claims::GOOGLE.to_owned(), ..limited_to("pay.example") };
+        let with =
+            |hd: Value| authorize(&login, &json!({ "email": "anna@pay.example", "email_verified": true, "hd": hd }));
         assert!(with(json!("pay.example")).is_ok());
         assert!(with(json!("other.example")).is_err());
         assert!(with(Value::Null).unwrap_err().contains("did not verify"), "a personal account with a work address");
@@ -341,10 +343,10 @@ mod tests {
             "realm_access": { "roles": ["pay"] },
             "https://pay.example/groups": ["sre"],
         });
-        assert!(may(&login(), &claims).unwrap_err().contains("verify it with the provider"));
+        assert!(authorize(&login(), &claims).unwrap_err().contains("verify it with the provider"));
         let by = |name_claim: &str, groups_claim: &str| {
             let claims_of = (name_claim.to_owned(), groups_claim.to_owned());
-            may(&Login { name_claim: claims_of.0, groups_claim: claims_of.1, ..login() }, &claims)
+            authorize(&OidcConfig { name_claim: claims_of.0, groups_claim: claims_of.1, ..login() }, &claims)
         };
         assert_eq!(by("preferred_username", "realm_access.roles").map(|it| it.1), Ok(Role::Deployer));
         assert_eq!(by("preferred_username", "https://pay.example/groups").map(|it| it.1), Ok(Role::Admin));

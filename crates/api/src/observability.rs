@@ -1,12 +1,12 @@
 //! Events, logs, resource usage and exec sessions.
 
+pub(crate) mod annotations;
+pub(crate) mod event_feed;
 pub(crate) mod events;
 pub(crate) mod exec;
-pub(crate) mod happenings;
 pub(crate) mod live;
 pub(crate) mod log_merge;
 pub(crate) mod logs;
-pub(crate) mod marks;
 pub(crate) mod routes;
 pub(crate) mod stats;
 pub(crate) mod stats_query;

@@ -42,11 +42,11 @@ impl Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
     /// No token is required, because the response reveals nothing about the cluster.
-    Everybody,
+    Public,
     /// This role, within the token's scope.
-    Of(Role),
+    InScope(Role),
     /// This role, with cluster-wide scope.
-    OfAll(Role),
+    ClusterWide(Role),
 }
 
 /// The name of an action. It is also the OpenAPI operation ID, so a released name must not change.

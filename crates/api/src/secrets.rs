@@ -2,4 +2,4 @@
 
 pub(crate) mod routes;
 pub(crate) mod run_policies;
-pub(crate) mod secrets;
+pub(crate) mod values;

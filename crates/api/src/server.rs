@@ -1,18 +1,18 @@
 //! The HTTP server: an accept loop with limits that apply before authentication.
 
-mod crowd;
+mod connection_table;
 mod plain;
 
 use crate::context::Api;
 use crate::shared::metrics::HttpMetrics;
-use crate::transport::connection::watch::{Answer, Watch, Watched};
-use crate::transport::connection::{Peer, Speaks};
+use crate::transport::connection::watch::{TrackedResponseBody, Watch, Watched};
+use crate::transport::connection::{ClientTransport, Peer};
 use axum::Router;
 use axum::body::Body;
 use axum::response::Response;
-use control::FromMember;
-use control::{Channel, ControlPlane};
-use crowd::Crowd;
+use connection_table::ConnectionTable;
+use control::Channel;
+use control::PeerConnection;
 use http::Request;
 use http_client::tls::Certificate;
 use hyper::body::Incoming;
@@ -34,7 +34,7 @@ use tokio_util::task::TaskTracker;
 pub use crate::transport::connection::Limits;
 
 /// Time allowed for a new connection to send its first request during shutdown.
-const FIRST_REQUEST: Duration = Duration::from_millis(250);
+const FIRST_REQUEST_GRACE: Duration = Duration::from_millis(250);
 
 /// Maximum number of pending connections accepted during shutdown.
 const BACKLOG: usize = 4096;
@@ -42,17 +42,17 @@ const BACKLOG: usize = 4096;
 /// A request handler.
 pub trait Service: Send + Sync + 'static {
     /// Handles one request.
-    fn answer(&self, request: Request<Body>) -> impl Future<Output = Response> + Send;
+    fn respond(&self, request: Request<Body>) -> impl Future<Output = Response> + Send;
 }
 
 impl Service for Api {
-    fn answer(&self, request: Request<Body>) -> impl Future<Output = Response> + Send {
+    fn respond(&self, request: Request<Body>) -> impl Future<Output = Response> + Send {
         self.handle(request)
     }
 }
 
 impl Service for Router {
-    async fn answer(&self, request: Request<Body>) -> Response {
+    async fn respond(&self, request: Request<Body>) -> Response {
         let Ok(response) = TowerToHyperService::new(self.clone()).call(request).await;
         response
     }
@@ -66,18 +66,18 @@ pub struct Port {
     /// The TLS certificate. Without one, the port serves plain HTTP.
     pub certificate: Option<Certificate>,
     /// Connections from other servers that forward client requests.
-    pub members: mpsc::Receiver<FromMember>,
+    pub peers: mpsc::Receiver<PeerConnection>,
 }
 
 /// A new connection.
-enum Arrived {
+enum NewConnection {
     Client(TcpStream),
     Member(u64, Box<dyn Channel>),
 }
 
 impl From<TcpListener> for Port {
     fn from(listener: TcpListener) -> Self {
-        Self { listener, certificate: None, members: mpsc::channel(1).1 }
+        Self { listener, certificate: None, peers: mpsc::channel(1).1 }
     }
 }
 
@@ -93,22 +93,22 @@ pub async fn serve(
     metrics: HttpMetrics,
     shutdown: CancellationToken,
 ) -> std::io::Result<()> {
-    let Port { listener, certificate, mut members } = port.into();
-    let door = Door {
+    let Port { listener, certificate, mut peers } = port.into();
+    let door = ConnectionAcceptor {
         service: Arc::new(service),
         slots: Arc::new(Semaphore::new(limits.connections_max)),
         limits: Arc::new(limits),
-        crowd: Crowd::default(),
+        table: ConnectionTable::default(),
         connections: TaskTracker::new(),
         certificate,
         metrics,
         shutdown,
     };
     loop {
-        let (arrived, peer, ends) = tokio::select! {
+        let (arrived, peer, close) = tokio::select! {
             () = door.shutdown.cancelled() => break,
             accepted = listener.accept() => match accepted {
-                Ok((stream, peer)) => (Arrived::Client(stream), peer, CancellationToken::new()),
+                Ok((stream, peer)) => (NewConnection::Client(stream), peer, CancellationToken::new()),
                 Err(error) => {
                     // Transient: out of file descriptors, or the client disconnected before the accept.
                     tracing::warn!(%error, "cannot accept connection");
@@ -116,11 +116,11 @@ pub async fn serve(
                     continue;
                 }
             },
-            Some(FromMember { member, address, stream, ends }) = members.recv() => {
-                (Arrived::Member(member, stream), address, ends)
+            Some(PeerConnection { member, address, stream, close }) = peers.recv() => {
+                (NewConnection::Member(member, stream), address, close)
             }
         };
-        door.admit(arrived, peer, ends).await;
+        door.admit(arrived, peer, close).await;
     }
     // Accept the backlog, which closing the listener would reset. Then close it, so that new clients fail over
     // immediately.
@@ -128,7 +128,7 @@ pub async fn serve(
     for stream in listener.incoming().map_while(Result::ok).take(BACKLOG) {
         let ready = stream.set_nonblocking(true).and_then(|()| Ok((stream.peer_addr()?, TcpStream::from_std(stream)?)));
         if let Ok((peer, stream)) = ready {
-            door.admit(Arrived::Client(stream), peer, CancellationToken::new()).await;
+            door.admit(NewConnection::Client(stream), peer, CancellationToken::new()).await;
         }
     }
     drop(listener);
@@ -140,29 +140,29 @@ pub async fn serve(
 }
 
 /// Admits and serves connections.
-struct Door<S> {
+struct ConnectionAcceptor<S> {
     service: Arc<S>,
     limits: Arc<Limits>,
     slots: Arc<Semaphore>,
-    crowd: Crowd,
+    table: ConnectionTable,
     connections: TaskTracker,
     certificate: Option<Certificate>,
     metrics: HttpMetrics,
     shutdown: CancellationToken,
 }
 
-impl<S: Service> Door<S> {
+impl<S: Service> ConnectionAcceptor<S> {
     /// Serves a connection as soon as a slot is free.
-    async fn admit(&self, arrived: Arrived, peer: SocketAddr, ends: CancellationToken) {
+    async fn admit(&self, arrived: NewConnection, peer: SocketAddr, ends: CancellationToken) {
         let watch = Watch::new();
-        let Some(entry) = self.crowd.enter(peer.ip(), watch.clone(), &self.limits) else { return };
+        let Some(entry) = self.table.insert(peer.ip(), watch.clone(), &self.limits) else { return };
         // Evicted connections release their slots shortly.
         let slot = tokio::select! {
             biased;
             slot = Arc::clone(&self.slots).acquire_owned() => slot,
             () = self.shutdown.cancelled() => return,
         };
-        let counted = self.metrics.begin_connection();
+        let counted = self.metrics.track_connection();
         let (service, limits, shutdown) = (Arc::clone(&self.service), Arc::clone(&self.limits), self.shutdown.clone());
         let certificate = self.certificate.clone();
         self.connections.spawn(async move {
@@ -171,12 +171,12 @@ impl<S: Service> Door<S> {
             let opened = tokio::select! {
                 biased;
                 opened = opening => opened.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into())),
-                () = watch.dismissed() => return,
-                () = unless_new(shutdown.cancelled()) => return,
+                () = watch.evicted() => return,
+                () = after_grace_period(shutdown.cancelled()) => return,
             };
             match opened {
-                Ok((stream, speaks)) => {
-                    let peer = Peer { address: peer, speaks };
+                Ok((stream, transport)) => {
+                    let peer = Peer { address: peer, transport };
                     connection(stream, watch, peer, service, limits, [shutdown, ends]).await;
                 }
                 Err(error) => tracing::debug!(%error, %peer, "TLS handshake failed"),
@@ -188,28 +188,31 @@ impl<S: Service> Door<S> {
 
 /// Waits for `over`, but at least long enough for a new client to send a request. After a reset, it would not know
 /// whether the request was processed.
-async fn unless_new(over: impl Future<Output = ()>) {
-    let could_have_asked = Instant::now() + FIRST_REQUEST;
+async fn after_grace_period(over: impl Future<Output = ()>) {
+    let could_have_asked = Instant::now() + FIRST_REQUEST_GRACE;
     over.await;
     tokio::time::sleep_until(could_have_asked).await;
 }
 
 /// Performs the TLS handshake if there is a certificate and the client starts one.
-async fn open(arrived: Arrived, certificate: Option<Certificate>) -> std::io::Result<(Box<dyn Channel>, Speaks)> {
+async fn open(
+    arrived: NewConnection,
+    certificate: Option<Certificate>,
+) -> std::io::Result<(Box<dyn Channel>, ClientTransport)> {
     /// The first byte of a TLS handshake. No HTTP request starts with it.
     const HANDSHAKE: u8 = 22;
     let stream = match arrived {
-        Arrived::Client(stream) => stream,
-        Arrived::Member(member, stream) => return Ok((stream, Speaks::Member(member))),
+        NewConnection::Client(stream) => stream,
+        NewConnection::Member(member, stream) => return Ok((stream, ClientTransport::Member(member))),
     };
     let _ = stream.set_nodelay(true);
-    let Some(certificate) = certificate else { return Ok((Box::new(stream), Speaks::Plain)) };
+    let Some(certificate) = certificate else { return Ok((Box::new(stream), ClientTransport::Plain)) };
     let mut first = [HANDSHAKE];
     stream.peek(&mut first).await?;
     if first != [HANDSHAKE] {
-        return Ok((Box::new(stream), Speaks::PlainToTls));
+        return Ok((Box::new(stream), ClientTransport::PlainToTls));
     }
-    Ok((Box::new(certificate.acceptor().accept(stream).await?), Speaks::Tls))
+    Ok((Box::new(certificate.acceptor().accept(stream).await?), ClientTransport::Tls))
 }
 
 async fn connection(
@@ -231,11 +234,13 @@ async fn connection(
             request.extensions_mut().insert(watch.clone());
             let service = Arc::clone(&service);
             async move {
-                let response = match peer.speaks {
-                    Speaks::PlainToTls => plain::refuse(&request),
-                    Speaks::Plain | Speaks::Tls | Speaks::Member(_) => service.answer(request).await,
+                let response = match peer.transport {
+                    ClientTransport::PlainToTls => plain::reject(&request),
+                    ClientTransport::Plain | ClientTransport::Tls | ClientTransport::Member(_) => {
+                        service.respond(request).await
+                    }
                 };
-                Ok::<_, Infallible>(response.map(|body| Answer::new(body, busy)))
+                Ok::<_, Infallible>(response.map(|body| TrackedResponseBody::new(body, busy)))
             }
         })
     };
@@ -248,7 +253,7 @@ async fn connection(
         .max_buf_size(limits.head_bytes_max);
     let connection = builder.serve_connection(io, service).with_upgrades();
     let alarm = tokio::time::sleep_until(watch.deadline(&limits));
-    let over = unless_new(async {
+    let over = after_grace_period(async {
         tokio::select! {
             () = shutdown.cancelled() => {}
             () = ends.cancelled() => {}
@@ -283,7 +288,7 @@ async fn connection(
                 }
                 return;
             }
-            () = watch.dismissed() => return,
+            () = watch.evicted() => return,
             () = &mut over, if !ending => {
                 connection.as_mut().graceful_shutdown();
                 ending = true;

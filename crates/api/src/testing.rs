@@ -3,18 +3,19 @@
 use async_trait::async_trait;
 use cluster::plan;
 use cluster::{
-    Agenda, AppSpec, Applied, CheckResult, Clear, ClusterId, Command, Condition, DataSnapshot, Entry, Goal, Health,
-    Instance, Moment, NodeDescription, NodeId, PathId, PortRange, Principal, Rejected, Resources, Sealed, Settings,
-    State, Timestamp,
+    AppSpec, Applied, CheckResult, Ciphertext, ClusterId, ClusterTime, Command, Condition, DataSnapshot, Entry, Goal,
+    Health, Instance, NodeDescription, NodeId, PathId, Plaintext, PortRange, Principal, Rejected, Resources, Settings,
+    State, Timestamp, WorkQueue,
 };
-use control::FromMember;
+use control::PeerConnection;
 use control::{
-    Channel, ControlPlane, Conversation, EventItem, Freshness, Happened, Held, Leadership, MemberState, SubmitError,
+    Channel, ControlPlane, EventBatch, EventItem, ExecSession, Freshness, Leadership, MemberState, OpenBreaker,
+    SubmitError,
 };
 use futures::stream::{self, BoxStream, StreamExt};
 use model::protocol::{
-    DataAnswer, DataQuery, DataState, ExecQuery, FromExec, ImageAnswer, LogAnswer, LogQuery, Observation, OrphanAnswer,
-    Remembered, Seen, StatsAnswer, StatsQuery, TakeData, ToExec,
+    AdoptableOrphan, DataQuery, DataResponse, DataState, ExecQuery, FromExec, ImageResponse, LogQuery, LogResponse,
+    Observation, ObservedState, OrphanResponse, StatsQuery, StatsResponse, TakeSnapshotRequest, ToExec,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -29,11 +30,11 @@ const START: Timestamp = Timestamp(1_795_219_200_000);
 /// Buffer size of a connection between two servers.
 const CHANNEL_BYTES: usize = 64 << 10;
 /// Number of events buffered for a slow subscriber.
-const EVENTS_WAITING_MAX: usize = 1024;
+const EVENT_BUFFER: usize = 1024;
 
 /// An in-memory control plane. Clones share state.
 #[derive(Clone, Debug)]
-pub struct Fake(Arc<Mutex<Inner>>);
+pub struct FakeControlPlane(Arc<Mutex<Inner>>);
 
 #[derive(Debug)]
 struct Inner {
@@ -41,48 +42,48 @@ struct Inner {
     now: Timestamp,
     leadership: Leadership,
     /// Channels for connecting to other servers, by API address.
-    ways: BTreeMap<String, mpsc::Sender<FromMember>>,
+    peers: BTreeMap<String, mpsc::Sender<PeerConnection>>,
     others: Vec<String>,
     history: Vec<EventItem>,
     first_kept: u64,
-    readers: broadcast::Sender<EventItem>,
+    subscribers: broadcast::Sender<EventItem>,
     failure: Option<SubmitError>,
     panics: bool,
-    n_abdications: u32,
+    n_step_downs: u32,
     last: Option<Command>,
     log: Vec<Entry>,
     /// The state snapshots handed out so far.
     views: Vec<Weak<State>>,
     n_held: usize,
     /// Each agent's response to log queries.
-    logs: BTreeMap<NodeId, Vec<LogAnswer>>,
+    logs: BTreeMap<NodeId, Vec<LogResponse>>,
     queries: Vec<LogQuery>,
     /// Each agent's response to usage queries.
-    stats: BTreeMap<NodeId, Vec<StatsAnswer>>,
+    stats: BTreeMap<NodeId, Vec<StatsResponse>>,
     stats_queries: Vec<StatsQuery>,
     /// The registry's digest for each image name.
     images: BTreeMap<String, String>,
     image_queries: Vec<String>,
     /// Each agent's records of its orphans.
-    remembered: BTreeMap<NodeId, Vec<Remembered>>,
+    remembered: BTreeMap<NodeId, Vec<AdoptableOrphan>>,
     /// Data snapshots.
     data: Vec<DataSnapshot>,
-    held: Option<Held>,
+    held: Option<OpenBreaker>,
 }
 
 impl Inner {
-    fn moment(&self) -> Moment {
-        Moment(1 + self.now.since_ms(START))
+    fn moment(&self) -> ClusterTime {
+        ClusterTime(1 + self.now.since_ms(START))
     }
 }
 
-impl Default for Fake {
+impl Default for FakeControlPlane {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl Fake {
+impl FakeControlPlane {
     /// Creates a single-server cluster without nodes.
     pub fn new() -> Self {
         let fake = Self(Arc::new(Mutex::new(Inner {
@@ -93,14 +94,14 @@ impl Fake {
                 leader_http: Some("leader:8080".to_owned()),
                 this_http: "leader:8080".to_owned(),
             },
-            ways: BTreeMap::new(),
+            peers: BTreeMap::new(),
             others: Vec::new(),
             history: Vec::new(),
             first_kept: 0,
-            readers: broadcast::channel(EVENTS_WAITING_MAX).0,
+            subscribers: broadcast::channel(EVENT_BUFFER).0,
             failure: None,
             panics: false,
-            n_abdications: 0,
+            n_step_downs: 0,
             last: None,
             log: Vec::new(),
             views: Vec::new(),
@@ -128,7 +129,7 @@ impl Fake {
     }
 
     /// Returns the last submitted command.
-    pub fn last(&self) -> Option<Command> {
+    pub fn last_command(&self) -> Option<Command> {
         self.inner().last.clone()
     }
 
@@ -153,8 +154,8 @@ impl Fake {
     }
 
     /// Connects to the server at this address through a channel, identifying as server 2.
-    pub fn set_way(&self, member: String, way: mpsc::Sender<FromMember>) {
-        self.inner().ways.insert(member, way);
+    pub fn connect_peer(&self, member: String, way: mpsc::Sender<PeerConnection>) {
+        self.inner().peers.insert(member, way);
     }
 
     /// Sets the API addresses of the other servers.
@@ -168,8 +169,8 @@ impl Fake {
     }
 
     /// Sets an agent's response to log queries.
-    pub fn set_logs(&self, node: &str, answers: Vec<LogAnswer>) {
-        self.inner().logs.insert(NodeId::new(node), answers);
+    pub fn set_logs(&self, node: &str, responses: Vec<LogResponse>) {
+        self.inner().logs.insert(NodeId::new(node), responses);
     }
 
     /// Returns the log queries sent to agents.
@@ -178,8 +179,8 @@ impl Fake {
     }
 
     /// Sets an agent's response to usage queries.
-    pub fn set_stats(&self, node: &str, answers: Vec<StatsAnswer>) {
-        self.inner().stats.insert(NodeId::new(node), answers);
+    pub fn set_stats(&self, node: &str, responses: Vec<StatsResponse>) {
+        self.inner().stats.insert(NodeId::new(node), responses);
     }
 
     /// Returns the usage queries sent to agents.
@@ -200,13 +201,14 @@ impl Fake {
     }
 
     /// Opens the node-loss circuit breaker with these nodes unresponsive.
-    pub fn set_held(&self, silent: &[&str]) {
+    pub fn open_breaker(&self, silent: &[&str]) {
         let mut inner = self.inner();
-        inner.held = Some(Held { silent: silent.iter().map(|it| NodeId::new(it)).collect(), since: inner.now });
+        inner.held =
+            Some(OpenBreaker { unresponsive: silent.iter().map(|it| NodeId::new(it)).collect(), since: inner.now });
     }
 
     /// Sets an agent's records of its orphans.
-    pub fn set_remembered(&self, node: &str, remembered: Vec<Remembered>) {
+    pub fn set_orphan_records(&self, node: &str, remembered: Vec<AdoptableOrphan>) {
         self.inner().remembered.insert(NodeId::new(node), remembered);
     }
 
@@ -216,24 +218,24 @@ impl Fake {
     }
 
     /// Returns the number of step-down requests. The fake remains the leader.
-    pub fn n_abdications(&self) -> u32 {
-        self.inner().n_abdications
+    pub fn n_step_downs(&self) -> u32 {
+        self.inner().n_step_downs
     }
 
     /// Returns how many state snapshots were still held when commands were submitted.
-    pub fn n_held(&self) -> usize {
+    pub fn n_held_snapshots(&self) -> usize {
         self.inner().n_held
     }
 
     /// Discards all past events.
-    pub fn forget_events(&self) {
+    pub fn discard_events(&self) {
         let mut inner = self.inner();
         inner.first_kept = inner.state.index() + 1;
         inner.history.clear();
     }
 
     /// Advances the clock.
-    pub fn pass_ms(&self, ms: u64) {
+    pub fn advance_ms(&self, ms: u64) {
         let mut inner = self.inner();
         inner.now = inner.now.plus_ms(ms);
     }
@@ -267,10 +269,10 @@ impl Fake {
         let applied = inner.state.apply(entry)?;
         if !applied.events.is_empty() {
             let (index, time, events) = (applied.index, inner.state.time(), applied.events.clone());
-            let item = EventItem::Happened(Arc::new(Happened { index, time, principal, events }));
+            let item = EventItem::Batch(Arc::new(EventBatch { index, time, principal, events }));
             inner.history.push(item.clone());
             // There may be no subscribers.
-            let _ = inner.readers.send(item);
+            let _ = inner.subscribers.send(item);
         }
         Ok(applied)
     }
@@ -279,7 +281,7 @@ impl Fake {
     pub fn plan(&self) {
         loop {
             let (state, now) = (self.state(), self.inner().moment());
-            let steps = plan(&state, &mut Agenda::everything(&state), now).steps;
+            let steps = plan(&state, &mut WorkQueue::everything(&state), now).steps;
             if steps.is_empty() || self.apply(Principal::Leader, Command::Execute { steps }).is_err() {
                 return;
             }
@@ -301,7 +303,7 @@ impl Fake {
     }
 
     /// Submits an agent's observation of an instance.
-    pub fn report(&self, instance: &Instance, seen: Seen) {
+    pub fn report(&self, instance: &Instance, seen: ObservedState) {
         let observations = vec![Observation {
             instance: instance.id,
             judged_by: Timestamp::default(),
@@ -314,7 +316,7 @@ impl Fake {
     }
 
     /// Returns an observation of a running instance with one health check.
-    pub fn seen_running(healthy: bool) -> Seen {
+    pub fn seen_running(healthy: bool) -> ObservedState {
         let at = Some(START);
         let check = CheckResult {
             alive: healthy,
@@ -326,7 +328,7 @@ impl Fake {
             last_failure_cause: (!healthy).then(|| "503 Service Unavailable".to_owned()),
         };
         let health = if healthy { Health::Healthy } else { Health::Unhealthy };
-        Seen::Running {
+        ObservedState::Running {
             ip: Some("172.17.0.2".to_owned()),
             health,
             checks: vec![check],
@@ -336,16 +338,16 @@ impl Fake {
 }
 
 /// Returns a well-behaved agent's next observation, or `None` once the instance is in its desired state.
-fn next(instance: &Instance) -> Option<Seen> {
+fn next(instance: &Instance) -> Option<ObservedState> {
     match (instance.goal, &instance.condition) {
-        (Goal::Stop(_), _) | (_, Condition::Ended(_)) => Some(Seen::Removed),
-        (Goal::Run, Condition::Staging) => Some(Fake::seen_running(true)),
+        (Goal::Stop(_), _) | (_, Condition::Ended(_)) => Some(ObservedState::Removed),
+        (Goal::Run, Condition::Staging) => Some(FakeControlPlane::seen_running(true)),
         (Goal::Run, Condition::Running) => None,
     }
 }
 
 #[async_trait]
-impl ControlPlane for Fake {
+impl ControlPlane for FakeControlPlane {
     async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
         {
             let mut inner = self.inner();
@@ -375,7 +377,7 @@ impl ControlPlane for Fake {
 
     fn events(&self, after: Option<u64>) -> BoxStream<'static, EventItem> {
         let inner = self.inner();
-        let live = inner.readers.subscribe();
+        let live = inner.subscribers.subscribe();
         let mut first = Vec::new();
         if let Some(after) = after {
             if after + 1 < inner.first_kept {
@@ -394,52 +396,52 @@ impl ControlPlane for Fake {
         stream::iter(first).chain(live).boxed()
     }
 
-    fn answering(&self) -> Vec<NodeId> {
+    fn queryable_nodes(&self) -> Vec<NodeId> {
         let inner = self.inner();
         inner.logs.keys().chain(inner.stats.keys()).cloned().collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    fn logs(&self, node: &NodeId, query: LogQuery) -> BoxStream<'static, LogAnswer> {
+    fn logs(&self, node: &NodeId, query: LogQuery) -> BoxStream<'static, LogResponse> {
         let mut inner = self.inner();
         inner.queries.push(query);
-        let answers = inner.logs.get(node).cloned().unwrap_or_default();
-        stream::iter(answers).boxed()
+        let responses = inner.logs.get(node).cloned().unwrap_or_default();
+        stream::iter(responses).boxed()
     }
 
-    fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsAnswer> {
+    fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsResponse> {
         let mut inner = self.inner();
         inner.stats_queries.push(query);
-        let answers = inner.stats.get(node).cloned().unwrap_or_default();
-        stream::iter(answers).boxed()
+        let responses = inner.stats.get(node).cloned().unwrap_or_default();
+        stream::iter(responses).boxed()
     }
 
-    fn image(&self, _node: &NodeId, name: &str, _spec: &AppSpec) -> BoxStream<'static, ImageAnswer> {
+    fn image(&self, _node: &NodeId, name: &str, _spec: &AppSpec) -> BoxStream<'static, ImageResponse> {
         let mut inner = self.inner();
         inner.image_queries.push(name.to_owned());
-        let answer = match inner.images.get(name).map(String::as_str) {
-            None => ImageAnswer::End,
-            Some("-") => ImageAnswer::Failed { reason: "no such host".to_owned() },
-            Some(text) if !text.starts_with("sha256:") => ImageAnswer::Unresolved { reason: text.to_owned() },
-            Some(digest) => ImageAnswer::Digest(digest.to_owned()),
+        let response = match inner.images.get(name).map(String::as_str) {
+            None => ImageResponse::End,
+            Some("-") => ImageResponse::Failed { reason: "no such host".to_owned() },
+            Some(text) if !text.starts_with("sha256:") => ImageResponse::Unresolved { reason: text.to_owned() },
+            Some(digest) => ImageResponse::Digest(digest.to_owned()),
         };
-        stream::iter([answer]).boxed()
+        stream::iter([response]).boxed()
     }
 
-    fn remembered(&self, node: &NodeId) -> BoxStream<'static, OrphanAnswer> {
+    fn orphan_records(&self, node: &NodeId) -> BoxStream<'static, OrphanResponse> {
         let remembered = self.inner().remembered.get(node).cloned().unwrap_or_default();
-        stream::iter(remembered).map(|it| OrphanAnswer::Remembered(Box::new(it))).boxed()
+        stream::iter(remembered).map(|it| OrphanResponse::Remembered(Box::new(it))).boxed()
     }
 
     /// All nodes share one store, and snapshots complete immediately.
-    fn data(&self, _: &NodeId, query: DataQuery) -> BoxStream<'static, DataAnswer> {
+    fn data(&self, _: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
         let kept = &mut self.inner().data;
-        let answers = match query {
-            DataQuery::List => kept.iter().map(|it| DataAnswer::Snapshot(it.clone(), DataState::Kept)).collect(),
+        let responses = match query {
+            DataQuery::List => kept.iter().map(|it| DataResponse::Snapshot(it.clone(), DataState::Kept)).collect(),
             DataQuery::Take(it) if it.dump.as_deref() == Some("false") => {
-                vec![DataAnswer::Failed { reason: "its dump command ended with exit code 1".to_owned() }]
+                vec![DataResponse::Failed { reason: "its dump command ended with exit code 1".to_owned() }]
             }
             DataQuery::Take(it) => {
-                let TakeData { name, at: taken, app, volumes, .. } = *it;
+                let TakeSnapshotRequest { name, at: taken, app, volumes, .. } = *it;
                 kept.push(DataSnapshot { name, taken, app, volumes, bytes: 4 << 20, kept_bytes: 1 << 20 });
                 Vec::new()
             }
@@ -448,37 +450,37 @@ impl ControlPlane for Fake {
                 Vec::new()
             }
         };
-        stream::iter(answers.into_iter().chain([DataAnswer::End])).boxed()
+        stream::iter(responses.into_iter().chain([DataResponse::End])).boxed()
     }
 
     /// Inverts the bits, which is enough to detect leaked plaintext.
-    fn seal(&self, path: &PathId, value: &Clear) -> Result<Sealed, String> {
+    fn encrypt_secret(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String> {
         if path.as_str() == "/unsealed" {
             return Err("it has no keys".to_owned());
         }
-        Ok(Sealed::new(value.expose().iter().map(|it| !it).collect()))
+        Ok(Ciphertext::new(value.expose().iter().map(|it| !it).collect()))
     }
 
     /// Echoes its input and exits when the input ends.
-    async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<Conversation, String> {
+    async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<ExecSession, String> {
         if query.command == ["nothing"] {
             return Err(format!("the agent of {node} has no such program"));
         }
-        let (say, said) = mpsc::channel(16);
-        let answers = stream::unfold(said, |mut said| async move {
-            let answer = match said.recv().await? {
+        let (input, output) = mpsc::channel(16);
+        let responses = stream::unfold(output, |mut output| async move {
+            let response = match output.recv().await? {
                 ToExec::Input(bytes) => FromExec::Output(cluster::Stream::Stdout, bytes),
                 ToExec::Resize(size) => {
                     FromExec::Output(cluster::Stream::Stderr, format!("{}x{}", size.width, size.height).into_bytes())
                 }
                 ToExec::InputEnds => FromExec::Ended { code: 7 },
             };
-            Some((answer, said))
+            Some((response, output))
         });
-        Ok(Conversation { say, hear: stream::iter([FromExec::Started]).chain(answers).boxed() })
+        Ok(ExecSession { input, output: stream::iter([FromExec::Started]).chain(responses).boxed() })
     }
 
-    fn held(&self) -> Option<Held> {
+    fn open_breaker(&self) -> Option<OpenBreaker> {
         self.inner().held.clone()
     }
 
@@ -486,28 +488,28 @@ impl ControlPlane for Fake {
         self.inner().leadership.clone()
     }
 
-    async fn reach(&self, member: &str) -> io::Result<Box<dyn Channel>> {
-        let Some(way) = self.inner().ways.get(member).cloned() else {
+    async fn connect_to_server(&self, member: &str) -> io::Result<Box<dyn Channel>> {
+        let Some(way) = self.inner().peers.get(member).cloned() else {
             return Ok(Box::new(TcpStream::connect(member).await?));
         };
         let (ours, theirs) = tokio::io::duplex(CHANNEL_BYTES);
         let address = SocketAddr::from(([127, 0, 0, 1], 4800));
-        let arrives = FromMember { member: 2, address, stream: Box::new(theirs), ends: CancellationToken::new() };
+        let arrives = PeerConnection { member: 2, address, stream: Box::new(theirs), close: CancellationToken::new() };
         way.send(arrives).await.map_err(|_| io::ErrorKind::ConnectionRefused)?;
         Ok(Box::new(ours))
     }
 
-    fn others(&self) -> Vec<String> {
+    fn other_servers(&self) -> Vec<String> {
         self.inner().others.clone()
     }
 
-    async fn member(&self) -> MemberState {
+    async fn server_status(&self) -> MemberState {
         let inner = self.inner();
         let applied = inner.state.index();
         let data_dir = "/var/lib/ekiden/server".to_owned();
         MemberState {
             id: 1,
-            votes: true,
+            is_voter: true,
             term: 2,
             applied,
             data_dir,
@@ -516,12 +518,12 @@ impl ControlPlane for Fake {
         }
     }
 
-    async fn abdicate(&self) -> Result<(), SubmitError> {
+    async fn step_down(&self) -> Result<(), SubmitError> {
         let mut inner = self.inner();
         if let Some(failure) = &inner.failure {
             return Err(failure.clone());
         }
-        inner.n_abdications += 1;
+        inner.n_step_downs += 1;
         Ok(())
     }
 
@@ -529,14 +531,14 @@ impl ControlPlane for Fake {
         self.inner().now
     }
 
-    fn moment(&self) -> Moment {
+    fn moment(&self) -> ClusterTime {
         self.inner().moment()
     }
 }
 
 fn index_of(item: &EventItem) -> u64 {
     match item {
-        EventItem::Happened(it) => it.index,
+        EventItem::Batch(it) => it.index,
         EventItem::Gap { through } => *through,
         EventItem::Lagged => u64::MAX,
     }

@@ -3,13 +3,12 @@
 //! Every server applies the same entries in the same order and must reach the same state. Code here may depend only on
 //! the state and the entry, never on a clock or randomness. A rejected entry changes only the index and the time.
 
-mod admit;
+mod admission;
 pub(crate) mod deployments;
 mod environments;
 mod execute;
+mod history;
 pub(crate) mod job_runs;
-mod kept;
-mod learn;
 mod locks;
 pub(crate) mod membership;
 mod report;
@@ -17,6 +16,7 @@ mod run_policies;
 mod secrets;
 mod service_ports;
 mod services;
+mod start_failures;
 pub(crate) mod storage;
 mod tokens;
 
@@ -25,17 +25,17 @@ pub use membership::orphans::MAX_ORPHANS;
 pub use deployments::deploy::{DEADLINE_LABEL, ROLLBACK_LABEL};
 pub use deployments::tree::KEPT_TREE_VERSIONS;
 pub use deployments::versions::KEPT_VERSIONS;
-pub use membership::moves::Bond;
+pub use membership::moves::MoveBlocker;
 
 use crate::command::{Applied, Command, Entry, Principal, Rejected};
 use crate::event::Event;
 use crate::state::State;
-use crate::state::level::{BLAMELESS, JOB_GATES, TOLD_ONCE};
-use job_runs::jobs::Tried;
+use crate::state::format_version::{JOB_GATES, NO_BACKOFF_ON_HOST_FAILURE, SHARED_BACKOFF};
+use job_runs::jobs::AttemptResult;
 use model::{
-    App, AppId, Cause, ClusterId, Comparison, Condition, Deployment, DeploymentId, EndKind, Failing, Failure, Fallen,
-    Goal, Instance, InstanceId, Moment, Node, NodeId, Outcome, PathId, Reservation, Settings, StopReason, Sum,
-    Timestamp, Version,
+    App, AppId, ClusterId, ClusterTime, Comparison, Condition, Deployment, DeploymentId, FailedInstance, Failure, Goal,
+    Hash128, Instance, InstanceId, Node, NodeId, Outcome, PathId, Reservation, Settings, StartFailureCause, StopReason,
+    TerminationKind, Timestamp, Version, VersionFailure,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,20 +59,20 @@ impl State {
         self.index = entry.index;
         self.time = entry.time;
         // 0 is reserved for state that has no cluster time yet.
-        self.moment = self.moment.max(entry.moment).max(Moment(1));
+        self.moment = self.moment.max(entry.moment).max(ClusterTime(1));
         let applied = Applied { index: entry.index, ..Applied::default() };
         let touched = BTreeSet::new();
-        let mut change = Changing { state: self, applied, ordinal: 0, touched, principal: entry.principal };
+        let mut change = Applier { state: self, applied, ordinal: 0, touched, principal: entry.principal };
         change.state.check_access(&change.principal, &entry.command)?;
-        change.take(entry.command)?;
+        change.dispatch(entry.command)?;
         change.update_volumes();
-        change.keep_standings();
+        change.update_status_histories();
         Ok(change.applied)
     }
 }
 
 /// The context for applying one entry: the state and the results so far.
-struct Changing<'a> {
+struct Applier<'a> {
     state: &'a mut State,
     applied: Applied,
     /// Counts the ids derived from this entry.
@@ -83,10 +83,10 @@ struct Changing<'a> {
     principal: Principal,
 }
 
-impl Changing<'_> {
-    fn take(&mut self, command: Command) -> Result<(), Rejected> {
+impl Applier<'_> {
+    fn dispatch(&mut self, command: Command) -> Result<(), Rejected> {
         match command {
-            Command::Found { cluster } => self.found(cluster),
+            Command::Found { cluster } => self.bootstrap(cluster),
             Command::Configure { settings } => self.configure(settings),
             Command::PutApps { apps, force } => self.put_apps(apps, force),
             Command::ScaleApps { apps, force } => self.scale_apps(&apps, force),
@@ -102,18 +102,18 @@ impl Changing<'_> {
             Command::RemoveGroup { group, force } => self.remove_group(&group, force),
             Command::RollBack { deployment } => self.roll_back(deployment),
             Command::Cancel { deployment } => self.cancel(deployment),
-            Command::Deploy { order } => self.carry_out(*order, Vec::new()),
+            Command::Deploy { order } => self.apply_deploy_request(*order, Vec::new()),
             Command::PutEnvironment { path, terms, order } => self.put_environment(path, terms, *order),
             Command::EndEnvironment { path } => self.end_environment(&path),
             Command::Pause { deployment } => self.pause(deployment),
-            Command::Continue { deployment } => self.go_on(deployment),
+            Command::Continue { deployment } => self.resume(deployment),
             Command::Kill { instances, scale, force, wipe } => self.kill(&instances, scale, force, wipe),
             Command::ChangeVolumes { change } => self.change_volumes(change),
             Command::ResetBackoff { app } => self.reset_backoff(&app),
             Command::Lock { path, terms } => self.lock(path, terms),
             Command::Pin { app, terms } => self.pin(&app, terms),
             Command::Unlock { lock, broken } => self.unlock(lock, broken),
-            Command::Enter { instance, command } => self.enter(instance, command),
+            Command::Enter { instance, command } => self.record_exec(instance, command),
             Command::AddToken { terms } => self.add_token(terms),
             Command::RevokeToken { name } => self.revoke_token(&name),
             Command::LogOut { everywhere } => self.log_out(everywhere),
@@ -129,10 +129,10 @@ impl Changing<'_> {
                 self.compare();
                 Ok(())
             }
-            Command::Compared { member, index, sum } => self.compared(member, index, sum),
-            Command::Announce { member, level } => self.announce(member, level),
-            Command::Raise { level } => self.raise(level),
-            Command::InviteMember { member } => self.invite_member(member),
+            Command::Compared { member, index, sum } => self.record_checksum(member, index, sum),
+            Command::Announce { member, level } => self.record_format_support(member, level),
+            Command::Raise { level } => self.raise_format_version(level),
+            Command::InviteMember { member } => self.reserve_member_id(member),
             Command::AddMembers { members } => self.add_members(members),
             Command::RemoveMember { member } => self.remove_member(member),
             Command::Revoke { agent } => {
@@ -140,13 +140,13 @@ impl Changing<'_> {
                 Ok(())
             }
             Command::Register { node } => self.register(node),
-            Command::Lose { node } => self.lose(&node),
-            Command::Hold { lost } => self.hold(lost),
+            Command::Lose { node } => self.mark_lost(&node),
+            Command::Hold { lost } => self.set_breaker_nodes(lost),
             Command::Degrade { node, reason, mute, clock } => self.degrade(&node, reason, mute, clock),
             Command::Cordon { node, terms } => self.cordon(&node, terms),
-            Command::Move { instances } => self.tell_to_move(&instances),
+            Command::Move { instances } => self.mark_to_move(&instances),
             Command::RemoveNode { node } => self.remove_node(&node),
-            Command::FindStrangers { node, strangers } => self.find_strangers(&node, &strangers),
+            Command::FindStrangers { node, strangers } => self.update_orphans(&node, &strangers),
             Command::RemoveOrphans { instances } => self.remove_orphans(&instances),
             Command::AdoptOrphans { app, adoptions } => self.adopt(&app, adoptions),
             Command::Report { node, observations, destroyed } => self.report(&node, observations, &destroyed),
@@ -154,9 +154,9 @@ impl Changing<'_> {
         }
     }
 
-    fn found(&mut self, cluster: ClusterId) -> Result<(), Rejected> {
+    fn bootstrap(&mut self, cluster: ClusterId) -> Result<(), Rejected> {
         if self.state.cluster != ClusterId::default() {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         self.state.cluster = cluster;
         Ok(())
@@ -164,33 +164,33 @@ impl Changing<'_> {
 
     fn configure(&mut self, settings: Settings) -> Result<(), Rejected> {
         if self.state.settings == settings {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         self.state.settings = settings;
         self.state.count_chosen_service_ports();
         Ok(())
     }
 
-    fn announce(&mut self, member: u64, level: u32) -> Result<(), Rejected> {
-        if self.state.readers.insert(member, level) == Some(level) { Err(Rejected::Nothing) } else { Ok(()) }
+    fn record_format_support(&mut self, member: u64, level: u32) -> Result<(), Rejected> {
+        if self.state.readers.insert(member, level) == Some(level) { Err(Rejected::NoChange) } else { Ok(()) }
     }
 
     fn compare(&mut self) {
         self.state.comparison = Comparison { index: self.state.index, asked: self.now(), sums: imbl::OrdMap::new() };
     }
 
-    fn compared(&mut self, member: u64, index: u64, sum: Sum) -> Result<(), Rejected> {
+    fn record_checksum(&mut self, member: u64, index: u64, sum: Hash128) -> Result<(), Rejected> {
         let known = &mut self.state.comparison;
         if known.index != index || known.sums.contains_key(&member) || !self.state.members.contains_key(&member) {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         known.sums.insert(member, sum);
         Ok(())
     }
 
-    fn raise(&mut self, level: u32) -> Result<(), Rejected> {
+    fn raise_format_version(&mut self, level: u32) -> Result<(), Rejected> {
         if level <= self.state.level() {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         if std::mem::replace(&mut self.state.level, level) < JOB_GATES && level >= JOB_GATES {
             self.state.block_unreleased_apps();
@@ -213,7 +213,7 @@ impl Changing<'_> {
         let mut victims: Vec<Arc<Instance>> = instances
             .iter()
             .filter_map(|it| self.state.instances.get(it))
-            .filter(|it| it.is_wanted())
+            .filter(|it| it.is_desired())
             .map(Arc::clone)
             .collect();
         victims.sort_by_key(|it| it.id);
@@ -226,12 +226,12 @@ impl Changing<'_> {
             self.scale_down_by(&victims, force)?;
         }
         for instance in instances {
-            self.hurry(*instance);
+            self.expedite_stop(*instance);
         }
         for victim in victims {
             self.applied.killed.push(victim.id);
             if let Some(reservation) = victim.reservation.filter(|_| wipe) {
-                self.doom(reservation);
+                self.mark_reservation_for_deletion(reservation);
             }
             self.stop(&victim, StopReason::Killed);
         }
@@ -239,10 +239,10 @@ impl Changing<'_> {
     }
 
     /// Records that a user ran a command in an instance.
-    fn enter(&mut self, id: InstanceId, command: String) -> Result<(), Rejected> {
+    fn record_exec(&mut self, id: InstanceId, command: String) -> Result<(), Rejected> {
         let instance = self.state.instances.get(&id).filter(|it| it.condition == Condition::Running).map(Arc::clone);
         let instance = instance.ok_or(Rejected::NotRunning { instance: id })?;
-        self.event(Event::InstanceEntered { instance, command });
+        self.event(Event::InstanceExec { instance, command });
         Ok(())
     }
 
@@ -251,7 +251,7 @@ impl Changing<'_> {
     }
 
     /// Returns the cluster time, for measuring durations.
-    fn now(&self) -> Moment {
+    fn now(&self) -> ClusterTime {
         self.state.moment
     }
 
@@ -288,13 +288,13 @@ impl Changing<'_> {
     }
 
     /// Updates the status history of each affected app.
-    fn keep_standings(&mut self) {
+    fn update_status_histories(&mut self) {
         let now = (self.time(), self.now());
         for id in std::mem::take(&mut self.touched) {
             let Some(app) = self.state.apps.get(&id) else { continue };
-            let (whole, before) = (self.state.is_whole(app), app.standing);
+            let (whole, before) = (self.state.is_fully_healthy(app), app.standing);
             if whole != before.whole || before.since == Timestamp(0) {
-                self.change_app(&id, |app| app.standing.stand(whole, now));
+                self.change_app(&id, |app| app.standing.set_healthy(whole, now));
             }
         }
     }
@@ -303,11 +303,11 @@ impl Changing<'_> {
         self.touch(&app.id);
         let app = Arc::new(app);
         let before = self.state.apps.insert(app.id.clone(), Arc::clone(&app));
-        self.state.note_wanted(before.as_ref().and_then(|it| it.wanted()), app.wanted());
+        self.state.index_definition(before.as_ref().and_then(|it| it.desired()), app.desired());
         if before
             .is_some_and(|it| !Arc::ptr_eq(&it.current, &app.current) || it.held != app.held || it.gate != app.gate)
         {
-            self.state.lookups.rosters.define(&app, &self.state.instances, &self.state.nodes);
+            self.state.lookups.instance_indexes.update_definition(&app, &self.state.instances, &self.state.nodes);
         }
     }
 
@@ -316,15 +316,16 @@ impl Changing<'_> {
         self.touch(id);
         let state = &mut *self.state;
         let Some(app) = state.apps.get_mut(id) else { return };
-        let (current, held, aim) = (Arc::clone(&app.current), app.held, app.aim().map(|it| it.version));
+        let (current, held, aim) = (Arc::clone(&app.current), app.held, app.target_version().map(|it| it.version));
         let before = (!app.removing).then(|| Arc::clone(&current));
         let app = Arc::make_mut(app);
         change(app);
         let after = (!app.removing).then(|| Arc::clone(&app.current));
-        if !Arc::ptr_eq(&current, &app.current) || held != app.held || aim != app.aim().map(|it| it.version) {
-            state.lookups.rosters.define(app, &state.instances, &state.nodes);
+        if !Arc::ptr_eq(&current, &app.current) || held != app.held || aim != app.target_version().map(|it| it.version)
+        {
+            state.lookups.instance_indexes.update_definition(app, &state.instances, &state.nodes);
         }
-        self.state.note_wanted(before.as_ref().map(|it| &it.spec), after.as_ref().map(|it| &it.spec));
+        self.state.index_definition(before.as_ref().map(|it| &it.spec), after.as_ref().map(|it| &it.spec));
     }
 
     fn put_node(&mut self, node: Node) {
@@ -333,7 +334,7 @@ impl Changing<'_> {
         self.state.lookups.put_node(&node);
         let node = Arc::new(node);
         let before = self.state.nodes.insert(id, Arc::clone(&node));
-        self.state.enrol_all_on(before.as_deref(), &node);
+        self.state.reindex_node(before.as_deref(), &node);
         if before.is_some_and(|it| it.lost_at() != node.lost_at()) {
             let there = node.instances.iter().filter_map(|it| self.state.instances.get(it));
             self.touched.extend(there.map(|it| it.app.clone()));
@@ -344,7 +345,7 @@ impl Changing<'_> {
         self.touch(&instance.app);
         let instance = Arc::new(instance);
         let before = self.state.instances.insert(instance.id, Arc::clone(&instance));
-        self.state.enrol(before.as_deref(), Some(&instance));
+        self.state.index_instance(before.as_deref(), Some(&instance));
         instance
     }
 
@@ -363,44 +364,46 @@ impl Changing<'_> {
         instance.goal = Goal::Stop(reason);
         if reason == StopReason::Stuck {
             let message = format!("Task was killed since it did not start in time. Last news: {}", instance.message);
-            self.count_failure(&instance, EndKind::NotStarted, None, message);
+            self.count_failure(&instance, TerminationKind::NotStarted, None, message);
             let words = instance.message.clone();
-            self.learn_of_failure(&instance, Cause::Time, &words);
+            self.record_start_failure(&instance, StartFailureCause::Time, &words);
         }
         if reason == StopReason::Unhealthy {
             let cause = instance.checks.iter().find_map(|it| it.last_failure_cause.clone()).unwrap_or_default();
             let message = format!("Task was killed since health check failed. Reason: {cause}");
-            self.count_failure(&instance, EndKind::Unhealthy, None, message);
+            self.count_failure(&instance, TerminationKind::Unhealthy, None, message);
         }
         let tried = match reason {
-            StopReason::Killed => Some(Tried::stopped("it was killed by a user".to_owned())),
-            StopReason::Stuck => Some(Tried { has_run: false, ..Tried::failed("it did not start in time".to_owned()) }),
-            StopReason::Lost => Some(Tried::failed(format!("node {} was lost", instance.node))),
+            StopReason::Killed => Some(AttemptResult::stopped("it was killed by a user".to_owned())),
+            StopReason::Stuck => {
+                Some(AttemptResult { has_run: false, ..AttemptResult::failed("it did not start in time".to_owned()) })
+            }
+            StopReason::Lost => Some(AttemptResult::failed(format!("node {} was lost", instance.node))),
             StopReason::Overdue => {
                 let message = "the attempt timed out".to_owned();
-                self.count_failure(&instance, EndKind::Failed, None, message.clone());
-                Some(Tried::failed(message))
+                self.count_failure(&instance, TerminationKind::Failed, None, message.clone());
+                Some(AttemptResult::failed(message))
             }
             _ => None,
         };
         let instance = self.put_instance(instance);
         self.event(Event::InstanceStopping { instance: Arc::clone(&instance) });
         if let Some(tried) = tried {
-            self.end_try(&instance, tried);
+            self.finish_attempt(&instance, tried);
         }
     }
 
     /// Cuts the grace period of a stopping instance to the minimum.
-    fn hurry(&mut self, id: InstanceId) {
+    fn expedite_stop(&mut self, id: InstanceId) {
         let is_ending = |it: &&Arc<Instance>| it.goal != Goal::Run && !it.has_ended() && !it.hurried;
         if let Some(instance) = self.state.instances.get(&id).filter(is_ending) {
             let instance = self.put_instance(Instance { hurried: true, ..Instance::clone(instance) });
-            self.event(Event::InstanceTold { instance });
+            self.event(Event::InstanceReassigned { instance });
         }
     }
 
     /// Records an instance's failure and backs off the app's next launch.
-    fn count_failure(&mut self, instance: &Instance, kind: EndKind, exit_code: Option<i64>, message: String) {
+    fn count_failure(&mut self, instance: &Instance, kind: TerminationKind, exit_code: Option<i64>, message: String) {
         let (time, now) = (self.time(), self.now());
         let Some(app) = self.state.apps.get(&instance.app) else { return };
         let mut app = App::clone(app);
@@ -419,14 +422,16 @@ impl Changing<'_> {
             let (level, policy, launched) = (self.state.level(), &app.current.spec.policy, instance.launched);
             // Count simultaneous failures once. Otherwise a Docker crash under fifty instances would cause minutes of
             // backoff.
-            let is_told = level >= TOLD_ONCE && app.backoff.is_told(launched, now);
+            let is_told = level >= SHARED_BACKOFF && app.backoff.is_same_incident(launched, now);
             // An instance that vanishes on every start still backs off.
-            let is_blameless =
-                level >= BLAMELESS && kind == EndKind::Vanished && app.backoff.is_outlived(policy, launched, now);
+            let is_blameless = level >= NO_BACKOFF_ON_HOST_FAILURE
+                && kind == TerminationKind::Vanished
+                && app.backoff.is_outlived(policy, launched, now);
             if !is_told && !is_blameless {
                 app.backoff = app.backoff.after_failure(policy, launched, now);
             }
-            app.standing.failed(Fallen::of(instance, app.asks(instance).0, kind, now), (time, now));
+            app.standing
+                .record_failure(FailedInstance::of(instance, app.required_checks(instance).0, kind, now), (time, now));
         }
         self.put_app(app);
         self.fail_observers_of(instance, &failure.message);
@@ -434,7 +439,7 @@ impl Changing<'_> {
 
     /// Removes an instance whose container is gone and frees its resources.
     fn remove_instance(&mut self, instance: &Arc<Instance>) {
-        self.state.enrol(Some(instance), None);
+        self.state.index_instance(Some(instance), None);
         self.state.instances.remove(&instance.id);
         if let Some(app) = self.state.apps.get(&instance.app) {
             let mut app = App::clone(app);
@@ -467,7 +472,7 @@ impl Changing<'_> {
     }
 
     /// Detaches a reservation from its app and marks it for deletion.
-    fn doom(&mut self, id: InstanceId) {
+    fn mark_reservation_for_deletion(&mut self, id: InstanceId) {
         let Some(reservation) = self.state.reservations.get(&id).filter(|it| !it.doomed) else { return };
         let reservation = Arc::new(Reservation { doomed: true, ..Reservation::clone(reservation) });
         if let Some(app) = self.state.apps.get(&reservation.app) {
@@ -493,13 +498,13 @@ impl Changing<'_> {
     fn end_deployment(&mut self, id: DeploymentId, outcome: Outcome) {
         let Some(deployment) = self.state.deployments.get(&id) else { return };
         let mut deployment = Deployment::clone(deployment);
-        let failing = Failing::of(&outcome);
+        let failing = VersionFailure::of(&outcome);
         let mut unfinished = Vec::new();
         for (app, change) in &deployment.changes {
             let Some(record) = self.state.apps.get(app) else { continue };
             let holds = record.deployment == Some(id);
             // Completed changes count as failed only if they are rolled back.
-            let failed = failing.filter(|it| !change.settled || *it == Failing::RolledBack).zip(change.to);
+            let failed = failing.filter(|it| !change.settled || *it == VersionFailure::RolledBack).zip(change.to);
             let failed = failed.filter(|(_, to)| record.arrivals.get(to).is_some_and(|it| it.deployment == id));
             if !holds && failed.is_none() {
                 continue;
@@ -526,12 +531,12 @@ impl Changing<'_> {
         self.state.lookups.ended.insert(id);
         self.event(Event::DeploymentEnded { deployment });
         for job in unfinished {
-            self.end_run(&job, Tried::stopped("its deployment ended".to_owned()));
+            self.end_run(&job, AttemptResult::stopped("its deployment ended".to_owned()));
         }
-        self.forget_old_deployments();
+        self.prune_deployments();
     }
 
-    fn forget_old_deployments(&mut self) {
+    fn prune_deployments(&mut self) {
         while self.state.deployments.len() > KEPT_DEPLOYMENTS {
             let Some(oldest) = self.state.lookups.ended.remove_min() else { return };
             self.state.deployments.remove(&oldest);

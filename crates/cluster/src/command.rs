@@ -1,12 +1,13 @@
 //! Commands: the contents of the replicated log.
 
 use crate::event::Event;
-pub use crate::rejected::{Barred, Guard, Misnamed, Refusal, Rejected, SharedService};
+pub use crate::rejected::{AccessDenied, LockConflict, PolicyViolation, Rejected, SharedService, UnresolvedService};
 use model::protocol::Observation;
 use model::{
-    AppId, AppSpec, Asker, Closeness, ClusterId, CordonTerms, DeploymentId, EnvironmentTerms, GroupUpdate, InstanceId,
-    Lock, LockId, LockTerms, Member, Moment, NodeDescription, NodeId, Once, PathId, PerfReport, Provenance, Release,
-    RunPolicy, Sealed, Settings, StopReason, Stranger, Sum, Timestamp, TokenTerms, Version, VolumeChange,
+    AppId, AppSpec, ChangeProgress, Ciphertext, ClusterId, ClusterTime, CordonOptions, DeploymentId,
+    EnvironmentOptions, GroupUpdate, Hash128, IdempotencyKey, InstanceId, Lock, LockId, LockOptions, Member,
+    NodeDescription, NodeId, PathId, PerfReport, Provenance, Release, Requester, RunPolicy, Settings, StopReason,
+    Timestamp, TokenOptions, UnassignedContainer, Version, VolumeChange,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +23,7 @@ pub struct Entry {
     pub time: Timestamp,
     /// The cluster time at which the leader proposed it. `apply` uses the later of this and the previous entry's.
     #[serde(default)]
-    pub moment: Moment,
+    pub moment: ClusterTime,
     /// The caller.
     pub principal: Principal,
     /// The command.
@@ -47,7 +48,7 @@ pub enum Principal {
         name: String,
         /// The hash of the user's token, if any. `name` is then the token's name.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        token: Option<Sum>,
+        token: Option<Hash128>,
     },
 }
 
@@ -56,7 +57,7 @@ impl Principal {
     pub const NAME_CHARS_MAX: usize = 64;
 
     /// Creates an anonymous user.
-    pub fn at(address: impl Into<String>) -> Self {
+    pub fn anonymous(address: impl Into<String>) -> Self {
         Self::named(address, "")
     }
 
@@ -74,7 +75,7 @@ impl Principal {
     }
 
     /// Returns the name to display: the user's name, or else the address.
-    pub fn who(&self) -> &str {
+    pub fn display_name(&self) -> &str {
         match self {
             Self::Leader | Self::Member(_) => "ekiden",
             Self::Agent(node) => node.as_str(),
@@ -84,11 +85,11 @@ impl Principal {
     }
 
     /// Returns the caller in the form stored with a change.
-    pub fn asker(&self) -> Asker {
+    pub fn requester(&self) -> Requester {
         match self {
-            Self::Leader | Self::Member(_) => Asker::default(),
-            Self::Agent(node) => Asker { address: node.to_string(), ..Asker::default() },
-            Self::User { address, name, .. } => Asker { address: address.clone(), name: name.clone() },
+            Self::Leader | Self::Member(_) => Requester::default(),
+            Self::Agent(node) => Requester { address: node.to_string(), ..Requester::default() },
+            Self::User { address, name, .. } => Requester { address: address.clone(), name: name.clone() },
         }
     }
 }
@@ -141,7 +142,7 @@ pub enum Command {
         /// The version to restore.
         version: Version,
         /// Pin the app to that version.
-        pin: Option<LockTerms>,
+        pin: Option<LockOptions>,
         /// Supersede a deployment that locks it.
         force: bool,
     },
@@ -150,7 +151,7 @@ pub enum Command {
         /// Each app with the version to restore.
         apps: Vec<(AppId, Version)>,
         /// Pin the apps to those versions.
-        pin: Option<LockTerms>,
+        pin: Option<LockOptions>,
         /// Supersede deployments that lock any of the apps.
         force: bool,
     },
@@ -201,16 +202,16 @@ pub enum Command {
     /// Creates or changes apps in one deployment whose outcome the client waits for.
     Deploy {
         /// The request.
-        order: Box<Order>,
+        order: Box<DeployCommand>,
     },
     /// Creates or extends an environment, and creates or changes apps in it in one deployment.
     PutEnvironment {
         /// The environment's group. It must not be an existing ordinary group.
         path: PathId,
         /// The environment's options.
-        terms: EnvironmentTerms,
+        terms: EnvironmentOptions,
         /// The apps to deploy, if any.
-        order: Box<Order>,
+        order: Box<DeployCommand>,
     },
     /// Stores a release of a project.
     AddRelease {
@@ -267,14 +268,14 @@ pub enum Command {
         /// The path to lock.
         path: PathId,
         /// The reason and TTL.
-        terms: LockTerms,
+        terms: LockOptions,
     },
     /// Pins an app or pod to its current version, so that its definition cannot change.
     Pin {
         /// The app or pod.
         app: AppId,
         /// The reason and TTL.
-        terms: LockTerms,
+        terms: LockOptions,
     },
     /// Releases a lock or pin.
     Unlock {
@@ -293,7 +294,7 @@ pub enum Command {
     /// Creates or replaces a token. The first token must be a cluster-wide admin token.
     AddToken {
         /// The token's properties.
-        terms: TokenTerms,
+        terms: TokenOptions,
     },
     /// Revokes all of a user's tokens, including login sessions.
     RevokeToken {
@@ -310,7 +311,7 @@ pub enum Command {
         /// The secret.
         path: PathId,
         /// The encrypted value.
-        sealed: Sealed,
+        sealed: Ciphertext,
         /// Restart the apps that use the secret. Otherwise they keep the old value until their next deployment or
         /// restart.
         restart: bool,
@@ -338,7 +339,7 @@ pub enum Command {
         /// The index of the `Compare` entry.
         index: u64,
         /// A prefix of the SHA-256 of the state's snapshot encoding.
-        sum: Sum,
+        sum: Hash128,
     },
     /// Reports the newest format version that a server's binary can read.
     Announce {
@@ -406,7 +407,7 @@ pub enum Command {
         /// The node.
         node: NodeId,
         /// The cordon's options. `None` uncordons the node.
-        terms: Option<CordonTerms>,
+        terms: Option<CordonOptions>,
     },
     /// Moves instances to better nodes, starting their replacements first. This replaces any earlier request, so an
     /// empty list cancels all moves.
@@ -424,7 +425,7 @@ pub enum Command {
         /// The agent's node.
         node: NodeId,
         /// The containers.
-        strangers: Vec<Stranger>,
+        strangers: Vec<UnassignedContainer>,
     },
     /// Stops and removes orphaned containers.
     RemoveOrphans {
@@ -456,7 +457,7 @@ pub enum Command {
 
 impl Command {
     /// Returns whether users may submit this command. The others are for servers and agents.
-    pub const fn is_a_users(&self) -> bool {
+    pub const fn is_user_command(&self) -> bool {
         match self {
             Self::PutApps { .. }
             | Self::ScaleApps { .. }
@@ -529,20 +530,20 @@ pub enum Expect {
 
 /// An idempotent request to deploy apps, whose outcome the client waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Order {
+pub struct DeployCommand {
     /// Each app with its precondition.
     pub apps: Vec<(AppSpec, Expect)>,
     /// Supersede deployments that lock any of the apps.
     pub force: bool,
     /// The idempotency key.
-    pub once: Option<Once>,
+    pub once: Option<IdempotencyKey>,
     /// The deployment's options.
-    pub terms: Terms,
+    pub terms: DeploymentOptions,
 }
 
 /// A deployment's options and provenance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Terms {
+pub struct DeploymentOptions {
     /// The progress deadline in milliseconds, or 0 for none. Defaults to the app labels and cluster settings.
     #[serde(default)]
     pub deadline_ms: Option<u64>,
@@ -562,12 +563,12 @@ pub struct Adoption {
     /// Their run spec and policy.
     pub spec: AppSpec,
     /// The containers.
-    pub orphans: Vec<Adopted>,
+    pub orphans: Vec<OrphanToAdopt>,
 }
 
 /// An orphan to adopt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Adopted {
+pub struct OrphanToAdopt {
     /// The node whose agent has its last assignment.
     pub node: NodeId,
     /// Its host ports, in the order of the app's ports that need one.
@@ -633,7 +634,7 @@ pub enum Step {
         /// The app that made progress.
         app: AppId,
         /// The app's progress.
-        closeness: Closeness,
+        closeness: ChangeProgress,
     },
     /// Fail a deployment that exceeded its progress deadline.
     Expire {
@@ -763,7 +764,7 @@ mod tests {
         {
             assert!(!Principal::is_name(text), "{text:?}");
         }
-        assert_eq!(Principal::at("10.0.0.1").who(), "10.0.0.1");
-        assert_eq!(Principal::named("10.0.0.1", "anna").who(), "anna");
+        assert_eq!(Principal::anonymous("10.0.0.1").display_name(), "10.0.0.1");
+        assert_eq!(Principal::named("10.0.0.1", "anna").display_name(), "anna");
     }
 }

@@ -7,13 +7,13 @@ mod databases;
 mod hostnames;
 
 use crate::state::State;
-use crate::state::environments::moved;
+use crate::state::environments::rebase_path;
 use databases::{Database, Shared};
 use hostnames::Hostnames;
 use model::catalog::{LABEL, NAME_OVERRIDE, dns_label};
 use model::{
-    AppId, AppSpec, CheckPort, DATA_LABEL, HealthKind, Network, PathId, Pod, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL,
-    ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode, WantedHostPort,
+    AppId, AppSpec, CheckPort, DATA_LABEL, HealthKind, HostPortSpec, Network, PathId, Pod, RELEASE_COMMAND_LABEL,
+    RELEASE_EXEC_LABEL, ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,11 +21,11 @@ use std::collections::{BTreeMap, BTreeSet};
 const ROUTES: [&str; 3] = ["haproxy_", "traefik.", "urlprefix-"];
 
 /// Number of existing app names listed when an app is not found.
-const NAMES_TOLD: usize = 10;
+const NAMES_LISTED: usize = 10;
 
 /// Overrides for a copied app.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CopyWish {
+pub struct CopyOptions {
     /// A different image.
     pub image: Option<String>,
     /// The instance count. Defaults to the existing copy's count, or 1 for a new copy.
@@ -50,7 +50,7 @@ pub enum ReleaseMode {
 
 /// An app that cannot be copied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Uncopied {
+pub struct CopyError {
     /// Its path relative to the environment.
     pub app: AppId,
     /// The problem and the fix.
@@ -68,44 +68,47 @@ pub fn copies(
     state: &State,
     base: &PathId,
     path: &PathId,
-    wishes: &BTreeMap<AppId, CopyWish>,
+    requests: &BTreeMap<AppId, CopyOptions>,
     full: bool,
     release: ReleaseMode,
-) -> Result<Vec<AppSpec>, Vec<Uncopied>> {
-    let originals =
-        || state.apps_in(base).filter(move |it| !it.removing && !state.is_apart(base, &PathId::from(&it.id)));
-    let place = |id: &AppId| moved(&PathId::from(id), base, &PathId::root()).map(|it| it.as_app());
-    let mut all: BTreeMap<AppId, CopyWish> = wishes.clone();
+) -> Result<Vec<AppSpec>, Vec<CopyError>> {
+    let originals = || {
+        state
+            .apps_in(base)
+            .filter(move |it| !it.removing && !state.is_in_nested_environment(base, &PathId::from(&it.id)))
+    };
+    let place = |id: &AppId| rebase_path(&PathId::from(id), base, &PathId::root()).map(|it| it.as_app());
+    let mut all: BTreeMap<AppId, CopyOptions> = requests.clone();
     if full {
         // Each copy gets its own release job.
         for place in originals().filter(|it| state.release_owner(&it.id).is_none()).filter_map(|it| place(&it.id)) {
             all.entry(place).or_default();
         }
     }
-    let there = state.apps_in(path).filter(|it| !it.removing).map(|it| it.id.clone());
-    let new = all.keys().filter_map(|it| moved(&PathId::from(it), &PathId::root(), path)).map(|it| it.as_app());
-    let there: BTreeSet<AppId> = there.chain(new).collect();
+    let apps = state.apps_in(path).filter(|it| !it.removing).map(|it| it.id.clone());
+    let new = all.keys().filter_map(|it| rebase_path(&PathId::from(it), &PathId::root(), path)).map(|it| it.as_app());
+    let apps: BTreeSet<AppId> = apps.chain(new).collect();
     let is_copied =
-        |it: &AppSpec| moved(&PathId::from(&it.id), base, path).is_some_and(|it| there.contains(&it.as_app()));
+        |it: &AppSpec| rebase_path(&PathId::from(&it.id), base, path).is_some_and(|it| apps.contains(&it.as_app()));
     let specs = || originals().map(|it| &it.current.spec);
     let databases = specs().filter(|it| databases::is_database(it));
     let databases = databases.map(|spec| Database { spec, is_copied: is_copied(spec) }).collect();
     let hostnames = Hostnames::of(specs().filter(|it| is_copied(it)), suffix(path));
-    let copying = Copying { state, base, path, there, release, databases, hostnames };
+    let copying = Copier { state, base, path, apps, release, databases, hostnames };
     let (mut copies, mut wrong) = (Vec::new(), Vec::new());
-    for (app, wish) in &all {
-        let original = moved(&PathId::from(app), &PathId::root(), base).map(|it| it.as_app());
+    for (app, requested) in &all {
+        let original = rebase_path(&PathId::from(app), &PathId::root(), base).map(|it| it.as_app());
         let original = original.and_then(|it| originals().find(|other| other.id == it));
         let copy = if let Some(original) = original {
-            copying.copy(&original.current.spec, wish)
+            copying.copy(&original.current.spec, requested)
         } else {
-            let names = originals().filter_map(|it| place(&it.id)).take(NAMES_TOLD);
+            let names = originals().filter_map(|it| place(&it.id)).take(NAMES_LISTED);
             let names: Vec<String> = names.map(|it| it.joined("/")).collect();
             Err(vec![format!("is not an app of the base '{base}', which has {}", names.join(", "))])
         };
         match copy {
             Ok(copy) => copies.push(copy),
-            Err(reasons) => wrong.extend(reasons.into_iter().map(|why| Uncopied { app: app.clone(), why })),
+            Err(reasons) => wrong.extend(reasons.into_iter().map(|why| CopyError { app: app.clone(), why })),
         }
     }
     if !wrong.is_empty() {
@@ -130,33 +133,36 @@ fn suffix(environment: &PathId) -> String {
 }
 
 /// The context for copying apps into an environment.
-struct Copying<'a> {
+struct Copier<'a> {
     state: &'a State,
     base: &'a PathId,
     path: &'a PathId,
     /// The environment's apps after the copy.
-    there: BTreeSet<AppId>,
+    apps: BTreeSet<AppId>,
     release: ReleaseMode,
     databases: Vec<Database<'a>>,
     hostnames: Hostnames<'a>,
 }
 
-impl Copying<'_> {
-    fn copy(&self, original: &AppSpec, wish: &CopyWish) -> Result<AppSpec, Vec<String>> {
-        let Some(id) = moved(&PathId::from(&original.id), self.base, self.path) else {
+impl Copier<'_> {
+    fn copy(&self, original: &AppSpec, requested: &CopyOptions) -> Result<AppSpec, Vec<String>> {
+        let Some(id) = rebase_path(&PathId::from(&original.id), self.base, self.path) else {
             return Err(vec![format!("would exceed the path length limit in '{}'", self.path)]);
         };
         let mut copy = AppSpec { id: id.as_app(), ..original.clone() };
         // Changing a suspended app resumes it.
         let slept_with = self.state.environment(self.path).and_then(|it| it.rest.awake.get(&copy.id).copied());
         let now = self.state.live_app(&copy.id).map(|it| it.current.spec.instances).filter(|it| *it > 0).or(slept_with);
-        copy.instances =
-            wish.instances.or(now).unwrap_or(if *wish == CopyWish::default() { original.instances.min(1) } else { 1 });
+        copy.instances = requested.instances.or(now).unwrap_or(if *requested == CopyOptions::default() {
+            original.instances.min(1)
+        } else {
+            1
+        });
         let mut wrong = self.separate_volumes(&mut copy.run);
         if copy.run.parameters.iter().any(|(name, _)| name == "publish") {
             wrong.push("binds a host port with the Docker parameter 'publish': use a port mapping instead".to_owned());
         }
-        if let Some(image) = &wish.image {
+        if let Some(image) = &requested.image {
             let run = &mut *copy.run;
             match run.pod.as_mut().map(|it| &mut it.containers[..]) {
                 None => run.image.clone_from(image),
@@ -166,17 +172,17 @@ impl Copying<'_> {
                 }
             }
         }
-        wrong.extend(self.copy_release_command(original, wish, &mut copy));
-        if let Some(data) = wish.data.as_ref().filter(|it| !it.is_for(&copy.id) && !it.is_for(&original.id)) {
+        wrong.extend(self.copy_release_command(original, requested, &mut copy));
+        if let Some(data) = requested.data.as_ref().filter(|it| !it.is_for(&copy.id) && !it.is_for(&original.id)) {
             let group = data.name.parent();
             wrong.push(format!("cannot start from the snapshot {data}, which is available only to apps in '{group}'"));
         }
         if !wrong.is_empty() {
             return Err(wrong);
         }
-        copy.run.secret_env.retain(|name, _| !wish.env.contains_key(name));
-        copy.run.env.extend(wish.env.clone());
-        if let Some(data) = &wish.data {
+        copy.run.secret_env.retain(|name, _| !requested.env.contains_key(name));
+        copy.run.env.extend(requested.env.clone());
+        if let Some(data) = &requested.data {
             copy.policy.labels.insert(DATA_LABEL.to_owned(), data.to_string());
         }
         let images: BTreeSet<String> = copy.run.tagged().map(str::to_owned).collect();
@@ -196,14 +202,14 @@ impl Copying<'_> {
     /// Maps a dependency to the environment's copy. Dependencies on uncopied apps of the base are dropped, since those
     /// already run.
     fn dependency(&self, original: &PathId) -> Option<PathId> {
-        match moved(original, self.base, self.path) {
+        match rebase_path(original, self.base, self.path) {
             None => Some(original.clone()),
-            Some(own) => self.there.iter().any(|it| own.covers(it.as_str())).then_some(own),
+            Some(own) => self.apps.iter().any(|it| own.covers(it.as_str())).then_some(own),
         }
     }
 
     /// Gives the copy its original's release command, or returns why running that would be unsafe.
-    fn copy_release_command(&self, original: &AppSpec, wish: &CopyWish, copy: &mut AppSpec) -> Option<String> {
+    fn copy_release_command(&self, original: &AppSpec, requested: &CopyOptions, copy: &mut AppSpec) -> Option<String> {
         copy.policy.labels.retain(|name, _| name != RELEASE_COMMAND_LABEL && name != RELEASE_EXEC_LABEL);
         let command = self.state.release_command(original).filter(|_| self.release != ReleaseMode::Skip);
         let label = command.as_ref().and_then(ReleaseCommand::to_label);
@@ -213,7 +219,7 @@ impl Copying<'_> {
         if self.release == ReleaseMode::AllowBase || (command.is_none() && owner.is_none()) {
             return None;
         }
-        let (what, fix) = match databases::shared_database(owner.unwrap_or(original), wish, &self.databases)? {
+        let (what, fix) = match databases::shared_database(owner.unwrap_or(original), requested, &self.databases)? {
             Shared::App(app) => {
                 let name = app.as_str().strip_prefix(self.base.as_str()).unwrap_or_default().trim_start_matches('/');
                 (
@@ -292,14 +298,14 @@ impl Copying<'_> {
 /// Changes the copy's ports so that none conflicts with the original.
 fn free_ports(copy: &mut AppSpec) {
     let is_host = copy.run.network == Network::Host;
-    let fixed: Vec<WantedHostPort> = copy.run.ports.iter().map(|it| it.host_port).collect();
+    let fixed: Vec<HostPortSpec> = copy.run.ports.iter().map(|it| it.host_port).collect();
     for port in &mut copy.run.ports {
         port.service_port = 0;
-        if let WantedHostPort::Fixed(_) = port.host_port {
-            port.host_port = WantedHostPort::AS_SERVICE;
+        if let HostPortSpec::Fixed(_) = port.host_port {
+            port.host_port = HostPortSpec::AS_SERVICE;
         }
     }
-    if copy.run.ports.iter().any(|it| it.host_port == WantedHostPort::AS_SERVICE) {
+    if copy.run.ports.iter().any(|it| it.host_port == HostPortSpec::AS_SERVICE) {
         // On a single node the port is free only after the old instance stops. Downtime is acceptable for a copy.
         copy.policy.upgrade = UpgradeStrategy { min_health_ppm: 0, max_over_ppm: 0 };
     }
@@ -307,7 +313,7 @@ fn free_ports(copy: &mut AppSpec) {
     for check in copy.policy.health_checks.iter_mut().filter(|_| is_host) {
         if let HealthKind::Http { port, .. } | HealthKind::Tcp { port } = &mut check.kind
             && let CheckPort::Number(number) = *port
-            && let Some(n) = fixed.iter().position(|it| *it == WantedHostPort::Fixed(number))
+            && let Some(n) = fixed.iter().position(|it| *it == HostPortSpec::Fixed(number))
         {
             *port = CheckPort::Index(n as u32);
         }

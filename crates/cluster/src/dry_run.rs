@@ -2,7 +2,7 @@
 
 pub mod adoption;
 pub mod evacuation;
-pub mod foresight;
+pub mod prediction;
 pub mod rebalancing;
-pub mod rehearsal;
-pub mod remedy;
+pub mod simulator;
+pub mod suggestion;

@@ -37,7 +37,7 @@ pub enum Event {
         deployment: Arc<Deployment>,
     },
     /// A deployment was resumed.
-    DeploymentContinued {
+    DeploymentResumed {
         /// The updated deployment.
         deployment: Arc<Deployment>,
     },
@@ -93,12 +93,12 @@ pub enum Event {
         instance: Arc<Instance>,
     },
     /// An instance's health checks, grace period or move request changed.
-    InstanceTold {
+    InstanceReassigned {
         /// The updated instance.
         instance: Arc<Instance>,
     },
     /// A user ran a command in an instance.
-    InstanceEntered {
+    InstanceExec {
         /// The instance.
         instance: Arc<Instance>,
         /// The command line.
@@ -181,7 +181,7 @@ pub enum Event {
         /// The policy's path.
         path: PathId,
         /// Whether a policy exists there now.
-        there: bool,
+        exists: bool,
     },
     /// A release was added.
     ReleaseAdded {
@@ -218,7 +218,7 @@ pub enum Event {
         node: Arc<Node>,
     },
     /// A node's trust level changed because instances failed or succeeded to start there.
-    NodeJudged {
+    NodeTrustChanged {
         /// The updated node.
         node: Arc<Node>,
     },

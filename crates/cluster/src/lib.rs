@@ -18,7 +18,7 @@
 //! | [`explain`] | explanations of waiting apps and deployments |
 //! | [`remedy`], [`rehearsal`] | placement suggestions and the dry-run engine |
 //! | [`foresight`] | predicted effects of a change |
-//! | [`flow`] | release statistics |
+//! | [`release_stats`] | release statistics |
 //! | [`gain`], [`rebalancing`] | rebalancing |
 //! | [`copies`] | copying apps into environments |
 //! | [`wait_queue`] | the queue of blocked changes |
@@ -36,9 +36,9 @@ pub mod apply;
 pub mod state;
 
 pub mod copies;
-pub mod flow;
 pub mod liveness;
 mod rejected;
+pub mod release_stats;
 pub mod restored;
 mod work;
 
@@ -46,10 +46,10 @@ mod work;
 pub mod testing;
 
 pub use command::{
-    Adopted, Adoption, Applied, Barred, Command, Entry, Expect, Guard, Misnamed, Order, Principal, Refusal, Rejected,
-    Scaling, SharedService, Step, Terms, VolumeNotice,
+    AccessDenied, Adoption, Applied, Command, DeployCommand, DeploymentOptions, Entry, Expect, LockConflict,
+    OrphanToAdopt, PolicyViolation, Principal, Rejected, Scaling, SharedService, Step, UnresolvedService, VolumeNotice,
 };
 pub use event::Event;
 pub use model::*;
-pub use scheduling::plan::{Agenda, Plan, plan};
-pub use state::{LEAVE_AFTER_LABEL, MIN_LIVE_LABEL, Part, State, Tally};
+pub use scheduling::plan::{Plan, WorkQueue, plan};
+pub use state::{DEREGISTER_AFTER_LABEL, InstanceCounts, MIN_HEALTHY_TIME_LABEL, State, Tally};

@@ -6,21 +6,21 @@
 //! breaker opens and no node is marked lost.
 //!
 //! Missed heartbeats mean more from a node whose heartbeats were regular than from one that is overloaded or on a bad
-//! network, so the former gets half the timeout. [`Lapses`] is a simple counting version of N. Hayashibara et al., "The
+//! network, so the former gets half the timeout. [`LateHeartbeats`] is a simple counting version of N. Hayashibara et al., "The
 //! φ accrual failure detector" (2004). They also mean less to a leader with poor contact to the other servers, like
 //! local health in A. Dadgar et al., "Lifeguard" (2018).
 
-pub mod alarms;
 pub mod claims;
-pub mod estate;
+pub mod deadlines;
+pub mod stale_registrations;
 
 use crate::command::Command;
 use crate::event::Event;
 use crate::state::State;
-use crate::state::level::HOLDS;
+use crate::state::format_version::BREAKER_STATE;
 use crate::work;
-use alarms::Alarms;
-use model::{Moment, NodeId, Timestamp};
+use deadlines::DeadlineQueue;
+use model::{ClusterTime, NodeId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The leader's failure detector. Times are milliseconds on a monotonic clock, not log times.
@@ -31,57 +31,57 @@ pub struct Liveness {
     find_ms: u64,
     /// The nodes not known to be lost.
     living: BTreeSet<NodeId>,
-    heard: BTreeMap<NodeId, Heard>,
+    heartbeats: BTreeMap<NodeId, HeartbeatHistory>,
     /// Shorter deadlines for some nodes that have not contacted this leader yet.
     suspects: BTreeMap<NodeId, Timestamp>,
     /// When to check each node next, at or before its deadline.
-    alarms: Alarms<NodeId>,
+    deadlines: DeadlineQueue<NodeId>,
     /// Nodes that have timed out, including those already marked lost.
-    silent: BTreeSet<NodeId>,
+    timed_out: BTreeSet<NodeId>,
     /// Recently lost nodes, and when they were lost.
-    given_up: BTreeMap<NodeId, Timestamp>,
+    recently_lost: BTreeMap<NodeId, Timestamp>,
     /// How often the leader recently lost contact with the other servers.
-    n_own_lapses: u32,
+    n_contact_losses: u32,
     leading_since: Timestamp,
-    judged_at: Timestamp,
+    checked_at: Timestamp,
     breaker_open: bool,
 }
 
 /// A heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sign {
+pub struct Heartbeat {
     /// When it arrived.
     pub at: Timestamp,
     /// Another server relayed it. Such an agent needs longer to reconnect.
-    pub passed_on: bool,
+    pub is_relayed: bool,
 }
 
-impl From<Timestamp> for Sign {
+impl From<Timestamp> for Heartbeat {
     fn from(at: Timestamp) -> Self {
-        Self { at, passed_on: false }
+        Self { at, is_relayed: false }
     }
 }
 
 /// A node's heartbeat history.
 #[derive(Clone, Copy, Debug)]
-struct Heard {
+struct HeartbeatHistory {
     /// The latest heartbeat.
     at: Timestamp,
     /// The latest late or relayed heartbeat.
     late_at: Timestamp,
-    lapses: Lapses,
+    late: LateHeartbeats,
 }
 
 /// Counts late heartbeats. Resets after a minute without any.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Lapses {
+pub struct LateHeartbeats {
     n: u32,
     last: Timestamp,
 }
 
-impl Lapses {
+impl LateHeartbeats {
     /// Records a late heartbeat.
-    pub fn note(&mut self, now: Timestamp) {
+    pub fn record(&mut self, now: Timestamp) {
         *self = Self { n: self.count(now).saturating_add(1), last: now };
     }
 
@@ -93,13 +93,13 @@ impl Lapses {
 
 /// The most that late heartbeats can extend the timeout to. An agent gets through well within this even at one third
 /// packet loss.
-const MOST_MS: u64 = 30_000;
+const MAX_EXTENDED_MS: u64 = 30_000;
 
 /// Heartbeats count as regular after this long, or the heartbeat timeout if longer, without a late one.
 const REGULAR_FOR_MS: u64 = 60_000;
 
 /// The lower bound for the shortened timeout. A virtual machine can pause for this long.
-const LEAST_MS: u64 = 2_000;
+const MIN_TIMEOUT_MS: u64 = 2_000;
 
 /// A gap between checks longer than this, or than a quarter of the timeout, means that the leader itself was paused.
 /// Heartbeats missed during it must not count.
@@ -114,7 +114,7 @@ const BREAKER_MIN_NODES: usize = 4;
 impl Liveness {
     /// Starts tracking the nodes in `state`. Each has `find_ms`, or `loss_after_ms` if longer, for its first heartbeat,
     /// and `loss_after_ms` after that. `moment` is the cluster time.
-    pub fn new(state: &State, loss_after_ms: u64, find_ms: u64, now: Timestamp, moment: Moment) -> Self {
+    pub fn new(state: &State, loss_after_ms: u64, find_ms: u64, now: Timestamp, moment: ClusterTime) -> Self {
         let ago = |at| Some(moment.since_ms(at)).filter(|it| *it < TOGETHER_MS);
         let when = |at| Some(Timestamp(now.0.saturating_sub(ago(at)?)));
         let lost = state.nodes().filter_map(|it| Some((it.id().clone(), when(it.lost_at()?)?)));
@@ -122,40 +122,40 @@ impl Liveness {
             loss_after_ms,
             find_ms: find_ms.max(loss_after_ms),
             living: living(state),
-            heard: BTreeMap::new(),
+            heartbeats: BTreeMap::new(),
             suspects: BTreeMap::new(),
-            alarms: Alarms::default(),
-            silent: BTreeSet::new(),
-            given_up: lost.collect(),
-            n_own_lapses: 0,
+            deadlines: DeadlineQueue::default(),
+            timed_out: BTreeSet::new(),
+            recently_lost: lost.collect(),
+            n_contact_losses: 0,
             leading_since: now,
-            judged_at: now,
+            checked_at: now,
             breaker_open: false,
         };
-        res.listen_anew(state, now);
+        res.reset_timeouts(state, now);
         state.nodes().for_each(|it| res.expect(it.id()));
         res
     }
 
     /// Handles a node event.
-    pub fn note(&mut self, event: &Event) {
+    pub fn on_event(&mut self, event: &Event) {
         match event {
             Event::NodeChanged { node } if node.is_lost() => drop(self.living.remove(node.id())),
             Event::NodeRemoved { node } => drop(self.living.remove(node)),
             // Registration counts as a heartbeat. It is the only one under this name if the connection has since
             // broken.
             Event::NodeChanged { node } if self.living.insert(node.id().clone()) => {
-                self.hear(node.id().clone(), self.judged_at);
+                self.record_heartbeat(node.id().clone(), self.checked_at);
             }
             _ => {}
         }
     }
 
     /// Rescans all nodes after missed events.
-    pub fn note_gap(&mut self, state: &State) {
+    pub fn on_missed_events(&mut self, state: &State) {
         let before = std::mem::replace(&mut self.living, living(state));
         for node in &self.living - &before {
-            self.hear(node, self.judged_at);
+            self.record_heartbeat(node, self.checked_at);
         }
         // A node that was removed and re-added in the gap may have no deadline.
         state.nodes().for_each(|it| self.expect(it.id()));
@@ -163,43 +163,43 @@ impl Liveness {
 
     /// Sets the deadline for a new node.
     fn expect(&mut self, node: &NodeId) {
-        if !self.silent.contains(node) {
-            self.alarms.set(node.clone(), self.deadline(node));
+        if !self.timed_out.contains(node) {
+            self.deadlines.set(node.clone(), self.deadline(node));
         }
     }
 
     /// Sets an earlier deadline for a node that was already unresponsive before this leader's term.
     pub fn suspect(&mut self, node: NodeId, deadline: Timestamp) {
-        self.alarms.set(node.clone(), deadline);
+        self.deadlines.set(node.clone(), deadline);
         self.suspects.insert(node, deadline);
     }
 
     /// Records how often this server recently lost contact with the others, including before it became leader.
-    pub const fn note_own_lapses(&mut self, n: u32) {
-        self.n_own_lapses = n;
+    pub const fn set_contact_losses(&mut self, n: u32) {
+        self.n_contact_losses = n;
     }
 
     /// Records a heartbeat.
-    pub fn hear(&mut self, node: NodeId, sign: impl Into<Sign>) {
-        let Sign { at: now, passed_on } = sign.into();
-        self.silent.remove(&node);
-        let before = self.heard.get(&node).filter(|it| it.at > self.leading_since);
+    pub fn record_heartbeat(&mut self, node: NodeId, sign: impl Into<Heartbeat>) {
+        let Heartbeat { at: now, is_relayed } = sign.into();
+        self.timed_out.remove(&node);
+        let before = self.heartbeats.get(&node).filter(|it| it.at > self.leading_since);
         // Heartbeats are sent every twelfth of the timeout.
         let is_late = before.is_some_and(|it| now.since_ms(it.at) > self.loss_after_ms / 6);
-        let late_at = before.filter(|_| !is_late && !passed_on).map_or(now, |it| it.late_at);
-        let mut lapses = self.heard.get(&node).map(|it| it.lapses).unwrap_or_default();
+        let late_at = before.filter(|_| !is_late && !is_relayed).map_or(now, |it| it.late_at);
+        let mut late = self.heartbeats.get(&node).map(|it| it.late).unwrap_or_default();
         if is_late {
-            lapses.note(now);
+            late.record(now);
         }
-        self.heard.insert(node.clone(), Heard { at: now, late_at, lapses });
+        self.heartbeats.insert(node.clone(), HeartbeatHistory { at: now, late_at, late });
         // An earlier deadline stays, and the node is rechecked when it fires.
         let deadline = self.deadline(&node);
-        self.alarms.set(node, deadline);
+        self.deadlines.set(node, deadline);
     }
 
     /// Returns the timeout for a node with regular heartbeats.
-    pub fn at_least_ms(loss_after_ms: u64) -> u64 {
-        loss_after_ms.min(LEAST_MS.max(loss_after_ms / 2))
+    pub fn regular_timeout_ms(loss_after_ms: u64) -> u64 {
+        loss_after_ms.min(MIN_TIMEOUT_MS.max(loss_after_ms / 2))
     }
 
     /// Returns whether the node-loss circuit breaker is open.
@@ -209,62 +209,62 @@ impl Liveness {
 
     /// Returns the command that persists the breaker's lost nodes, if they changed. Without them, the next leader might
     /// see the unresponsive nodes as a minority.
-    pub fn legacy(&self, state: &State) -> Option<Command> {
+    pub fn breaker_update(&self, state: &State) -> Option<Command> {
         let counts = |node: &&NodeId| {
-            let is_recent = self.given_up.get(node).is_some_and(|at| self.judged_at < at.plus_ms(TOGETHER_MS));
+            let is_recent = self.recently_lost.get(node).is_some_and(|at| self.checked_at < at.plus_ms(TOGETHER_MS));
             is_recent && state.node(node).is_some_and(|it| it.is_lost())
         };
         let lost: BTreeSet<NodeId> = if self.breaker_open {
-            self.given_up.keys().filter(counts).cloned().collect()
+            self.recently_lost.keys().filter(counts).cloned().collect()
         } else {
             state.lost_together.iter().filter(counts).cloned().collect()
         };
-        (state.level() >= HOLDS && !state.lost_together.iter().eq(&lost)).then_some(Command::Hold { lost })
+        (state.level() >= BREAKER_STATE && !state.lost_together.iter().eq(&lost)).then_some(Command::Hold { lost })
     }
 
     /// Returns the nodes that have timed out, including those already marked lost.
-    pub fn silent(&self) -> impl Iterator<Item = &NodeId> {
-        self.silent.iter()
+    pub fn timed_out(&self) -> impl Iterator<Item = &NodeId> {
+        self.timed_out.iter()
     }
 
     /// Returns the nodes to mark lost now. Call this several times per second.
     pub fn lost(&mut self, state: &State, now: Timestamp) -> Vec<NodeId> {
-        if now.since_ms(self.judged_at) > OWN_PAUSE_MS.min(self.loss_after_ms / 4) {
+        if now.since_ms(self.checked_at) > OWN_PAUSE_MS.min(self.loss_after_ms / 4) {
             // The leader itself was paused.
-            self.listen_anew(state, now);
+            self.reset_timeouts(state, now);
         }
-        self.judged_at = now;
-        for node in self.alarms.due(now) {
-            work::did(1);
+        self.checked_at = now;
+        for node in self.deadlines.due(now) {
+            work::record(1);
             let deadline = self.deadline(&node);
             if state.node(&node).is_none() {
-                self.heard.remove(&node);
+                self.heartbeats.remove(&node);
             } else if deadline > now {
-                self.alarms.set(node, deadline);
+                self.deadlines.set(node, deadline);
             } else {
-                self.silent.insert(node);
+                self.timed_out.insert(node);
             }
         }
-        self.silent.retain(|it| state.node(it).is_some());
+        self.timed_out.retain(|it| state.node(it).is_some());
         let is_alive = |it: &NodeId| state.node(it).is_some_and(|it| !it.is_lost());
-        let lost: Vec<NodeId> = self.silent.iter().filter(|it| is_alive(it)).cloned().collect();
-        work::did(self.silent.len());
+        let lost: Vec<NodeId> = self.timed_out.iter().filter(|it| is_alive(it)).cloned().collect();
+        work::record(self.timed_out.len());
         if lost.is_empty() {
             self.breaker_open = false;
             return lost;
         }
         // Count recently lost nodes too, and those past half their timeout. Nodes that fail together time out at
         // different times, because heartbeats are staggered and timeouts vary.
-        self.given_up.retain(|_, at| now < at.plus_ms(TOGETHER_MS));
+        self.recently_lost.retain(|_, at| now < at.plus_ms(TOGETHER_MS));
         let (mut n_there, mut n_silent) = (0, 0);
         for node in state.nodes() {
             let is_silent = if node.is_lost() {
-                if !self.given_up.contains_key(node.id()) {
+                if !self.recently_lost.contains_key(node.id()) {
                     continue;
                 }
                 true
             } else {
-                let (since, patience_ms) = self.patience(node.id());
+                let (since, patience_ms) = self.base_timeout(node.id());
                 now >= since.plus_ms(patience_ms / 2)
             };
             n_there += 1;
@@ -273,45 +273,48 @@ impl Liveness {
         self.breaker_open = n_there >= BREAKER_MIN_NODES && n_silent * 2 > n_there;
         if self.breaker_open {
             // Keep counting them, or the remaining nodes would eventually look like a minority.
-            self.given_up.values_mut().for_each(|at| *at = now);
+            self.recently_lost.values_mut().for_each(|at| *at = now);
             return Vec::new();
         }
         // They are returned again until the log records them as lost.
-        self.given_up.extend(lost.iter().map(|it| (it.clone(), now)));
+        self.recently_lost.extend(lost.iter().map(|it| (it.clone(), now)));
         lost
     }
 
     /// Restarts all timeouts.
-    fn listen_anew(&mut self, state: &State, now: Timestamp) {
+    fn reset_timeouts(&mut self, state: &State, now: Timestamp) {
         self.leading_since = now;
         self.suspects.clear();
-        for node in std::mem::take(&mut self.silent) {
+        for node in std::mem::take(&mut self.timed_out) {
             self.expect(&node);
         }
         // The breaker may need to reopen once the new timeouts expire.
-        self.given_up.extend(state.lost_together.iter().map(|it| (it.clone(), now.plus_ms(self.find_ms))));
+        self.recently_lost.extend(state.lost_together.iter().map(|it| (it.clone(), now.plus_ms(self.find_ms))));
     }
 
     /// Returns when a node times out.
     fn deadline(&self, node: &NodeId) -> Timestamp {
-        let (since, patience_ms) = self.patience(node);
-        let n_lapses = self.heard.get(node).map_or(0, |it| it.lapses.count(since)).max(self.n_own_lapses);
+        let (since, patience_ms) = self.base_timeout(node);
+        let n_lapses = self.heartbeats.get(node).map_or(0, |it| it.late.count(since)).max(self.n_contact_losses);
         let lenience_ms = match n_lapses {
             // A single one is normal after a restart or election.
             0 | 1 => 0,
-            n => self.loss_after_ms.saturating_mul(2_u64.saturating_pow(n - 1)).min(MOST_MS.max(self.loss_after_ms)),
+            n => self
+                .loss_after_ms
+                .saturating_mul(2_u64.saturating_pow(n - 1))
+                .min(MAX_EXTENDED_MS.max(self.loss_after_ms)),
         };
         since.plus_ms(patience_ms.max(lenience_ms))
     }
 
     /// Returns the start and length of a node's timeout, before any extension for late heartbeats.
-    fn patience(&self, node: &NodeId) -> (Timestamp, u64) {
-        let Some(heard) = self.heard.get(node).filter(|it| it.at > self.leading_since) else {
+    fn base_timeout(&self, node: &NodeId) -> (Timestamp, u64) {
+        let Some(heard) = self.heartbeats.get(node).filter(|it| it.at > self.leading_since) else {
             let suspect = self.suspects.get(node).map_or(u64::MAX, |it| it.since_ms(self.leading_since));
             return (self.leading_since, self.find_ms.min(suspect));
         };
         let is_regular = heard.at.since_ms(heard.late_at) >= REGULAR_FOR_MS.max(self.loss_after_ms);
-        (heard.at, if is_regular { Self::at_least_ms(self.loss_after_ms) } else { self.loss_after_ms })
+        (heard.at, if is_regular { Self::regular_timeout_ms(self.loss_after_ms) } else { self.loss_after_ms })
     }
 }
 
@@ -328,7 +331,7 @@ mod tests {
     const LOSS_AFTER_MS: u64 = 10_000;
 
     fn write(state: &mut State, command: Command, now: u64) {
-        let (index, time, moment) = (state.index() + 1, Timestamp(now), Moment(now));
+        let (index, time, moment) = (state.index() + 1, Timestamp(now), ClusterTime(now));
         state
             .apply(Entry { index, time, moment, principal: Principal::Leader, command })
             .expect("the command changes the state");
@@ -337,11 +340,11 @@ mod tests {
     #[test]
     fn idle_nodes_are_checked_per_timeout_not_per_tick() {
         let state = testing::cluster_of(100);
-        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
-        let looked = work::of(|| {
+        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
+        let looked = work::measure(|| {
             for now in (100..=60_000).step_by(100) {
                 if now % 800 == 0 {
-                    state.nodes().for_each(|it| liveness.hear(it.id().clone(), Timestamp(now)));
+                    state.nodes().for_each(|it| liveness.record_heartbeat(it.id().clone(), Timestamp(now)));
                 }
                 assert_eq!(liveness.lost(&state, Timestamp(now)), []);
             }
@@ -353,14 +356,14 @@ mod tests {
     fn late_heartbeats_extend_timeout() {
         let state = testing::cluster_of(3);
         let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
-        let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), ClusterTime(0));
         let mut lost_at = BTreeMap::new();
         for now in (300..=80_000).step_by(100) {
             for (n, node) in nodes.iter().enumerate() {
                 // The second node misses heartbeats shortly before it fails, the first long before.
                 let misses = (n == 0 && now == 3_600) || (n == 1 && (62_100..62_700).contains(&now));
                 if now % 300 == 0 && !misses && (n == 2 || now <= 66_000) {
-                    liveness.hear(node.clone(), Timestamp(now));
+                    liveness.record_heartbeat(node.clone(), Timestamp(now));
                 }
             }
             for node in liveness.lost(&state, Timestamp(now)) {
@@ -373,15 +376,15 @@ mod tests {
 
     /// Returns the timeout of a node that sends heartbeats until `until`, except for the second before each of
     /// `lapses`.
-    fn borne_ms(lapses: &[u64], n_own_lapses: u32, until: u64) -> u64 {
+    fn timeout_ms(lapses: &[u64], n_own_lapses: u32, until: u64) -> u64 {
         let state = testing::cluster_of(1);
         let node = state.nodes().next().expect("one").id();
-        let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), ClusterTime(0));
         liveness.suspect(node.clone(), Timestamp(1_500));
-        liveness.note_own_lapses(n_own_lapses);
+        liveness.set_contact_losses(n_own_lapses);
         let lost_at = (100..600_000).step_by(100).find(|now| {
             if *now <= until && !lapses.iter().any(|it| (it - 1_000..*it).contains(now)) {
-                liveness.hear(node.clone(), Timestamp(*now));
+                liveness.record_heartbeat(node.clone(), Timestamp(*now));
             }
             !liveness.lost(&state, Timestamp(*now)).is_empty()
         });
@@ -391,14 +394,14 @@ mod tests {
     #[test]
     fn each_late_heartbeat_doubles_timeout_until_reset() {
         let lapses = [70_000, 72_000, 74_000, 76_000, 78_000];
-        let borne = [0, 1, 2, 3, 4, 5].map(|n| borne_ms(&lapses[..n], 0, 80_000));
+        let borne = [0, 1, 2, 3, 4, 5].map(|n| timeout_ms(&lapses[..n], 0, 80_000));
         assert_eq!(borne, [2_000, 4_000, 8_000, 16_000, 30_000, 30_000]);
-        assert_eq!(borne_ms(&lapses, 0, 138_000), 2_000);
+        assert_eq!(timeout_ms(&lapses, 0, 138_000), 2_000);
     }
 
     #[test]
     fn leader_with_poor_contact_extends_all_timeouts() {
-        let borne = |until| [0, 1, 2, 3, u32::MAX].map(|n| borne_ms(&[], n, until));
+        let borne = |until| [0, 1, 2, 3, u32::MAX].map(|n| timeout_ms(&[], n, until));
         assert_eq!(borne(80_000), [2_000, 2_000, 8_000, 16_000, 30_000], "a node with regular heartbeats");
         assert_eq!(borne(0), [1_500, 1_500, 8_000, 16_000, 30_000], "a node that has not found the leader yet");
     }
@@ -407,11 +410,11 @@ mod tests {
     fn relayed_node_gets_longer_timeout() {
         let state = testing::cluster_of(2);
         let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
-        let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&state, 4_000, 0, Timestamp(0), ClusterTime(0));
         let mut lost_at = BTreeMap::new();
         for now in (100..=80_000).step_by(100) {
-            for (node, passed_on) in nodes.iter().zip([false, true]).filter(|_| now <= 66_000) {
-                liveness.hear(node.clone(), Sign { at: Timestamp(now), passed_on });
+            for (node, is_relayed) in nodes.iter().zip([false, true]).filter(|_| now <= 66_000) {
+                liveness.record_heartbeat(node.clone(), Heartbeat { at: Timestamp(now), is_relayed });
             }
             for node in liveness.lost(&state, Timestamp(now)) {
                 lost_at.entry(node).or_insert(now);
@@ -425,10 +428,10 @@ mod tests {
         let mut state = testing::cluster_of(6);
         let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
         write(&mut state, Command::Lose { node: nodes[0].clone() }, 1);
-        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
         for now in (100..=60_000).step_by(100) {
             for node in &nodes[..3] {
-                liveness.hear(node.clone(), Timestamp(now));
+                liveness.record_heartbeat(node.clone(), Timestamp(now));
             }
             assert_eq!(liveness.lost(&state, Timestamp(now)), [], "three of five, at {now}");
         }
@@ -438,12 +441,12 @@ mod tests {
     fn breaker_holds_when_losses_commit_late() {
         let state = testing::cluster_of(5);
         let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
-        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
         for now in (500..=60_000).step_by(500) {
             // Two nodes fail, and a third long after those should have been marked lost.
             let until = [20_000, 20_000, 40_000, u64::MAX, u64::MAX];
             for (node, _) in nodes.iter().zip(until).filter(|it| now <= it.1) {
-                liveness.hear(node.clone(), Timestamp(now));
+                liveness.record_heartbeat(node.clone(), Timestamp(now));
             }
             assert!(!liveness.lost(&state, Timestamp(now)).contains(&nodes[2]), "at {now}");
         }
@@ -453,22 +456,22 @@ mod tests {
     /// the breaker is open.
     fn lost_of(silent_from: &[u64], (until, office_ms): (u64, u64)) -> (Vec<u64>, bool) {
         let mut cluster = testing::cluster_of(silent_from.len() as u64);
-        write(&mut cluster, Command::Raise { level: HOLDS }, 1);
+        write(&mut cluster, Command::Raise { level: BREAKER_STATE }, 1);
         let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
-        let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
         let mut lost_at = Vec::new();
         for now in (500..=until).step_by(500) {
             if now % office_ms == 0 {
-                liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(now), Moment(now));
+                liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(now), ClusterTime(now));
             }
             for (node, _) in nodes.iter().zip(silent_from).filter(|it| now <= *it.1) {
-                liveness.hear(node.clone(), Timestamp(now));
+                liveness.record_heartbeat(node.clone(), Timestamp(now));
             }
             for node in liveness.lost(&cluster, Timestamp(now)) {
                 write(&mut cluster, Command::Lose { node }, now);
                 lost_at.push(now);
             }
-            if let Some(legacy) = liveness.legacy(&cluster) {
+            if let Some(legacy) = liveness.breaker_update(&cluster) {
                 write(&mut cluster, legacy, now);
             }
         }
@@ -499,39 +502,43 @@ mod tests {
             let mut cluster = testing::cluster_of(5);
             write(&mut cluster, Command::Raise { level }, 1);
             let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
-            let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
+            let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
             let mut written = Vec::new();
             for now in (500..=600_000).step_by(500).filter(|it| !paused.contains(it)) {
                 // Two nodes are lost. The breaker protects the third, which recovers.
                 let away = [80_000..u64::MAX, 80_000..u64::MAX, 100_000..300_000, 0..0, 0..0];
                 for (node, _) in nodes.iter().zip(away).filter(|it| !it.1.contains(&now)) {
-                    liveness.hear(node.clone(), Timestamp(now));
+                    liveness.record_heartbeat(node.clone(), Timestamp(now));
                 }
                 for node in liveness.lost(&cluster, Timestamp(now)) {
                     write(&mut cluster, Command::Lose { node }, now);
                 }
-                if let Some(legacy) = liveness.legacy(&cluster) {
+                if let Some(legacy) = liveness.breaker_update(&cluster) {
                     write(&mut cluster, legacy, now);
                     written.push((now, cluster.lost_together.len()));
                 }
             }
             written
         };
-        assert_eq!(written(HOLDS, 0..0), [(104_500, 2), (359_500, 0)]);
-        assert_eq!(written(HOLDS, 120_000..240_000), written(HOLDS, 0..0), "the leader is paused in between");
-        assert_eq!(written(HOLDS - 1, 0..0), [], "not all servers could read it");
+        assert_eq!(written(BREAKER_STATE, 0..0), [(104_500, 2), (359_500, 0)]);
+        assert_eq!(
+            written(BREAKER_STATE, 120_000..240_000),
+            written(BREAKER_STATE, 0..0),
+            "the leader is paused in between"
+        );
+        assert_eq!(written(BREAKER_STATE - 1, 0..0), [], "not all servers could read it");
     }
 
     #[test]
     fn breaker_still_holds_after_one_heartbeat() {
         let mut cluster = testing::cluster_of(5);
         let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
-        let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
         let mut n_lost = 0;
         for now in (500..=900_000).step_by(500) {
             let heard = |n: usize| n > 2 || now <= 80_000 + 2_000 * n as u64 || (n == 2 && now == 500_000);
             for (_, node) in nodes.iter().enumerate().filter(|it| heard(it.0)) {
-                liveness.hear(node.clone(), Timestamp(now));
+                liveness.record_heartbeat(node.clone(), Timestamp(now));
             }
             for node in liveness.lost(&cluster, Timestamp(now)) {
                 write(&mut cluster, Command::Lose { node }, now);
@@ -549,9 +556,9 @@ mod tests {
             write(&mut cluster, Command::Lose { node: node.clone() }, 1);
         }
         // No entries were written since.
-        let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), Moment(36_000_000));
+        let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(36_000_000));
         for now in (500..=10_000).step_by(500) {
-            nodes[3..].iter().for_each(|it| liveness.hear(it.clone(), Timestamp(now)));
+            nodes[3..].iter().for_each(|it| liveness.record_heartbeat(it.clone(), Timestamp(now)));
             let lost = liveness.lost(&cluster, Timestamp(now));
             assert_eq!(lost, if now == 10_000 { vec![nodes[2].clone()] } else { Vec::new() });
         }
@@ -560,9 +567,9 @@ mod tests {
     #[test]
     fn breaker_holds_for_staggered_last_heartbeats() {
         let state = testing::cluster_of(6);
-        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
         for (n, node) in (0..).zip(state.nodes()) {
-            liveness.hear(node.id().clone(), Timestamp(1_000 + n * 150));
+            liveness.record_heartbeat(node.id().clone(), Timestamp(1_000 + n * 150));
         }
         for now in (2_000..=60_000).step_by(100) {
             assert_eq!(liveness.lost(&state, Timestamp(now)), [], "at {now}");
@@ -574,13 +581,13 @@ mod tests {
     fn heartbeat_before_commit_cancels_loss() {
         let state = testing::cluster_of(3);
         let names: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
-        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
         for now in (100..=30_000).step_by(100) {
             let lost = liveness.lost(&state, Timestamp(now));
             assert_eq!(lost, if now == 10_000 { names.clone() } else { Vec::new() }, "at {now}");
             if now >= 10_000 {
                 for it in &names {
-                    liveness.hear(it.clone(), Timestamp(now));
+                    liveness.record_heartbeat(it.clone(), Timestamp(now));
                 }
             }
         }
@@ -589,14 +596,14 @@ mod tests {
     #[test]
     fn tracks_added_nodes_and_forgets_removed_ones() {
         let (two, three) = (testing::cluster_of(2), testing::cluster_of(3));
-        let mut liveness = Liveness::new(&two, LOSS_AFTER_MS, 15_000, Timestamp(0), Moment(0));
+        let mut liveness = Liveness::new(&two, LOSS_AFTER_MS, 15_000, Timestamp(0), ClusterTime(0));
         let names: Vec<NodeId> = three.nodes().map(|it| it.id().clone()).collect();
         liveness.expect(&names[2]);
         let mut lost = |state: &State, from: u64, to: u64| {
             let mut lost = Vec::new();
             for now in (from..=to).step_by(100) {
                 for it in &names[..2] {
-                    liveness.hear(it.clone(), Timestamp(now));
+                    liveness.record_heartbeat(it.clone(), Timestamp(now));
                 }
                 lost = liveness.lost(state, Timestamp(now));
             }

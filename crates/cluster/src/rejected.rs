@@ -79,12 +79,14 @@ pub enum Rejected {
         path: PathId,
     },
     /// An app would replace a pod, or the reverse.
-    #[error("'{path}' is {there}: an app and a pod cannot have the same path. Choose another id, or delete it first.")]
+    #[error(
+        "'{path}' is {existing}: an app and a pod cannot have the same path. Choose another id, or delete it first."
+    )]
     OtherKind {
         /// The path.
         path: PathId,
         /// The existing kind.
-        there: &'static str,
+        existing: &'static str,
     },
     /// The path is in use by a group.
     #[error("'{path}' is a group: an app and a group cannot have the same path. Choose another id.")]
@@ -167,7 +169,7 @@ pub enum Rejected {
     },
     /// The path is locked by another user or pinned.
     #[error("{0}")]
-    Guarded(Guard),
+    LockConflict(LockConflict),
     /// There is no such lock, or it has ended.
     #[error("Lock '{lock}' does not exist: run `ekiden locks` to list locks")]
     NoLock {
@@ -234,7 +236,7 @@ pub enum Rejected {
     NoToken,
     /// The caller's token does not allow the command.
     #[error("{0}")]
-    Forbidden(Box<Refusal>),
+    Forbidden(Box<AccessDenied>),
     /// A token with this name exists.
     #[error("'{name}' already has a token: revoke or replace it")]
     NameHasToken {
@@ -243,13 +245,13 @@ pub enum Rejected {
     },
     /// No token has this name.
     #[error("'{name}' has no token: run `ekiden token list` to list tokens")]
-    NobodysToken {
+    UnknownTokenName {
         /// The name.
         name: String,
     },
     /// A non-expiring, cluster-wide admin token must always exist.
     #[error("a non-expiring admin token for '/' must always exist: create one first")]
-    NoMaster,
+    NoRootAdmin,
     /// The token limit is reached.
     #[error("the limit of {TOKENS_MAX} tokens is reached: revoke one with `ekiden token revoke`")]
     TooManyTokens,
@@ -328,8 +330,8 @@ pub enum Rejected {
     #[error("the limit of {RUN_POLICIES_MAX} run policies is reached: remove one with `ekiden policy rm`")]
     TooManyRunPolicies,
     /// The change violates run policies.
-    #[error("{}", Barred::list(.0))]
-    Barred(Vec<Barred>),
+    #[error("{}", PolicyViolation::list(.0))]
+    PolicyViolations(Vec<PolicyViolation>),
     /// No such environment.
     #[error("Environment '{path}' does not exist: run `ekiden env list` to list environments")]
     NoEnvironment {
@@ -338,7 +340,7 @@ pub enum Rejected {
     },
     /// The requested environment is invalid for this path.
     #[error("cannot use '{path}' for this environment: {why}")]
-    NoSuchEnvironment {
+    InvalidEnvironment {
         /// The path.
         path: PathId,
         /// The problem and the fix.
@@ -348,8 +350,8 @@ pub enum Rejected {
     #[error("the limit of {ENVIRONMENTS_MAX} environments is reached: remove one with `ekiden env remove`")]
     TooManyEnvironments,
     /// Apps reference services that cannot be resolved.
-    #[error("{}", Misnamed::list(.0))]
-    Misnamed(Vec<Misnamed>),
+    #[error("{}", UnresolvedService::list(.0))]
+    UnresolvedServices(Vec<UnresolvedService>),
     /// No such server.
     #[error("server {member} does not exist: run `ekiden server list` to list servers")]
     NoMember {
@@ -374,14 +376,14 @@ pub enum Rejected {
     },
     /// Removing the server would lose the quorum.
     #[error(
-        "removing server {member} would lose the quorum, because these are unresponsive: {silent}. Start or remove \
+        "removing server {member} would lose the quorum, because these are unresponsive: {unresponsive}. Start or remove \
          them first"
     )]
-    NoMajority {
+    NoQuorum {
         /// The server.
         member: u64,
         /// The unresponsive servers, as a comma-separated list.
-        silent: String,
+        unresponsive: String,
     },
     /// The last server cannot be removed.
     #[error("cannot remove the last server: it holds the only copy of the cluster state")]
@@ -394,15 +396,15 @@ pub enum Rejected {
         "this requires a newer format version: upgrade all servers (see `ekiden server list`) and unset \
          `pin_format_version` on each"
     )]
-    NotYet,
+    FormatNotEnabled,
     /// The entry has no effect, such as a repeated report or an outdated plan.
     #[error("nothing to do")]
-    Nothing,
+    NoChange,
 }
 
 /// The details of an authorization failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct AccessDenied {
     /// The token's name.
     pub name: String,
     /// The token's role.
@@ -415,7 +417,7 @@ pub struct Refusal {
     pub path: Option<PathId>,
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for AccessDenied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { name, role, scope, needs, path } = self;
         match path {
@@ -430,7 +432,7 @@ impl fmt::Display for Refusal {
 
 /// A violated rule of a run policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Barred {
+pub struct PolicyViolation {
     /// The policy's path.
     pub path: PathId,
     /// The rule's name in the API.
@@ -439,22 +441,25 @@ pub struct Barred {
     pub why: String,
 }
 
-impl Barred {
+impl PolicyViolation {
     /// Maximum number listed in a message.
-    const TOLD: usize = 20;
+    const MAX_LISTED: usize = 20;
 
     fn list(all: &[Self]) -> String {
-        let told: Vec<String> = all.iter().take(Self::TOLD).map(ToString::to_string).collect();
-        let more =
-            if all.len() > Self::TOLD { format!("; and {} more", all.len() - Self::TOLD) } else { String::new() };
+        let reported: Vec<String> = all.iter().take(Self::MAX_LISTED).map(ToString::to_string).collect();
+        let more = if all.len() > Self::MAX_LISTED {
+            format!("; and {} more", all.len() - Self::MAX_LISTED)
+        } else {
+            String::new()
+        };
         format!(
             "{}{more}. An admin of the enclosing group can change the policy: see `ekiden policy show`",
-            told.join("; ")
+            reported.join("; ")
         )
     }
 }
 
-impl fmt::Display for Barred {
+impl fmt::Display for PolicyViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { path, rule, why } = self;
         write!(f, "rule '{rule}' of the run policy for '{path}' is violated: {why}")
@@ -463,7 +468,7 @@ impl fmt::Display for Barred {
 
 /// A service reference that cannot be resolved.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Misnamed {
+pub struct UnresolvedService {
     /// The app.
     pub app: AppId,
     /// The name in the reference.
@@ -472,24 +477,27 @@ pub struct Misnamed {
     pub why: String,
 }
 
-impl Misnamed {
+impl UnresolvedService {
     /// Maximum number listed in a message.
-    const TOLD: usize = 20;
+    const MAX_LISTED: usize = 20;
 
     fn list(all: &[Self]) -> String {
-        let told = all.iter().take(Self::TOLD);
-        let told: Vec<String> = told
+        let reported = all.iter().take(Self::MAX_LISTED);
+        let reported: Vec<String> = reported
             .map(|Self { app, name, why }| format!("app '{app}' references '${{service.{name}}}': {why}"))
             .collect();
-        let more =
-            if all.len() > Self::TOLD { format!("; and {} more", all.len() - Self::TOLD) } else { String::new() };
-        format!("{}{more}", told.join("; "))
+        let more = if all.len() > Self::MAX_LISTED {
+            format!("; and {} more", all.len() - Self::MAX_LISTED)
+        } else {
+            String::new()
+        };
+        format!("{}{more}", reported.join("; "))
     }
 }
 
 /// Another user's lock, or a pin, that blocks a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Guard {
+pub struct LockConflict {
     /// The path that would have changed.
     pub path: PathId,
     /// The lock.
@@ -498,7 +506,7 @@ pub struct Guard {
     pub until: Option<Timestamp>,
 }
 
-impl fmt::Display for Guard {
+impl fmt::Display for LockConflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { path, lock, until } = self;
         let Lock { owner, reason, link, since, .. } = &**lock;

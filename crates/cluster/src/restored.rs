@@ -7,7 +7,7 @@
 
 use crate::command::{Command, Entry, Principal};
 use crate::state::State;
-use crate::state::level::{JOB_GATES, LEVEL};
+use crate::state::format_version::{FORMAT_VERSION, JOB_GATES};
 use imbl::OrdMap;
 use model::{Comparison, Gap, Member, Timestamp};
 
@@ -35,7 +35,7 @@ impl State {
         let id = self.restoring_member();
         self.gaps.push(Gap { after: self.index, until: entry });
         self.index = entry;
-        if std::mem::replace(&mut self.level, LEVEL) < JOB_GATES {
+        if std::mem::replace(&mut self.level, FORMAT_VERSION) < JOB_GATES {
             self.block_unreleased_apps();
         }
         self.former_members.extend(self.members.keys().copied());

@@ -4,6 +4,6 @@ pub mod explain;
 pub mod gain;
 pub mod place;
 pub mod plan;
-pub mod relief;
+pub mod replacement_throttle;
 pub mod rollout;
 pub mod status;

@@ -4,50 +4,50 @@ pub(crate) mod access;
 pub mod capacity;
 pub mod comparison;
 pub(crate) mod environments;
-pub(crate) mod external;
+pub(crate) mod external_volumes;
+pub mod format_version;
+pub(crate) mod instance_index;
 pub mod layers;
-pub mod level;
-pub mod line;
 mod lookups;
 pub(crate) mod needed_images;
-pub(crate) mod older;
 pub(crate) mod release_jobs;
 pub mod rollback;
-pub(crate) mod roster;
 pub(crate) mod run_policies;
 pub mod secrets;
 pub(crate) mod services;
 mod tally;
+pub(crate) mod upgrade;
 pub(crate) mod volumes;
+pub mod wait_queue;
 
 use crate::work;
-use capacity::Capacity;
-use external::External;
+use capacity::CapacityIndex;
+use external_volumes::ExternalVolumeIndex;
 use imbl::{OrdMap, OrdSet, Vector};
 pub(crate) use lookups::Lookups;
 use model::catalog::service_names;
 use model::protocol::Assignment;
 use model::{
-    Answered, App, AppId, AppSpec, AppVersion, ClusterId, Comparison, Deployment, DeploymentId, Environment, Gap, Goal,
-    Grave, Group, GroupSpec, Instance, InstanceId, Lock, LockId, Member, Moment, Node, NodeId, PathId, PerfReport,
-    PodCommand, Policy, Release, Reservation, Revoked, RunPolicy, RunSpec, Secret, Settings, Shared, StopReason, Sum,
-    Timestamp, Token, Trust, Version,
+    App, AppId, AppSpec, AppVersion, ClusterId, ClusterTime, Comparison, CompletedRequest, Deployment, DeploymentId,
+    Environment, Gap, Goal, Group, GroupSpec, Hash128, Instance, InstanceId, Lock, LockId, Member, Node, NodeId,
+    PathId, PerfReport, PodCommand, Policy, Release, Reservation, RevocationList, RunPolicy, RunSpec, Secret, Settings,
+    Shared, StopReason, Timestamp, Token, Tombstone, Trust, Version,
 };
 use serde::{Deserialize, Serialize};
 use services::Services;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub use tally::{Part, Tally};
+pub use tally::{InstanceCounts, Tally};
 
 /// Default time between the stop signal and the kill signal, in milliseconds. Matches Mesos.
 pub const KILL_GRACE_MS: u64 = 3_000;
 
 /// The app label that sets how long a new instance must be healthy before it counts, in seconds.
-pub const MIN_LIVE_LABEL: &str = "EKIDEN_MIN_LIVE";
+pub const MIN_HEALTHY_TIME_LABEL: &str = "EKIDEN_MIN_LIVE";
 
 /// The app label that sets how many consecutive health check failures deregister an instance.
-pub const LEAVE_AFTER_LABEL: &str = "EKIDEN_LEAVE_AFTER";
+pub const DEREGISTER_AFTER_LABEL: &str = "EKIDEN_LEAVE_AFTER";
 
 /// The whole cluster state. Clones are cheap, independent snapshots.
 ///
@@ -59,7 +59,7 @@ pub struct State {
     pub(crate) time: Timestamp,
     /// Zero in state written by older versions; see `older`.
     #[serde(default)]
-    pub(crate) moment: Moment,
+    pub(crate) moment: ClusterTime,
     /// The newest version assigned so far. Versions strictly increase, even if clocks go back.
     #[serde(default)]
     pub(crate) newest_version: Version,
@@ -74,7 +74,7 @@ pub struct State {
     /// The retained versions of the group tree, oldest first. Each deployment that changes the tree adds one.
     pub(crate) tree: OrdSet<Version>,
     /// Apps deleted since the oldest retained tree version, by ID and time of deletion.
-    pub(crate) graves: OrdMap<AppId, OrdMap<Version, Arc<Grave>>>,
+    pub(crate) graves: OrdMap<AppId, OrdMap<Version, Arc<Tombstone>>>,
     pub(crate) reservations: OrdMap<InstanceId, Arc<Reservation>>,
     pub(crate) settings: Settings,
     /// Reference counts of the service ports in desired versions.
@@ -86,12 +86,12 @@ pub struct State {
     pub(crate) removals: OrdMap<PathId, Version>,
     /// Results of idempotent requests, by log index.
     #[serde(default)]
-    pub(crate) answered: OrdMap<u64, Answered>,
+    pub(crate) answered: OrdMap<u64, CompletedRequest>,
     /// Locks and pins.
     #[serde(default)]
     pub(crate) locks: OrdMap<LockId, Arc<Lock>>,
     /// The format version for writes; see [`State::level`]. Zero until a server reports what it supports.
-    #[serde(default, skip_serializing_if = "model::is_none_yet")]
+    #[serde(default, skip_serializing_if = "model::is_default")]
     pub(crate) level: u32,
     /// The control plane servers. Empty until the bootstrap servers have registered.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
@@ -100,17 +100,17 @@ pub struct State {
     #[serde(default, skip_serializing_if = "OrdSet::is_empty")]
     pub(crate) former_members: OrdSet<u64>,
     /// The highest server ID assigned so far.
-    #[serde(default, skip_serializing_if = "model::is_none_yet")]
+    #[serde(default, skip_serializing_if = "model::is_default")]
     pub(crate) last_member: u64,
     /// The format version that each server supports, by server ID.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) readers: OrdMap<u64, u32>,
     /// Agents whose certificates are revoked.
-    #[serde(default, skip_serializing_if = "model::is_none_yet")]
-    pub(crate) revoked: Revoked,
+    #[serde(default, skip_serializing_if = "model::is_default")]
+    pub(crate) revoked: RevocationList,
     /// API tokens, by hash.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
-    pub(crate) tokens: OrdMap<Sum, Arc<Token>>,
+    pub(crate) tokens: OrdMap<Hash128, Arc<Token>>,
     /// Secrets, by path.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) secrets: OrdMap<PathId, Arc<Secret>>,
@@ -140,10 +140,10 @@ pub struct State {
     pub(crate) n_service_ports: usize,
     /// Free capacity per node, for placement. Derived from `nodes`.
     #[serde(skip)]
-    pub(crate) capacity: Capacity,
+    pub(crate) capacity: CapacityIndex,
     /// Users of external volumes. Derived from `apps`.
     #[serde(skip)]
-    pub(crate) external: External,
+    pub(crate) external: ExternalVolumeIndex,
     /// Secondary indexes. Derived from the other fields.
     #[serde(skip)]
     pub(crate) lookups: Lookups,
@@ -189,19 +189,19 @@ impl State {
     /// Rebuilds the derived fields of a decoded state.
     #[must_use]
     pub fn indexed(mut self) -> Self {
-        self.take_over();
-        self.apps = self.apps.iter().map(|(id, app)| (id.clone(), Arc::new(app.sharing()))).collect();
-        self.capacity = Capacity::of(self.nodes.values().map(AsRef::as_ref));
-        self.external = External::of(self.apps.values().map(AsRef::as_ref));
+        self.upgrade_decoded();
+        self.apps = self.apps.iter().map(|(id, app)| (id.clone(), Arc::new(app.deduplicated()))).collect();
+        self.capacity = CapacityIndex::of(self.nodes.values().map(AsRef::as_ref));
+        self.external = ExternalVolumeIndex::of(self.apps.values().map(AsRef::as_ref));
         self.lookups = Lookups::of(&self);
         self.count_chosen_service_ports();
         self.services = Services::of(self.apps.values().map(AsRef::as_ref));
-        self.begin_standings();
+        self.init_status_histories();
         self
     }
 
     /// Updates the indexes for an added, changed or removed app definition.
-    pub(crate) fn note_wanted(&mut self, before: Option<&AppSpec>, after: Option<&AppSpec>) {
+    pub(crate) fn index_definition(&mut self, before: Option<&AppSpec>, after: Option<&AppSpec>) {
         if !before.zip(after).is_some_and(|(before, after)| before.shares_all(after)) {
             self.external.replace(before, after);
             self.services.replace(before, after);
@@ -230,7 +230,7 @@ impl State {
 
     /// Returns whether an agent's certificate is revoked. `since` is the admission index in the certificate.
     pub fn is_revoked(&self, agent: u64, since: u64) -> bool {
-        self.revoked.has(agent, since)
+        self.revoked.is_revoked(agent, since)
     }
 
     /// Returns the index of the last applied entry.
@@ -244,12 +244,12 @@ impl State {
     }
 
     /// Returns the monotonic cluster time of the last applied entry. All delays and deadlines use it.
-    pub const fn moment(&self) -> Moment {
+    pub const fn moment(&self) -> ClusterTime {
         self.moment
     }
 
     /// Converts `now`, a cluster time after the last applied entry, to wall-clock time.
-    pub const fn clock(&self, now: Moment) -> Timestamp {
+    pub const fn clock(&self, now: ClusterTime) -> Timestamp {
         self.time.plus_ms(now.since_ms(self.moment))
     }
 
@@ -290,12 +290,12 @@ impl State {
 
     /// Returns an app's instances, oldest first.
     pub fn instances_of<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<Instance>> {
-        app.instances.iter().inspect(|_| work::did(1)).filter_map(|it| self.instances.get(it))
+        app.instances.iter().inspect(|_| work::record(1)).filter_map(|it| self.instances.get(it))
     }
 
     /// Returns a node's instances, oldest first.
     pub fn instances_on<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a Arc<Instance>> {
-        node.instances.iter().inspect(|_| work::did(1)).filter_map(|it| self.instances.get(it))
+        node.instances.iter().inspect(|_| work::record(1)).filter_map(|it| self.instances.get(it))
     }
 
     /// Returns all nodes, ordered by name.
@@ -314,9 +314,9 @@ impl State {
     }
 
     /// Returns when the next node cooldown ends.
-    pub(crate) fn next_trial(&self, now: Moment) -> Option<Moment> {
-        let nodes = self.lookups.resting.iter().filter_map(|it| self.nodes.get(it));
-        let rests = |it: &Arc<Node>| if let Trust::Rests(until) = it.trust(now) { Some(until) } else { None };
+    pub(crate) fn next_cooldown_end(&self, now: ClusterTime) -> Option<ClusterTime> {
+        let nodes = self.lookups.in_cooldown.iter().filter_map(|it| self.nodes.get(it));
+        let rests = |it: &Arc<Node>| if let Trust::Cooldown(until) = it.trust(now) { Some(until) } else { None };
         nodes.filter_map(rests).min()
     }
 
@@ -357,14 +357,14 @@ impl State {
 
     /// Returns when a deployment fails unless it makes progress: [`Deployment::due`], extended by the timeout of any
     /// job that it is running.
-    pub fn fails_at(&self, deployment: &Deployment) -> Option<Moment> {
+    pub fn fails_at(&self, deployment: &Deployment) -> Option<ClusterTime> {
         let due = deployment.due()?;
         let runs = deployment.changes.iter().filter(|(_, it)| it.runs && !it.settled);
         let tries = runs.filter_map(|(id, _)| {
             let app = self.apps.get(id)?;
             app.overdue_at(self.instances.get(&app.run()?.instance?)?)
         });
-        Some(tries.map(|it| it.plus_ms(deployment.deadline_ms)).fold(due, Moment::max))
+        Some(tries.map(|it| it.plus_ms(deployment.deadline_ms)).fold(due, ClusterTime::max))
     }
 
     /// Returns the change that an app's active deployment makes to it.
@@ -410,10 +410,10 @@ impl State {
 
     /// Returns whether a group existed, explicitly or as an ancestor, at a retained tree version.
     pub fn had_group(&self, id: &PathId, version: Version) -> bool {
-        let had_app = |it: &Arc<App>| self.was_there(it, version) && it.versions.get_prev(&version).is_some();
+        let had_app = |it: &Arc<App>| self.existed_at(it, version) && it.versions.get_prev(&version).is_some();
         let buried = || {
             let graves = self.graves.range(id.first_inside()..).take_while(|(app, _)| id.contains(app.as_str()));
-            graves.into_iter().any(|(_, it)| buried_at(it, version).is_some())
+            graves.into_iter().any(|(_, it)| tombstone_at(it, version).is_some())
         };
         self.tree.contains(&version)
             && (id.is_root()
@@ -427,12 +427,12 @@ impl State {
         let mut then: BTreeMap<AppId, Arc<AppVersion>> = BTreeMap::new();
         let graves = self.graves.range(group.first_inside()..);
         for (app, graves) in graves.take_while(|(app, _)| group.contains(app.as_str())) {
-            if let Some(it) = buried_at(graves, version) {
+            if let Some(it) = tombstone_at(graves, version) {
                 then.insert(app.clone(), Arc::clone(it));
             }
         }
         for app in self.apps_in(group) {
-            if let Some((_, it)) = app.versions.get_prev(&version).filter(|_| self.was_there(app, version)) {
+            if let Some((_, it)) = app.versions.get_prev(&version).filter(|_| self.existed_at(app, version)) {
                 then.insert(app.id.clone(), Arc::clone(it));
             }
         }
@@ -440,7 +440,7 @@ impl State {
     }
 
     /// Returns whether the app's removal, if any, came after this tree version.
-    fn was_there(&self, app: &App, version: Version) -> bool {
+    fn existed_at(&self, app: &App, version: Version) -> bool {
         self.removed_in(app).is_none_or(|it| version < it)
     }
 
@@ -483,19 +483,19 @@ impl State {
     }
 
     /// Returns the reservations on a node whose volumes must be deleted now.
-    pub fn doomed_on<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = InstanceId> + 'a {
+    pub fn pending_volume_deletes<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = InstanceId> + 'a {
         let doomed = |it: &&Arc<Reservation>| it.doomed && it.holder.is_none();
         node.reservations.iter().filter_map(|it| self.reservations.get(it)).filter(doomed).map(|it| it.id)
     }
 
     /// Returns all active locks and pins, oldest first.
     pub fn locks(&self) -> impl Iterator<Item = &Arc<Lock>> {
-        self.locks.values().filter(|it| it.holds(self.moment))
+        self.locks.values().filter(|it| it.is_live(self.moment))
     }
 
     /// Returns a lock or pin, if it is active.
     pub fn lock(&self, id: LockId) -> Option<&Arc<Lock>> {
-        self.locks.get(&id).filter(|it| it.holds(self.moment))
+        self.locks.get(&id).filter(|it| it.is_live(self.moment))
     }
 
     /// Returns the active locks and pins on a path and its ancestors.
@@ -521,7 +521,7 @@ impl State {
 
     /// Returns whether an instance must move, because its node is draining or it is marked to move. Instances with
     /// local volumes stay, and jobs are left to finish.
-    pub fn is_to_move(&self, instance: &Instance) -> bool {
+    pub fn must_move(&self, instance: &Instance) -> bool {
         let drains = !self.lookups.draining.is_empty() && self.lookups.draining.contains(&instance.node);
         let is_job = || self.apps.get(&instance.app).is_some_and(|it| it.is_job());
         (drains || instance.moves) && instance.reservation.is_none() && !self.is_unreachable(instance) && !is_job()
@@ -530,14 +530,15 @@ impl State {
     /// Returns the instances that are marked to move and not yet stopping.
     pub fn moving(&self) -> impl Iterator<Item = InstanceId> {
         let kinds = self.apps.keys().flat_map(|it| self.kinds(it));
-        kinds.filter(|(_, _, one)| one.moves && one.is_wanted()).flat_map(|(_, members, _)| members.ids()).copied()
+        kinds.filter(|(_, _, one)| one.moves && one.is_desired()).flat_map(|(_, members, _)| members.ids()).copied()
     }
 
     /// Returns why an instance may not be discoverable: its agent cannot register it in Consul. Returns `None` unless
     /// updates wait for Consul and the app has services.
-    pub fn hidden_by(&self, app: &App, instance: &Instance) -> Option<&str> {
-        let is_mute = !self.lookups.mute.is_empty() && self.lookups.mute.contains(&instance.node);
-        let is_to_be_found = || !service_names(&app.aim().unwrap_or(&app.current).spec).is_empty();
+    pub fn discovery_error(&self, app: &App, instance: &Instance) -> Option<&str> {
+        let is_mute =
+            !self.lookups.consul_unavailable.is_empty() && self.lookups.consul_unavailable.contains(&instance.node);
+        let is_to_be_found = || !service_names(&app.target_version().unwrap_or(&app.current).spec).is_empty();
         let hides = self.settings.wait_for_consul && is_mute && is_to_be_found();
         self.nodes.get(&instance.node).filter(|_| hides)?.mute.as_deref()
     }
@@ -548,15 +549,15 @@ impl State {
         let app = self.apps.get(&instance.app)?;
         let launched = app.versions.get(&instance.run)?;
         let AppSpec { id, instances, run, policy: _ } = &launched.spec;
-        let policy = app.followed_by(instance)?.spec.policy.clone();
-        Some(Arc::new(AppSpec { id: id.clone(), instances: *instances, run: self.told(run), policy }))
+        let policy = app.policy_version(instance)?.spec.policy.clone();
+        Some(Arc::new(AppSpec { id: id.clone(), instances: *instances, run: self.resolve_run_spec(run), policy }))
     }
 
     /// Returns the run spec that agents receive, with the default image and service addresses filled in.
-    pub(crate) fn told(&self, run: &Shared<RunSpec>) -> Shared<RunSpec> {
+    pub(crate) fn resolve_run_spec(&self, run: &Shared<RunSpec>) -> Shared<RunSpec> {
         let mut run = run.clone();
         if !run.addresses.is_empty() {
-            run.put_addresses();
+            run.expand_addresses();
         }
         if run.image.is_empty() || run.pod.is_some() {
             self.add_command_image(&mut run);
@@ -581,14 +582,14 @@ impl State {
     }
 
     /// Returns how long a new instance must be healthy before it counts, in milliseconds.
-    pub fn min_live_ms(&self, policy: &Policy) -> u64 {
-        let label = policy.labels.get(MIN_LIVE_LABEL).and_then(|it| it.parse::<u64>().ok());
+    pub fn min_healthy_time_ms(&self, policy: &Policy) -> u64 {
+        let label = policy.labels.get(MIN_HEALTHY_TIME_LABEL).and_then(|it| it.parse::<u64>().ok());
         label.map_or(self.settings.min_live_ms, |it| it.saturating_mul(1000))
     }
 
     /// Returns how many consecutive health check failures deregister an instance.
-    pub fn leave_after(&self, policy: &Policy) -> u32 {
-        let label = policy.labels.get(LEAVE_AFTER_LABEL).and_then(|it| it.parse().ok());
+    pub fn deregister_after_failures(&self, policy: &Policy) -> u32 {
+        let label = policy.labels.get(DEREGISTER_AFTER_LABEL).and_then(|it| it.parse().ok());
         label.unwrap_or(self.settings.leave_after).max(1)
     }
 
@@ -602,14 +603,14 @@ impl State {
 
     /// Returns whether an instance must stop now. A healthy instance that was replaced while its node was lost keeps
     /// running after the node returns, until enough others are healthy.
-    pub fn ends(&self, instance: &Instance) -> bool {
+    pub fn must_stop(&self, instance: &Instance) -> bool {
         let is_needed = |app: &Arc<App>| {
-            let serves = app.is_served_by(instance) && !self.is_unreachable(instance);
+            let serves = app.is_instance_healthy(instance) && !self.is_unreachable(instance);
             let Tally { new, old, .. } = self.tally(app);
             // If replacements are still unplaced or an update limits the count, stop it to free capacity.
             let n_there = new.staged + new.running + old.staged + old.running;
-            let are_placed = !app.is_turning() && n_there >= app.n_wanted();
-            serves && are_placed && new.serving + old.serving < app.n_wanted()
+            let are_placed = !app.is_rolling_out() && n_there >= app.desired_count();
+            serves && are_placed && new.serving + old.serving < app.desired_count()
         };
         match instance.goal {
             Goal::Run => false,
@@ -619,8 +620,8 @@ impl State {
     }
 
     /// Returns the instances that were replaced while their nodes were lost and whose nodes have returned. For these,
-    /// [`State::ends`] depends on other instances.
-    pub fn returned(&self, app: &AppId) -> impl Iterator<Item = &Arc<Instance>> {
+    /// [`State::must_stop`] depends on other instances.
+    pub fn returned_instances(&self, app: &AppId) -> impl Iterator<Item = &Arc<Instance>> {
         let is_back = |it: &Instance| it.goal == Goal::Stop(StopReason::Lost) && !self.is_unreachable(it);
         let kinds = self.kinds(app).filter(move |it| is_back(it.2));
         kinds.flat_map(|it| it.1.ids()).filter_map(|it| self.instances.get(it))
@@ -628,8 +629,8 @@ impl State {
 
     /// Returns the assignment for an instance's agent.
     pub fn assignment(&self, instance: &Instance) -> Assignment {
-        let stop = self.ends(instance);
-        let followed = self.apps.get(&instance.app).and_then(|it| it.followed_by(instance));
+        let stop = self.must_stop(instance);
+        let followed = self.apps.get(&instance.app).and_then(|it| it.policy_version(instance));
         let policy = followed.map(|it| &it.spec.policy);
         Assignment {
             instance: instance.id,
@@ -639,8 +640,8 @@ impl State {
             stop,
             started: instance.is_running() || instance.has_ended(),
             kill_grace_ms: self.kill_grace_ms(instance),
-            min_live_ms: policy.map_or(0, |it| self.min_live_ms(it)),
-            leave_after: policy.map_or(1, |it| self.leave_after(it)),
+            min_live_ms: policy.map_or(0, |it| self.min_healthy_time_ms(it)),
+            leave_after: policy.map_or(1, |it| self.deregister_after_failures(it)),
             reservation: instance.reservation,
             policy: followed.map_or_else(Version::default, |it| it.configured),
             spec: if stop { None } else { self.spec_of(instance).map(|it| self.with_import(instance, it)) },
@@ -650,7 +651,7 @@ impl State {
 }
 
 /// Returns a deleted app's definition at a tree version, if it existed then.
-fn buried_at(graves: &OrdMap<Version, Arc<Grave>>, version: Version) -> Option<&Arc<AppVersion>> {
+fn tombstone_at(graves: &OrdMap<Version, Arc<Tombstone>>, version: Version) -> Option<&Arc<AppVersion>> {
     let (_, grave) = graves.iter().find(|(removed, _)| **removed > version)?;
     grave.versions.get_prev(&version).map(|(_, it)| it)
 }

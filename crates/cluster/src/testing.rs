@@ -8,7 +8,7 @@ pub use ::model::testing::{app, assignment, health_check, node, port};
 
 use crate::command::{Command, Entry, Principal};
 use crate::state::State;
-use model::{ClusterId, Moment, Timestamp};
+use model::{ClusterId, ClusterTime, Timestamp};
 
 /// Returns cluster `ClusterId(1)` with `n` such nodes.
 ///
@@ -19,7 +19,7 @@ pub fn cluster_of(n: u64) -> State {
     let register = (0..n).map(|it| Command::Register { node: node(it) });
     let mut state = State::new();
     for (index, command) in (1..).zip(std::iter::once(found).chain(register)) {
-        let (time, moment) = (Timestamp(index), Moment(index));
+        let (time, moment) = (Timestamp(index), ClusterTime(index));
         let entry = Entry { index, time, moment, principal: Principal::Leader, command };
         state.apply(entry).expect("the command is accepted");
     }

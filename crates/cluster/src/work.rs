@@ -9,18 +9,18 @@ thread_local! {
 
 /// Records `units` of work.
 #[cfg(test)]
-pub(crate) fn did(units: usize) {
+pub(crate) fn record(units: usize) {
     DONE.set(DONE.get() + units as u64);
 }
 
 /// Does nothing outside tests.
 #[cfg(not(test))]
 #[inline]
-pub(crate) const fn did(_units: usize) {}
+pub(crate) const fn record(_units: usize) {}
 
 /// Returns the work that this thread did while running `f`.
 #[cfg(test)]
-pub(crate) fn of(f: impl FnOnce()) -> u64 {
+pub(crate) fn measure(f: impl FnOnce()) -> u64 {
     let before = DONE.get();
     f();
     DONE.get() - before

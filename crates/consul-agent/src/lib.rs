@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// Timeout for each request.
-const DEADLINE: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Connection settings for the node's Consul agent.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -72,10 +72,10 @@ pub enum Error {
     Client(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The request failed or was rejected.
     #[error(transparent)]
-    Refused(Box<dyn std::error::Error + Send + Sync>),
+    Request(Box<dyn std::error::Error + Send + Sync>),
     /// The request timed out.
-    #[error("no response within {} s", DEADLINE.as_secs())]
-    Late,
+    #[error("no response within {} s", REQUEST_TIMEOUT.as_secs())]
+    Timeout,
     /// The name is not safe to use in a URL path.
     #[error("'{0}' is not a valid Consul name or ID")]
     Id(String),
@@ -103,8 +103,8 @@ impl Client {
             .use_rustls_tls()
             // The agent is local, so ignore proxy settings.
             .no_proxy()
-            .connect_timeout(DEADLINE)
-            .timeout(DEADLINE)
+            .connect_timeout(REQUEST_TIMEOUT)
+            .timeout(REQUEST_TIMEOUT)
             .redirect(reqwest::redirect::Policy::none());
         let http = tls::configure(http, config, system_cas)?.build().map_err(|it| Error::Client(it.into()))?;
         let settings = ConsulClientSettings {
@@ -126,11 +126,11 @@ impl Client {
     /// Fails if the request fails.
     pub async fn services(&self) -> Result<HashMap<String, Service>, Error> {
         let middleware = self.client.middle(None);
-        let answer = async {
-            let answer = ListServices.with_middleware(&middleware).exec(self.client.http()).await?;
-            answer.parse()
+        let response = async {
+            let response = ListServices.with_middleware(&middleware).exec(self.client.http()).await?;
+            response.parse()
         };
-        let services: HashMap<String, Listed> = within_deadline(answer).await?;
+        let services: HashMap<String, ListedService> = with_timeout(response).await?;
         Ok(services.into_iter().map(|(id, it)| (id, it.service())).collect())
     }
 
@@ -147,8 +147,8 @@ impl Client {
             .address(service.address)
             .port(service.port)
             .meta(service.meta.into_iter().collect::<HashMap<_, _>>());
-        let answer = consulrs::service::register(&self.client, &service.name, Some(&mut request));
-        within_deadline(answer).await.map(drop)
+        let response = consulrs::service::register(&self.client, &service.name, Some(&mut request));
+        with_timeout(response).await.map(drop)
     }
 
     /// Removes a registration. Succeeds if it does not exist.
@@ -157,9 +157,9 @@ impl Client {
     /// Fails if the request fails or is rejected.
     pub async fn deregister(&self, id: &str) -> Result<(), Error> {
         // Our IDs never need escaping, and we never remove other IDs.
-        match within_deadline(consulrs::service::deregister(&self.client, in_path(id)?, None)).await {
+        match with_timeout(consulrs::service::deregister(&self.client, path_segment(id)?, None)).await {
             // Newer Consul versions return 404 for an unknown ID.
-            Err(Error::Refused(error)) if says_404(&*error) => Ok(()),
+            Err(Error::Request(error)) if is_not_found(&*error) => Ok(()),
             result => result.map(drop),
         }
     }
@@ -171,8 +171,8 @@ impl Client {
     /// Fails if the request fails.
     pub async fn dead_nodes(&self) -> Result<BTreeSet<String>, Error> {
         let middleware = self.client.middle(None);
-        let answer = async { ListCritical.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
-        let checks: Vec<Critical> = within_deadline(answer).await?;
+        let response = async { ListCritical.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
+        let checks: Vec<CriticalCheck> = with_timeout(response).await?;
         Ok(checks.into_iter().filter(|it| it.check_id == "serfHealth").map(|it| it.node).collect())
     }
 
@@ -182,8 +182,8 @@ impl Client {
     /// Fails if the request fails.
     pub async fn nodes_at(&self, addresses: &BTreeSet<&str>) -> Result<BTreeSet<String>, Error> {
         let middleware = self.client.middle(None);
-        let answer = async { ListNodes.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
-        let nodes: Vec<ListedNode> = within_deadline(answer).await?;
+        let response = async { ListNodes.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
+        let nodes: Vec<ListedNode> = with_timeout(response).await?;
         Ok(nodes.into_iter().filter(|it| addresses.contains(it.address.as_str())).map(|it| it.node).collect())
     }
 
@@ -193,8 +193,8 @@ impl Client {
     /// Fails if the request fails.
     pub async fn node(&self) -> Result<String, Error> {
         let middleware = self.client.middle(None);
-        let answer = async { Myself.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
-        let it: Agent = within_deadline(answer).await?;
+        let response = async { GetAgentSelf.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
+        let it: Agent = with_timeout(response).await?;
         Ok(it.config.node_name)
     }
 
@@ -203,10 +203,11 @@ impl Client {
     /// # Errors
     /// Fails if the request fails.
     pub async fn services_of(&self, node: &str) -> Result<Option<HashMap<String, Service>>, Error> {
-        let (middleware, node) = (self.client.middle(None), in_path(node)?.to_owned());
-        let answer = async { OfNode { node }.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
+        let (middleware, node) = (self.client.middle(None), path_segment(node)?.to_owned());
+        let response =
+            async { GetCatalogNode { node }.with_middleware(&middleware).exec(self.client.http()).await?.parse() };
         // Consul returns `null` for an unknown node.
-        let known: Option<KnownNode> = within_deadline(answer).await?;
+        let known: Option<CatalogNode> = with_timeout(response).await?;
         let listed = known.map(|it| it.services.unwrap_or_default());
         Ok(listed.map(|it| it.into_iter().map(|(id, it)| (id, it.service())).collect()))
     }
@@ -215,30 +216,30 @@ impl Client {
     ///
     /// # Errors
     /// Fails if the request fails or is rejected.
-    pub async fn strike(&self, node: &str, id: &str) -> Result<(), Error> {
+    pub async fn deregister_from_catalog(&self, node: &str, id: &str) -> Result<(), Error> {
         let mut request = DeregisterEntityRequest::builder();
         request.service_id(id);
-        within_deadline(consulrs::catalog::deregister(&self.client, node, Some(&mut request))).await.map(drop)
+        with_timeout(consulrs::catalog::deregister(&self.client, node, Some(&mut request))).await.map(drop)
     }
 }
 
 /// Checks that `name` can be used in a URL path without escaping.
-fn in_path(name: &str) -> Result<&str, Error> {
+fn path_segment(name: &str) -> Result<&str, Error> {
     let is_plain = !name.is_empty() && name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
     if is_plain && !name.starts_with('.') { Ok(name) } else { Err(Error::Id(name.to_owned())) }
 }
 
-async fn within_deadline<T, E>(answer: impl Future<Output = Result<T, E>>) -> Result<T, Error>
+async fn with_timeout<T, E>(response: impl Future<Output = Result<T, E>>) -> Result<T, Error>
 where
     E: std::error::Error + Send + Sync + 'static,
 {
-    match timeout(DEADLINE, answer).await {
-        Ok(result) => result.map_err(|it| Error::Refused(it.into())),
-        Err(_) => Err(Error::Late),
+    match timeout(REQUEST_TIMEOUT, response).await {
+        Ok(result) => result.map_err(|it| Error::Request(it.into())),
+        Err(_) => Err(Error::Timeout),
     }
 }
 
-fn says_404(error: &(dyn std::error::Error + 'static)) -> bool {
+fn is_not_found(error: &(dyn std::error::Error + 'static)) -> bool {
     std::iter::successors(Some(error), |it| it.source()).any(|it| it.to_string().contains("404"))
 }
 
@@ -248,7 +249,7 @@ fn says_404(error: &(dyn std::error::Error + 'static)) -> bool {
 struct ListServices;
 
 impl Endpoint for ListServices {
-    type Response = HashMap<String, Listed>;
+    type Response = HashMap<String, ListedService>;
     const REQUEST_BODY_TYPE: RequestType = RequestType::JSON;
     const RESPONSE_BODY_TYPE: ResponseType = ResponseType::JSON;
 
@@ -266,7 +267,7 @@ impl Endpoint for ListServices {
 struct ListCritical;
 
 impl Endpoint for ListCritical {
-    type Response = Vec<Critical>;
+    type Response = Vec<CriticalCheck>;
     const REQUEST_BODY_TYPE: RequestType = RequestType::JSON;
     const RESPONSE_BODY_TYPE: ResponseType = ResponseType::JSON;
 
@@ -282,7 +283,7 @@ impl Endpoint for ListCritical {
 /// A failing check.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Critical {
+struct CriticalCheck {
     node: String,
     #[serde(rename = "CheckID")]
     check_id: String,
@@ -315,9 +316,9 @@ struct ListedNode {
 
 /// `GET /v1/agent/self`.
 #[derive(Debug)]
-struct Myself;
+struct GetAgentSelf;
 
-impl Endpoint for Myself {
+impl Endpoint for GetAgentSelf {
     type Response = Agent;
     const REQUEST_BODY_TYPE: RequestType = RequestType::JSON;
     const RESPONSE_BODY_TYPE: ResponseType = ResponseType::JSON;
@@ -345,12 +346,12 @@ struct AgentConfig {
 
 /// `GET /v1/catalog/node/:node`.
 #[derive(Debug)]
-struct OfNode {
+struct GetCatalogNode {
     node: String,
 }
 
-impl Endpoint for OfNode {
-    type Response = Option<KnownNode>;
+impl Endpoint for GetCatalogNode {
+    type Response = Option<CatalogNode>;
     const REQUEST_BODY_TYPE: RequestType = RequestType::JSON;
     const RESPONSE_BODY_TYPE: ResponseType = ResponseType::JSON;
 
@@ -365,14 +366,14 @@ impl Endpoint for OfNode {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct KnownNode {
-    services: Option<HashMap<String, Listed>>,
+struct CatalogNode {
+    services: Option<HashMap<String, ListedService>>,
 }
 
 /// A service in a Consul response. Lists and maps may be `null`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Listed {
+struct ListedService {
     service: String,
     tags: Option<Vec<String>>,
     address: String,
@@ -380,7 +381,7 @@ struct Listed {
     meta: Option<BTreeMap<String, String>>,
 }
 
-impl Listed {
+impl ListedService {
     fn service(self) -> Service {
         Service {
             name: self.service,
@@ -400,10 +401,10 @@ mod tests {
     fn decodes_service_list_with_nulls() {
         let text = r#"{"db": {"ID": "db", "Service": "db", "Tags": null, "Meta": null, "Port": 5432, "Address": "",
             "TaggedAddresses": {"lan_ipv4": {"Address": "10.0.0.1", "Port": 80}}, "Weights": {"Passing": 1}}}"#;
-        let mut services: HashMap<String, Listed> = serde_json::from_str(text).unwrap();
+        let mut services: HashMap<String, ListedService> = serde_json::from_str(text).unwrap();
         let (meta, tags) = (BTreeMap::new(), vec![]);
         let expect = Service { name: "db".into(), tags, address: String::new(), port: 5432, meta };
-        assert_eq!(services.remove("db").map(Listed::service), Some(expect));
+        assert_eq!(services.remove("db").map(ListedService::service), Some(expect));
     }
 
     #[test]
@@ -417,7 +418,7 @@ mod tests {
         #[derive(Debug, thiserror::Error)]
         #[error("request failed")]
         struct Outer(#[source] std::io::Error);
-        assert!(says_404(&Outer(std::io::Error::other("answered 404 Not Found"))));
-        assert!(!says_404(&Outer(std::io::Error::other("answered 500"))));
+        assert!(is_not_found(&Outer(std::io::Error::other("answered 404 Not Found"))));
+        assert!(!is_not_found(&Outer(std::io::Error::other("answered 500"))));
     }
 }

@@ -3,15 +3,16 @@
 pub mod snapshot;
 
 use async_trait::async_trait;
-use cluster::Sum;
+use cluster::Hash128;
 use cluster::{
-    AppSpec, Applied, Clear, Command, Event, Moment, NodeId, PathId, Principal, Rejected, Sealed, State, Timestamp,
+    AppSpec, Applied, Ciphertext, ClusterTime, Command, Event, NodeId, PathId, Plaintext, Principal, Rejected, State,
+    Timestamp,
 };
 use futures::stream::BoxStream;
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use model::protocol::{
-    DataAnswer, DataQuery, ExecQuery, FromExec, ImageAnswer, LogAnswer, LogQuery, OrphanAnswer, StatsAnswer,
-    StatsQuery, ToExec,
+    DataQuery, DataResponse, ExecQuery, FromExec, ImageResponse, LogQuery, LogResponse, OrphanResponse, StatsQuery,
+    StatsResponse, ToExec,
 };
 use sha2::{Digest, Sha256};
 use std::fmt;
@@ -38,70 +39,70 @@ pub trait ControlPlane: Send + Sync + 'static {
     fn events(&self, after: Option<u64>) -> BoxStream<'static, EventItem>;
 
     /// Returns the nodes whose agents can be queried.
-    fn answering(&self) -> Vec<NodeId>;
+    fn queryable_nodes(&self) -> Vec<NodeId>;
 
     /// Streams container logs from a node's agent. Errors are stream items. When following, the agent sends something
     /// at least every few seconds.
-    fn logs(&self, node: &NodeId, query: LogQuery) -> BoxStream<'static, LogAnswer>;
+    fn logs(&self, node: &NodeId, query: LogQuery) -> BoxStream<'static, LogResponse>;
 
     /// Streams resource usage from a node's agent. Errors are stream items.
-    fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsAnswer>;
+    fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsResponse>;
 
     /// Asks a node's agent to resolve an image name in its registry. Errors are stream items.
-    fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageAnswer>;
+    fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageResponse>;
 
     /// Asks a node's agent for what it has recorded about its orphaned containers. Errors are stream items.
-    fn remembered(&self, node: &NodeId) -> BoxStream<'static, OrphanAnswer>;
+    fn orphan_records(&self, node: &NodeId) -> BoxStream<'static, OrphanResponse>;
 
     /// Runs a data snapshot operation on a node's agent. Errors are stream items.
-    fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataAnswer>;
+    fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse>;
 
     /// Encrypts a value for the secret at `path`. Only the encrypted form is submitted, stored or shown.
     ///
     /// # Errors
     /// Returns a user-facing reason on failure.
-    fn seal(&self, path: &PathId, value: &Clear) -> Result<Sealed, String>;
+    fn encrypt_secret(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String>;
 
     /// Runs a command in a container through a node's agent. The first message reports whether it started.
     ///
     /// # Errors
     /// Returns a user-facing reason if the agent cannot be reached.
-    async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<Conversation, String>;
+    async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<ExecSession, String>;
 
     /// Returns the node-loss circuit breaker's state if it is open. Only the leader has it.
-    fn held(&self) -> Option<Held>;
+    fn open_breaker(&self) -> Option<OpenBreaker>;
 
     /// Returns leadership as this server sees it.
     fn leadership(&self) -> Leadership;
 
     /// Opens an authenticated connection to another server's API. `member` is its client-facing `host:port`.
-    async fn reach(&self, member: &str) -> io::Result<Box<dyn Channel>>;
+    async fn connect_to_server(&self, member: &str) -> io::Result<Box<dyn Channel>>;
     /// Returns the `host:port` of the other servers' APIs.
-    fn others(&self) -> Vec<String>;
+    fn other_servers(&self) -> Vec<String>;
 
     /// Returns this server's own status.
-    async fn member(&self) -> MemberState;
+    async fn server_status(&self) -> MemberState;
 
     /// Transfers leadership to the most up-to-date server and waits for the transfer.
     ///
     /// # Errors
     /// Fails if this server is not the leader, there is no other server, or the transfer times out. Leadership is then
     /// unchanged.
-    async fn abdicate(&self) -> Result<(), SubmitError>;
+    async fn step_down(&self) -> Result<(), SubmitError>;
 
     /// Returns this server's wall-clock time, for display.
     fn now(&self) -> Timestamp;
 
     /// Returns the current cluster time, which has advanced since [`State::moment`]. Use it for remaining delays.
-    fn moment(&self) -> Moment;
+    fn moment(&self) -> ClusterTime;
 }
 
 /// The open node-loss circuit breaker: so many nodes are unresponsive that the leader may be the one partitioned, so
 /// none is marked lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Held {
+pub struct OpenBreaker {
     /// The unresponsive nodes.
-    pub silent: Vec<NodeId>,
+    pub unresponsive: Vec<NodeId>,
     /// When the breaker opened.
     pub since: Timestamp,
 }
@@ -112,14 +113,14 @@ pub trait Channel: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Channel for T {}
 
 /// A session with a command running in a container. Dropping it ends the command.
-pub struct Conversation {
+pub struct ExecSession {
     /// Input to the command.
-    pub say: mpsc::Sender<ToExec>,
+    pub input: mpsc::Sender<ToExec>,
     /// Output from the command, until it exits.
-    pub hear: BoxStream<'static, FromExec>,
+    pub output: BoxStream<'static, FromExec>,
 }
 
-impl fmt::Debug for Conversation {
+impl fmt::Debug for ExecSession {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ExecSession").finish_non_exhaustive()
     }
@@ -131,7 +132,7 @@ pub struct MemberState {
     /// The server ID.
     pub id: u64,
     /// Whether it is a voter. Otherwise it is a learner that is catching up.
-    pub votes: bool,
+    pub is_voter: bool,
     /// The current Raft term.
     pub term: u64,
     /// The last applied index.
@@ -188,7 +189,7 @@ pub enum SubmitError {
 #[derive(Clone, Debug)]
 pub enum EventItem {
     /// The events of one log entry.
-    Happened(Arc<Happened>),
+    Batch(Arc<EventBatch>),
     /// The requested events, up to and including index `through`, are no longer available.
     Gap {
         /// The last entry whose events are missing.
@@ -200,7 +201,7 @@ pub enum EventItem {
 
 /// The events of one log entry.
 #[derive(Debug)]
-pub struct Happened {
+pub struct EventBatch {
     /// The entry's index.
     pub index: u64,
     /// The entry's wall-clock time.
@@ -223,7 +224,7 @@ pub struct Leadership {
 }
 
 /// A connection from another server.
-pub struct FromMember {
+pub struct PeerConnection {
     /// The server's ID, from its certificate.
     pub member: u64,
     /// The server's address.
@@ -231,17 +232,17 @@ pub struct FromMember {
     /// The stream that carries HTTP.
     pub stream: Box<dyn Channel>,
     /// When cancelled, the connection closes after the current request.
-    pub ends: CancellationToken,
+    pub close: CancellationToken,
 }
 
 /// Returns the hash that the cluster stores instead of a token.
-pub fn sum_of(bytes: impl AsRef<[u8]>) -> Sum {
+pub fn truncated_sha256(bytes: impl AsRef<[u8]>) -> Hash128 {
     let sum = Sha256::digest(bytes);
     let half = |at: usize| sum[at..at + 8].iter().fold(0, |number, it| number << 8 | u64::from(*it));
-    Sum(half(0), half(8))
+    Hash128(half(0), half(8))
 }
 
-impl fmt::Debug for FromMember {
+impl fmt::Debug for PeerConnection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("FromMember").field("member", &self.member).finish_non_exhaustive()
     }

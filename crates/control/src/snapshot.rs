@@ -16,7 +16,7 @@
 //!
 //! The checksum covers everything except its own line. Secret values are encrypted, and the keys are not included.
 
-use cluster::state::level::LEVEL;
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::{State, Timestamp};
 use flate2::Compression;
 use flate2::read::GzDecoder;
@@ -33,14 +33,14 @@ use std::path::Path;
 const MAGIC: &str = "Ekiden snapshot ";
 const FORMAT: &str = "1";
 /// Maximum header size. A cluster name has at most 63 characters.
-const HEAD_BYTES_MAX: usize = 1024;
+const HEADER_BYTES_MAX: usize = 1024;
 /// Prefix of temporary files.
-const UNFINISHED: &str = ".unfinished-";
+const TEMP_PREFIX: &str = ".unfinished-";
 
 /// A snapshot's header.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Head {
+pub struct SnapshotHeader {
     /// The cluster name, as it appears in certificates.
     pub cluster: String,
     /// The cluster ID that agents know.
@@ -59,17 +59,17 @@ pub struct Head {
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     /// The header.
-    pub head: Head,
+    pub head: SnapshotHeader,
     /// The cluster state.
     pub state: State,
 }
 
 /// Why a snapshot cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Damage {
+pub enum SnapshotError {
     /// The file is not a snapshot.
     #[error("not an Ekiden snapshot")]
-    Foreign,
+    NotASnapshot,
     /// The file format is too new.
     #[error("the snapshot has file format {format}, but this binary reads format {FORMAT}; upgrade Ekiden")]
     Format {
@@ -78,7 +78,7 @@ pub enum Damage {
     },
     /// The file is truncated.
     #[error("the snapshot is truncated ({there} of {whole} bytes); copy it again")]
-    Cut {
+    Truncated {
         /// Bytes of state in the file.
         there: usize,
         /// Bytes of state according to the header.
@@ -86,13 +86,13 @@ pub enum Damage {
     },
     /// The file is corrupt.
     #[error("the snapshot is corrupt: its SHA-256 does not match the header")]
-    Changed,
+    Corrupt,
     /// The state's format version is too new.
     #[error(
-        "the snapshot has format version {level}, but this binary supports up to {LEVEL}; use Ekiden {version} or \
+        "the snapshot has format version {level}, but this binary supports up to {FORMAT_VERSION}; use Ekiden {version} or \
          later"
     )]
-    Level {
+    FormatVersion {
         /// The state's format version.
         level: u32,
         /// The version that wrote it.
@@ -116,7 +116,7 @@ pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Ve
         time,
         body.len(),
     );
-    let sum = sum(&text, &body);
+    let sum = checksum(&text, &body);
     let _ = write!(text, "sha256: {sum}\n\n");
     [text.into_bytes(), body].concat()
 }
@@ -126,41 +126,41 @@ pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Ve
 /// # Errors
 ///
 /// Fails if the file is not a snapshot, is corrupt or is too new.
-pub fn read(bytes: &[u8]) -> Result<Snapshot, Damage> {
-    let start = &bytes[..bytes.len().min(HEAD_BYTES_MAX)];
-    let format = start.strip_prefix(MAGIC.as_bytes()).ok_or(Damage::Foreign)?;
+pub fn read(bytes: &[u8]) -> Result<Snapshot, SnapshotError> {
+    let start = &bytes[..bytes.len().min(HEADER_BYTES_MAX)];
+    let format = start.strip_prefix(MAGIC.as_bytes()).ok_or(SnapshotError::NotASnapshot)?;
     let format = String::from_utf8_lossy(format.split(|it| *it == b'\n').next().unwrap_or_default()).into_owned();
     if format != FORMAT {
-        return Err(Damage::Format { format });
+        return Err(SnapshotError::Format { format });
     }
-    let end = start.windows(2).position(|it| it == b"\n\n").ok_or(Damage::Changed)?;
-    let (text, body) = (std::str::from_utf8(&bytes[..end]).map_err(|_| Damage::Changed)?, &bytes[end + 2..]);
-    let (text, said) = text.rsplit_once("sha256: ").ok_or(Damage::Changed)?;
+    let end = start.windows(2).position(|it| it == b"\n\n").ok_or(SnapshotError::Corrupt)?;
+    let (text, body) = (std::str::from_utf8(&bytes[..end]).map_err(|_| SnapshotError::Corrupt)?, &bytes[end + 2..]);
+    let (text, output) = text.rsplit_once("sha256: ").ok_or(SnapshotError::Corrupt)?;
     let field = |name: &str| {
         let value = text.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(": "));
-        value.map(str::to_owned).ok_or(Damage::Changed)
+        value.map(str::to_owned).ok_or(SnapshotError::Corrupt)
     };
-    let whole = field("bytes")?.parse().map_err(|_| Damage::Changed)?;
+    let whole = field("bytes")?.parse().map_err(|_| SnapshotError::Corrupt)?;
     if body.len() < whole {
-        return Err(Damage::Cut { there: body.len(), whole });
+        return Err(SnapshotError::Truncated { there: body.len(), whole });
     }
-    if said != sum(text, body) {
-        return Err(Damage::Changed);
+    if output != checksum(text, body) {
+        return Err(SnapshotError::Corrupt);
     }
-    let level = field("level")?.parse().map_err(|_| Damage::Changed)?;
+    let level = field("level")?.parse().map_err(|_| SnapshotError::Corrupt)?;
     let version = field("version")?;
-    if level > LEVEL {
-        return Err(Damage::Level { level, version });
+    if level > FORMAT_VERSION {
+        return Err(SnapshotError::FormatVersion { level, version });
     }
-    let unreadable = |it: &dyn std::fmt::Display| Damage::Unreadable(it.to_string());
+    let unreadable = |it: &dyn std::fmt::Display| SnapshotError::Unreadable(it.to_string());
     let mut encoded = Vec::new();
     GzDecoder::new(body).read_to_end(&mut encoded).map_err(|it| unreadable(&it))?;
     let state: State = rmp_serde::from_slice(&encoded).map_err(|it| unreadable(&it))?;
     let (cluster, id, index, time) = (field("cluster")?, field("id")?, state.index(), field("time")?);
-    Ok(Snapshot { head: Head { cluster, id, level, index, time, version }, state: state.indexed() })
+    Ok(Snapshot { head: SnapshotHeader { cluster, id, level, index, time, version }, state: state.indexed() })
 }
 
-fn sum(head: &str, body: &[u8]) -> String {
+fn checksum(head: &str, body: &[u8]) -> String {
     let sum = Sha256::new().chain_update(head).chain_update(body).finalize();
     sum.iter().fold(String::new(), |text, it| text + &format!("{it:02x}"))
 }
@@ -168,10 +168,10 @@ fn sum(head: &str, body: &[u8]) -> String {
 /// A summary of a snapshot's contents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Content {
+pub struct SnapshotSummary {
     /// The header.
     #[serde(flatten)]
-    pub head: Head,
+    pub head: SnapshotHeader,
     /// Number of nodes.
     pub n_nodes: usize,
     /// Number of instances.
@@ -198,14 +198,14 @@ pub struct SavedApp {
 
 impl Snapshot {
     /// Summarizes the contents.
-    pub fn content(&self) -> Content {
+    pub fn summary(&self) -> SnapshotSummary {
         let Self { head, state } = self;
         let apps = state.apps().filter(|it| !it.removing).map(|it| SavedApp {
             id: it.id.to_string(),
             instances: it.current.spec.instances,
             version: it.current.version.to_string(),
         });
-        Content {
+        SnapshotSummary {
             head: head.clone(),
             n_nodes: state.n_nodes(),
             n_instances: state.n_instances(),
@@ -221,11 +221,11 @@ impl Snapshot {
 /// # Errors
 ///
 /// Fails on I/O errors, which never leave a partial file.
-pub fn keep(file: &Path, bytes: &[u8]) -> io::Result<()> {
+pub fn write_atomically(file: &Path, bytes: &[u8]) -> io::Result<()> {
     let name =
         file.file_name().ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the path has no file name"))?;
     let dir = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let unfinished = dir.join(format!("{UNFINISHED}{}", name.to_string_lossy()));
+    let unfinished = dir.join(format!("{TEMP_PREFIX}{}", name.to_string_lossy()));
     let write = || {
         // A leftover temporary file may have wider permissions.
         match fs::remove_file(&unfinished) {
@@ -268,7 +268,7 @@ mod tests {
         assert_eq!(lines, expect);
         let read = read(&bytes).unwrap();
         assert_eq!(read.state, cluster::testing::cluster_of(300));
-        assert_eq!((read.head.index, &*read.head.cluster, read.content().n_nodes), (301, "prod", 300));
+        assert_eq!((read.head.index, &*read.head.cluster, read.summary().n_nodes), (301, "prod", 300));
     }
 
     #[test]
@@ -280,10 +280,10 @@ mod tests {
             changed[at] ^= 4;
             assert!(read(&changed).is_err(), "changed at {at}");
         }
-        assert!(matches!(read(&whole[..whole.len() - 1]), Err(Damage::Cut { .. })));
-        assert_eq!(read(&[&whole[..], b"x"].concat()).unwrap_err(), Damage::Changed);
-        assert_eq!(read(b"PK\x03\x04").unwrap_err(), Damage::Foreign);
-        assert_eq!(read(b"Ekiden snapshot 2\n").unwrap_err(), Damage::Format { format: "2".to_owned() });
+        assert!(matches!(read(&whole[..whole.len() - 1]), Err(SnapshotError::Truncated { .. })));
+        assert_eq!(read(&[&whole[..], b"x"].concat()).unwrap_err(), SnapshotError::Corrupt);
+        assert_eq!(read(b"PK\x03\x04").unwrap_err(), SnapshotError::NotASnapshot);
+        assert_eq!(read(b"Ekiden snapshot 2\n").unwrap_err(), SnapshotError::Format { format: "2".to_owned() });
     }
 
     #[test]
@@ -292,12 +292,12 @@ mod tests {
         fs::create_dir_all(&dir).unwrap();
         let file = dir.join("a.snapshot");
         fs::write(&file, "before").unwrap();
-        fs::write(dir.join(format!("{UNFINISHED}a.snapshot")), "half").unwrap();
-        keep(&file, b"now").unwrap();
+        fs::write(dir.join(format!("{TEMP_PREFIX}a.snapshot")), "half").unwrap();
+        write_atomically(&file, b"now").unwrap();
         assert_eq!(fs::read(&file).unwrap(), b"now");
         assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
         assert_eq!(fs::read_dir(&dir).unwrap().count(), 1);
-        assert!(keep(&dir.join("absent/a.snapshot"), b"now").is_err());
+        assert!(write_atomically(&dir.join("absent/a.snapshot"), b"now").is_err());
         fs::remove_dir_all(dir).unwrap();
     }
 }

@@ -15,19 +15,19 @@ use std::time::Duration;
 use wire::{v2, v3};
 
 /// Completion offers no names if the lookup takes longer.
-const PATIENCE: Duration = Duration::from_millis(300);
+const LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The variable that the scripts from `ekiden completions` set to request completions.
 pub(crate) const VARIABLE: &str = "COMPLETE";
 
 /// Handles a completion request and exits, or does nothing if there is none. Call it before printing anything.
 pub fn complete(program: fn() -> Command) {
-    CompleteEnv::with_factory(move || with_names(program(), &[])).var(VARIABLE).complete();
+    CompleteEnv::with_factory(move || with_completers(program(), &[])).var(VARIABLE).complete();
 }
 
 /// The kind of object that an argument names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Noun {
+enum ObjectKind {
     App,
     Pod,
     Group,
@@ -46,54 +46,54 @@ enum Noun {
 
 /// Attaches completers to the arguments. The kind of object is inferred from the command and argument names, so new
 /// commands that follow the naming convention get completion automatically.
-fn with_names(command: Command, verbs: &[String]) -> Command {
+fn with_completers(command: Command, verbs: &[String]) -> Command {
     // Modify all arguments at once, because modifying a single one moves it to the end.
-    let command = command.mut_args(|it| match noun(verbs, &it) {
+    let command = command.mut_args(|it| match object_kind(verbs, &it) {
         None => it,
-        Some(Noun::File) => it.value_hint(ValueHint::FilePath),
+        Some(ObjectKind::File) => it.value_hint(ValueHint::FilePath),
         Some(noun) => it.add(ArgValueCompleter::new(move |typed: &OsStr| candidates(noun, typed))),
     });
     let below: Vec<String> = command.get_subcommands().map(|it| it.get_name().to_owned()).collect();
     below.into_iter().fold(command, |command, name| {
         let verbs = [verbs, std::slice::from_ref(&name)].concat();
-        command.mut_subcommand(name, |it| with_names(it, &verbs))
+        command.mut_subcommand(name, |it| with_completers(it, &verbs))
     })
 }
 
-fn noun(verbs: &[String], arg: &Arg) -> Option<Noun> {
+fn object_kind(verbs: &[String], arg: &Arg) -> Option<ObjectKind> {
     let name = arg.get_id().as_str();
     match name {
-        "file" | "files" | "ca" => return Some(Noun::File),
-        "context" => return Some(Noun::Context),
-        "node" | "host" => return Some(Noun::Node),
-        "deployment" => return Some(Noun::Deployment),
-        "instances" if !arg.is_positional() => return Some(Noun::Task),
-        "app" => return Some(Noun::App),
+        "file" | "files" | "ca" => return Some(ObjectKind::File),
+        "context" => return Some(ObjectKind::Context),
+        "node" | "host" => return Some(ObjectKind::Node),
+        "deployment" => return Some(ObjectKind::Deployment),
+        "instances" if !arg.is_positional() => return Some(ObjectKind::Task),
+        "app" => return Some(ObjectKind::App),
         _ => {}
     }
     let is_name = matches!(name, "id" | "ids" | "name" | "names");
-    let verb = verbs.iter().find(|it| *it != "marathon")?;
-    match verb.as_str() {
+    let command = verbs.iter().find(|it| *it != "marathon")?;
+    match command.as_str() {
         _ if !is_name || !arg.is_positional() => None,
-        "app" | "job" | "run" => Some(Noun::App),
-        "pod" => Some(Noun::Pod),
-        "group" => Some(Noun::Group),
-        "deployment" => Some(Noun::Deployment),
-        "task" => Some(Noun::Task),
-        "node" => Some(Noun::Node),
-        "orphan" => Some(Noun::Orphan),
-        "env" => Some(Noun::Environment),
-        "preview" => Some(Noun::Preview),
-        "context" => Some(Noun::Context),
+        "app" | "job" | "run" => Some(ObjectKind::App),
+        "pod" => Some(ObjectKind::Pod),
+        "group" => Some(ObjectKind::Group),
+        "deployment" => Some(ObjectKind::Deployment),
+        "task" => Some(ObjectKind::Task),
+        "node" => Some(ObjectKind::Node),
+        "orphan" => Some(ObjectKind::Orphan),
+        "env" => Some(ObjectKind::Environment),
+        "preview" => Some(ObjectKind::Preview),
+        "context" => Some(ObjectKind::Context),
         "init" | "release" | "promote" => None,
-        _ => Some(Noun::Path),
+        _ => Some(ObjectKind::Path),
     }
 }
 
-fn candidates(noun: Noun, typed: &OsStr) -> Vec<CompletionCandidate> {
+fn candidates(noun: ObjectKind, typed: &OsStr) -> Vec<CompletionCandidate> {
     let typed = typed.to_string_lossy();
     let names = runtime().map(|it| {
-        let names = it.block_on(async { tokio::time::timeout(PATIENCE, names(noun)).await });
+        let names = it.block_on(async { tokio::time::timeout(LOOKUP_TIMEOUT, names(noun)).await });
         // A DNS lookup may still be in progress.
         it.shutdown_background();
         names
@@ -132,50 +132,53 @@ impl Group {
     }
 }
 
-async fn names(noun: Noun) -> Result<Vec<String>> {
-    let mut io = Io::of_process();
+async fn names(noun: ObjectKind) -> Result<Vec<String>> {
+    let mut io = Io::from_process();
     let global = global(std::env::args());
     let session = Session::new(&global, &mut io);
     let ids = |all: Vec<Named>| all.into_iter().map(|it| it.id).collect::<Vec<_>>();
     Ok(match noun {
-        Noun::App => {
-            let (list, _) = session.ask::<v2::AppList>(Request::get("/v2/apps")).await?;
+        ObjectKind::App => {
+            let (list, _) = session.request::<v2::AppList>(Request::get("/v2/apps")).await?;
             list.apps.into_iter().map(|it| it.app.id).collect()
         }
-        Noun::Pod => ids(session.ask(Request::get("/v2/pods")).await?.0),
-        Noun::Group => session.ask::<Group>(Request::get("/v2/groups").with("embed", "group.groups")).await?.0.ids(),
-        Noun::Path => {
-            let [apps, pods, groups] = [Noun::App, Noun::Pod, Noun::Group].map(|it| Box::pin(names(it)));
+        ObjectKind::Pod => ids(session.request(Request::get("/v2/pods")).await?.0),
+        ObjectKind::Group => {
+            session.request::<Group>(Request::get("/v2/groups").with("embed", "group.groups")).await?.0.ids()
+        }
+        ObjectKind::Path => {
+            let [apps, pods, groups] =
+                [ObjectKind::App, ObjectKind::Pod, ObjectKind::Group].map(|it| Box::pin(names(it)));
             let (apps, pods, groups) = tokio::try_join!(apps, pods, groups)?;
             [apps, pods, groups].concat()
         }
-        Noun::Deployment => {
-            let (list, _) = session.ask::<v3::DeploymentList>(Request::get("/v3/deployments")).await?;
+        ObjectKind::Deployment => {
+            let (list, _) = session.request::<v3::DeploymentList>(Request::get("/v3/deployments")).await?;
             // Active and recent deployments.
             list.deployments.into_iter().rev().take(20).map(|it| it.id).collect()
         }
-        Noun::Task => {
-            let (list, _) = session.ask::<v2::TaskList>(Request::get("/v2/tasks")).await?;
+        ObjectKind::Task => {
+            let (list, _) = session.request::<v2::TaskList>(Request::get("/v2/tasks")).await?;
             list.tasks.iter().map(|it| text::short_id(&it.id).to_owned()).collect()
         }
-        Noun::Node => {
-            let (list, _) = session.ask::<v3::NodeList>(Request::get("/v3/nodes")).await?;
+        ObjectKind::Node => {
+            let (list, _) = session.request::<v3::NodeList>(Request::get("/v3/nodes")).await?;
             list.nodes.into_iter().map(|it| it.name).collect()
         }
-        Noun::Orphan => {
-            let (list, _) = session.ask::<v3::OrphanList>(Request::get("/v3/orphans")).await?;
+        ObjectKind::Orphan => {
+            let (list, _) = session.request::<v3::OrphanList>(Request::get("/v3/orphans")).await?;
             list.orphans.into_iter().map(|it| it.id).collect()
         }
-        Noun::Environment => {
-            let (list, _) = session.ask::<v3::EnvironmentList>(Request::get("/v3/environments")).await?;
+        ObjectKind::Environment => {
+            let (list, _) = session.request::<v3::EnvironmentList>(Request::get("/v3/environments")).await?;
             list.environments.into_iter().map(|it| it.path).collect()
         }
-        Noun::Preview => {
-            let all = Box::pin(names(Noun::Environment)).await?;
+        ObjectKind::Preview => {
+            let all = Box::pin(names(ObjectKind::Environment)).await?;
             all.iter().filter_map(|it| it.strip_prefix("/previews/")).map(str::to_owned).collect()
         }
-        Noun::Context => Contexts::read(&session.contexts())?.contexts.into_keys().collect(),
-        Noun::File => Vec::new(),
+        ObjectKind::Context => Contexts::read(&session.contexts())?.contexts.into_keys().collect(),
+        ObjectKind::File => Vec::new(),
     })
 }
 
@@ -230,7 +233,7 @@ mod tests {
     #[test]
     fn every_name_argument_has_a_completer() {
         fn missing(command: &Command, verbs: &[String], found: &mut Vec<String>) {
-            for it in command.get_positionals().filter(|it| noun(verbs, it).is_none()) {
+            for it in command.get_positionals().filter(|it| object_kind(verbs, it).is_none()) {
                 found.push(format!("{} {}", verbs.join(" "), it.get_id()));
             }
             for it in command.get_subcommands().filter(|it| !it.is_hide_set()) {
@@ -238,7 +241,7 @@ mod tests {
             }
         }
         let mut found = Vec::new();
-        missing(&crate::grammar("ekiden"), &[], &mut found);
+        missing(&crate::client_cli("ekiden"), &[], &mut found);
         // Numbers, new names, assignments, shells, commands and images.
         let known = [
             "init id",

@@ -1,7 +1,7 @@
 //! Formats field-level differences between two definitions.
 
 use serde_json::{Map, Value};
-use wire::definition::BESIDE;
+use wire::definition::READ_ONLY_FIELDS;
 use wire::v3::FieldChange;
 
 /// Longer values are omitted.
@@ -45,7 +45,7 @@ fn plain(value: &Value) -> String {
 
 /// Returns an app's definition without status fields. It may be partial, as in a file.
 fn definition(app: &Value) -> Map<String, Value> {
-    let fields = app.as_object().into_iter().flatten().filter(|it| !BESIDE.contains(&it.0.as_str()));
+    let fields = app.as_object().into_iter().flatten().filter(|it| !READ_ONLY_FIELDS.contains(&it.0.as_str()));
     fields.map(|(name, it)| (name.clone(), it.clone())).collect()
 }
 

@@ -10,7 +10,7 @@ pub enum Kind {
     /// An unexpected error.
     Unexpected,
     /// `plan --detailed-exit-code` found changes.
-    Differs,
+    HasChanges,
     /// A deployment failed.
     Failed,
     /// The wait timed out. The deployment continues.
@@ -20,11 +20,11 @@ pub enum Kind {
     /// Another deployment locks the app, or it was modified concurrently.
     Locked,
     /// A performance regression exceeds the allowed threshold.
-    Slower,
+    Regression,
     /// No node can run the instances.
     CannotPlace,
     /// A deployment was cancelled or superseded.
-    Overtaken,
+    Superseded,
     /// The command line is invalid.
     Usage,
     /// An app definition is invalid.
@@ -42,7 +42,7 @@ pub enum Kind {
     /// The output pipe was closed, which is not a failure.
     ClosedPipe,
     /// A command in a container exited with this code and printed its own error.
-    Inside(u8),
+    ChildExit(u8),
 }
 
 impl Kind {
@@ -50,14 +50,14 @@ impl Kind {
     pub const ALL: [Self; 17] = [
         Self::ClosedPipe,
         Self::Unexpected,
-        Self::Differs,
+        Self::HasChanges,
         Self::Failed,
         Self::TimedOut,
         Self::RolledBack,
         Self::Locked,
-        Self::Slower,
+        Self::Regression,
         Self::CannotPlace,
-        Self::Overtaken,
+        Self::Superseded,
         Self::Usage,
         Self::Invalid,
         Self::NotFound,
@@ -68,25 +68,25 @@ impl Kind {
     ];
 
     /// Describes the exit code.
-    pub const fn meaning(self) -> &'static str {
+    pub const fn description(self) -> &'static str {
         match self {
             Self::ClosedPipe => "success, or nothing to change",
             Self::Unexpected => "unexpected error; for doctor, problems were found",
-            Self::Differs => "plan --detailed-exit-code: there are changes",
+            Self::HasChanges => "plan --detailed-exit-code: there are changes",
             Self::Failed => "the deployment failed; with --fail-fast, an instance failed",
             Self::TimedOut => "--timeout expired; the deployment continues",
             Self::RolledBack => "the deployment failed or was abandoned, and was rolled back",
             Self::Locked => "locked by another deployment, modified concurrently, or already exists",
-            Self::Slower => "perf: a regression exceeds the allowed threshold",
+            Self::Regression => "perf: a regression exceeds the allowed threshold",
             Self::CannotPlace => "no node can run the instances",
-            Self::Overtaken => "the deployment was cancelled or superseded",
+            Self::Superseded => "the deployment was cancelled or superseded",
             Self::Usage => "invalid command line",
             Self::Invalid => "invalid app file or definition",
             Self::NotFound => "not found",
             Self::Unreachable => "no server is reachable, or the cluster has no leader",
             Self::Temporary => "temporary failure; try again later",
             Self::Denied => "the token is missing, expired or revoked, or lacks permission",
-            Self::Inside(_) => "exec: the command's own exit code",
+            Self::ChildExit(_) => "exec: the command's own exit code",
             Self::Interrupted => "interrupted, or a prompt was declined; a running deployment continues",
         }
     }
@@ -96,14 +96,14 @@ impl Kind {
         match self {
             Self::ClosedPipe => 0,
             Self::Unexpected => 1,
-            Self::Differs => 2,
+            Self::HasChanges => 2,
             Self::Failed => 3,
             Self::TimedOut => 4,
             Self::RolledBack => 5,
             Self::Locked => 6,
-            Self::Slower => 7,
+            Self::Regression => 7,
             Self::CannotPlace => 8,
-            Self::Overtaken => 9,
+            Self::Superseded => 9,
             Self::Usage => 64,
             Self::Invalid => 65,
             Self::NotFound => 66,
@@ -111,7 +111,7 @@ impl Kind {
             Self::Temporary => 75,
             Self::Denied => 77,
             Self::Interrupted => 130,
-            Self::Inside(code) => code,
+            Self::ChildExit(code) => code,
         }
     }
 }
@@ -130,7 +130,7 @@ pub struct Error {
     /// The server's error code, such as `E0142`, for `ekiden explain`.
     pub code: Option<Box<str>>,
     /// The message.
-    pub what: Box<str>,
+    pub message: Box<str>,
     /// The location: a file position or a request.
     pub at: Option<Box<str>>,
     /// Additional lines of detail.
@@ -150,7 +150,7 @@ impl Error {
         Self {
             kind,
             code: None,
-            what: what.into().into(),
+            message: what.into().into(),
             at: None,
             details: Vec::new(),
             violations: Vec::new(),
@@ -178,7 +178,7 @@ impl Error {
         if self.kind != Kind::ClosedPipe {
             return self;
         }
-        Self::new(Kind::Inside(141), format!("the output pipe was closed; {consequence}"))
+        Self::new(Kind::ChildExit(141), format!("the output pipe was closed; {consequence}"))
     }
 
     /// Sets the hint.
@@ -192,7 +192,7 @@ impl fmt::Display for Error {
     /// Writes newline-terminated lines, with terminal control characters removed.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let code = self.code.as_ref().map(|it| format!(" {}", text::line(it))).unwrap_or_default();
-        writeln!(f, "error{code}: {}", text::block(&grouped(&self.what)))?;
+        writeln!(f, "error{code}: {}", text::block(&grouped(&self.message)))?;
         if let Some(at) = &self.at {
             writeln!(f, "  at: {}", text::line(at))?;
         }

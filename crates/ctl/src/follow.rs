@@ -4,12 +4,12 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::manifest::appfile::{SCHEDULE, is_job};
-use crate::progress::{Progress, Reasons};
+use crate::progress::{Progress, SeenReasons};
 use clap::Args;
 use std::time::Duration;
 use tokio::time::Instant;
 use wire::v2::{AppInfo, AppSingle, PodStatus, Queue, QueueItem};
-use wire::v3::{Change, Evidence, InstanceCounts};
+use wire::v3::{Change, FailureDiagnostics, InstanceCounts};
 
 /// Options for waiting for a deployment.
 #[derive(Clone, Debug, Default, Args)]
@@ -30,7 +30,7 @@ pub(crate) struct Wait {
 
 /// The outcome of watching a deployment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum WatchOutcome {
     Succeeded,
     Failed,
     /// Rolled back by the given deployment.
@@ -47,9 +47,9 @@ pub(crate) enum Verdict {
     InstanceFailed,
 }
 
-impl Verdict {
+impl WatchOutcome {
     /// Returns the value for machine-readable output.
-    pub(crate) const fn word(&self) -> &'static str {
+    pub(crate) const fn as_str(&self) -> &'static str {
         match self {
             Self::Succeeded => "succeeded",
             Self::Failed => "failed",
@@ -63,53 +63,53 @@ impl Verdict {
     }
 
     /// Returns whether the deployment is still running.
-    pub(crate) const fn goes_on(&self) -> bool {
+    pub(crate) const fn is_in_progress(&self) -> bool {
         matches!(self, Self::TimedOut | Self::CannotPlace | Self::InstanceFailed)
     }
 }
 
 /// The result of watching a deployment.
 #[derive(Clone, Debug)]
-pub(crate) struct End {
+pub(crate) struct WatchResult {
     pub(crate) deployment: String,
     /// The target version of its apps.
     pub(crate) version: String,
-    pub(crate) verdict: Verdict,
+    pub(crate) outcome: WatchOutcome,
     /// The affected apps and their final status, such as `is live  3/3 healthy`.
     pub(crate) apps: Vec<(String, String)>,
     /// What it was last waiting for.
     pub(crate) reasons: Vec<String>,
     /// Diagnostics of failed instances.
-    pub(crate) evidence: Vec<Evidence>,
+    pub(crate) evidence: Vec<FailureDiagnostics>,
     /// The time since the first poll.
-    pub(crate) took: Duration,
+    pub(crate) elapsed: Duration,
 }
 
 /// Extra polls of a failed deployment, to wait for its failure diagnostics. Agents collect them milliseconds after an
 /// instance exits.
-const EVIDENCE_LOOKS: u32 = 10;
+const DIAGNOSTICS_POLLS: u32 = 10;
 
 /// Watches deployments until all have finished or the timeout expires.
-pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &Wait) -> Result<Vec<End>> {
+pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &Wait) -> Result<Vec<WatchResult>> {
     let began_at = Instant::now();
     let began_ms = session.now_ms();
     let mut progress = Progress::new(session, wait.is_terse);
     let mut watched: Vec<Watched> = ids.into_iter().map(Watched::new).collect();
-    let mut look = session.pace().look;
-    let mut crashes = Reasons::default();
+    let mut look = session.intervals().poll;
+    let mut crashes = SeenReasons::default();
     loop {
-        session.set_following(watched.iter().filter(|it| it.verdict.is_none()).map(|it| it.id.clone()));
-        for it in watched.iter_mut().filter(|it| it.verdict.is_none()) {
-            it.look(session, wait).await?;
-            it.took = Duration::from_millis(session.now_ms().saturating_sub(began_ms));
+        session.set_following(watched.iter().filter(|it| it.outcome.is_none()).map(|it| it.id.clone()));
+        for it in watched.iter_mut().filter(|it| it.outcome.is_none()) {
+            it.poll(session, wait).await?;
+            it.elapsed = Duration::from_millis(session.now_ms().saturating_sub(began_ms));
         }
-        if watched.iter().all(|it| it.verdict.is_some()) {
+        if watched.iter().all(|it| it.outcome.is_some()) {
             break;
         }
         let left = wait.timeout.saturating_sub(began_at.elapsed());
         if left.is_zero() {
             let queue = queue(session).await;
-            watched.iter_mut().filter(|it| it.verdict.is_none()).for_each(|it| it.give_up(&queue));
+            watched.iter_mut().filter(|it| it.outcome.is_none()).for_each(|it| it.time_out(&queue));
             break;
         }
         if !wait.fail_fast {
@@ -117,7 +117,7 @@ pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &W
         }
         show(session, &mut progress, &watched);
         tokio::time::sleep(look.min(left)).await;
-        look = (look + session.pace().look / 16).min(session.pace().look * 6);
+        look = (look + session.intervals().poll / 16).min(session.intervals().poll * 6);
     }
     // In line-by-line output, print the final state too.
     if !session.draws_in_place() {
@@ -129,20 +129,20 @@ pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &W
 }
 
 fn show(session: &mut Session<'_>, progress: &mut Progress, watched: &[Watched]) {
-    let apps: Vec<&AppSeen> = watched.iter().flat_map(|it| &it.apps).collect();
-    let line = |it: &&AppSeen| if apps.len() == 1 { it.count.clone() } else { format!("{}  {}", it.id, it.count) };
+    let apps: Vec<&AppProgress> = watched.iter().flat_map(|it| &it.apps).collect();
+    let line = |it: &&AppProgress| if apps.len() == 1 { it.count.clone() } else { format!("{}  {}", it.id, it.count) };
     let lines: Vec<String> = apps.iter().filter(|it| !it.count.is_empty()).map(line).collect();
-    let reasons: Vec<String> = watched.iter().flat_map(|it| it.reasons.iter().chain(&it.silent)).cloned().collect();
+    let reasons: Vec<String> = watched.iter().flat_map(|it| it.reasons.iter().chain(&it.poll_error)).cloned().collect();
     progress.show(session, &lines, &reasons);
 }
 
 /// Prints how instances failed, once for each app and cause, while their deployment keeps trying.
-fn show_crashes(session: &mut Session<'_>, progress: &mut Progress, watched: &[Watched], printed: &mut Reasons) {
-    let running = watched.iter().filter(|it| it.is_running && it.verdict.is_none());
-    for crash in running.flat_map(|it| &it.evidence).filter(|it| is_told(it)) {
-        if !printed.new_among(&[format!("{} {}", crash.app, crash.message)]).is_empty() {
+fn show_crashes(session: &mut Session<'_>, progress: &mut Progress, watched: &[Watched], printed: &mut SeenReasons) {
+    let running = watched.iter().filter(|it| it.is_running && it.outcome.is_none());
+    for crash in running.flat_map(|it| &it.evidence).filter(|it| has_details(it)) {
+        if !printed.filter_new(&[format!("{} {}", crash.app, crash.message)]).is_empty() {
             progress.clear(session);
-            for line in evidence_lines(crash) {
+            for line in failure_lines(crash) {
                 session.note(&line);
             }
         }
@@ -150,28 +150,28 @@ fn show_crashes(session: &mut Session<'_>, progress: &mut Progress, watched: &[W
 }
 
 async fn queue(session: &Session<'_>) -> Queue {
-    session.ask::<Queue>(Request::get("/v2/queue")).await.map_or_else(|_| Queue::default(), |it| it.0)
+    session.request::<Queue>(Request::get("/v2/queue")).await.map_or_else(|_| Queue::default(), |it| it.0)
 }
 
 /// A deployment being watched.
 struct Watched {
     id: String,
     version: String,
-    apps: Vec<AppSeen>,
+    apps: Vec<AppProgress>,
     reasons: Vec<String>,
     /// The error of the last poll, if it failed.
-    silent: Option<String>,
-    verdict: Option<Verdict>,
+    poll_error: Option<String>,
+    outcome: Option<WatchOutcome>,
     /// Whether the server last reported the deployment as in progress.
     is_running: bool,
-    evidence: Vec<Evidence>,
+    evidence: Vec<FailureDiagnostics>,
     /// The remaining extra polls for diagnostics.
-    looks_left: u32,
-    took: Duration,
+    polls_left: u32,
+    elapsed: Duration,
 }
 
 /// The last observed state of an app in a watched deployment.
-struct AppSeen {
+struct AppProgress {
     id: String,
     /// For example, `2/3 healthy`.
     count: String,
@@ -183,28 +183,30 @@ struct AppSeen {
 
 impl Watched {
     fn new(id: String) -> Self {
-        let (version, silent, verdict) = (String::new(), None, None);
+        let (version, poll_error, outcome) = (String::new(), None, None);
         let (apps, reasons, evidence) = (Vec::new(), Vec::new(), Vec::new());
-        let (looks_left, took) = (EVIDENCE_LOOKS, Duration::ZERO);
-        Self { id, version, apps, reasons, silent, verdict, is_running: true, evidence, looks_left, took }
+        let (polls_left, elapsed) = (DIAGNOSTICS_POLLS, Duration::ZERO);
+        Self { id, version, apps, reasons, poll_error, outcome, is_running: true, evidence, polls_left, elapsed }
     }
 
     /// Polls the deployment. Temporary failures, such as during a leader election, are retried on the next poll.
-    async fn look(&mut self, session: &Session<'_>, wait: &Wait) -> Result<()> {
-        match self.try_look(session, wait).await {
-            Ok(()) => self.silent = None,
-            Err(err) if matches!(err.kind, Kind::Unreachable | Kind::Temporary) => self.silent = Some(err.what.into()),
+    async fn poll(&mut self, session: &Session<'_>, wait: &Wait) -> Result<()> {
+        match self.try_poll(session, wait).await {
+            Ok(()) => self.poll_error = None,
+            Err(err) if matches!(err.kind, Kind::Unreachable | Kind::Temporary) => {
+                self.poll_error = Some(err.message.into())
+            }
             Err(err) => return Err(err),
         }
         Ok(())
     }
 
-    async fn try_look(&mut self, session: &Session<'_>, wait: &Wait) -> Result<()> {
+    async fn try_poll(&mut self, session: &Session<'_>, wait: &Wait) -> Result<()> {
         let request = Request::get(format!("/v3/deployments/{}", self.id));
-        let (seen, _) = session.ask::<wire::v3::Deployment>(request).await.map_err(unknown)?;
+        let (seen, _) = session.request::<wire::v3::Deployment>(request).await.map_err(add_not_found_hint)?;
         let mut apps = Vec::new();
         for change in &seen.changes {
-            apps.push(look_at_app(session, change, &seen.version).await?);
+            apps.push(poll_app(session, change, &seen.version).await?);
         }
         self.reasons = match &apps[..] {
             // With a single app, its name is redundant.
@@ -215,24 +217,24 @@ impl Watched {
         self.version = seen.version;
         self.evidence = seen.evidence;
         self.is_running = seen.status == "running";
-        self.verdict = verdict(&seen.status, seen.by);
-        if wait.fail_fast && self.verdict.is_none() {
+        self.outcome = verdict(&seen.status, seen.by);
+        if wait.fail_fast && self.outcome.is_none() {
             if self.apps.iter().any(|it| it.failure.is_some()) {
-                self.verdict = Some(Verdict::InstanceFailed);
+                self.outcome = Some(WatchOutcome::InstanceFailed);
             } else if self.cannot_place(&queue(session).await) {
-                self.verdict = Some(Verdict::CannotPlace);
+                self.outcome = Some(WatchOutcome::CannotPlace);
             }
         }
-        let has_failed = seen.status == "failed" || self.verdict == Some(Verdict::InstanceFailed);
-        if has_failed && !self.evidence.iter().any(is_told) && self.looks_left > 0 {
-            self.looks_left -= 1;
-            self.verdict = None;
+        let has_failed = seen.status == "failed" || self.outcome == Some(WatchOutcome::InstanceFailed);
+        if has_failed && !self.evidence.iter().any(has_details) && self.polls_left > 0 {
+            self.polls_left -= 1;
+            self.outcome = None;
         }
         Ok(())
     }
 
-    fn give_up(&mut self, queue: &Queue) {
-        self.verdict = Some(if self.cannot_place(queue) { Verdict::CannotPlace } else { Verdict::TimedOut });
+    fn time_out(&mut self, queue: &Queue) {
+        self.outcome = Some(if self.cannot_place(queue) { WatchOutcome::CannotPlace } else { WatchOutcome::TimedOut });
     }
 
     /// Returns whether an app is waiting only for a node that can run it.
@@ -241,19 +243,27 @@ impl Watched {
         ours.filter(|it| it.delay.overdue).any(declines_everywhere)
     }
 
-    fn end(self) -> End {
-        let verdict = self.verdict.unwrap_or(Verdict::TimedOut);
+    fn end(self) -> WatchResult {
+        let outcome = self.outcome.unwrap_or(WatchOutcome::TimedOut);
         let failures = self.apps.iter().filter_map(|it| it.failure.clone());
-        let failures = failures.filter(|_| self.reasons.is_empty() && verdict.goes_on());
-        let reasons = self.reasons.iter().cloned().chain(failures).chain(self.silent).collect();
+        let failures = failures.filter(|_| self.reasons.is_empty() && outcome.is_in_progress());
+        let reasons = self.reasons.iter().cloned().chain(failures).chain(self.poll_error).collect();
         let apps = self.apps.into_iter().map(|it| {
-            let done = if verdict == Verdict::Succeeded { it.done } else { "" };
+            let done = if outcome == WatchOutcome::Succeeded { it.done } else { "" };
             let gap = if done.is_empty() || it.count.is_empty() { "" } else { "  " };
             (it.id, format!("{done}{gap}{}", it.count))
         });
         let apps = apps.collect();
-        let evidence = if verdict == Verdict::Succeeded { Vec::new() } else { self.evidence };
-        End { deployment: self.id, version: self.version, verdict, apps, reasons, evidence, took: self.took }
+        let evidence = if outcome == WatchOutcome::Succeeded { Vec::new() } else { self.evidence };
+        WatchResult {
+            deployment: self.id,
+            version: self.version,
+            outcome,
+            apps,
+            reasons,
+            evidence,
+            elapsed: self.elapsed,
+        }
     }
 }
 
@@ -262,46 +272,46 @@ fn without_name(sentence: &str, app: &str) -> String {
     rest.unwrap_or(sentence).to_owned()
 }
 
-fn unknown(err: Error) -> Error {
+fn add_not_found_hint(err: Error) -> Error {
     if err.kind == Kind::NotFound { err.hint("list deployments with `ekiden deployment list --all`") } else { err }
 }
 
 /// Returns whether any details of the failure are available.
-fn is_told(it: &Evidence) -> bool {
+fn has_details(it: &FailureDiagnostics) -> bool {
     !it.lines.is_empty() || it.exit_code.is_some() || it.missing.is_some()
 }
 
 /// Maps a status to an outcome, or `None` while the deployment is running.
-fn verdict(status: &str, by: Option<String>) -> Option<Verdict> {
+fn verdict(status: &str, by: Option<String>) -> Option<WatchOutcome> {
     Some(match status {
         "running" => return None,
-        "succeeded" => Verdict::Succeeded,
-        "rolled-back" => Verdict::RolledBack(by),
-        "failed" if by.is_some() => Verdict::RolledBack(by),
-        "superseded" => Verdict::Superseded(by),
-        "cancelled" => Verdict::Cancelled,
-        _ => Verdict::Failed,
+        "succeeded" => WatchOutcome::Succeeded,
+        "rolled-back" => WatchOutcome::RolledBack(by),
+        "failed" if by.is_some() => WatchOutcome::RolledBack(by),
+        "superseded" => WatchOutcome::Superseded(by),
+        "cancelled" => WatchOutcome::Cancelled,
+        _ => WatchOutcome::Failed,
     })
 }
 
-async fn look_at_app(session: &Session<'_>, change: &Change, version: &str) -> Result<AppSeen> {
-    let found = session.ask_if_there::<AppSingle>(Request::get(format!("/v2/apps{}", change.app))).await?;
+async fn poll_app(session: &Session<'_>, change: &Change, version: &str) -> Result<AppProgress> {
+    let found = session.request_optional::<AppSingle>(Request::get(format!("/v2/apps{}", change.app))).await?;
     let id = change.app.clone();
     let removes = change.to.is_none();
     if found.is_none()
         && !removes
-        && let Some(seen) = look_at_pod(session, change, version).await?
+        && let Some(seen) = poll_pod(session, change, version).await?
     {
         return Ok(seen);
     }
     let Some((single, _)) = found else {
         let done = if removes { "is removed" } else { "is gone" };
-        return Ok(AppSeen { id, count: String::new(), done, failure: None });
+        return Ok(AppProgress { id, count: String::new(), done, failure: None });
     };
     let info = single.app;
     if removes {
         let n = change.instances.map_or(info.tasks_running, |it| it.new_running + it.old);
-        return Ok(AppSeen { id, count: format!("{n} still running"), done: "is removed", failure: None });
+        return Ok(AppProgress { id, count: format!("{n} still running"), done: "is removed", failure: None });
     }
     let failure = info.last_task_failure.as_ref().filter(|it| it.timestamp.as_str() >= version);
     let failure =
@@ -314,15 +324,15 @@ async fn look_at_app(session: &Session<'_>, change: &Change, version: &str) -> R
         _ => "is live",
     };
     if is_job(labels) && change.instances.is_none_or(|it| it.wanted == 0) {
-        return Ok(AppSeen { id, count: String::new(), done, failure });
+        return Ok(AppProgress { id, count: String::new(), done, failure });
     }
-    Ok(AppSeen { id, count: count(&info, change.instances), done, failure })
+    Ok(AppProgress { id, count: count(&info, change.instances), done, failure })
 }
 
 /// Polls a pod's status.
-async fn look_at_pod(session: &Session<'_>, change: &Change, version: &str) -> Result<Option<AppSeen>> {
+async fn poll_pod(session: &Session<'_>, change: &Change, version: &str) -> Result<Option<AppProgress>> {
     let request = Request::get(format!("/v2/pods{}::status", change.app));
-    let Some((pod, _)) = session.ask_if_there::<PodStatus>(request).await? else { return Ok(None) };
+    let Some((pod, _)) = session.request_optional::<PodStatus>(request).await? else { return Ok(None) };
     let wanted = pod.spec.scaling.instances;
     let stable = pod.instances.iter().filter(|it| it.status == "STABLE").count() as u32;
     let has_checks = pod.spec.containers.iter().any(|it| it.health_check.is_some());
@@ -330,7 +340,7 @@ async fn look_at_pod(session: &Session<'_>, change: &Change, version: &str) -> R
     let failure = failures.filter_map(|it| it.message.as_ref()).next_back().map(|it| format!("last failure: {it}"));
     let done = if wanted == 0 { "is stopped" } else { "is live" };
     let count = counted(has_checks, change.instances, (stable, wanted));
-    Ok(Some(AppSeen { id: change.app.clone(), count, done, failure }))
+    Ok(Some(AppProgress { id: change.app.clone(), count, done, failure }))
 }
 
 /// Formats `2/3 healthy` and the number of old instances. During a replacement, only new instances count as healthy.
@@ -355,7 +365,7 @@ pub(crate) fn declines_everywhere(item: &QueueItem) -> bool {
 }
 
 /// Formats an instance's failure and its last log lines.
-pub(crate) fn evidence_lines(it: &Evidence) -> Vec<String> {
+pub(crate) fn failure_lines(it: &FailureDiagnostics) -> Vec<String> {
     let mut lines = vec![format!("last failure of {} on {}: {}", it.app, it.node, it.message)];
     let mut facts = Vec::new();
     facts.extend(it.container.as_ref().map(|it| format!("container {it}")));
@@ -374,12 +384,12 @@ pub(crate) fn evidence_lines(it: &Evidence) -> Vec<String> {
     if !it.lines.is_empty() {
         let (n, all) = (it.lines.len(), it.lines.len() + it.more_lines as usize);
         lines.push(format!("  last lines of {} ({n} of {all}):", it.task));
-        lines.extend(it.lines.iter().map(|it| format!("    {}  {}", clock_of(&it.at), it.text)));
+        lines.extend(it.lines.iter().map(|it| format!("    {}  {}", time_of_day(&it.at), it.text)));
     }
     lines
 }
 
 /// Returns the time of day of a timestamp: `2026-11-28T06:12:01.123456789Z` gives `06:12:01`.
-fn clock_of(at: &str) -> &str {
+fn time_of_day(at: &str) -> &str {
     at.split_once('T').and_then(|(_, it)| it.get(..8)).unwrap_or(at)
 }

@@ -2,7 +2,7 @@
 //!
 //! | Item | Purpose |
 //! |---|---|
-//! | [`Verb`] | the list of commands |
+//! | [`CliCommand`] | the list of commands |
 //! | `commands/*` | one file per command |
 //! | `session` | shared state: the API client, the streams and the output format |
 //! | `follow`, `progress` | watching a deployment until it finishes |
@@ -11,8 +11,9 @@
 //! Data goes to stdout, and progress and hints go to stderr. Commands access the streams, terminal, clock and signals
 //! through [`Io`], so that tests see exactly what a user sees.
 
-mod changes;
+mod changelog;
 mod client;
+mod commands;
 mod complete;
 mod diff;
 pub mod error;
@@ -21,7 +22,6 @@ mod manifest;
 mod output;
 mod progress;
 mod text;
-mod verbs;
 
 use clap::{Args as _, ValueEnum};
 use http_client::tls::Fingerprint;
@@ -30,10 +30,10 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::time::Duration;
 
+pub use commands::CliCommand;
 pub use complete::complete;
 pub use output::Output;
-pub use output::io::{Io, Pace, Variables};
-pub use verbs::Verb;
+pub use output::io::{Io, PollIntervals, Variables};
 pub use wire::time::parse_duration;
 
 use client::session::Session;
@@ -59,7 +59,7 @@ pub struct Global {
     #[arg(long, global = true, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
     /// The output format
-    #[arg(short, long, global = true, value_parser = output::Forms, default_value = "table", value_name = "FORMAT")]
+    #[arg(short, long, global = true, value_parser = output::OutputParser, default_value = "table", value_name = "FORMAT")]
     pub output: Output,
     /// Same as `-o json`, as in the DC/OS CLI
     #[arg(long, global = true, hide = true)]
@@ -106,7 +106,7 @@ pub struct Args {
     /// The global options.
     pub global: Global,
     /// The command to run.
-    pub verb: Verb,
+    pub verb: CliCommand,
 }
 
 /// Runs a command and returns the process exit code.
@@ -115,9 +115,9 @@ pub struct Args {
 pub async fn run(args: Args, program: &clap::Command, io: &mut Io) -> u8 {
     let mut session = Session::new(&args.global, io);
     let mut interrupted: Pin<Box<dyn Future<Output = ()>>> =
-        if args.verb.minds_interruption() { Box::pin(pending()) } else { session.interrupted() };
+        if args.verb.handles_interruption() { Box::pin(pending()) } else { session.interrupted() };
     let done = tokio::select! {
-        done = verbs::run(&args.verb, program, &mut session) => done,
+        done = commands::run(&args.verb, program, &mut session) => done,
         () = &mut interrupted => Err(session.interruption()),
     };
     match done {
@@ -127,7 +127,7 @@ pub async fn run(args: Args, program: &clap::Command, io: &mut Io) -> u8 {
 }
 
 fn report(err: &error::Error, io: &mut Io) -> u8 {
-    if !matches!(err.kind, Kind::ClosedPipe | Kind::Differs) && !err.what.is_empty() {
+    if !matches!(err.kind, Kind::ClosedPipe | Kind::HasChanges) && !err.message.is_empty() {
         // If stderr is closed too, the exit code still reports the error.
         let _ = write!(io.stderr, "{err}");
         let _ = io.stderr.flush();
@@ -136,7 +136,7 @@ fn report(err: &error::Error, io: &mut Io) -> u8 {
 }
 
 /// Returns a command line with only the client commands, for standalone clients and tests.
-pub fn grammar(name: &'static str) -> clap::Command {
+pub fn client_cli(name: &'static str) -> clap::Command {
     let command = clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
-    <Verb as clap::Subcommand>::augment_subcommands(Global::augment_args(command))
+    <CliCommand as clap::Subcommand>::augment_subcommands(Global::augment_args(command))
 }

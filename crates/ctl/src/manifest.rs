@@ -2,6 +2,6 @@
 
 pub(crate) mod appfile;
 pub(crate) mod compose;
+pub(crate) mod deploy_request;
 pub(crate) mod file;
-pub(crate) mod order;
 pub(crate) mod template;

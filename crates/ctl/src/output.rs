@@ -6,7 +6,7 @@ pub(crate) mod terminal;
 
 use crate::error::{Error, Kind, Result};
 use clap::builder::{PossibleValue, TypedValueParser};
-use perf::report::Form;
+use perf::report::ReportFormat;
 use serde_json::Value;
 use serde_json_path::JsonPath;
 
@@ -29,11 +29,11 @@ pub enum Output {
     /// The matches of a path in the JSON, one per line.
     Path(JsonPath),
     /// A report format of `ekiden perf`.
-    Report(Form),
+    Report(ReportFormat),
 }
 
 /// The values of `--output`, with their help text.
-const WORDS: [(&str, &str); 7] = [
+const FORMATS: [(&str, &str); 7] = [
     ("table", "A human-readable table"),
     ("wide", "A table with full IDs and extra columns"),
     ("json", "The server's response as JSON"),
@@ -54,15 +54,17 @@ impl Output {
             "name" => Self::Name,
             "csv" => Self::Csv,
             _ => {
-                let words: Vec<&str> = WORDS.iter().map(|it| it.0).collect();
+                let words: Vec<&str> = FORMATS.iter().map(|it| it.0).collect();
                 let path = typed.strip_prefix("jsonpath=");
-                Self::Path(path_of(path.ok_or_else(|| format!("`{typed}` is not one of {}…", words.join(", ")))?)?)
+                Self::Path(parse_json_path(
+                    path.ok_or_else(|| format!("`{typed}` is not one of {}…", words.join(", ")))?,
+                )?)
             }
         })
     }
 
     /// Returns whether the format is for humans, which also prints the text around a table.
-    pub(crate) const fn is_for_people(&self) -> bool {
+    pub(crate) const fn is_human_readable(&self) -> bool {
         matches!(self, Self::Table | Self::Wide)
     }
 
@@ -77,26 +79,26 @@ impl Output {
     }
 
     /// Formats a complete response.
-    pub(crate) fn whole(&self, value: &Value) -> Result<String> {
+    pub(crate) fn format_document(&self, value: &Value) -> Result<String> {
         Ok(match self {
             Self::Yaml => yaml(value)?,
-            Self::Path(path) => found(path, value),
+            Self::Path(path) => format_matches(path, value),
             _ => format!("{value:#}\n"),
         })
     }
 
     /// Formats one item of a stream.
-    pub(crate) fn one(&self, value: &Value) -> Result<String> {
+    pub(crate) fn format_item(&self, value: &Value) -> Result<String> {
         Ok(match self {
             Self::Yaml => format!("---\n{}", yaml(value)?),
-            Self::Path(path) => found(path, value),
+            Self::Path(path) => format_matches(path, value),
             _ => format!("{value}\n"),
         })
     }
 }
 
 /// Parses `$[*].id`, or the `kubectl` forms `{[*].id}` and `{.id}`.
-fn path_of(typed: &str) -> Result<JsonPath, String> {
+fn parse_json_path(typed: &str) -> Result<JsonPath, String> {
     let inner = typed.strip_prefix('{').and_then(|it| it.strip_suffix('}')).unwrap_or(typed);
     let whole = match inner.chars().next() {
         Some('$') => inner.to_owned(),
@@ -108,7 +110,7 @@ fn path_of(typed: &str) -> Result<JsonPath, String> {
 }
 
 /// Formats the matches of a path: strings unquoted, and other values as JSON.
-fn found(path: &JsonPath, value: &Value) -> String {
+fn format_matches(path: &JsonPath, value: &Value) -> String {
     let line = |it: &Value| it.as_str().map_or_else(|| it.to_string(), |it| crate::text::line(it).into_owned()) + "\n";
     path.query(value).all().into_iter().map(line).collect()
 }
@@ -135,9 +137,9 @@ fn is_formula(value: &str) -> bool {
 
 /// Parses `--output` and lists its values for completion.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Forms;
+pub(crate) struct OutputParser;
 
-impl TypedValueParser for Forms {
+impl TypedValueParser for OutputParser {
     type Value = Output;
 
     fn parse_ref(
@@ -150,7 +152,7 @@ impl TypedValueParser for Forms {
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        Some(Box::new(WORDS.iter().map(|(word, what)| PossibleValue::new(*word).help(*what))))
+        Some(Box::new(FORMATS.iter().map(|(word, what)| PossibleValue::new(*word).help(*what))))
     }
 }
 
@@ -169,7 +171,7 @@ mod tests {
             ("jsonpath=$[0]", "{\"id\":\"/a\",\"n\":1}\n"),
             ("jsonpath=nothing", ""),
         ] {
-            assert_eq!(Output::parse(typed).unwrap().whole(&value).unwrap(), expect, "{typed}");
+            assert_eq!(Output::parse(typed).unwrap().format_document(&value).unwrap(), expect, "{typed}");
         }
         assert!(Output::parse("jsonpath=$[").unwrap_err().contains("is not a valid JSONPath"));
         assert!(Output::parse("xml").unwrap_err().contains("is not one of table, wide"));

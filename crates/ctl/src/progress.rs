@@ -12,7 +12,7 @@ const WIDTH: usize = 79;
 
 /// In line mode, reasons are printed only after this many initial poll intervals without a change. Most waits end
 /// sooner.
-const PATIENCE_LOOKS: u32 = 30;
+const REASON_DELAY_POLLS: u32 = 30;
 
 /// The state of the progress display.
 #[derive(Debug)]
@@ -23,9 +23,9 @@ pub(crate) struct Progress {
     drawn: usize,
     /// The lines that have been printed.
     lines: BTreeSet<String>,
-    reasons: Reasons,
+    reasons: SeenReasons,
     changed_at: Instant,
-    said_at: Instant,
+    printed_at: Instant,
     began_ms: u64,
 }
 
@@ -37,9 +37,9 @@ impl Progress {
             is_terse,
             drawn: 0,
             lines: BTreeSet::new(),
-            reasons: Reasons::default(),
+            reasons: SeenReasons::default(),
             changed_at: now,
-            said_at: now,
+            printed_at: now,
             began_ms: session.now_ms(),
         }
     }
@@ -52,7 +52,7 @@ impl Progress {
         if self.in_place {
             self.draw(session, lines, reasons);
         } else {
-            self.say(session, lines, reasons);
+            self.print_lines(session, lines, reasons);
         }
     }
 
@@ -70,7 +70,7 @@ impl Progress {
         let all: Vec<String> = lines.iter().map(|it| format!("{it}  ({waited})")).chain(reasons).collect();
         let up = if self.drawn > 0 { format!("\x1b[{}A\r", self.drawn) } else { String::new() };
         let lines: Vec<String> =
-            all.iter().map(|it| format!("\x1b[2K{}\n", text::cut(&text::line(it), WIDTH))).collect();
+            all.iter().map(|it| format!("\x1b[2K{}\n", text::truncate(&text::line(it), WIDTH))).collect();
         session.draw(&format!("{up}{}\x1b[J", lines.concat()));
         self.drawn = all.len();
     }
@@ -79,7 +79,7 @@ impl Progress {
         text::duration(Duration::from_millis(session.now_ms().saturating_sub(self.began_ms)))
     }
 
-    fn say(&mut self, session: &mut Session<'_>, lines: &[String], reasons: &[String]) {
+    fn print_lines(&mut self, session: &mut Session<'_>, lines: &[String], reasons: &[String]) {
         let clock = text::clock(session.now_ms());
         // Counts go up and down while instances crash; the heartbeat shows the current one.
         let new: Vec<&String> = lines.iter().filter(|it| self.lines.insert((*it).clone())).collect();
@@ -88,30 +88,30 @@ impl Progress {
                 session.note(&format!("{clock}  {it}"));
             }
             self.changed_at = Instant::now();
-            self.said_at = self.changed_at;
+            self.printed_at = self.changed_at;
             return;
         }
-        if self.changed_at.elapsed() >= session.pace().look * PATIENCE_LOOKS {
-            for it in self.reasons.new_among(reasons) {
+        if self.changed_at.elapsed() >= session.intervals().poll * REASON_DELAY_POLLS {
+            for it in self.reasons.filter_new(reasons) {
                 session.note(&format!("{clock}  waiting: {it}"));
-                self.said_at = Instant::now();
+                self.printed_at = Instant::now();
             }
         }
-        if self.said_at.elapsed() >= session.pace().heartbeat {
+        if self.printed_at.elapsed() >= session.intervals().heartbeat {
             let waited = self.waited(session);
             session.note(&format!("{clock}  still {}  ({waited})", lines.join("; ")));
-            self.said_at = Instant::now();
+            self.printed_at = Instant::now();
         }
     }
 }
 
 /// The reasons for a wait that have been printed.
 #[derive(Debug, Default)]
-pub(crate) struct Reasons(BTreeSet<String>);
+pub(crate) struct SeenReasons(BTreeSet<String>);
 
-impl Reasons {
+impl SeenReasons {
     /// Returns the reasons that have not been printed yet. Reasons that differ only in their numbers count as the same.
-    pub(crate) fn new_among<'a>(&mut self, reasons: &'a [String]) -> Vec<&'a String> {
+    pub(crate) fn filter_new<'a>(&mut self, reasons: &'a [String]) -> Vec<&'a String> {
         reasons.iter().filter(|it| self.0.insert(pattern(it))).collect()
     }
 }
@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn each_reason_is_printed_once() {
-        let mut printed = Reasons::default();
+        let mut printed = SeenReasons::default();
         for (reason, is_new) in [
             ("/web1: delayed for 12 s more", true),
             ("/web1: are starting", true),
@@ -142,7 +142,7 @@ mod tests {
             ("cannot start 00e1-af3c", true),
             ("cannot start 00e1-bd70", false),
         ] {
-            assert_eq!(printed.new_among(&[reason.to_owned()]).len(), usize::from(is_new), "{reason}");
+            assert_eq!(printed.filter_new(&[reason.to_owned()]).len(), usize::from(is_new), "{reason}");
         }
     }
 }

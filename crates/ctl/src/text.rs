@@ -9,15 +9,15 @@ use std::time::Duration;
 /// Sanitizes text for one terminal line. Control characters (C0, C1, escapes, line breaks) and bidirectional marks are
 /// escaped, as in `\u{1b}`.
 pub(crate) fn line(text: &str) -> Cow<'_, str> {
-    harmless(text, steers)
+    escape_chars(text, is_unsafe_char)
 }
 
 /// Like `line`, but keeps line breaks.
 pub(crate) fn block(text: &str) -> Cow<'_, str> {
-    harmless(text, |it| it != '\n' && steers(it))
+    escape_chars(text, |it| it != '\n' && is_unsafe_char(it))
 }
 
-fn harmless(text: &str, steers: impl Fn(char) -> bool) -> Cow<'_, str> {
+fn escape_chars(text: &str, steers: impl Fn(char) -> bool) -> Cow<'_, str> {
     if !text.contains(&steers) {
         return Cow::Borrowed(text);
     }
@@ -32,7 +32,7 @@ fn harmless(text: &str, steers: impl Fn(char) -> bool) -> Cow<'_, str> {
     Cow::Owned(harmless)
 }
 
-fn steers(it: char) -> bool {
+fn is_unsafe_char(it: char) -> bool {
     let direction =
         matches!(it, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let line = matches!(it, '\u{2028}' | '\u{2029}' | '\u{feff}');
@@ -55,7 +55,7 @@ pub(crate) fn shell_path(path: &str) -> String {
 }
 
 /// Truncates a line to `width` characters, ending with an ellipsis.
-pub(crate) fn cut(line: &str, width: usize) -> String {
+pub(crate) fn truncate(line: &str, width: usize) -> String {
     match line.char_indices().nth(width) {
         None => line.to_owned(),
         Some(_) => line.chars().take(width - 1).chain(['…']).collect(),
@@ -146,12 +146,12 @@ pub(crate) fn app_id(typed: &str) -> String {
 }
 
 /// The characters to percent-encode in a path or query. Slashes and colons, which IDs contain, are safe there.
-const PLAIN: &AsciiSet =
+const URL_ESCAPES: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/').remove(b':');
 
 /// Percent-encodes text for a URL path or query.
 pub(crate) fn percent(text: &str) -> String {
-    utf8_percent_encode(text, PLAIN).to_string()
+    utf8_percent_encode(text, URL_ESCAPES).to_string()
 }
 
 #[cfg(test)]
@@ -183,9 +183,9 @@ mod tests {
 
     #[test]
     fn truncates_with_ellipsis() {
-        assert_eq!(cut("short", 79), "short");
-        assert_eq!(cut(&"x".repeat(79), 79), "x".repeat(79));
-        assert_eq!(cut(&"x".repeat(80), 79), "x".repeat(78) + "…");
+        assert_eq!(truncate("short", 79), "short");
+        assert_eq!(truncate(&"x".repeat(79), 79), "x".repeat(79));
+        assert_eq!(truncate(&"x".repeat(80), 79), "x".repeat(78) + "…");
     }
 
     #[test]

@@ -3,8 +3,8 @@
 //! It does not depend on Ekiden and links statically, so its image needs no base image. Each connection gets its own
 //! thread and carries one request.
 
+mod faults;
 mod request;
-mod trouble;
 
 use std::env;
 use std::io::{self, BufReader, Write};
@@ -18,8 +18,8 @@ use std::time::{Duration, Instant};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
+use crate::faults::Faults;
 use crate::request::Request;
-use crate::trouble::Trouble;
 
 const USAGE: &str = "\
 usage: demo-app [--port N] [--never-healthy] [--exit-after-ms N] [--ignore-term]
@@ -42,7 +42,7 @@ usage: demo-app [--port N] [--never-healthy] [--exit-after-ms N] [--ignore-term]
 ";
 
 /// How long shutdown waits for in-flight requests.
-const DRAIN: Duration = Duration::from_secs(5);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Read and write timeout for client connections.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -79,9 +79,9 @@ fn run(args: &Args) -> io::Result<std::convert::Infallible> {
     println!("demo-app {} listens on port {}", version(), args.port);
 
     if args.lines_per_s > 0 {
-        trouble::write(args.lines_per_s);
+        faults::write_log_lines(args.lines_per_s);
     }
-    let trouble = Arc::new(Trouble::new(args.never_healthy, args.steps));
+    let trouble = Arc::new(Faults::new(args.never_healthy, args.steps));
     loop {
         let stream = match listener.accept() {
             Ok((stream, _)) => stream,
@@ -104,14 +104,14 @@ fn run(args: &Args) -> io::Result<std::convert::Infallible> {
 }
 
 /// Handles the single request of a connection.
-fn serve(mut stream: TcpStream, trouble: &Trouble) -> io::Result<()> {
+fn serve(mut stream: TcpStream, trouble: &Faults) -> io::Result<()> {
     stream.set_read_timeout(Some(CLIENT_TIMEOUT))?;
     stream.set_write_timeout(Some(CLIENT_TIMEOUT))?;
     let Some(request) = Request::read(&mut BufReader::new(&stream))? else {
         return Ok(()); // A TCP health check sends nothing.
     };
     let started = Instant::now();
-    let reply = answer(&request, trouble);
+    let reply = handle_request(&request, trouble);
     println!("{} {} {} {}ms", request.method, request.target(), reply.status, started.elapsed().as_millis());
     write!(
         stream,
@@ -130,32 +130,32 @@ fn serve(mut stream: TcpStream, trouble: &Trouble) -> io::Result<()> {
     Ok(())
 }
 
-fn answer(request: &Request, trouble: &Trouble) -> Reply {
+fn handle_request(request: &Request, trouble: &Faults) -> Reply {
     match request.path.as_str() {
         "/" => {
             trouble.work();
-            Reply::text(200, who_am_i())
+            Reply::text(200, identity_text())
         }
         "/health" if trouble.is_failing() => Reply::text(503, "told to fail\n"),
         "/health" => Reply::text(200, "ok\n"),
         "/env" => Reply { content_type: "application/json", ..Reply::text(200, env_json(env::vars())) },
-        "/fail" => with(request, "on", |on: u8| {
+        "/fail" => with_number_param(request, "on", |on: u8| {
             trouble.fail(on != 0);
             Reply::text(200, if on == 0 { "healthy again\n" } else { "failing from now on\n" })
         }),
-        "/burn" => with(request, "seconds", |seconds| {
-            trouble::burn(Duration::from_secs(seconds));
+        "/burn" => with_number_param(request, "seconds", |seconds| {
+            faults::burn(Duration::from_secs(seconds));
             Reply::text(202, format!("burning for {seconds} s\n"))
         }),
-        "/memory" => with(request, "mib", |mib: usize| {
-            let held = trouble.take_memory(mib);
+        "/memory" => with_number_param(request, "mib", |mib: usize| {
+            let held = trouble.allocate_memory(mib);
             Reply::text(200, format!("holding {held} MiB\n"))
         }),
-        "/slow" => with(request, "ms", |ms| {
+        "/slow" => with_number_param(request, "ms", |ms| {
             thread::sleep(Duration::from_millis(ms));
-            Reply::text(200, who_am_i())
+            Reply::text(200, identity_text())
         }),
-        "/exit" => with(request, "code", |code| Reply {
+        "/exit" => with_number_param(request, "code", |code| Reply {
             exit: Some(code),
             ..Reply::text(200, format!("exiting with {code}\n"))
         }),
@@ -164,14 +164,14 @@ fn answer(request: &Request, trouble: &Trouble) -> Reply {
 }
 
 /// Calls `then` with the numeric query parameter `name`, or responds with 400.
-fn with<T: std::str::FromStr>(request: &Request, name: &str, then: impl FnOnce(T) -> Reply) -> Reply {
+fn with_number_param<T: std::str::FromStr>(request: &Request, name: &str, then: impl FnOnce(T) -> Reply) -> Reply {
     match request.query(name).and_then(|value| value.parse().ok()) {
         Some(value) => then(value),
         None => Reply::text(400, format!("{}?{name}= requires a number\n", request.path)),
     }
 }
 
-fn who_am_i() -> String {
+fn identity_text() -> String {
     format!(
         "host {}\nversion {}\ninstance {}\n",
         env::var("HOSTNAME").unwrap_or_else(|_| "-".into()),
@@ -223,7 +223,7 @@ fn stop_on_signal(ignore_term: bool, in_flight: Arc<AtomicUsize>) -> io::Result<
                 continue;
             }
             println!("stopping");
-            let deadline = Instant::now() + DRAIN;
+            let deadline = Instant::now() + DRAIN_TIMEOUT;
             while in_flight.load(Ordering::SeqCst) > 0 && Instant::now() < deadline {
                 thread::sleep(Duration::from_millis(2));
             }
@@ -327,9 +327,9 @@ mod tests {
         Args::parse(args.iter().map(|&arg| arg.to_owned()), env)
     }
 
-    fn get(target: &str, trouble: &Trouble) -> Reply {
+    fn get(target: &str, trouble: &Faults) -> Reply {
         let wire = format!("GET {target} HTTP/1.1\r\nHost: x\r\n\r\n");
-        answer(&Request::read(&mut wire.as_bytes()).unwrap().unwrap(), trouble)
+        handle_request(&Request::read(&mut wire.as_bytes()).unwrap().unwrap(), trouble)
     }
 
     #[test]
@@ -344,18 +344,18 @@ mod tests {
 
     #[test]
     fn fail_endpoint_toggles_health() {
-        let trouble = Trouble::new(false, 0);
+        let trouble = Faults::new(false, 0);
         assert_eq!(get("/health", &trouble).status, 200);
         assert_eq!(get("/fail?on=1", &trouble).status, 200);
         assert_eq!(get("/health", &trouble).status, 503);
         assert_eq!(get("/fail?on=0", &trouble).status, 200);
         assert_eq!(get("/health", &trouble).status, 200);
-        assert_eq!(get("/health", &Trouble::new(true, 0)).status, 503);
+        assert_eq!(get("/health", &Faults::new(true, 0)).status, 503);
     }
 
     #[test]
     fn rejects_missing_number_and_unknown_path() {
-        let trouble = Trouble::new(false, 0);
+        let trouble = Faults::new(false, 0);
         for target in ["/burn", "/memory?mib=x", "/slow?seconds=1", "/exit?code="] {
             assert_eq!(get(target, &trouble).status, 400, "{target}");
         }

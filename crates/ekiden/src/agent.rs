@@ -49,7 +49,8 @@ async fn serve_metrics(address: SocketAddr, registry: &Registry, shutdown: Cance
     let router = Router::new().route("/metrics", get(print)).route("/ping", get(|| async { "pong" }));
     tracing::info!(%address, "serving metrics");
     tokio::spawn(async move {
-        if let Err(err) = api::server::serve(listener, router, Limits::within(files::limit()), metrics, shutdown).await
+        if let Err(err) =
+            api::server::serve(listener, router, Limits::for_file_limit(files::limit()), metrics, shutdown).await
         {
             tracing::error!(%err, "metrics server failed");
         }

@@ -1,6 +1,6 @@
 //! The top-level command line: the three daemons and the client commands.
 
-use crate::admission::{AgentVerb, ServerVerb};
+use crate::bootstrap::{AgentCommand, ServerCommand};
 use crate::config::{AgentArgs, DevArgs, ServerArgs};
 use clap::{ArgAction, Parser, Subcommand};
 use std::process::ExitCode;
@@ -40,7 +40,7 @@ pub(crate) enum Command {
     #[command(display_order = 3)]
     Agent(Agent),
     #[command(flatten)]
-    Verb(ctl::Verb),
+    Verb(ctl::CliCommand),
 }
 
 /// Runs a server unless a subcommand is given.
@@ -48,7 +48,7 @@ pub(crate) enum Command {
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Server {
     #[command(subcommand)]
-    pub(crate) verb: Option<ServerVerb>,
+    pub(crate) verb: Option<ServerCommand>,
     #[command(flatten)]
     pub(crate) args: ServerArgs,
 }
@@ -58,13 +58,13 @@ pub(crate) struct Server {
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Agent {
     #[command(subcommand)]
-    pub(crate) verb: Option<AgentVerb>,
+    pub(crate) verb: Option<AgentCommand>,
     #[command(flatten)]
     pub(crate) args: AgentArgs,
 }
 
 /// Prints help, the version or a usage error, and returns the exit code.
-pub(crate) fn refuse(err: &clap::Error) -> ExitCode {
+pub(crate) fn report_clap_error(err: &clap::Error) -> ExitCode {
     // A closed pipe after `--help` is not an error.
     let _ = err.print();
     if err.use_stderr() { ExitCode::from(USAGE) } else { ExitCode::SUCCESS }
@@ -97,10 +97,10 @@ mod tests {
         // Skip the daemons, the `marathon` aliases and the help topics.
         let others = ["dev", "server", "agent", "marathon", "exit-codes", "app-file"];
         assert!(REFERENCE.contains("marathon"));
-        for verb in cli.get_subcommands().filter(|it| !others.contains(&it.get_name())) {
-            let below: Vec<_> = verb.get_subcommands().filter(|it| !it.is_hide_set()).collect();
-            let nouns = below.iter().map(|it| format!("{} {}", verb.get_name(), it.get_name()));
-            let lines = if below.is_empty() { vec![verb.get_name().to_owned()] } else { nouns.collect() };
+        for command in cli.get_subcommands().filter(|it| !others.contains(&it.get_name())) {
+            let below: Vec<_> = command.get_subcommands().filter(|it| !it.is_hide_set()).collect();
+            let nouns = below.iter().map(|it| format!("{} {}", command.get_name(), it.get_name()));
+            let lines = if below.is_empty() { vec![command.get_name().to_owned()] } else { nouns.collect() };
             for line in lines {
                 assert!(REFERENCE.contains(&format!("`{line}")), "the CLI reference does not mention `{line}`");
             }

@@ -8,7 +8,7 @@ mod backup;
 mod data_dir;
 mod dev;
 mod log;
-mod login;
+mod oidc;
 mod server;
 mod settings;
 mod tls;
@@ -19,7 +19,7 @@ pub(crate) use backup::BackupArgs;
 pub(crate) use data_dir::{AgentDir, ServerDir};
 pub(crate) use dev::{DevArgs, DevConfig};
 pub(crate) use log::{LogConfig, LogFormat};
-pub(crate) use login::LoginArgs;
+pub(crate) use oidc::OidcArgs;
 pub(crate) use server::{ServerArgs, ServerConfig};
 pub(crate) use settings::SettingsArgs;
 pub(crate) use tls::{Tls, TlsArgs};
@@ -49,7 +49,7 @@ fn address(key: &str, typed: &str, violations: &mut Violations) -> SocketAddr {
 }
 
 /// Validates an advertised address: `host:port`.
-fn reachable(key: &str, typed: &str, violations: &mut Violations) {
+fn check_advertised_address(key: &str, typed: &str, violations: &mut Violations) {
     let port =
         typed.rsplit_once(':').filter(|(host, _)| !host.is_empty()).and_then(|(_, port)| port.parse::<u16>().ok());
     if port.is_none_or(|it| it == 0) {

@@ -1,14 +1,14 @@
 //! `ekiden dev`: a server and an agent in one process, for development.
 
-use crate::admission;
+use crate::bootstrap;
 use crate::config::{DevArgs, DevConfig, LogConfig, Violations};
 use crate::leftovers::{self, TEMPORARY_PREFIX, shell_word};
-use crate::process::say;
+use crate::process::print_stderr;
 use crate::server::{self, Server};
 use anyhow::Context;
 use api::shared::logging::Logging;
-use api::transport::origin::Hosts;
-use identity::{Authority, Identity, Role, Subject};
+use api::transport::origin::AllowedHosts;
+use identity::{Ca, Identity, Role, Subject};
 use scheduler::{Control, Member};
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
@@ -25,7 +25,7 @@ const TICK: Duration = Duration::from_millis(25);
 /// The same as the server's default.
 const SNAPSHOT_ENTRIES: u64 = 10_000;
 
-const READY_LOOK: Duration = Duration::from_millis(20);
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 const TEMPORARY_WARNING: &str = "\
 warning: state and volumes are temporary: the next start is an empty cluster, and the system may delete the data
@@ -51,9 +51,9 @@ pub(crate) async fn run(
     let link_address = link.local_addr().context("cannot get the RPC listen address")?;
     let data_dir = match &config.data_dir {
         Some(dir) => dir.clone(),
-        None => temporary()?,
+        None => create_temp_dir()?,
     };
-    let first_token = server::first_token(listen, config.insecure, &data_dir);
+    let first_token = server::initial_token_path(listen, config.insecure, &data_dir);
     let member = scheduler::Config {
         cluster: "dev".to_owned(),
         id: 1,
@@ -62,12 +62,12 @@ pub(crate) async fn run(
         data_dir: data_dir.join("server"),
         tick: TICK,
         snapshot_entries: SNAPSHOT_ENTRIES,
-        holds_formats: false,
+        pin_format_version: false,
         enrollment: scheduler::Enrollment::default(),
         settings: config.settings,
     };
     let agent = agent::Args {
-        address: Some(host_of_ports(listen)),
+        address: Some(node_address(listen)),
         servers: vec![link_address.to_string()],
         data_dir: Some(data_dir.join("agent")),
         ports: config.ports,
@@ -94,11 +94,11 @@ pub(crate) async fn run(
     let server = Server::start(member, known_member, link, &registry)?;
     let agent_shutdown = CancellationToken::new();
     let agent = tokio::spawn(agent::run(agent, known_agent, registry.clone(), agent_shutdown.clone()));
-    let greeting = tokio::spawn(greet(server.control.clone(), welcome));
+    let greeting = tokio::spawn(print_when_ready(server.control.clone(), welcome));
     let control = server.control.clone();
     let api = api::Config {
         event_callbacks: config.event_callbacks,
-        hosts: Hosts::new([], &config.hosts),
+        allowed_hosts: AllowedHosts::new([], &config.hosts),
         logging: Some(logging),
         ui: crate::ui::ASSETS,
         archive: Some(data_dir.join("history")),
@@ -111,7 +111,7 @@ pub(crate) async fn run(
     agent_shutdown.cancel();
     if config.data_dir.is_none() && control.local().n_instances() > 0 {
         let label = format!("{}={}", agent::LABEL_CLUSTER, control.local().cluster());
-        say(&format!(
+        print_stderr(&format!(
             "\nThe containers keep running, and their state and volumes are in a temporary directory.\n  \
              To resume this run: ekiden dev --data-dir {}\n  \
              To remove the containers: docker rm -f $(docker ps -aq --filter label={label})\n",
@@ -126,30 +126,30 @@ pub(crate) async fn run(
 /// reissued on each start.
 fn identities(member: &scheduler::Config, agent_dir: &Path) -> Result<(Identity, Identity), identity::Error> {
     let subject = |role| Subject { cluster: member.cluster.clone(), role, since: 0 };
-    let authority = match Authority::load(&member.data_dir)? {
+    let authority = match Ca::load(&member.data_dir)? {
         Some(it) => it,
-        None => admission::found(&member.data_dir, &subject(Role::Member(member.id)))?,
+        None => bootstrap::bootstrap_credentials(&member.data_dir, &subject(Role::Member(member.id)))?,
     };
-    let number = agent::identity_of(agent_dir).map_or_else(identity::random_number, Ok)?;
-    let certified = |role, dir| Identity::keep(authority.papers(&subject(role), SystemTime::now())?, dir);
+    let number = agent::node_id_of(agent_dir).map_or_else(identity::random_number, Ok)?;
+    let certified = |role, dir| Identity::save(authority.issue_credentials(&subject(role), SystemTime::now())?, dir);
     Ok((certified(Role::Member(member.id), &member.data_dir)?, certified(Role::Agent(number), agent_dir)?))
 }
 
 /// Returns the address of instances' ports: the API's, or loopback if that is a wildcard.
-fn host_of_ports(listen: SocketAddr) -> String {
+fn node_address(listen: SocketAddr) -> String {
     if listen.ip().is_unspecified() { Ipv4Addr::LOCALHOST.to_string() } else { listen.ip().to_string() }
 }
 
 /// Prints the welcome message once the node has registered.
-async fn greet(control: Control, welcome: String) {
+async fn print_when_ready(control: Control, welcome: String) {
     while control.local().n_nodes() == 0 {
-        tokio::time::sleep(READY_LOOK).await;
+        tokio::time::sleep(READY_POLL_INTERVAL).await;
     }
-    say(&welcome);
+    print_stderr(&welcome);
 }
 
 /// Creates a temporary directory that only this user can read.
-fn temporary() -> anyhow::Result<PathBuf> {
+fn create_temp_dir() -> anyhow::Result<PathBuf> {
     let nanos = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |it| it.as_nanos());
     let dir = std::env::temp_dir().join(format!("{TEMPORARY_PREFIX}{}-{nanos:x}", std::process::id()));
     DirBuilder::new().mode(0o700).create(&dir).with_context(|| format!("cannot create {}", dir.display()))?;

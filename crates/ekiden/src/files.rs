@@ -6,7 +6,7 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Below this, the log and the Docker client leave too few descriptors for serving clients.
-const TOO_FEW: u64 = 512;
+const MIN_RECOMMENDED_LIMIT: u64 = 512;
 
 /// Raises the soft limit to the hard limit.
 pub(crate) fn raise_limit() {
@@ -22,7 +22,7 @@ pub(crate) fn raise_limit() {
 /// Returns the current limit, and warns if it is low.
 pub(crate) fn limit() -> u64 {
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    if limit < TOO_FEW {
+    if limit < MIN_RECOMMENDED_LIMIT {
         tracing::warn!(limit, "the open file limit is low; raise the hard limit (LimitNOFILE, ulimit -Hn)");
     }
     limit

@@ -33,7 +33,7 @@ fn runs(parent: &Path) -> BTreeMap<u64, Run> {
         .filter_map(|it| {
             let agent_dir = it.path().join("agent");
             Some((
-                agent::identity_of(&agent_dir)?,
+                agent::node_id_of(&agent_dir)?,
                 Run { data_dir: it.path(), is_running: agent::is_in_use(&agent_dir) },
             ))
         })

@@ -14,7 +14,7 @@ use tracing_subscriber::fmt::MakeWriter;
 const ROOT: &str = "ROOT";
 
 /// A dependency whose logs may contain tokens. It can be enabled only at startup.
-const SECRETIVE: &str = "rustify";
+const SENSITIVE_LOGGER: &str = "rustify";
 
 /// Writes to stderr and ignores errors, so that the daemon survives a closed log pipe.
 #[derive(Clone, Copy)]
@@ -113,7 +113,7 @@ impl Levels {
     }
 
     /// Reverts an override unless a newer one replaced it.
-    fn take_back(&self, logger: &str, number: u64) {
+    fn revert(&self, logger: &str, number: u64) {
         let mut changed = self.changed();
         if changed.get(logger).is_some_and(|it| it.number == number) {
             changed.remove(logger);
@@ -156,8 +156,10 @@ impl Logging for Levels {
                 logger.escape_debug()
             ));
         }
-        if logger.split("::").next() == Some(SECRETIVE) {
-            return Err(format!("logs from '{SECRETIVE}' may contain tokens and can only be enabled with --log"));
+        if logger.split("::").next() == Some(SENSITIVE_LOGGER) {
+            return Err(format!(
+                "logs from '{SENSITIVE_LOGGER}' may contain tokens and can only be enabled with --log"
+            ));
         }
         let mut changed = self.changed();
         let number = changed.values().map(|it| it.number).max().unwrap_or(0) + 1;
@@ -174,7 +176,7 @@ impl Logging for Levels {
             let (levels, logger) = (self.clone(), logger.to_owned());
             tokio::spawn(async move {
                 tokio::time::sleep(lasts).await;
-                levels.take_back(&logger, number);
+                levels.revert(&logger, number);
             });
         }
         Ok(())
@@ -239,7 +241,7 @@ mod tests {
             }
         };
         tokio::time::timeout(Duration::from_secs(10), taken_back).await.unwrap();
-        levels.take_back("cluster", 2);
+        levels.revert("cluster", 2);
         assert_eq!(levels.levels(), map(&[("ROOT", "info"), ("cluster", "trace")]), "a newer override is kept");
     }
 }

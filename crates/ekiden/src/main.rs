@@ -5,8 +5,8 @@
 //! manages the CA, and `certificate` renews the API's certificate. `enrollment` gets the first certificate of a process
 //! that starts without `init` or `join`.
 
-mod admission;
 mod agent;
+mod bootstrap;
 mod ca;
 mod certificate;
 mod cli;
@@ -15,7 +15,6 @@ mod compatibility_tests;
 mod config;
 mod dev;
 mod enrollment;
-mod estate;
 mod files;
 mod leftovers;
 mod logs;
@@ -23,6 +22,7 @@ mod panics;
 mod process;
 mod restore;
 mod server;
+mod stale_registrations;
 mod ui;
 
 use clap::{CommandFactory, Parser};
@@ -39,18 +39,18 @@ fn main() -> ExitCode {
     ctl::complete(Cli::command);
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
-        Err(err) => return cli::refuse(&err),
+        Err(err) => return cli::report_clap_error(&err),
     };
     match cli.command {
         Command::Dev(args) => process::daemon(|| dev::prepare(*args), dev::run),
         Command::Server(it) => match *it {
-            Server { verb: Some(verb), .. } => process::once(admission::server(verb)),
+            Server { verb: Some(verb), .. } => process::run_local(bootstrap::server(verb)),
             Server { args, .. } => process::daemon(|| server::prepare(args), server::run),
         },
-        Command::Agent(Agent { verb: Some(verb), .. }) => process::once(admission::agent(verb)),
+        Command::Agent(Agent { verb: Some(verb), .. }) => process::run_local(bootstrap::agent(verb)),
         Command::Agent(Agent { args, .. }) => {
             process::daemon(|| agent::prepare(args), |config, _, shutdown| agent::run(config, shutdown))
         }
-        Command::Verb(verb) => process::verb(ctl::Args { global: cli.global, verb }, &Cli::command()),
+        Command::Verb(verb) => process::run_client(ctl::Args { global: cli.global, verb }, &Cli::command()),
     }
 }

@@ -7,7 +7,7 @@
 use std::panic::{PanicHookInfo, set_hook, take_hook};
 
 /// Installs a hook that aborts the process on panic.
-pub(crate) fn end_the_process() {
+pub(crate) fn abort_on_panic() {
     let print = take_hook();
     set_hook(Box::new(move |panic: &PanicHookInfo<'_>| {
         print(panic);
@@ -24,25 +24,25 @@ mod tests {
     use std::process::{Command, ExitStatus};
 
     /// Selects the scenario in the child process.
-    const WHAT: &str = "EKIDEN_TEST_PANICS";
+    const SCENARIO_VAR: &str = "EKIDEN_TEST_PANICS";
     const ABORTED: i32 = 6;
 
     /// Runs the named test in a child process.
     fn run(name: &str, what: &str) -> ExitStatus {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args([&format!("panics::tests::{name}"), "--exact"]).env(WHAT, what).output().unwrap().status
+        command.args([&format!("panics::tests::{name}"), "--exact"]).env(SCENARIO_VAR, what).output().unwrap().status
     }
 
     #[test]
     fn panic_aborts_on_any_thread() {
         let name = "panic_aborts_on_any_thread";
-        let Ok(what) = std::env::var(WHAT) else {
+        let Ok(what) = std::env::var(SCENARIO_VAR) else {
             for what in ["thread", "task", "blocking"] {
                 assert_eq!(run(name, what).signal(), Some(ABORTED), "in a {what}");
             }
             return;
         };
-        end_the_process();
+        abort_on_panic();
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
         match what.as_str() {
             "thread" => drop(std::thread::spawn(|| panic!("injected")).join()),
@@ -54,11 +54,11 @@ mod tests {
     #[test]
     fn request_panic_does_not_abort() {
         let name = "request_panic_does_not_abort";
-        if std::env::var(WHAT).is_err() {
+        if std::env::var(SCENARIO_VAR).is_err() {
             assert!(run(name, "request").success());
             return;
         }
-        end_the_process();
+        abort_on_panic();
         assert!(api::transport::panics::contain(|| panic!("injected")).is_err());
     }
 }

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 /// Exit code for an invalid configuration or a server that was removed from its cluster (`EX_CONFIG` in `sysexits.h`).
 /// The systemd units do not restart on it.
-const CONFIGURATION: u8 = 78;
+const EXIT_CONFIG: u8 = 78;
 
 /// The maximum number of Tokio workers. The replica and slow file operations have their own threads.
 const WORKERS_MAX: usize = 4;
@@ -24,7 +24,7 @@ const WORKERS_MAX: usize = 4;
 const BLOCKING_THREADS_MAX: usize = 16;
 
 /// How long to wait for remaining tasks at shutdown. None of them needs to finish.
-const LEFTOVERS_TIMEOUT: Duration = Duration::from_millis(500);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Runs a daemon until it exits or receives a signal, and returns its exit code.
 pub(crate) fn daemon<C, F>(
@@ -39,7 +39,7 @@ where
         Err(violations) => return misconfigured(&violations),
     };
     let logging = logs::start(log);
-    panics::end_the_process();
+    panics::abort_on_panic();
     files::raise_limit();
     match run_until_signal(|shutdown| run(config, logging, shutdown)) {
         Ok(()) => ExitCode::SUCCESS,
@@ -47,17 +47,17 @@ where
         Err(err) => {
             tracing::error!("{err:#}");
             let is_dismissed = |it: &(dyn std::error::Error + 'static)| {
-                matches!(it.downcast_ref(), Some(scheduler::replica::Error::Dismissed { .. }))
+                matches!(it.downcast_ref(), Some(scheduler::replica::Error::Removed { .. }))
             };
-            if err.chain().any(is_dismissed) { ExitCode::from(CONFIGURATION) } else { ExitCode::FAILURE }
+            if err.chain().any(is_dismissed) { ExitCode::from(EXIT_CONFIG) } else { ExitCode::FAILURE }
         }
     }
 }
 
 /// Prints configuration errors and returns their exit code.
 fn misconfigured(violations: &impl ToString) -> ExitCode {
-    say(&violations.to_string());
-    ExitCode::from(CONFIGURATION)
+    print_stderr(&violations.to_string());
+    ExitCode::from(EXIT_CONFIG)
 }
 
 fn run_until_signal<F>(run: impl FnOnce(CancellationToken) -> F) -> anyhow::Result<()>
@@ -91,39 +91,39 @@ where
             shutdown.cancel();
         }
     });
-    runtime.shutdown_timeout(LEFTOVERS_TIMEOUT);
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     done
 }
 
 /// Runs a local administrative command and returns its exit code.
-pub(crate) fn once(work: impl Future<Output = anyhow::Result<()>>) -> ExitCode {
+pub(crate) fn run_local(work: impl Future<Output = anyhow::Result<()>>) -> ExitCode {
     let runtime = runtime::Builder::new_current_thread().enable_all().build();
     match runtime.context("cannot start the async runtime").and_then(|it| it.block_on(work)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(err) if err.is::<Violations>() => misconfigured(&err),
         Err(err) => {
-            say(&format!("error: {err:#}\n"));
+            print_stderr(&format!("error: {err:#}\n"));
             ExitCode::FAILURE
         }
     }
 }
 
 /// Runs a client command and returns its exit code.
-pub(crate) fn verb(args: ctl::Args, program: &clap::Command) -> ExitCode {
+pub(crate) fn run_client(args: ctl::Args, program: &clap::Command) -> ExitCode {
     let runtime = match runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(err) => {
-            say(&format!("error: cannot start the async runtime: {err}\n"));
+            print_stderr(&format!("error: cannot start the async runtime: {err}\n"));
             return ExitCode::FAILURE;
         }
     };
-    let code = runtime.block_on(async { ctl::run(args, program, &mut ctl::Io::of_process()).await });
+    let code = runtime.block_on(async { ctl::run(args, program, &mut ctl::Io::from_process()).await });
     // A read from stdin or a DNS lookup may still be in progress.
     runtime.shutdown_background();
     ExitCode::from(code)
 }
 
 /// Writes to stderr, ignoring errors.
-pub(crate) fn say(text: &str) {
+pub(crate) fn print_stderr(text: &str) {
     let _ = std::io::stderr().write_all(text.as_bytes());
 }

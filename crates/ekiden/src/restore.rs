@@ -1,10 +1,10 @@
 //! `ekiden server restore`: restores a cluster from a snapshot on this host.
 
 use crate::config::ServerDir;
-use crate::process::say;
+use crate::process::print_stderr;
 use anyhow::{Context, bail};
 use control::snapshot;
-use identity::{Authority, Keyring, Role, Subject};
+use identity::{Ca, Keyring, Role, Subject};
 use scheduler::restoring;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -28,29 +28,33 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
     let name = file.display();
     let bytes = read(file).with_context(|| format!("cannot read {name}"))?;
     let saved = snapshot::read(&bytes).with_context(|| format!("cannot restore from {name}"))?;
-    let (authority, keys) = (Authority::load(data_dir)?, Keyring::load(data_dir)?);
-    let closed = keys.as_ref().map_or_else(Vec::new, |it| restoring::unopened(&saved.state, it));
+    let (authority, keys) = (Ca::load(data_dir)?, Keyring::load(data_dir)?);
+    let closed = keys.as_ref().map_or_else(Vec::new, |it| restoring::undecryptable_secrets(&saved.state, it));
     let lacks = match (&authority, &keys) {
         (None, _) => Some("the CA key is missing".to_owned()),
         (_, None) => Some("the encryption keys for secrets are missing".to_owned()),
-        _ if !closed.is_empty() => Some(format!("the encryption keys are too old to decrypt {}", some(&closed))),
+        _ if !closed.is_empty() => {
+            Some(format!("the encryption keys are too old to decrypt {}", summarize_paths(&closed)))
+        }
         _ => None,
     };
     if let Some(why) = lacks.filter(|_| !without_keys) {
-        bail!(missing(data_dir, &why));
+        bail!(missing_keys_message(data_dir, &why));
     }
 
-    let (cluster, now, content) = (saved.head.cluster.clone(), SystemTime::now(), saved.content());
+    let (cluster, now, content) = (saved.head.cluster.clone(), SystemTime::now(), saved.summary());
     let id = restoring::restore(data_dir, &cluster, saved.state, now)
         .with_context(|| format!("cannot restore into {}", data_dir.display()))?;
     let is_known = authority.is_some();
-    let authority = authority.map_or_else(|| Authority::found(&cluster, now), Ok)?;
+    let authority = authority.map_or_else(|| Ca::generate(&cluster, now), Ok)?;
     authority.store(data_dir)?;
     if keys.is_none() {
-        Keyring::found(now)?.store(data_dir)?;
+        Keyring::generate(now)?.store(data_dir)?;
     }
-    authority.papers(&Subject { cluster: cluster.clone(), role: Role::Member(id), since: 0 }, now)?.store(data_dir)?;
-    say(&format!(
+    authority
+        .issue_credentials(&Subject { cluster: cluster.clone(), role: Role::Member(id), since: 0 }, now)?
+        .store(data_dir)?;
+    print_stderr(&format!(
         "This host is now server {id}, the only server of cluster `{cluster}`. Restored the state of {}: apps {}, \
          instances {}, nodes {}.\n\
          - Stop all other servers and empty their data directories. Join them again once this server is the leader.\n\
@@ -63,17 +67,19 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
         content.n_nodes,
     ));
     if !is_known {
-        say("- The cluster has a new CA. Join each agent again, and give clients the new fingerprint: `ekiden server \
-             ca`\n");
+        print_stderr(
+            "- The cluster has a new CA. Join each agent again, and give clients the new fingerprint: `ekiden server \
+             ca`\n",
+        );
     }
     if *without_keys && content.n_secrets > 0 {
-        say("- Secrets may no longer be decryptable. Set each one again: `ekiden secret list`\n");
+        print_stderr("- Secrets may no longer be decryptable. Set each one again: `ekiden secret list`\n");
     }
     Ok(())
 }
 
 /// Returns the error message for missing keys.
-fn missing(data_dir: &Path, why: &str) -> String {
+fn missing_keys_message(data_dir: &Path, why: &str) -> String {
     let dir = data_dir.display();
     format!(
         "nothing was restored: {why}\n\
@@ -86,7 +92,7 @@ fn missing(data_dir: &Path, why: &str) -> String {
 }
 
 /// Formats a list as "first and N more".
-fn some(paths: &[String]) -> String {
+fn summarize_paths(paths: &[String]) -> String {
     let Some((first, rest)) = paths.split_first() else { return String::new() };
     if rest.is_empty() { first.clone() } else { format!("{first} and {} more", rest.len()) }
 }

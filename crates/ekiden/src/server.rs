@@ -1,15 +1,15 @@
 //! `ekiden server`: runs a control plane server and its HTTP API.
 
-use crate::certificate::Kept;
+use crate::certificate::CertReloader;
 use crate::config::{LogConfig, ServerArgs, ServerConfig, Violations};
-use crate::{admission, enrollment, estate, files};
+use crate::{bootstrap, enrollment, files, stale_registrations};
 use anyhow::{Context, anyhow};
 use api::server::{Limits, Port};
 use api::shared::logging::Logging;
 use api::shared::metrics::HttpMetrics;
-use api::transport::origin::Hosts;
-use api::transport::readers::ReadersMax;
-use control::FromMember;
+use api::transport::origin::AllowedHosts;
+use api::transport::subscribers::SubscriberLimits;
+use control::PeerConnection;
 use http_client::tls::Certificate;
 use identity::{Identity, Role, Subject};
 use prometheus::Registry;
@@ -24,24 +24,26 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 /// How long shutdown waits for the leadership transfer.
-const HANDOVER_MAX: Duration = Duration::from_secs(2);
+const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Capacity of the queue of connections from other servers to the API.
-const MEMBERS_WAITING_MAX: usize = 64;
+const FORWARDED_CONNECTION_BACKLOG: usize = 64;
 
 /// Validates the arguments and loads the server's identity.
 pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Option<Identity>), LogConfig), Violations> {
     let mut args = args.with_file()?;
-    if let Some(Subject { cluster, role: Role::Member(id), .. }) = args.data_dir.as_deref().and_then(admission::known) {
+    if let Some(Subject { cluster, role: Role::Member(id), .. }) =
+        args.data_dir.as_deref().and_then(bootstrap::stored_subject)
+    {
         args.cluster.get_or_insert(cluster);
         args.id.get_or_insert(id);
     }
     let (mut config, log) = args.check()?;
     let scheduler::Config { data_dir, cluster, id, members, joined, enrollment, .. } = &mut config.member;
     let wrong = |it| Violations::one("data_dir", it);
-    let identity = admission::member(data_dir, cluster, *id).map_err(wrong)?;
-    *joined = identity::members_of(data_dir).map_err(|it| wrong(it.to_string()))?;
-    let is_trusted = enrollment.insecure_network || config.link_listen.ip().is_loopback();
+    let identity = bootstrap::load_server_identity(data_dir, cluster, *id).map_err(wrong)?;
+    *joined = identity::load_servers(data_dir).map_err(|it| wrong(it.to_string()))?;
+    let is_trusted = enrollment.insecure_network || config.rpc_listen.ip().is_loopback();
     if identity.is_none() && (joined.is_some() || (members.len() > 1 && !is_trusted)) {
         let dir = crate::leftovers::shell_word(&data_dir.to_string_lossy());
         return Err(wrong(format!(
@@ -78,10 +80,10 @@ pub(crate) async fn run(
     if config.member.enrollment.insecure_network {
         tracing::warn!(
             "insecure_network is set: any host that reaches {} can join the cluster without a join token",
-            config.link_listen
+            config.rpc_listen
         );
     }
-    let link = listen(config.link_listen).await?;
+    let link = listen(config.rpc_listen).await?;
     let identity = match identity {
         Some(identity) => identity,
         None => match shutdown.run_until_cancelled(Box::pin(enrollment::server(&config, &link))).await {
@@ -90,24 +92,24 @@ pub(crate) async fn run(
         },
     };
     let http = listen(config.listen).await?;
-    let first_token = first_token(config.listen, config.insecure, &config.member.data_dir);
-    let kept = Kept::new(&config, &registry)?;
-    let certificate = kept.as_ref().map(Kept::certificate);
-    let hosts = Hosts::new(names(&config), &config.hosts);
+    let first_token = initial_token_path(config.listen, config.insecure, &config.member.data_dir);
+    let kept = CertReloader::new(&config, &registry)?;
+    let certificate = kept.as_ref().map(CertReloader::certificate);
+    let allowed_hosts = AllowedHosts::new(http_addresses(&config), &config.hosts);
     let archive = Some(config.member.data_dir.join("history"));
     let (cluster, consul) = (config.member.cluster.clone(), config.consul);
     if let Some(own) = config.member.members.get(&config.member.id) {
-        identity.publish(&own.link).context("cannot store this server's advertised address")?;
+        identity.save_address(&own.link).context("cannot store this server's advertised address")?;
     }
     let server = Server::start(config.member, identity, link, &registry)?;
     let scheme = if certificate.is_some() { "https" } else { "http" };
-    tracing::info!(api = format!("{scheme}://{}", config.listen), link = %config.link_listen, "server started");
+    tracing::info!(api = format!("{scheme}://{}", config.listen), link = %config.rpc_listen, "server started");
     if let Some(kept) = kept {
-        tokio::spawn(shutdown.clone().run_until_cancelled_owned(kept.keep()));
+        tokio::spawn(shutdown.clone().run_until_cancelled_owned(kept.run()));
     }
     let config = api::Config {
         event_callbacks: config.event_callbacks,
-        hosts,
+        allowed_hosts,
         logging: Some(logging),
         ui: crate::ui::ASSETS,
         archive,
@@ -122,19 +124,21 @@ pub(crate) async fn run(
     if let Some(consul) = consul {
         let consul =
             consul_agent::Client::new(&consul).context("cannot create a Consul client for `consul.address`")?;
-        tokio::spawn(shutdown.clone().run_until_cancelled_owned(estate::settle(server.control.clone(), consul)));
+        tokio::spawn(
+            shutdown.clone().run_until_cancelled_owned(stale_registrations::run(server.control.clone(), consul)),
+        );
     }
     server.serve((http, certificate), config, &registry, shutdown).await
 }
 
 /// Returns the servers' HTTP addresses.
-fn names(config: &ServerConfig) -> Vec<&str> {
+fn http_addresses(config: &ServerConfig) -> Vec<&str> {
     config.member.members.values().map(|it| it.http.as_str()).collect()
 }
 
 /// Returns where to write the initial admin token. One is needed if other hosts can reach the API, unless `insecure` is
 /// set.
-pub(crate) fn first_token(listen: SocketAddr, insecure: bool, data_dir: &Path) -> Option<PathBuf> {
+pub(crate) fn initial_token_path(listen: SocketAddr, insecure: bool, data_dir: &Path) -> Option<PathBuf> {
     let is_reached = !listen.ip().is_loopback();
     if is_reached && insecure {
         tracing::warn!("anyone who can reach {listen} can change the cluster until a token is created");
@@ -146,7 +150,7 @@ pub(crate) fn first_token(listen: SocketAddr, insecure: bool, data_dir: &Path) -
 pub(crate) struct Server {
     pub(crate) control: Control,
     /// Connections on which other servers forward client requests.
-    from_members: mpsc::Receiver<FromMember>,
+    from_members: mpsc::Receiver<PeerConnection>,
     /// Stops the replica. It is separate from the API's token, because in-flight requests need the replica to finish.
     member_shutdown: CancellationToken,
     fatal: oneshot::Receiver<scheduler::replica::Error>,
@@ -164,7 +168,7 @@ impl Server {
         let (tell_fatal, fatal) = oneshot::channel();
         let data_dir = config.data_dir.display().to_string();
         let tell = |err| drop(tell_fatal.send(err));
-        let (api, from_members) = mpsc::channel(MEMBERS_WAITING_MAX);
+        let (api, from_members) = mpsc::channel(FORWARDED_CONNECTION_BACKLOG);
         let control = scheduler::start(config, identity, (link, api), registry, member_shutdown.clone(), tell)
             .with_context(|| format!("cannot start the server with data directory {data_dir}"))?;
         Ok(Self { control, from_members, member_shutdown, fatal })
@@ -180,17 +184,17 @@ impl Server {
     ) -> anyhow::Result<()> {
         let Self { control, from_members, member_shutdown, mut fatal } = self;
         let metrics = HttpMetrics::register(registry).context("cannot register the API's metrics")?;
-        let limits = Limits::within(files::limit());
-        let readers_max = ReadersMax::beside(limits.connections_max);
+        let limits = Limits::for_file_limit(files::limit());
+        let readers_max = SubscriberLimits::for_connections(limits.connections_max);
         let config = api::Config { version: env!("CARGO_PKG_VERSION").to_owned(), readers_max, ..config };
         let service = api::Api::new(control.clone(), config, metrics.clone(), shutdown.clone());
         let beside = [
-            tokio::spawn(service.clone().keep_archive()),
-            tokio::spawn(service.clone().keep_marks()),
+            tokio::spawn(service.clone().run_archiver()),
+            tokio::spawn(service.clone().run_annotator()),
             tokio::spawn(service.clone().make_first_token()),
-            tokio::spawn(service.clone().keep_backups()),
+            tokio::spawn(service.clone().run_backups()),
         ];
-        let port = Port { listener, certificate, members: from_members };
+        let port = Port { listener, certificate, peers: from_members };
         let serving = api::server::serve(port, service, limits, metrics, shutdown);
         let done = tokio::select! {
             served = serving => served.context("the API server failed"),
@@ -199,7 +203,7 @@ impl Server {
         beside.iter().for_each(tokio::task::JoinHandle::abort);
         member_shutdown.cancel();
         // Wait a limited time for the leadership transfer.
-        let _ = tokio::time::timeout(HANDOVER_MAX, control.replica().stopped()).await;
+        let _ = tokio::time::timeout(LEADERSHIP_TRANSFER_TIMEOUT, control.replica().stopped()).await;
         done
     }
 }

@@ -6,9 +6,9 @@ use std::process::Command;
 fn incomplete_command_prints_usage_with_connection_variables_set() {
     for (line, expect) in [("app", "Usage: ekiden app [OPTIONS] <COMMAND>"), ("logs", "Usage: ekiden logs <ID>")] {
         let mut program = Command::new(env!("CARGO_BIN_EXE_ekiden"));
-        let said = program.arg(line).env("EKIDEN_URL", "http://a").env("EKIDEN_USER", "anna").output().unwrap();
-        let text = String::from_utf8(said.stderr).unwrap();
+        let output = program.arg(line).env("EKIDEN_URL", "http://a").env("EKIDEN_USER", "anna").output().unwrap();
+        let text = String::from_utf8(output.stderr).unwrap();
         assert!(text.contains(expect) && !text.contains("was not provided"), "{line}: {text}");
-        assert_eq!(said.status.code(), Some(64), "{line}");
+        assert_eq!(output.status.code(), Some(64), "{line}");
     }
 }

@@ -13,10 +13,10 @@ use tempfile::TempDir;
 const EKIDEN: &str = env!("CARGO_BIN_EXE_ekiden");
 
 /// Generates a project with these options.
-fn folder(options: &[&str]) -> TempDir {
+fn generate_project(options: &[&str]) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    let said = Command::new(EKIDEN).args(["init", "--name", "web"]).args(options).current_dir(&dir).output().unwrap();
-    assert!(said.status.success(), "{said:?}");
+    let output = Command::new(EKIDEN).args(["init", "--name", "web"]).args(options).current_dir(&dir).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
     dir
 }
 
@@ -29,7 +29,7 @@ fn every_ci_config_builds_pushes_and_deploys() {
         ("buildkite", ".buildkite/pipeline.yml"),
         ("jenkins", "Jenkinsfile"),
     ] {
-        let dir = folder(&["--template", "backend", "--ci", ci]);
+        let dir = generate_project(&["--template", "backend", "--ci", ci]);
         let steps = steps(ci, &fs::read_to_string(dir.path().join(file)).unwrap());
         let (last, before) = steps.split_last().unwrap();
         let tools = tools();
@@ -79,8 +79,8 @@ fn tools() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     symlink(EKIDEN, dir.path().join("ekiden")).unwrap();
     let docker = dir.path().join("docker");
-    let said = "#!/bin/sh\nexec >>\"$(dirname \"$0\")/log\"\necho \"$@\"\n[ \"$1\" != login ] || { cat; echo; }\n";
-    fs::write(&docker, said).unwrap();
+    let output = "#!/bin/sh\nexec >>\"$(dirname \"$0\")/log\"\necho \"$@\"\n[ \"$1\" != login ] || { cat; echo; }\n";
+    fs::write(&docker, output).unwrap();
     fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
     dir
 }
@@ -104,7 +104,7 @@ fn run(step: &str, dir: &Path, tools: &Path) -> Output {
 
 #[test]
 fn backend_serves_requests_and_stops_on_sigterm() {
-    let dir = folder(&["--template", "backend"]);
+    let dir = generate_project(&["--template", "backend"]);
     let Some(mut server) = node(&dir, "server.mjs", &["0"]) else { return };
     let mut lines = BufReader::new(server.stdout.take().unwrap()).lines().map(Result::unwrap);
     let listening: Value = serde_json::from_str(&lines.next().unwrap()).unwrap();
@@ -112,24 +112,24 @@ fn backend_serves_requests_and_stops_on_sigterm() {
     for (path, status) in [("/healthz", "200 OK"), ("/", "200 OK"), ("//?", "404 Not Found")] {
         let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
         write!(stream, "GET {path} HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
-        assert!(answer.starts_with(&format!("HTTP/1.1 {status}\r\n")), "{path}: {answer}");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}\r\n")), "{path}: {response}");
     }
-    end(server);
+    terminate(server);
     assert!(lines.last().unwrap().contains("stopped"));
 }
 
 #[test]
 fn worker_runs_and_stops_on_sigterm() {
-    let dir = folder(&["--template", "worker"]);
+    let dir = generate_project(&["--template", "worker"]);
     let Some(mut worker) = node(&dir, "worker.mjs", &[]) else { return };
     let mut lines = BufReader::new(worker.stdout.take().unwrap()).lines().map(Result::unwrap);
     for _ in 0..2 {
         assert!(lines.next().unwrap().contains("worked"));
     }
     assert!(dir.path().join("alive").exists(), "the health check reads this file");
-    end(worker);
+    terminate(worker);
     assert!(lines.last().unwrap().contains("stopped"));
 }
 
@@ -151,7 +151,7 @@ fn node(dir: &TempDir, program: &str, args: &[&str]) -> Option<Child> {
 }
 
 /// Stops a program with SIGTERM, as Docker does.
-fn end(mut program: Child) {
+fn terminate(mut program: Child) {
     let pid = rustix::process::Pid::from_child(&program);
     rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
     assert!(program.wait().unwrap().success());

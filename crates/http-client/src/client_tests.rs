@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::testing::{MockProxy, proxies, read_head};
-use crate::tls::{Certificate, Fault};
+use crate::tls::{Certificate, TlsError};
 use http_body_util::BodyExt;
 use hyper_util::rt::TokioIo;
 use link::causes::with_causes;
@@ -81,7 +81,7 @@ async fn tunnels_https_and_still_verifies_the_server() {
     assert_eq!(proxy.requests(), [format!("CONNECT {server}")]);
 
     let error = get(&client, &format!("https://{}/", server.replace("localhost", "127.0.0.1"))).await.unwrap_err();
-    assert!(matches!(Fault::of(&error), Some(Fault::Name { .. })), "{error:?}");
+    assert!(matches!(TlsError::from_error(&error), Some(TlsError::NameMismatch { .. })), "{error:?}");
 }
 
 #[tokio::test]

@@ -3,13 +3,13 @@
 //! - `error`: readable TLS errors.
 //! - `certificate`: the API server's certificate.
 
-mod fault;
-mod shown;
+mod certificate;
+mod error;
 
-pub use fault::Fault;
-pub use shown::Certificate;
+pub use certificate::Certificate;
+pub use error::TlsError;
 
-use fault::Stranger;
+use error::UnknownCaError;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
 use serde::{Deserialize, Serialize};
@@ -31,7 +31,7 @@ use tokio_rustls::rustls::{
 };
 
 /// Locations of the system CA bundle, which includes locally added CAs.
-const SYSTEM: [&str; 4] = [
+const SYSTEM_CA_BUNDLES: [&str; 4] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
     "/etc/ssl/ca-bundle.pem",
@@ -47,7 +47,7 @@ pub enum Trust {
     /// Only the CAs in this PEM file.
     File(PathBuf),
     /// Only the CA with this fingerprint, which the server includes in its chain.
-    Authority(Fingerprint),
+    Pinned(Fingerprint),
 }
 
 /// A certificate fingerprint: the first half of its SHA-256, in lowercase hex.
@@ -119,16 +119,16 @@ pub fn connector(
 
 /// Builds the TLS settings of a client. The system's CAs are loaded only if `is_secure` is set.
 pub(crate) fn client_config(trust: &Trust, is_secure: bool) -> Result<ClientConfig, String> {
-    let (mut roots, mut authority) = (RootCertStore::empty(), None);
+    let (mut roots, mut pinned_ca) = (RootCertStore::empty(), None);
     match trust {
         // Loading them takes longer than most requests.
-        Trust::System if is_secure => roots = of_system(),
+        Trust::System if is_secure => roots = system_roots(),
         Trust::System => {}
-        Trust::File(file) => roots = of_file(file)?,
-        Trust::Authority(it) => authority = Some(it.clone()),
+        Trust::File(file) => roots = file_roots(file)?,
+        Trust::Pinned(it) => pinned_ca = Some(it.clone()),
     }
     let provider = provider();
-    let servers = Servers { roots, authority, algorithms: provider.signature_verification_algorithms };
+    let servers = ServerVerifier { roots, pinned_ca, algorithms: provider.signature_verification_algorithms };
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&version::TLS13, &version::TLS12])
         .expect("the provider supports both versions")
@@ -142,9 +142,9 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
-fn of_system() -> RootCertStore {
+fn system_roots() -> RootCertStore {
     let mut roots = RootCertStore::empty();
-    let system = SYSTEM.iter().map(Path::new).find(|it| it.exists());
+    let system = SYSTEM_CA_BUNDLES.iter().map(Path::new).find(|it| it.exists());
     let found = system.and_then(|it| CertificateDer::pem_file_iter(it).ok());
     // Ignore unusable certificates in the system bundle.
     roots.add_parsable_certificates(found.into_iter().flatten().filter_map(Result::ok));
@@ -154,7 +154,7 @@ fn of_system() -> RootCertStore {
     roots
 }
 
-fn of_file(file: &Path) -> Result<RootCertStore, String> {
+fn file_roots(file: &Path) -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
     let wrong = |why: &dyn fmt::Display| format!("invalid CA file {}: {why}", file.display());
     for it in CertificateDer::pem_file_iter(file).map_err(|err| wrong(&err))? {
@@ -166,14 +166,14 @@ fn of_file(file: &Path) -> Result<RootCertStore, String> {
 
 /// Standard certificate verification, except that a CA can be pinned by fingerprint and errors identify an unknown CA.
 #[derive(Debug)]
-struct Servers {
+struct ServerVerifier {
     roots: RootCertStore,
     /// A pinned CA, which replaces `roots`.
-    authority: Option<Fingerprint>,
+    pinned_ca: Option<Fingerprint>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ServerCertVerifier for Servers {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -183,7 +183,7 @@ impl ServerCertVerifier for Servers {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let mut shown = RootCertStore::empty();
-        let roots = if let Some(known) = &self.authority {
+        let roots = if let Some(known) = &self.pinned_ca {
             // The certificate may be self-signed.
             if Fingerprint::of(end_entity) == *known {
                 return Ok(ServerCertVerified::assertion());
@@ -199,8 +199,8 @@ impl ServerCertVerifier for Servers {
         verify_server_cert_signed_by_trust_anchor(&certificate, roots, intermediates, now, algorithms).map_err(
             |error| match error {
                 Error::InvalidCertificate(CertificateError::UnknownIssuer) => {
-                    let stranger = Stranger(Fingerprint::of(intermediates.last().unwrap_or(end_entity)));
-                    CertificateError::Other(OtherError(Arc::new(stranger))).into()
+                    let unknown = UnknownCaError(Fingerprint::of(intermediates.last().unwrap_or(end_entity)));
+                    CertificateError::Other(OtherError(Arc::new(unknown))).into()
                 }
                 other => other,
             },

@@ -59,7 +59,7 @@ impl Outgoing {
     }
 
     /// Returns whether data is still buffered.
-    pub fn has_leftovers(&self) -> bool {
+    pub fn has_buffered_data(&self) -> bool {
         self.tls.wants_write()
     }
 }

@@ -4,7 +4,7 @@
 //! decides whether the network is trusted; see `scheduler::certificates`.
 
 use crate::registry::{Grant, secret_keys};
-use crate::{Authority, Error, Role, Subject};
+use crate::{Ca, Error, Role, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -33,11 +33,11 @@ pub enum Response {
 
 /// Issues a certificate for `request` with the CA in `data_dir`. A server also gets the CA key and the secret keys.
 pub fn issue(data_dir: &Path, subject: &Subject, request: &str, now: SystemTime) -> Result<Grant, Error> {
-    let ca = Authority::load(data_dir)?.ok_or(Error::Damaged { what: "the CA key" })?;
+    let ca = Ca::load(data_dir)?.ok_or(Error::Damaged { what: "the CA key" })?;
     let is_server = matches!(subject.role, Role::Member(_));
     Ok(Grant {
-        certificate: ca.certify(request, subject, now)?,
-        authorities: ca.backing(now)?,
+        certificate: ca.issue(request, subject, now)?,
+        authorities: ca.chain(now)?,
         authority: is_server.then(|| ca.to_pem()),
         keys: if is_server { secret_keys(data_dir)? } else { None },
         members: BTreeMap::new(),

@@ -17,7 +17,7 @@ pub(crate) fn write(dir: &Path, name: &str, text: &str) -> Result<(), Error> {
         let mut file = OpenOptions::new().create_new(true).write(true).mode(0o600).open(&new)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
-        give_to_owner_of(dir, &new)?;
+        chown_to_dir_owner(dir, &new)?;
         fs::rename(&new, &path)?;
         sync(dir)
     };
@@ -57,12 +57,12 @@ fn make_dir(dir: &Path) -> io::Result<()> {
     make_dir(above)?;
     match DirBuilder::new().mode(0o700).create(dir) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-        made => made.and_then(|()| give_to_owner_of(above, dir)).and_then(|()| sync(above)),
+        made => made.and_then(|()| chown_to_dir_owner(above, dir)).and_then(|()| sync(above)),
     }
 }
 
 /// Gives a file created by root to the directory's owner, so that a non-root daemon can read it.
-fn give_to_owner_of(dir: &Path, new: &Path) -> io::Result<()> {
+fn chown_to_dir_owner(dir: &Path, new: &Path) -> io::Result<()> {
     let (owner, made) = (fs::metadata(dir)?, fs::metadata(new)?);
     if made.uid() == 0 && owner.uid() != 0 {
         std::os::unix::fs::chown(new, Some(owner.uid()), Some(owner.gid()))?;

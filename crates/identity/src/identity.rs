@@ -1,10 +1,10 @@
 //! This process's TLS identity: connects and accepts with renewable credentials.
 
 use crate::blocking::Outgoing;
-use crate::papers::{Papers, Span, name_of};
+use crate::credentials::{Credentials, Validity, subject_name};
 use crate::stream::Stream;
 use crate::subject::Subject;
-use crate::{Error, files, tls, why};
+use crate::{Error, files, tls, tls_errors};
 use rustls::{ClientConfig, ServerConfig};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -20,18 +20,18 @@ const MEMBERS: &str = "members";
 
 /// Returns the address that the server with this data directory advertised at its last start.
 pub fn address_of(data_dir: &Path) -> Option<String> {
-    files::read(&data_dir.join(crate::FOLDER), ADDRESS).ok().flatten()
+    files::read(&data_dir.join(crate::IDENTITY_DIR), ADDRESS).ok().flatten()
 }
 
 /// Saves the server addresses of the cluster that this server or agent joins.
-pub fn keep_members(data_dir: &Path, members: &BTreeMap<u64, String>) -> Result<(), Error> {
+pub fn save_servers(data_dir: &Path, members: &BTreeMap<u64, String>) -> Result<(), Error> {
     let text = serde_json::to_string(members).map_err(Error::unusable)?;
-    files::write(&data_dir.join(crate::FOLDER), MEMBERS, &text)
+    files::write(&data_dir.join(crate::IDENTITY_DIR), MEMBERS, &text)
 }
 
 /// Returns the saved server addresses by ID. Returns `None` for a bootstrap server, or if none were received yet.
-pub fn members_of(data_dir: &Path) -> Result<Option<BTreeMap<u64, String>>, Error> {
-    let kept = files::read(&data_dir.join(crate::FOLDER), MEMBERS)?;
+pub fn load_servers(data_dir: &Path) -> Result<Option<BTreeMap<u64, String>>, Error> {
+    let kept = files::read(&data_dir.join(crate::IDENTITY_DIR), MEMBERS)?;
     kept.map(|it| serde_json::from_str(&it).map_err(|_| Error::Damaged { what: "the server list" })).transpose()
 }
 
@@ -46,36 +46,36 @@ struct Inner {
     /// Where renewed credentials are saved, if anywhere.
     data_dir: Option<PathBuf>,
     current: RwLock<Arc<Current>>,
-    given_up: RwLock<BTreeSet<String>>,
+    retired_cas: RwLock<BTreeSet<String>>,
 }
 
 struct Current {
-    papers: Papers,
+    credentials: Credentials,
     client: Arc<ClientConfig>,
     server: Arc<ServerConfig>,
 }
 
 impl Identity {
     /// Creates an identity whose credentials are not persisted.
-    pub fn new(papers: Papers) -> Result<Self, Error> {
-        Self::over(papers, None)
+    pub fn new(credentials: Credentials) -> Result<Self, Error> {
+        Self::with_data_dir(credentials, None)
     }
 
     /// Loads the identity from a data directory, if it has one.
     pub fn load(data_dir: &Path) -> Result<Option<Self>, Error> {
-        Papers::load(data_dir)?.map(|it| Self::over(it, Some(data_dir.to_owned()))).transpose()
+        Credentials::load(data_dir)?.map(|it| Self::with_data_dir(it, Some(data_dir.to_owned()))).transpose()
     }
 
     /// Saves credentials in a data directory, replacing existing ones, and returns their identity.
-    pub fn keep(papers: Papers, data_dir: &Path) -> Result<Self, Error> {
-        papers.store(data_dir)?;
-        Self::over(papers, Some(data_dir.to_owned()))
+    pub fn save(credentials: Credentials, data_dir: &Path) -> Result<Self, Error> {
+        credentials.store(data_dir)?;
+        Self::with_data_dir(credentials, Some(data_dir.to_owned()))
     }
 
-    fn over(papers: Papers, data_dir: Option<PathBuf>) -> Result<Self, Error> {
-        let subject = papers.subject().clone();
-        let current = RwLock::new(Arc::new(Current::new(papers)?));
-        Ok(Self { inner: Arc::new(Inner { subject, data_dir, current, given_up: RwLock::default() }) })
+    fn with_data_dir(credentials: Credentials, data_dir: Option<PathBuf>) -> Result<Self, Error> {
+        let subject = credentials.subject().clone();
+        let current = RwLock::new(Arc::new(Current::new(credentials)?));
+        Ok(Self { inner: Arc::new(Inner { subject, data_dir, current, retired_cas: RwLock::default() }) })
     }
 
     /// Returns the certificate's subject.
@@ -89,43 +89,43 @@ impl Identity {
     }
 
     /// Returns the certificate's validity period.
-    pub fn valid(&self) -> Span {
-        self.current().papers.valid()
+    pub fn validity(&self) -> Validity {
+        self.current().credentials.validity()
     }
 
     /// Returns the fingerprints of the trusted CAs, newest last.
-    pub fn believes(&self) -> Vec<String> {
-        self.current().papers.believes()
+    pub fn trusted_cas(&self) -> Vec<String> {
+        self.current().credentials.trusted_cas()
     }
 
     /// Returns the [names](Stream::maker) of the CAs that are no longer trusted.
-    pub fn given_up(&self) -> BTreeSet<String> {
-        self.inner.given_up.read().unwrap_or_else(PoisonError::into_inner).clone()
+    pub fn retired_cas(&self) -> BTreeSet<String> {
+        self.inner.retired_cas.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Saves new credentials and uses them for new connections.
     ///
     /// # Errors
     /// Also fails if they are for a different subject.
-    pub fn renew(&self, papers: Papers) -> Result<(), Error> {
-        if papers.subject() != self.subject() {
-            return Err(Error::unusable(format!("they were issued to {}", papers.subject().uri())));
+    pub fn renew(&self, credentials: Credentials) -> Result<(), Error> {
+        if credentials.subject() != self.subject() {
+            return Err(Error::unusable(format!("they were issued to {}", credentials.subject().uri())));
         }
         if let Some(data_dir) = self.data_dir() {
-            papers.store(data_dir)?;
+            credentials.store(data_dir)?;
         }
-        let current = Arc::new(Current::new(papers)?);
+        let current = Arc::new(Current::new(credentials)?);
         let before = self.current();
-        let gone = before.papers.authorities().iter().filter(|it| !current.papers.authorities().contains(it));
-        let mut given_up = self.inner.given_up.write().unwrap_or_else(PoisonError::into_inner);
-        given_up.extend(gone.filter_map(|it| name_of(it)));
+        let gone = before.credentials.authorities().iter().filter(|it| !current.credentials.authorities().contains(it));
+        let mut given_up = self.inner.retired_cas.write().unwrap_or_else(PoisonError::into_inner);
+        given_up.extend(gone.filter_map(|it| subject_name(it)));
         *self.inner.current.write().unwrap_or_else(PoisonError::into_inner) = current;
         Ok(())
     }
 
     /// Saves this server's advertised address, for [`address_of`].
-    pub fn publish(&self, address: &str) -> Result<(), Error> {
-        self.data_dir().map_or(Ok(()), |it| files::write(&it.join(crate::FOLDER), ADDRESS, address))
+    pub fn save_address(&self, address: &str) -> Result<(), Error> {
+        self.data_dir().map_or(Ok(()), |it| files::write(&it.join(crate::IDENTITY_DIR), ADDRESS, address))
     }
 
     /// Connects to `host:port` and verifies that it is server `member`, or any server if `None`. If the peer rejects
@@ -136,7 +136,7 @@ impl Identity {
 
     /// Like [`Identity::connect`], over a blocking socket.
     pub fn connect_blocking(&self, socket: std::net::TcpStream, member: u64) -> io::Result<Outgoing> {
-        Outgoing::new(Arc::clone(&self.current().client), tls::meant(Some(member)), socket)
+        Outgoing::new(Arc::clone(&self.current().client), tls::expected_name(Some(member)), socket)
     }
 
     /// Accepts a connection. [`Stream::subject`] identifies the peer.
@@ -146,8 +146,8 @@ impl Identity {
     }
 
     /// Explains a connection error, if a certificate caused it.
-    pub fn why(&self, error: &io::Error) -> Option<String> {
-        why::why(error, self.valid(), SystemTime::now())
+    pub fn explain_error(&self, error: &io::Error) -> Option<String> {
+        tls_errors::explain(error, self.validity(), SystemTime::now())
     }
 
     fn current(&self) -> Arc<Current> {
@@ -162,7 +162,7 @@ impl fmt::Debug for Identity {
 }
 
 impl Current {
-    fn new(papers: Papers) -> Result<Self, Error> {
-        Ok(Self { client: tls::client(&papers)?, server: tls::server(&papers)?, papers })
+    fn new(credentials: Credentials) -> Result<Self, Error> {
+        Ok(Self { client: tls::client(&credentials)?, server: tls::server(&credentials)?, credentials })
     }
 }

@@ -3,7 +3,7 @@
 //! Keys are stored only in the servers' data directories, so the log, snapshots and API responses are not enough to
 //! decrypt a value. One key encrypts, and any of them can decrypt. Servers exchange their keys.
 
-use crate::papers::{hex, seconds};
+use crate::credentials::{hex, seconds};
 use crate::{Error, files, random};
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use sha2::{Digest, Sha256};
@@ -21,7 +21,7 @@ const NAME_BYTES: usize = 8;
 const HEAD_BYTES: usize = 1 + NAME_BYTES + NONCE_LEN;
 
 /// A new key is first used this many seconds after its creation. By then every available server has it.
-const SPREADS_WITHIN_S: i64 = 3600;
+const PROPAGATION_DELAY_S: i64 = 3600;
 
 /// Maximum number of keys.
 const KEYS_MAX: usize = 100;
@@ -36,25 +36,25 @@ pub struct Keyring {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     /// Creation time, in Unix seconds.
-    made: i64,
+    created: i64,
     bytes: [u8; KEY_BYTES],
 }
 
 /// Why a value cannot be decrypted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unopened {
+pub enum DecryptError {
     /// It was encrypted with a key that is not in this keyring.
     #[error("it was encrypted with key {0}, which this server does not have; another server may have it")]
     OtherKey(String),
     /// It was modified, or belongs to another secret.
     #[error("it was modified after encryption, or encrypted for a different purpose")]
-    Changed,
+    Corrupted,
 }
 
 impl Keyring {
     /// Generates the first key of a cluster.
-    pub fn found(now: SystemTime) -> Result<Self, Error> {
-        Ok(Self { keys: vec![Key::draw(now)?] })
+    pub fn generate(now: SystemTime) -> Result<Self, Error> {
+        Ok(Self { keys: vec![Key::generate(now)?] })
     }
 
     /// Generates another key, which is used once it has had time to reach all servers.
@@ -64,13 +64,13 @@ impl Keyring {
                 "the limit of {KEYS_MAX} keys is reached: remove old ones from {FILE}"
             )));
         }
-        self.keys.push(Key::draw(now)?);
+        self.keys.push(Key::generate(now)?);
         self.keys.sort();
         Ok(())
     }
 
     /// Adds another server's keys. Returns whether any were new.
-    pub fn learn(&mut self, other: &Self) -> bool {
+    pub fn merge(&mut self, other: &Self) -> bool {
         let before = self.keys.len();
         let new: Vec<_> = other.keys.iter().filter(|it| !self.keys.contains(it)).cloned().collect();
         self.keys.extend(new.into_iter().take(KEYS_MAX.saturating_sub(before)));
@@ -90,7 +90,7 @@ impl Keyring {
 
     /// Serializes the keys for another server. Anyone who has them can decrypt the secrets in the log.
     pub fn to_text(&self) -> String {
-        self.keys.iter().fold(String::new(), |text, it| text + &it.made.to_string() + " " + &hex(&it.bytes) + "\n")
+        self.keys.iter().fold(String::new(), |text, it| text + &it.created.to_string() + " " + &hex(&it.bytes) + "\n")
     }
 
     /// Parses the output of [`Keyring::to_text`].
@@ -104,8 +104,8 @@ impl Keyring {
     }
 
     /// Encrypts a value. Decrypting it requires the same `purpose`.
-    pub fn seal(&self, purpose: &str, value: &[u8], now: SystemTime) -> Result<Vec<u8>, Error> {
-        let spread = self.keys.iter().rev().find(|it| it.made + SPREADS_WITHIN_S <= seconds(now));
+    pub fn encrypt(&self, purpose: &str, value: &[u8], now: SystemTime) -> Result<Vec<u8>, Error> {
+        let spread = self.keys.iter().rev().find(|it| it.created + PROPAGATION_DELAY_S <= seconds(now));
         let Some(key) = spread.or(self.keys.first()) else { return Err(Error::unusable("the keyring is empty")) };
         let nonce: [u8; NONCE_LEN] = random::random()?;
         let mut sealed = value.to_vec();
@@ -116,24 +116,25 @@ impl Keyring {
     }
 
     /// Decrypts a value that was encrypted for `purpose`.
-    pub fn open(&self, purpose: &str, sealed: &[u8]) -> Result<Vec<u8>, Unopened> {
+    pub fn decrypt(&self, purpose: &str, sealed: &[u8]) -> Result<Vec<u8>, DecryptError> {
         let Some((head, sealed)) = sealed.split_at_checked(HEAD_BYTES).filter(|it| it.0[0] == FORMAT) else {
-            return Err(Unopened::Changed);
+            return Err(DecryptError::Corrupted);
         };
         let (name, nonce) = head[1..].split_at(NAME_BYTES);
-        let key = self.keys.iter().find(|it| it.name() == name).ok_or_else(|| Unopened::OtherKey(hex(name)))?;
+        let key = self.keys.iter().find(|it| it.name() == name).ok_or_else(|| DecryptError::OtherKey(hex(name)))?;
         let mut value = sealed.to_vec();
-        let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(|_| Unopened::Changed)?;
-        let aead = key.aead().ok_or(Unopened::Changed)?;
-        let length = aead.open_in_place(nonce, Aad::from(purpose), &mut value).map_err(|_| Unopened::Changed)?.len();
+        let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(|_| DecryptError::Corrupted)?;
+        let aead = key.aead().ok_or(DecryptError::Corrupted)?;
+        let length =
+            aead.open_in_place(nonce, Aad::from(purpose), &mut value).map_err(|_| DecryptError::Corrupted)?.len();
         value.truncate(length);
         Ok(value)
     }
 }
 
 impl Key {
-    fn draw(now: SystemTime) -> Result<Self, Error> {
-        Ok(Self { made: seconds(now), bytes: random::random()? })
+    fn generate(now: SystemTime) -> Result<Self, Error> {
+        Ok(Self { created: seconds(now), bytes: random::random()? })
     }
 
     fn parse(line: &str) -> Option<Self> {
@@ -145,7 +146,7 @@ impl Key {
         for (n, byte) in bytes.iter_mut().enumerate() {
             *byte = u8::from_str_radix(&digits[2 * n..2 * n + 2], 16).ok()?;
         }
-        Some(Self { made: made.parse().ok()?, bytes })
+        Some(Self { created: made.parse().ok()?, bytes })
     }
 
     /// Returns the key ID: a prefix of its SHA-256.
@@ -173,45 +174,52 @@ mod tests {
     const VALUE: &[u8] = b"correct horse";
 
     fn later(now: SystemTime) -> SystemTime {
-        now + Duration::from_secs(SPREADS_WITHIN_S as u64)
+        now + Duration::from_secs(PROPAGATION_DELAY_S as u64)
     }
 
     #[test]
     fn decrypts_only_unmodified_values_with_same_purpose() {
         let now = SystemTime::now();
-        let keys = Keyring::found(now).unwrap();
-        let sealed = keys.seal("/pay/db", VALUE, now).unwrap();
-        assert_eq!(keys.open("/pay/db", &sealed).unwrap(), VALUE);
-        assert_ne!(keys.seal("/pay/db", VALUE, now).unwrap(), sealed, "each encryption gives a different ciphertext");
+        let keys = Keyring::generate(now).unwrap();
+        let sealed = keys.encrypt("/pay/db", VALUE, now).unwrap();
+        assert_eq!(keys.decrypt("/pay/db", &sealed).unwrap(), VALUE);
+        assert_ne!(
+            keys.encrypt("/pay/db", VALUE, now).unwrap(),
+            sealed,
+            "each encryption gives a different ciphertext"
+        );
         assert!(!sealed.windows(VALUE.len()).any(|it| it == VALUE));
-        assert_eq!(keys.open("/pay/other", &sealed), Err(Unopened::Changed));
+        assert_eq!(keys.decrypt("/pay/other", &sealed), Err(DecryptError::Corrupted));
         for n in 0..sealed.len() {
             let mut changed = sealed.clone();
             changed[n] ^= 1;
-            assert!(keys.open("/pay/db", &changed).is_err(), "byte {n}");
-            assert!(keys.open("/pay/db", &sealed[..n]).is_err(), "{n} bytes");
+            assert!(keys.decrypt("/pay/db", &changed).is_err(), "byte {n}");
+            assert!(keys.decrypt("/pay/db", &sealed[..n]).is_err(), "{n} bytes");
         }
-        let other = Keyring::found(now).unwrap().open("/pay/db", &sealed);
-        assert!(matches!(other, Err(Unopened::OtherKey(_))), "{other:?}");
+        let other = Keyring::generate(now).unwrap().decrypt("/pay/db", &sealed);
+        assert!(matches!(other, Err(DecryptError::OtherKey(_))), "{other:?}");
         assert!(!format!("{keys:?}").contains(&hex(&keys.keys[0].bytes)));
     }
 
     #[test]
     fn encrypts_with_newest_propagated_key_and_decrypts_with_all() {
         let now = SystemTime::now();
-        let mut keys = Keyring::found(now).unwrap();
+        let mut keys = Keyring::generate(now).unwrap();
         let first = keys.clone();
-        let old = keys.seal("a", VALUE, now).unwrap();
+        let old = keys.encrypt("a", VALUE, now).unwrap();
         keys.add(later(now)).unwrap();
         assert!(
-            first.open("a", &keys.seal("a", VALUE, later(now)).unwrap()).is_ok(),
+            first.decrypt("a", &keys.encrypt("a", VALUE, later(now)).unwrap()).is_ok(),
             "the new key has not propagated yet"
         );
-        let new = keys.seal("a", VALUE, later(later(now))).unwrap();
-        assert!(matches!(first.open("a", &new), Err(Unopened::OtherKey(_))));
-        assert_eq!((keys.open("a", &old).unwrap(), keys.open("a", &new).unwrap()), (VALUE.to_vec(), VALUE.to_vec()));
+        let new = keys.encrypt("a", VALUE, later(later(now))).unwrap();
+        assert!(matches!(first.decrypt("a", &new), Err(DecryptError::OtherKey(_))));
+        assert_eq!(
+            (keys.decrypt("a", &old).unwrap(), keys.decrypt("a", &new).unwrap()),
+            (VALUE.to_vec(), VALUE.to_vec())
+        );
         let mut other = first.clone();
-        assert!(other.learn(&keys) && !other.learn(&keys));
+        assert!(other.merge(&keys) && !other.merge(&keys));
         assert_eq!(other, keys);
     }
 
@@ -220,7 +228,7 @@ mod tests {
         use std::os::unix::fs::PermissionsExt;
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(Keyring::load(dir.path()).unwrap(), None);
-        let mut keys = Keyring::found(SystemTime::now()).unwrap();
+        let mut keys = Keyring::generate(SystemTime::now()).unwrap();
         keys.add(SystemTime::now()).unwrap();
         keys.store(dir.path()).unwrap();
         assert_eq!(Keyring::load(dir.path()).unwrap(), Some(keys));

@@ -6,8 +6,8 @@
 //! | Item | Purpose |
 //! |---|---|
 //! | [`Subject`] | the identity in a certificate |
-//! | [`Authority`] | certificate issuance and CA key rotation |
-//! | [`Papers`] | a private key, its certificate and the trusted CAs |
+//! | [`Ca`] | certificate issuance and CA key rotation |
+//! | [`Credentials`] | a private key, its certificate and the trusted CAs |
 //! | `tls` | peer verification |
 //! | [`Identity`] | connecting and accepting with renewable credentials |
 //! | [`Stream`], `blocking` | async and blocking connections |
@@ -20,14 +20,14 @@
 //!
 //! The current time is passed as an argument, except when connecting.
 
-mod authority;
 mod blocking;
+mod ca;
+mod credentials;
 pub mod enrollment;
 mod files;
 mod identity;
-mod invitation;
+mod join_token;
 mod keyring;
-mod papers;
 mod random;
 pub mod registry;
 pub mod rotation;
@@ -37,24 +37,24 @@ mod tcp;
 #[cfg(test)]
 mod tests;
 mod tls;
-mod why;
+mod tls_errors;
 
-pub use authority::{Authority, LIFETIME};
 pub use blocking::{Incoming, Outgoing};
-pub use identity::{Identity, address_of, keep_members, members_of};
-pub use invitation::{INVITED_FOR, Invited, invite};
-pub use keyring::{Keyring, Unopened};
-pub use papers::{Papers, Request, Span, authorities_in, shown};
+pub use ca::{Ca, LIFETIME};
+pub use credentials::{Credentials, SigningRequest, Validity, ca_fingerprints, format_unix_time};
+pub use identity::{Identity, address_of, load_servers, save_servers};
+pub use join_token::{JOIN_TOKEN_TTL, JoinRole, create_join_token};
+pub use keyring::{DecryptError, Keyring};
 pub use random::random_number;
 pub use stream::Stream;
 pub use subject::{Role, Subject};
-pub use tcp::{hasten, reach};
-pub use tls::Guest;
+pub use tcp::{connect_staggered, set_low_latency};
+pub use tls::JoinClient;
 
 use std::path::PathBuf;
 
 /// The subdirectory of a data directory that holds the identity files.
-pub const FOLDER: &str = "identity";
+pub const IDENTITY_DIR: &str = "identity";
 
 /// An error in handling keys, certificates or join tokens.
 #[derive(Debug, thiserror::Error)]

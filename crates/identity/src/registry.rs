@@ -1,11 +1,11 @@
 //! Certificate requests and how a server handles them.
 
-use crate::authority::Authority;
+use crate::ca::Ca;
+use crate::credentials::SigningRequest;
 use crate::identity::Identity;
 use crate::keyring::Keyring;
-use crate::papers::Request;
 use crate::subject::{Role, Subject};
-use crate::{Error, Invited, invitation};
+use crate::{Error, JoinRole, join_token};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use serde::{Deserialize, Serialize};
@@ -14,14 +14,14 @@ use std::fmt;
 use std::path::Path;
 use std::time::SystemTime;
 
-pub use crate::invitation::Joiner;
+pub use crate::join_token::Joiner;
 
 /// A request for a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Application {
+pub struct CertRequest {
     /// The basis for the request.
     pub claim: Claim,
-    /// The [`Request`], as PEM.
+    /// The [`SigningRequest`], as PEM.
     pub request: String,
 }
 
@@ -63,7 +63,7 @@ pub enum Applicant {
 }
 
 /// A certificate, or the reason for denying one.
-pub type Answer = Result<Grant, String>;
+pub type CertResponse = Result<Grant, String>;
 
 /// An issued certificate and the data that its owner needs.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,12 +106,16 @@ impl Grant {
     }
 }
 
-impl Application {
+impl CertRequest {
     /// Builds a request from a join token. Also returns the CA fingerprint with which to verify the server. Returns
     /// `None` if the token is malformed.
-    pub fn invited<'a>(invitation: &'a str, joiner: Joiner, request: &Request) -> Option<(Self, &'a str)> {
-        let fingerprint = invitation::fingerprint_in(invitation)?;
-        let claim = Claim::Invited { invitation: invitation.trim().to_owned(), joiner };
+    pub fn with_join_token<'a>(
+        join_token: &'a str,
+        joiner: Joiner,
+        request: &SigningRequest,
+    ) -> Option<(Self, &'a str)> {
+        let fingerprint = join_token::fingerprint_in(join_token)?;
+        let claim = Claim::Invited { invitation: join_token.trim().to_owned(), joiner };
         Some((Self { claim, request: request.to_pem().to_owned() }, fingerprint))
     }
 
@@ -121,7 +125,7 @@ impl Application {
     }
 
     /// Builds a renewal request.
-    pub fn renewal(request: &Request) -> Self {
+    pub fn renewal(request: &SigningRequest) -> Self {
         Self { claim: Claim::Renewal, request: request.to_pem().to_owned() }
     }
 }
@@ -135,21 +139,21 @@ pub(crate) fn secret_keys(data_dir: &Path) -> Result<Option<String>, Error> {
 ///
 /// `shown` is the subject of the caller's certificate. For a join token, `admit` returns the new server's ID, the log
 /// index from which an existing agent is readmitted ([`Subject::since`]), or the reason for denial.
-pub fn answer(
+pub fn handle_request(
     member: &Identity,
     shown: Option<&Subject>,
-    application: &Application,
+    application: &CertRequest,
     now: SystemTime,
-    admit: impl FnOnce(Invited) -> Result<u64, String>,
-) -> Answer {
+    admit: impl FnOnce(JoinRole) -> Result<u64, String>,
+) -> CertResponse {
     let failed = |error: Error| {
         let cause = std::error::Error::source(&error).map(|it| format!(": {it}")).unwrap_or_default();
         format!("{error}{cause}")
     };
     let Some(data_dir) = member.data_dir() else { return Err("this server does not store TLS credentials".to_owned()) };
-    let authority = Authority::load(data_dir).map_err(failed)?;
+    let authority = Ca::load(data_dir).map_err(failed)?;
     let authority = authority.ok_or("this server does not have the CA key: try another server")?;
-    let certify = |subject: &Subject| authority.certify(&application.request, subject, now).map_err(failed);
+    let certify = |subject: &Subject| authority.issue(&application.request, subject, now).map_err(failed);
     let cluster = &member.subject().cluster;
     let is_member = |it: &&Subject| it.cluster == *cluster && matches!(it.role, Role::Member(_));
     let (certificate, role) = match &application.claim {
@@ -165,15 +169,15 @@ pub fn answer(
         }
         Claim::Tokenless(_) => return Err("a join token is required".to_owned()),
         Claim::Invited { invitation, joiner } => {
-            let found = invitation::find(data_dir, &authority, invitation, *joiner, now);
+            let found = join_token::find(data_dir, &authority, invitation, *joiner, now);
             let found = found.map_err(failed)?.map_err(|it| it.to_string())?;
             let subject = found.subject(cluster, admit).map_err(failed)??;
             let certificate = certify(&subject)?;
-            found.take().map_err(failed)?.map_err(|it| it.to_string())?;
+            found.consume().map_err(failed)?.map_err(|it| it.to_string())?;
             (certificate, Some(subject.role))
         }
     };
-    let authorities = authority.backing(now).map_err(failed)?;
+    let authorities = authority.chain(now).map_err(failed)?;
     let joins = matches!(role, Some(Role::Member(_)));
     let authority = joins.then(|| authority.to_pem());
     let keys = if joins { secret_keys(data_dir).map_err(failed)? } else { None };

@@ -1,6 +1,6 @@
 //! A cluster RPC connection.
 
-use crate::papers::{fingerprint, is_authority, maker_of};
+use crate::credentials::{fingerprint, is_ca, issuer_name};
 use crate::subject::Subject;
 use std::io;
 use std::net::SocketAddr;
@@ -24,14 +24,14 @@ impl Stream {
     }
 
     /// Returns the issuer name of the peer's certificate, if it presented one.
-    pub fn maker(&self) -> Option<String> {
-        self.0.get_ref().1.peer_certificates()?.first().and_then(|it| maker_of(it))
+    pub fn issuer(&self) -> Option<String> {
+        self.0.get_ref().1.peer_certificates()?.first().and_then(|it| issuer_name(it))
     }
 
     /// Returns the fingerprints of the CAs in the peer's chain, which are those it trusts.
-    pub fn believes(&self) -> Vec<String> {
+    pub fn peer_trusted_cas(&self) -> Vec<String> {
         let shown = self.0.get_ref().1.peer_certificates().unwrap_or_default();
-        shown.iter().filter(|it| is_authority(it)).map(|it| fingerprint(it)).collect()
+        shown.iter().filter(|it| is_ca(it)).map(|it| fingerprint(it)).collect()
     }
 
     /// Returns the peer's address.

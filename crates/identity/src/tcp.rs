@@ -14,11 +14,11 @@ const STAGGER: Duration = Duration::from_millis(100);
 /// Enough attempts to cover most of the second before TCP's first retransmission.
 const ATTEMPTS_MAX: u32 = 8;
 
-/// Connects to the first address that accepts, and applies [`hasten`].
+/// Connects to the first address that accepts, and applies [`set_low_latency`].
 ///
 /// # Errors
 /// Fails if no address accepts. Only the system's timeout applies, so callers should set their own.
-pub async fn reach(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
+pub async fn connect_staggered(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     let attempt = |n| async move {
         if n > 0 {
             tokio::time::sleep(STAGGER * n).await;
@@ -26,7 +26,7 @@ pub async fn reach(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
         TcpStream::connect(addresses).await
     };
     let stream = select_all((0..ATTEMPTS_MAX).map(|n| Box::pin(attempt(n)))).await.0?;
-    hasten(&stream)?;
+    set_low_latency(&stream)?;
     Ok(stream)
 }
 
@@ -34,7 +34,7 @@ pub async fn reach(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
 ///
 /// # Errors
 /// Fails if the socket is not TCP.
-pub fn hasten(stream: &impl AsFd) -> io::Result<()> {
+pub fn set_low_latency(stream: &impl AsFd) -> io::Result<()> {
     sockopt::set_tcp_nodelay(stream, true)?;
     Ok(sockopt::set_tcp_thin_linear_timeouts(stream, true)?)
 }

@@ -3,10 +3,10 @@
 //! The client puts the expected server, or "any", where TLS has the host name. Session resumption is off, so every
 //! connection presents currently valid certificates and the server never writes data that the client does not read.
 
-use crate::papers::{Papers, fingerprint};
+use crate::credentials::{Credentials, fingerprint};
 use crate::stream::Stream;
 use crate::subject::{Role, Subject};
-use crate::{Error, tcp, why};
+use crate::{Error, tcp, tls_errors};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature};
@@ -23,19 +23,19 @@ use tokio_rustls::TlsConnector;
 
 /// The peer has a valid certificate but is not the expected server.
 #[derive(Debug, thiserror::Error)]
-#[error("connected to {}, but expected {meant}", found.as_ref().map_or("an unknown peer".to_owned(), |it| it.role.to_string()))]
-struct Stranger {
+#[error("connected to {}, but expected {expected_name}", found.as_ref().map_or("an unknown peer".to_owned(), |it| it.role.to_string()))]
+struct UnexpectedPeer {
     found: Option<Subject>,
-    meant: String,
+    expected_name: String,
 }
 
 /// A client that has no certificate yet, and verifies the server by the CA in its join token.
 #[derive(Debug)]
-pub struct Guest {
+pub struct JoinClient {
     config: Arc<ClientConfig>,
 }
 
-impl Guest {
+impl JoinClient {
     /// Creates a client that trusts the CA with this [`fingerprint`](crate::Authority::fingerprint).
     pub fn new(fingerprint: &str) -> Result<Self, Error> {
         Self::trusting(Trust::Fingerprint(fingerprint.to_owned()))
@@ -58,27 +58,28 @@ impl Guest {
     }
 
     /// Explains a connection error, if the server's certificate caused it.
-    pub fn why(&self, error: &io::Error) -> Option<String> {
-        why::why_of_guest(error)
+    pub fn explain_error(&self, error: &io::Error) -> Option<String> {
+        tls_errors::explain_for_join_client(error)
     }
 }
 
 /// Builds the client configuration.
-pub(crate) fn client(papers: &Papers) -> Result<Arc<ClientConfig>, Error> {
-    let trust = Trust::Authorities(roots(papers)?, papers.subject().cluster.clone());
-    let mut config = client_of(trust)?.with_client_auth_cert(papers.chain(), papers.key()).map_err(Error::unusable)?;
+pub(crate) fn client(credentials: &Credentials) -> Result<Arc<ClientConfig>, Error> {
+    let trust = Trust::Cas(roots(credentials)?, credentials.subject().cluster.clone());
+    let mut config =
+        client_of(trust)?.with_client_auth_cert(credentials.chain(), credentials.key()).map_err(Error::unusable)?;
     harden(&mut config);
     Ok(Arc::new(config))
 }
 
 /// Builds the server configuration. Client certificates are optional; callers authorize each request.
-pub(crate) fn server(papers: &Papers) -> Result<Arc<ServerConfig>, Error> {
+pub(crate) fn server(credentials: &Credentials) -> Result<Arc<ServerConfig>, Error> {
     let provider = provider();
-    let clients = WebPkiClientVerifier::builder_with_provider(Arc::new(roots(papers)?), Arc::clone(&provider));
+    let clients = WebPkiClientVerifier::builder_with_provider(Arc::new(roots(credentials)?), Arc::clone(&provider));
     let clients = clients.allow_unauthenticated().build().map_err(Error::unusable)?;
     let builder = ServerConfig::builder_with_provider(provider).with_protocol_versions(&[&TLS13]);
     let builder = builder.map_err(Error::unusable)?.with_client_cert_verifier(clients);
-    let mut config = builder.with_single_cert(papers.chain(), papers.key()).map_err(Error::unusable)?;
+    let mut config = builder.with_single_cert(credentials.chain(), credentials.key()).map_err(Error::unusable)?;
     config.send_tls13_tickets = 0;
     config.session_storage = Arc::new(NoServerSessionStorage {});
     Ok(Arc::new(config))
@@ -87,12 +88,12 @@ pub(crate) fn server(papers: &Papers) -> Result<Arc<ServerConfig>, Error> {
 /// Connects to `host:port`, expecting server `member`, or any server if `None`.
 pub(crate) async fn connect(config: Arc<ClientConfig>, address: &str, member: Option<u64>) -> io::Result<Stream> {
     let addresses: Vec<_> = lookup_host(address).await?.collect();
-    let stream = tcp::reach(&addresses).await?;
-    Ok(Stream(TlsConnector::from(config).connect(meant(member), stream).await?.into()))
+    let stream = tcp::connect_staggered(&addresses).await?;
+    Ok(Stream(TlsConnector::from(config).connect(expected_name(member), stream).await?.into()))
 }
 
 /// Encodes the expected server as a TLS server name.
-pub(crate) fn meant(member: Option<u64>) -> ServerName<'static> {
+pub(crate) fn expected_name(member: Option<u64>) -> ServerName<'static> {
     let name = member.map_or_else(|| "any.member".to_owned(), |id| format!("{id}.member"));
     ServerName::try_from(name).expect("two short labels form a valid DNS name")
 }
@@ -101,7 +102,7 @@ fn client_of(trust: Trust) -> Result<rustls::ConfigBuilder<ClientConfig, rustls:
     let provider = provider();
     let algorithms = provider.signature_verification_algorithms;
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&[&TLS13]);
-    let members = Arc::new(Members { trust, algorithms });
+    let members = Arc::new(ServerVerifier { trust, algorithms });
     Ok(builder.map_err(Error::unusable)?.dangerous().with_custom_certificate_verifier(members))
 }
 
@@ -110,9 +111,9 @@ fn harden(config: &mut ClientConfig) {
     config.enable_sni = false;
 }
 
-fn roots(papers: &Papers) -> Result<RootCertStore, Error> {
+fn roots(credentials: &Credentials) -> Result<RootCertStore, Error> {
     let mut roots = RootCertStore::empty();
-    for authority in papers.authorities() {
+    for authority in credentials.authorities() {
         roots.add(authority.clone()).map_err(Error::unusable)?;
     }
     Ok(roots)
@@ -124,7 +125,7 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
 
 /// Verifies that the peer is the expected server.
 #[derive(Debug)]
-struct Members {
+struct ServerVerifier {
     trust: Trust,
     algorithms: WebPkiSupportedAlgorithms,
 }
@@ -132,14 +133,14 @@ struct Members {
 #[derive(Debug)]
 enum Trust {
     /// These CAs, for servers of the named cluster.
-    Authorities(RootCertStore, String),
+    Cas(RootCertStore, String),
     /// The CA with this fingerprint, taken from the server's chain.
     Fingerprint(String),
     /// Whichever CA the server presents.
     FirstUse,
 }
 
-impl ServerCertVerifier for Members {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -150,7 +151,7 @@ impl ServerCertVerifier for Members {
     ) -> Result<ServerCertVerified, rustls::Error> {
         let mut shown = RootCertStore::empty();
         let (roots, cluster) = match &self.trust {
-            Trust::Authorities(roots, cluster) => (roots, Some(cluster)),
+            Trust::Cas(roots, cluster) => (roots, Some(cluster)),
             Trust::Fingerprint(known) => {
                 if let Some(authority) = intermediates.iter().find(|it| fingerprint(it) == *known) {
                     shown.add(authority.clone().into_owned())?;
@@ -168,7 +169,7 @@ impl ServerCertVerifier for Members {
         let is_meant = found.as_ref().is_some_and(|it| match it.role {
             Role::Member(id) => {
                 cluster.is_none_or(|cluster| *cluster == it.cluster)
-                    && [meant(None), meant(Some(id))].contains(&server_name.to_owned())
+                    && [expected_name(None), expected_name(Some(id))].contains(&server_name.to_owned())
             }
             Role::Agent(_) => false,
         });
@@ -180,7 +181,7 @@ impl ServerCertVerifier for Members {
             "any" => "a server".to_owned(),
             id => format!("member {id}"),
         });
-        Err(CertificateError::Other(OtherError(Arc::new(Stranger { found, meant }))).into())
+        Err(CertificateError::Other(OtherError(Arc::new(UnexpectedPeer { found, expected_name: meant }))).into())
     }
 
     fn verify_tls12_signature(

@@ -6,7 +6,7 @@
 //! [`model::protocol::ToAgent`].
 //!
 //! Frames arrive in order and are never skipped: any protocol error closes the connection, and the client reconnects.
-//! The receiver sets the frame size limit ([`Link::allow`]) and shares a [`Budget`] across its connections. The sender
+//! The receiver sets the frame size limit ([`Link::set_max_frame_bytes`]) and shares a [`Budget`] across its connections. The sender
 //! rejects frames that no receiver would accept.
 
 pub mod causes;
@@ -91,7 +91,7 @@ pub struct Link<S> {
 /// The sending half of a [`Link`].
 #[derive(Debug)]
 pub struct Sender<S> {
-    into: WriteHalf<S>,
+    writer: WriteHalf<S>,
     /// Bytes not yet written. Retained if a send is cancelled.
     queued: BytesMut,
 }
@@ -127,14 +127,14 @@ impl<S: AsyncRead + AsyncWrite> Link<S> {
     }
 
     fn over(stream: S, max_frame_bytes: usize, budget: Option<Budget>) -> Self {
-        let (from, into) = tokio::io::split(stream);
+        let (from, writer) = tokio::io::split(stream);
         let receiver = Receiver { reader: Reader::new(from, max_frame_bytes, budget) };
-        Self { sender: Sender { into, queued: BytesMut::new() }, receiver }
+        Self { sender: Sender { writer, queued: BytesMut::new() }, receiver }
     }
 
     /// Sets the frame size limit, typically after the peer has authenticated.
-    pub const fn allow(&mut self, max_frame_bytes: usize) {
-        self.receiver.allow(max_frame_bytes);
+    pub const fn set_max_frame_bytes(&mut self, max_frame_bytes: usize) {
+        self.receiver.set_max_frame_bytes(max_frame_bytes);
     }
 
     /// Splits the connection for use by two tasks.
@@ -205,13 +205,13 @@ impl<S: AsyncWrite> Sender<S> {
     /// Any error leaves the connection unusable.
     pub async fn flush(&mut self) -> Result<(), Error> {
         while self.queued.has_remaining() {
-            self.into.write_buf(&mut self.queued).await?;
+            self.writer.write_buf(&mut self.queued).await?;
         }
         if self.queued.capacity() > QUEUED_BYTES {
             // Release the memory: large frames are rare, and there are many connections.
             self.queued = BytesMut::new();
         }
-        Ok(self.into.flush().await?)
+        Ok(self.writer.flush().await?)
     }
 }
 
@@ -226,7 +226,7 @@ impl<S: AsyncRead> Receiver<S> {
     }
 
     /// Sets the frame size limit, typically after the peer has authenticated.
-    pub const fn allow(&mut self, max_frame_bytes: usize) {
+    pub const fn set_max_frame_bytes(&mut self, max_frame_bytes: usize) {
         self.reader.max_frame_bytes = max_frame_bytes;
     }
 
@@ -288,10 +288,10 @@ mod tests {
         let (mut left, mut right) = (Link::new(left), Link::limited(right, 16, Budget::new(MAX_FRAME_BYTES)));
         left.send(&"short").await.unwrap();
         assert_eq!(right.receive::<String>().await.unwrap(), "short");
-        right.allow(1024);
+        right.set_max_frame_bytes(1024);
         left.send(&"longer than sixteen bytes").await.unwrap();
         assert_eq!(right.receive::<String>().await.unwrap().len(), 25);
-        right.allow(16);
+        right.set_max_frame_bytes(16);
         left.send(&"longer than sixteen bytes").await.unwrap();
         assert!(matches!(right.receive::<String>().await, Err(Error::TooLong { .. })));
     }

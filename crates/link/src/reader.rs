@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 pub const SMALL_FRAME_BYTES: usize = 64 << 10;
 
 /// Base timeout for a frame, from when its length is read.
-const PATIENCE: Duration = Duration::from_secs(10);
+const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The timeout is extended by the frame's transfer time at this rate. Slower connections are unusable.
 const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
@@ -46,33 +46,40 @@ impl Budget {
 pub struct Frame {
     /// The output of [`encode`](super::encode).
     pub bytes: Bytes,
-    _place: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 /// Reads the frames of one connection. [`Reader::next`] is cancel safe.
 #[derive(Debug)]
 pub(super) struct Reader<R> {
-    from: BufReader<R>,
+    stream: BufReader<R>,
     pub(super) max_frame_bytes: usize,
-    patience: Duration,
+    timeout: Duration,
     budget: Option<Budget>,
     head: BytesMut,
-    partial: Option<Partial>,
+    partial: Option<PartialFrame>,
 }
 
 /// A frame whose length has been read.
 #[derive(Debug)]
-struct Partial {
+struct PartialFrame {
     length: usize,
-    until: Instant,
-    place: Option<OwnedSemaphorePermit>,
+    deadline: Instant,
+    permit: Option<OwnedSemaphorePermit>,
     bytes: BytesMut,
 }
 
 impl<R: AsyncRead + Unpin> Reader<R> {
-    pub(super) fn new(from: R, max_frame_bytes: usize, budget: Option<Budget>) -> Self {
-        let from = BufReader::with_capacity(READ_BYTES, from);
-        Self { from, max_frame_bytes, patience: PATIENCE, budget, head: BytesMut::with_capacity(4), partial: None }
+    pub(super) fn new(stream: R, max_frame_bytes: usize, budget: Option<Budget>) -> Self {
+        let stream = BufReader::with_capacity(READ_BYTES, stream);
+        Self {
+            stream,
+            max_frame_bytes,
+            timeout: FRAME_TIMEOUT,
+            budget,
+            head: BytesMut::with_capacity(4),
+            partial: None,
+        }
     }
 
     pub(super) async fn next(&mut self) -> Result<Frame, Error> {
@@ -81,34 +88,34 @@ impl<R: AsyncRead + Unpin> Reader<R> {
             none => {
                 while self.head.len() < 4 {
                     let missing = 4 - self.head.len();
-                    if self.from.read_buf(&mut (&mut self.head).limit(missing)).await? == 0 {
-                        return Err(if self.head.is_empty() { Error::Closed } else { cut_short() });
+                    if self.stream.read_buf(&mut (&mut self.head).limit(missing)).await? == 0 {
+                        return Err(if self.head.is_empty() { Error::Closed } else { truncated_frame() });
                     }
                 }
                 let length = self.head.get_u32() as usize;
                 if length > self.max_frame_bytes {
                     return Err(Error::TooLong { bytes: length, max: self.max_frame_bytes });
                 }
-                let patience = self.patience + Duration::from_secs(length as u64 / BYTES_PER_SECOND_MIN);
-                let until = Instant::now() + patience;
-                none.insert(Partial { length, until, place: None, bytes: BytesMut::new() })
+                let timeout = self.timeout + Duration::from_secs(length as u64 / BYTES_PER_SECOND_MIN);
+                let deadline = Instant::now() + timeout;
+                none.insert(PartialFrame { length, deadline, permit: None, bytes: BytesMut::new() })
             }
         };
-        let until = partial.until;
-        let filled = partial.fill(&mut self.from, self.budget.as_ref());
-        timeout_at(until, filled).await.map_err(|_| Error::TooSlow)??;
-        let Partial { place, bytes, .. } = self.partial.take().ok_or(Error::Closed)?;
-        Ok(Frame { bytes: bytes.freeze(), _place: place })
+        let deadline = partial.deadline;
+        let filled = partial.fill(&mut self.stream, self.budget.as_ref());
+        timeout_at(deadline, filled).await.map_err(|_| Error::TooSlow)??;
+        let PartialFrame { permit, bytes, .. } = self.partial.take().ok_or(Error::Closed)?;
+        Ok(Frame { bytes: bytes.freeze(), _permit: permit })
     }
 }
 
-impl Partial {
+impl PartialFrame {
     async fn fill<R: AsyncRead + Unpin>(&mut self, from: &mut R, budget: Option<&Budget>) -> Result<(), Error> {
         if let Some(budget) = budget.filter(|_| self.length > SMALL_FRAME_BYTES)
-            && self.place.is_none()
+            && self.permit.is_none()
         {
             let place = Arc::clone(&budget.free).acquire_many_owned(self.length as u32).await;
-            self.place = Some(place.expect("a budget is never closed"));
+            self.permit = Some(place.expect("a budget is never closed"));
         }
         while self.bytes.len() < self.length {
             let missing = self.length - self.bytes.len();
@@ -117,14 +124,14 @@ impl Partial {
                 self.bytes.reserve(missing.min(self.bytes.len().max(READ_BYTES)));
             }
             if from.read_buf(&mut (&mut self.bytes).limit(missing)).await? == 0 {
-                return Err(cut_short());
+                return Err(truncated_frame());
             }
         }
         Ok(())
     }
 }
 
-fn cut_short() -> Error {
+fn truncated_frame() -> Error {
     Error::Io(std::io::Error::new(std::io::ErrorKind::UnexpectedEof, "truncated frame"))
 }
 
@@ -187,7 +194,7 @@ mod tests {
         let budget = Budget::new(2 * LONG);
         let mut connections: Vec<_> = (0..20).map(|_| reader(&budget)).collect();
         for (left, right) in &mut connections {
-            right.patience = Duration::ZERO;
+            right.timeout = Duration::ZERO;
             left.write_all(&head(LONG)).await.unwrap();
             left.write_all(&vec![7; LONG - 1]).await.unwrap();
         }

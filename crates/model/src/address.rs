@@ -18,7 +18,7 @@ impl RunSpec {
     }
 
     /// Expands service references to their addresses.
-    pub fn put_addresses(&mut self) {
+    pub fn expand_addresses(&mut self) {
         let addresses = std::mem::take(&mut self.addresses);
         let of_pod = self.pod.iter_mut().flat_map(|it| &mut it.containers).flat_map(|it| it.env.values_mut());
         for value in self.env.values_mut().chain(of_pod).filter(|it| it.contains(OPEN)) {

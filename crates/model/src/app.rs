@@ -1,10 +1,13 @@
 //! Apps and their definitions.
 
 use super::{
-    AppId, Arrival, CheckPort, Constraint, DeploymentId, EndKind, Evidence, Fetch, HealthCheck, HealthKind, InstanceId,
+    AppId, CheckPort, Constraint, DeploymentId, Diagnostics, Fetch, HealthCheck, HealthKind, InstanceId,
+    TerminationKind, VersionOrigin,
+};
+use super::{
+    AvoidedNodes, ClusterTime, NodeId, PathId, Pod, ReadinessCheck, Resources, Runs, Shared, StatusHistory, Timestamp,
 };
 use super::{Import, JobGate, Version, Volume, is_job};
-use super::{Moment, NodeId, PathId, Pod, ReadinessCheck, Resources, Runs, Shared, ShunnedNodes, Standing, Timestamp};
 use crate::pattern::Patterns;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
@@ -22,7 +25,7 @@ pub struct App {
     pub versions: OrdMap<Version, Arc<AppVersion>>,
     /// The origin of each of [`App::versions`], if known.
     #[serde(default)]
-    pub arrivals: Arc<BTreeMap<Version, Arrival>>,
+    pub arrivals: Arc<BTreeMap<Version, VersionOrigin>>,
     /// Its instances, including exited ones whose container removal is not confirmed yet.
     pub instances: OrdSet<InstanceId>,
     /// The volume reservations of a resident app.
@@ -42,10 +45,10 @@ pub struct App {
     pub last_failure: Option<Arc<Failure>>,
     /// The nodes on which it recently failed to start.
     #[serde(default)]
-    pub shunned: ShunnedNodes,
+    pub shunned: AvoidedNodes,
     /// Its recent history, used only for its status.
     #[serde(default)]
-    pub standing: Standing,
+    pub standing: StatusHistory,
     /// Its runs, if it is a job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs: Option<Arc<Runs>>,
@@ -74,7 +77,7 @@ pub struct Held {
 /// | [`AppVersion::scaled`] | the last scaling | changes to the instance count or the definition |
 /// | [`App::current`] | the desired version | every accepted change |
 /// | [`App::aim`] | the version that instances converge to now | the desired version, or the held one before the app's step |
-/// | [`App::followed_by`] | the version whose policy applies to an instance | the target version, or the newest with its run spec |
+/// | [`App::policy_version`] | the version whose policy applies to an instance | the target version, or the newest with its run spec |
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppVersion {
     /// The time at which it was accepted, which identifies it.
@@ -176,8 +179,8 @@ impl RunSpec {
     }
 
     /// Returns the host ports that each instance needs, in order.
-    pub fn host_ports(&self) -> impl Iterator<Item = (WantedHostPort, Protocol)> {
-        self.ports.iter().map(|it| (it.host_port, it.protocol)).filter(|(it, _)| *it != WantedHostPort::None)
+    pub fn host_ports(&self) -> impl Iterator<Item = (HostPortSpec, Protocol)> {
+        self.ports.iter().map(|it| (it.host_port, it.protocol)).filter(|(it, _)| *it != HostPortSpec::None)
     }
 }
 
@@ -231,7 +234,7 @@ impl Policy {
     }
 
     /// Returns the node roles that the app accepts, or an empty list for any. A node's role is its `role` attribute.
-    pub fn wanted_roles(&self) -> Vec<&str> {
+    pub fn required_roles(&self) -> Vec<&str> {
         let given: Vec<&str> = if self.accepted_roles.is_empty() {
             vec![&self.role]
         } else {
@@ -273,7 +276,7 @@ pub struct PortSpec {
     /// Bridge: the port inside the container, 0 for the same number as the host port. Host network: unused, 0.
     pub container_port: u16,
     /// The host port to bind.
-    pub host_port: WantedHostPort,
+    pub host_port: HostPortSpec,
     /// The port for load balancers. Unique if the cluster allocates it, and 0 until then.
     pub service_port: u16,
     /// Transport.
@@ -286,7 +289,7 @@ pub struct PortSpec {
 
 /// The host port requested for an app's port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum WantedHostPort {
+pub enum HostPortSpec {
     /// None: reachable inside the container network only.
     None,
     /// One from the node's range.
@@ -295,7 +298,7 @@ pub enum WantedHostPort {
     Fixed(u16),
 }
 
-impl WantedHostPort {
+impl HostPortSpec {
     /// A placeholder for the port's unique [`PortSpec::service_port`]. Used in copies of apps with a fixed port until
     /// their environment allocates it.
     pub const AS_SERVICE: Self = Self::Fixed(0);
@@ -324,7 +327,7 @@ impl Protocol {
     }
 
     /// Returns whether two ports with the same number and these protocols conflict.
-    pub const fn meets(self, other: Self) -> bool {
+    pub const fn overlaps(self, other: Self) -> bool {
         (self.has_tcp() && other.has_tcp()) || (self.has_udp() && other.has_udp())
     }
 }
@@ -388,15 +391,15 @@ pub struct Backoff {
     /// The current delay in milliseconds, or 0 without failures.
     pub delay_ms: u64,
     /// The earliest time for the next launch.
-    pub until: Moment,
+    pub until: ClusterTime,
     /// When the last failure was seen.
-    pub failed_at: Moment,
+    pub failed_at: ClusterTime,
 }
 
 impl Backoff {
     /// Returns the backoff after a failure at `now` of an instance launched at `launched`.
     #[must_use]
-    pub fn after_failure(self, policy: &Policy, launched: Moment, now: Moment) -> Self {
+    pub fn after_failure(self, policy: &Policy, launched: ClusterTime, now: ClusterTime) -> Self {
         let quiet = now.since_ms(self.failed_at) > self.delay_ms.saturating_add(policy.backoff_max_ms);
         let failures = if quiet { 1 } else { self.failures + 1 };
         let grown = u128::from(self.delay_ms) * u128::from(policy.backoff_factor_ppm) / 1_000_000;
@@ -408,12 +411,12 @@ impl Backoff {
     /// Returns whether a failure belongs to the same incident as the previous one: the instance was launched before
     /// that failure and outlived the delay. This happens when a host, Docker daemon or shared dependency takes down
     /// several instances.
-    pub fn is_told(&self, launched: Moment, now: Moment) -> bool {
+    pub fn is_same_incident(&self, launched: ClusterTime, now: ClusterTime) -> bool {
         self.failures > 0 && launched <= self.failed_at && now.since_ms(launched) > self.delay_ms
     }
 
     /// Returns whether an instance outlived both the current and the initial delay.
-    pub fn is_outlived(&self, policy: &Policy, launched: Moment, now: Moment) -> bool {
+    pub fn is_outlived(&self, policy: &Policy, launched: ClusterTime, now: ClusterTime) -> bool {
         now.since_ms(launched) > self.delay_ms.max(policy.backoff_ms)
     }
 }
@@ -426,7 +429,7 @@ pub struct Failure {
     /// Where it ran.
     pub node: NodeId,
     /// How it ended.
-    pub kind: EndKind,
+    pub kind: TerminationKind,
     /// The container's exit code, if any.
     #[serde(default)]
     pub exit_code: Option<i64>,
@@ -438,23 +441,23 @@ pub struct Failure {
     pub version: Version,
     /// Its diagnostics, once the agent has saved them.
     #[serde(default)]
-    pub evidence: Option<Arc<Evidence>>,
+    pub evidence: Option<Arc<Diagnostics>>,
 }
 
 impl App {
     /// Clears the backoff and failure history.
-    pub fn begin_anew(&mut self) {
+    pub fn reset_failures(&mut self) {
         self.backoff = Backoff::default();
-        self.standing.begin_anew();
+        self.standing.reset_failures();
     }
 
     /// Returns the desired definition, or `None` if the app is being removed.
-    pub fn wanted(&self) -> Option<&AppSpec> {
+    pub fn desired(&self) -> Option<&AppSpec> {
         (!self.removing).then_some(&self.current.spec)
     }
 
     /// Attributes the desired version to another deployment.
-    pub fn take_over(&mut self, by: &Arrival) {
+    pub fn take_over(&mut self, by: &VersionOrigin) {
         if let Some(arrival) = Arc::make_mut(&mut self.arrivals).get_mut(&self.current.version) {
             (arrival.deployment, arrival.failed) = (by.deployment, None);
         }
@@ -471,7 +474,7 @@ impl App {
 
     /// Returns a copy whose versions share their equal parts. Used after decoding.
     #[must_use]
-    pub fn sharing(&self) -> Self {
+    pub fn deduplicated(&self) -> Self {
         let mut app = self.clone();
         let mut last: Option<Arc<AppVersion>> = None;
         let versions = self.versions.iter().map(|(name, version)| {
@@ -498,7 +501,7 @@ impl AppSpec {
 
     /// Returns whether everything but the instance count is shared with `other`, by pointer comparison.
     pub fn shares_all(&self, other: &Self) -> bool {
-        self.run.is(&other.run) && self.policy.is(&other.policy) && self.id == other.id
+        self.run.ptr_eq(&other.run) && self.policy.ptr_eq(&other.policy) && self.id == other.id
     }
 
     /// Returns the port that the agent probes for a health check: the host port if mapped, or else the container port.
@@ -535,10 +538,10 @@ impl AppSpec {
     /// Returns the host port of the app's `n`th port, if it has one.
     pub fn host_port(&self, n: usize, host_ports: &[u16]) -> Option<u16> {
         let port = self.run.ports.get(n)?;
-        if port.host_port == WantedHostPort::None {
+        if port.host_port == HostPortSpec::None {
             return None;
         }
-        let before = self.run.ports[..n].iter().filter(|it| it.host_port != WantedHostPort::None).count();
+        let before = self.run.ports[..n].iter().filter(|it| it.host_port != HostPortSpec::None).count();
         host_ports.get(before).copied()
     }
 
@@ -552,7 +555,7 @@ impl AppSpec {
         if port.container_port != 0 {
             return Some(port.container_port);
         }
-        let is_open = |it: &&PortSpec| it.container_port == 0 && it.host_port == WantedHostPort::None;
+        let is_open = |it: &&PortSpec| it.container_port == 0 && it.host_port == HostPortSpec::None;
         let before = self.run.ports[..n].iter().filter(is_open).count();
         let is_taken =
             |number: &u16| host_ports.contains(number) || self.run.ports.iter().any(|it| it.container_port == *number);

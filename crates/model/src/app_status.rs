@@ -1,7 +1,7 @@
 //! Queries on an app: its target version, its job runs and the health of its instances.
 
 use super::{
-    App, AppId, AppVersion, Goal, HealthCheck, Instance, JobTerms, LATE_MS_MAX, Moment, PathId, RUNS_KEPT, Run,
+    App, AppId, AppVersion, ClusterTime, Goal, HealthCheck, Instance, JobOptions, LATE_MS_MAX, PathId, RUNS_KEPT, Run,
     RunOutcome, SCHEDULE_LABEL, Schedule, Timestamp,
 };
 use std::collections::BTreeSet;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 impl App {
     /// Returns the target version, if any: the desired one, or the one the app stays at while it waits for its turn in
     /// a deployment or the desired one is blocked.
-    pub fn aim(&self) -> Option<&Arc<AppVersion>> {
+    pub fn target_version(&self) -> Option<&Arc<AppVersion>> {
         match self.held {
             None if self.is_blocked() => self.versions.get(&self.gate.fallback?),
             None => Some(&self.current),
@@ -20,18 +20,18 @@ impl App {
 
     /// Returns the desired instance count: that of the target version, the count when the deployment was paused, or
     /// zero during removal.
-    pub fn n_wanted(&self) -> u32 {
+    pub fn desired_count(&self) -> u32 {
         if self.removing {
             return 0;
         }
         let kept = self.held.and_then(|it| it.keeps);
-        let wanted = kept.unwrap_or_else(|| self.aim().map_or(0, |it| it.spec.instances));
+        let wanted = kept.unwrap_or_else(|| self.target_version().map_or(0, |it| it.spec.instances));
         if wanted > 0 && self.is_job() { u32::from(self.run().is_some()) } else { wanted }
     }
 
     /// Returns whether the app is a job, which has an instance only during a run.
     pub fn is_job(&self) -> bool {
-        self.aim().unwrap_or(&self.current).spec.policy.is_job()
+        self.target_version().unwrap_or(&self.current).spec.policy.is_job()
     }
 
     /// Returns the job run in progress.
@@ -41,14 +41,14 @@ impl App {
 
     /// Returns whether the app is a scheduled job that is not suspended.
     pub fn has_schedule(&self) -> bool {
-        let aim = self.aim().filter(|it| it.spec.instances > 0 && !self.removing && !self.is_paused());
+        let aim = self.target_version().filter(|it| it.spec.instances > 0 && !self.removing && !self.is_paused());
         aim.is_some_and(|it| it.spec.policy.labels.contains_key(SCHEDULE_LABEL))
     }
 
     /// Returns the time up to which the schedule has been processed. Times before the schedule was configured are
     /// skipped.
-    pub fn ticked(&self, clock: Timestamp) -> Timestamp {
-        let configured = self.aim().map_or(Timestamp(0), |it| it.configured);
+    pub fn schedule_cursor(&self, clock: Timestamp) -> Timestamp {
+        let configured = self.target_version().map_or(Timestamp(0), |it| it.configured);
         let ticked = self.runs.as_ref().map_or(configured, |it| it.ticked.max(configured));
         // A time this far ahead came from a wrong clock.
         if ticked.since_ms(clock) > LATE_MS_MAX { clock } else { ticked }
@@ -57,15 +57,15 @@ impl App {
     /// Returns a job's next scheduled time, which may be in the past. Returns `None` if it has no schedule or is
     /// suspended.
     pub fn next_run(&self, clock: Timestamp) -> Option<Timestamp> {
-        let aim = self.aim().filter(|_| self.has_schedule())?;
-        Schedule::of(&aim.spec.policy.labels).ok()??.next(self.ticked(clock), clock)
+        let aim = self.target_version().filter(|_| self.has_schedule())?;
+        Schedule::of(&aim.spec.policy.labels).ok()??.next(self.schedule_cursor(clock), clock)
     }
 
     /// Returns when a job's instance times out.
-    pub fn overdue_at(&self, instance: &Instance) -> Option<Moment> {
+    pub fn overdue_at(&self, instance: &Instance) -> Option<ClusterTime> {
         let started =
             instance.started.filter(|_| instance.is_running() && instance.goal == Goal::Run && self.is_job())?;
-        let terms = JobTerms::of(&self.aim().unwrap_or(&self.current).spec.policy.labels);
+        let terms = JobOptions::of(&self.target_version().unwrap_or(&self.current).spec.policy.labels);
         Some(started.plus_ms(terms.timeout_ms))
     }
 
@@ -76,38 +76,39 @@ impl App {
 
     /// Returns the attributes that the app's constraints count instances by.
     pub fn counted_fields(&self) -> impl Iterator<Item = &str> {
-        let constraints = &self.aim().unwrap_or(&self.current).spec.policy.constraints;
+        let constraints = &self.target_version().unwrap_or(&self.current).spec.policy.constraints;
         constraints.iter().filter(|it| it.is_counted() && !it.is_by_name()).map(|it| it.field.as_str())
     }
 
     /// Returns whether a deployment is replacing the app's outdated instances now. Otherwise (no deployment, cancelled,
     /// or not its turn) all instances are treated alike. A job's instance is left to finish.
-    pub fn is_turning(&self) -> bool {
+    pub fn is_rolling_out(&self) -> bool {
         self.deployment.is_some() && self.held.is_none() && !self.is_job()
     }
 
     /// Returns whether an instance runs the target version.
     pub fn is_current(&self, instance: &Instance) -> bool {
-        self.aim().is_some_and(|it| instance.run == it.run) || self.is_job()
+        self.target_version().is_some_and(|it| instance.run == it.run) || self.is_job()
     }
 
     /// Returns the version whose policy applies to an instance: the target or newest version with the same run spec.
     /// The instance keeps its health checks until it is explicitly switched.
-    pub fn followed_by(&self, instance: &Instance) -> Option<&Arc<AppVersion>> {
+    pub fn policy_version(&self, instance: &Instance) -> Option<&Arc<AppVersion>> {
         let newest = self.newest_for(instance)?;
-        let told = self.versions.get(&instance.follows).filter(|it| it.run == instance.run && !it.asks_as(newest));
-        let Some(told) = told else { return Some(newest) };
-        self.versions.values().rev().find(|it| it.run == instance.run && it.asks_as(told))
+        let reported =
+            self.versions.get(&instance.follows).filter(|it| it.run == instance.run && !it.has_same_checks(newest));
+        let Some(reported) = reported else { return Some(newest) };
+        self.versions.values().rev().find(|it| it.run == instance.run && it.has_same_checks(reported))
     }
 
     /// Returns whether an instance has yet to switch to the target version's health checks.
-    pub fn is_behind(&self, instance: &Instance) -> bool {
+    pub fn has_outdated_checks(&self, instance: &Instance) -> bool {
         let newest = self.newest_for(instance).map(|it| it.version);
-        self.followed_by(instance).map(|it| it.version) != newest
+        self.policy_version(instance).map(|it| it.version) != newest
     }
 
     fn newest_for(&self, instance: &Instance) -> Option<&Arc<AppVersion>> {
-        let aim = self.aim().filter(|it| instance.run == it.run);
+        let aim = self.target_version().filter(|it| instance.run == it.run);
         let newest = || {
             let launched = self.versions.get(&instance.run);
             let held_back = |it: &&Arc<AppVersion>| it.run == instance.run;
@@ -117,44 +118,44 @@ impl App {
     }
 
     /// Returns since when an instance has been running, healthy and ready, if it is.
-    pub fn good_since(&self, instance: &Instance) -> Option<Moment> {
-        let (checked, asked) = self.asks(instance);
+    pub fn healthy_since(&self, instance: &Instance) -> Option<ClusterTime> {
+        let (checked, asked) = self.required_checks(instance);
         instance.good_since(checked, asked)
     }
 
     /// Returns whether an instance must pass health checks, and whether it must pass a readiness check.
-    pub fn asks(&self, instance: &Instance) -> (bool, bool) {
-        let asked = self.followed_by(instance).is_some_and(|it| !it.spec.policy.readiness_checks.is_empty());
+    pub fn required_checks(&self, instance: &Instance) -> (bool, bool) {
+        let asked = self.policy_version(instance).is_some_and(|it| !it.spec.policy.readiness_checks.is_empty());
         (self.is_checked(instance), asked)
     }
 
     /// Returns whether an instance is running and passes its health checks, if it has any.
-    pub fn is_served_by(&self, instance: &Instance) -> bool {
+    pub fn is_instance_healthy(&self, instance: &Instance) -> bool {
         instance.is_serving(self.is_checked(instance))
     }
 
     /// Returns whether health checks apply to an instance.
     fn is_checked(&self, instance: &Instance) -> bool {
         let judge = self.versions.get(&instance.judged_by).filter(|it| it.run == instance.run);
-        judge.or_else(|| self.followed_by(instance)).is_some_and(|it| !it.spec.policy.health_checks.is_empty())
+        judge.or_else(|| self.policy_version(instance)).is_some_and(|it| !it.spec.policy.health_checks.is_empty())
     }
 
     /// Returns whether an instance's health comes from the target version's checks.
-    pub fn is_judged_as_wanted(&self, instance: &Instance) -> bool {
-        !self.is_behind(instance) && self.is_judged(instance)
+    pub fn has_target_health(&self, instance: &Instance) -> bool {
+        !self.has_outdated_checks(instance) && self.has_current_health(instance)
     }
 
     /// Returns whether an instance's reported health comes from the checks that now apply to it. True if the checks
     /// behind the report are no longer known.
-    pub fn is_judged(&self, instance: &Instance) -> bool {
+    pub fn has_current_health(&self, instance: &Instance) -> bool {
         let Some(asked) = self.versions.get(&instance.judged_by) else { return true };
-        self.followed_by(instance).is_none_or(|it| it.asks_as(asked))
+        self.policy_version(instance).is_none_or(|it| it.has_same_checks(asked))
     }
 
     /// Returns whether an instance has passed its readiness check, or has none.
     pub fn is_ready(&self, instance: &Instance) -> bool {
         instance.readiness.ready
-            || self.followed_by(instance).is_none_or(|it| it.spec.policy.readiness_checks.is_empty())
+            || self.policy_version(instance).is_none_or(|it| it.spec.policy.readiness_checks.is_empty())
     }
 
     /// Returns whether the desired version has health checks.
@@ -199,8 +200,8 @@ impl App {
 
 impl AppVersion {
     /// Returns whether both versions have the same health check probes.
-    pub fn asks_as(&self, other: &Self) -> bool {
-        let [ours, theirs] = [self, other].map(|it| it.spec.policy.health_checks.iter().map(HealthCheck::question));
+    pub fn has_same_checks(&self, other: &Self) -> bool {
+        let [ours, theirs] = [self, other].map(|it| it.spec.policy.health_checks.iter().map(HealthCheck::probe_key));
         ours.eq(theirs)
     }
 
@@ -228,7 +229,7 @@ impl AppVersion {
     }
 
     /// Returns whether this version uses the secret.
-    pub fn has(&self, secret: &PathId) -> bool {
+    pub fn uses_secret(&self, secret: &PathId) -> bool {
         self.spec.run.secrets.values().any(|it| it == secret)
     }
 }

@@ -5,7 +5,7 @@
 //! never touched. The node name is informational and follows renames. Registrations of another agent that shares the
 //! Consul agent are left alone, unless that agent has left the cluster and nothing else would delete them.
 
-use crate::{AppId, AppSpec, ClusterId, InstanceId, NodeId, PortSpec, Version, WantedHostPort};
+use crate::{AppId, AppSpec, ClusterId, HostPortSpec, InstanceId, NodeId, PortSpec, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ pub const META_VERSION: &str = "ekiden-version";
 /// Metadata key: the assignment generation that the entry is based on.
 pub const META_REV: &str = "ekiden-rev";
 /// Metadata key: changed on each rewrite, because Consul agents do not propagate unchanged entries. Never read.
-pub const META_AGAIN: &str = "ekiden-again";
+pub const META_REWRITE: &str = "ekiden-again";
 
 /// The app or port label that names the service.
 pub const LABEL: &str = "consul";
@@ -56,7 +56,7 @@ pub struct Service {
 
 /// An instance to register.
 #[derive(Clone, Copy, Debug)]
-pub struct Subject<'a> {
+pub struct ServiceSource<'a> {
     /// Its cluster.
     pub cluster: ClusterId,
     /// The name of its node.
@@ -101,7 +101,7 @@ pub enum Writer {
 
 /// Writers that are no longer agents of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Gone {
+pub struct GoneWriters {
     /// The log index at which this was true. It does not apply to newer entries.
     pub as_of: u64,
     /// The departed writers.
@@ -110,26 +110,26 @@ pub struct Gone {
 
 /// The desired state of a node's Consul agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wish {
+pub struct DesiredServices {
     /// The services to register, by ID.
     pub services: BTreeMap<String, Service>,
     /// Instances in an unknown state, whose existing entries are left unchanged.
     pub keep: BTreeSet<InstanceId>,
     /// Departed writers whose entries this agent must delete.
-    pub gone: Gone,
+    pub gone: GoneWriters,
 }
 
 /// The changes to make at a Consul agent. Register before deregistering, so that a service with instances is never
 /// empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Difference {
+pub struct ServiceDiff {
     /// Entries to write.
     pub register: Vec<Service>,
     /// Entries to delete, by id.
     pub deregister: Vec<String>,
 }
 
-impl Difference {
+impl ServiceDiff {
     /// Returns whether there are no changes.
     pub const fn is_empty(&self) -> bool {
         self.register.is_empty() && self.deregister.is_empty()
@@ -138,7 +138,7 @@ impl Difference {
 
 /// Returns an instance's registrations: one for its first port and one for each further port with a name or a `consul`
 /// label. An instance without ports gets one with port 0. There are none if the app's `consul` label is `false`.
-pub fn services(subject: &Subject<'_>) -> Vec<Service> {
+pub fn services(subject: &ServiceSource<'_>) -> Vec<Service> {
     let labels = &subject.spec.policy.labels;
     if labels.get(LABEL).is_some_and(|it| it == "false") {
         return Vec::new();
@@ -163,26 +163,27 @@ pub fn services(subject: &Subject<'_>) -> Vec<Service> {
 ///
 /// Only the owner's entries are changed, and those of departed writers deleted. An entry newer than `generation` is
 /// left alone, because its writer had more recent information.
-pub fn diff(wish: &Wish, registered: &[Service], owner: &Owner, generation: u64) -> Difference {
+pub fn diff(requested: &DesiredServices, registered: &[Service], owner: &Owner, generation: u64) -> ServiceDiff {
     let ours: BTreeMap<&str, &Service> =
-        registered.iter().filter(|it| it.is_of(owner)).map(|it| (it.id.as_str(), it)).collect();
+        registered.iter().filter(|it| it.is_owned_by(owner)).map(|it| (it.id.as_str(), it)).collect();
     let newer = |it: &Service| it.rev() > generation;
-    let register = wish.services.values().filter(|wanted| match ours.get(wanted.id.as_str()) {
-        Some(there) => !newer(there) && !there.says(wanted),
+    let register = requested.services.values().filter(|wanted| match ours.get(wanted.id.as_str()) {
+        Some(there) => !newer(there) && !there.is_equivalent(wanted),
         None => true,
     });
-    let kept = |it: &Service| it.instance().is_some_and(|it| wish.keep.contains(&it));
+    let kept = |it: &Service| it.instance().is_some_and(|it| requested.keep.contains(&it));
     let deregister = ours
         .values()
-        .filter(|it| !wish.services.contains_key(&it.id) && !kept(it) && !newer(it))
+        .filter(|it| !requested.services.contains_key(&it.id) && !kept(it) && !newer(it))
         .map(|it| it.id.clone());
     let is_gone = |it: &&Service| {
         let writer = it.writer(owner.cluster);
-        writer.is_some_and(|it| !owner.is(&it) && wish.gone.writers.contains(&it)) && it.rev() <= wish.gone.as_of
+        writer.is_some_and(|it| !owner.is(&it) && requested.gone.writers.contains(&it))
+            && it.rev() <= requested.gone.as_of
     };
-    let left = registered.iter().filter(is_gone).filter(|it| !wish.services.contains_key(&it.id) && !kept(it));
+    let left = registered.iter().filter(is_gone).filter(|it| !requested.services.contains_key(&it.id) && !kept(it));
     let deregister = deregister.chain(left.map(|it| it.id.clone())).collect();
-    Difference { register: register.cloned().collect(), deregister }
+    ServiceDiff { register: register.cloned().collect(), deregister }
 }
 
 /// Returns the cluster's other agents that have written entries.
@@ -204,7 +205,7 @@ impl Owner {
 
 impl Service {
     /// Returns whether `owner` wrote the entry, even if its node was renamed.
-    pub fn is_of(&self, owner: &Owner) -> bool {
+    pub fn is_owned_by(&self, owner: &Owner) -> bool {
         self.writer(owner.cluster).is_some_and(|it| owner.is(&it))
     }
 
@@ -216,7 +217,7 @@ impl Service {
         match self.meta.get(META_AGENT) {
             // Agents write only the canonical form.
             Some(agent) => {
-                u64::from_str_radix(agent, 16).ok().filter(|it| agent_text(*it) == *agent).map(Writer::Agent)
+                u64::from_str_radix(agent, 16).ok().filter(|it| format_agent_id(*it) == *agent).map(Writer::Agent)
             }
             None => self.meta.get(META_NODE).map(|it| Writer::Named(NodeId::new(it))),
         }
@@ -233,13 +234,13 @@ impl Service {
     }
 
     /// Returns whether two entries are equal apart from their revision metadata.
-    pub fn says(&self, other: &Self) -> bool {
+    pub fn is_equivalent(&self, other: &Self) -> bool {
         (&self.name, &self.tags, &self.address, self.port) == (&other.name, &other.tags, &other.address, other.port)
-            && self.lasting_meta().eq(other.lasting_meta())
+            && self.stable_meta().eq(other.stable_meta())
     }
 
-    fn lasting_meta(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.meta.iter().filter(|(key, _)| *key != META_REV && *key != META_AGAIN)
+    fn stable_meta(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.meta.iter().filter(|(key, _)| *key != META_REV && *key != META_REWRITE)
     }
 }
 
@@ -252,7 +253,7 @@ pub fn service_names(spec: &AppSpec) -> BTreeSet<String> {
     if spec.run.ports.is_empty() {
         return BTreeSet::from([app_name]);
     }
-    let ports = spec.run.ports.iter().enumerate().filter(|it| it.1.host_port != WantedHostPort::None);
+    let ports = spec.run.ports.iter().enumerate().filter(|it| it.1.host_port != HostPortSpec::None);
     ports.filter_map(|(n, port)| port_name(&app_name, n, port)).collect()
 }
 
@@ -262,15 +263,15 @@ fn is_hidden(spec: &AppSpec) -> bool {
 }
 
 /// Returns the service name and host port of an app's first registered port, if any.
-pub fn first_service(spec: &AppSpec) -> Option<(String, WantedHostPort)> {
+pub fn first_service(spec: &AppSpec) -> Option<(String, HostPortSpec)> {
     if is_hidden(spec) {
         return None;
     }
     let app_name = service_name(&spec.id, spec);
     if spec.run.ports.is_empty() {
-        return Some((app_name, WantedHostPort::None));
+        return Some((app_name, HostPortSpec::None));
     }
-    let mut ports = spec.run.ports.iter().enumerate().filter(|it| it.1.host_port != WantedHostPort::None);
+    let mut ports = spec.run.ports.iter().enumerate().filter(|it| it.1.host_port != HostPortSpec::None);
     ports.find_map(|(n, port)| Some((port_name(&app_name, n, port)?, port.host_port)))
 }
 
@@ -298,7 +299,7 @@ fn port_name(app_name: &str, n: usize, port: &PortSpec) -> Option<String> {
 }
 
 fn service(
-    subject: &Subject<'_>,
+    subject: &ServiceSource<'_>,
     n: usize,
     name: String,
     port_labels: &BTreeMap<String, String>,
@@ -310,7 +311,7 @@ fn service(
     let meta = [
         (META_CLUSTER, subject.cluster.to_string()),
         (META_NODE, subject.node.to_string()),
-        (META_AGENT, agent_text(subject.agent)),
+        (META_AGENT, format_agent_id(subject.agent)),
         (META_APP, subject.app.to_string()),
         (META_INSTANCE, instance.to_string()),
         (META_VERSION, subject.version.to_string()),
@@ -327,7 +328,7 @@ fn service(
 }
 
 /// Formats an agent's identity for labels and metadata.
-pub fn agent_text(agent: u64) -> String {
+pub fn format_agent_id(agent: u64) -> String {
     format!("{agent:016x}")
 }
 
@@ -369,7 +370,7 @@ mod tests {
     }
 
     fn entries(spec: &AppSpec, ports: &[u16]) -> Vec<Service> {
-        services(&Subject {
+        services(&ServiceSource {
             cluster: CLUSTER,
             node: &NodeId::new("n1"),
             agent: 0xa1,
@@ -457,7 +458,7 @@ mod tests {
         assert_eq!(found(&[], hide, &[1]), []);
         assert_eq!(found(&[("consul", "false")], leave, &[1]), []);
         assert_eq!(found(&[], leave, &[]), [entry("web", 0)], "an instance without ports is registered by address");
-        let inside: fn(&mut AppSpec) = |it| it.run.ports[0].host_port = WantedHostPort::None;
+        let inside: fn(&mut AppSpec) = |it| it.run.ports[0].host_port = HostPortSpec::None;
         assert_eq!(found(&[], inside, &[1]), [], "a port without a host port is unreachable");
     }
 
@@ -467,7 +468,7 @@ mod tests {
         for (port, name) in spec.run.ports.iter_mut().zip(["http", "admin", "inner"]) {
             port.name = Some(name.to_owned());
         }
-        spec.run.ports[2].host_port = WantedHostPort::None;
+        spec.run.ports[2].host_port = HostPortSpec::None;
         spec.run.pod = Some(crate::Pod { containers: vec![], volumes: vec![] });
         let found: Vec<_> = entries(&spec, &[31_001, 31_002]).into_iter().map(|it| (it.name, it.port)).collect();
         assert_eq!(found, [("pod-pay".to_owned(), 31_001), ("pod-pay-admin".to_owned(), 31_002)]);
@@ -479,7 +480,7 @@ mod tests {
         let mut spec = testing::app("/web", 1);
         let wanted = entries(&spec, &[31_001]).remove(0);
         let services = BTreeMap::from([(wanted.id.clone(), wanted.clone())]);
-        let wish = Wish { services, ..Wish::default() };
+        let requested = DesiredServices { services, ..DesiredServices::default() };
         let same = Service {
             meta: [(META_REV.to_owned(), "1".to_owned())].into_iter().fold(wanted.meta.clone(), with),
             ..wanted.clone()
@@ -505,8 +506,8 @@ mod tests {
         let of_namesake = Service { meta: meta_of(&[(META_AGENT, "00000000000000a2")]), ..same.clone() };
         let mut unsigned = same.clone();
         unsigned.meta.remove(META_AGENT);
-        let nothing = Difference::default();
-        let write = Difference { register: vec![wanted.clone()], deregister: vec![] };
+        let nothing = ServiceDiff::default();
+        let write = ServiceDiff { register: vec![wanted.clone()], deregister: vec![] };
         for (what, registered, expect) in [
             ("absent", vec![], write.clone()),
             ("there", vec![same.clone()], nothing.clone()),
@@ -525,12 +526,12 @@ mod tests {
             (
                 "stale",
                 vec![same.clone(), stale.clone()],
-                Difference { register: vec![], deregister: vec!["stale".into()] },
+                ServiceDiff { register: vec![], deregister: vec!["stale".into()] },
             ),
         ] {
-            assert_eq!(diff(&wish, &registered, &owner, 6), expect, "{what}");
+            assert_eq!(diff(&requested, &registered, &owner, 6), expect, "{what}");
         }
-        let unsure = Wish { keep: BTreeSet::from([instance(9)]), ..wish };
+        let unsure = DesiredServices { keep: BTreeSet::from([instance(9)]), ..requested };
         assert_eq!(diff(&unsure, &[same, stale], &owner, 6), nothing, "kept while its state is unknown");
     }
 
@@ -565,21 +566,21 @@ mod tests {
         let others = BTreeSet::from([Writer::Agent(0xa2), Writer::Agent(0xa3), named("before"), named("n2")]);
         assert_eq!(other_writers(&registered, &owner), others);
         let services = BTreeMap::from([(own.id.clone(), own.clone())]);
-        let gone = |writers: &[Writer]| Gone { as_of: 7, writers: writers.iter().cloned().collect() };
-        let deleted = |wish: &Wish| {
-            let difference = diff(wish, &registered, &owner, 6);
+        let gone = |writers: &[Writer]| GoneWriters { as_of: 7, writers: writers.iter().cloned().collect() };
+        let deleted = |requested: &DesiredServices| {
+            let difference = diff(requested, &registered, &owner, 6);
             assert_eq!(difference.register, []);
             difference.deregister
         };
-        let mut wish = Wish { services, gone: gone(&[]), ..Wish::default() };
-        assert_eq!(deleted(&wish), [""; 0], "no writer is reported gone");
-        wish.gone = gone(&[Writer::Agent(0xa2), named("before")]);
-        assert_eq!(deleted(&wish), ["forgotten", "earlier-name"], "newer entries are kept");
-        wish.gone = gone(&[Writer::Agent(0xa1), named("n1")]);
-        assert_eq!(deleted(&wish), [""; 0], "an agent never treats itself as gone");
-        wish.gone = gone(&[Writer::Agent(0xa2)]);
-        wish.keep = BTreeSet::from([instance(9)]);
-        assert_eq!(deleted(&wish), [""; 0], "the instance's state is still unknown");
+        let mut requested = DesiredServices { services, gone: gone(&[]), ..DesiredServices::default() };
+        assert_eq!(deleted(&requested), [""; 0], "no writer is reported gone");
+        requested.gone = gone(&[Writer::Agent(0xa2), named("before")]);
+        assert_eq!(deleted(&requested), ["forgotten", "earlier-name"], "newer entries are kept");
+        requested.gone = gone(&[Writer::Agent(0xa1), named("n1")]);
+        assert_eq!(deleted(&requested), [""; 0], "an agent never treats itself as gone");
+        requested.gone = gone(&[Writer::Agent(0xa2)]);
+        requested.keep = BTreeSet::from([instance(9)]);
+        assert_eq!(deleted(&requested), [""; 0], "the instance's state is still unknown");
     }
 
     fn with(mut meta: BTreeMap<String, String>, (key, value): (String, String)) -> BTreeMap<String, String> {

@@ -1,6 +1,6 @@
 //! State checksums reported by servers.
 
-use super::{Moment, Sum};
+use super::{ClusterTime, Hash128};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
@@ -10,9 +10,9 @@ pub struct Comparison {
     /// The entry's index, or 0 before the first comparison.
     pub index: u64,
     /// When it was written.
-    pub asked: Moment,
+    pub asked: ClusterTime,
     /// The checksum after that entry, by server.
-    pub sums: OrdMap<u64, Sum>,
+    pub sums: OrdMap<u64, Hash128>,
 }
 
 impl Comparison {

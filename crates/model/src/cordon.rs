@@ -1,6 +1,6 @@
 //! Cordons, which stop placement on a node and optionally drain it.
 
-use super::{Moment, Timestamp};
+use super::{ClusterTime, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// A cordon set by a user, independent of the node's health.
@@ -15,12 +15,12 @@ pub struct Cordon {
     /// When it was set.
     pub since: Timestamp,
     /// When it expires, if ever.
-    pub until: Option<Moment>,
+    pub until: Option<ClusterTime>,
 }
 
 /// The options for a cordon.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CordonTerms {
+pub struct CordonOptions {
     /// Whether to drain the node.
     pub drains: bool,
     /// The reason, or empty.
@@ -31,7 +31,7 @@ pub struct CordonTerms {
 
 impl Cordon {
     /// Describes the cordon, in a phrase that follows the node's name.
-    pub fn told(&self) -> String {
+    pub fn describe(&self) -> String {
         let what = if self.drains { "is drained" } else { "is cordoned" };
         let why = if self.reason.is_empty() { String::new() } else { format!(": {}", self.reason) };
         format!("{what} by {}{why}", self.by)

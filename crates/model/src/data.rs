@@ -36,7 +36,7 @@ pub struct SnapshotName {
 #[error(
     "must be the name of a snapshot, such as /staging-db, /staging-db@latest or /staging-db@2026-12-24T13:05:00.000Z"
 )]
-pub struct NoSnapshotName;
+pub struct ParseSnapshotNameError;
 
 impl SnapshotName {
     /// Returns whether this app may use the snapshot.
@@ -46,12 +46,12 @@ impl SnapshotName {
 }
 
 impl FromStr for SnapshotName {
-    type Err = NoSnapshotName;
+    type Err = ParseSnapshotNameError;
 
-    fn from_str(text: &str) -> Result<Self, NoSnapshotName> {
+    fn from_str(text: &str) -> Result<Self, ParseSnapshotNameError> {
         let (name, taken) = text.split_once('@').unwrap_or((text, LATEST));
-        let taken = if taken == LATEST { None } else { Some(taken.parse().map_err(|_| NoSnapshotName)?) };
-        let name = PathId::parse(name).ok().filter(|it| !it.is_root()).ok_or(NoSnapshotName)?;
+        let taken = if taken == LATEST { None } else { Some(taken.parse().map_err(|_| ParseSnapshotNameError)?) };
+        let name = PathId::parse(name).ok().filter(|it| !it.is_root()).ok_or(ParseSnapshotNameError)?;
         Ok(Self { name, taken })
     }
 }
@@ -90,7 +90,7 @@ impl DataSnapshot {
 }
 
 /// Returns the invalid data labels, each with its error. `keeps_data` is true if the app has a persistent volume.
-pub fn wrong_data_labels(labels: &BTreeMap<String, String>, keeps_data: bool) -> Vec<(&'static str, String)> {
+pub fn invalid_data_labels(labels: &BTreeMap<String, String>, keeps_data: bool) -> Vec<(&'static str, String)> {
     let mut wrong = Vec::new();
     if let Some(text) = labels.get(DATA_LABEL) {
         if let Err(why) = text.parse::<SnapshotName>() {
@@ -120,7 +120,7 @@ mod tests {
             assert_eq!(text.parse::<SnapshotName>().unwrap().to_string(), *printed);
         }
         for text in ["", "/", "@latest", "db@", "db@yesterday", "a b"] {
-            assert_eq!(text.parse::<SnapshotName>(), Err(NoSnapshotName), "{text}");
+            assert_eq!(text.parse::<SnapshotName>(), Err(ParseSnapshotNameError), "{text}");
         }
     }
 
@@ -135,7 +135,7 @@ mod tests {
     fn reports_all_invalid_labels() {
         let labels = |all: &[(&str, &str)]| all.iter().map(|(a, b)| ((*a).to_owned(), (*b).to_owned())).collect();
         let wrong = |all: &[(&str, &str)], keeps| {
-            wrong_data_labels(&labels(all), keeps).into_iter().map(|it| it.0).collect::<Vec<_>>()
+            invalid_data_labels(&labels(all), keeps).into_iter().map(|it| it.0).collect::<Vec<_>>()
         };
         assert!(wrong(&[(DATA_LABEL, "/db"), (DUMP_LABEL, "pg_dump app")], true).is_empty());
         assert_eq!(wrong(&[(DATA_LABEL, "/db")], false), [DATA_LABEL]);

@@ -1,6 +1,8 @@
 //! Deployments: changes that are being rolled out.
 
-use super::{AppId, DeploymentId, Failure, GroupSpec, Instance, Moment, PathId, Pause, Provenance, Timestamp, Version};
+use super::{
+    AppId, ClusterTime, DeploymentId, Failure, GroupSpec, Instance, PathId, Pause, Provenance, Timestamp, Version,
+};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -24,7 +26,7 @@ pub struct Deployment {
     /// The number of unfinished changes in this step.
     pub open: u32,
     /// When it last made progress.
-    pub progress_at: Moment,
+    pub progress_at: ClusterTime,
     /// It fails after this many milliseconds, plus [`Deployment::live_ms`], without progress. 0 disables the deadline.
     pub deadline_ms: u64,
     /// The longest minimum healthy time of its apps in milliseconds. It extends the deadline.
@@ -50,7 +52,7 @@ pub struct Deployment {
     pub is_rollback: bool,
     /// Set once a later deployment has taken over its apps: it succeeds at this time, unless a new instance fails first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub observes_until: Option<Moment>,
+    pub observes_until: Option<ClusterTime>,
     /// The deployments that handed their apps to this one and are still observing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub predecessors: Vec<DeploymentId>,
@@ -81,21 +83,21 @@ pub struct Change {
     pub before: Option<Version>,
     /// When its step began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub began: Option<Moment>,
+    pub began: Option<ClusterTime>,
     /// Its step, starting at 1. Removals come first, then apps by dependency depth.
     pub step: u32,
     /// Whether this part is done.
     pub settled: bool,
     /// Its best progress so far.
-    pub closeness: Closeness,
+    pub closeness: ChangeProgress,
     /// The phase timings, once it is done and if it started instances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub pace: Option<Pace>,
+    pub pace: Option<PhaseTimings>,
 }
 
 /// How long a change's new instances spent in each phase, in milliseconds. Each is the maximum over the instances.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pace {
+pub struct PhaseTimings {
     /// From the start of the step to the first launch.
     pub place_ms: u64,
     /// From launch until the container ran, including the image pull.
@@ -106,21 +108,21 @@ pub struct Pace {
 
 /// The progress of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Closeness {
+pub struct ChangeProgress {
     /// The number of desired instances that are healthy and ready.
     pub serving: u32,
     /// The number of other instances that remain.
     pub left: u32,
 }
 
-impl Default for Closeness {
+impl Default for ChangeProgress {
     /// Returns the least possible progress.
     fn default() -> Self {
         Self { serving: 0, left: u32::MAX }
     }
 }
 
-impl Closeness {
+impl ChangeProgress {
     /// Returns whether either count improves on `best`.
     pub const fn beats(self, best: Self) -> bool {
         self.serving > best.serving || self.left < best.left
@@ -128,7 +130,7 @@ impl Closeness {
 
     /// Returns the better value of each count.
     #[must_use]
-    pub fn and(self, other: Self) -> Self {
+    pub fn best_of(self, other: Self) -> Self {
         Self { serving: self.serving.max(other.serving), left: self.left.min(other.left) }
     }
 }
@@ -166,7 +168,7 @@ impl Deployment {
     }
 
     /// Returns whether it failed and still needs this instance's diagnostics.
-    pub fn lacks_evidence_of(&self, instance: &Instance) -> bool {
+    pub fn needs_diagnostics_of(&self, instance: &Instance) -> bool {
         let is_its = |it: &Change| !it.settled && it.to == Some(instance.version);
         let kept = self.failures.get(&instance.app);
         matches!(self.outcome, Some(Outcome::Failed { .. }))
@@ -178,7 +180,7 @@ impl Deployment {
     }
 
     /// Returns whether the app belongs to the current step.
-    pub fn is_turn_of(&self, app: &AppId) -> bool {
+    pub fn is_in_current_step(&self, app: &AppId) -> bool {
         self.changes.get(app).is_some_and(|it| it.step == self.step)
     }
 
@@ -190,7 +192,7 @@ impl Deployment {
     /// Returns the progress deadline. There is none while it is paused or removing apps, since removals are not undone.
     ///
     /// For a deployment that only observes, this is when it succeeds.
-    pub fn due(&self) -> Option<Moment> {
+    pub fn due(&self) -> Option<ClusterTime> {
         if self.observes_until.is_some() {
             return self.observes_until.filter(|_| self.is_active());
         }

@@ -2,7 +2,7 @@
 //!
 //! An environment's contents are created and deleted with it. Apps that it lacks resolve to those of its base.
 
-use super::{AppId, Moment, PathId, Timestamp};
+use super::{AppId, ClusterTime, PathId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -29,29 +29,29 @@ pub struct Environment {
     /// When it was created.
     pub since: Timestamp,
     /// When it expires, if ever.
-    pub until: Option<Moment>,
+    pub until: Option<ClusterTime>,
     /// When to send the expiry notice. `None` if it was sent or the TTL is too short to need one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub notice: Option<Moment>,
+    pub notice: Option<ClusterTime>,
     /// Its suspension settings and state.
-    #[serde(default, skip_serializing_if = "Rest::is_none")]
-    pub rest: Rest,
+    #[serde(default, skip_serializing_if = "Suspension::is_none")]
+    pub rest: Suspension,
 }
 
 /// An environment's suspension settings and state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rest {
+pub struct Suspension {
     /// Milliseconds without a change before it is suspended. `None` disables automatic suspension.
     pub after_ms: Option<u64>,
     /// When it will be suspended. `None` while it is suspended.
-    pub due: Option<Moment>,
+    pub due: Option<ClusterTime>,
     /// The instance counts to restore when it resumes.
     pub awake: BTreeMap<AppId, u32>,
 }
 
 /// The options for creating or updating an environment. Omitted values stay unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EnvironmentTerms {
+pub struct EnvironmentOptions {
     /// The base. It cannot change once the environment exists.
     pub base: Option<PathId>,
     /// A related URL. Empty keeps the current one.
@@ -66,7 +66,7 @@ pub struct EnvironmentTerms {
     pub asleep: Option<bool>,
 }
 
-impl Rest {
+impl Suspension {
     /// Returns whether nothing is set.
     pub fn is_none(&self) -> bool {
         *self == Self::default()
@@ -74,24 +74,24 @@ impl Rest {
 
     /// Restarts the idle timer at `now`.
     #[must_use]
-    pub fn put_off(self, now: Moment) -> Self {
+    pub fn postpone(self, now: ClusterTime) -> Self {
         Self { due: self.after_ms.map(|it| now.plus_ms(it)), ..self }
     }
 }
 
 impl Environment {
     /// Returns whether it has not expired.
-    pub fn holds(&self, now: Moment) -> bool {
+    pub fn is_live(&self, now: ClusterTime) -> bool {
         self.until.is_none_or(|it| now < it)
     }
 
     /// Returns the time of its next suspension, expiry notice or expiry.
-    pub fn due(&self) -> Option<Moment> {
+    pub fn due(&self) -> Option<ClusterTime> {
         [self.until, self.notice, self.rest.due].into_iter().flatten().min()
     }
 
     /// Estimates the expiry in wall-clock time. Cluster time stops while there is no leader.
-    pub fn until_time(&self, time: Timestamp, now: Moment) -> Option<Timestamp> {
+    pub fn until_time(&self, time: Timestamp, now: ClusterTime) -> Option<Timestamp> {
         self.until.map(|it| time.plus_ms(it.since_ms(now)))
     }
 }

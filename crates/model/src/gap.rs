@@ -14,7 +14,7 @@ pub struct Gap {
 
 impl Gap {
     /// Returns whether an instance was launched in this gap.
-    pub const fn has(self, instance: InstanceId) -> bool {
+    pub const fn contains(self, instance: InstanceId) -> bool {
         let entry = instance.index();
         self.after < entry && entry < self.until
     }

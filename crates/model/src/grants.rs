@@ -7,7 +7,7 @@ use std::fmt;
 
 /// Docker options that reach outside the container or override Ekiden's settings, with descriptions. Apps may use them
 /// only on nodes that allow them. Names match `docker run --help`.
-pub const BY_GRANT: &[(&str, &str)] = &[
+pub const RESTRICTED_PARAMETERS: &[(&str, &str)] = &[
     ("cap-add", "capability to add, such as NET_ADMIN; may be repeated"),
     ("device", "host device, /dev/x[:/dev/y[:rwm]]; may be repeated"),
     ("env", "environment variable, NAME=value; overrides 'env'; may be repeated"),
@@ -38,12 +38,12 @@ impl Default for Grants {
 
 /// An option and value that require a grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ask {
+pub struct RequiredGrant {
     option: String,
     with_value: String,
 }
 
-impl Ask {
+impl RequiredGrant {
     fn new(option: &str, value: &str) -> Self {
         Self { option: option.to_owned(), with_value: format!("{option}={value}") }
     }
@@ -54,7 +54,7 @@ impl Ask {
     }
 }
 
-impl fmt::Display for Ask {
+impl fmt::Display for RequiredGrant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.with_value == "privileged=true" { &self.option } else { &self.with_value })
     }
@@ -77,14 +77,14 @@ impl Grants {
     }
 
     /// Returns whether the option is allowed.
-    pub fn cover(&self, ask: &Ask) -> bool {
+    pub fn allows(&self, ask: &RequiredGrant) -> bool {
         self.0.contains(&ask.option) || self.0.contains(&ask.with_value)
     }
 
-    /// Returns whether an entry names an option in [`BY_GRANT`] or the host network.
+    /// Returns whether an entry names an option in [`RESTRICTED_PARAMETERS`] or the host network.
     pub fn is_known(entry: &str) -> bool {
         let option = entry.split_once('=').map_or(entry, |(option, _)| option);
-        matches!(entry, "network" | "network=host") || BY_GRANT.iter().any(|(name, _)| *name == option)
+        matches!(entry, "network" | "network=host") || RESTRICTED_PARAMETERS.iter().any(|(name, _)| *name == option)
     }
 }
 
@@ -95,12 +95,12 @@ impl RunSpec {
     }
 
     /// Returns the options that require a grant.
-    pub fn asks(&self) -> impl Iterator<Item = Ask> {
+    pub fn required_grants(&self) -> impl Iterator<Item = RequiredGrant> {
         let by_grant = |it: &&(String, String)| {
-            BY_GRANT.iter().any(|(name, _)| *name == it.0) && !(it.0 == "privileged" && it.1 == "false")
+            RESTRICTED_PARAMETERS.iter().any(|(name, _)| *name == it.0) && !(it.0 == "privileged" && it.1 == "false")
         };
-        let options = self.parameters.iter().filter(by_grant).map(|(option, value)| Ask::new(option, value));
-        options.chain((self.network == Network::Host).then(|| Ask::new("network", "host")))
+        let options = self.parameters.iter().filter(by_grant).map(|(option, value)| RequiredGrant::new(option, value));
+        options.chain((self.network == Network::Host).then(|| RequiredGrant::new("network", "host")))
     }
 }
 
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn grant_allows_option_or_single_value() {
         let grants = |entries: &[&str]| Grants(entries.iter().map(|it| (*it).to_owned()).collect());
-        let ask = Ask::new("cap-add", "NET_ADMIN");
+        let ask = RequiredGrant::new("cap-add", "NET_ADMIN");
         for (entries, expect) in [
             (&["cap-add"][..], true),
             (&["cap-add=NET_ADMIN"][..], true),
@@ -119,7 +119,7 @@ mod tests {
             (&["cap-add=NET"][..], false),
             (&[][..], false),
         ] {
-            assert_eq!(grants(entries).cover(&ask), expect, "{entries:?}");
+            assert_eq!(grants(entries).allows(&ask), expect, "{entries:?}");
         }
         for (entry, expect) in
             [("device=/dev/fuse", true), ("network=host", true), ("privileged", true), ("volume", false), ("", false)]

@@ -35,7 +35,7 @@ impl Group {
 
 /// A deleted app, retained while a tree version contains it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Grave {
+pub struct Tombstone {
     /// The tree version that removed it.
     pub removed: Version,
     /// Its definitions.

@@ -70,7 +70,7 @@ pub struct ReadinessResponse {
 
 impl HealthCheck {
     /// Returns the parts that determine whether a probe passes, excluding the interval and failure threshold.
-    pub fn question(&self) -> (&HealthKind, &str, bool, u64) {
+    pub fn probe_key(&self) -> (&HealthKind, &str, bool, u64) {
         (&self.kind, &self.container, self.ipv6, self.timeout_ms)
     }
 }

@@ -1,6 +1,6 @@
 //! Instances of apps and pods.
 
-use super::{AppId, CheckResult, Health, InstanceId, Moment, NodeId, Readiness, Resources, Timestamp, Version};
+use super::{AppId, CheckResult, ClusterTime, Health, InstanceId, NodeId, Readiness, Resources, Timestamp, Version};
 use serde::{Deserialize, Serialize};
 
 /// One placed copy of an app.
@@ -57,14 +57,14 @@ pub struct Instance {
     pub launched_at: Timestamp,
     /// When it was placed, in cluster time.
     #[serde(default)]
-    pub launched: Moment,
+    pub launched: ClusterTime,
     /// When its agent last reported startup progress. Initially the launch time.
-    pub news_at: Moment,
+    pub news_at: ClusterTime,
     /// When it was reported running, in wall-clock time.
     pub started_at: Option<Timestamp>,
     /// When it was reported running, in cluster time.
     #[serde(default)]
-    pub started: Option<Moment>,
+    pub started: Option<ClusterTime>,
     /// The container's IP address, if any.
     pub ip: Option<String>,
     /// The agent's status message.
@@ -75,11 +75,11 @@ pub struct Instance {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Since {
     /// Its container has been running.
-    pub running: Option<Moment>,
+    pub running: Option<ClusterTime>,
     /// All its health checks have succeeded.
-    pub healthy: Option<Moment>,
+    pub healthy: Option<ClusterTime>,
     /// It has been ready.
-    pub ready: Option<Moment>,
+    pub ready: Option<ClusterTime>,
 }
 
 /// An instance's desired state. It only ever changes from run to stop.
@@ -124,14 +124,14 @@ pub enum Condition {
     /// Its container is running.
     Running,
     /// Its container exited or failed to start.
-    Ended(End),
+    Ended(Termination),
 }
 
 /// How an instance ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct End {
+pub struct Termination {
     /// The kind of exit.
-    pub kind: EndKind,
+    pub kind: TerminationKind,
     /// The container's exit code, if any.
     pub exit_code: Option<i64>,
     /// A description of the exit.
@@ -140,7 +140,7 @@ pub struct End {
 
 /// The kinds of instance exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum EndKind {
+pub enum TerminationKind {
     /// It exited on its own with code 0.
     Finished,
     /// It exited on its own with another code.
@@ -157,7 +157,7 @@ pub enum EndKind {
     Vanished,
 }
 
-impl EndKind {
+impl TerminationKind {
     /// Returns whether this becomes the app's last failure and may cause a backoff.
     pub const fn is_failure(self) -> bool {
         !matches!(self, Self::Killed)
@@ -166,7 +166,7 @@ impl EndKind {
 
 impl Instance {
     /// Returns whether it should run and has not exited, and so counts toward the desired instances.
-    pub const fn is_wanted(&self) -> bool {
+    pub const fn is_desired(&self) -> bool {
         matches!(self.goal, Goal::Run) && !self.has_ended()
     }
 
@@ -181,7 +181,7 @@ impl Instance {
     }
 
     /// Returns since when it has been running, healthy (if `checked`) and ready (if `asked`), or `None` if it is not.
-    pub fn good_since(&self, checked: bool, asked: bool) -> Option<Moment> {
+    pub fn good_since(&self, checked: bool, asked: bool) -> Option<ClusterTime> {
         let Since { running, healthy, ready } = self.since;
         let mut since = running.filter(|_| self.is_running())?;
         if checked {
@@ -195,11 +195,11 @@ impl Instance {
 
     /// Returns whether it is running and, if the app has health checks, healthy or below the failure threshold.
     pub fn is_serving(&self, has_checks: bool) -> bool {
-        self.is_running() && (!has_checks || self.health == Health::Healthy || self.is_forgiven())
+        self.is_running() && (!has_checks || self.health == Health::Healthy || self.is_below_threshold())
     }
 
     /// Returns whether it is unhealthy but below the failure threshold.
-    pub fn is_forgiven(&self) -> bool {
+    pub fn is_below_threshold(&self) -> bool {
         self.health == Health::Unhealthy
             && !self.checks.is_empty()
             && self.checks.iter().all(|it| it.alive || it.forgiven)

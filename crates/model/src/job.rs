@@ -2,7 +2,7 @@
 //!
 //! A job is defined like any app, plus a label. It has an instance only while a run is in progress.
 
-use super::{DeploymentId, InstanceId, Moment, Timestamp, Version};
+use super::{ClusterTime, DeploymentId, InstanceId, Timestamp, Version};
 use croner::Cron;
 use croner::parser::{CronParser, Seconds, Year};
 use jiff::ZonedDateTime;
@@ -42,14 +42,14 @@ pub fn is_job(labels: &BTreeMap<String, String>) -> bool {
 
 /// A job's options, read from its labels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct JobTerms {
+pub struct JobOptions {
     /// The number of failed attempts that fail a run. Failed starts do not count.
     pub attempts: u32,
     /// The timeout per attempt in milliseconds.
     pub timeout_ms: u64,
 }
 
-impl JobTerms {
+impl JobOptions {
     /// Reads the options from already validated labels.
     pub fn of(labels: &BTreeMap<String, String>) -> Self {
         let number = |name| labels.get(name).and_then(|it| it.parse::<u64>().ok()).filter(|it| *it > 0);
@@ -101,17 +101,17 @@ impl Schedule {
 
     /// Returns the first scheduled time after `time`.
     pub fn after(&self, time: Timestamp) -> Option<Timestamp> {
-        let next = self.cron.find_next_occurrence(&self.here(time)?, false).ok()?;
+        let next = self.cron.find_next_occurrence(&self.to_local(time)?, false).ok()?;
         u64::try_from(next.timestamp().as_millisecond()).ok().map(Timestamp)
     }
 
     /// Returns the last scheduled time at or before `time`.
     fn until(&self, time: Timestamp) -> Option<Timestamp> {
-        let last = self.cron.find_previous_occurrence(&self.here(time)?, true).ok()?;
+        let last = self.cron.find_previous_occurrence(&self.to_local(time)?, true).ok()?;
         u64::try_from(last.timestamp().as_millisecond()).ok().map(Timestamp)
     }
 
-    fn here(&self, time: Timestamp) -> Option<ZonedDateTime> {
+    fn to_local(&self, time: Timestamp) -> Option<ZonedDateTime> {
         let time = jiff::Timestamp::from_millisecond(i64::try_from(time.0).ok()?).ok()?;
         Some(time.to_zoned_datetime(self.zone.clone()))
     }
@@ -149,7 +149,7 @@ pub struct Run {
     /// When it began, in wall-clock time.
     pub at: Timestamp,
     /// When it began, in cluster time.
-    pub begun: Moment,
+    pub begun: ClusterTime,
     /// The number of failed attempts.
     pub failures: u32,
     /// The instance of the latest attempt.
@@ -205,7 +205,7 @@ impl RunOutcome {
     }
 
     /// Returns the outcome as a verb phrase.
-    pub const fn words(self) -> &'static str {
+    pub const fn phrase(self) -> &'static str {
         match self {
             Self::Succeeded => "succeeded",
             Self::Failed => "failed",
@@ -229,7 +229,7 @@ impl Runs {
     }
 
     /// Starts a run.
-    pub fn begin(&mut self, cause: RunCause, version: Version, (at, begun): (Timestamp, Moment)) {
+    pub fn begin(&mut self, cause: RunCause, version: Version, (at, begun): (Timestamp, ClusterTime)) {
         self.count += 1;
         self.open = Some(Run { number: self.count, cause, version, at, begun, failures: 0, instance: None, end: None });
     }

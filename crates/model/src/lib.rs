@@ -3,20 +3,20 @@
 mod address;
 mod app;
 mod app_status;
-mod arrival;
 pub mod catalog;
 mod comparison;
 mod constraint;
 mod cordon;
 mod data;
 mod deployment;
+mod diagnostics;
 mod environment;
-mod evidence;
 mod gap;
 mod grants;
 mod group;
 mod health;
 mod id;
+mod idempotency;
 mod image;
 mod import;
 mod instance;
@@ -25,12 +25,13 @@ mod lock;
 mod member;
 mod node;
 mod node_condition;
-mod once;
+mod node_trust;
 mod orphan;
 pub mod pattern;
 mod perf_report;
 mod pod;
 pub mod protocol;
+mod provenance;
 mod release;
 mod release_command;
 mod resources;
@@ -39,72 +40,73 @@ mod run_policy;
 mod secret;
 mod settings;
 mod shared;
-mod standing;
+mod status_history;
 mod time;
 mod token;
-mod trouble;
 mod volume;
 mod volume_role;
 
 pub use app::{
-    ANY_ROLE, App, AppSpec, AppVersion, Backoff, CheckTarget, Failure, Held, KillSelection, Network, Policy, PortSpec,
-    Protocol, Residency, RunSpec, Unreachable, UpgradeStrategy, WantedHostPort,
+    ANY_ROLE, App, AppSpec, AppVersion, Backoff, CheckTarget, Failure, Held, HostPortSpec, KillSelection, Network,
+    Policy, PortSpec, Protocol, Residency, RunSpec, Unreachable, UpgradeStrategy,
 };
-pub use arrival::{Arrival, Asker, Build, Commit, Failing, Pause, Provenance};
 pub use comparison::Comparison;
 pub use constraint::{Constraint, Operator};
-pub use cordon::{Cordon, CordonTerms};
+pub use cordon::{Cordon, CordonOptions};
 pub use data::{
-    DATA_LABEL, DUMP_LABEL, DataSnapshot, NoSnapshotName, RESTORE_LABEL, SNAPSHOT_COMMAND, SnapshotName,
-    wrong_data_labels,
+    DATA_LABEL, DUMP_LABEL, DataSnapshot, ParseSnapshotNameError, RESTORE_LABEL, SNAPSHOT_COMMAND, SnapshotName,
+    invalid_data_labels,
 };
-pub use deployment::{Change, Closeness, Deployment, FAILURES_KEPT, Outcome, Pace};
+pub use deployment::{Change, ChangeProgress, Deployment, FAILURES_KEPT, Outcome, PhaseTimings};
+pub use diagnostics::{Diagnostics, HealthCheckFailure, LogLine, Stream, signal};
 pub use environment::{
-    ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentTerms, Rest,
+    ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions, Suspension,
 };
-pub use evidence::{Evidence, HealthAnswer, LogLine, Stream, signal};
 pub use gap::Gap;
-pub use grants::{Ask, BY_GRANT, Grants};
-pub use group::{Grave, Group, GroupSpec, GroupUpdate};
+pub use grants::{Grants, RESTRICTED_PARAMETERS, RequiredGrant};
+pub use group::{Group, GroupSpec, GroupUpdate, Tombstone};
 pub use health::{
     CheckPort, CheckResult, Health, HealthCheck, HealthKind, Readiness, ReadinessCheck, ReadinessResponse,
 };
 pub use id::{AppId, ClusterId, DeploymentId, IdError, InstanceId, LockId, NodeId, PathId};
+pub use idempotency::{CompletedRequest, Hash128, IDEMPOTENCY_KEYS_MAX, IDEMPOTENCY_TTL_MS, IdempotencyKey};
 pub use image::{DOCKER_HUB, ImageReference, registry_of};
 pub use import::{Baseline, Import, ImportOutcome, ImportSource};
-pub use instance::{Condition, End, EndKind, Goal, Instance, Since, StopReason};
+pub use instance::{Condition, Goal, Instance, Since, StopReason, Termination, TerminationKind};
 pub use job::LATE_MS_MAX;
 pub use job::{
-    ATTEMPTS_LABEL, JOB_LABEL, JobTerms, RUNS_KEPT, Run, RunCause, RunEnd, RunOutcome, Runs, SCHEDULE_LABEL, Schedule,
-    TIME_ZONE_LABEL, TIMEOUT_LABEL, TIMEOUT_S, is_job,
+    ATTEMPTS_LABEL, JOB_LABEL, JobOptions, RUNS_KEPT, Run, RunCause, RunEnd, RunOutcome, Runs, SCHEDULE_LABEL,
+    Schedule, TIME_ZONE_LABEL, TIMEOUT_LABEL, TIMEOUT_S, is_job,
 };
-pub use lock::{LOCK_MS, LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LOCKS_MAX, Lock, LockEnd, LockTerms};
-pub use member::is_none_yet;
+pub use lock::{LOCK_MS, LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LOCKS_MAX, Lock, LockEnd, LockOptions};
+pub use member::is_default;
 pub use member::{MEMBERS_MAX, Member};
 pub use node::attribute;
 pub use node::{Node, NodeDescription, NodeStatus, PortHolders, PortRange};
 pub use node_condition::NodeCondition;
-pub use once::{Answered, ONCE_KEPT, ONCE_MS, Once, Sum};
-pub use orphan::{Footprint, Orphan, OrphanReason, Stranger};
+pub use node_trust::{
+    AvoidedNode, AvoidedNodes, FailureCount, MIN_FAILED_APPS, StartFailureCause, StartFailures, Trust,
+};
+pub use orphan::{Footprint, Orphan, OrphanReason, UnassignedContainer};
 pub use perf_report::{PERF_REPORT_BYTES_MAX, PERF_REPORTS_KEPT, PERF_REPORTS_MAX, PerfReport};
 pub use pod::{Mount, Pod, PodCommand, PodContainer, PodVolume};
+pub use provenance::{Build, Commit, Pause, Provenance, Requester, VersionFailure, VersionOrigin};
 pub use release::{RELEASE_BYTES_MAX, RELEASES_KEPT, RELEASES_MAX, Release};
 pub use release_command::{APP_ONLY_PARAMETERS, JobGate, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand};
 pub use resources::Resources;
 pub use revoked::REVOKED_FOR_MS;
-pub use revoked::Revoked;
-pub use run_policy::{Amount, Breach, Quota, RUN_POLICIES_MAX, RunPolicy, Share};
+pub use revoked::RevocationList;
+pub use run_policy::{Amount, Quota, QuotaUsage, RUN_POLICIES_MAX, RuleViolation, RunPolicy};
 pub use secret::{
-    Clear, LOGIN_NAME, SEALED_BYTES_MAX, SECRET_BYTES_MAX, SECRET_VERSIONS_KEPT, SECRETS_MAX, SECRETS_OF_APP_MAX,
-    Sealed, Secret, SecretValue,
+    CIPHERTEXT_BYTES_MAX, Ciphertext, LOGIN_NAME, Plaintext, SECRET_BYTES_MAX, SECRET_VERSIONS_KEPT, SECRETS_MAX,
+    SECRETS_PER_APP_MAX, Secret, SecretValue,
 };
 pub use settings::Settings;
 pub use shared::Shared;
-pub use standing::Fallen;
-pub use standing::{SOUND_MS, Standing, Streak};
-pub use time::{Moment, NoMoment, Timestamp, Version};
-pub use token::{LOGINS_MAX, LOGINS_OF_ONE_MAX, Role, TOKENS_MAX, Token, TokenTerms};
-pub use trouble::{Cause, Failures, Shunned, ShunnedNodes, Trouble, Trust, WITNESSES};
+pub use status_history::FailedInstance;
+pub use status_history::{STABLE_MS, StatusHistory, Streak};
+pub use time::{ClusterTime, ParseTimestampError, Timestamp, Version};
+pub use token::{LOGINS_MAX, LOGINS_PER_USER_MAX, Role, TOKENS_MAX, Token, TokenOptions};
 pub use volume::{ExternalVolume, Fetch, HostVolume, PersistentVolume, Reservation, SecretVolume, Volume, VolumeMode};
 pub use volume_role::{Retention, RetentionReason, VolumeChange, VolumeRole};
 

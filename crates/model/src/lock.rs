@@ -2,7 +2,7 @@
 //!
 //! Both protect only the desired state. They never block recovery from failures.
 
-use super::{LockId, Moment, PathId, Timestamp, Version};
+use super::{ClusterTime, LockId, PathId, Timestamp, Version};
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of locks, and of pins.
@@ -35,12 +35,12 @@ pub struct Lock {
     /// When it was acquired.
     pub since: Timestamp,
     /// When it expires, if ever.
-    pub until: Option<Moment>,
+    pub until: Option<ClusterTime>,
 }
 
 /// The options for a lock or pin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LockTerms {
+pub struct LockOptions {
     /// The reason.
     pub reason: String,
     /// A related URL, or empty.
@@ -72,12 +72,12 @@ pub enum LockEnd {
 
 impl Lock {
     /// Returns whether it has not expired.
-    pub fn holds(&self, now: Moment) -> bool {
+    pub fn is_live(&self, now: ClusterTime) -> bool {
         self.until.is_none_or(|it| now < it)
     }
 
     /// Estimates the expiry in wall-clock time. Cluster time stops while there is no leader.
-    pub fn until_time(&self, time: Timestamp, now: Moment) -> Option<Timestamp> {
+    pub fn until_time(&self, time: Timestamp, now: ClusterTime) -> Option<Timestamp> {
         self.until.map(|it| time.plus_ms(it.since_ms(now)))
     }
 }

@@ -14,11 +14,11 @@ pub struct Member {
     pub http: String,
     /// The random ID of its data directory, or 0 if not yet reported. A server with a different one has lost entries
     /// that it acknowledged, and is no longer this member.
-    #[serde(default, skip_serializing_if = "is_none_yet")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub disk: u64,
 }
 
 /// Returns whether a value is the default. Such fields are omitted so that older binaries can read the record.
-pub fn is_none_yet<T: Default + PartialEq>(it: &T) -> bool {
+pub fn is_default<T: Default + PartialEq>(it: &T) -> bool {
     *it == T::default()
 }

@@ -1,8 +1,8 @@
 //! Nodes: the hosts that run instances.
 
 use super::{
-    Cordon, Footprint, Grants, InstanceId, Moment, NodeCondition, NodeId, Orphan, Protocol, Resources, Timestamp,
-    Trouble, Trust,
+    ClusterTime, Cordon, Footprint, Grants, InstanceId, NodeCondition, NodeId, Orphan, Protocol, Resources,
+    StartFailures, Timestamp, Trust,
 };
 use imbl::{OrdMap, OrdSet};
 use serde::de::value::MapAccessDeserializer;
@@ -31,7 +31,7 @@ pub struct Node {
     pub reservations: OrdSet<InstanceId>,
     /// Its record of start failures, if any.
     #[serde(default)]
-    pub trouble: Option<Arc<Trouble>>,
+    pub trouble: Option<Arc<StartFailures>>,
     /// Its orphaned containers.
     #[serde(default)]
     pub orphans: OrdMap<InstanceId, Orphan>,
@@ -119,7 +119,7 @@ pub struct NodeDescription {
 }
 
 /// Maximum number of attributes, and of versions.
-const TEXTS_MAX: usize = 256;
+const ENTRIES_MAX: usize = 256;
 
 /// Maximum size of an attribute name.
 const NAME_BYTES_MAX: usize = 128;
@@ -136,7 +136,7 @@ const AMOUNT_MAX: u64 = 1 << 52;
 impl NodeDescription {
     /// Returns why the description is invalid, if it is. It is printed, logged and stored permanently, so it is
     /// validated like user input.
-    pub fn objection(&self) -> Option<String> {
+    pub fn validation_error(&self) -> Option<String> {
         if !NodeId::is_valid(self.id.as_str()) {
             return Some("the node's name must be 1 to 253 letters, digits, '-', '.' or '_'".to_owned());
         }
@@ -154,16 +154,16 @@ impl NodeDescription {
         if [cpu_milli, memory_bytes, disk_bytes].into_iter().any(|it| it > AMOUNT_MAX) {
             return Some("the node's cpus, memory or disk exceed the supported maximum".to_owned());
         }
-        text_objection("attributes", &self.attributes).or_else(|| text_objection("versions", &self.versions))
+        validate_entries("attributes", &self.attributes).or_else(|| validate_entries("versions", &self.versions))
     }
 }
 
-fn text_objection(what: &str, texts: &BTreeMap<String, String>) -> Option<String> {
+fn validate_entries(what: &str, texts: &BTreeMap<String, String>) -> Option<String> {
     let bytes: usize = texts.iter().map(|(name, value)| name.len() + value.len()).sum();
-    if texts.len() > TEXTS_MAX || bytes > TEXT_BYTES_MAX {
+    if texts.len() > ENTRIES_MAX || bytes > TEXT_BYTES_MAX {
         let n = texts.len();
         return Some(format!(
-            "the node has {n} {what} totaling {bytes} bytes; the limits are {TEXTS_MAX} entries and {TEXT_BYTES_MAX} \
+            "the node has {n} {what} totaling {bytes} bytes; the limits are {ENTRIES_MAX} entries and {TEXT_BYTES_MAX} \
              bytes"
         ));
     }
@@ -236,7 +236,7 @@ pub enum NodeStatus {
         since: Timestamp,
         /// When it was marked lost, in cluster time.
         #[serde(default)]
-        moment: Moment,
+        moment: ClusterTime,
     },
 }
 
@@ -252,12 +252,12 @@ impl Node {
     }
 
     /// Returns its trust level, based on recent start failures.
-    pub fn trust(&self, now: Moment) -> Trust {
+    pub fn trust(&self, now: ClusterTime) -> Trust {
         self.trouble.as_ref().map_or(Trust::Full, |it| it.trust(now))
     }
 
     /// Returns whether it is ready and not cordoned.
-    pub fn is_open(&self) -> bool {
+    pub fn is_schedulable(&self) -> bool {
         self.status == NodeStatus::Ready && self.cordon.is_none()
     }
 
@@ -352,7 +352,7 @@ impl Node {
     }
 
     /// Returns the cluster time at which it was marked lost, if it is.
-    pub const fn lost_at(&self) -> Option<Moment> {
+    pub const fn lost_at(&self) -> Option<ClusterTime> {
         if let NodeStatus::Lost { moment, .. } = self.status { Some(moment) } else { None }
     }
 
@@ -398,9 +398,9 @@ mod tests {
 
     #[test]
     fn validates_node_descriptions() {
-        assert_eq!(node().objection(), None);
+        assert_eq!(node().validation_error(), None);
         for address in ["node-1.example.org", "fe80::1%eth0", "under_score"] {
-            assert_eq!(NodeDescription { address: address.to_owned(), ..node() }.objection(), None, "{address}");
+            assert_eq!(NodeDescription { address: address.to_owned(), ..node() }.validation_error(), None, "{address}");
         }
         let texts = |n: usize, bytes: usize| (0..n).map(|it| (format!("a{it}"), "v".repeat(bytes))).collect();
         let attribute = |name: &str, value: &str| BTreeMap::from([(name.to_owned(), value.to_owned())]);
@@ -424,7 +424,7 @@ mod tests {
             (NodeDescription { versions: attribute("docker", "\u{1b}]0;x\u{7}"), ..node() }, "versions"),
         ];
         for (node, what) in refused {
-            let reason = node.objection().unwrap_or_else(|| panic!("{node:?} was accepted"));
+            let reason = node.validation_error().unwrap_or_else(|| panic!("{node:?} was accepted"));
             assert!(reason.contains(what) && reason.len() < 400, "{reason}");
             assert!(!reason.chars().any(char::is_control), "{reason:?}");
         }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// A container that an agent found by its labels but has no assignment for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stranger {
+pub struct UnassignedContainer {
     /// The instance, from its label.
     pub instance: InstanceId,
     /// The app's path, from its label.

@@ -27,7 +27,7 @@ pub struct Pattern(Regex);
 
 /// Why a pattern cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unusable {
+pub enum PatternError {
     /// It is not a valid regular expression, or uses an unsupported feature such as look-around.
     #[error("'{text}' is not a valid regular expression: {why}")]
     Invalid {
@@ -51,7 +51,7 @@ pub enum Unusable {
 }
 
 /// The compiled pattern of each constraint, or `None` for a constraint without one.
-pub type Compiled = Vec<Option<Result<Pattern, Unusable>>>;
+pub type Compiled = Vec<Option<Result<Pattern, PatternError>>>;
 
 /// Compiles the patterns of a definition's constraints, in order.
 pub fn compile<'a>(patterns: impl Iterator<Item = Option<&'a str>>) -> Compiled {
@@ -68,36 +68,36 @@ impl Pattern {
 
 /// A log search expression.
 #[derive(Clone, Debug)]
-pub struct Search {
+pub struct LogSearch {
     /// Set for literal text, since a substring search is about ten times faster.
-    word: Option<String>,
+    literal: Option<String>,
     regex: Regex,
 }
 
-impl Search {
+impl LogSearch {
     /// Compiles a regular expression with the same limits as constraints.
     ///
     /// # Errors
     ///
     /// Fails if it is invalid or too large.
-    pub fn new(text: &str) -> Result<Self, Unusable> {
+    pub fn new(text: &str) -> Result<Self, PatternError> {
         if text.len() > TEXT_BYTES_MAX {
-            return Err(Unusable::TooLong);
+            return Err(PatternError::TooLong);
         }
         let no_room = build("", NEST_MAX, 0).err();
         match build(text, NEST_MAX, COMPILED_BYTES_MAX) {
             Ok(regex) => {
                 let is_plain = !text.contains(['\\', '.', '+', '*', '?', '(', ')', '|', '[', ']', '{', '}', '^', '$']);
-                Ok(Self { word: is_plain.then(|| text.to_owned()), regex })
+                Ok(Self { literal: is_plain.then(|| text.to_owned()), regex })
             }
-            Err(error) if Some(&error) == no_room.as_ref() => Err(Unusable::TooLarge { text: text.to_owned() }),
-            Err(error) => Err(Unusable::Invalid { text: text.to_owned(), why: error.to_string() }),
+            Err(error) if Some(&error) == no_room.as_ref() => Err(PatternError::TooLarge { text: text.to_owned() }),
+            Err(error) => Err(PatternError::Invalid { text: text.to_owned(), why: error.to_string() }),
         }
     }
 
     /// Returns whether it matches anywhere in `line`.
     pub fn is_in(&self, line: &str) -> bool {
-        self.word.as_ref().map_or_else(|| self.regex.is_match(line), |it| line.contains(it.as_str()))
+        self.literal.as_ref().map_or_else(|| self.regex.is_match(line), |it| line.contains(it.as_str()))
     }
 }
 
@@ -110,14 +110,14 @@ struct Budget {
 impl Budget {
     /// Compiles a pattern, doubling the size limit until it fits and charging that limit. This at most doubles the
     /// work.
-    fn compile(&mut self, text: &str) -> Result<Pattern, Unusable> {
+    fn compile(&mut self, text: &str) -> Result<Pattern, PatternError> {
         let Some(left) = self.text.checked_sub(text.len()) else {
             self.text = 0;
-            return Err(Unusable::TooLong);
+            return Err(PatternError::TooLong);
         };
         self.text = left;
         let anchored = format!("^(?:{text})$");
-        let invalid = |it: Error| Unusable::Invalid { text: text.to_owned(), why: it.to_string() };
+        let invalid = |it: Error| PatternError::Invalid { text: text.to_owned(), why: it.to_string() };
         check(text).and_then(|()| check(&anchored)).map_err(invalid)?;
         let mut limit = COMPILED_BYTES_MIN;
         while limit <= self.compiled {
@@ -129,7 +129,7 @@ impl Budget {
         }
         // Skip the work of compiling later patterns.
         self.compiled = 0;
-        Err(Unusable::TooLarge { text: text.to_owned() })
+        Err(PatternError::TooLarge { text: text.to_owned() })
     }
 }
 
@@ -181,7 +181,7 @@ mod tests {
         compile(texts.iter().map(|it| Some(*it)))
     }
 
-    fn one(text: &str) -> Result<Pattern, Unusable> {
+    fn one(text: &str) -> Result<Pattern, PatternError> {
         like(&[text]).pop().flatten().expect("it has a pattern")
     }
 
@@ -205,7 +205,7 @@ mod tests {
     #[test]
     fn rejects_invalid_and_group_escaping_patterns() {
         for text in ["(", "a)|(?:b", "a(?=b)", "(a)\\1", "*", "[", "(?x)a#", &"(".repeat(99), "\\p{L}"] {
-            assert!(matches!(one(text), Err(Unusable::Invalid { .. })), "{text}: {:?}", one(text));
+            assert!(matches!(one(text), Err(PatternError::Invalid { .. })), "{text}: {:?}", one(text));
         }
     }
 
@@ -217,9 +217,9 @@ mod tests {
         assert_eq!(fits(&[&names.join("|")]), 1, "{} bytes", names.join("|").len());
         assert_eq!(fits(&["[a-z]+-[0-9]+"; 100]), 100);
         for text in ["\\w{100000}", "((a{99}){99}){99}", "(?:){4294967295}"] {
-            assert_eq!(one(text).err(), Some(Unusable::TooLarge { text: text.to_owned() }));
+            assert_eq!(one(text).err(), Some(PatternError::TooLarge { text: text.to_owned() }));
         }
-        assert_eq!(one(&"a".repeat(TEXT_BYTES_MAX + 1)).err(), Some(Unusable::TooLong));
+        assert_eq!(one(&"a".repeat(TEXT_BYTES_MAX + 1)).err(), Some(PatternError::TooLong));
         assert!(fits(&["\\w{500}"; 500]) < 20, "later patterns have no budget left");
         assert_eq!(like(&["\\w{100000}", "a"])[1].as_ref().map(Result::is_err), Some(true));
     }
@@ -237,10 +237,10 @@ mod tests {
             ("[0-9]{3}$", "status 503", true),
             ("", "anything", true),
         ] {
-            assert_eq!(Search::new(text).expect(text).is_in(line), expect, "{text} in {line}");
+            assert_eq!(LogSearch::new(text).expect(text).is_in(line), expect, "{text} in {line}");
         }
-        assert!(matches!(Search::new("("), Err(Unusable::Invalid { .. })));
-        assert!(matches!(Search::new("\\w{100000}"), Err(Unusable::TooLarge { .. })));
-        assert!(matches!(Search::new(&"a".repeat(TEXT_BYTES_MAX + 1)), Err(Unusable::TooLong)));
+        assert!(matches!(LogSearch::new("("), Err(PatternError::Invalid { .. })));
+        assert!(matches!(LogSearch::new("\\w{100000}"), Err(PatternError::TooLarge { .. })));
+        assert!(matches!(LogSearch::new(&"a".repeat(TEXT_BYTES_MAX + 1)), Err(PatternError::TooLong)));
     }
 }

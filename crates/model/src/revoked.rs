@@ -4,7 +4,7 @@
 //! all certificates from before an index, and an agent that rejoins gets a later one. Revocations are dropped once the
 //! certificates have expired.
 
-use super::Moment;
+use super::ClusterTime;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
@@ -15,18 +15,18 @@ pub const REVOKED_FOR_MS: u64 = 60 * 24 * 3_600_000;
 /// The agents whose certificates were revoked, by identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Revoked(OrdMap<u64, Revocation>);
+pub struct RevocationList(OrdMap<u64, Revocation>);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Revocation {
     /// Certificates with an earlier admission index are rejected.
     entry: u64,
-    moment: Moment,
+    moment: ClusterTime,
 }
 
-impl Revoked {
+impl RevocationList {
     /// Revokes an agent's certificates from before `entry`.
-    pub fn add(&mut self, agent: u64, entry: u64, now: Moment) {
+    pub fn add(&mut self, agent: u64, entry: u64, now: ClusterTime) {
         let is_over = |it: &Revocation| now.since_ms(it.moment) >= REVOKED_FOR_MS;
         let over: Vec<u64> = self.0.iter().filter(|it| is_over(it.1)).map(|it| *it.0).collect();
         for agent in over {
@@ -36,7 +36,7 @@ impl Revoked {
     }
 
     /// Returns whether a certificate with admission index `since` is revoked.
-    pub fn has(&self, agent: u64, since: u64) -> bool {
+    pub fn is_revoked(&self, agent: u64, since: u64) -> bool {
         self.0.get(&agent).is_some_and(|it| since < it.entry)
     }
 }
@@ -47,15 +47,15 @@ mod tests {
 
     #[test]
     fn rejects_older_certificates_until_revocation_expires() {
-        let mut revoked = Revoked::default();
-        revoked.add(7, 100, Moment(5));
-        assert!(revoked.has(7, 0) && revoked.has(7, 99));
-        assert!(!revoked.has(7, 100) && !revoked.has(8, 0));
-        revoked.add(7, 200, Moment(6));
-        assert!(revoked.has(7, 100) && !revoked.has(7, 200));
-        revoked.add(8, 300, Moment(5 + REVOKED_FOR_MS));
-        assert!(revoked.has(7, 0), "not yet");
-        revoked.add(8, 301, Moment(6 + REVOKED_FOR_MS));
-        assert!(!revoked.has(7, 0) && revoked.has(8, 300));
+        let mut revoked = RevocationList::default();
+        revoked.add(7, 100, ClusterTime(5));
+        assert!(revoked.is_revoked(7, 0) && revoked.is_revoked(7, 99));
+        assert!(!revoked.is_revoked(7, 100) && !revoked.is_revoked(8, 0));
+        revoked.add(7, 200, ClusterTime(6));
+        assert!(revoked.is_revoked(7, 100) && !revoked.is_revoked(7, 200));
+        revoked.add(8, 300, ClusterTime(5 + REVOKED_FOR_MS));
+        assert!(revoked.is_revoked(7, 0), "not yet");
+        revoked.add(8, 301, ClusterTime(6 + REVOKED_FOR_MS));
+        assert!(!revoked.is_revoked(7, 0) && revoked.is_revoked(8, 300));
     }
 }

@@ -47,7 +47,7 @@ pub struct Quota {
 
 /// The total resources in app definitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Share {
+pub struct QuotaUsage {
     /// Instances.
     pub instances: u64,
     /// The resources of all instances.
@@ -55,12 +55,12 @@ pub struct Share {
 }
 
 /// Extracts the amount that a limit applies to.
-pub type Amount = fn(&Share) -> u64;
+pub type Amount = fn(&QuotaUsage) -> u64;
 
 /// A violated rule: its API name and a message.
-pub type Breach = (&'static str, String);
+pub type RuleViolation = (&'static str, String);
 
-impl Share {
+impl QuotaUsage {
     /// Returns the usage of an app with this many instances.
     pub const fn of(instances: u32, each: &Resources) -> Self {
         let n = instances as u64;
@@ -97,7 +97,7 @@ impl Quota {
 
     /// Returns the name, value and accessor of each limit that `after` exceeds. Usage that does not increase never
     /// counts as exceeding a limit.
-    pub fn exceeded(&self, before: &Share, after: &Share) -> Vec<(&'static str, u64, Amount)> {
+    pub fn exceeded(&self, before: &QuotaUsage, after: &QuotaUsage) -> Vec<(&'static str, u64, Amount)> {
         let limits = self.limits().into_iter().filter_map(|(name, limit, amount)| Some((name, limit?, amount)));
         limits.filter(|(_, limit, amount)| amount(after) > *limit && amount(after) > amount(before)).collect()
     }
@@ -105,13 +105,14 @@ impl Quota {
 
 impl RunPolicy {
     /// Returns the rules that a run spec violates.
-    pub fn breaches(&self, run: &RunSpec) -> Vec<Breach> {
+    pub fn violations(&self, run: &RunSpec) -> Vec<RuleViolation> {
         let mut found = Vec::new();
         let images = images_of(run);
         if let Some(allowed) = &self.registries {
             for image in images.iter().filter(|it| !allowed.contains(registry_of(it))) {
                 let registry = registry_of(image);
-                found.push(("registries", format!("image '{image}' is from {registry}; {}", only(allowed))));
+                found
+                    .push(("registries", format!("image '{image}' is from {registry}; {}", describe_allowed(allowed))));
             }
         }
         if self.digests {
@@ -128,11 +129,11 @@ impl RunPolicy {
             Network::Container { name, .. } => name,
         };
         if let Some(allowed) = self.networks.as_ref().filter(|it| !it.contains(network)) {
-            found.push(("networks", format!("it uses the network '{network}'; {}", only(allowed))));
+            found.push(("networks", format!("it uses the network '{network}'; {}", describe_allowed(allowed))));
         }
         if let Some(allowed) = &self.parameters {
-            for ask in run.asks().filter(|it| !it.is("network", "host") && !allowed.cover(it)) {
-                found.push(("parameters", format!("it requests {ask}; {}", only(&allowed.0))));
+            for ask in run.required_grants().filter(|it| !it.is("network", "host") && !allowed.allows(it)) {
+                found.push(("parameters", format!("it requests {ask}; {}", describe_allowed(&allowed.0))));
             }
         }
         if self.no_root {
@@ -149,7 +150,7 @@ impl RunPolicy {
         }
         if let Some(allowed) = &self.host_volumes {
             for path in host_paths(run).filter(|path| !allowed.iter().any(|it| is_below(it, path))) {
-                found.push(("hostVolumes", format!("it mounts the host path '{path}'; {}", only(allowed))));
+                found.push(("hostVolumes", format!("it mounts the host path '{path}'; {}", describe_allowed(allowed))));
             }
         }
         found
@@ -183,7 +184,7 @@ fn is_below(directory: &str, path: &str) -> bool {
     path.starts_with(&directory) && !path.iter().any(|it| it == "..")
 }
 
-fn only(allowed: &BTreeSet<String>) -> String {
+fn describe_allowed(allowed: &BTreeSet<String>) -> String {
     if allowed.is_empty() {
         return "none is allowed".to_owned();
     }
@@ -223,22 +224,22 @@ mod tests {
             host_volumes: Some(set(&["/srv/pay"])),
             quota: Quota::default(),
         };
-        let rules: Vec<&str> = strict.breaches(&run).iter().map(|it| it.0).collect();
+        let rules: Vec<&str> = strict.violations(&run).iter().map(|it| it.0).collect();
         assert_eq!(rules, ["registries", "digests", "networks", "parameters", "noRoot", "hostVolumes"]);
-        assert_eq!(RunPolicy::default().breaches(&run), [], "an absent rule allows everything");
+        assert_eq!(RunPolicy::default().violations(&run), [], "an absent rule allows everything");
         let kind = RunPolicy {
             registries: Some(set(&[DOCKER_HUB])),
             networks: Some(set(&["host"])),
             parameters: Some(Grants(set(&["cap-add"]))),
             ..RunPolicy::default()
         };
-        assert_eq!(kind.breaches(&run), []);
+        assert_eq!(kind.violations(&run), []);
 
         let nobody = RunSpec { user: Some("nobody".to_owned()), parameters: Vec::new(), ..run };
         let no_root = RunPolicy { no_root: true, ..RunPolicy::default() };
-        assert_eq!(no_root.breaches(&nobody), []);
+        assert_eq!(no_root.violations(&nobody), []);
         let by_option = RunSpec { parameters: vec![("user".to_owned(), "0".to_owned())], ..nobody };
-        assert_eq!(no_root.breaches(&by_option).len(), 1, "the Docker option must not bypass the rule");
+        assert_eq!(no_root.violations(&by_option).len(), 1, "the Docker option must not bypass the rule");
     }
 
     #[test]
@@ -276,7 +277,7 @@ mod tests {
         let quota = Quota { instances: Some(5), memory_bytes: Some(100), ..Quota::default() };
         let share = |instances, memory_bytes| {
             let resources = Resources { memory_bytes, ..Resources::default() };
-            Share { instances, resources }
+            QuotaUsage { instances, resources }
         };
         let names = |before, after| -> Vec<_> { quota.exceeded(&before, &after).iter().map(|it| it.0).collect() };
         assert_eq!(names(share(0, 0), share(5, 100)), [""; 0]);

@@ -15,19 +15,19 @@ pub const SECRET_BYTES_MAX: usize = 64 << 10;
 pub const SECRETS_MAX: usize = 10_000;
 
 /// Maximum total size of encrypted values. Every server's memory and every snapshot holds them all.
-pub const SEALED_BYTES_MAX: usize = 32 << 20;
+pub const CIPHERTEXT_BYTES_MAX: usize = 32 << 20;
 
 /// Values retained per secret, in addition to those in use.
 pub const SECRET_VERSIONS_KEPT: usize = 5;
 
 /// Maximum secrets per app. They are sent to the agent in one message.
-pub const SECRETS_OF_APP_MAX: usize = 64;
+pub const SECRETS_PER_APP_MAX: usize = 64;
 
 /// A plaintext secret. To prevent leaks, `Debug` hides it and it does not implement `Serialize`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Clear(Arc<[u8]>);
+pub struct Plaintext(Arc<[u8]>);
 
-impl Clear {
+impl Plaintext {
     /// Wraps a value.
     pub fn new(value: impl Into<Arc<[u8]>>) -> Self {
         Self(value.into())
@@ -39,7 +39,7 @@ impl Clear {
     }
 }
 
-impl fmt::Debug for Clear {
+impl fmt::Debug for Plaintext {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Plaintext(..)")
     }
@@ -48,9 +48,9 @@ impl fmt::Debug for Clear {
 /// An encrypted secret, which only servers can decrypt.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Sealed(#[serde(with = "serde_bytes")] Vec<u8>);
+pub struct Ciphertext(#[serde(with = "serde_bytes")] Vec<u8>);
 
-impl Sealed {
+impl Ciphertext {
     /// Wraps encrypted bytes.
     pub const fn new(bytes: Vec<u8>) -> Self {
         Self(bytes)
@@ -62,7 +62,7 @@ impl Sealed {
     }
 }
 
-impl fmt::Debug for Sealed {
+impl fmt::Debug for Ciphertext {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Ciphertext({} bytes)", self.0.len())
     }
@@ -81,7 +81,7 @@ pub struct Secret {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretValue {
     /// The encrypted value.
-    pub sealed: Sealed,
+    pub sealed: Ciphertext,
     /// The user who set it.
     pub by: String,
 }
@@ -126,10 +126,10 @@ mod tests {
 
     #[test]
     fn debug_hides_plaintext() {
-        let clear = Clear::new(*b"correct horse");
-        let told = format!("{clear:?} {:#?}", Some(&clear));
-        assert!(!told.contains("horse") && !told.contains("99"), "{told}");
-        assert_eq!(format!("{:?}", Sealed::new(vec![99; 7])), "Ciphertext(7 bytes)");
+        let clear = Plaintext::new(*b"correct horse");
+        let reported = format!("{clear:?} {:#?}", Some(&clear));
+        assert!(!reported.contains("horse") && !reported.contains("99"), "{reported}");
+        assert_eq!(format!("{:?}", Ciphertext::new(vec![99; 7])), "Ciphertext(7 bytes)");
     }
 
     #[test]

@@ -11,7 +11,7 @@ pub struct Shared<T>(Arc<T>);
 
 impl<T> Shared<T> {
     /// Returns whether both point to the same allocation.
-    pub fn is(&self, other: &Self) -> bool {
+    pub fn ptr_eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 }
@@ -53,7 +53,7 @@ impl<T: Clone> DerefMut for Shared<T> {
 
 impl<T: PartialEq> PartialEq for Shared<T> {
     fn eq(&self, other: &Self) -> bool {
-        self.is(other) || *self.0 == *other.0
+        self.ptr_eq(other) || *self.0 == *other.0
     }
 }
 
@@ -85,9 +85,9 @@ mod tests {
     fn clones_share_until_written() {
         let first = Shared::from(vec![1]);
         let mut second = first.clone();
-        assert!(second.is(&first));
+        assert!(second.ptr_eq(&first));
         second.push(2);
-        assert!(!second.is(&first));
+        assert!(!second.ptr_eq(&first));
         assert_eq!((&*first, &*second), (&vec![1], &vec![1, 2]));
     }
 
@@ -95,9 +95,9 @@ mod tests {
     fn shares_only_equal_values() {
         let first = Shared::from(vec![1]);
         let (mut equal, mut other) = (Shared::from(vec![1]), Shared::from(vec![2]));
-        assert!(equal == first && !equal.is(&first));
+        assert!(equal == first && !equal.ptr_eq(&first));
         equal.share(&first);
         other.share(&first);
-        assert!(equal.is(&first) && *other == [2]);
+        assert!(equal.ptr_eq(&first) && *other == [2]);
     }
 }

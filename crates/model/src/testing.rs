@@ -2,8 +2,8 @@
 
 use crate::protocol::Assignment;
 use crate::{
-    AppId, AppSpec, Grants, HealthCheck, HealthKind, InstanceId, KillSelection, Network, NodeDescription, NodeId,
-    Policy, PortRange, PortSpec, Protocol, Resources, RunSpec, Timestamp, Unreachable, UpgradeStrategy, WantedHostPort,
+    AppId, AppSpec, Grants, HealthCheck, HealthKind, HostPortSpec, InstanceId, KillSelection, Network, NodeDescription,
+    NodeId, Policy, PortRange, PortSpec, Protocol, Resources, RunSpec, Timestamp, Unreachable, UpgradeStrategy,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ pub fn app(id: &str, n_ports: usize) -> AppSpec {
 pub fn port() -> PortSpec {
     PortSpec {
         container_port: 8080,
-        host_port: WantedHostPort::Any,
+        host_port: HostPortSpec::Any,
         service_port: 0,
         protocol: Protocol::Tcp,
         name: None,

@@ -29,7 +29,7 @@ pub struct Timestamp(pub u64);
 /// and lifetimes use it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Moment(pub u64);
+pub struct ClusterTime(pub u64);
 
 /// An app version: the time at which it was accepted, as in Marathon. Unique per app.
 pub type Version = Timestamp;
@@ -37,7 +37,7 @@ pub type Version = Timestamp;
 /// The error for a malformed [`Timestamp`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected a timestamp such as 2026-11-21T05:42:09.123Z")]
-pub struct NoMoment;
+pub struct ParseTimestampError;
 
 impl From<std::time::SystemTime> for Timestamp {
     /// Converts a system time. Times before 1970 become 0.
@@ -59,7 +59,7 @@ impl Timestamp {
     }
 }
 
-impl Moment {
+impl ClusterTime {
     /// Adds milliseconds, saturating.
     #[must_use]
     pub const fn plus_ms(self, ms: u64) -> Self {
@@ -80,17 +80,17 @@ impl fmt::Display for Timestamp {
 }
 
 impl FromStr for Timestamp {
-    type Err = NoMoment;
+    type Err = ParseTimestampError;
 
     /// Parses a timestamp with zero to three decimals.
-    fn from_str(text: &str) -> Result<Self, NoMoment> {
-        let local = text.strip_suffix('Z').ok_or(NoMoment)?;
-        let moment: DateTime = local.parse().map_err(|_| NoMoment)?;
-        let found = Self(u64::try_from(moment.duration_since(EPOCH).as_millis()).map_err(|_| NoMoment)?);
+    fn from_str(text: &str) -> Result<Self, ParseTimestampError> {
+        let local = text.strip_suffix('Z').ok_or(ParseTimestampError)?;
+        let moment: DateTime = local.parse().map_err(|_| ParseTimestampError)?;
+        let found = Self(u64::try_from(moment.duration_since(EPOCH).as_millis()).map_err(|_| ParseTimestampError)?);
         // Accept only the canonical format, since timestamps identify versions.
-        let (seconds, decimals) = local.split_at_checked(SECONDS_LEN).ok_or(NoMoment)?;
+        let (seconds, decimals) = local.split_at_checked(SECONDS_LEN).ok_or(ParseTimestampError)?;
         let fits = decimals.is_empty() || decimals.starts_with('.') && matches!(decimals.len(), 2..=4);
-        if fits && found.to_string().starts_with(seconds) { Ok(found) } else { Err(NoMoment) }
+        if fits && found.to_string().starts_with(seconds) { Ok(found) } else { Err(ParseTimestampError) }
     }
 }
 
@@ -148,7 +148,7 @@ mod tests {
             "2015-08-26T22:33:24.225+02:00Z",
             "2015-08-26T22:33:24.22\u{e9}Z",
         ] {
-            assert_eq!(text.parse::<Timestamp>(), Err(NoMoment), "{text:?}");
+            assert_eq!(text.parse::<Timestamp>(), Err(ParseTimestampError), "{text:?}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! API tokens and roles.
 
-use super::{PathId, Sum, Timestamp};
+use super::{Hash128, PathId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -9,7 +9,7 @@ pub const TOKENS_MAX: usize = 1_000;
 /// Maximum number of login sessions, sized for a company with half-day sessions.
 pub const LOGINS_MAX: usize = 10_000;
 /// Maximum login sessions per user. A further login ends the oldest.
-pub const LOGINS_OF_ONE_MAX: usize = 10;
+pub const LOGINS_PER_USER_MAX: usize = 10;
 
 /// What a token allows within its scope. Each role includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -56,7 +56,7 @@ pub struct Token {
     /// Its owner's name. Unique, except among one user's login sessions.
     pub name: String,
     /// The first 128 bits of the token's SHA-256.
-    pub sum: Sum,
+    pub sum: Hash128,
     /// Its role.
     pub role: Role,
     /// The app, pod or group that it applies to.
@@ -74,23 +74,23 @@ pub struct Token {
 
 impl Token {
     /// Returns whether it has not expired.
-    pub fn holds(&self, time: Timestamp) -> bool {
+    pub fn is_valid_at(&self, time: Timestamp) -> bool {
         self.until.is_none_or(|it| time < it)
     }
 
     /// Returns whether it is a non-expiring, cluster-wide admin token. At least one always exists.
-    pub fn is_masters(&self) -> bool {
+    pub fn is_root_admin(&self) -> bool {
         self.role == Role::Admin && self.scope.is_root() && self.until.is_none()
     }
 }
 
 /// The properties of a new token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TokenTerms {
+pub struct TokenOptions {
     /// See [`Token::name`].
     pub name: String,
     /// See [`Token::sum`].
-    pub sum: Sum,
+    pub sum: Hash128,
     /// See [`Token::role`].
     pub role: Role,
     /// See [`Token::scope`].

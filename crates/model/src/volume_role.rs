@@ -1,6 +1,8 @@
 //! The roles of persistent volumes, and the changes that users can request (`docs/how-to/volumes-and-snapshots.md`).
 
-use super::{App, AppId, AppSpec, ImportSource, InstanceId, Moment, PersistentVolume, Reservation, Timestamp, Volume};
+use super::{
+    App, AppId, AppSpec, ClusterTime, ImportSource, InstanceId, PersistentVolume, Reservation, Timestamp, Volume,
+};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -31,7 +33,7 @@ pub struct Retention {
     /// When it was retained, in wall-clock time.
     pub since: Timestamp,
     /// When it is destroyed, in cluster time.
-    pub until: Moment,
+    pub until: ClusterTime,
     /// The `from_instances` of a volume that was [`VolumeRole::Spare`].
     pub spare_from: Option<u32>,
     /// The app's last definition with persistent volumes. A restore re-creates a removed app from it.

@@ -13,7 +13,7 @@ pub struct Noise(f64);
 impl Noise {
     /// Estimates the noise from blocks that compare a build with itself. Returns `None` for missing data or a failure
     /// rate.
-    pub fn of(series: &Series) -> Option<Self> {
+    pub fn estimate(series: &Series) -> Option<Self> {
         if series.failures().is_some() {
             return None;
         }
@@ -31,7 +31,7 @@ impl Noise {
     /// Returns the smallest regression that `n_blocks` blocks detect with 90% power: 0.1 is 10%.
     ///
     /// A regression below the warning threshold is never reported, even if it is detectable.
-    pub fn visible(self, n_blocks: usize) -> f64 {
+    pub fn detectable_change(self, n_blocks: usize) -> f64 {
         let reach = quantile(1.0 - TAIL, n_blocks) + quantile(POWER, n_blocks);
         (reach * self.0 / (n_blocks as f64).sqrt()).exp_m1()
     }

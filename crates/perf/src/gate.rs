@@ -1,6 +1,6 @@
 //! The performance gate: decides each metric's verdict and whether more blocks are needed.
 
-use crate::measured::{Gap, Measured, Pair, Series};
+use crate::measured::{Gap, Measurements, Pair, Series};
 use crate::reading::{Better, Value};
 use crate::statistics::{self, Estimate, TAIL};
 use serde::Serialize;
@@ -28,15 +28,15 @@ impl Default for Rule {
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
     /// The rule for metrics without an override.
-    pub usual: Rule,
+    pub default_rule: Rule,
     /// Overrides by metric name.
-    pub own: BTreeMap<String, Rule>,
+    pub overrides: BTreeMap<String, Rule>,
 }
 
 impl Rules {
     /// Returns the rule for a metric.
-    pub fn of(&self, metric: &str) -> Rule {
-        *self.own.get(metric).unwrap_or(&self.usual)
+    pub fn for_metric(&self, metric: &str) -> Rule {
+        *self.overrides.get(metric).unwrap_or(&self.default_rule)
     }
 }
 
@@ -45,23 +45,23 @@ impl Rules {
 /// Testing after every block would inflate false positives, so there are few analyses and they share the significance
 /// level.
 #[derive(Clone, Copy, Debug)]
-pub struct Looks {
+pub struct AnalysisSchedule {
     first: usize,
-    most: usize,
+    max: usize,
 }
 
-impl Looks {
+impl AnalysisSchedule {
     /// Creates a schedule. The minimum is two blocks, because one gives no estimate of variance.
     pub fn new(first: usize, most: usize) -> Self {
         let first = first.max(2);
-        Self { first, most: most.max(first) }
+        Self { first, max: most.max(first) }
     }
 
     /// Returns the block count at the next analysis, or `None` after the last.
     pub fn next(self, n_blocks: usize) -> Option<usize> {
         match n_blocks {
             n if n < self.first => Some(self.first),
-            n if n < self.most => Some(self.most.min(2 * n)),
+            n if n < self.max => Some(self.max.min(2 * n)),
             _ => None,
         }
     }
@@ -88,7 +88,7 @@ pub enum Verdict {
 
 impl Verdict {
     /// Returns the lowercase name.
-    pub const fn word(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Pass => "pass",
             Self::Warn => "warn",
@@ -140,7 +140,7 @@ pub struct Finding {
 /// The results for all metrics.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Judgement {
+pub struct GateResult {
     /// The worst verdict of any metric. Non-critical metrics contribute only warnings.
     pub verdict: Verdict,
     /// Whether more blocks could change the verdict.
@@ -152,9 +152,9 @@ pub struct Judgement {
     pub findings: Vec<Finding>,
 }
 
-/// Evaluates the measurements. `n_looks` is the maximum number of analyses; see [`Looks::count`].
-pub fn judge(measured: &Measured, rules: &Rules, n_looks: usize) -> Judgement {
-    let seen: Vec<_> = measured.series().iter().map(|it| (it, rules.of(&it.metric), estimate(it))).collect();
+/// Evaluates the measurements. `n_looks` is the maximum number of analyses; see [`AnalysisSchedule::count`].
+pub fn evaluate(measured: &Measurements, rules: &Rules, n_looks: usize) -> GateResult {
+    let seen: Vec<_> = measured.series().iter().map(|it| (it, rules.for_metric(&it.metric), estimate(it))).collect();
     let critical = seen.iter().filter(|(_, rule, _)| rule.is_critical).filter_map(|it| it.2.as_ref().ok());
     let mut chances = statistics::holm(&critical.map(|it| it.p).collect::<Vec<_>>()).into_iter();
     let is_rare = |chance: f64| chance * n_looks as f64 <= TAIL;
@@ -162,8 +162,11 @@ pub fn judge(measured: &Measured, rules: &Rules, n_looks: usize) -> Judgement {
         .into_iter()
         .map(|(series, rule, estimate)| {
             let chance = if rule.is_critical && estimate.is_ok() { chances.next() } else { None };
-            let sure = Sure { worse: chance.is_some_and(is_rare), allowed: is_rare(chance_to_miss(series, rule)) };
-            find(series, rule, estimate, sure)
+            let sure = Significance {
+                worse: chance.is_some_and(is_rare),
+                within_threshold: is_rare(miss_probability(series, rule)),
+            };
+            evaluate_metric(series, rule, estimate, sure)
         })
         .collect();
     let weight = |it: &Finding| match it.verdict {
@@ -171,7 +174,7 @@ pub fn judge(measured: &Measured, rules: &Rules, n_looks: usize) -> Judgement {
         verdict => verdict,
     };
     let verdict = judged.iter().map(|it| weight(&it.0)).max().unwrap_or(Verdict::Inconclusive);
-    Judgement {
+    GateResult {
         verdict,
         is_open: verdict != Verdict::Fail && judged.iter().any(|(it, is_open)| it.rule.is_critical && *is_open),
         n_blocks: measured.n_blocks(),
@@ -181,16 +184,16 @@ pub fn judge(measured: &Measured, rules: &Rules, n_looks: usize) -> Judgement {
 
 /// Conclusions that hold after correcting for multiple analyses and metrics.
 #[derive(Clone, Copy, Debug)]
-struct Sure {
+struct Significance {
     /// The child is worse.
     worse: bool,
     /// Any regression is below the failure threshold.
-    allowed: bool,
+    within_threshold: bool,
 }
 
 /// Estimates a metric's regression as a log ratio, or returns why that is impossible.
 fn estimate(series: &Series) -> Result<Estimate, String> {
-    let told = |gap: Gap| {
+    let reported = |gap: Gap| {
         let n_gaps = series.blocks.iter().filter(|it| Series::log_ratio(it) == Err(gap)).count();
         format!("{n_gaps} of {} blocks", series.blocks.len())
     };
@@ -198,8 +201,8 @@ fn estimate(series: &Series) -> Result<Estimate, String> {
         return statistics::rates(parent, child).ok_or_else(|| "one side made no attempts".to_owned());
     }
     let changes = changes(series).map_err(|gap| match gap {
-        Gap::Untold => format!("not reported by both sides in {}", told(gap)),
-        Gap::Idle => format!("no work was done in {}", told(gap)),
+        Gap::NotReported => format!("not reported by both sides in {}", reported(gap)),
+        Gap::Idle => format!("no work was done in {}", reported(gap)),
     })?;
     statistics::mean(&changes).ok_or_else(|| "one block is too few to estimate noise".to_owned())
 }
@@ -214,7 +217,7 @@ fn changes(series: &Series) -> Result<Vec<f64>, Gap> {
 }
 
 /// Returns the probability that a regression at the threshold would look this small by chance.
-fn chance_to_miss(series: &Series, rule: Rule) -> f64 {
+fn miss_probability(series: &Series, rule: Rule) -> f64 {
     if series.failures().is_some() {
         // Failures are too rare to ever rule out a small increase, so do not wait for that.
         return 0.0;
@@ -224,7 +227,12 @@ fn chance_to_miss(series: &Series, rule: Rule) -> f64 {
 }
 
 /// Returns the result for one metric and whether more blocks could change its verdict.
-fn find(series: &Series, rule: Rule, estimate: Result<Estimate, String>, sure: Sure) -> (Finding, bool) {
+fn evaluate_metric(
+    series: &Series,
+    rule: Rule,
+    estimate: Result<Estimate, String>,
+    sure: Significance,
+) -> (Finding, bool) {
     let is_rate = series.failures().is_some();
     let (verdict, is_open, why) = match &estimate {
         Ok(it) => decide(it, rule, sure, is_rate),
@@ -235,7 +243,7 @@ fn find(series: &Series, rule: Rule, estimate: Result<Estimate, String>, sure: S
         Better::Less => Ratio { value: it.value.exp(), low: it.low.exp(), high: it.high.exp() },
         Better::More => Ratio { value: (-it.value).exp(), low: (-it.high).exp(), high: (-it.low).exp() },
     };
-    let figures = |it: &Vec<Value>| it.iter().map(|it| it.figure()).collect::<Vec<f64>>();
+    let figures = |it: &Vec<Value>| it.iter().map(|it| it.as_f64()).collect::<Vec<f64>>();
     let blocks: Vec<Pair<Vec<f64>>> = series.blocks.iter().map(|it| it.map(figures)).collect();
     let medians = match series.failures() {
         Some(it) => it.map(|(failed, of)| (*of > 0).then(|| *failed as f64 / *of as f64)),
@@ -264,7 +272,7 @@ fn find(series: &Series, rule: Rule, estimate: Result<Estimate, String>, sure: S
 }
 
 /// Returns the verdict for an estimate, whether more blocks could change it, and an explanation.
-fn decide(it: &Estimate, rule: Rule, sure: Sure, is_rate: bool) -> (Verdict, bool, Option<String>) {
+fn decide(it: &Estimate, rule: Rule, sure: Significance, is_rate: bool) -> (Verdict, bool, Option<String>) {
     let (warn, fail) = (rule.warn.min(rule.fail).ln_1p(), rule.fail.ln_1p());
     // A threshold is met only if the whole interval is below it, so a regression exactly at the threshold is caught
     // reliably, not in half of all runs. A significant regression whose interval reaches a threshold has an estimate
@@ -275,12 +283,12 @@ fn decide(it: &Estimate, rule: Rule, sure: Sure, is_rate: bool) -> (Verdict, boo
             (true, false) => (Verdict::Warn, true, Some("not significant enough to fail".to_owned())),
             (false, _) => (Verdict::Warn, false, None),
         },
-        (true, high) if high >= warn => (Verdict::Warn, !sure.allowed, None),
+        (true, high) if high >= warn => (Verdict::Warn, !sure.within_threshold, None),
         // As above, an increase in a failure rate can never be ruled out.
         (false, high) if high >= fail && !is_rate => {
             (Verdict::Inconclusive, true, Some("too noisy to rule out a regression".to_owned()))
         }
-        _ => (Verdict::Pass, !sure.allowed, None),
+        _ => (Verdict::Pass, !sure.within_threshold, None),
     }
 }
 

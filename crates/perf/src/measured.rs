@@ -46,7 +46,7 @@ impl<T> Pair<T> {
 
 /// All measurements so far.
 #[derive(Clone, Debug, Default)]
-pub struct Measured {
+pub struct Measurements {
     n_blocks: usize,
     series: Vec<Series>,
 }
@@ -67,7 +67,7 @@ pub struct Series {
 /// Two runs reported the same metric inconsistently.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{metric}` is reported inconsistently: unit, direction and kind must be the same in all runs")]
-pub struct Contradiction {
+pub struct InconsistentMetric {
     /// The metric's name.
     pub metric: String,
 }
@@ -76,18 +76,18 @@ pub struct Contradiction {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Gap {
     /// One side did not report it.
-    Untold,
+    NotReported,
     /// One side did no work.
     Idle,
 }
 
-impl Measured {
+impl Measurements {
     /// Adds a block of runs.
     ///
     /// # Errors
     ///
     /// Fails if a metric is inconsistent. Do not add more blocks after an error.
-    pub fn add(&mut self, runs: impl IntoIterator<Item = (Side, Vec<Reading>)>) -> Result<(), Contradiction> {
+    pub fn add(&mut self, runs: impl IntoIterator<Item = (Side, Vec<Reading>)>) -> Result<(), InconsistentMetric> {
         for it in &mut self.series {
             it.blocks.push(Pair::default());
         }
@@ -95,7 +95,7 @@ impl Measured {
         for (side, readings) in runs {
             for it in readings {
                 let value = it.value;
-                let series = self.series_of(it)?;
+                let series = self.series_for(it)?;
                 if let Some(block) = series.blocks.last_mut() {
                     block.side(side).push(value);
                 }
@@ -105,7 +105,7 @@ impl Measured {
     }
 
     /// Returns the series for a reading, creating it if needed.
-    fn series_of(&mut self, it: Reading) -> Result<&mut Series, Contradiction> {
+    fn series_for(&mut self, it: Reading) -> Result<&mut Series, InconsistentMetric> {
         let at = self.series.iter().position(|series| series.metric == it.metric).unwrap_or(self.series.len());
         if at == self.series.len() {
             let blocks = vec![Pair::default(); self.n_blocks];
@@ -116,7 +116,7 @@ impl Measured {
             let same_kind = |other: &Value| std::mem::discriminant(other) == std::mem::discriminant(&it.value);
             series.unit == it.unit && series.better == it.better && others.all(same_kind)
         };
-        self.series.get_mut(at).filter(|series| is_same(series)).ok_or(Contradiction { metric: it.metric })
+        self.series.get_mut(at).filter(|series| is_same(series)).ok_or(InconsistentMetric { metric: it.metric })
     }
 
     /// Returns the number of blocks.
@@ -152,12 +152,12 @@ impl Series {
     /// Returns each side's failures and attempts, or `None` if the metric is not a failure rate.
     pub fn failures(&self) -> Option<Pair<(u64, u64)>> {
         let values = |side: fn(&Pair<Vec<Value>>) -> &Vec<Value>| self.blocks.iter().flat_map(side);
-        Some(Pair { parent: counted(values(|it| &it.parent))?, child: counted(values(|it| &it.child))? })
+        Some(Pair { parent: sum_failures(values(|it| &it.parent))?, child: sum_failures(values(|it| &it.child))? })
     }
 }
 
 /// Sums failures and attempts. Returns `None` if any value is an amount.
-fn counted<'a>(mut values: impl Iterator<Item = &'a Value>) -> Option<(u64, u64)> {
+fn sum_failures<'a>(mut values: impl Iterator<Item = &'a Value>) -> Option<(u64, u64)> {
     values.try_fold((0_u64, 0_u64), |sum, it| match it {
         Value::Failures { failed, of } => Some((sum.0.saturating_add(*failed), sum.1.saturating_add(*of))),
         Value::Amount(_) => None,
@@ -167,9 +167,9 @@ fn counted<'a>(mut values: impl Iterator<Item = &'a Value>) -> Option<(u64, u64)
 /// Returns the mean of the logarithms, which gives a delayed run less weight than the arithmetic mean.
 fn mean_log(values: &[Value]) -> Result<f64, Gap> {
     if values.is_empty() {
-        return Err(Gap::Untold);
+        return Err(Gap::NotReported);
     }
-    let figures = values.iter().map(|it| it.figure());
+    let figures = values.iter().map(|it| it.as_f64());
     let logs = figures.map(|it| if it.is_finite() && it > 0.0 { Ok(it.ln()) } else { Err(Gap::Idle) });
     Ok(logs.sum::<Result<f64, Gap>>()? / values.len() as f64)
 }
@@ -183,13 +183,13 @@ mod tests {
     }
 
     fn amounts(metric: &str, values: [f64; 4]) -> Vec<(Side, Vec<Reading>)> {
-        let told = |it| vec![reading(metric, "s", Value::Amount(it))];
-        ORDER.into_iter().zip(values.map(told)).collect()
+        let reported = |it| vec![reading(metric, "s", Value::Amount(it))];
+        ORDER.into_iter().zip(values.map(reported)).collect()
     }
 
     #[test]
     fn steady_drift_cancels_out() {
-        let mut measured = Measured::default();
+        let mut measured = Measurements::default();
         let drifting = [0, 1, 2, 3].map(|it| 1.1_f64.powi(it));
         measured.add(amounts("time", drifting)).unwrap();
         let ratios = measured.series()[0].log_ratios().unwrap();
@@ -198,35 +198,35 @@ mod tests {
 
     #[test]
     fn reports_missing_and_idle_blocks() {
-        let mut measured = Measured::default();
+        let mut measured = Measurements::default();
         measured.add(amounts("time", [1.0; 4])).unwrap();
         measured.add(amounts("other", [1.0, 1.0, 0.0, 1.0])).unwrap();
         let [time, other] = measured.series() else { panic!("{measured:?}") };
         assert_eq!((time.blocks.len(), other.blocks.len()), (2, 2));
-        assert_eq!(time.log_ratios(), Err(Gap::Untold));
+        assert_eq!(time.log_ratios(), Err(Gap::NotReported));
         assert_eq!(Series::log_ratio(&other.blocks[1]), Err(Gap::Idle));
     }
 
     #[test]
     fn rejects_inconsistent_metric() {
-        let mut measured = Measured::default();
+        let mut measured = Measurements::default();
         measured.add([(Side::Parent, vec![reading("errors", "", Value::Amount(1.0))])]).unwrap();
         for it in [
             reading("errors", "s", Value::Amount(1.0)),
             reading("errors", "", Value::Failures { failed: 1, of: 2 }),
             Reading { better: Better::More, ..reading("errors", "", Value::Amount(1.0)) },
         ] {
-            let said = measured.clone().add([(Side::Child, vec![it])]).unwrap_err().to_string();
-            assert!(said.starts_with("`errors` is reported inconsistently"), "{said}");
+            let output = measured.clone().add([(Side::Child, vec![it])]).unwrap_err().to_string();
+            assert!(output.starts_with("`errors` is reported inconsistently"), "{output}");
         }
     }
 
     #[test]
     fn failures_are_counted_over_all_blocks() {
-        let mut measured = Measured::default();
+        let mut measured = Measurements::default();
         for failed in [1, 2] {
-            let told = |failed| vec![reading("errors", "", Value::Failures { failed, of: 10 })];
-            measured.add([(Side::Parent, told(0)), (Side::Child, told(failed))]).unwrap();
+            let reported = |failed| vec![reading("errors", "", Value::Failures { failed, of: 10 })];
+            measured.add([(Side::Parent, reported(0)), (Side::Child, reported(failed))]).unwrap();
         }
         assert_eq!(measured.series()[0].failures(), Some(Pair { parent: (0, 20), child: (3, 20) }));
     }

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 /// The keyword that starts a metric line in a benchmark's output.
-pub const MARK: &str = "ekiden-metric";
+pub const LINE_PREFIX: &str = "ekiden-metric";
 
 /// Maximum length of a metric name.
 const NAME_CHARS_MAX: usize = 100;
@@ -35,7 +35,7 @@ pub enum Value {
 
 impl Value {
     /// Returns the amount, or the fraction of attempts that failed.
-    pub fn figure(self) -> f64 {
+    pub fn as_f64(self) -> f64 {
         match self {
             Self::Amount(it) => it,
             Self::Failures { failed, of } => failed as f64 / of as f64,
@@ -66,22 +66,22 @@ impl Reading {
     pub fn parse(line: &str) -> Option<Result<Self, String>> {
         let words: Vec<&str> = line.split_whitespace().collect();
         let (mark, rest) = words.split_first()?;
-        (*mark == MARK).then(|| Self::of(rest))
+        (*mark == LINE_PREFIX).then(|| Self::from_fields(rest))
     }
 
-    fn of(words: &[&str]) -> Result<Self, String> {
-        let form = || format!("expected `{MARK} NAME VALUE [UNIT] [less|more]`");
+    fn from_fields(words: &[&str]) -> Result<Self, String> {
+        let form = || format!("expected `{LINE_PREFIX} NAME VALUE [UNIT] [less|more]`");
         let [name, value, rest @ ..] = words else { return Err(form()) };
         let (unit, better) = match rest {
             [] => ("", None),
-            [word] => side(word).map_or((*word, None), |it| ("", Some(it))),
-            [unit, word] => (*unit, Some(side(word).ok_or_else(form)?)),
+            [word] => parse_direction(word).map_or((*word, None), |it| ("", Some(it))),
+            [unit, word] => (*unit, Some(parse_direction(word).ok_or_else(form)?)),
             _ => return Err(form()),
         };
         if !is_name(name) {
             return Err(format!("invalid name `{name}`: use letters, digits and -_.:/"));
         }
-        let value = amount(value).ok_or_else(|| {
+        let value = parse_value(value).ok_or_else(|| {
             format!("invalid value `{value}`: use a number such as 12.5, or failures per attempts such as 3/1200")
         })?;
         if better == Some(Better::More) && matches!(value, Value::Failures { .. }) {
@@ -97,7 +97,7 @@ pub fn is_name(it: &str) -> bool {
     !it.is_empty() && it.len() <= NAME_CHARS_MAX && it.chars().all(is_plain)
 }
 
-fn side(word: &str) -> Option<Better> {
+fn parse_direction(word: &str) -> Option<Better> {
     match word {
         "less" => Some(Better::Less),
         "more" => Some(Better::More),
@@ -105,7 +105,7 @@ fn side(word: &str) -> Option<Better> {
     }
 }
 
-fn amount(typed: &str) -> Option<Value> {
+fn parse_value(typed: &str) -> Option<Value> {
     if let Some((failed, of)) = typed.split_once('/') {
         let (failed, of) = (failed.parse().ok()?, of.parse().ok()?);
         return (failed <= of).then_some(Value::Failures { failed, of });
@@ -149,8 +149,8 @@ mod tests {
             ("ekiden-metric errors 7/3", "invalid value `7/3`"),
             ("ekiden-metric errors 3/7 more", "cannot be better"),
         ] {
-            let said = Reading::parse(line).unwrap().unwrap_err();
-            assert!(said.contains(why), "{line}: {said}");
+            let output = Reading::parse(line).unwrap().unwrap_err();
+            assert!(output.contains(why), "{line}: {output}");
         }
     }
 }

@@ -6,8 +6,8 @@ pub use tokenless::Enrollment;
 
 use crate::control::Control;
 use identity::enrollment::{self, Applicant, Response};
-use identity::registry::{self, Application, Claim};
-use identity::{Identity, Invited, Role, Stream, Subject};
+use identity::registry::{self, CertRequest, Claim};
+use identity::{Identity, JoinRole, Role, Stream, Subject};
 use link::Link;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -22,53 +22,54 @@ use tokio::time::timeout;
 const WAITING_MAX: usize = 256;
 
 /// Concurrency limit. Each request may occupy one of the few blocking threads with disk I/O.
-const ANSWERED_AT_ONCE: usize = 2;
+const MAX_CONCURRENT_REQUESTS: usize = 2;
 
 /// Timeout for sending the response.
-const TAKEN_WITHIN: Duration = Duration::from_secs(10);
+const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long an applicant without a join token waits for the cluster to confirm that it has a leader.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Handles certificate requests. Clones share state.
 #[derive(Clone)]
-pub struct Certifier {
-    member: Identity,
+pub struct CertIssuer {
+    identity: Identity,
     control: Control,
     rules: Arc<Rules>,
     waiting: Arc<Semaphore>,
-    turns: Arc<Semaphore>,
-    last_refused: Arc<Mutex<String>>,
+    permits: Arc<Semaphore>,
+    last_denial: Arc<Mutex<String>>,
 }
 
-impl Certifier {
+impl CertIssuer {
     /// Creates a server's certificate issuer. `listed` has the IDs of the other servers in its static list.
-    pub fn new(member: Identity, control: Control, enrollment: Enrollment, listed: BTreeSet<u64>) -> Self {
-        let rules = Arc::new(Rules { enrollment, cluster: member.subject().cluster.clone(), listed });
-        let [waiting, turns] = [WAITING_MAX, ANSWERED_AT_ONCE].map(|it| Arc::new(Semaphore::new(it)));
-        Self { member, control, rules, waiting, turns, last_refused: Arc::default() }
+    pub fn new(identity: Identity, control: Control, enrollment: Enrollment, listed: BTreeSet<u64>) -> Self {
+        let rules = Arc::new(Rules { enrollment, cluster: identity.subject().cluster.clone(), listed });
+        let [waiting, permits] = [WAITING_MAX, MAX_CONCURRENT_REQUESTS].map(|it| Arc::new(Semaphore::new(it)));
+        Self { identity, control, rules, waiting, permits, last_denial: Arc::default() }
     }
 
     /// Handles one certificate request.
-    pub async fn answer(&self, application: Application, stream: Stream) {
+    pub async fn handle(&self, application: CertRequest, stream: Stream) {
         let Ok(_place) = self.waiting.try_acquire() else { return };
         if let Claim::Tokenless(applicant) = &application.claim {
             let Ok(from) = stream.peer_addr() else { return };
             let response = self.enroll(applicant, &application.request, from).await;
-            let _ = timeout(TAKEN_WITHIN, Link::new(stream).send(&response)).await;
+            let _ = timeout(SEND_TIMEOUT, Link::new(stream).send(&response)).await;
             return;
         }
         let (from, shown) = (stream.peer_addr().ok(), stream.subject());
-        let known = self.member.believes();
-        if matches!(application.claim, Claim::Keys) && stream.believes().iter().any(|it| !known.contains(it)) {
+        let known = self.identity.trusted_cas();
+        if matches!(application.claim, Claim::Keys) && stream.peer_trusted_cas().iter().any(|it| !known.contains(it)) {
             // The caller trusts a CA that this server does not have.
             self.control.hub().vault().missing().notify_one();
         }
         let answered = {
-            let Ok(_turn) = self.turns.acquire().await else { return };
-            let (member, control, runtime) = (self.member.clone(), self.control.clone(), Handle::current());
+            let Ok(_turn) = self.permits.acquire().await else { return };
+            let (member, control, runtime) = (self.identity.clone(), self.control.clone(), Handle::current());
             let admit = move |invited| runtime.block_on(control.admit(invited));
-            let answer = move || registry::answer(&member, shown.as_ref(), &application, SystemTime::now(), admit);
+            let answer =
+                move || registry::handle_request(&member, shown.as_ref(), &application, SystemTime::now(), admit);
             tokio::task::spawn_blocking(answer).await
         };
         let Ok(mut answer) = answered else { return };
@@ -84,7 +85,7 @@ impl Certifier {
             }
             Err(reason) => self.log_denial(from, reason),
         }
-        let _ = timeout(TAKEN_WITHIN, Link::new(stream).send(&answer)).await;
+        let _ = timeout(SEND_TIMEOUT, Link::new(stream).send(&answer)).await;
     }
 
     /// Decides on an applicant that has no join token.
@@ -111,16 +112,16 @@ impl Certifier {
             Applicant::Server { id, .. } => (Ok(Role::Member(id)), Ok(0)),
             // The new certificate must be newer than the revocation.
             Applicant::Agent(Some(node)) if state.is_revoked(node, 0) => {
-                (Ok(Role::Agent(node)), self.control.admit(Invited::Agent(Some(node))).await)
+                (Ok(Role::Agent(node)), self.control.admit(JoinRole::Agent(Some(node))).await)
             }
             Applicant::Agent(node) => (node.map_or_else(identity::random_number, Ok).map(Role::Agent), Ok(0)),
         };
         let issue = async {
             let role = role.map_err(|it| it.to_string())?;
             let subject = Subject { cluster: self.rules.cluster.clone(), role, since: since? };
-            let data_dir = self.member.data_dir().ok_or("this server has no data directory")?.to_owned();
+            let data_dir = self.identity.data_dir().ok_or("this server has no data directory")?.to_owned();
             let request = request.to_owned();
-            let _turn = self.turns.acquire().await.map_err(|it| it.to_string())?;
+            let _turn = self.permits.acquire().await.map_err(|it| it.to_string())?;
             let issue = move || enrollment::issue(&data_dir, &subject, &request, SystemTime::now());
             let issued = tokio::task::spawn_blocking(issue).await.map_err(|it| it.to_string())?;
             let grant = issued.map_err(|it| it.to_string())?;
@@ -132,7 +133,7 @@ impl Certifier {
 
     /// Logs a denial unless the previous one had the same reason.
     fn log_denial(&self, from: Option<SocketAddr>, reason: &str) {
-        let mut last = self.last_refused.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_denial.lock().unwrap_or_else(PoisonError::into_inner);
         if last.as_str() != reason {
             tracing::warn!(?from, reason, "denied a certificate request");
             reason.clone_into(&mut last);

@@ -4,28 +4,29 @@
 //! proposes the commands it returns. It also notifies agent sessions of changes.
 
 use crate::hub::Hub;
-use crate::leader::{Ask, Beginning, Leader};
-use crate::machine::Machine;
-use crate::member::{Refused, Status};
+use crate::leader::{Bootstrap, Leader, LeaderProposal};
+use crate::machine::StateMachine;
+use crate::member::{RequestError, Status};
 use crate::replica::{self, Handle, Next};
 use crate::sessions;
 use crate::state_machine::payload;
 use async_trait::async_trait;
 use cluster::{
-    AppSpec, Applied, Clear, ClusterId, Command, Event, Member, Moment, NodeId, Outcome, PathId, Principal, Rejected,
-    Sealed, Settings, State, Timestamp,
+    AppSpec, Applied, Ciphertext, ClusterId, ClusterTime, Command, Event, Member, NodeId, Outcome, PathId, Plaintext,
+    Principal, Rejected, Settings, State, Timestamp,
 };
-use control::sum_of;
+use control::truncated_sha256;
 use control::{
-    Channel, ControlPlane, Conversation, EventItem, Freshness, Happened, Held, Leadership, MemberState, SubmitError,
+    Channel, ControlPlane, EventBatch, EventItem, ExecSession, Freshness, Leadership, MemberState, OpenBreaker,
+    SubmitError,
 };
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use identity::{Identity, Invited};
+use identity::{Identity, JoinRole};
 use link::Greeting;
 use model::protocol::{
-    DataAnswer, DataQuery, ExecQuery, FromExec, ImageAnswer, ImageQuery, LogAnswer, LogQuery, OrphanAnswer, Question,
-    StatsAnswer, StatsQuery,
+    AgentQuery, DataQuery, DataResponse, ExecQuery, FromExec, ImageQuery, ImageResponse, LogQuery, LogResponse,
+    OrphanResponse, StatsQuery, StatsResponse,
 };
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntGauge, Opts, Registry};
 use serde::de::DeserializeOwned;
@@ -41,22 +42,22 @@ use tokio::sync::{mpsc, oneshot};
 const TICK: Duration = Duration::from_millis(100);
 
 /// Capacity of the queue of exec input waiting to be sent to the agent.
-const WORDS_WAITING_MAX: usize = 16;
+const EXEC_INPUT_CAPACITY: usize = 16;
 
 /// How often a follower checks for idle connections.
-const LOOK_ROUND: Duration = Duration::from_secs(1);
+const FOLLOWER_TICK: Duration = Duration::from_secs(1);
 
 /// The connection is closed if an agent sends nothing for this long after a query.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(15);
+const AGENT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Timeout for a leadership transfer.
-const HAND_OVER_MAX: Duration = Duration::from_secs(3);
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long to wait for a newly bootstrapped cluster to record its servers.
-const FOUNDED_WITHIN: Duration = Duration::from_secs(5);
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout for reading disk usage.
-const DISK_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
+const DISK_STAT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A handle to one server's control plane. Clones share state.
 #[derive(Clone)]
@@ -69,18 +70,18 @@ struct Inner {
     id: u64,
     /// The directory that holds the Raft log.
     data_dir: PathBuf,
-    beginning: Beginning,
+    bootstrap: Bootstrap,
     /// The servers known at startup, including this one.
-    known: BTreeMap<u64, Member>,
+    initial_members: BTreeMap<u64, Member>,
     hub: Hub,
     /// Unresponsive nodes that the circuit breaker keeps this leader from marking lost.
-    held: Mutex<Option<Held>>,
+    held: Mutex<Option<OpenBreaker>>,
     metrics: Metrics,
 }
 
 /// Why the leader loop exited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Left {
+enum LeaderExit {
     /// This server is no longer the leader.
     Deposed,
     /// The replica has stopped.
@@ -92,20 +93,24 @@ impl Control {
     /// timeout for nodes.
     pub fn new(
         replica: Handle<State>,
-        (beginning, data_dir): (Beginning, PathBuf),
-        known: BTreeMap<u64, Member>,
+        (bootstrap, data_dir): (Bootstrap, PathBuf),
+        initial_members: BTreeMap<u64, Member>,
         loss_after_ms: u64,
         identity: Identity,
         registry: &Registry,
     ) -> Self {
         let hub = Hub::new(
             replica.clone(),
-            sessions::Config { members: links(&known), authorities: identity.believes(), loss_after_ms },
+            sessions::Config {
+                members: rpc_addresses(&initial_members),
+                authorities: identity.trusted_cas(),
+                loss_after_ms,
+            },
             identity,
         );
-        let id = beginning.id;
+        let id = bootstrap.id;
         let (held, metrics) = (Mutex::default(), Metrics::new(registry));
-        let inner = Inner { replica, id, data_dir, beginning, known, hub, held, metrics };
+        let inner = Inner { replica, id, data_dir, bootstrap, initial_members, hub, held, metrics };
         Self { inner: Arc::new(inner) }
     }
 
@@ -116,28 +121,28 @@ impl Control {
         let mut seen = self.inner.replica.watch();
         loop {
             let status = seen.borrow_and_update().status;
-            self.hub().know(links(&self.members()));
+            self.hub().update_servers(rpc_addresses(&self.members()));
             if status.leading {
                 tracing::info!("this server became the leader");
-                self.hub().sessions(|it| it.take_office(self.hub().clock()));
+                self.hub().sessions(|it| it.become_leader(self.hub().clock()));
                 // Releases with certificates record the servers in the state right after the first election.
                 let is_upgrade = self.local().members().is_empty() && self.local().n_nodes() > 0;
                 let grace =
                     upgrade_deadline.filter(|_| is_upgrade).map(|it| it.saturating_duration_since(Instant::now()));
-                if self.lead(&settings, tick, step_down.max(grace.unwrap_or_default())).await == Left::Stopped {
+                if self.lead(&settings, tick, step_down.max(grace.unwrap_or_default())).await == LeaderExit::Stopped {
                     return self.hub().sessions(sessions::Sessions::close);
                 }
-                self.hold(Vec::new());
+                self.set_breaker_nodes(Vec::new());
                 tracing::info!("this server is no longer the leader");
             } else {
-                self.hub().sessions(|it| it.follow(status.leader));
+                self.hub().sessions(|it| it.become_follower(status.leader));
                 let changed = seen.wait_for(|it| it.status != status);
-                match tokio::time::timeout(LOOK_ROUND, changed).await {
+                match tokio::time::timeout(FOLLOWER_TICK, changed).await {
                     Ok(Err(_)) => return self.hub().sessions(sessions::Sessions::close),
                     Ok(Ok(_)) => {}
                     Err(_) => {
-                        self.announce();
-                        self.compare();
+                        self.announce_formats();
+                        self.submit_state_checksum();
                         // Followers close idle connections too.
                         self.hub().sessions(|it| it.tick(&self.local(), self.hub().clock()));
                     }
@@ -147,16 +152,16 @@ impl Control {
     }
 
     /// Submits this server's state checksum if a comparison is pending.
-    fn compare(&self) {
+    fn submit_state_checksum(&self) {
         // With a pinned format version, the checksum would be compared with those of older binaries, which may
         // serialize the state differently.
-        if self.inner.beginning.holds_formats {
+        if self.inner.bootstrap.pin_format_version {
             return;
         }
         let Some((index, state)) = self.inner.replica.take_compared() else { return };
         let (control, member) = (self.clone(), self.inner.id);
         tokio::spawn(async move {
-            let sum = tokio::task::spawn_blocking(move || sum_of(State::save(&state))).await;
+            let sum = tokio::task::spawn_blocking(move || truncated_sha256(State::save(&state))).await;
             let Ok(sum) = sum else { return };
             // Ignore errors: another comparison follows soon.
             let _ = control.submit(Principal::Member(member), Command::Compared { member, index, sum }).await;
@@ -164,8 +169,8 @@ impl Control {
     }
 
     /// Announces the format versions this binary supports, unless the state already has them.
-    fn announce(&self) {
-        let Some(command) = self.local().announcement(self.inner.id, self.inner.beginning.holds_formats) else {
+    fn announce_formats(&self) {
+        let Some(command) = self.local().announcement(self.inner.id, self.inner.bootstrap.pin_format_version) else {
             return;
         };
         let control = self.clone();
@@ -189,7 +194,7 @@ impl Control {
     pub fn members(&self) -> BTreeMap<u64, Member> {
         let state = self.local();
         if state.members().is_empty() {
-            return self.inner.known.clone();
+            return self.inner.initial_members.clone();
         }
         state.members().iter().map(|(id, it)| (*id, it.clone())).collect()
     }
@@ -203,7 +208,7 @@ impl Control {
         }
         let command = Command::AddMembers { members: BTreeMap::from([(id, member)]) };
         match self.submit(Principal::Member(self.inner.id), command).await {
-            Ok(_) | Err(SubmitError::Rejected(Rejected::Nothing)) => {}
+            Ok(_) | Err(SubmitError::Rejected(Rejected::NoChange)) => {}
             // The server will retry.
             Err(error) => tracing::warn!(member = id, %error, "cannot record a server's details"),
         }
@@ -214,15 +219,15 @@ impl Control {
     ///
     /// # Errors
     /// Returns a user-facing reason if admission fails.
-    pub async fn admit(&self, invited: Invited) -> Result<u64, String> {
+    pub async fn admit(&self, invited: JoinRole) -> Result<u64, String> {
         match invited {
-            Invited::Member(named) => self.admit_member(named).await,
-            Invited::Agent(None) => Ok(0),
-            Invited::Agent(Some(agent)) => {
+            JoinRole::Member(named) => self.admit_member(named).await,
+            JoinRole::Agent(None) => Ok(0),
+            JoinRole::Agent(Some(agent)) => {
                 match self.submit(Principal::Member(self.inner.id), Command::Revoke { agent }).await {
                     Ok(applied) => Ok(applied.index),
                     // Revocation is unavailable until all servers support it.
-                    Err(SubmitError::Rejected(Rejected::NotYet)) => Ok(0),
+                    Err(SubmitError::Rejected(Rejected::FormatNotEnabled)) => Ok(0),
                     Err(error) => Err(format!("cannot revoke the agent's previous certificate: {error}")),
                 }
             }
@@ -242,12 +247,12 @@ impl Control {
         }
         let mut watch = self.inner.replica.watch();
         let next = watch.wait_for(|it| it.view.next_member().is_some());
-        let _ = tokio::time::timeout(FOUNDED_WITHIN, next).await;
+        let _ = tokio::time::timeout(BOOTSTRAP_TIMEOUT, next).await;
         while let Some(member) = self.view(Freshness::Linearizable).await.map_err(|it| it.to_string())?.next_member() {
             match self.submit(Principal::Member(self.inner.id), Command::InviteMember { member }).await {
                 Ok(_) => return Ok(member),
                 // A concurrent request took this ID.
-                Err(SubmitError::Rejected(Rejected::Nothing)) => {}
+                Err(SubmitError::Rejected(Rejected::NoChange)) => {}
                 Err(error) => return Err(error.to_string()),
             }
         }
@@ -257,29 +262,30 @@ impl Control {
     }
 
     /// Waits for format version `level`, giving the servers of a new cluster time to announce what they support.
-    async fn rises_to(&self, level: u32) -> Result<(), Rejected> {
+    async fn wait_for_format_version(&self, level: u32) -> Result<(), Rejected> {
         let mut watch = self.inner.replica.watch();
-        let all_said =
-            |it: &State| it.level() >= level || (it.is_announced() && it.rise(it.members().keys().copied()).is_none());
-        let _ = tokio::time::timeout(FOUNDED_WITHIN, watch.wait_for(|it| all_said(&it.view))).await;
-        if self.local().level() < level { Err(Rejected::NotYet) } else { Ok(()) }
+        let all_said = |it: &State| {
+            it.level() >= level || (it.is_announced() && it.format_upgrade(it.members().keys().copied()).is_none())
+        };
+        let _ = tokio::time::timeout(BOOTSTRAP_TIMEOUT, watch.wait_for(|it| all_said(&it.view))).await;
+        if self.local().level() < level { Err(Rejected::FormatNotEnabled) } else { Ok(()) }
     }
 
     /// Rejects removing a server if the cluster would lose its quorum.
-    fn check_majority(&self, member: u64) -> Result<(), Rejected> {
+    fn check_quorum_without(&self, member: u64) -> Result<(), Rejected> {
         if self.local().members().keys().eq([&member]) {
             return Err(Rejected::LastMember);
         }
         let group = self.inner.replica.watch().borrow().group.clone();
-        if group.can_spare(member) {
+        if group.has_quorum_without(member) {
             return Ok(());
         }
-        let silent: Vec<String> = group.silent.iter().map(|it| format!("server {it}")).collect();
-        Err(Rejected::NoMajority { member, silent: silent.join(", ") })
+        let silent: Vec<String> = group.unresponsive.iter().map(|it| format!("server {it}")).collect();
+        Err(Rejected::NoQuorum { member, unresponsive: silent.join(", ") })
     }
 
-    fn of_member<T>(&self, id: u64, get: impl Fn(&Member) -> T) -> Option<T> {
-        self.local().members().get(&id).or_else(|| self.inner.known.get(&id)).map(get)
+    fn member_field<T>(&self, id: u64, get: impl Fn(&Member) -> T) -> Option<T> {
+        self.local().members().get(&id).or_else(|| self.inner.initial_members.get(&id)).map(get)
     }
 
     /// Returns the underlying replica.
@@ -288,37 +294,37 @@ impl Control {
     }
 
     /// Runs the leader loop for one term.
-    async fn lead(&self, settings: &Settings, tick: Duration, step_down: Duration) -> Left {
+    async fn lead(&self, settings: &Settings, tick: Duration, step_down: Duration) -> LeaderExit {
         let mut watch = self.inner.replica.watch();
-        let (Status { term, before, .. }, applied, view) = {
+        let (Status { term, previous_leader, .. }, applied, view) = {
             let seen = watch.borrow_and_update();
             (seen.status, seen.applied, Arc::clone(&seen.view))
         };
         let mut events = self.inner.replica.events(Some(applied));
         let (clock, step_down_ms) = (self.hub().clock(), step_down.as_millis() as u64);
         let now = (clock, self.moment());
-        let mut leader = Leader::new(&view, self.inner.beginning.clone(), settings.clone(), step_down_ms, now);
+        let mut leader = Leader::new(&view, self.inner.bootstrap.clone(), settings.clone(), step_down_ms, now);
         if let Some((link, ticks)) =
-            before.and_then(|(id, ticks)| Some((self.of_member(id, |it| it.link.clone())?, ticks)))
+            previous_leader.and_then(|(id, ticks)| Some((self.member_field(id, |it| it.link.clone())?, ticks)))
         {
             leader.suspect(&view, &link, ticks * tick.as_millis() as u64, clock);
         }
-        let (answered, mut answers) = mpsc::unbounded_channel();
+        let (answered, mut responses) = mpsc::unbounded_channel();
         let mut tick = tokio::time::interval(TICK);
-        self.announce();
+        self.announce_formats();
         loop {
             let mut ticked = false;
             tokio::select! {
                 next = events.next() => match next {
-                    Next::Events(happened) => self.note(&mut leader, &mut watch, &happened).await,
+                    Next::Events(batch) => self.handle_events(&mut leader, &mut watch, &batch).await,
                     Next::Gap(through) => {
                         let _ = watch.wait_for(|it| it.applied >= through).await;
-                        leader.note_gap(&watch.borrow().view);
-                        self.hub().sessions(sessions::Sessions::note_gap);
+                        leader.on_event_gap(&watch.borrow().view);
+                        self.hub().sessions(sessions::Sessions::on_event_gap);
                     }
-                    Next::End => return Left::Stopped,
+                    Next::End => return LeaderExit::Stopped,
                 },
-                Some(ask) = answers.recv() => leader.answered(&ask, self.moment()),
+                Some(ask) = responses.recv() => leader.on_completed(&ask, self.moment()),
                 _ = tick.tick() => ticked = true,
             }
             let (status, view) = {
@@ -326,28 +332,28 @@ impl Control {
                 (seen.status, Arc::clone(&seen.view))
             };
             if !status.leading || status.term != term {
-                return Left::Deposed;
+                return LeaderExit::Deposed;
             }
             if ticked {
                 let clock = self.hub().clock();
-                self.hub().know(links(&self.members()));
+                self.hub().update_servers(rpc_addresses(&self.members()));
                 let heard = self.hub().sessions(|it| {
                     it.tick(&view, clock);
                     it.heard()
                 });
                 for (node, at) in heard {
-                    leader.hear(node, at);
+                    leader.on_heartbeat(node, at);
                 }
-                leader.note_own_lapses(watch.borrow().n_lapses);
+                leader.record_own_lapses(watch.borrow().n_lapses);
                 self.propose(leader.tick(&view, clock, self.moment()), &answered);
-                self.hold(leader.held(&view));
-                self.compare();
+                self.set_breaker_nodes(leader.breaker_nodes(&view));
+                self.submit_state_checksum();
             }
             if leader.is_due(&view, self.moment()) {
                 let began = Instant::now();
                 // Placing thousands of instances must not block this thread's other tasks. `block_in_place` costs two
                 // thread switches, as much as planning one app, so small plans skip it.
-                let ask = if leader.has_much_to_plan() {
+                let ask = if leader.has_large_plan() {
                     tokio::task::block_in_place(|| leader.plan(&view, self.moment()))
                 } else {
                     leader.plan(&view, self.moment())
@@ -359,35 +365,39 @@ impl Control {
     }
 
     /// Records the unresponsive nodes that the circuit breaker protects.
-    fn hold(&self, silent: Vec<NodeId>) {
-        self.inner.metrics.breaker.set((!silent.is_empty()).into());
+    fn set_breaker_nodes(&self, unresponsive: Vec<NodeId>) {
+        self.inner.metrics.breaker.set((!unresponsive.is_empty()).into());
         let mut held = self.inner.held.lock().unwrap_or_else(PoisonError::into_inner);
         let since = held.as_ref().map_or_else(|| self.now(), |it| it.since);
-        *held = (!silent.is_empty()).then_some(Held { silent, since });
+        *held = (!unresponsive.is_empty()).then_some(OpenBreaker { unresponsive, since });
     }
 
-    async fn note(
+    async fn handle_events(
         &self,
         leader: &mut Leader,
-        watch: &mut tokio::sync::watch::Receiver<replica::Seen<Arc<State>>>,
-        happened: &[(u64, Arc<Happened>)],
+        watch: &mut tokio::sync::watch::Receiver<replica::ReplicaState<Arc<State>>>,
+        batch: &[(u64, Arc<EventBatch>)],
     ) {
-        let Some((through, _)) = happened.last() else { return };
+        let Some((through, _)) = batch.last() else { return };
         // Events are published before the state that includes them.
         let _ = watch.wait_for(|it| it.applied >= *through).await;
         let view = Arc::clone(&watch.borrow().view);
-        let events = || happened.iter().flat_map(|(_, it)| &it.events);
-        leader.note(&view, events());
+        let events = || batch.iter().flat_map(|(_, it)| &it.events);
+        leader.on_events(&view, events());
         events().for_each(|it| self.inner.metrics.count(it));
-        self.hub().sessions(|it| events().for_each(|event| it.note(&view, event)));
+        self.hub().sessions(|it| events().for_each(|event| it.on_event(&view, event)));
     }
 
     /// Submits the leader's proposals in the background.
-    fn propose(&self, asks: impl IntoIterator<Item = Ask>, answered: &mpsc::UnboundedSender<Ask>) {
+    fn propose(
+        &self,
+        asks: impl IntoIterator<Item = LeaderProposal>,
+        answered: &mpsc::UnboundedSender<LeaderProposal>,
+    ) {
         for ask in asks {
             let (control, answered) = (self.clone(), answered.clone());
             tokio::spawn(async move {
-                if let Ask::Lose(node) = &ask {
+                if let LeaderProposal::MarkLost(node) = &ask {
                     tracing::warn!(%node, "node lost: heartbeat timed out");
                 }
                 if let Err(error) = control.submit(Principal::Leader, ask.command()).await {
@@ -404,22 +414,22 @@ impl Control {
 impl ControlPlane for Control {
     async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
         if command.level() > self.local().level() {
-            self.rises_to(command.level()).await?;
+            self.wait_for_format_version(command.level()).await?;
         }
         if let Command::RemoveMember { member } = &command {
-            self.check_majority(*member)?;
+            self.check_quorum_without(*member)?;
         }
         let payload = payload(&principal, &command);
         match self.inner.replica.submit(payload).await {
-            Ok(answer) => Ok(answer.reply?),
-            Err(error) => Err(self.explain(error)),
+            Ok(response) => Ok(response.reply?),
+            Err(error) => Err(self.convert_error(error)),
         }
     }
 
     async fn view(&self, freshness: Freshness) -> Result<Arc<State>, SubmitError> {
         match freshness {
             Freshness::Local => Ok(self.inner.replica.local()),
-            Freshness::Linearizable => self.inner.replica.read().await.map_err(|it| self.explain(it)),
+            Freshness::Linearizable => self.inner.replica.read().await.map_err(|it| self.convert_error(it)),
         }
     }
 
@@ -427,7 +437,7 @@ impl ControlPlane for Control {
         let events = self.inner.replica.events(after);
         let items = stream::unfold(Some((events, after.is_some())), |reading| async move {
             let (mut events, may_miss) = reading?;
-            let items = items(events.next().await, may_miss)?;
+            let items = event_items(events.next().await, may_miss)?;
             // End the stream so that a lagging subscriber reconnects instead of silently missing events.
             let goes_on = !matches!(items[..], [EventItem::Lagged]);
             Some((stream::iter(items), goes_on.then_some((events, false))))
@@ -441,43 +451,43 @@ impl ControlPlane for Control {
         items.flatten().take_until(Box::pin(stopped_leading)).boxed()
     }
 
-    fn answering(&self) -> Vec<NodeId> {
-        self.hub().sessions(|it| it.answering().cloned().collect())
+    fn queryable_nodes(&self) -> Vec<NodeId> {
+        self.hub().sessions(|it| it.queryable_nodes().cloned().collect())
     }
 
-    fn logs(&self, node: &NodeId, query: LogQuery) -> BoxStream<'static, LogAnswer> {
-        self.ask(node, Question::Logs(query))
+    fn logs(&self, node: &NodeId, query: LogQuery) -> BoxStream<'static, LogResponse> {
+        self.query_agent(node, AgentQuery::Logs(query))
     }
 
-    fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsAnswer> {
-        self.ask(node, Question::Stats(query))
+    fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsResponse> {
+        self.query_agent(node, AgentQuery::Stats(query))
     }
 
-    fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageAnswer> {
-        let login = self.hub().vault().login_for(spec, &self.local());
-        self.ask(node, Question::Image(ImageQuery { name: name.to_owned(), login }))
+    fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageResponse> {
+        let login = self.hub().vault().registry_credentials(spec, &self.local());
+        self.query_agent(node, AgentQuery::Image(ImageQuery { name: name.to_owned(), login }))
     }
 
-    fn remembered(&self, node: &NodeId) -> BoxStream<'static, OrphanAnswer> {
-        self.ask(node, Question::Orphans)
+    fn orphan_records(&self, node: &NodeId) -> BoxStream<'static, OrphanResponse> {
+        self.query_agent(node, AgentQuery::Orphans)
     }
 
-    fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataAnswer> {
-        self.ask(node, Question::Data(query))
+    fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
+        self.query_agent(node, AgentQuery::Data(query))
     }
 
-    fn seal(&self, path: &PathId, value: &Clear) -> Result<Sealed, String> {
-        self.hub().vault().seal(path, value)
+    fn encrypt_secret(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String> {
+        self.hub().vault().encrypt(path, value)
     }
 
-    async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<Conversation, String> {
-        let (mut sender, receiver) = self.hub().ask(node, &Question::Exec(query)).await?.split();
-        let (say, mut said) = mpsc::channel(WORDS_WAITING_MAX);
+    async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<ExecSession, String> {
+        let (mut sender, receiver) = self.hub().query(node, &AgentQuery::Exec(query)).await?.split();
+        let (input, mut output) = mpsc::channel(EXEC_INPUT_CAPACITY);
         // Close the connection when the response stream is dropped, even if a send is blocked.
         let (listens, mut left) = oneshot::channel::<()>();
         tokio::spawn(async move {
             let pass_on = async {
-                while let Some(word) = said.recv().await {
+                while let Some(word) = output.recv().await {
                     if sender.send(&word).await.is_err() {
                         return;
                     }
@@ -489,20 +499,20 @@ impl ControlPlane for Control {
             }
         });
         // A live agent sends periodic keepalives.
-        let answers = stream::unfold((receiver, listens), |(mut receiver, listens)| async move {
-            let answer = tokio::time::timeout(ANSWERS_WITHIN, receiver.receive::<FromExec>()).await;
-            Some((answer.ok()?.ok()?, (receiver, listens)))
+        let responses = stream::unfold((receiver, listens), |(mut receiver, listens)| async move {
+            let response = tokio::time::timeout(AGENT_RESPONSE_TIMEOUT, receiver.receive::<FromExec>()).await;
+            Some((response.ok()?.ok()?, (receiver, listens)))
         });
-        Ok(Conversation { say, hear: answers.boxed() })
+        Ok(ExecSession { input, output: responses.boxed() })
     }
 
-    fn held(&self) -> Option<Held> {
+    fn open_breaker(&self) -> Option<OpenBreaker> {
         self.inner.held.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn leadership(&self) -> Leadership {
         let status = self.inner.replica.status();
-        let http = |id: u64| self.of_member(id, |it| it.http.clone()).filter(|it| !it.is_empty());
+        let http = |id: u64| self.member_field(id, |it| it.http.clone()).filter(|it| !it.is_empty());
         Leadership {
             leading: status.leading,
             leader_http: status.leader.and_then(http),
@@ -510,7 +520,7 @@ impl ControlPlane for Control {
         }
     }
 
-    async fn reach(&self, member: &str) -> io::Result<Box<dyn Channel>> {
+    async fn connect_to_server(&self, member: &str) -> io::Result<Box<dyn Channel>> {
         let id = self.members().into_iter().find(|(_, it)| it.http == member).map(|(id, _)| id);
         let id =
             id.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("no server has the address {member}")))?;
@@ -521,20 +531,20 @@ impl ControlPlane for Control {
         }
     }
 
-    fn others(&self) -> Vec<String> {
+    fn other_servers(&self) -> Vec<String> {
         let others = self.members().into_iter().filter(|(id, it)| *id != self.inner.id && !it.http.is_empty());
         others.map(|(_, it)| it.http).collect()
     }
 
-    async fn member(&self) -> MemberState {
+    async fn server_status(&self) -> MemberState {
         let dir = self.inner.data_dir.clone();
         // Do not wait for a hung disk.
-        let room = tokio::time::timeout(DISK_ANSWERS_WITHIN, tokio::task::spawn_blocking(move || room(&dir))).await;
+        let room = tokio::time::timeout(DISK_STAT_TIMEOUT, tokio::task::spawn_blocking(move || disk_space(&dir))).await;
         let seen = self.inner.replica.watch();
         let (status, applied) = (seen.borrow().status, seen.borrow().applied);
         MemberState {
             id: self.inner.id,
-            votes: seen.borrow().group.voters.contains(&self.inner.id),
+            is_voter: seen.borrow().group.voters.contains(&self.inner.id),
             term: status.term,
             applied,
             clock_ahead_ms: self.inner.replica.clock_ahead_ms(),
@@ -544,7 +554,7 @@ impl ControlPlane for Control {
         }
     }
 
-    async fn abdicate(&self) -> Result<(), SubmitError> {
+    async fn step_down(&self) -> Result<(), SubmitError> {
         if self.members().len() < 2 {
             let why = "cannot transfer leadership: this is the only server".to_owned();
             return Err(SubmitError::Unavailable { why });
@@ -554,7 +564,7 @@ impl ControlPlane for Control {
             return Err(SubmitError::NotLeader { leader: self.leadership().leader_http });
         }
         self.inner.replica.step_down();
-        let left = tokio::time::timeout(HAND_OVER_MAX, watch.wait_for(|it| !it.status.leading)).await;
+        let left = tokio::time::timeout(LEADER_TRANSFER_TIMEOUT, watch.wait_for(|it| !it.status.leading)).await;
         match left {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(SubmitError::Unavailable { why: "this server has stopped".to_owned() }),
@@ -562,7 +572,7 @@ impl ControlPlane for Control {
                 let why = format!(
                     "leadership transfer timed out after {} s, so this server is still the leader: check that the \
                      other servers are running and reachable",
-                    HAND_OVER_MAX.as_secs()
+                    LEADER_TRANSFER_TIMEOUT.as_secs()
                 );
                 Err(SubmitError::Unavailable { why })
             }
@@ -573,13 +583,13 @@ impl ControlPlane for Control {
         SystemTime::now().into()
     }
 
-    fn moment(&self) -> Moment {
+    fn moment(&self) -> ClusterTime {
         self.inner.replica.moment()
     }
 }
 
 /// One item of an agent's streamed response.
-trait Answer: DeserializeOwned + Send + 'static {
+trait AgentResponse: DeserializeOwned + Send + 'static {
     /// Returns whether this item ends the stream.
     fn is_end(&self) -> bool;
 
@@ -590,7 +600,7 @@ trait Answer: DeserializeOwned + Send + 'static {
     fn cut() -> Option<Self>;
 }
 
-impl Answer for LogAnswer {
+impl AgentResponse for LogResponse {
     fn is_end(&self) -> bool {
         matches!(self, Self::End)
     }
@@ -605,7 +615,7 @@ impl Answer for LogAnswer {
     }
 }
 
-impl Answer for ImageAnswer {
+impl AgentResponse for ImageResponse {
     fn is_end(&self) -> bool {
         matches!(self, Self::End)
     }
@@ -619,7 +629,7 @@ impl Answer for ImageAnswer {
     }
 }
 
-impl Answer for OrphanAnswer {
+impl AgentResponse for OrphanResponse {
     fn is_end(&self) -> bool {
         matches!(self, Self::End)
     }
@@ -633,7 +643,7 @@ impl Answer for OrphanAnswer {
     }
 }
 
-impl Answer for DataAnswer {
+impl AgentResponse for DataResponse {
     fn is_end(&self) -> bool {
         matches!(self, Self::End)
     }
@@ -647,7 +657,7 @@ impl Answer for DataAnswer {
     }
 }
 
-impl Answer for StatsAnswer {
+impl AgentResponse for StatsResponse {
     fn is_end(&self) -> bool {
         matches!(self, Self::End)
     }
@@ -663,55 +673,55 @@ impl Answer for StatsAnswer {
 }
 
 /// Returns the bytes available to non-root users and the total bytes of the file system that holds `dir`.
-fn room(dir: &Path) -> Option<(u64, u64)> {
+fn disk_space(dir: &Path) -> Option<(u64, u64)> {
     let disk = rustix::fs::statvfs(dir).ok()?;
     Some((disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize))
 }
 
 impl Control {
     /// Sends a query to a node's agent and streams the response.
-    fn ask<A: Answer>(&self, node: &NodeId, question: Question) -> BoxStream<'static, A> {
+    fn query_agent<A: AgentResponse>(&self, node: &NodeId, question: AgentQuery) -> BoxStream<'static, A> {
         let (hub, node) = (self.hub().clone(), node.clone());
-        let answers = async move {
-            let link = match hub.ask(&node, &question).await {
+        let responses = async move {
+            let link = match hub.query(&node, &question).await {
                 Ok(link) => link,
                 Err(reason) => return stream::iter([A::failed(reason)]).boxed(),
             };
-            let answers = stream::unfold(Some(link), |link| async move {
+            let responses = stream::unfold(Some(link), |link| async move {
                 let mut link = link?;
-                let reason = match tokio::time::timeout(ANSWERS_WITHIN, link.receive::<A>()).await {
-                    Ok(Ok(answer)) => return (!answer.is_end()).then_some((answer, Some(link))),
+                let reason = match tokio::time::timeout(AGENT_RESPONSE_TIMEOUT, link.receive::<A>()).await {
+                    Ok(Ok(response)) => return (!response.is_end()).then_some((response, Some(link))),
                     Ok(Err(link::Error::Closed)) => return Some((A::cut()?, None)),
                     Ok(Err(error)) => error.to_string(),
-                    Err(_) => format!("no response for {} s", ANSWERS_WITHIN.as_secs()),
+                    Err(_) => format!("no response for {} s", AGENT_RESPONSE_TIMEOUT.as_secs()),
                 };
                 Some((A::failed(reason), None))
             });
-            answers.boxed()
+            responses.boxed()
         };
-        stream::once(answers).flatten().boxed()
+        stream::once(responses).flatten().boxed()
     }
 
     /// Returns this server's advertised host.
     fn host(&self) -> &str {
-        let http = &self.inner.beginning.member.http;
+        let http = &self.inner.bootstrap.member.http;
         http.rsplit_once(':').map_or(http, |(host, _)| host)
     }
 
-    fn explain(&self, error: replica::SubmitError) -> SubmitError {
+    fn convert_error(&self, error: replica::SubmitError) -> SubmitError {
         match error {
-            replica::SubmitError::Refused(Refused::NoLeader) => {
+            replica::SubmitError::Refused(RequestError::NoLeader) => {
                 SubmitError::NotLeader { leader: self.leadership().leader_http }
             }
-            replica::SubmitError::Refused(Refused::DiskFull) => {
+            replica::SubmitError::Refused(RequestError::DiskFull) => {
                 let (id, dir) = (self.inner.id, self.inner.data_dir.display());
                 let why = format!("the disk of server {id} is full: free up space for {dir} on {}", self.host());
                 SubmitError::Unavailable { why }
             }
-            replica::SubmitError::Refused(Refused::Overloaded | Refused::TooLarge) => {
+            replica::SubmitError::Refused(RequestError::Overloaded | RequestError::TooLarge) => {
                 SubmitError::Unavailable { why: error.to_string() }
             }
-            replica::SubmitError::Refused(Refused::Unknown) | replica::SubmitError::Stopped => {
+            replica::SubmitError::Refused(RequestError::Unknown) | replica::SubmitError::Stopped => {
                 SubmitError::Unknown { why: error.to_string() }
             }
         }
@@ -720,9 +730,9 @@ impl Control {
 
 /// Converts `next` to items for a subscriber, or `None` at the end. `may_miss` is set if the subscriber requested a log
 /// position and has received nothing yet. Any later gap means that it has lagged.
-fn items(next: Next<Arc<Happened>>, may_miss: bool) -> Option<Vec<EventItem>> {
+fn event_items(next: Next<Arc<EventBatch>>, may_miss: bool) -> Option<Vec<EventItem>> {
     match next {
-        Next::Events(happened) => Some(happened.into_iter().map(|(_, it)| EventItem::Happened(it)).collect()),
+        Next::Events(batch) => Some(batch.into_iter().map(|(_, it)| EventItem::Batch(it)).collect()),
         Next::Gap(through) if may_miss => Some(vec![EventItem::Gap { through }]),
         Next::Gap(_) => Some(vec![EventItem::Lagged]),
         Next::End => None,
@@ -730,7 +740,7 @@ fn items(next: Next<Arc<Happened>>, may_miss: bool) -> Option<Vec<EventItem>> {
 }
 
 /// Returns each server's RPC address.
-fn links(members: &BTreeMap<u64, Member>) -> BTreeMap<u64, String> {
+fn rpc_addresses(members: &BTreeMap<u64, Member>) -> BTreeMap<u64, String> {
     members.iter().map(|(id, it)| (*id, it.link.clone())).collect()
 }
 
@@ -742,7 +752,7 @@ pub(crate) fn random_cluster() -> ClusterId {
 }
 
 /// Histogram buckets in seconds, from a quick scale-down to a deployment that reaches its deadline.
-const DEPLOYMENT_BOUNDS: [f64; 11] = [1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 3600.0];
+const DEPLOYMENT_BUCKETS: [f64; 11] = [1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 3600.0];
 
 /// Leader metrics.
 struct Metrics {
@@ -769,7 +779,7 @@ impl Metrics {
             "Duration of deployments that finished while this server was the leader, by result.",
         );
         let it = Self {
-            deployments: HistogramVec::new(deployments.buckets(DEPLOYMENT_BOUNDS.to_vec()), &["result"])
+            deployments: HistogramVec::new(deployments.buckets(DEPLOYMENT_BUCKETS.to_vec()), &["result"])
                 .expect("the name is valid"),
             plan: Histogram::with_opts(options.buckets(buckets)).expect("the name is valid"),
             launches: counter("ekiden_launches_total", "Instances placed while this server was the leader."),
@@ -797,7 +807,7 @@ impl Metrics {
             Event::InstanceStopping { .. } => self.stops.inc(),
             Event::NodeChanged { node } if node.is_lost() => self.lost.inc(),
             Event::DeploymentEnded { deployment } => {
-                let result = deployment.outcome.as_ref().map_or("succeeded", result_of);
+                let result = deployment.outcome.as_ref().map_or("succeeded", result_label);
                 let took_ms = deployment.ended_at.map_or(0, |it| it.since_ms(deployment.version));
                 self.deployments.with_label_values(&[result]).observe(took_ms as f64 / 1000.0);
             }
@@ -807,7 +817,7 @@ impl Metrics {
 }
 
 /// Returns the `result` label for an outcome.
-const fn result_of(outcome: &Outcome) -> &'static str {
+const fn result_label(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Succeeded => "succeeded",
         Outcome::Superseded { .. } => "superseded",

@@ -3,9 +3,9 @@
 //! One task per connection receives and sends concurrently, so a heartbeat never waits for a commit or for an agent
 //! that is not reading. A follower relays agents that cannot reach the leader.
 
-use crate::member::Refused;
+use crate::member::RequestError;
 use crate::replica::{Handle, SubmitError};
-use crate::sessions::{Answer, Config, Effect, Letter, LinkId, Sent, Sessions};
+use crate::sessions::{Config, Effect, LinkAction, LinkId, LogResult, SentAssignments, Sessions};
 use crate::state_machine::payload;
 use crate::vault::Vault;
 use cluster::{NodeId, Principal, Rejected, State, Timestamp};
@@ -13,7 +13,7 @@ use identity::{Identity, Stream};
 use link::{
     Budget, Error, Frame, Greeting, Link, MAX_FRAME_BYTES, Receiver, SMALL_FRAME_BYTES, Sender, decode, encode,
 };
-use model::protocol::{FromAgent, Question, ToAgent};
+use model::protocol::{AgentQuery, FromAgent, ToAgent};
 use model::protocol::{NEEDED_IMAGES_TICKET, NeededImagesRequest};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -26,16 +26,16 @@ use tokio::time::timeout;
 
 /// Timeout for sending a frame. Longer than the timeout in [`Sessions`] for acknowledging assignments, so that the
 /// latter fires first and names the node.
-const SEND_WITHIN: Duration = Duration::from_secs(15);
+const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long an agent has to open the connection for a query.
-const OPENED_WITHIN: Duration = Duration::from_secs(3);
+const STREAM_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Timeout for connecting to the leader on behalf of a waiting agent.
-const RELAY_WITHIN: Duration = Duration::from_secs(1);
+const RELAY_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Idle timeout for a relayed session, regardless of its TCP state.
-const RELAY_SILENT_FOR: Duration = Duration::from_mins(1);
+const RELAY_IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Frame size limit before an agent is admitted. A typical hello is a few hundred bytes, and any that passes
 /// [`objection`](cluster::NodeDescription::objection) fits.
@@ -52,7 +52,7 @@ pub struct Hub {
 
 struct Inner {
     /// Queries waiting for an agent to connect back, as agent ID and receiver by ticket.
-    asking: Mutex<BTreeMap<u64, (u64, oneshot::Sender<Stream>)>>,
+    pending_streams: Mutex<BTreeMap<u64, (u64, oneshot::Sender<Stream>)>>,
     /// Authenticates this server to the leader when relaying.
     identity: Identity,
     replica: Handle<State>,
@@ -61,15 +61,15 @@ struct Inner {
     /// Server addresses known at startup.
     members: BTreeMap<u64, String>,
     started: Instant,
-    desk: Mutex<Desk>,
+    table: Mutex<SessionTable>,
     /// Read buffer budget shared by all connections.
-    reading: Budget,
+    read_budget: Budget,
 }
 
-struct Desk {
+struct SessionTable {
     sessions: Sessions,
     /// Wakes each connection's task when there is something to send.
-    waiting: BTreeMap<LinkId, Arc<Notify>>,
+    wakers: BTreeMap<LinkId, Arc<Notify>>,
     next_link: LinkId,
 }
 
@@ -77,19 +77,19 @@ impl Hub {
     /// Creates a hub that submits agent reports to `replica`.
     pub fn new(replica: Handle<State>, config: Config, identity: Identity) -> Self {
         let members = config.members.clone();
-        let desk = Mutex::new(Desk { sessions: Sessions::new(config), waiting: BTreeMap::new(), next_link: 0 });
-        let reading = Budget::new(READING_BYTES_MAX);
-        let vault = Arc::new(Vault::of(&identity));
+        let table = Mutex::new(SessionTable { sessions: Sessions::new(config), wakers: BTreeMap::new(), next_link: 0 });
+        let read_budget = Budget::new(READING_BYTES_MAX);
+        let vault = Arc::new(Vault::load(&identity));
         Self {
             inner: Arc::new(Inner {
-                asking: Mutex::default(),
+                pending_streams: Mutex::default(),
                 identity,
                 replica,
                 vault,
                 members,
                 started: Instant::now(),
-                desk,
-                reading,
+                table,
+                read_budget,
             }),
         }
     }
@@ -100,10 +100,10 @@ impl Hub {
     }
 
     /// Returns a server's RPC address.
-    pub fn link_of(&self, id: u64) -> Option<String> {
+    pub fn rpc_address(&self, id: u64) -> Option<String> {
         let state = self.state();
-        let told = state.members().get(&id).map(|it| &it.link);
-        told.or_else(|| self.inner.members.get(&id)).cloned()
+        let reported = state.members().get(&id).map(|it| &it.link);
+        reported.or_else(|| self.inner.members.get(&id)).cloned()
     }
 
     /// Returns monotonic time in milliseconds.
@@ -112,20 +112,20 @@ impl Hub {
     }
 
     /// Updates the server addresses and trusted CAs, and sends any changes to agents.
-    pub fn know(&self, members: BTreeMap<u64, String>) {
-        let authorities = self.inner.identity.believes();
-        self.sessions(|it| it.know(members, authorities));
+    pub fn update_servers(&self, members: BTreeMap<u64, String>) {
+        let authorities = self.inner.identity.trusted_cas();
+        self.sessions(|it| it.set_cluster_info(members, authorities));
     }
 
     /// Runs `act` on the session state machine and performs the resulting effects.
     pub fn sessions<R>(&self, act: impl FnOnce(&mut Sessions) -> R) -> R {
         let mut asked = Vec::new();
         let res = {
-            let mut desk = self.desk();
+            let mut desk = self.table();
             let res = act(&mut desk.sessions);
             for effect in desk.sessions.effects() {
                 if let Effect::Wake(link) = effect {
-                    desk.waiting.get(&link).into_iter().for_each(|it| it.notify_one());
+                    desk.wakers.get(&link).into_iter().for_each(|it| it.notify_one());
                 } else {
                     asked.push(effect);
                 }
@@ -134,71 +134,71 @@ impl Hub {
         };
         for effect in asked {
             let hub = self.clone();
-            tokio::spawn(async move { hub.answer(effect).await });
+            tokio::spawn(async move { hub.perform(effect).await });
         }
         res
     }
 
     /// Performs a submit or read effect and passes the result back to the sessions.
-    async fn answer(&self, effect: Effect) {
-        let (question, answer) = match effect {
+    async fn perform(&self, effect: Effect) {
+        let (question, response) = match effect {
             Effect::Submit { question, agent, command } => {
-                let answer = match self.inner.replica.submit(payload(&Principal::Agent(agent), &command)).await {
-                    Ok(answer) => match answer.reply {
-                        Ok(_) | Err(Rejected::Nothing) => Answer::Done,
-                        Err(rejected) => Answer::Refused { reason: rejected.to_string() },
+                let response = match self.inner.replica.submit(payload(&Principal::Agent(agent), &command)).await {
+                    Ok(response) => match response.reply {
+                        Ok(_) | Err(Rejected::NoChange) => LogResult::Done,
+                        Err(rejected) => LogResult::Rejected { reason: rejected.to_string() },
                     },
-                    Err(error) => not_done(error),
+                    Err(error) => failure_result(error),
                 };
-                (question, answer)
+                (question, response)
             }
             Effect::Read { question } => {
-                let answer = self.inner.replica.read().await;
-                (question, answer.map_or_else(not_done, |_| Answer::Done))
+                let response = self.inner.replica.read().await;
+                (question, response.map_or_else(failure_result, |_| LogResult::Done))
             }
             Effect::Wake(_) => return,
         };
         let (state, clock) = (self.state(), self.clock());
-        self.sessions(|it| it.answered(question, answer, &state, clock));
+        self.sessions(|it| it.on_log_result(question, response, &state, clock));
     }
 
     /// Sends a query to a node's agent over a new connection that the agent opens.
     ///
     /// # Errors
     /// Returns a user-facing reason if the agent cannot be reached.
-    pub async fn ask(&self, node: &NodeId, question: &Question) -> Result<Link<Stream>, String> {
+    pub async fn query(&self, node: &NodeId, question: &AgentQuery) -> Result<Link<Stream>, String> {
         let state = self.state();
         let agent = state.node(node).ok_or_else(|| format!("node {node} not found"))?.description.agent;
         let ticket = RandomState::new().build_hasher().finish().max(NEEDED_IMAGES_TICKET + 1);
         let (asking, arrived) = oneshot::channel();
         {
-            let mut all = self.asking();
+            let mut all = self.pending_streams();
             // Drop entries whose callers gave up on a hung agent.
             all.retain(|_, it| !it.1.is_closed());
             all.insert(ticket, (agent, asking));
         }
         let arrived = if self.sessions(|it| it.open_stream(node, ticket)) {
-            timeout(OPENED_WITHIN, arrived).await.ok().and_then(Result::ok).ok_or_else(|| {
-                format!("the agent on {node} did not open a connection within {} s", OPENED_WITHIN.as_secs())
+            timeout(STREAM_OPEN_TIMEOUT, arrived).await.ok().and_then(Result::ok).ok_or_else(|| {
+                format!("the agent on {node} did not open a connection within {} s", STREAM_OPEN_TIMEOUT.as_secs())
             })
         } else {
             Err(format!("the agent on {node} is not connected, or is too old to support queries"))
         };
-        self.asking().remove(&ticket);
-        let mut link = Link::limited(arrived?, MAX_FRAME_BYTES, self.inner.reading.clone());
+        self.pending_streams().remove(&ticket);
+        let mut link = Link::limited(arrived?, MAX_FRAME_BYTES, self.inner.read_budget.clone());
         link.send(question).await.map_err(|it| format!("cannot query the agent on {node}: {it}"))?;
         Ok(link)
     }
 
     /// Hands an agent's connection to the query that is waiting for it. Relays it if the query came from the leader and
     /// the agent can only reach this server.
-    pub async fn take(&self, ticket: u64, relay: bool, agent: u64, mut stream: Stream) {
+    pub async fn accept_stream(&self, ticket: u64, relay: bool, agent: u64, mut stream: Stream) {
         if ticket == NEEDED_IMAGES_TICKET && self.inner.replica.status().leading {
             // The agent removes no image if it gets no response.
-            let _ = timeout(SEND_WITHIN, self.send_needed_images(stream)).await;
+            let _ = timeout(SEND_TIMEOUT, self.send_needed_images(stream)).await;
             return;
         }
-        let asking = match self.asking().entry(ticket) {
+        let asking = match self.pending_streams().entry(ticket) {
             Entry::Occupied(it) if it.get().0 == agent => Some(it.remove().1),
             // The ticket belongs to another agent.
             Entry::Occupied(_) => return,
@@ -211,13 +211,13 @@ impl Hub {
         }
         let Some(leader) = self.inner.replica.status().leader.filter(|_| relay) else { return };
         let greeting = Greeting::Stream { ticket, relay: false, passed_on: Some(agent) };
-        let Ok(Ok(mut to_leader)) = timeout(RELAY_WITHIN, self.greet(leader, &greeting)).await else { return };
+        let Ok(Ok(mut to_leader)) = timeout(RELAY_CONNECT_TIMEOUT, self.greet(leader, &greeting)).await else { return };
         let _ = tokio::io::copy_bidirectional(&mut stream, &mut to_leader).await;
     }
 
     /// Responds to an agent's [`NeededImagesRequest`], from a state that has every acknowledged change.
     async fn send_needed_images(&self, stream: Stream) -> Option<()> {
-        let mut link = Link::limited(stream, MAX_FRAME_BYTES, self.inner.reading.clone());
+        let mut link = Link::limited(stream, MAX_FRAME_BYTES, self.inner.read_budget.clone());
         let request: NeededImagesRequest = link.receive().await.ok()?;
         self.inner.replica.read().await.ok()?;
         let state = Some(self.state()).filter(|it| it.cluster() == request.cluster)?;
@@ -237,12 +237,12 @@ impl Hub {
 
     /// Connects to another server.
     async fn connect(&self, to: u64) -> Result<Stream, Error> {
-        let address = self.link_of(to).ok_or(Error::Closed)?;
+        let address = self.rpc_address(to).ok_or(Error::Closed)?;
         Ok(self.inner.identity.connect(&address, Some(to)).await?)
     }
 
-    fn asking(&self) -> MutexGuard<'_, BTreeMap<u64, (u64, oneshot::Sender<Stream>)>> {
-        self.inner.asking.lock().unwrap_or_else(PoisonError::into_inner)
+    fn pending_streams(&self) -> MutexGuard<'_, BTreeMap<u64, (u64, oneshot::Sender<Stream>)>> {
+        self.inner.pending_streams.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn state(&self) -> Arc<State> {
@@ -250,32 +250,32 @@ impl Hub {
     }
 
     fn open(&self, protocol: u32, passed_on: bool) -> Option<(LinkId, Arc<Notify>)> {
-        let mut desk = self.desk();
+        let mut desk = self.table();
         desk.next_link += 1;
         let link = desk.next_link;
         let woken = Arc::new(Notify::new());
         desk.sessions.open(link, protocol, passed_on, self.clock()).then(|| {
-            desk.waiting.insert(link, Arc::clone(&woken));
+            desk.wakers.insert(link, Arc::clone(&woken));
             (link, woken)
         })
     }
 
     fn closed(&self, link: LinkId) {
-        let mut desk = self.desk();
-        desk.waiting.remove(&link);
+        let mut desk = self.table();
+        desk.wakers.remove(&link);
         desk.sessions.closed(link, self.clock());
     }
 
-    fn desk(&self) -> MutexGuard<'_, Desk> {
-        self.inner.desk.lock().unwrap_or_else(PoisonError::into_inner)
+    fn table(&self) -> MutexGuard<'_, SessionTable> {
+        self.inner.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn not_done(error: SubmitError) -> Answer {
+fn failure_result(error: SubmitError) -> LogResult {
     match error {
-        SubmitError::Refused(Refused::Overloaded | Refused::DiskFull) => Answer::NotNow,
-        SubmitError::Refused(Refused::TooLarge) => Answer::Refused { reason: error.to_string() },
-        _ => Answer::Gone,
+        SubmitError::Refused(RequestError::Overloaded | RequestError::DiskFull) => LogResult::RetryLater,
+        SubmitError::Refused(RequestError::TooLarge) => LogResult::Rejected { reason: error.to_string() },
+        _ => LogResult::Unavailable,
     }
 }
 
@@ -286,13 +286,13 @@ pub async fn serve(hub: Hub, stream: Stream, protocol: u32, agent: u64, passed_o
     let Some((link, woken)) = hub.open(protocol, passed_on) else {
         return tracing::warn!(?from, "rejected an agent: too many connections");
     };
-    let (mut sender, receiver) = Link::limited(stream, HELLO_BYTES_MAX, hub.inner.reading.clone()).split();
+    let (mut sender, receiver) = Link::limited(stream, HELLO_BYTES_MAX, hub.inner.read_budget.clone()).split();
     let welcomed = Notify::new();
-    let mut ear = Ear { receiver, welcomed: &welcomed };
-    let mut talk = Talk { hub: &hub, link, woken: &woken, welcomed: &welcomed, node: None };
+    let mut ear = AgentReader { receiver, welcomed: &welcomed };
+    let mut talk = AgentWriter { hub: &hub, link, woken: &woken, welcomed: &welcomed, node: None };
     let ended = tokio::select! {
-        ended = talk.tell(&mut sender) => ended,
-        ended = hear(&hub, link, agent, &mut ear) => ended,
+        ended = talk.send_loop(&mut sender) => ended,
+        ended = receive_loop(&hub, link, agent, &mut ear) => ended,
     };
     let node = talk.node.take();
     let ended = match ended {
@@ -310,17 +310,17 @@ pub async fn serve(hub: Hub, stream: Stream, protocol: u32, agent: u64, passed_o
 }
 
 /// The server to relay the session to, and the agent's hello.
-type Passed = Option<(u64, FromAgent)>;
+type RelayRequest = Option<(u64, FromAgent)>;
 
 /// Passes an agent's messages to the sessions. An agent may only register as its own node.
-async fn hear(hub: &Hub, link: LinkId, agent: u64, ear: &mut Ear<'_>) -> Result<Passed, Error> {
+async fn receive_loop(hub: &Hub, link: LinkId, agent: u64, ear: &mut AgentReader<'_>) -> Result<RelayRequest, Error> {
     loop {
         let message = decode(&ear.next().await?.bytes)?;
         if let FromAgent::Hello { node, .. } = &message
             && node.agent != agent
         {
             let reason = format!("the certificate is for node {agent:016x}, not {:016x}", node.agent);
-            hub.sessions(|it| it.refuse(link, reason));
+            hub.sessions(|it| it.reject(link, reason));
             continue;
         }
         let (state, clock) = (hub.state(), hub.clock());
@@ -328,23 +328,23 @@ async fn hear(hub: &Hub, link: LinkId, agent: u64, ear: &mut Ear<'_>) -> Result<
             let ahead_ms = theirs.0.cast_signed().saturating_sub(Timestamp::from(SystemTime::now()).0.cast_signed());
             hub.sessions(|it| it.compare_clocks(link, ahead_ms, &state));
         }
-        hub.sessions(|it| it.said(link, message, &state, clock));
+        hub.sessions(|it| it.on_message(link, message, &state, clock));
     }
 }
 
 /// The receiving half of an agent connection. Only accepts small frames until the agent is admitted.
-struct Ear<'a> {
+struct AgentReader<'a> {
     receiver: Receiver<Stream>,
     /// Notified before the welcome is sent to the agent.
     welcomed: &'a Notify,
 }
 
-impl Ear<'_> {
+impl AgentReader<'_> {
     async fn next(&mut self) -> Result<Frame, Error> {
         loop {
             tokio::select! {
                 biased;
-                () = self.welcomed.notified() => self.receiver.allow(MAX_FRAME_BYTES),
+                () = self.welcomed.notified() => self.receiver.set_max_frame_bytes(MAX_FRAME_BYTES),
                 frame = self.receiver.receive_encoded() => return frame,
             }
         }
@@ -352,7 +352,7 @@ impl Ear<'_> {
 }
 
 /// The sending half of an agent connection.
-struct Talk<'a> {
+struct AgentWriter<'a> {
     hub: &'a Hub,
     link: LinkId,
     woken: &'a Notify,
@@ -361,34 +361,34 @@ struct Talk<'a> {
     node: Option<String>,
 }
 
-impl Talk<'_> {
-    async fn tell(&mut self, sender: &mut Sender<Stream>) -> Result<Passed, Error> {
-        let mut sent = Sent::default();
+impl AgentWriter<'_> {
+    async fn send_loop(&mut self, sender: &mut Sender<Stream>) -> Result<RelayRequest, Error> {
+        let mut sent = SentAssignments::default();
         loop {
             match self.hub.sessions(|it| it.next(self.link)) {
-                Some(Letter::Say(message)) => {
-                    self.note(&message);
+                Some(LinkAction::Send(message)) => {
+                    self.observe(&message);
                     send(sender, &message).await?;
                 }
-                Some(Letter::News { node, news }) => {
-                    sent.note(news);
+                Some(LinkAction::Update { node, news }) => {
+                    sent.add_changes(news);
                     while let Some(mut message) = sent.next(&self.hub.state(), &node) {
                         if let ToAgent::Assign { generation, more, assignments, secrets, .. } = &mut message {
-                            *secrets = self.hub.vault().open_for(assignments, &self.hub.state());
+                            *secrets = self.hub.vault().decrypt_for(assignments, &self.hub.state());
                             let clock = self.hub.clock();
                             self.hub.sessions(|it| it.sending(self.link, *generation, *more, clock));
                         }
                         send(sender, &message).await?;
                     }
                 }
-                Some(Letter::Relay { to, hello }) => return Ok(Some((to, hello))),
-                Some(Letter::End) => return Ok(None),
+                Some(LinkAction::Relay { to, hello }) => return Ok(Some((to, hello))),
+                Some(LinkAction::Close) => return Ok(None),
                 None => self.woken.notified().await,
             }
         }
     }
 
-    fn note(&mut self, message: &ToAgent) {
+    fn observe(&mut self, message: &ToAgent) {
         match message {
             ToAgent::Welcome { node, .. } => {
                 self.welcomed.notify_one();
@@ -402,7 +402,7 @@ impl Talk<'_> {
 }
 
 async fn send(sender: &mut Sender<Stream>, message: &ToAgent) -> Result<(), Error> {
-    timeout(SEND_WITHIN, sender.send(message)).await.unwrap_or(Err(Error::Closed))
+    timeout(SEND_TIMEOUT, sender.send(message)).await.unwrap_or(Err(Error::Closed))
 }
 
 /// Relays frames between an agent and the leader until either side disconnects or the leader changes. A leader change
@@ -416,10 +416,10 @@ async fn relay(
     hello: FromAgent,
     (protocol, agent): (u32, u64),
     mut to_agent: Sender<Stream>,
-    mut from_agent: Ear<'_>,
+    mut from_agent: AgentReader<'_>,
 ) -> Result<(), Error> {
     let passing = async {
-        let dialled = timeout(RELAY_WITHIN, dial(hub, to, &hello, protocol, agent)).await;
+        let dialled = timeout(RELAY_CONNECT_TIMEOUT, dial(hub, to, &hello, protocol, agent)).await;
         let Ok(Ok((mut to_leader, mut from_leader))) = dialled else {
             // The agent already knows this leader and cannot reach it either.
             return send(&mut to_agent, &ToAgent::Elsewhere { leader: None }).await;
@@ -428,7 +428,7 @@ async fn relay(
         let welcomed = from_agent.welcomed;
         let up = async {
             loop {
-                let frame = timeout(RELAY_SILENT_FOR, from_agent.next()).await.unwrap_or(Err(Error::Closed))?;
+                let frame = timeout(RELAY_IDLE_TIMEOUT, from_agent.next()).await.unwrap_or(Err(Error::Closed))?;
                 to_leader.send_encoded(frame.bytes.clone()).await?;
             }
         };
@@ -440,7 +440,7 @@ async fn relay(
                     is_welcome = true;
                     welcomed.notify_one();
                 }
-                timeout(SEND_WITHIN, to_agent.send_encoded(frame)).await.unwrap_or(Err(Error::Closed))?;
+                timeout(SEND_TIMEOUT, to_agent.send_encoded(frame)).await.unwrap_or(Err(Error::Closed))?;
             }
         };
         tokio::select! {
@@ -451,8 +451,8 @@ async fn relay(
     let over = async {
         loop {
             match hub.sessions(|it| it.next(link)) {
-                Some(Letter::Say(farewell)) => return Some(farewell),
-                Some(Letter::End) => return None,
+                Some(LinkAction::Send(farewell)) => return Some(farewell),
+                Some(LinkAction::Close) => return None,
                 _ => woken.notified().await,
             }
         }

@@ -36,8 +36,8 @@ use std::sync::Arc;
 
 use raft::eraftpb::{Entry, HardState};
 
-pub use disk::{Claim, Dir, Disk};
-pub use frame::{Frame, Mark};
+pub use disk::{Dir, DirIdentity, Disk};
+pub use frame::{Frame, LogPosition};
 pub use memory::Memory;
 pub use snapshot::{HEAD_BYTES_MAX as SNAPSHOT_HEAD_BYTES_MAX, SnapshotFile, write as write_snapshot};
 
@@ -55,7 +55,7 @@ pub enum Error {
         "{directory} belongs to {owner}, not {claimed}: check the cluster name, server ID and data directory in the \
          configuration"
     )]
-    Foreign {
+    WrongOwner {
         /// The data directory.
         directory: String,
         /// The recorded owner.
@@ -79,7 +79,7 @@ pub enum Error {
          `ekiden server remove`, empty its data directory, and rejoin with `ekiden server join-token member`. \
          Otherwise, restore the cluster from a backup"
     )]
-    Damaged {
+    Corrupt {
         /// The file.
         file: String,
         /// The byte offset in the file.
@@ -152,7 +152,7 @@ pub struct Log {
     /// The latest hard state. Repeated at the start of each segment so that older segments can be deleted.
     hard_state: HardState,
     /// A snapshot that recovery found to supersede the log. The next frame records it.
-    superseded: Option<Mark>,
+    superseded: Option<LogPosition>,
     buffer: Vec<u8>,
 }
 
@@ -174,7 +174,7 @@ impl Log {
     /// Opens the log, truncates a torn tail, and returns the recovered state.
     ///
     /// # Errors
-    /// [`Error::Damaged`], [`Error::Version`] or [`Error::Io`]. The files are left unchanged.
+    /// [`Error::Corrupt`], [`Error::Version`] or [`Error::Io`]. The files are left unchanged.
     pub fn open(disk: Arc<dyn Disk>, options: Options) -> Result<(Self, Recovered), Error> {
         recover::open(disk, options)
     }
@@ -223,7 +223,7 @@ impl Log {
         let bytes = self.options.segment_bytes.max(self.buffer.len() as u64);
         let spare = match self.spares.iter().position(|it| it.bytes >= bytes) {
             Some(at) => self.spares.swap_remove(at),
-            None => self.preparation(bytes).run()?,
+            None => self.preallocation(bytes).run()?,
         };
         let name = segment::name(sequence);
         self.disk.rename(&spare.name, &name).map_err(Error::io("rename", &spare.name))?;
@@ -263,20 +263,20 @@ impl Log {
     }
 
     /// Returns a preallocation job if a spare segment is needed. Run it on another thread and pass the result to
-    /// [`prepared`](Self::prepared). Otherwise an append allocates the next segment inline.
-    pub fn wants_spare(&mut self) -> Option<Preparation> {
+    /// [`add_spare`](Self::prepared). Otherwise an append allocates the next segment inline.
+    pub fn wants_spare(&mut self) -> Option<Preallocation> {
         let half_full = self.segments.back().is_none_or(|it| self.offset > it.bytes / 2);
-        (self.spares.is_empty() && half_full).then(|| self.preparation(self.options.segment_bytes))
+        (self.spares.is_empty() && half_full).then(|| self.preallocation(self.options.segment_bytes))
     }
 
     /// Adds a preallocated segment.
-    pub fn prepared(&mut self, spare: Spare) {
+    pub fn add_spare(&mut self, spare: Spare) {
         self.spares.push(spare);
     }
 
     /// Returns how many bytes of entries still fit in the last segment if no other can be allocated. A quarter of the
     /// segment is reserved for other writes.
-    pub fn room_for_entries(&self) -> u64 {
+    pub fn entry_capacity(&self) -> u64 {
         self.segments.back().map_or(0, |it| (it.bytes - it.bytes / 4).saturating_sub(self.offset))
     }
 
@@ -285,8 +285,8 @@ impl Log {
         self.next_number
     }
 
-    fn preparation(&mut self, bytes: u64) -> Preparation {
-        Preparation { disk: Arc::clone(&self.disk), spare: Spare { name: self.next_spare_name(), bytes } }
+    fn preallocation(&mut self, bytes: u64) -> Preallocation {
+        Preallocation { disk: Arc::clone(&self.disk), spare: Spare { name: self.next_spare_name(), bytes } }
     }
 
     fn next_spare_name(&mut self) -> String {
@@ -296,12 +296,12 @@ impl Log {
 }
 
 /// A job that preallocates a segment.
-pub struct Preparation {
+pub struct Preallocation {
     disk: Arc<dyn Disk>,
     spare: Spare,
 }
 
-impl Preparation {
+impl Preallocation {
     /// Fills a file with zeros, which takes tens of milliseconds.
     ///
     /// # Errors

@@ -1,13 +1,13 @@
 //! The replicated state machine interface, and the envelope that wraps its commands.
 
 use bytes::Bytes;
-use cluster::{Moment, Timestamp};
+use cluster::{ClusterTime, Timestamp};
 use std::collections::BTreeMap;
 
 /// A deterministic state machine, replicated on every server.
 ///
 /// Production uses `cluster::State`. Tests use smaller implementations.
-pub trait Machine: Send + Sized + 'static {
+pub trait StateMachine: Send + Sized + 'static {
     /// The result returned to the submitter once an entry is applied.
     type Reply: Send + 'static;
     /// The effects of an entry, published to subscribers.
@@ -30,8 +30,8 @@ pub trait Machine: Send + Sized + 'static {
     fn check(command: &[u8]) -> Result<(), Unreadable>;
 
     /// Returns the cluster time of the last applied command, or 0 if the state machine does not track time.
-    fn moment(&self) -> Moment {
-        Moment::default()
+    fn moment(&self) -> ClusterTime {
+        ClusterTime::default()
     }
 
     /// Returns the desired members and their RPC addresses. An empty map keeps the initial membership.
@@ -40,7 +40,7 @@ pub trait Machine: Send + Sized + 'static {
     }
 
     /// Returns whether this member has been removed.
-    fn has_left(&self, _member: u64) -> bool {
+    fn is_removed(&self, _member: u64) -> bool {
         false
     }
 
@@ -50,7 +50,7 @@ pub trait Machine: Send + Sized + 'static {
     }
 
     /// Returns whether this member's state differs from the majority's.
-    fn has_strayed(&self, _member: u64) -> bool {
+    fn has_diverged(&self, _member: u64) -> bool {
         false
     }
 
@@ -78,11 +78,11 @@ pub struct Stamp {
     /// Wall-clock time, for display. It may go backwards along the log.
     pub time: Timestamp,
     /// Cluster time. It is almost never earlier than the previous entry's; if it is, the later time applies.
-    pub moment: Moment,
+    pub moment: ClusterTime,
 }
 
 /// The result of applying one entry.
-pub struct Outcome<M: Machine> {
+pub struct Outcome<M: StateMachine> {
     /// The reply to the submitter.
     pub reply: M::Reply,
     /// The event to publish, if any.
@@ -106,8 +106,8 @@ const FORMAT: u8 = 2;
 const HEADER: usize = 17;
 
 /// The previous format, with a single timestamp for both wall-clock and cluster time.
-const ONE_TIME: u8 = 1;
-const HEADER_OF_ONE_TIME: usize = 9;
+const FORMAT_V1: u8 = 1;
+const HEADER_V1: usize = 9;
 
 /// A command in its envelope: format version, wall-clock time, cluster time, then the encoded command.
 ///
@@ -115,7 +115,7 @@ const HEADER_OF_ONE_TIME: usize = 9;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Payload {
     bytes: Vec<u8>,
-    bound: bool,
+    bound_to_term: bool,
 }
 
 impl Payload {
@@ -128,21 +128,21 @@ impl Payload {
         bytes.push(FORMAT);
         bytes.extend_from_slice(&[0; HEADER - 1]);
         write(&mut bytes)?;
-        Ok(Self { bytes, bound: false })
+        Ok(Self { bytes, bound_to_term: false })
     }
 
     /// Binds the command to the current term. This server must be the leader, and the command fails instead of being
     /// retried if it does not enter the log in this term. Use it for commands that can go stale, such as plans and
     /// reports.
     #[must_use]
-    pub fn bound(mut self) -> Self {
-        self.bound = true;
+    pub fn bound_to_term(mut self) -> Self {
+        self.bound_to_term = true;
         self
     }
 
-    /// Returns whether it is [`bound`](Self::bound).
-    pub(crate) fn is_bound(&self) -> bool {
-        self.bound
+    /// Returns whether it is [`bound_to_term`](Self::bound).
+    pub(crate) fn is_bound_to_term(&self) -> bool {
+        self.bound_to_term
     }
 
     /// Returns the length in bytes.
@@ -164,14 +164,14 @@ impl Payload {
 
     /// Wraps bytes forwarded by another server. Returns `None` if they are not a valid envelope.
     pub(crate) fn received(bytes: &[u8]) -> Option<Self> {
-        (bytes.len() >= HEADER && bytes[0] == FORMAT).then(|| Self { bytes: bytes.to_vec(), bound: false })
+        (bytes.len() >= HEADER && bytes[0] == FORMAT).then(|| Self { bytes: bytes.to_vec(), bound_to_term: false })
     }
 
     /// Splits an envelope into its stamp and command.
     pub(crate) fn open(bytes: &[u8]) -> Result<(Stamp, &[u8]), Unreadable> {
         let unreadable = |reason: String| Unreadable { reason };
         let length = match bytes.first() {
-            Some(&ONE_TIME) => HEADER_OF_ONE_TIME,
+            Some(&FORMAT_V1) => HEADER_V1,
             Some(&FORMAT) => HEADER,
             Some(other) => return Err(unreadable(format!("an entry has format {other}"))),
             None => 1,
@@ -180,6 +180,6 @@ impl Payload {
             bytes.split_at_checked(length).ok_or_else(|| unreadable("an entry is too short".to_owned()))?;
         let number = |at: usize| header[at..at + 8].try_into().map(u64::from_le_bytes).expect("eight bytes");
         let (time, moment) = if length == HEADER { (number(1), number(9)) } else { (number(1), number(1)) };
-        Ok((Stamp { time: Timestamp(time), moment: Moment(moment) }, command))
+        Ok((Stamp { time: Timestamp(time), moment: ClusterTime(moment) }, command))
     }
 }

@@ -23,17 +23,17 @@ mod batch;
 mod bounds;
 mod clock;
 mod config;
+mod contact;
 mod forwarded;
-mod group;
 mod io;
 mod logger;
+mod membership;
 mod proposals;
 mod reads;
 mod snapshots;
 mod tail;
 #[cfg(test)]
 mod tests;
-mod touch;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -41,30 +41,30 @@ use std::collections::{BTreeMap, VecDeque};
 use raft::eraftpb::{ConfChange, ConfChangeV2, ConfState, Entry, EntryType, HardState, Message, MessageType};
 use raft::{RawNode, StateRole};
 
-use cluster::{Moment, Timestamp};
+use cluster::{ClusterTime, Timestamp};
 
-pub use clock::{Now, Reading};
+pub use clock::{ClockReading, Now};
 pub use config::Config;
-pub use group::Group;
-pub use io::{Answer, Answered, Input, Output, Ready, Refused, Status, Ticket};
-pub use snapshots::Chore;
+pub use io::{CommandReply, CommandResult, Input, Output, Ready, RequestError, Status, Ticket};
+pub use membership::Membership;
+pub use snapshots::SnapshotJob;
 
-use crate::log::{Mark, Recovered, SnapshotFile};
-use crate::machine::{Machine, Payload, Unreadable};
+use crate::log::{LogPosition, Recovered, SnapshotFile};
+use crate::machine::{Payload, StateMachine, Unreadable};
 use clock::Clock;
+use contact::PeerContact;
 use forwarded::Forwarded;
 use proposals::{Origin, Proposals};
 use reads::Reads;
 use snapshots::Snapshots;
-use tail::{Keep, Tail};
-use touch::Touch;
+use tail::{Retention, Tail};
 
 /// A member of the Raft group.
-pub struct Member<M: Machine> {
+pub struct Member<M: StateMachine> {
     config: Config,
     raw: RawNode<Tail>,
     machine: M,
-    applied: Mark,
+    applied: LogPosition,
     clock: Clock,
     ticks: u64,
     proposals: Proposals,
@@ -74,22 +74,22 @@ pub struct Member<M: Machine> {
     status: Status,
     work: VecDeque<Work>,
     /// Messages to send once the Ready with the given number is durable.
-    promises: VecDeque<(u64, Vec<Message>)>,
+    pending_acks: VecDeque<(u64, Vec<Message>)>,
     persisted: u64,
-    /// The tick at which to campaign if there is still no leader. See [`Member::doubt`].
-    stand_at: Option<u64>,
-    /// Entries up to this index were previously acknowledged. See [`Member::notice_loss`].
+    /// The tick at which to campaign if there is still no leader. See [`Member::suspect_leader`].
+    campaign_at: Option<u64>,
+    /// Entries up to this index were previously acknowledged. See [`Member::detect_log_loss`].
     lost_through: u64,
     /// Whether the state has changed since a view was last published.
-    unseen: bool,
-    shown_at: u64,
+    view_is_stale: bool,
+    view_published_at: u64,
     /// A received and decoded snapshot that is waiting to be installed.
-    arrived: Option<(SnapshotFile, M)>,
-    touch: Touch,
+    received_snapshot: Option<(SnapshotFile, M)>,
+    contact: PeerContact,
     /// The tick of the last contact with each peer.
-    heard: BTreeMap<u64, u64>,
+    last_heard: BTreeMap<u64, u64>,
     /// The member being removed, and the tick after which the other members must have been heard from.
-    parting: Option<(u64, u64)>,
+    pending_removal: Option<(u64, u64)>,
     /// Number of invalid messages rejected.
     n_refused: u64,
     output: Output<M>,
@@ -102,7 +102,7 @@ enum Work {
     Restore(u64, SnapshotFile),
 }
 
-impl<M: Machine> Member<M> {
+impl<M: StateMachine> Member<M> {
     /// Creates a member from the recovered log.
     ///
     /// # Errors
@@ -128,7 +128,7 @@ impl<M: Machine> Member<M> {
             .expect("the configuration is consistent");
         raw.set_batch_append(true);
         let output = Output { view: Some(machine.view()), ..Output::default() };
-        let touch = Touch::new(config.heartbeat_ticks as u64);
+        let contact = PeerContact::new(config.heartbeat_ticks as u64);
         let mut member = Self {
             reads: Reads::new(config.id, config.incarnation),
             snapshots: Snapshots::new(recovered.snapshot.as_ref()),
@@ -142,16 +142,16 @@ impl<M: Machine> Member<M> {
             forwarded: Forwarded::default(),
             status: Status::default(),
             work: VecDeque::new(),
-            promises: VecDeque::new(),
+            pending_acks: VecDeque::new(),
             persisted: 0,
-            stand_at: None,
+            campaign_at: None,
             lost_through: 0,
-            unseen: false,
-            shown_at: 0,
-            arrived: None,
-            touch,
-            heard: BTreeMap::new(),
-            parting: None,
+            view_is_stale: false,
+            view_published_at: 0,
+            received_snapshot: None,
+            contact,
+            last_heard: BTreeMap::new(),
+            pending_removal: None,
             n_refused: 0,
             output,
         };
@@ -161,7 +161,7 @@ impl<M: Machine> Member<M> {
         }
         // An existing leader would make contact within a heartbeat. Otherwise all servers were down, so campaign early.
         let heartbeat = member.config.heartbeat_ticks as u64;
-        member.stand_at = Some(2 * heartbeat + 1 + member.turn());
+        member.campaign_at = Some(2 * heartbeat + 1 + member.campaign_delay());
         Ok(member)
     }
 
@@ -173,10 +173,10 @@ impl<M: Machine> Member<M> {
             Input::Peer(message) => self.receive(message),
             Input::Submit(ticket, payload) => self.submit(ticket, payload),
             Input::Read(ticket) => self.reads.push(ticket, self.deadline()),
-            Input::Clock(peer, _) if self.has_gone(peer) => {}
+            Input::Clock(peer, _) if self.is_removed(peer) => {}
             Input::Clock(peer, reading) => {
-                self.heard.insert(peer, self.ticks);
-                self.clock.heard(peer, reading);
+                self.last_heard.insert(peer, self.ticks);
+                self.clock.record_peer(peer, reading);
             }
             Input::Campaign => drop(self.raw.campaign()),
             Input::Transfer(to) => self.raw.transfer_leader(to),
@@ -186,22 +186,22 @@ impl<M: Machine> Member<M> {
                 }
             }
             Input::Unreachable(peer) => {
-                self.heard.remove(&peer);
+                self.last_heard.remove(&peer);
                 self.raw.report_unreachable(peer);
             }
             Input::Closed(peer) => {
-                self.heard.remove(&peer);
-                self.doubt(peer);
+                self.last_heard.remove(&peer);
+                self.suspect_leader(peer);
             }
             Input::SnapshotSent(peer, arrived) => self.snapshots.sent(&mut self.raw, peer, arrived),
-            Input::Snapshotted(file) => self.snapshotted(file),
+            Input::Snapshotted(file) => self.on_snapshot_written(file),
         }
     }
 
     /// Returns what to send and write next, or `None` if there is nothing to send, write or apply.
     pub fn ready(&mut self) -> Option<Ready> {
         self.propose();
-        self.ask_for_read_index();
+        self.request_read_index();
         if !self.raw.has_ready() {
             return None;
         }
@@ -210,7 +210,7 @@ impl<M: Machine> Member<M> {
         let mut ready = Ready { number: from.number(), send, ..Ready::default() };
         self.snapshots.sending(&ready.send, self.ticks);
         for state in from.take_read_states() {
-            self.reads.answered(&state.request_ctx, state.index);
+            self.reads.on_read_index(&state.request_ctx, state.index);
         }
         self.push_work(Work::Entries(from.take_committed_entries()));
 
@@ -233,7 +233,7 @@ impl<M: Machine> Member<M> {
             ready.frame.hard_state = Some(hard_state.unwrap_or_else(current));
         }
         let promises = batch::split(from.take_persisted_messages(), self.config.append_bytes);
-        self.promises.push_back((ready.number, promises));
+        self.pending_acks.push_back((ready.number, promises));
         self.raw.advance_append_async(from);
         Some(ready)
     }
@@ -243,7 +243,7 @@ impl<M: Machine> Member<M> {
         self.persisted = number;
         self.raw.on_persist_ready(number);
         let mut send = Vec::new();
-        while let Some((_, messages)) = self.promises.pop_front_if(|it| it.0 <= number) {
+        while let Some((_, messages)) = self.pending_acks.pop_front_if(|it| it.0 <= number) {
             send.extend(messages);
         }
         self.snapshots.sending(&send, self.ticks);
@@ -271,20 +271,22 @@ impl<M: Machine> Member<M> {
         }
         self.update_status();
         self.begin_snapshot();
-        self.show();
+        self.publish_view();
         Ok(std::mem::take(&mut self.output))
     }
 
     /// Publishes a changed state: immediately on the leader or along with a reply, otherwise once per tick. While no
     /// view is held, the state machine can be updated in place instead of copied.
-    fn show(&mut self) {
+    fn publish_view(&mut self) {
         let output = &mut self.output;
-        self.unseen |= output.n_applied > 0 || output.replaced.is_some();
-        let told = output.status.is_some() || !output.answers.is_empty() || !output.reads.is_empty();
-        if self.unseen && (told || self.raw.raft.state == StateRole::Leader || self.shown_at != self.ticks) {
+        self.view_is_stale |= output.n_applied > 0 || output.replaced.is_some();
+        let reported = output.status.is_some() || !output.results.is_empty() || !output.reads.is_empty();
+        if self.view_is_stale
+            && (reported || self.raw.raft.state == StateRole::Leader || self.view_published_at != self.ticks)
+        {
             output.view = Some(self.machine.view());
-            self.unseen = false;
-            self.shown_at = self.ticks;
+            self.view_is_stale = false;
+            self.view_published_at = self.ticks;
         }
     }
 
@@ -299,17 +301,17 @@ impl<M: Machine> Member<M> {
     }
 
     /// Returns the last entry applied.
-    pub fn applied(&self) -> Mark {
+    pub fn applied(&self) -> LogPosition {
         self.applied
     }
 
     /// Returns the cluster time at `now`.
-    pub fn moment(&self, now: Now) -> Moment {
-        self.clock.moment().plus_ms(now.steady_ms.saturating_sub(self.clock.steady_ms()))
+    pub fn moment(&self, now: Now) -> ClusterTime {
+        self.clock.moment().plus_ms(now.monotonic_ms.saturating_sub(self.clock.monotonic_ms()))
     }
 
     /// Returns the clock reading to send to peers, as of the last input.
-    pub fn reading(&self) -> Reading {
+    pub fn reading(&self) -> ClockReading {
         self.clock.reading()
     }
 
@@ -335,17 +337,17 @@ impl<M: Machine> Member<M> {
 
     /// Returns the most up-to-date voter among those recently active.
     fn successor(&self) -> Option<u64> {
-        self.heard_voters(|matched, id| (matched, id))
+        self.best_active_voter(|matched, id| (matched, id))
     }
 
     /// Like `successor`, but breaks ties by taking the next ID after this member's. If several members step down
     /// because their disks are full, every member then gets a turn.
-    pub fn next_in_office(&self) -> Option<u64> {
-        self.heard_voters(|matched, id| (matched, Reverse(id.wrapping_sub(self.id()))))
+    pub fn next_successor(&self) -> Option<u64> {
+        self.best_active_voter(|matched, id| (matched, Reverse(id.wrapping_sub(self.id()))))
     }
 
-    fn heard_voters<K: Ord>(&self, rank: impl Fn(u64, u64) -> K) -> Option<u64> {
-        if !self.leads() {
+    fn best_active_voter<K: Ord>(&self, rank: impl Fn(u64, u64) -> K) -> Option<u64> {
+        if !self.is_leader() {
             return None;
         }
         let prs = self.raw.raft.prs();
@@ -358,38 +360,38 @@ impl<M: Machine> Member<M> {
 
     /// Returns how often this member recently lost contact with its leader or, as the leader, with a quorum.
     pub fn n_lapses(&self) -> u32 {
-        self.touch.n_lapses(Timestamp(self.clock.steady_ms()))
+        self.contact.n_lapses(Timestamp(self.clock.monotonic_ms()))
     }
 
     fn id(&self) -> u64 {
         self.config.id
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.raw.raft.state == StateRole::Leader
     }
 
     fn tick(&mut self) {
         self.ticks += 1;
-        let now = Timestamp(self.clock.steady_ms());
-        if self.leads() {
-            self.touch.lead(&self.raw.store().conf_state().voters, self.ticks, now);
+        let now = Timestamp(self.clock.monotonic_ms());
+        if self.is_leader() {
+            self.contact.leader_tick(&self.raw.store().conf_state().voters, self.ticks, now);
         } else {
-            self.touch.follow(self.ticks, now);
+            self.contact.follower_tick(self.ticks, now);
         }
         if !self.has_lost_entries() {
             // Skipped after log loss, because ticking a follower only advances its election timer.
             self.raw.tick();
         }
         self.snapshots.tick(&mut self.raw, self.ticks, self.config.snapshot_ticks);
-        self.stand_if_due();
+        self.campaign_if_due();
         self.reconfigure();
-        self.propose_again();
+        self.resend_proposals();
         self.reads.retry(self.ticks, 2 * self.config.heartbeat_ticks as u64 + 1);
-        for (ticket, refused) in self.proposals.expire(self.clock.steady_ms()) {
-            self.output.answers.push((ticket, Err(refused)));
+        for (ticket, refused) in self.proposals.expire(self.clock.monotonic_ms()) {
+            self.output.results.push((ticket, Err(refused)));
         }
-        for (ticket, refused) in self.reads.expire(self.clock.steady_ms()) {
+        for (ticket, refused) in self.reads.expire(self.clock.monotonic_ms()) {
             self.output.reads.push((ticket, Err(refused)));
         }
     }
@@ -397,22 +399,22 @@ impl<M: Machine> Member<M> {
     /// Suspects the leader when its connection closes, so that a killed process is replaced within a few ticks instead
     /// of an election timeout. If the leader is alive, peers that still hear from it reject the pre-vote, and its next
     /// heartbeat clears the suspicion.
-    fn doubt(&mut self, peer: u64) {
+    fn suspect_leader(&mut self, peer: u64) {
         if self.raw.raft.state == StateRole::Follower && self.raw.raft.leader_id == peer {
             // Otherwise this member would reject the pre-vote of another that also suspects the leader.
             self.raw.raft.leader_id = 0;
-            self.stand_at = Some(self.ticks + 1 + self.turn());
+            self.campaign_at = Some(self.ticks + 1 + self.campaign_delay());
         }
     }
 
     /// Returns how many ticks to delay a campaign. Staggering campaigns avoids split votes.
-    fn turn(&self) -> u64 {
+    fn campaign_delay(&self) -> u64 {
         let voters = &self.raw.store().conf_state().voters;
         voters.iter().filter(|it| **it < self.id()).count() as u64
     }
 
-    fn stand_if_due(&mut self) {
-        if self.stand_at.take_if(|it| *it <= self.ticks).is_some()
+    fn campaign_if_due(&mut self) {
+        if self.campaign_at.take_if(|it| *it <= self.ticks).is_some()
             && self.raw.raft.leader_id == 0
             && !self.has_lost_entries()
             && self.raw.raft.promotable()
@@ -423,21 +425,21 @@ impl<M: Machine> Member<M> {
     }
 
     fn receive(&mut self, mut message: Message) {
-        if self.has_gone(message.from) {
+        if self.is_removed(message.from) {
             return;
         }
         if let Err(why) = bounds::check(&self.raw.raft, &message) {
-            return self.refuse(&message, why);
+            return self.reject(&message, why);
         }
-        self.heard.insert(message.from, self.ticks);
-        self.touch.hear(message.from, self.raw.raft.leader_id, self.ticks);
-        self.ask_for_group(&message);
-        self.note_group_known(&message);
+        self.last_heard.insert(message.from, self.ticks);
+        self.contact.on_message(message.from, self.raw.raft.leader_id, self.ticks);
+        self.request_initial_snapshot(&message);
+        self.clear_snapshot_request(&message);
         match message.get_msg_type() {
             MessageType::MsgPropose => return self.receive_proposals(message),
-            MessageType::MsgHeartbeat => self.notice_loss(&mut message),
-            MessageType::MsgSnapshot if !self.can_be_read(&message) => {
-                return self.refuse(&message, "its snapshot cannot be decoded: check whether it runs a newer version");
+            MessageType::MsgHeartbeat => self.detect_log_loss(&mut message),
+            MessageType::MsgSnapshot if !self.decode_snapshot(&message) => {
+                return self.reject(&message, "its snapshot cannot be decoded: check whether it runs a newer version");
             }
             // Uncommitted entries need not be recovered.
             MessageType::MsgAppend if message.term == self.raw.raft.term && message.commit > 0 => {
@@ -455,7 +457,7 @@ impl<M: Machine> Member<M> {
     }
 
     /// Drops an invalid message.
-    fn refuse(&mut self, message: &Message, why: &'static str) {
+    fn reject(&mut self, message: &Message, why: &'static str) {
         self.n_refused += 1;
         // Rate-limit the log, since the message may repeat.
         if self.n_refused.is_power_of_two() {
@@ -466,21 +468,21 @@ impl<M: Machine> Member<M> {
 
     /// Checks that a snapshot decodes before Raft accepts and persists it. Caches the result, because decoding a large
     /// one is slow.
-    fn can_be_read(&mut self, message: &Message) -> bool {
+    fn decode_snapshot(&mut self, message: &Message) -> bool {
         let file = SnapshotFile::from_raft(message.get_snapshot(), 0);
         if message.term < self.raw.raft.term || file.mark.index <= self.raw.raft.raft_log.committed {
             // Raft ignores this snapshot.
             return true;
         }
-        self.arrived = M::restore(&file.data).ok().map(|machine| (file, machine));
-        self.arrived.is_some()
+        self.received_snapshot = M::restore(&file.data).ok().map(|machine| (file, machine));
+        self.received_snapshot.is_some()
     }
 
     /// Detects from a heartbeat that this member lacks entries it once acknowledged, because its data directory was
     /// wiped or replaced by an old copy. raft-rs would panic on every start. The member may follow and catch up, but
     /// until then it neither votes nor campaigns: it could help elect a candidate that lacks entries only it and the
     /// leader had.
-    fn notice_loss(&mut self, message: &mut Message) {
+    fn detect_log_loss(&mut self, message: &mut Message) {
         let last = self.raw.raft.raft_log.last_index();
         if message.term >= self.raw.raft.term && message.commit > last {
             if !self.has_lost_entries() {
@@ -502,7 +504,7 @@ impl<M: Machine> Member<M> {
     /// Proposes commands forwarded by another member. A dropped command is detected by its sender when the term
     /// changes.
     fn receive_proposals(&mut self, mut message: Message) {
-        if !self.leads() {
+        if !self.is_leader() {
             return;
         }
         let stamp = self.clock.stamp();
@@ -510,7 +512,7 @@ impl<M: Machine> Member<M> {
         let mut entries = Vec::new();
         for entry in message.take_entries() {
             let Some((origin, payload)) = self.forwarded_command(&entry, message.from) else {
-                self.refuse(&message, "the forwarded command is invalid");
+                self.reject(&message, "the forwarded command is invalid");
                 continue;
             };
             if self.forwarded.admit(origin, term) {
@@ -535,29 +537,29 @@ impl<M: Machine> Member<M> {
 
     fn submit(&mut self, ticket: Ticket, payload: Payload) {
         let refused = if payload.len() > self.config.payload_bytes_max {
-            Refused::TooLarge
-        } else if payload.is_bound() && !self.leads() {
-            Refused::NoLeader
+            RequestError::TooLarge
+        } else if payload.is_bound_to_term() && !self.is_leader() {
+            RequestError::NoLeader
         } else if self.proposals.len() >= self.config.proposals_max {
-            Refused::Overloaded
+            RequestError::Overloaded
         } else {
             let (deadline, term) = (self.deadline(), self.raw.raft.term);
             return self.proposals.push(ticket, payload, deadline, term);
         };
-        self.output.answers.push((ticket, Err(refused)));
+        self.output.results.push((ticket, Err(refused)));
     }
 
     /// Proposes waiting commands or forwards them to the leader. Without a leader, they keep waiting.
     fn propose(&mut self) {
         let leader = self.raw.raft.leader_id;
         while self.proposals.has_waiting() && leader != 0 {
-            if leader == self.id() && self.proposals.should_gather() {
+            if leader == self.id() && self.proposals.should_wait_for_batch() {
                 return;
             }
             let origin = self.origin();
             let (stamp, bytes_max) = (self.clock.stamp(), self.config.append_bytes);
             let entries = self.proposals.take_batch(origin, stamp, self.ticks, bytes_max);
-            self.tell_refused();
+            self.report_rejected();
             let n = entries.len();
             if n == 0 {
                 return;
@@ -567,14 +569,14 @@ impl<M: Machine> Member<M> {
                 self.raw.raft.msgs.push(message);
             } else if self.raw.raft.step(message).is_err() {
                 // A leadership transfer is in progress or too much is uncommitted. The next input retries.
-                self.proposals.give_back(n);
+                self.proposals.requeue(n);
                 return;
             }
         }
     }
 
     /// Resends proposals that the leader may not have received.
-    fn propose_again(&mut self) {
+    fn resend_proposals(&mut self) {
         let leader = self.raw.raft.leader_id;
         if leader != 0 && leader != self.id() {
             let until = self.ticks.saturating_sub(self.config.resend_ticks);
@@ -594,13 +596,13 @@ impl<M: Machine> Member<M> {
 
     /// Returns the deadline for a request made now.
     fn deadline(&self) -> u64 {
-        self.clock.steady_ms() + self.config.patience_ms
+        self.clock.monotonic_ms() + self.config.request_timeout_ms
     }
 
-    fn ask_for_read_index(&mut self) {
+    fn request_read_index(&mut self) {
         let raft = &self.raw.raft;
         // Raft would drop the request.
-        let in_vain = raft.leader_id == 0 || (self.leads() && !raft.commit_to_current_term());
+        let in_vain = raft.leader_id == 0 || (self.is_leader() && !raft.commit_to_current_term());
         if !in_vain && let Some(context) = self.reads.begin(self.ticks) {
             self.raw.read_index(context);
         }
@@ -619,7 +621,7 @@ impl<M: Machine> Member<M> {
 
     fn apply_entry(&mut self, entry: &Entry) -> Result<(), Unreadable> {
         assert_eq!(entry.index, self.applied.index + 1, "entries are applied without gaps");
-        self.applied = Mark { index: entry.index, term: entry.term };
+        self.applied = LogPosition { index: entry.index, term: entry.term };
         self.output.n_applied += 1;
         self.snapshots.applied(entry.data.len());
         match entry.get_entry_type() {
@@ -627,22 +629,22 @@ impl<M: Machine> Member<M> {
             EntryType::EntryNormal if entry.data.is_empty() => {}
             EntryType::EntryNormal => self.apply_command(entry)?,
             EntryType::EntryConfChange => {
-                let conf_state = self.raw.apply_conf_change(&change::<ConfChange>(entry)?);
-                self.changed(conf_state);
+                let conf_state = self.raw.apply_conf_change(&decode_conf_change::<ConfChange>(entry)?);
+                self.on_conf_change(conf_state);
             }
             EntryType::EntryConfChangeV2 => {
-                let conf_state = self.raw.apply_conf_change(&change::<ConfChangeV2>(entry)?);
-                self.changed(conf_state);
+                let conf_state = self.raw.apply_conf_change(&decode_conf_change::<ConfChangeV2>(entry)?);
+                self.on_conf_change(conf_state);
             }
         }
         self.proposals.term_applied(entry.term);
-        self.tell_refused();
+        self.report_rejected();
         Ok(())
     }
 
-    fn tell_refused(&mut self) {
+    fn report_rejected(&mut self) {
         let refused = self.proposals.take_refused().into_iter();
-        self.output.answers.extend(refused.map(|(ticket, refused)| (ticket, Err(refused))));
+        self.output.results.extend(refused.map(|(ticket, refused)| (ticket, Err(refused))));
     }
 
     fn apply_command(&mut self, entry: &Entry) -> Result<(), Unreadable> {
@@ -656,14 +658,14 @@ impl<M: Machine> Member<M> {
         let ours = Origin::from_context(&entry.context)
             .filter(|it| it.member == self.id() && it.incarnation == self.config.incarnation);
         if let Some(ticket) = ours.and_then(|it| self.proposals.applied(it.request)) {
-            let answer = Answer { index: entry.index, reply: outcome.reply };
-            self.output.answers.push((ticket, Ok(answer)));
+            let response = CommandReply { index: entry.index, reply: outcome.reply };
+            self.output.results.push((ticket, Ok(response)));
         }
         Ok(())
     }
 
     /// Applies a membership change. An error means that Raft rejected it, as it does on every member.
-    fn changed(&mut self, conf_state: raft::Result<ConfState>) {
+    fn on_conf_change(&mut self, conf_state: raft::Result<ConfState>) {
         if let Ok(mut conf_state) = conf_state {
             // Raft does not keep these sorted.
             conf_state.voters.sort_unstable();
@@ -673,7 +675,7 @@ impl<M: Machine> Member<M> {
             self.raw.mut_store().set_conf_state(conf_state);
             // A member may be elected before its own removal commits. raft-rs lets it keep leading, then panics when it
             // cannot find the leader among the members.
-            if self.leads() && !belongs {
+            if self.is_leader() && !belongs {
                 let term = self.raw.raft.term;
                 self.raw.raft.become_follower(term, raft::INVALID_ID);
             }
@@ -682,31 +684,32 @@ impl<M: Machine> Member<M> {
 
     fn restore(&mut self, file: &SnapshotFile) -> Result<(), Unreadable> {
         let is_it = |it: &(SnapshotFile, M)| it.0.mark == file.mark && it.0.data == file.data;
-        self.machine = match self.arrived.take().filter(is_it) {
+        self.machine = match self.received_snapshot.take().filter(is_it) {
             Some((_, machine)) => machine,
             None => M::restore(&file.data)?,
         };
-        self.clock.carry_on(self.machine.moment());
+        self.clock.advance_to(self.machine.moment());
         self.applied = file.mark;
         self.snapshots.installed(file);
         self.output.replaced = Some(file.mark.index);
         self.output.compact = Some(file.mark.index);
         for (ticket, refused) in self.proposals.log_replaced() {
-            self.output.answers.push((ticket, Err(refused)));
+            self.output.results.push((ticket, Err(refused)));
         }
         Ok(())
     }
 
     fn update_status(&mut self) {
         let raft = &self.raw.raft;
-        let took_office = self.leads() && self.status.leader != Some(raft.id);
-        let before = if took_office { self.touch.fallen_silent(self.ticks) } else { self.status.before };
+        let took_office = self.is_leader() && self.status.leader != Some(raft.id);
+        let before =
+            if took_office { self.contact.unresponsive_leader(self.ticks) } else { self.status.previous_leader };
         let status = Status {
             // Until its first entry is applied, a leader's state may lack acknowledged changes.
-            leading: self.leads() && self.applied.term == raft.term,
+            leading: self.is_leader() && self.applied.term == raft.term,
             term: raft.term,
             leader: Some(raft.leader_id).filter(|it| *it != 0),
-            before: before.filter(|_| self.leads()),
+            previous_leader: before.filter(|_| self.is_leader()),
         };
         if status != self.status {
             self.status = status;
@@ -722,13 +725,13 @@ impl<M: Machine> Member<M> {
         {
             let conf_state = tail.conf_state().clone();
             let view = self.machine.view();
-            self.output.chore = Some(self.snapshots.begin(self.applied, &conf_state, view));
+            self.output.snapshot_job = Some(self.snapshots.begin(self.applied, &conf_state, view));
         }
     }
 
-    fn snapshotted(&mut self, file: Option<SnapshotFile>) {
+    fn on_snapshot_written(&mut self, file: Option<SnapshotFile>) {
         let tail = self.raw.mut_store();
-        let keep = Keep { entries: self.config.keep_entries, bytes: self.config.keep_bytes };
+        let keep = Retention { entries: self.config.keep_entries, bytes: self.config.keep_bytes };
         if let Some(index) = self.snapshots.finished(file, tail, keep, self.ticks) {
             self.output.compact = Some(index);
         }
@@ -736,7 +739,7 @@ impl<M: Machine> Member<M> {
 }
 
 /// Decodes a membership change.
-pub(crate) fn change<C: protobuf::Message + Default>(entry: &Entry) -> Result<C, Unreadable> {
+pub(crate) fn decode_conf_change<C: protobuf::Message + Default>(entry: &Entry) -> Result<C, Unreadable> {
     let mut change = C::default();
     change.merge_from_bytes(&entry.data).map_err(|it| Unreadable { reason: it.to_string() })?;
     Ok(change)

@@ -10,16 +10,16 @@
 //! - `door`: connections that have not finished their handshake.
 //! - `rights`: authorization.
 
-mod dial;
-mod door;
+mod authorization;
 #[cfg(test)]
-mod hostile;
+mod authorization_matrix;
+mod dial;
+mod handshake_queue;
 mod listen;
 #[cfg(test)]
-mod matrix;
-mod rights;
+mod malformed_input;
 #[cfg(feature = "testing")]
-pub mod said;
+pub mod test_codec;
 #[cfg(test)]
 pub(crate) mod tests;
 mod wire;
@@ -28,15 +28,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use cluster::{Member, Moment};
+use cluster::{ClusterTime, Member};
 use identity::Identity;
 use raft::eraftpb::Message;
 use serde::{Deserialize, Serialize};
 
-pub use listen::{Accepted, Listener, Look, Refusal};
+pub use listen::{Accepted, ConnectionRejection, Listener, MembershipSource};
 pub use wire::frame_bytes;
 
-use crate::member::Reading;
+use crate::member::ClockReading;
 use dial::Queue;
 
 /// The protocol version after the greeting. Servers with different versions reject each other.
@@ -60,11 +60,11 @@ pub struct Hello {
 }
 
 /// The response to a [`Hello`].
-type Welcome = Result<(), Dismissal>;
+type HelloResponse = Result<(), PeerRejection>;
 
 /// Why a peer was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Dismissal {
+struct PeerRejection {
     /// A human-readable reason.
     reason: String,
     /// The rejection is permanent: the peer is no longer part of the cluster.
@@ -81,7 +81,7 @@ pub struct Config {
     /// This server's addresses and disk ID.
     pub member: Member,
     /// The cluster's initial servers. Empty if this server joined later.
-    pub founders: Vec<u64>,
+    pub initial_members: Vec<u64>,
     /// The `host:port` of each peer known at startup.
     pub addresses: BTreeMap<u64, String>,
     /// This server's TLS identity.
@@ -89,15 +89,15 @@ pub struct Config {
 }
 
 /// Receives transport events. Called on the transport's threads, and may block to apply backpressure.
-pub type Inbox = Arc<dyn Fn(News) + Send + Sync>;
+pub type Inbox = Arc<dyn Fn(PeerEvent) + Send + Sync>;
 
 /// An event from the transport.
 #[derive(Debug)]
-pub enum News {
+pub enum PeerEvent {
     /// Messages from a peer, in order.
     Messages(Vec<Message>),
     /// A peer's clock reading and its arrival time.
-    Clock(u64, Reading, Instant),
+    Clock(u64, ClockReading, Instant),
     /// The peer is currently unreachable.
     Unreachable(u64),
     /// The peer's connection closed and it has not opened another.
@@ -105,9 +105,9 @@ pub enum News {
     /// Whether the snapshot for the peer was sent.
     SnapshotSent(u64, bool),
     /// The peer connected and advertised this address.
-    Met(u64, String),
+    Connected(u64, String),
     /// The local server is no longer part of the cluster, for this reason.
-    Dismissed(String),
+    Removed(String),
 }
 
 /// The outgoing connections to all peers. Dropping it closes them.
@@ -122,14 +122,14 @@ impl Peers {
     /// Starts connecting to every peer, retrying until it responds.
     pub fn dial(config: &Config, inbox: &Inbox) -> Self {
         let mut peers = Self { config: config.clone(), inbox: Arc::clone(inbox), queues: BTreeMap::new() };
-        peers.follow(&config.addresses, |_| false);
+        peers.set_members(&config.addresses, |_| false);
         peers
     }
 
     /// Connects to `members` and drops other peers unless `is_needed`. Tries each peer's advertised address, then the
     /// one known at startup, because all servers may have moved at once.
-    pub fn follow(&mut self, members: &BTreeMap<u64, String>, is_needed: impl Fn(u64) -> bool) {
-        let Config { cluster, id, member, founders, addresses: known, identity } = &self.config;
+    pub fn set_members(&mut self, members: &BTreeMap<u64, String>, is_needed: impl Fn(u64) -> bool) {
+        let Config { cluster, id, member, initial_members, addresses: known, identity } = &self.config;
         self.queues.retain(|peer, _| members.contains_key(peer) || is_needed(*peer));
         for (peer, address) in members.iter().filter(|it| it.0 != id) {
             let other = known.get(peer).filter(|it| *it != address);
@@ -143,7 +143,7 @@ impl Peers {
                 from: *id,
                 to: *peer,
                 member: member.clone(),
-                founders: founders.clone(),
+                founders: initial_members.clone(),
             };
             let queue = Queue::open(identity.clone(), hello, addresses.clone(), Arc::clone(&self.inbox));
             self.queues.insert(*peer, (addresses, queue));
@@ -152,15 +152,15 @@ impl Peers {
 
     /// Records a peer's advertised address and connects to it. A joining server must respond to peers that it was not
     /// told about.
-    pub fn meet(&mut self, peer: u64, address: String) {
+    pub fn add_peer(&mut self, peer: u64, address: String) {
         self.config.addresses.insert(peer, address);
         let known = self.config.addresses.clone();
-        self.follow(&known, |_| true);
+        self.set_members(&known, |_| true);
     }
 
     /// Sends cluster time and the wall clock to all peers.
-    pub fn tell(&self, moment: Moment) {
-        self.queues.values().for_each(|it| it.1.tell(moment));
+    pub fn broadcast_clock(&self, moment: ClusterTime) {
+        self.queues.values().for_each(|it| it.1.send_clock(moment));
     }
 
     /// Sends each message to its `to` peer. Never blocks, and drops messages if a queue is full.

@@ -4,9 +4,9 @@
 //! are lost. Recovery appends committed entries that remove the other servers, so history stays intact and those
 //! servers are rejected if they return.
 
-use crate::log::{Claim, Dir, Error as LogError, Frame, Log, Mark, Options, Recovered};
-use crate::machine::{Machine, Payload, Stamp};
-use crate::member::change;
+use crate::log::{Dir, DirIdentity, Error as LogError, Frame, Log, LogPosition, Options, Recovered};
+use crate::machine::{Payload, Stamp, StateMachine};
+use crate::member::decode_conf_change;
 use crate::replica::Error;
 use crate::state_machine::payload;
 use cluster::{Command, Member, Principal, Rejected, State, Timestamp};
@@ -18,31 +18,31 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The data of a stopped server.
-pub struct Remains {
+pub struct StoppedServer {
     path: PathBuf,
     id: u64,
     disk: u64,
     log: Log,
     hard_state: HardState,
-    last: Mark,
+    last: LogPosition,
     stamp: Stamp,
     state: State,
     /// Every other server that may be a voter according to the log.
     others: BTreeSet<u64>,
 }
 
-impl Remains {
+impl StoppedServer {
     /// Reads the data directory of a stopped server.
     ///
     /// # Errors
     /// Fails without changing anything if the server is running, has no log, or is corrupt.
     pub fn read(path: &Path, cluster: &str, id: u64) -> Result<Self, Error> {
         let dir = Dir::open(path)?;
-        let Claim { disk, founders } = dir.claim(cluster, id, &[])?;
+        let DirIdentity { disk, initial_members } = dir.claim(cluster, id, &[])?;
         let (log, recovered) = Log::open(Arc::new(dir), Options::default())?;
         let Recovered { hard_state, snapshot, entries } = recovered;
-        let mut others: BTreeSet<u64> = founders.into_iter().collect();
-        let (mut state, mut last) = (State::new(), Mark::default());
+        let mut others: BTreeSet<u64> = initial_members.into_iter().collect();
+        let (mut state, mut last) = (State::new(), LogPosition::default());
         if let Some(snapshot) = snapshot {
             state = State::restore(&snapshot.data)?;
             last = snapshot.mark;
@@ -50,33 +50,33 @@ impl Remains {
         }
         let mut stamp = Stamp { time: state.time(), moment: state.moment() };
         for entry in entries {
-            last = Mark { index: entry.index, term: entry.term };
+            last = LogPosition { index: entry.index, term: entry.term };
             match entry.get_entry_type() {
                 EntryType::EntryNormal if entry.data.is_empty() => {}
                 EntryType::EntryNormal => {
                     let (stamped, command) = Payload::open(&entry.data)?;
                     stamp = stamped;
                     // No one is waiting for the reply.
-                    let _ = Machine::apply(&mut state, entry.index, stamped, command)?;
+                    let _ = StateMachine::apply(&mut state, entry.index, stamped, command)?;
                 }
                 EntryType::EntryConfChange => {
-                    others.insert(change::<ConfChange>(&entry)?.node_id);
+                    others.insert(decode_conf_change::<ConfChange>(&entry)?.node_id);
                 }
                 EntryType::EntryConfChangeV2 => {
-                    others.extend(change::<ConfChangeV2>(&entry)?.changes.iter().map(|it| it.node_id));
+                    others.extend(decode_conf_change::<ConfChangeV2>(&entry)?.changes.iter().map(|it| it.node_id));
                 }
             }
         }
         others.extend(state.members().keys());
         others.remove(&id);
         if !state.members().is_empty() && !state.members().contains_key(&id) {
-            return Err(Error::Dismissed { reason: Rejected::FormerMember { member: id }.to_string() });
+            return Err(Error::Removed { reason: Rejected::FormerMember { member: id }.to_string() });
         }
         Ok(Self { path: path.to_owned(), id, disk, log, hard_state, last, stamp, state, others })
     }
 
     /// Returns the last entry's position. The server with the highest term, then the highest index, has the most data.
-    pub const fn last(&self) -> Mark {
+    pub const fn last(&self) -> LogPosition {
         self.last
     }
 
@@ -99,7 +99,7 @@ impl Remains {
     ///
     /// # Errors
     /// Fails on a disk error.
-    pub fn go_on_alone(mut self) -> Result<(), Error> {
+    pub fn force_single_member(mut self) -> Result<(), Error> {
         let mut entries = Vec::new();
         let term = self.hard_state.term.max(self.last.term) + 1;
         let mut push = |kind, data: bytes::Bytes| {
@@ -127,7 +127,7 @@ impl Remains {
         let commit = self.last.index + entries.len() as u64;
         let hard_state = HardState { term, commit, ..HardState::default() };
         self.log.append(&Frame { hard_state: Some(hard_state), snapshot: None, entries })?;
-        give_to_owner(&self.path).map_err(|source| {
+        chown_to_dir_owner(&self.path).map_err(|source| {
             let file = self.path.display().to_string();
             LogError::Io { operation: "change the owner of the files in", file, source }.into()
         })
@@ -135,7 +135,7 @@ impl Remains {
 }
 
 /// Gives the files in `dir` to the directory's owner, so that a non-root daemon can read what root wrote.
-pub(crate) fn give_to_owner(dir: &Path) -> std::io::Result<()> {
+pub(crate) fn chown_to_dir_owner(dir: &Path) -> std::io::Result<()> {
     let owner = std::fs::metadata(dir)?;
     for file in std::fs::read_dir(dir)? {
         let file = file?;

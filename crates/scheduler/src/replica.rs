@@ -9,11 +9,11 @@
 //! - `metrics`: Prometheus metrics.
 //! - `side`: slow background work.
 
+mod background;
 mod clocks;
 mod events;
 mod handle;
 mod metrics;
-mod side;
 #[cfg(test)]
 mod tests;
 
@@ -28,17 +28,17 @@ use raft::eraftpb::Message;
 use tokio::sync::{oneshot, watch};
 
 pub use events::{Events, Next};
-pub use handle::{Handle, Seen, SubmitError};
+pub use handle::{Handle, ReplicaState, SubmitError};
 pub use metrics::Metrics;
 
 use crate::log::{self, Disk, Log, Recovered, SNAPSHOT_HEAD_BYTES_MAX, SnapshotFile, Spare, write_snapshot};
-use crate::machine::{Machine, Payload, Unreadable};
-use crate::member::{self, Answer, Input, Member, Now, Output, Reading, Refused, Ticket};
-use crate::peers::{Inbox, News, Peers};
-use clocks::Clocks;
+use crate::machine::{Payload, StateMachine, Unreadable};
+use crate::member::{self, ClockReading, CommandReply, Input, Member, Now, Output, RequestError, Ticket};
+use crate::peers::{Inbox, PeerEvent, Peers};
+use background::BackgroundWorker;
+use clocks::ClockMonitor;
 use events::Ring;
-use handle::Compared;
-use side::Side;
+use handle::PendingComparison;
 
 /// Inbox capacity. When it is full, senders block or are rejected.
 const INBOX_MAX: usize = 16_384;
@@ -48,11 +48,11 @@ const ROUND_MAX: usize = 4_096;
 /// How long a stopping replica may take to transfer leadership and finish pending requests.
 const STOP_MAX: Duration = Duration::from_secs(1);
 /// A leader with a full disk transfers leadership at most once per this interval.
-const IN_OFFICE_MIN: Duration = Duration::from_mins(1);
+const FULL_DISK_TRANSFER_INTERVAL: Duration = Duration::from_mins(1);
 /// Ticks between clock broadcasts (one second).
 const CLOCK_TICKS: u32 = 10;
 /// Ticks before a failed segment preallocation is retried.
-const SPARE_PAUSE_TICKS: u32 = 30;
+const SPARE_RETRY_TICKS: u32 = 30;
 
 /// Replica configuration.
 #[derive(Clone, Debug)]
@@ -92,7 +92,7 @@ pub enum Error {
     Unreadable(#[from] Unreadable),
     /// The other servers report that this one was removed.
     #[error("{reason}")]
-    Dismissed {
+    Removed {
         /// The reason and the fix.
         reason: String,
     },
@@ -102,7 +102,7 @@ pub enum Error {
          faulty, or it ran a different binary. Its data cannot be trusted: run `ekiden server remove {member}`, \
          empty its data directory, and join it as a new server with `ekiden server join-token member`"
     )]
-    Strayed {
+    Diverged {
         /// This server's ID.
         member: u64,
         /// The index at which the states were compared.
@@ -114,10 +114,10 @@ pub enum Error {
 }
 
 /// A message to the replica thread.
-enum Event<M: Machine> {
-    Submit(Payload, AnswerSender<M>),
+enum Event<M: StateMachine> {
+    Submit(Payload, ReplySender<M>),
     Read(ReadSender),
-    News(News),
+    Peer(PeerEvent),
     Transfer(u64),
     StepDown,
     Snapshotted(Option<SnapshotFile>),
@@ -126,12 +126,12 @@ enum Event<M: Machine> {
 }
 
 /// A replica whose inbox exists but whose thread has not started.
-pub struct Starting<M: Machine> {
+pub struct ReplicaBuilder<M: StateMachine> {
     inbox: SyncSender<Event<M>>,
     events: Receiver<Event<M>>,
 }
 
-impl<M: Machine> Starting<M> {
+impl<M: StateMachine> ReplicaBuilder<M> {
     /// Creates the inbox. The transport needs it before the replica can start.
     #[expect(clippy::new_without_default, reason = "it opens a channel")]
     pub fn new() -> Self {
@@ -143,7 +143,7 @@ impl<M: Machine> Starting<M> {
     pub fn inbox(&self) -> Inbox {
         let inbox = self.inbox.clone();
         // Events for a stopped replica are dropped.
-        Arc::new(move |news| drop(inbox.send(Event::News(news))))
+        Arc::new(move |news| drop(inbox.send(Event::Peer(news))))
     }
 
     /// Opens the log and starts the thread.
@@ -173,16 +173,16 @@ impl<M: Machine> Starting<M> {
             term = recovered.hard_state.term,
             "log opened"
         );
-        let (started, id, compared) = (Instant::now(), member.id, Compared::default());
+        let (started, id, compared) = (Instant::now(), member.id, PendingComparison::default());
         let member = Member::new(member, recovered, empty, read_clocks(started))?;
         let ring = Ring::new(events_bytes, M::weight, through);
-        let (seen, receiver) = watch::channel(Seen {
+        let (seen, receiver) = watch::channel(ReplicaState {
             status: member.status(),
             applied: through,
             view: member.machine().view(),
             moment: member.moment(read_clocks(started)),
             moment_at: Instant::now(),
-            group: member.group(),
+            group: member.membership(),
             n_lapses: 0,
         });
         let handle = Handle {
@@ -195,7 +195,7 @@ impl<M: Machine> Starting<M> {
         let replica = Replica {
             id,
             compared,
-            side: Side::start(Arc::clone(&disk), &self.inbox),
+            background: BackgroundWorker::start(Arc::clone(&disk), &self.inbox),
             member,
             log,
             disk,
@@ -203,17 +203,17 @@ impl<M: Machine> Starting<M> {
             metrics,
             seen,
             ring,
-            answers: HashMap::new(),
+            reply_senders: HashMap::new(),
             readers: HashMap::new(),
             next_ticket: 0,
-            spare: SpareState::Fine,
+            spare: SpareState::Ready,
             stopping: None,
-            left_at: None,
-            lacks_room: false,
-            dismissed: None,
+            transferred_at: None,
+            logged_no_space: false,
+            removed: None,
             tick,
             started,
-            clocks: Clocks::default(),
+            clocks: ClockMonitor::default(),
             n_ticks: 0,
         };
         thread::Builder::new()
@@ -231,53 +231,53 @@ impl<M: Machine> Starting<M> {
     }
 }
 
-struct Replica<M: Machine> {
+struct Replica<M: StateMachine> {
     member: Member<M>,
     log: Log,
     disk: Arc<dyn Disk>,
-    side: Side<M>,
+    background: BackgroundWorker<M>,
     id: u64,
     /// The state waiting to be checksummed.
-    compared: Compared<M::View>,
+    compared: PendingComparison<M::View>,
     peers: Peers,
     metrics: Metrics,
     ring: Ring<M::Event>,
-    answers: HashMap<Ticket, (Instant, AnswerSender<M>)>,
+    reply_senders: HashMap<Ticket, (Instant, ReplySender<M>)>,
     readers: HashMap<Ticket, ReadSender>,
     next_ticket: u64,
     spare: SpareState,
     /// The shutdown deadline, once a stop is requested.
     stopping: Option<Instant>,
     /// When leadership was last transferred because the disk was full.
-    left_at: Option<Instant>,
+    transferred_at: Option<Instant>,
     /// Whether a lack of space for an incoming snapshot has been logged.
-    lacks_room: bool,
+    logged_no_space: bool,
     /// Why this server was removed, if it was.
-    dismissed: Option<String>,
+    removed: Option<String>,
     tick: Duration,
     /// The origin of the monotonic clock.
     started: Instant,
-    clocks: Clocks,
+    clocks: ClockMonitor,
     n_ticks: u32,
-    seen: watch::Sender<Seen<M::View>>,
+    seen: watch::Sender<ReplicaState<M::View>>,
 }
 
-type AnswerSender<M> = oneshot::Sender<Result<Answer<<M as Machine>::Reply>, Refused>>;
-type ReadSender = oneshot::Sender<Result<(), Refused>>;
+type ReplySender<M> = oneshot::Sender<Result<CommandReply<<M as StateMachine>::Reply>, RequestError>>;
+type ReadSender = oneshot::Sender<Result<(), RequestError>>;
 
 /// The state of the log's next segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SpareState {
     /// It exists or is not needed yet.
-    Fine,
-    Asked,
+    Ready,
+    Allocating,
     /// The disk is full. Commands are rejected so that the rest of the current segment is left for Raft.
-    NoRoom {
+    DiskFull {
         again_at: Instant,
     },
 }
 
-impl<M: Machine> Replica<M> {
+impl<M: StateMachine> Replica<M> {
     fn run(mut self, events: &Receiver<Event<M>>) -> Result<(), Error> {
         let mut next_tick = Instant::now() + self.tick;
         loop {
@@ -289,19 +289,19 @@ impl<M: Machine> Replica<M> {
             match events.recv_timeout(wait) {
                 Ok(event) => {
                     let waiting = std::iter::once(event).chain(events.try_iter());
-                    waiting.take(ROUND_MAX).for_each(|it| self.take(it));
+                    waiting.take(ROUND_MAX).for_each(|it| self.on_event(it));
                 }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
-            if let Some(reason) = self.dismissed.take() {
-                return Err(Error::Dismissed { reason });
+            if let Some(reason) = self.removed.take() {
+                return Err(Error::Removed { reason });
             }
             if Instant::now() >= next_tick {
                 self.handle(Input::Tick);
-                self.leave_office_without_room();
-                self.look_at_clocks();
-                self.look_at_members();
+                self.step_down_if_disk_full();
+                self.check_clocks();
+                self.sync_membership();
                 // A pause of any length counts as one tick, so a suspended member listens for a leader before it
                 // campaigns.
                 next_tick = Instant::now() + self.tick;
@@ -310,62 +310,62 @@ impl<M: Machine> Replica<M> {
     }
 
     fn has_finished(&self) -> bool {
-        let idle = self.answers.is_empty() && self.readers.is_empty() && !self.member.can_step_down();
+        let idle = self.reply_senders.is_empty() && self.readers.is_empty() && !self.member.can_step_down();
         self.stopping.is_some_and(|until| idle || until <= Instant::now())
     }
 
-    fn take(&mut self, event: Event<M>) {
+    fn on_event(&mut self, event: Event<M>) {
         match event {
             // Dropping the sender tells the caller that the replica has stopped.
             Event::Submit(..) | Event::Read(_) if self.stopping.is_some() => {}
-            Event::Submit(_, answer) if matches!(self.spare, SpareState::NoRoom { .. }) => {
+            Event::Submit(_, response) if matches!(self.spare, SpareState::DiskFull { .. }) => {
                 self.metrics.refused();
-                let _ = answer.send(Err(Refused::DiskFull));
+                let _ = response.send(Err(RequestError::DiskFull));
             }
-            Event::Submit(payload, answer) => {
+            Event::Submit(payload, response) => {
                 let ticket = self.ticket();
-                self.answers.insert(ticket, (Instant::now(), answer));
+                self.reply_senders.insert(ticket, (Instant::now(), response));
                 self.handle(Input::Submit(ticket, payload));
             }
-            Event::Read(answer) => {
+            Event::Read(response) => {
                 let ticket = self.ticket();
-                self.readers.insert(ticket, answer);
+                self.readers.insert(ticket, response);
                 self.handle(Input::Read(ticket));
             }
-            Event::News(News::Messages(messages)) => {
+            Event::Peer(PeerEvent::Messages(messages)) => {
                 for message in messages {
-                    if self.has_room_for(&message) {
+                    if self.has_space_for(&message) {
                         self.handle(Input::Peer(message));
                     }
                 }
             }
-            Event::News(News::Clock(peer, reading, came)) => {
+            Event::Peer(PeerEvent::Clock(peer, reading, came)) => {
                 let wall_ms = reading.wall_ms.saturating_add(came.elapsed().as_millis() as u64);
-                self.handle(Input::Clock(peer, Reading { wall_ms, ..reading }));
+                self.handle(Input::Clock(peer, ClockReading { wall_ms, ..reading }));
             }
-            Event::News(News::Unreachable(peer)) => self.handle(Input::Unreachable(peer)),
-            Event::News(News::Closed(peer)) => self.handle(Input::Closed(peer)),
-            Event::News(News::SnapshotSent(peer, arrived)) => {
+            Event::Peer(PeerEvent::Unreachable(peer)) => self.handle(Input::Unreachable(peer)),
+            Event::Peer(PeerEvent::Closed(peer)) => self.handle(Input::Closed(peer)),
+            Event::Peer(PeerEvent::SnapshotSent(peer, arrived)) => {
                 self.handle(Input::SnapshotSent(peer, arrived));
             }
-            Event::News(News::Met(peer, address)) => {
+            Event::Peer(PeerEvent::Connected(peer, address)) => {
                 // Otherwise the state has the address.
                 if self.member.machine().members().is_empty() {
-                    self.peers.meet(peer, address);
+                    self.peers.add_peer(peer, address);
                 }
             }
-            Event::News(News::Dismissed(reason)) => self.dismissed = Some(reason),
+            Event::Peer(PeerEvent::Removed(reason)) => self.removed = Some(reason),
             Event::Transfer(to) => self.handle(Input::Transfer(to)),
             Event::StepDown => self.handle(Input::StepDown),
             Event::Snapshotted(file) => self.handle(Input::Snapshotted(file)),
             Event::Prepared(Some(spare)) => {
-                self.spare = SpareState::Fine;
+                self.spare = SpareState::Ready;
                 self.metrics.full(false);
-                self.log.prepared(spare);
+                self.log.add_spare(spare);
             }
             Event::Prepared(None) => {
-                let again_at = Instant::now() + SPARE_PAUSE_TICKS * self.tick;
-                self.spare = SpareState::NoRoom { again_at };
+                let again_at = Instant::now() + SPARE_RETRY_TICKS * self.tick;
+                self.spare = SpareState::DiskFull { again_at };
                 self.metrics.full(true);
             }
             Event::Stop => {
@@ -377,34 +377,34 @@ impl<M: Machine> Replica<M> {
 
     /// Returns whether there is space to persist a peer's message. While the disk is full, the rest of the segment is
     /// reserved for votes. Entries are dropped, and the leader resends them.
-    fn has_room_for(&mut self, message: &Message) -> bool {
+    fn has_space_for(&mut self, message: &Message) -> bool {
         if message.has_snapshot() {
             // An accepted snapshot must be written, so check first. The leader keeps resending it.
             let bytes = message.get_snapshot().data.len() as u64;
-            let has_room = self.disk.room().is_none_or(|it| it > bytes + SNAPSHOT_HEAD_BYTES_MAX);
-            if !has_room && !std::mem::replace(&mut self.lacks_room, true) {
+            let has_room = self.disk.free_bytes().is_none_or(|it| it > bytes + SNAPSHOT_HEAD_BYTES_MAX);
+            if !has_room && !std::mem::replace(&mut self.logged_no_space, true) {
                 tracing::warn!(bytes, "not enough disk space to accept the leader's snapshot");
             }
-            self.lacks_room &= !has_room;
+            self.logged_no_space &= !has_room;
             return has_room;
         }
-        if !matches!(self.spare, SpareState::NoRoom { .. }) {
+        if !matches!(self.spare, SpareState::DiskFull { .. }) {
             return true;
         }
         let entries = message.entries.iter().map(|it| it.data.len() as u64).sum::<u64>();
-        entries == 0 || entries < self.log.room_for_entries()
+        entries == 0 || entries < self.log.entry_capacity()
     }
 
     /// Transfers leadership if the disk is full. The new leader's disk may be full too, so this is rate-limited to keep
     /// leadership from circling forever.
-    fn leave_office_without_room(&mut self) {
-        let is_due = self.left_at.is_none_or(|it| it.elapsed() > IN_OFFICE_MIN);
-        if matches!(self.spare, SpareState::NoRoom { .. })
+    fn step_down_if_disk_full(&mut self) {
+        let is_due = self.transferred_at.is_none_or(|it| it.elapsed() > FULL_DISK_TRANSFER_INTERVAL);
+        if matches!(self.spare, SpareState::DiskFull { .. })
             && is_due
-            && let Some(next) = self.member.next_in_office()
+            && let Some(next) = self.member.next_successor()
         {
             tracing::warn!("the disk is full; transferring leadership");
-            self.left_at = Some(Instant::now());
+            self.transferred_at = Some(Instant::now());
             self.handle(Input::Transfer(next));
         }
     }
@@ -418,24 +418,24 @@ impl<M: Machine> Replica<M> {
         self.member.handle(input, read_clocks(self.started));
     }
 
-    fn look_at_clocks(&mut self) {
+    fn check_clocks(&mut self) {
         let ahead_ms = self.member.clock_ahead_ms();
-        for notice in self.clocks.look(read_clocks(self.started), ahead_ms) {
+        for notice in self.clocks.check(read_clocks(self.started), ahead_ms) {
             notice.log();
         }
         self.n_ticks = self.n_ticks.wrapping_add(1);
         if self.n_ticks.is_multiple_of(CLOCK_TICKS) {
             self.metrics.clock(ahead_ms);
-            self.peers.tell(self.member.reading().moment);
+            self.peers.broadcast_clock(self.member.reading().moment);
         }
     }
 
     /// Updates the peer connections and publishes the membership.
-    fn look_at_members(&mut self) {
-        let group = self.member.group();
+    fn sync_membership(&mut self) {
+        let group = self.member.membership();
         let members = self.member.machine().members();
         if !members.is_empty() {
-            self.peers.follow(&members, |it| group.has(it));
+            self.peers.set_members(&members, |it| group.contains(it));
         }
         if self.seen.borrow().group != group {
             self.metrics.group(&group);
@@ -460,7 +460,7 @@ impl<M: Machine> Replica<M> {
                 if !ready.frame.is_empty() {
                     let began = Instant::now();
                     self.log.append(&ready.frame)?;
-                    self.metrics.wrote(ready.frame.entries.len(), began.elapsed());
+                    self.metrics.record_write(ready.frame.entries.len(), began.elapsed());
                 }
                 let promises = self.member.persisted(ready.number);
                 self.peers.send(promises);
@@ -468,36 +468,36 @@ impl<M: Machine> Replica<M> {
             let began = Instant::now();
             let output = self.member.apply()?;
             let (machine, member) = (self.member.machine(), self.id);
-            if machine.has_strayed(member) {
-                return Err(Error::Strayed { member, index: machine.compared_at() });
+            if machine.has_diverged(member) {
+                return Err(Error::Diverged { member, index: machine.compared_at() });
             }
             if output.n_applied > 0 {
                 self.metrics.applied(output.n_applied, began.elapsed());
             }
-            self.tell(output)?;
+            self.publish(output)?;
             if idle {
                 break;
             }
         }
         let ask = match self.spare {
-            SpareState::Fine => true,
-            SpareState::Asked => false,
-            SpareState::NoRoom { again_at } => again_at <= Instant::now(),
+            SpareState::Ready => true,
+            SpareState::Allocating => false,
+            SpareState::DiskFull { again_at } => again_at <= Instant::now(),
         };
         if ask && let Some(preparation) = self.log.wants_spare() {
-            if self.spare == SpareState::Fine {
-                self.spare = SpareState::Asked;
+            if self.spare == SpareState::Ready {
+                self.spare = SpareState::Allocating;
             } else {
-                let again_at = Instant::now() + SPARE_PAUSE_TICKS * self.tick;
-                self.spare = SpareState::NoRoom { again_at };
+                let again_at = Instant::now() + SPARE_RETRY_TICKS * self.tick;
+                self.spare = SpareState::DiskFull { again_at };
             }
-            self.side.prepare(preparation);
+            self.background.prepare(preparation);
         }
         Ok(())
     }
 
     /// Publishes the output. The state goes first, so that a caller who gets a reply also sees its effect.
-    fn tell(&mut self, output: Output<M>) -> Result<(), Error> {
+    fn publish(&mut self, output: Output<M>) -> Result<(), Error> {
         let applied = self.member.applied().index;
         if output.view.is_some() || output.status.is_some() {
             let moment = self.member.moment(read_clocks(self.started));
@@ -518,11 +518,11 @@ impl<M: Machine> Replica<M> {
         }
         // Events follow the state, so that a subscriber on the leader sees a state that includes them.
         self.ring.push(output.replaced, output.events, applied);
-        for (ticket, answer) in output.answers {
-            if let Some((asked, sender)) = self.answers.remove(&ticket) {
-                self.metrics.answered(answer.is_ok(), asked.elapsed());
+        for (ticket, response) in output.results {
+            if let Some((asked, sender)) = self.reply_senders.remove(&ticket) {
+                self.metrics.record_result(response.is_ok(), asked.elapsed());
                 // The caller may have given up.
-                let _ = sender.send(answer);
+                let _ = sender.send(response);
             }
         }
         for (ticket, res) in output.reads {
@@ -536,15 +536,15 @@ impl<M: Machine> Replica<M> {
         if let Some(index) = output.compact {
             self.log.compact(index)?;
         }
-        if let Some(chore) = output.chore {
-            self.side.snapshot(chore, self.log.next_number());
+        if let Some(chore) = output.snapshot_job {
+            self.background.snapshot(chore, self.log.next_number());
         }
         Ok(())
     }
 }
 
 fn read_clocks(started: Instant) -> Now {
-    Now { steady_ms: started.elapsed().as_millis() as u64, wall_ms: since_epoch().as_millis() as u64 }
+    Now { monotonic_ms: started.elapsed().as_millis() as u64, wall_ms: since_epoch().as_millis() as u64 }
 }
 
 fn since_epoch() -> Duration {

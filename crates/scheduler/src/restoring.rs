@@ -2,11 +2,11 @@
 //!
 //! [`cluster::restored`] adjusts the state so that agents accept it. This module writes it out as the server's log.
 
-use crate::log::{Dir, Error as LogError, Frame, Log, Mark, Options, Recovered, SnapshotFile, write_snapshot};
-use crate::machine::Machine;
-use crate::recovery::give_to_owner;
+use crate::log::{Dir, Error as LogError, Frame, Log, LogPosition, Options, Recovered, SnapshotFile, write_snapshot};
+use crate::machine::StateMachine;
+use crate::recovery::chown_to_dir_owner;
 use cluster::restored::first_entry;
-use cluster::{Member, PathId, Sealed, State, Timestamp};
+use cluster::{Ciphertext, Member, PathId, State, Timestamp};
 use identity::Keyring;
 use raft::eraftpb::HardState;
 use std::path::Path;
@@ -21,7 +21,7 @@ const TERM: u64 = 1;
 pub enum Error {
     /// The directory already contains a log.
     #[error("{directory} already contains a server's log: move it aside and restore into an empty directory")]
-    Taken {
+    NotEmpty {
         /// The data directory.
         directory: String,
     },
@@ -47,12 +47,12 @@ pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Res
     let dir = Arc::new(Dir::open(path)?);
     let (_, Recovered { snapshot, entries, .. }) = Log::open(Arc::clone(&dir) as _, Options::default())?;
     if snapshot.is_some() || !entries.is_empty() {
-        return Err(Error::Taken { directory: path.display().to_string() });
+        return Err(Error::NotEmpty { directory: path.display().to_string() });
     }
     let disk = dir.claim(cluster, id, &[])?.disk;
     // The server records its addresses once it is the leader.
     let state = state.restored(entry, Member { disk, ..Member::default() });
-    let mark = Mark { index: state.index(), term: TERM };
+    let mark = LogPosition { index: state.index(), term: TERM };
     let data = State::save(&state.view()).into();
     write_snapshot(&*dir, &SnapshotFile { mark, voters: vec![id], learners: Vec::new(), next_frame: 1, data })?;
     let (mut log, _) = Log::open(dir, Options::default())?;
@@ -63,13 +63,13 @@ pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Res
         file: path.display().to_string(),
         source,
     };
-    give_to_owner(path).map_err(io)?;
+    chown_to_dir_owner(path).map_err(io)?;
     Ok(id)
 }
 
 /// Returns the paths of secrets that have a value `keys` cannot decrypt.
-pub fn unopened(state: &State, keys: &Keyring) -> Vec<String> {
-    let opens = |path: &PathId, sealed: &Sealed| keys.open(path.as_str(), sealed.as_bytes()).is_ok();
+pub fn undecryptable_secrets(state: &State, keys: &Keyring) -> Vec<String> {
+    let opens = |path: &PathId, sealed: &Ciphertext| keys.decrypt(path.as_str(), sealed.as_bytes()).is_ok();
     let closed = state.secrets().filter(|it| it.values.values().any(|value| !opens(&it.path, &value.sealed)));
     closed.map(|it| it.path.to_string()).collect()
 }

@@ -14,49 +14,49 @@
 //! Sessions last for one leadership term, and agents are redirected when it ends. A heartbeat counts on arrival,
 //! however busy the log is. This includes joining nodes, because the delay may be the server's fault.
 
-mod due;
+mod changes;
 mod join;
 mod node_clock;
-mod note;
+mod reports;
 mod sent;
 #[cfg(test)]
 mod tests;
-mod told;
+mod timers;
 
-use due::Party;
+pub use changes::PendingChanges;
 use node_clock::NodeClock;
-pub use note::News;
-pub use sent::{PART_BYTES, Sent};
+pub use sent::{PART_BYTES, SentAssignments};
+use timers::AlarmOwner;
 
-use cluster::liveness::Sign;
-use cluster::liveness::alarms::Alarms;
-use cluster::liveness::claims::Claims;
-use cluster::{Command, InstanceId, NodeDescription, NodeId, State, Stranger, Timestamp};
-use model::catalog::Gone;
-use model::protocol::{FromAgent, Observation, Pace, ToAgent};
+use cluster::liveness::Heartbeat;
+use cluster::liveness::claims::IdentityClaims;
+use cluster::liveness::deadlines::DeadlineQueue;
+use cluster::{Command, InstanceId, NodeDescription, NodeId, State, Timestamp, UnassignedContainer};
+use model::catalog::GoneWriters;
+use model::protocol::{FromAgent, HeartbeatTiming, Observation, ToAgent};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A connection ID, assigned by the owner.
 pub type LinkId = u64;
 
 /// Identifies a pending log request.
-pub type Question = u64;
+pub type LogRequestId = u64;
 
 /// A connection is closed if no hello arrives within this time.
-const HELLO_WITHIN_MS: u64 = 5_000;
+const HELLO_TIMEOUT_MS: u64 = 5_000;
 
 /// Retry delay after a temporary failure, such as a full disk or overload.
-const AGAIN_MS: u64 = 500;
+const RETRY_MS: u64 = 500;
 
 /// An agent that sends heartbeats but does not acknowledge its assignments within this time is considered stalled. A
 /// busy agent takes under a second.
-const OBEYS_WITHIN_MS: u64 = 10_000;
+const ACK_TIMEOUT_MS: u64 = 10_000;
 
 /// Session limit per server: ten times the largest number benchmarked.
 const SESSIONS_MAX: usize = 20_000;
 
 /// Limit on connections awaiting a hello. The oldest is closed to make space.
-const STRANGERS_MAX: usize = 1_024;
+const MAX_AWAITING_HELLO: usize = 1_024;
 
 /// Limit on queries waiting to be sent to one agent.
 const TICKETS_MAX: usize = 64;
@@ -76,41 +76,41 @@ pub struct Config {
 #[derive(Debug)]
 pub struct Sessions {
     config: Config,
-    pace: Pace,
+    pace: HeartbeatTiming,
     leading: bool,
     leader: Option<u64>,
     links: BTreeMap<LinkId, Session>,
     /// Connections awaiting a hello, oldest first.
-    strangers: BTreeSet<LinkId>,
-    nodes: BTreeMap<NodeId, Seat>,
+    awaiting_hello: BTreeSet<LinkId>,
+    nodes: BTreeMap<NodeId, NodeEntry>,
     /// Tracks which agent process holds each identity during this term.
-    claims: Claims,
+    claims: IdentityClaims,
     /// An alarm per session or node, at or before its next deadline.
-    alarms: Alarms<Party>,
+    alarms: DeadlineQueue<AlarmOwner>,
     #[cfg(test)]
-    n_looked: u64,
-    heard: BTreeMap<NodeId, Sign>,
-    questions: BTreeMap<Question, Asked>,
-    next_question: Question,
+    n_alarms_handled: u64,
+    heard: BTreeMap<NodeId, Heartbeat>,
+    requests: BTreeMap<LogRequestId, LogRequest>,
+    next_request: LogRequestId,
     effects: Vec<Effect>,
 }
 
 /// An action for the owner to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Submits a command. Report the result with [`Sessions::answered`].
+    /// Submits a command. Report the result with [`Sessions::on_log_result`].
     Submit {
         /// The request ID to return with the result.
-        question: Question,
+        question: LogRequestId,
         /// The node whose agent issued the command.
         agent: NodeId,
         /// The command.
         command: Command,
     },
-    /// Performs a linearizable read. Report the result with [`Sessions::answered`].
+    /// Performs a linearizable read. Report the result with [`Sessions::on_log_result`].
     Read {
         /// The request ID to return with the result.
-        question: Question,
+        question: LogRequestId,
     },
     /// [`Sessions::next`] has something for this connection.
     Wake(LinkId),
@@ -118,31 +118,31 @@ pub enum Effect {
 
 /// The result of a log request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum LogResult {
     /// The request succeeded or changed nothing.
     Done,
     /// The command was rejected, and a retry would be too.
-    Refused {
+    Rejected {
         /// The reason.
         reason: String,
     },
     /// The disk is full or the server is overloaded. Nothing was changed, and a retry may succeed.
-    NotNow,
+    RetryLater,
     /// This server is not the leader, or the outcome is unknown.
-    Gone,
+    Unavailable,
 }
 
 /// A connection's next action.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Letter {
+pub enum LinkAction {
     /// Sends a message.
-    Say(ToAgent),
-    /// Passes changes to [`Sent`] and sends the resulting messages.
-    News {
+    Send(ToAgent),
+    /// Passes changes to [`SentAssignments`] and sends the resulting messages.
+    Update {
         /// The node whose assignments changed.
         node: NodeId,
         /// The changes.
-        news: News,
+        news: PendingChanges,
     },
     /// Relays the connection to the leader from now on, starting with `hello`.
     Relay {
@@ -152,48 +152,48 @@ pub enum Letter {
         hello: FromAgent,
     },
     /// Closes the connection.
-    End,
+    Close,
 }
 
 #[derive(Debug)]
 struct Session {
     protocol: u32,
     /// Whether another server relays the connection.
-    passed_on: bool,
-    life: Life,
+    relayed: bool,
+    process: AgentProcess,
     phase: Phase,
     /// When the last message arrived.
-    heard_at: Timestamp,
+    last_message_at: Timestamp,
     welcome: Option<ToAgent>,
     alive: bool,
     reported: Option<u64>,
-    gone: Option<Gone>,
+    gone: Option<GoneWriters>,
     /// Whether the agent supports queries over separate connections.
-    opens: bool,
+    supports_queries: bool,
     /// Whether the agent still needs the current server addresses and CAs.
-    keeps: bool,
+    needs_cluster_info: bool,
     /// Tickets of queries not yet sent to the agent, in order.
     tickets: VecDeque<u64>,
-    news: News,
+    news: PendingChanges,
     relay: Option<(u64, FromAgent)>,
-    farewell: Option<ToAgent>,
+    final_message: Option<ToAgent>,
     report: Option<Report>,
-    strangers: Option<Strangers>,
+    orphans: Option<OrphanReport>,
     /// The latest generation that the agent acknowledged, if it sends acknowledgements.
-    obeys: Option<u64>,
+    acked: Option<u64>,
     /// The latest unacknowledged generation, and when the wait began.
-    owes: Option<(u64, Timestamp)>,
+    unacked: Option<(u64, Timestamp)>,
 }
 
 impl Session {
-    const fn sign(&self, at: Timestamp) -> Sign {
-        Sign { at, passed_on: self.passed_on }
+    const fn heartbeat(&self, at: Timestamp) -> Heartbeat {
+        Heartbeat { at, is_relayed: self.relayed }
     }
 }
 
 #[derive(Debug)]
 enum Phase {
-    Stranger,
+    AwaitingHello,
     Joining {
         node: NodeDescription,
         attempt: Attempt,
@@ -203,14 +203,14 @@ enum Phase {
     },
     /// Relayed to the leader through this server.
     Relayed,
-    Over,
+    Closed,
 }
 
 /// The state of a log request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
-    Asked(Question),
-    WaitsUntil(Timestamp),
+    InFlight(LogRequestId),
+    RetryAt(Timestamp),
 }
 
 /// A report that is not in the log yet. A session has at most one.
@@ -224,39 +224,39 @@ struct Report {
 
 /// Orphaned containers that are not in the log yet.
 #[derive(Debug)]
-struct Strangers {
-    strangers: Vec<Stranger>,
+struct OrphanReport {
+    containers: Vec<UnassignedContainer>,
     attempt: Attempt,
 }
 
 /// Identifies an agent process by a random number, which is 0 if the agent sends none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Life {
+struct AgentProcess {
     identity: u64,
-    drawn: u64,
+    nonce: u64,
 }
 
 /// Per-node state that outlives a session.
 #[derive(Debug, Default)]
-struct Seat {
+struct NodeEntry {
     link: Option<LinkId>,
     /// Reports in flight, including those of earlier sessions. While there are any, the state cannot be used to filter
     /// out known observations.
     n_reports: u32,
     /// The agent's reason for not accepting new instances.
-    own: Option<String>,
+    degraded_reason: Option<String>,
     /// The agent's reason for failing to register services in Consul.
-    mute: Option<String>,
+    consul_error: Option<String>,
     /// The node's clock skew, once the agent has reported its time.
     clock: Option<NodeClock>,
     /// The agent is not acknowledging its assignments.
-    deaf: bool,
+    stalled: bool,
     /// The pending write of these conditions to the log.
     degrade: Option<Attempt>,
 }
 
 #[derive(Debug)]
-enum Asked {
+enum LogRequest {
     /// A linearizable read for a node that is already registered with the same description.
     Known {
         link: LinkId,
@@ -271,7 +271,7 @@ enum Asked {
     Degraded {
         node: NodeId,
     },
-    Strangers {
+    Orphans {
         link: LinkId,
     },
 }
@@ -280,20 +280,20 @@ impl Sessions {
     /// Creates the sessions of a server that is not the leader yet.
     pub fn new(config: Config) -> Self {
         Self {
-            pace: Pace::of(config.loss_after_ms),
-            claims: Claims::default(),
+            pace: HeartbeatTiming::of(config.loss_after_ms),
+            claims: IdentityClaims::default(),
             config,
             leading: false,
             leader: None,
             links: BTreeMap::new(),
-            strangers: BTreeSet::new(),
+            awaiting_hello: BTreeSet::new(),
             nodes: BTreeMap::new(),
-            alarms: Alarms::default(),
+            alarms: DeadlineQueue::default(),
             #[cfg(test)]
-            n_looked: 0,
+            n_alarms_handled: 0,
             heard: BTreeMap::new(),
-            questions: BTreeMap::new(),
-            next_question: 0,
+            requests: BTreeMap::new(),
+            next_request: 0,
             effects: Vec::new(),
         }
     }
@@ -314,104 +314,104 @@ impl Sessions {
     }
 
     /// Takes the heartbeats received since the last call.
-    pub fn heard(&mut self) -> BTreeMap<NodeId, Sign> {
+    pub fn heard(&mut self) -> BTreeMap<NodeId, Heartbeat> {
         std::mem::take(&mut self.heard)
     }
 
     /// Updates the server addresses and trusted CAs, and sends any change to all agents.
-    pub fn know(&mut self, members: BTreeMap<u64, String>, authorities: Vec<String>) {
+    pub fn set_cluster_info(&mut self, members: BTreeMap<u64, String>, authorities: Vec<String>) {
         if (&self.config.members, &self.config.authorities) == (&members, &authorities) {
             return;
         }
         (self.config.members, self.config.authorities) = (members, authorities);
         for (link, session) in &mut self.links {
-            session.keeps = true;
+            session.needs_cluster_info = true;
             self.effects.push(Effect::Wake(*link));
         }
     }
 
     /// Starts a term as the leader.
-    pub fn take_office(&mut self, clock: Timestamp) {
-        self.leave(None);
+    pub fn become_leader(&mut self, clock: Timestamp) {
+        self.end_term(None);
         self.leading = true;
-        self.claims = Claims::new(self.config.members.len() < 2, clock);
+        self.claims = IdentityClaims::new(self.config.members.len() < 2, clock);
     }
 
     /// Becomes a follower of `leader`, if it is known.
-    pub fn follow(&mut self, leader: Option<u64>) {
+    pub fn become_follower(&mut self, leader: Option<u64>) {
         if self.leading || self.leader != leader {
-            self.leave(leader);
+            self.end_term(leader);
         }
     }
 
     /// Closes all sessions for shutdown.
     pub fn close(&mut self) {
-        self.leave(None);
+        self.end_term(None);
     }
 
     /// Discards all state of the term: pending log requests may never complete, and heartbeats belong to the next
     /// leader.
-    fn leave(&mut self, leader: Option<u64>) {
+    fn end_term(&mut self, leader: Option<u64>) {
         self.leading = false;
         self.leader = leader;
         self.nodes.clear();
         self.heard.clear();
-        self.questions.clear();
-        let farewell = self.elsewhere();
-        let links: Vec<LinkId> = self.links.keys().copied().filter(|it| !self.strangers.contains(it)).collect();
+        self.requests.clear();
+        let farewell = self.redirect();
+        let links: Vec<LinkId> = self.links.keys().copied().filter(|it| !self.awaiting_hello.contains(it)).collect();
         for link in links {
-            self.end(link, Some(farewell.clone()));
+            self.close_session(link, Some(farewell.clone()));
         }
     }
 
     /// Registers a new connection. Returns false if there are too many, in which case the caller must close it.
-    pub fn open(&mut self, link: LinkId, protocol: u32, passed_on: bool, clock: Timestamp) -> bool {
+    pub fn open(&mut self, link: LinkId, protocol: u32, relayed: bool, clock: Timestamp) -> bool {
         if self.links.len() >= SESSIONS_MAX {
             return false;
         }
-        if self.strangers.len() >= STRANGERS_MAX
-            && let Some(oldest) = self.strangers.first().copied()
+        if self.awaiting_hello.len() >= MAX_AWAITING_HELLO
+            && let Some(oldest) = self.awaiting_hello.first().copied()
         {
-            self.end(oldest, None);
+            self.close_session(oldest, None);
         }
         let session = Session {
             protocol,
-            passed_on,
-            life: Life::default(),
-            phase: Phase::Stranger,
-            heard_at: clock,
+            relayed,
+            process: AgentProcess::default(),
+            phase: Phase::AwaitingHello,
+            last_message_at: clock,
             welcome: None,
             alive: false,
             reported: None,
             gone: None,
-            opens: false,
-            keeps: false,
+            supports_queries: false,
+            needs_cluster_info: false,
             tickets: VecDeque::new(),
-            news: News::default(),
+            news: PendingChanges::default(),
             relay: None,
-            farewell: None,
+            final_message: None,
             report: None,
-            strangers: None,
-            obeys: None,
-            owes: None,
+            orphans: None,
+            acked: None,
+            unacked: None,
         };
         self.links.insert(link, session);
-        self.strangers.insert(link);
-        self.remind(Party::Session(link));
+        self.awaiting_hello.insert(link);
+        self.update_alarm(AlarmOwner::Session(link));
         true
     }
 
     /// Handles a closed connection.
     pub fn closed(&mut self, link: LinkId, clock: Timestamp) {
-        self.strangers.remove(&link);
-        self.alarms.clear(&Party::Session(link));
-        let Some(Session { phase, life, .. }) = self.links.remove(&link) else { return };
+        self.awaiting_hello.remove(&link);
+        self.alarms.clear(&AlarmOwner::Session(link));
+        let Some(Session { phase, process, .. }) = self.links.remove(&link) else { return };
         // The server did not close it, so the agent disconnected or exited.
         if matches!(phase, Phase::Joining { .. } | Phase::Open { .. }) {
-            self.claims.hung_up(life.identity, life.drawn, clock);
+            self.claims.record_disconnect(process.identity, process.nonce, clock);
         }
         if let Phase::Open { node } = phase {
-            self.vacate(&node, link);
+            self.detach(&node, link);
         }
     }
 
@@ -419,7 +419,7 @@ impl Sessions {
     /// many pending.
     pub fn open_stream(&mut self, node: &NodeId, ticket: u64) -> bool {
         let Some(link) = self.nodes.get(node).and_then(|it| it.link) else { return false };
-        let session = self.links.get_mut(&link).filter(|it| it.opens && it.tickets.len() < TICKETS_MAX);
+        let session = self.links.get_mut(&link).filter(|it| it.supports_queries && it.tickets.len() < TICKETS_MAX);
         let Some(session) = session else { return false };
         session.tickets.push_back(ticket);
         self.effects.push(Effect::Wake(link));
@@ -427,20 +427,21 @@ impl Sessions {
     }
 
     /// Returns the nodes whose agents can be queried.
-    pub fn answering(&self) -> impl Iterator<Item = &NodeId> {
-        let answers = |link: Option<LinkId>| link.and_then(|it| self.links.get(&it)).is_some_and(|it| it.opens);
-        self.nodes.iter().filter(move |it| answers(it.1.link)).map(|it| it.0)
+    pub fn queryable_nodes(&self) -> impl Iterator<Item = &NodeId> {
+        let responses =
+            |link: Option<LinkId>| link.and_then(|it| self.links.get(&it)).is_some_and(|it| it.supports_queries);
+        self.nodes.iter().filter(move |it| responses(it.1.link)).map(|it| it.0)
     }
 
     /// Returns a connection's next action, if any.
-    pub fn next(&mut self, link: LinkId) -> Option<Letter> {
-        let Some(session) = self.links.get_mut(&link) else { return Some(Letter::End) };
-        let say = |it| Some(Letter::Say(it));
+    pub fn next(&mut self, link: LinkId) -> Option<LinkAction> {
+        let Some(session) = self.links.get_mut(&link) else { return Some(LinkAction::Close) };
+        let say = |it| Some(LinkAction::Send(it));
         match &session.phase {
-            Phase::Over => session.farewell.take().map_or(Some(Letter::End), say),
-            Phase::Relayed => session.relay.take().map(|(to, hello)| Letter::Relay { to, hello }),
-            Phase::Stranger => None,
-            Phase::Joining { .. } => std::mem::take(&mut session.alive).then_some(Letter::Say(ToAgent::Alive)),
+            Phase::Closed => session.final_message.take().map_or(Some(LinkAction::Close), say),
+            Phase::Relayed => session.relay.take().map(|(to, hello)| LinkAction::Relay { to, hello }),
+            Phase::AwaitingHello => None,
+            Phase::Joining { .. } => std::mem::take(&mut session.alive).then_some(LinkAction::Send(ToAgent::Alive)),
             Phase::Open { node } => {
                 if let Some(welcome) = session.welcome.take() {
                     return say(welcome);
@@ -459,11 +460,11 @@ impl Sessions {
                 }
                 let news = std::mem::take(&mut session.news);
                 if !news.is_empty() {
-                    return Some(Letter::News { node: node.clone(), news });
+                    return Some(LinkAction::Update { node: node.clone(), news });
                 }
                 let Config { members, authorities, .. } = &self.config;
                 let keep = || ToAgent::Keep { members: members.clone(), authorities: authorities.clone() };
-                std::mem::take(&mut session.keeps).then(|| Letter::Say(keep()))
+                std::mem::take(&mut session.needs_cluster_info).then(|| LinkAction::Send(keep()))
             }
         }
     }
@@ -473,121 +474,120 @@ impl Sessions {
     pub fn sending(&mut self, link: LinkId, generation: u64, more: bool, clock: Timestamp) {
         let Some(session) = self.links.get_mut(&link) else { return };
         // Sending another part of the initial set shows that the previous part went through.
-        let since = session.owes.filter(|_| !more).map_or(clock, |it| it.1);
-        session.owes = Some((generation, since));
-        self.remind(Party::Session(link));
+        let since = session.unacked.filter(|_| !more).map_or(clock, |it| it.1);
+        session.unacked = Some((generation, since));
+        self.update_alarm(AlarmOwner::Session(link));
     }
 
     /// Handles a message from an agent.
-    pub fn said(&mut self, link: LinkId, message: FromAgent, state: &State, clock: Timestamp) {
+    pub fn on_message(&mut self, link: LinkId, message: FromAgent, state: &State, clock: Timestamp) {
         let Some(session) = self.links.get_mut(&link) else { return };
-        session.heard_at = clock;
+        session.last_message_at = clock;
         if let (Phase::Joining { node: NodeDescription { id, .. }, .. } | Phase::Open { node: id }, true) =
-            (&session.phase, session.life.drawn != 0)
+            (&session.phase, session.process.nonce != 0)
         {
-            self.claims.hear(session.life.identity, session.life.drawn, id, clock);
+            self.claims.record_heartbeat(session.process.identity, session.process.nonce, id, clock);
         }
         match (&session.phase, message) {
             // Ignore messages until the relay starts. They are heartbeats, and the leader will get later ones.
-            (Phase::Over | Phase::Relayed, _) => {}
-            (Phase::Stranger, hello @ FromAgent::Hello { .. }) => {
-                self.strangers.remove(&link);
+            (Phase::Closed | Phase::Relayed, _) => {}
+            (Phase::AwaitingHello, hello @ FromAgent::Hello { .. }) => {
+                self.awaiting_hello.remove(&link);
                 self.hello(link, hello, state, clock);
             }
             (Phase::Joining { node, .. }, FromAgent::Alive | FromAgent::Obeys { .. }) => {
                 let node = node.clone();
                 session.alive = true;
-                let sign = session.sign(clock);
-                self.hear_joining(&node, state, sign);
+                let sign = session.heartbeat(clock);
+                self.record_joining_heartbeat(&node, state, sign);
                 self.effects.push(Effect::Wake(link));
             }
             (Phase::Open { node }, message) => {
                 let node = node.clone();
-                self.heard.insert(node.clone(), session.sign(clock));
-                self.told(link, node, message, state, clock);
+                self.heard.insert(node.clone(), session.heartbeat(clock));
+                self.on_admitted_message(link, node, message, state, clock);
             }
             // The message is unexpected in this phase.
-            _ => self.end(link, None),
+            _ => self.close_session(link, None),
         }
-        self.remind(Party::Session(link));
+        self.update_alarm(AlarmOwner::Session(link));
     }
 
     /// Handles the result of a log request.
-    pub fn answered(&mut self, question: Question, answer: Answer, state: &State, clock: Timestamp) {
+    pub fn on_log_result(&mut self, question: LogRequestId, response: LogResult, state: &State, clock: Timestamp) {
         // Requests from an earlier term are unknown.
-        let Some(asked) = self.questions.remove(&question) else { return };
+        let Some(asked) = self.requests.remove(&question) else { return };
         match &asked {
-            Asked::Known { link } => self.joined(*link, question, answer, false, state, clock),
-            Asked::Registered { link } => self.joined(*link, question, answer, true, state, clock),
-            Asked::Reported { link, node } => self.reported(*link, node, question, &answer, clock),
-            Asked::Strangers { link } => self.found(*link, question, &answer, clock),
-            Asked::Degraded { node } => self.degraded(node, question, &answer, state, clock),
+            LogRequest::Known { link } => self.on_join_result(*link, question, response, false, state, clock),
+            LogRequest::Registered { link } => self.on_join_result(*link, question, response, true, state, clock),
+            LogRequest::Reported { link, node } => self.on_report_result(*link, node, question, &response, clock),
+            LogRequest::Orphans { link } => self.on_orphans_result(*link, question, &response, clock),
+            LogRequest::Degraded { node } => self.on_condition_result(node, question, &response, state, clock),
         }
-        self.remind(asked.party());
+        self.update_alarm(asked.owner());
     }
 
-    fn ask(&mut self, asked: Asked, agent: NodeId, command: Command) -> Question {
-        self.next_question += 1;
-        let question = self.next_question;
-        self.questions.insert(question, asked);
+    fn submit(&mut self, asked: LogRequest, agent: NodeId, command: Command) -> LogRequestId {
+        self.next_request += 1;
+        let question = self.next_request;
+        self.requests.insert(question, asked);
         self.effects.push(Effect::Submit { question, agent, command });
         question
     }
 
-    fn elsewhere(&self) -> ToAgent {
+    fn redirect(&self) -> ToAgent {
         ToAgent::Elsewhere { leader: self.leader.and_then(|it| self.config.members.get(&it)).cloned() }
     }
 
     /// Permanently rejects an agent whose claimed identity is wrong.
-    pub fn refuse(&mut self, link: LinkId, reason: String) {
-        self.end(link, Some(ToAgent::Refused { reason }));
+    pub fn reject(&mut self, link: LinkId, reason: String) {
+        self.close_session(link, Some(ToAgent::Refused { reason }));
     }
 
     /// Closes a session after sending `farewell`.
-    fn end(&mut self, link: LinkId, farewell: Option<ToAgent>) {
-        self.strangers.remove(&link);
+    fn close_session(&mut self, link: LinkId, farewell: Option<ToAgent>) {
+        self.awaiting_hello.remove(&link);
         let Some(session) = self.links.get_mut(&link) else { return };
-        let phase = std::mem::replace(&mut session.phase, Phase::Over);
-        session.farewell = farewell;
+        let phase = std::mem::replace(&mut session.phase, Phase::Closed);
+        session.final_message = farewell;
         self.effects.push(Effect::Wake(link));
         if let Phase::Open { node } = phase {
-            self.vacate(&node, link);
+            self.detach(&node, link);
         }
     }
 
-    fn vacate(&mut self, node: &NodeId, link: LinkId) {
+    fn detach(&mut self, node: &NodeId, link: LinkId) {
         if let Some(seat) = self.nodes.get_mut(node).filter(|it| it.link == Some(link)) {
             seat.link = None;
         }
     }
 }
 
-impl Asked {
+impl LogRequest {
     /// Returns the session or node that the request belongs to.
-    fn party(self) -> Party {
+    fn owner(self) -> AlarmOwner {
         match self {
-            Self::Known { link }
-            | Self::Registered { link }
-            | Self::Reported { link, .. }
-            | Self::Strangers { link } => Party::Session(link),
-            Self::Degraded { node } => Party::Seat(node),
+            Self::Known { link } | Self::Registered { link } | Self::Reported { link, .. } | Self::Orphans { link } => {
+                AlarmOwner::Session(link)
+            }
+            Self::Degraded { node } => AlarmOwner::Node(node),
         }
     }
 }
 
 impl Attempt {
-    fn waits_until(self) -> Option<Timestamp> {
+    fn retry_at(self) -> Option<Timestamp> {
         match self {
-            Self::WaitsUntil(it) => Some(it),
-            Self::Asked(_) => None,
+            Self::RetryAt(it) => Some(it),
+            Self::InFlight(_) => None,
         }
     }
 
     fn is_due(self, clock: Timestamp) -> bool {
-        self.waits_until().is_some_and(|it| it <= clock)
+        self.retry_at().is_some_and(|it| it <= clock)
     }
 
-    fn again(clock: Timestamp) -> Self {
-        Self::WaitsUntil(clock.plus_ms(AGAIN_MS))
+    fn retry(clock: Timestamp) -> Self {
+        Self::RetryAt(clock.plus_ms(RETRY_MS))
     }
 }

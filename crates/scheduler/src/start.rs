@@ -1,13 +1,13 @@
 //! Starts a server: its log, replica, peer transport, leader loop and RPC listener.
 
-use crate::certificates::{Certifier, Enrollment};
+use crate::certificates::{CertIssuer, Enrollment};
 use crate::control::{Control, random_cluster};
-use crate::keys::{self, Keeper};
-use crate::leader::Beginning;
-use crate::peers::{self, Accepted, Listener, Peers, Refusal};
+use crate::keys::{self, KeySync};
+use crate::leader::Bootstrap;
+use crate::peers::{self, Accepted, ConnectionRejection, Listener, Peers};
 use crate::{hub, log, replica};
 use cluster::{Member, Settings, State};
-use control::FromMember;
+use control::PeerConnection;
 use identity::Identity;
 use prometheus::Registry;
 use std::collections::BTreeMap;
@@ -19,10 +19,10 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 /// How often the connections of removed clients are closed.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a forwarded API request may take to finish when its connection must close.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Buffer size for forwarded API connections.
 const HTTP_BYTES: usize = 64 << 10;
@@ -51,7 +51,7 @@ pub struct Config {
     /// Cluster-wide settings, which apply while this server is the leader.
     pub settings: Settings,
     /// Keeps writing the previous version's format even after all servers are upgraded.
-    pub holds_formats: bool,
+    pub pin_format_version: bool,
     /// When servers and agents may enroll without a join token.
     pub enrollment: Enrollment,
 }
@@ -67,7 +67,7 @@ pub struct Config {
 pub fn start(
     config: Config,
     identity: Identity,
-    (listener, api): (TcpListener, mpsc::Sender<FromMember>),
+    (listener, api): (TcpListener, mpsc::Sender<PeerConnection>),
     registry: &Registry,
     shutdown: CancellationToken,
     fatal: impl FnOnce(replica::Error) + Send + 'static,
@@ -81,37 +81,37 @@ pub fn start(
         tick,
         snapshot_entries,
         settings,
-        holds_formats,
+        pin_format_version,
         enrollment,
     } = config;
     let others = members.keys().copied().filter(|it| *it != id).collect();
     let disk = log::Dir::open(&data_dir)?;
     let data_dir = std::path::absolute(disk.path()).unwrap_or(data_dir);
     let listed = if joined.is_none() { members.keys().copied().collect() } else { Vec::new() };
-    let log::Claim { disk: number, founders } = disk.claim(&cluster, id, &listed)?;
+    let log::DirIdentity { disk: number, initial_members: founders } = disk.claim(&cluster, id, &listed)?;
     for (other, link) in joined.into_iter().flatten() {
         members.entry(other).or_insert_with(|| Member { link, ..Member::default() });
     }
     let own = members.entry(id).or_default();
     own.disk = number;
-    let beginning = Beginning {
+    let beginning = Bootstrap {
         cluster: random_cluster(),
         id,
         member: own.clone(),
-        holds_formats,
-        founders: those(&founders, &members),
+        pin_format_version,
+        initial_members: initial_members(&founders, &members),
     };
     let addresses = members.iter().filter(|(it, _)| **it != id).map(|(it, member)| (*it, member.link.clone()));
     let peers_config = peers::Config {
         cluster,
         id,
         member: beginning.member.clone(),
-        founders: founders.clone(),
+        initial_members: founders.clone(),
         addresses: addresses.collect(),
         identity: identity.clone(),
     };
 
-    let starting = replica::Starting::new();
+    let starting = replica::ReplicaBuilder::new();
     let inbox = starting.inbox();
     let peers = Peers::dial(&peers_config, &inbox);
     let mut replica_config = replica::Config::new(id, founders);
@@ -127,14 +127,14 @@ pub fn start(
     let upgrade_deadline = enrollment.is_first_start.then(|| Instant::now() + AGENT_UPGRADE_GRACE);
     tokio::spawn(control.clone().run(settings, tick, step_down, upgrade_deadline));
     let vault = Arc::clone(control.hub().vault());
-    let keeper = Keeper { own: identity.clone(), vault, metrics: keys::Metrics::new(registry) };
+    let keeper = KeySync { own: identity.clone(), vault, metrics: keys::Metrics::new(registry) };
     let all = control.clone();
     let members = move || all.local().members().iter().map(|(id, it)| (*id, it.link.clone())).collect();
-    tokio::spawn(shutdown.clone().run_until_cancelled_owned(keeper.keep(members)));
+    tokio::spawn(shutdown.clone().run_until_cancelled_owned(keeper.run(members)));
     tokio::spawn(accept(
         control.clone(),
-        Certifier::new(identity, control.clone(), enrollment, others),
-        Listener::new(peers_config, inbox, look(&control)),
+        CertIssuer::new(identity, control.clone(), enrollment, others),
+        Listener::new(peers_config, inbox, membership_source(&control)),
         (listener, api),
         shutdown,
     ));
@@ -143,7 +143,7 @@ pub fn start(
 
 /// Returns the initial servers with their addresses. Returns none if the configured list now lacks one, because a
 /// server missing from the state would be removed from Raft.
-fn those(founders: &[u64], members: &BTreeMap<u64, Member>) -> BTreeMap<u64, Member> {
+fn initial_members(founders: &[u64], members: &BTreeMap<u64, Member>) -> BTreeMap<u64, Member> {
     let missing: Vec<_> = founders.iter().filter(|it| !members.contains_key(it)).collect();
     if missing.is_empty() {
         return founders.iter().filter_map(|it| Some((*it, members.get(it)?.clone()))).collect();
@@ -153,7 +153,7 @@ fn those(founders: &[u64], members: &BTreeMap<u64, Member>) -> BTreeMap<u64, Mem
 }
 
 /// Returns the listener's source of membership information.
-fn look(control: &Control) -> peers::Look {
+fn membership_source(control: &Control) -> peers::MembershipSource {
     let seen = control.replica().watch();
     Arc::new(move || {
         let seen = seen.borrow();
@@ -176,12 +176,12 @@ async fn record_peer(control: &Control, id: u64, member: Member) {
 /// Accepts server and agent connections until `shutdown`, then stops the server.
 async fn accept(
     control: Control,
-    certifier: Certifier,
+    certifier: CertIssuer,
     peers: Listener,
-    (listener, api): (TcpListener, mpsc::Sender<FromMember>),
+    (listener, api): (TcpListener, mpsc::Sender<PeerConnection>),
     shutdown: CancellationToken,
 ) {
-    let mut look = tokio::time::interval(LOOK_EVERY);
+    let mut look = tokio::time::interval(REMOVAL_CHECK_INTERVAL);
     loop {
         let stream = tokio::select! {
             () = shutdown.cancelled() => break,
@@ -202,8 +202,8 @@ async fn accept(
         let (control, peers, certifier, api) = (control.clone(), peers.clone(), certifier.clone(), api.clone());
         tokio::spawn(async move {
             let accepted = peers.accept(stream).await;
-            let stay = peers.stay_of(&accepted);
-            let (ends, asks) = (CancellationToken::clone(&stay), matches!(accepted, Ok(Accepted::Http { .. })));
+            let stay = peers.removal_token(&accepted);
+            let (close, asks) = (CancellationToken::clone(&stay), matches!(accepted, Ok(Accepted::Http { .. })));
             let serve = async {
                 let hub = control.hub().clone();
                 match accepted {
@@ -211,17 +211,17 @@ async fn accept(
                         hub::serve(hub, stream, protocol, agent, passed_on).await;
                     }
                     Ok(Accepted::Stream { ticket, relay, agent, stream }) => {
-                        hub.take(ticket, relay, agent, stream).await;
+                        hub.accept_stream(ticket, relay, agent, stream).await;
                     }
                     Ok(Accepted::Http { member, mut stream }) => {
                         let Ok(address) = stream.peer_addr() else { return };
                         let (mut own, other) = tokio::io::duplex(HTTP_BYTES);
-                        if api.send(FromMember { member, address, stream: Box::new(other), ends }).await.is_ok() {
+                        if api.send(PeerConnection { member, address, stream: Box::new(other), close }).await.is_ok() {
                             let _ = tokio::io::copy_bidirectional(&mut stream, &mut own).await;
                         }
                     }
-                    Ok(Accepted::Certify { application, stream }) => certifier.answer(application, stream).await,
-                    Ok(Accepted::Peer(id, member)) | Err(Refusal::New { from: id, member }) => {
+                    Ok(Accepted::Certify { application, stream }) => certifier.handle(application, stream).await,
+                    Ok(Accepted::Peer(id, member)) | Err(ConnectionRejection::New { from: id, member }) => {
                         record_peer(&control, id, member).await;
                     }
                     Err(_) => {}
@@ -230,7 +230,7 @@ async fn accept(
             let mut serve = Box::pin(serve);
             if stay.run_until_cancelled(&mut serve).await.is_none() && asks {
                 // Let a forwarded API request finish.
-                let _ = tokio::time::timeout(ANSWERED_WITHIN, serve).await;
+                let _ = tokio::time::timeout(DRAIN_TIMEOUT, serve).await;
             }
         });
     }

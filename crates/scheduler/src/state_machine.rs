@@ -1,11 +1,11 @@
 //! Implements the replicated state machine for `cluster::State`.
 
-use crate::machine::{Machine, Outcome, Payload, Stamp, Unreadable};
-use cluster::state::level::LEVEL;
+use crate::machine::{Outcome, Payload, Stamp, StateMachine, Unreadable};
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::{
-    Applied, Command, Entry, Event, Instance, Moment, Node, PerfReport, Principal, Rejected, Release, Run, State,
+    Applied, ClusterTime, Command, Entry, Event, Instance, Node, PerfReport, Principal, Rejected, Release, Run, State,
 };
-use control::Happened;
+use control::EventBatch;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -16,14 +16,14 @@ const ADDRESS_BYTES_MAX: usize = 256;
 
 /// A command as stored in the log. Fields are encoded by name, so new ones can be added with a default.
 #[derive(Serialize)]
-struct Write<'a> {
+struct StoredCommandRef<'a> {
     principal: &'a Principal,
     command: &'a Command,
 }
 
 /// The owned form, for decoding.
 #[derive(Deserialize)]
-struct Read {
+struct StoredCommand {
     principal: Principal,
     command: Command,
 }
@@ -33,24 +33,24 @@ struct Read {
 /// # Panics
 /// Never, because every command can be encoded.
 pub fn payload(principal: &Principal, command: &Command) -> Payload {
-    let payload = Payload::new(|bytes| rmp_serde::encode::write_named(bytes, &Write { principal, command }))
+    let payload = Payload::new(|bytes| rmp_serde::encode::write_named(bytes, &StoredCommandRef { principal, command }))
         .expect("a command can be encoded");
     match principal {
         Principal::User { .. } | Principal::Member(_) => payload,
         // A deposed leader's plan or a superseded report must not be applied late.
-        Principal::Leader | Principal::Agent(_) => payload.bound(),
+        Principal::Leader | Principal::Agent(_) => payload.bound_to_term(),
     }
 }
 
-impl Machine for State {
+impl StateMachine for State {
     type Reply = Result<Applied, Rejected>;
-    type Event = Arc<Happened>;
+    type Event = Arc<EventBatch>;
     type View = Arc<State>;
 
     fn apply(&mut self, index: u64, stamp: Stamp, command: &[u8]) -> Result<Outcome<Self>, Unreadable> {
-        let Read { principal, command } = read(command)?;
+        let StoredCommand { principal, command } = read(command)?;
         if let Command::Raise { level } = command
-            && level > LEVEL
+            && level > FORMAT_VERSION
         {
             return Err(too_new(level));
         }
@@ -63,12 +63,12 @@ impl Machine for State {
             Ok(applied) => std::mem::take(&mut applied.events),
             Err(_) => Vec::new(),
         };
-        let event = (!events.is_empty()).then(|| Arc::new(Happened { index, time, principal, events }));
+        let event = (!events.is_empty()).then(|| Arc::new(EventBatch { index, time, principal, events }));
         Ok(Outcome { reply, event })
     }
 
     fn check(command: &[u8]) -> Result<(), Unreadable> {
-        let Read { principal, command } = read(command)?;
+        let StoredCommand { principal, command } = read(command)?;
         if let Principal::Member(id) = principal {
             return match command {
                 Command::Announce { member, .. } | Command::Compared { member, .. } if member == id => Ok(()),
@@ -82,10 +82,10 @@ impl Machine for State {
         let printable = address.len() <= ADDRESS_BYTES_MAX
             && !address.chars().any(char::is_control)
             && (name.is_empty() || Principal::is_name(&name));
-        if printable && command.is_a_users() { Ok(()) } else { Err(not_forwarded()) }
+        if printable && command.is_user_command() { Ok(()) } else { Err(not_forwarded()) }
     }
 
-    fn moment(&self) -> Moment {
+    fn moment(&self) -> ClusterTime {
         State::moment(self)
     }
 
@@ -93,7 +93,7 @@ impl Machine for State {
         State::members(self).iter().map(|(id, it)| (*id, it.link.clone())).collect()
     }
 
-    fn has_left(&self, member: u64) -> bool {
+    fn is_removed(&self, member: u64) -> bool {
         self.is_former_member(member)
     }
 
@@ -101,11 +101,11 @@ impl Machine for State {
         self.comparison().index
     }
 
-    fn has_strayed(&self, member: u64) -> bool {
-        State::has_strayed(self, member)
+    fn has_diverged(&self, member: u64) -> bool {
+        State::has_diverged(self, member)
     }
 
-    fn weight(event: &Arc<Happened>) -> usize {
+    fn weight(event: &Arc<EventBatch>) -> usize {
         event.events.iter().map(weight).sum::<usize>() + EVENT_BYTES
     }
 
@@ -121,7 +121,7 @@ impl Machine for State {
         // Skip the unknown-field check, which is slow on large snapshots. Such fields imply a higher format version,
         // which is checked below.
         let state: State = rmp_serde::from_slice(data).map_err(|it| unreadable(&it))?;
-        if state.level() > LEVEL { Err(too_new(state.level())) } else { Ok(state.indexed()) }
+        if state.level() > FORMAT_VERSION { Err(too_new(state.level())) } else { Ok(state.indexed()) }
     }
 }
 
@@ -141,7 +141,7 @@ fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Unreadable> {
 }
 
 fn too_new(level: u32) -> Unreadable {
-    Unreadable { reason: format!("it uses format version {level}, but this binary supports up to {LEVEL}") }
+    Unreadable { reason: format!("it uses format version {level}, but this binary supports up to {FORMAT_VERSION}") }
 }
 
 fn not_forwarded() -> Unreadable {
@@ -168,7 +168,7 @@ fn weight(event: &Event) -> usize {
         + match event {
             Event::AppPut { version, .. } if version.configured != version.version => 0,
             Event::AppPut { version, .. } => {
-                let mut bytes = Counted(0);
+                let mut bytes = ByteCounter(0);
                 rmp_serde::encode::write(&mut bytes, &version.spec).expect("a definition can be encoded");
                 bytes.0
             }
@@ -176,17 +176,17 @@ fn weight(event: &Event) -> usize {
             Event::DeploymentStepped { .. }
             | Event::DeploymentSettled { .. }
             | Event::DeploymentPaused { .. }
-            | Event::DeploymentContinued { .. }
+            | Event::DeploymentResumed { .. }
             | Event::DeploymentEnded { .. } => DEPLOYMENT_BYTES,
             Event::InstanceLaunched { instance }
             | Event::InstanceStopping { instance }
             | Event::InstanceChanged { instance }
             | Event::HealthChanged { instance, .. }
             | Event::InstanceReady { instance }
-            | Event::InstanceTold { instance }
+            | Event::InstanceReassigned { instance }
             | Event::InstanceRemoved { instance } => size_of::<Instance>() + texts(instance),
-            Event::InstanceEntered { instance, command } => size_of::<Instance>() + texts(instance) + command.len(),
-            Event::NodeChanged { node } | Event::NodeJudged { node } => {
+            Event::InstanceExec { instance, command } => size_of::<Instance>() + texts(instance) + command.len(),
+            Event::NodeChanged { node } | Event::NodeTrustChanged { node } => {
                 size_of::<Node>() + node.description.attributes.iter().map(|(k, v)| k.len() + v.len()).sum::<usize>()
             }
             Event::EnvironmentPut { environment }
@@ -214,9 +214,9 @@ fn weight(event: &Event) -> usize {
 }
 
 /// A writer that only counts bytes.
-struct Counted(usize);
+struct ByteCounter(usize);
 
-impl std::io::Write for Counted {
+impl std::io::Write for ByteCounter {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0 += bytes.len();
         Ok(bytes.len())

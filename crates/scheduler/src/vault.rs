@@ -3,8 +3,8 @@
 //! A value is encrypted when a user sets it, before it reaches the log. It is decrypted when an assignment that uses it
 //! is sent to a node. If its key is missing, the `keys` module requests it from the other servers.
 
-use cluster::{AppSpec, Clear, InstanceId, PathId, Sealed, State};
-use identity::{Error, Identity, Keyring, Unopened};
+use cluster::{AppSpec, Ciphertext, InstanceId, PathId, Plaintext, State};
+use identity::{DecryptError, Error, Identity, Keyring};
 use model::protocol::{Assignment, Secrets};
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -23,10 +23,10 @@ pub(crate) struct Vault {
 
 impl Vault {
     /// Loads the keys from a server's data directory. Generates a key if the directory predates secrets and has none.
-    pub(crate) fn of(member: &Identity) -> Self {
+    pub(crate) fn load(member: &Identity) -> Self {
         let data_dir = member.data_dir().map(ToOwned::to_owned);
         let vault = Self { data_dir, keys: RwLock::default(), missing: Notify::new() };
-        if let Err(error) = vault.learn(&[]) {
+        if let Err(error) = vault.merge_keys(&[]) {
             tracing::error!(%error, "cannot load the secret encryption keys: secrets cannot be set, and apps that use them cannot \
                      start");
         }
@@ -42,34 +42,36 @@ impl Vault {
     ///
     /// # Errors
     /// Returns a user-facing reason on failure.
-    pub(crate) fn seal(&self, path: &PathId, value: &Clear) -> Result<Sealed, String> {
+    pub(crate) fn encrypt(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String> {
         let keys = self.keys().ok_or("the file 'secret-keys' in its data directory cannot be used")?;
-        let sealed = keys.seal(path.as_str(), value.expose(), SystemTime::now());
-        sealed.map(Sealed::new).map_err(|it| it.to_string())
+        let sealed = keys.encrypt(path.as_str(), value.expose(), SystemTime::now());
+        sealed.map(Ciphertext::new).map_err(|it| it.to_string())
     }
 
     /// Decrypts the secrets of instances that have not started yet. Values that fail to decrypt are logged and omitted,
     /// and the agent reports them as missing.
-    pub(crate) fn open_for(&self, assignments: &[Assignment], state: &State) -> Vec<(InstanceId, Secrets)> {
+    pub(crate) fn decrypt_for(&self, assignments: &[Assignment], state: &State) -> Vec<(InstanceId, Secrets)> {
         let opened = assignments.iter().map(|order| {
-            let due = state.due(order).filter_map(|it| Some((it.name.to_owned(), self.open(it.path, it.sealed?)?)));
+            let due = state
+                .secrets_to_deliver(order)
+                .filter_map(|it| Some((it.name.to_owned(), self.decrypt(it.path, it.sealed?)?)));
             (order.instance, due.collect::<Secrets>())
         });
         opened.filter(|it| !it.1.is_empty()).collect()
     }
 
     /// Returns an app's registry credentials, if it has any.
-    pub(crate) fn login_for(&self, spec: &AppSpec, state: &State) -> Option<Clear> {
+    pub(crate) fn registry_credentials(&self, spec: &AppSpec, state: &State) -> Option<Plaintext> {
         let due = state.registry_login(spec)?;
-        self.open(due.path, due.sealed?)
+        self.decrypt(due.path, due.sealed?)
     }
 
-    fn open(&self, path: &PathId, sealed: &Sealed) -> Option<Clear> {
-        match self.keys()?.open(path.as_str(), sealed.as_bytes()) {
-            Ok(value) => Some(Clear::new(value)),
+    fn decrypt(&self, path: &PathId, sealed: &Ciphertext) -> Option<Plaintext> {
+        match self.keys()?.decrypt(path.as_str(), sealed.as_bytes()) {
+            Ok(value) => Some(Plaintext::new(value)),
             Err(error) => {
                 tracing::error!(secret = %path, %error, "cannot decrypt a secret");
-                if matches!(error, Unopened::OtherKey(_)) {
+                if matches!(error, DecryptError::OtherKey(_)) {
                     self.missing.notify_one();
                 }
                 None
@@ -79,16 +81,16 @@ impl Vault {
 
     /// Merges keys from other servers with those on disk, which `ekiden server rekey` may have changed. Blocks on disk
     /// I/O.
-    pub(crate) fn learn(&self, others: &[String]) -> Result<(), Error> {
+    pub(crate) fn merge_keys(&self, others: &[String]) -> Result<(), Error> {
         let before = self.keys();
         let kept = self.data_dir.as_deref().map(Keyring::load).transpose()?.flatten();
         let mut is_new = kept.is_none();
         let mut keys = match kept.or_else(|| before.as_deref().cloned()) {
             Some(keys) => keys,
-            None => Keyring::found(SystemTime::now())?,
+            None => Keyring::generate(SystemTime::now())?,
         };
         for other in others {
-            is_new |= keys.learn(&Keyring::from_text(other)?);
+            is_new |= keys.merge(&Keyring::from_text(other)?);
         }
         if let Some(data_dir) = self.data_dir.as_deref().filter(|_| is_new) {
             keys.store(data_dir)?;
@@ -106,18 +108,18 @@ impl Vault {
 mod tests {
     use super::*;
     use cluster::plan;
-    use cluster::{Agenda, Command, Entry, Expect, Moment, Principal, Resources, Timestamp, testing};
-    use identity::{Authority, Role, Subject};
+    use cluster::{ClusterTime, Command, Entry, Expect, Principal, Resources, Timestamp, WorkQueue, testing};
+    use identity::{Ca, Role, Subject};
 
     fn member(dir: &std::path::Path) -> Identity {
         let (subject, now) =
             (Subject { cluster: "test".to_owned(), role: Role::Member(1), since: 0 }, SystemTime::now());
-        let papers = Authority::found("test", now).unwrap().papers(&subject, now).unwrap();
-        Identity::keep(papers, dir).unwrap()
+        let credentials = Ca::generate("test", now).unwrap().issue_credentials(&subject, now).unwrap();
+        Identity::save(credentials, dir).unwrap()
     }
 
     /// Returns a cluster with a starting app that uses this secret as `db`.
-    fn cluster(path: &PathId, sealed: Sealed) -> State {
+    fn cluster(path: &PathId, sealed: Ciphertext) -> State {
         let mut state = testing::cluster_of(0);
         let mut app = testing::app("/pay/api", 0);
         app.run.secrets = [("db".to_owned(), path.clone())].into();
@@ -125,9 +127,9 @@ mod tests {
         let node = cluster::NodeDescription { capacity, ..testing::node(1) };
         let mut ask = |command: Command| {
             let (index, time) = (state.index() + 1, Timestamp(1_000 + state.index()));
-            let entry = Entry { index, time, moment: Moment(time.0), principal: Principal::Leader, command };
+            let entry = Entry { index, time, moment: ClusterTime(time.0), principal: Principal::Leader, command };
             state.apply(entry).unwrap();
-            plan(&state, &mut Agenda::everything(&state), Moment(time.0)).steps
+            plan(&state, &mut WorkQueue::everything(&state), ClusterTime(time.0)).steps
         };
         ask(Command::Register { node });
         ask(Command::SetSecret { path: path.clone(), sealed, restart: false, force: false });
@@ -139,19 +141,19 @@ mod tests {
     #[test]
     fn decrypts_for_starting_instances_after_learning_key() {
         let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
-        let [ours, theirs] = dirs.each_ref().map(|it| Vault::of(&member(it.path())));
+        let [ours, theirs] = dirs.each_ref().map(|it| Vault::load(&member(it.path())));
         let path = PathId::parse("/pay/db").unwrap();
-        let state = cluster(&path, ours.seal(&path, &Clear::new(*b"horse")).unwrap());
+        let state = cluster(&path, ours.encrypt(&path, &Plaintext::new(*b"horse")).unwrap());
         let orders: Vec<Assignment> = state.instances().map(|it| state.assignment(it)).collect();
         assert_eq!(orders.len(), 1);
-        let given = vec![(orders[0].instance, Secrets::from([("db".to_owned(), Clear::new(*b"horse"))]))];
-        assert_eq!(ours.open_for(&orders, &state), given);
-        assert_eq!(theirs.open_for(&orders, &state), []);
-        theirs.learn(&[ours.keys().unwrap().to_text()]).unwrap();
-        assert_eq!(theirs.open_for(&orders, &state), given);
-        let again = Vault::of(&member(dirs[1].path()));
-        assert_eq!(again.open_for(&orders, &state), given, "the key was persisted");
+        let given = vec![(orders[0].instance, Secrets::from([("db".to_owned(), Plaintext::new(*b"horse"))]))];
+        assert_eq!(ours.decrypt_for(&orders, &state), given);
+        assert_eq!(theirs.decrypt_for(&orders, &state), []);
+        theirs.merge_keys(&[ours.keys().unwrap().to_text()]).unwrap();
+        assert_eq!(theirs.decrypt_for(&orders, &state), given);
+        let again = Vault::load(&member(dirs[1].path()));
+        assert_eq!(again.decrypt_for(&orders, &state), given, "the key was persisted");
         let runs = vec![Assignment { started: true, ..orders[0].clone() }];
-        assert_eq!(ours.open_for(&runs, &state), [], "a started instance already has its secrets");
+        assert_eq!(ours.decrypt_for(&runs, &state), [], "a started instance already has its secrets");
     }
 }

@@ -4,16 +4,16 @@
 //! cluster, so give new fields a default instead. Run with `UPDATE_EXPECT=1` to create the file for a new variant.
 
 use cluster::{
-    Adopted, Adoption, AppId, AppSpec, Build, CheckPort, CheckResult, Closeness, ClusterId, Command, Commit,
-    Constraint, CordonTerms, DeploymentId, End, EndKind, EnvironmentTerms, Evidence, Expect, Footprint, GroupUpdate,
-    Health, HealthAnswer, HealthCheck, HealthKind, HostVolume, InstanceId, KillSelection, LockId, LockTerms, LogLine,
-    Member, Network, NodeDescription, NodeId, Once, Operator, Order, PathId, Policy, PortHolders, PortRange, PortSpec,
-    Protocol, Provenance, Readiness, Resources, Role, RunSpec, Scaling, Sealed, SecretVolume, Settings, Step,
-    StopReason, Stranger, Stream, Sum, Terms, Timestamp, TokenTerms, Unreachable, UpgradeStrategy, Volume, VolumeMode,
-    WantedHostPort,
+    Adoption, AppId, AppSpec, Build, ChangeProgress, CheckPort, CheckResult, Ciphertext, ClusterId, Command, Commit,
+    Constraint, CordonOptions, DeployCommand, DeploymentId, DeploymentOptions, Diagnostics, EnvironmentOptions, Expect,
+    Footprint, GroupUpdate, Hash128, Health, HealthCheck, HealthCheckFailure, HealthKind, HostPortSpec, HostVolume,
+    IdempotencyKey, InstanceId, KillSelection, LockId, LockOptions, LogLine, Member, Network, NodeDescription, NodeId,
+    Operator, OrphanToAdopt, PathId, Policy, PortHolders, PortRange, PortSpec, Protocol, Provenance, Readiness,
+    Resources, Role, RunSpec, Scaling, SecretVolume, Settings, Step, StopReason, Stream, Termination, TerminationKind,
+    Timestamp, TokenOptions, UnassignedContainer, Unreachable, UpgradeStrategy, Volume, VolumeMode,
 };
 use cluster::{Grants, ImportSource, PerfReport, Quota, Release, RunPolicy, VolumeChange};
-use model::protocol::{Observation, Seen};
+use model::protocol::{Observation, ObservedState};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -76,9 +76,9 @@ fn spec() -> AppSpec {
             })],
             network: Network::Bridge,
             ports: vec![
-                port(WantedHostPort::Any, Protocol::Tcp),
-                port(WantedHostPort::Fixed(8080), Protocol::Udp),
-                port(WantedHostPort::None, Protocol::Both),
+                port(HostPortSpec::Any, Protocol::Tcp),
+                port(HostPortSpec::Fixed(8080), Protocol::Udp),
+                port(HostPortSpec::None, Protocol::Both),
             ],
             require_ports: false,
             digests: BTreeMap::new(),
@@ -147,15 +147,19 @@ fn observations(judged_by: Timestamp) -> Vec<Observation> {
         last_failure_cause: Some("503".to_owned()),
     }];
     [
-        Seen::Staging { message: "pulling image web:1".to_owned() },
-        Seen::Running {
+        ObservedState::Staging { message: "pulling image web:1".to_owned() },
+        ObservedState::Running {
             ip: Some("172.17.0.2".to_owned()),
             health: Health::Healthy,
             checks,
             readiness: Readiness::default(),
         },
-        Seen::Ended(End { kind: EndKind::OutOfMemory, exit_code: Some(137), message: "out of memory".to_owned() }),
-        Seen::Removed,
+        ObservedState::Ended(Termination {
+            kind: TerminationKind::OutOfMemory,
+            exit_code: Some(137),
+            message: "out of memory".to_owned(),
+        }),
+        ObservedState::Removed,
     ]
     .into_iter()
     .zip(0..)
@@ -177,19 +181,19 @@ fn group() -> GroupUpdate {
     GroupUpdate { id: path(), apps: Some(vec![spec()]), groups: Some(vec![inner]), dependencies: None }
 }
 
-fn terms() -> LockTerms {
-    LockTerms { reason: "load test".to_owned(), link: "https://ci/8812".to_owned(), for_ms: Some(7_200_000) }
+fn terms() -> LockOptions {
+    LockOptions { reason: "load test".to_owned(), link: "https://ci/8812".to_owned(), for_ms: Some(7_200_000) }
 }
 
-fn stranger() -> Stranger {
+fn orphan() -> UnassignedContainer {
     let (app, node) = ("/pay/api".to_owned(), "n0".to_owned());
-    Stranger { instance: instance(1), app, node, agent: Some(5), running: true, footprint: None }
+    UnassignedContainer { instance: instance(1), app, node, agent: Some(5), running: true, footprint: None }
 }
 
 /// Returns an orphan report with a resource footprint.
 fn with_footprint() -> Command {
     let footprint = Some(Footprint { resources: spec().run.resources, ports: vec![(31_000, Protocol::Both)] });
-    Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![Stranger { footprint, ..stranger() }] }
+    Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![UnassignedContainer { footprint, ..orphan() }] }
 }
 
 fn steps() -> Vec<Step> {
@@ -204,7 +208,7 @@ fn steps() -> Vec<Step> {
         },
         Step::Stop { instance: instance(1), reason: StopReason::Replaced },
         Step::Settle { deployment: deployment(), app: app.clone() },
-        Step::Progress { deployment: deployment(), app, closeness: Closeness { serving: 1, left: 2 } },
+        Step::Progress { deployment: deployment(), app, closeness: ChangeProgress { serving: 1, left: 2 } },
         Step::Expire { deployment: deployment(), reason: "no room".to_owned() },
     ]
 }
@@ -214,7 +218,7 @@ fn on_trial() -> Command {
     let mut observations = observations(Timestamp(5));
     for it in &mut observations {
         it.trial = Some("answered 404".to_owned());
-        if let Seen::Running { checks, .. } = &mut it.seen {
+        if let ObservedState::Running { checks, .. } = &mut it.seen {
             for check in checks {
                 check.forgiven = true;
             }
@@ -224,8 +228,8 @@ fn on_trial() -> Command {
 }
 
 /// Returns a report of exited instances with failure diagnostics.
-fn with_evidence() -> Command {
-    let health = HealthAnswer {
+fn with_diagnostics() -> Command {
+    let health = HealthCheckFailure {
         at: Timestamp(1),
         status: Some(503),
         cause: "answered 503".to_owned(),
@@ -236,7 +240,7 @@ fn with_evidence() -> Command {
         stream,
         text: "no such table".to_owned(),
     });
-    let evidence = Evidence {
+    let evidence = Diagnostics {
         container: "web".to_owned(),
         exit_code: Some(137),
         out_of_memory: true,
@@ -247,7 +251,7 @@ fn with_evidence() -> Command {
         missing: "its log cannot be read".to_owned(),
     };
     let mut observations = observations(Timestamp(5));
-    observations.retain(|it| matches!(it.seen, Seen::Ended(_) | Seen::Removed));
+    observations.retain(|it| matches!(it.seen, ObservedState::Ended(_) | ObservedState::Removed));
     for it in &mut observations {
         it.evidence = Some(Arc::new(evidence.clone()));
     }
@@ -255,7 +259,7 @@ fn with_evidence() -> Command {
 }
 
 /// Returns a deploy request with every field set.
-fn order() -> Order {
+fn deploy_order() -> DeployCommand {
     let [sha, branch, subject, pr, repo] = ["4be1a0", "main", "Pay twice", "1423", "pay/api"].map(ToOwned::to_owned);
     let [url, build, actor] = ["https://ci.example/8812", "8812", "ada"].map(ToOwned::to_owned);
     let provenance = Provenance {
@@ -264,11 +268,11 @@ fn order() -> Order {
         ci: Build { url, build, actor },
         ..Provenance::default()
     };
-    Order {
+    DeployCommand {
         apps: vec![(spec(), Expect::Version(Timestamp(5)))],
         force: true,
-        once: Some(Once { key: Sum(1, 2), body: Sum(3, 4) }),
-        terms: Terms { deadline_ms: Some(600_000), rolls_back: Some(true), provenance },
+        once: Some(IdempotencyKey { key: Hash128(1, 2), body: Hash128(3, 4) }),
+        terms: DeploymentOptions { deadline_ms: Some(600_000), rolls_back: Some(true), provenance },
     }
 }
 
@@ -314,11 +318,11 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::RemoveGroup { group: path(), force: true },
         Command::RollBack { deployment: deployment() },
         Command::Cancel { deployment: deployment() },
-        Command::Deploy { order: Box::new(order()) },
+        Command::Deploy { order: Box::new(deploy_order()) },
         Command::PutEnvironment {
             path: path(),
-            terms: EnvironmentTerms { link: "https://pr/7".to_owned(), for_ms: Some(60_000), ..environment() },
-            order: Box::new(order()),
+            terms: EnvironmentOptions { link: "https://pr/7".to_owned(), for_ms: Some(60_000), ..environment() },
+            order: Box::new(deploy_order()),
         },
         Command::EndEnvironment { path: path() },
         Command::Pause { deployment: deployment() },
@@ -326,16 +330,16 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::Kill { instances: vec![instance(1)], scale: true, force: false, wipe: false },
         Command::ResetBackoff { app: app.clone() },
         Command::Lock { path: path(), terms: terms() },
-        Command::Pin { app, terms: LockTerms { for_ms: None, ..terms() } },
+        Command::Pin { app, terms: LockOptions { for_ms: None, ..terms() } },
         Command::Unlock { lock: LockId::derive(ClusterId(42), 11, 0), broken: Some("incident".to_owned()) },
         Command::Enter { instance: instance(1), command: "sh -c 'ls /'".to_owned() },
         Command::AddToken { terms: token() },
         Command::RevokeToken { name: "ci".to_owned() },
         Command::LogOut { everywhere: true },
-        Command::SetSecret { path: path(), sealed: Sealed::new(vec![1, 2, 3]), restart: true, force: false },
+        Command::SetSecret { path: path(), sealed: Ciphertext::new(vec![1, 2, 3]), restart: true, force: false },
         Command::RemoveSecret { path: path() },
         Command::Compare {},
-        Command::Compared { member: 1, index: 2, sum: Sum(3, 4) },
+        Command::Compared { member: 1, index: 2, sum: Hash128(3, 4) },
         Command::SetRunPolicy { path: path(), policy: Some(Box::new(run_policy())) },
         Command::AddRelease { project: path(), release: Box::new(release()) },
         Command::AddPerfReport { app: path(), report: Box::new(perf_report()) },
@@ -352,9 +356,9 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::RemoveNode { node: node_id.clone() },
         Command::Cordon {
             node: node_id.clone(),
-            terms: Some(CordonTerms { drains: true, reason: "kernel".to_owned(), for_ms: Some(3_600_000) }),
+            terms: Some(CordonOptions { drains: true, reason: "kernel".to_owned(), for_ms: Some(3_600_000) }),
         },
-        Command::FindStrangers { node: node_id.clone(), strangers: vec![stranger()] },
+        Command::FindStrangers { node: node_id.clone(), strangers: vec![orphan()] },
         Command::RemoveOrphans { instances: vec![instance(1)] },
         Command::Move { instances: vec![instance(1)] },
         adoption(),
@@ -373,7 +377,7 @@ fn commands() -> Vec<(&'static str, Command)> {
     let later = [
         ("report_judged", judged),
         ("report_trial", on_trial()),
-        ("report_evidence", with_evidence()),
+        ("report_evidence", with_diagnostics()),
         ("execute_follow", follow),
         ("execute_unlock", unlock),
         ("execute_decline", decline),
@@ -383,7 +387,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         ("put_apps_secrets", with_secrets()),
         ("put_apps_addresses", with_addresses()),
         ("find_strangers_footprint", with_footprint()),
-        ("put_environment_rest", rest()),
+        ("put_environment_rest", resumed_environment()),
         ("execute_expire_volume", Command::Execute { steps: vec![Step::ExpireVolume { volume: instance(1) }] }),
         ("execute_end_environment", Command::Execute { steps: vec![Step::EndEnvironment { path: path() }] }),
     ];
@@ -417,14 +421,14 @@ fn with_secrets() -> Command {
 }
 
 /// Returns environment options with only a base.
-fn environment() -> EnvironmentTerms {
-    EnvironmentTerms { base: Some(path()), ..EnvironmentTerms::default() }
+fn environment() -> EnvironmentOptions {
+    EnvironmentOptions { base: Some(path()), ..EnvironmentOptions::default() }
 }
 
 /// Returns a command that resumes an environment and sets it to suspend automatically.
-fn rest() -> Command {
-    let terms = EnvironmentTerms { sleep_after_ms: Some(60_000), asleep: Some(false), ..environment() };
-    Command::PutEnvironment { path: path(), terms, order: Box::new(order()) }
+fn resumed_environment() -> Command {
+    let terms = EnvironmentOptions { sleep_after_ms: Some(60_000), asleep: Some(false), ..environment() };
+    Command::PutEnvironment { path: path(), terms, order: Box::new(deploy_order()) }
 }
 
 /// Returns an app whose variables refer to a service.
@@ -438,7 +442,7 @@ fn with_addresses() -> Command {
 /// Returns a command that adopts orphaned containers.
 fn adoption() -> Command {
     let (spec, seen) = (spec(), observations(Timestamp(5)).remove(0));
-    let orphan = Adopted { node: NodeId::new("n1"), ports: vec![31_000], reservation: Some(instance(1)), seen };
+    let orphan = OrphanToAdopt { node: NodeId::new("n1"), ports: vec![31_000], reservation: Some(instance(1)), seen };
     let adoptions = vec![Adoption { version: Timestamp(5), spec, orphans: vec![orphan] }];
     Command::AdoptOrphans { app: AppId::parse("/pay/api").unwrap(), adoptions }
 }
@@ -447,10 +451,10 @@ fn member() -> Member {
     Member { link: "10.0.0.2:4800".to_owned(), http: "10.0.0.2:8080".to_owned(), disk: 7 }
 }
 
-fn token() -> TokenTerms {
-    TokenTerms {
+fn token() -> TokenOptions {
+    TokenOptions {
         name: "ci".to_owned(),
-        sum: Sum(1, 2),
+        sum: Hash128(1, 2),
         role: Role::Deployer,
         scope: PathId::parse("/pay").unwrap(),
         for_ms: Some(60_000),
@@ -551,9 +555,9 @@ fn unhex(text: &str) -> Vec<u8> {
 
 #[test]
 fn golden_commands_decode_unchanged() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
+    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
     for (name, command) in commands() {
-        let path = folder.join(format!("{name}.msgpack.hex"));
+        let path = directory.join(format!("{name}.msgpack.hex"));
         let written = rmp_serde::to_vec_named(&command).unwrap();
         if std::env::var_os("UPDATE_EXPECT").is_some() && !path.exists() {
             std::fs::write(&path, hex(&written)).unwrap();

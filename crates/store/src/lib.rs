@@ -2,7 +2,7 @@
 
 mod proxy;
 
-use model::Clear;
+use model::Plaintext;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::buffered::BufWriter;
 use object_store::local::LocalFileSystem;
@@ -51,7 +51,7 @@ pub struct Config {
     /// The S3 region.
     pub region: Option<String>,
     /// The access key ID and secret. Read from the environment if `None`.
-    pub key: Option<(String, Clear)>,
+    pub key: Option<(String, Plaintext)>,
 }
 
 /// Returns whether `store` names a bucket rather than a directory.
@@ -75,7 +75,7 @@ impl Args {
                 let secret = std::fs::read_to_string(&file);
                 let secret = secret
                     .map_err(|error| ("secret_access_key_file", format!("cannot read {}: {error}", file.display())))?;
-                Some((id, Clear::new(secret.trim().as_bytes())))
+                Some((id, Plaintext::new(secret.trim().as_bytes())))
             }
             _ => return Err(("access_key_id", "must be set together with secret_access_key_file".to_owned())),
         };

@@ -210,7 +210,7 @@ codes! {
 }
 
 /// The heading of a page's last section, whose first line is the hint.
-const TO_DO: &str = "\n## What to do\n\n";
+const FIX_HEADING: &str = "\n## What to do\n\n";
 
 impl Code {
     /// Parses a code in any of the forms `E0142`, `e142` or `142`.
@@ -230,7 +230,7 @@ impl Code {
 
     /// Returns the most common fix, in one sentence.
     pub fn hint(self) -> &'static str {
-        let to_do = self.page().split_once(TO_DO).map_or("", |(_, it)| it);
+        let to_do = self.page().split_once(FIX_HEADING).map_or("", |(_, it)| it);
         to_do.lines().next().unwrap_or_default()
     }
 }
@@ -242,8 +242,8 @@ mod tests {
 
     #[test]
     fn every_code_has_a_page_and_every_page_a_code() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/errors");
-        let pages = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
+        let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/errors");
+        let pages = std::fs::read_dir(directory).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
         let named: BTreeSet<String> = Code::ALL.iter().map(|it| format!("{}.md", it.name())).collect();
         assert_eq!(pages.collect::<BTreeSet<_>>(), named);
         assert_eq!(named.len(), Code::ALL.len(), "codes are unique");
@@ -255,7 +255,7 @@ mod tests {
         for code in Code::ALL {
             let (name, page) = (code.name(), code.page());
             assert!(page.starts_with(&format!("# {name}: {}\n\n", code.title())), "{name}");
-            let (meaning, to_do) = page.split_once(TO_DO).expect(name);
+            let (meaning, to_do) = page.split_once(FIX_HEADING).expect(name);
             assert!(meaning.lines().count() > 2 && to_do.ends_with(".\n"), "{name}");
             assert!(!code.title().ends_with('.') && code.hint().ends_with('.'), "{name}: {}", code.hint());
         }

@@ -1,17 +1,17 @@
 //! Validates definitions offline, with the same rules as a server, for tools that check or convert them.
 
-use crate::from_wire::{self, Problems, Warning};
+use crate::parse::{self, Problems, Warning};
 use crate::schemas;
-use crate::{to_wire, v2};
+use crate::{render, v2};
 use cluster::{AppSpec, AppVersion, Settings, Timestamp};
 use model::pattern::Patterns;
 use serde_json::{Map, Value};
 
-pub use crate::from_wire::{KNOWN as FIELDS, nearest};
+pub use crate::parse::{KNOWN as FIELDS, nearest};
 pub use cluster::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
 /// Read-only fields that `GET` returns alongside a definition.
-pub const BESIDE: &[&str] = &[
+pub const READ_ONLY_FIELDS: &[&str] = &[
     "deployments",
     "lastTaskFailure",
     "readinessCheckResults",
@@ -34,8 +34,8 @@ pub const BESIDE: &[&str] = &[
 /// # Errors
 /// Returns all validation errors.
 pub fn check(definition: &Map<String, Value>) -> Result<(v2::App, Vec<Warning>), Problems> {
-    let (spec, warnings) = from_wire::app(&from_wire::app_id(definition)?, definition, &settings(definition))?;
-    Ok((v2::App { version: String::new(), version_info: None, ..to_wire::app(&version(spec)) }, warnings))
+    let (spec, warnings) = parse::app(&parse::app_id(definition)?, definition, &settings(definition))?;
+    Ok((v2::App { version: String::new(), version_info: None, ..render::app(&version(spec)) }, warnings))
 }
 
 /// Like [`check`], for a pod.
@@ -43,8 +43,8 @@ pub fn check(definition: &Map<String, Value>) -> Result<(v2::App, Vec<Warning>),
 /// # Errors
 /// Returns all validation errors.
 pub fn check_pod(definition: &Map<String, Value>) -> Result<(v2::Pod, Vec<Warning>), Problems> {
-    let (spec, warnings) = from_wire::pod(&from_wire::app_id(definition)?, definition, &settings(definition))?;
-    Ok((v2::Pod { version: String::new(), ..to_wire::pod(&version(spec)) }, warnings))
+    let (spec, warnings) = parse::pod(&parse::app_id(definition)?, definition, &settings(definition))?;
+    Ok((v2::Pod { version: String::new(), ..render::pod(&version(spec)) }, warnings))
 }
 
 /// Returns settings that allow whatever `definition` needs.
@@ -90,7 +90,7 @@ mod tests {
             json!({ "id": "a", "cmd": "sleep 1", "role": "prod", "acceptedResourceRoles": ["prod"], "instnaces": 3 });
         let (read, warnings) = check(&map(&app)).unwrap();
         assert_eq!((&*read.id, read.instances, &*read.role), ("/a", 1, "prod"));
-        assert!(warnings.iter().any(|it| it.is_void && it.path == "/instnaces"), "{warnings:?}");
+        assert!(warnings.iter().any(|it| it.has_no_effect && it.path == "/instnaces"), "{warnings:?}");
         let again = map(&serde_json::to_value(&read).unwrap());
         assert_eq!(check(&again).unwrap(), (read, vec![]), "the output round-trips");
         let problems = check(&map(&json!({ "id": "/a", "cpus": "1" }))).unwrap_err();

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
 /// Metadata fields that are not compared.
-const BESIDE: [&str; 2] = ["version", "versionInfo"];
+const IGNORED_FIELDS: [&str; 2] = ["version", "versionInfo"];
 
 /// Returns the fields that differ: removed and changed ones first, then added ones.
 pub fn changes(before: &Map<String, Value>, after: &Map<String, Value>) -> Vec<FieldChange> {
@@ -23,7 +23,7 @@ pub fn changes(before: &Map<String, Value>, after: &Map<String, Value>) -> Vec<F
 
 fn leaves(definition: &Map<String, Value>) -> BTreeMap<String, Value> {
     let mut leaves = BTreeMap::new();
-    for (name, value) in definition.iter().filter(|(name, _)| !BESIDE.contains(&name.as_str())) {
+    for (name, value) in definition.iter().filter(|(name, _)| !IGNORED_FIELDS.contains(&name.as_str())) {
         collect(format!("/{name}"), value, &mut leaves);
     }
     leaves
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn told(before: &Value, after: &Value) -> Vec<(String, Option<Value>, Option<Value>)> {
+    fn diff_of(before: &Value, after: &Value) -> Vec<(String, Option<Value>, Option<Value>)> {
         let changes = changes(before.as_object().unwrap(), after.as_object().unwrap());
         changes.into_iter().map(|it| (it.path, it.before, it.after)).collect()
     }
@@ -66,7 +66,7 @@ mod tests {
             ("/healthChecks(0)/path".to_owned(), Some(json!("/ok")), None),
             ("/env/B".to_owned(), None, Some(json!("x"))),
         ];
-        assert_eq!(told(&before, &after), expect);
-        assert_eq!(told(&before, &before), []);
+        assert_eq!(diff_of(&before, &after), expect);
+        assert_eq!(diff_of(&before, &before), []);
     }
 }

@@ -1,7 +1,7 @@
 //! A strict JSON parser that rejects ambiguous input.
 
 use crate::limits::VALUES_MAX;
-use crate::words::clip;
+use crate::shell::clip;
 use crate::work;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
@@ -23,65 +23,65 @@ pub fn parse(text: &[u8]) -> Result<Value, serde_json::Error> {
 }
 
 /// Returns the paths of the first `max` strings or keys that contain NUL, which Docker and the kernel cannot pass on.
-pub(crate) fn nuls(fields: &Map<String, Value>, max: usize) -> Vec<String> {
-    let mut found = Nuls { path: String::new(), places: Vec::new(), max };
-    found.look_into(fields);
-    found.places
+pub(crate) fn find_nuls(fields: &Map<String, Value>, max: usize) -> Vec<String> {
+    let mut found = NulFinder { path: String::new(), found: Vec::new(), max };
+    found.visit_object(fields);
+    found.found
 }
 
 /// Reported paths are truncated to this length, because a key can be as long as the document.
-const PLACE_BYTES_MAX: usize = 256;
+const PATH_BYTES_MAX: usize = 256;
 
 /// A search for NUL characters.
-struct Nuls {
+struct NulFinder {
     path: String,
-    places: Vec<String>,
+    found: Vec<String>,
     max: usize,
 }
 
-impl Nuls {
-    fn look_at(&mut self, value: &Value) {
+impl NulFinder {
+    fn visit_value(&mut self, value: &Value) {
         let length = self.path.len();
-        work::did(1);
+        work::record(1);
         match value {
-            Value::String(text) if text.contains('\0') => self.note(),
+            Value::String(text) if text.contains('\0') => self.record(),
             Value::Array(items) => {
                 for (n, item) in items.iter().enumerate() {
-                    if self.places.len() >= self.max {
+                    if self.found.len() >= self.max {
                         return;
                     }
                     let _ = write!(self.path, "({n})");
-                    self.look_at(item);
+                    self.visit_value(item);
                     self.path.truncate(length);
                 }
             }
-            Value::Object(fields) => self.look_into(fields),
+            Value::Object(fields) => self.visit_object(fields),
             _ => {}
         }
     }
 
-    fn look_into(&mut self, fields: &Map<String, Value>) {
+    fn visit_object(&mut self, fields: &Map<String, Value>) {
         let length = self.path.len();
         for (name, field) in fields {
-            if self.places.len() >= self.max {
+            if self.found.len() >= self.max {
                 return;
             }
-            work::did(name.len());
+            work::record(name.len());
             self.path.push('/');
             if name.contains('\0') {
                 self.path.push_str(&name.replace('\0', "\\u0000"));
-                self.note();
+                self.record();
             } else {
                 self.path.push_str(name);
             }
-            self.look_at(field);
+            self.visit_value(field);
             self.path.truncate(length);
         }
     }
 
-    fn note(&mut self) {
-        work::did(1);
-        self.places.push(clip(&self.path, PLACE_BYTES_MAX));
+    fn record(&mut self) {
+        work::record(1);
+        self.found.push(clip(&self.path, PATH_BYTES_MAX));
     }
 }
 
@@ -100,7 +100,7 @@ impl<'de> DeserializeSeed<'de> for Strict<'_> {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        work::did(1);
+        work::record(1);
         *self.left =
             self.left.checked_sub(1).ok_or_else(|| D::Error::custom(format_args!("more than {VALUES_MAX} values")))?;
         deserializer.deserialize_any(self)
@@ -156,7 +156,7 @@ impl<'de> Visitor<'de> for Strict<'_> {
             if fields.contains_key(&name) {
                 return Err(A::Error::custom(format_args!("duplicate field `{}`", name.escape_debug())));
             }
-            work::did(name.len());
+            work::record(name.len());
             let value = map.next_value_seed(self.next())?;
             fields.insert(name, value);
         }
@@ -210,9 +210,9 @@ mod tests {
     #[test]
     fn reports_paths_of_nul_characters() {
         let value = parse(br#"{"a":["x","\u0000"],"b\u0000":{"c":"\u0000"}}"#).unwrap();
-        assert_eq!(nuls(value.as_object().unwrap(), 10), ["/a(1)", "/b\\u0000", "/b\\u0000/c"]);
-        assert_eq!(nuls(value.as_object().unwrap(), 2).len(), 2, "only the first `max` paths");
+        assert_eq!(find_nuls(value.as_object().unwrap(), 10), ["/a(1)", "/b\\u0000", "/b\\u0000/c"]);
+        assert_eq!(find_nuls(value.as_object().unwrap(), 2).len(), 2, "only the first `max` paths");
         let long = parse(format!(r#"{{"{}":["\u0000"]}}"#, "k".repeat(100_000)).as_bytes()).unwrap();
-        assert!(nuls(long.as_object().unwrap(), 10)[0].len() < 300, "paths are truncated");
+        assert!(find_nuls(long.as_object().unwrap(), 10)[0].len() < 300, "paths are truncated");
     }
 }

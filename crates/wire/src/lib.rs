@@ -3,15 +3,15 @@
 pub mod codes;
 pub mod definition;
 pub mod diff;
-pub mod from_wire;
 pub mod json;
 pub mod limits;
+pub mod parse;
+pub mod render;
 pub mod schemas;
+pub mod shell;
 pub mod time;
-pub mod to_wire;
 pub mod v2;
 pub mod v3;
-pub mod words;
 pub mod work;
 
 pub mod user;

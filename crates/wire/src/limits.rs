@@ -65,7 +65,7 @@ pub fn definition_bytes(spec: &cluster::AppSpec) -> usize {
     let mut counter = Counter(0);
     // Neither the writer nor the serializer can fail.
     let _ = rmp_serde::encode::write_named(&mut counter, spec);
-    crate::work::did(counter.0);
+    crate::work::record(counter.0);
     counter.0
 }
 

@@ -55,7 +55,7 @@ impl Schemas {
     /// Creates an empty set of schemas.
     pub fn new() -> Self {
         let settings = SchemaSettings::openapi3().for_serialize().with(|it| it.meta_schema = None);
-        Self { generator: settings.with_transform(RecursiveTransform(tidy)).into_generator(), written: Map::new() }
+        Self { generator: settings.with_transform(RecursiveTransform(normalize)).into_generator(), written: Map::new() }
     }
 
     /// Adds a schema to the document if needed, and returns it or a reference to it.
@@ -91,7 +91,7 @@ impl Schemas {
     }
 
     fn write(&mut self, name: &str, make: impl FnOnce() -> Value) -> Value {
-        self.written.entry(name).or_insert_with(|| limits_in_words(make()));
+        self.written.entry(name).or_insert_with(|| move_limits_to_descriptions(make()));
         json!({ "$ref": format!("#/components/schemas/{name}") })
     }
 
@@ -104,7 +104,7 @@ impl Schemas {
 }
 
 /// Corrects generated schemas: absent fields are omitted, not `null`, and lists of the unit type are always empty.
-fn tidy(schema: &mut schemars::Schema) {
+fn normalize(schema: &mut schemars::Schema) {
     schema.remove("nullable");
     for bound in ["minimum", "maximum", "default"] {
         if let Some(Value::Number(number)) = schema.get_mut(bound)
@@ -160,7 +160,8 @@ fn definition(needs_id: bool) -> Value {
 
 /// Returns a type's schema with all fields optional.
 fn without_required<T: JsonSchema>(settings: SchemaSettings) -> Value {
-    let mut schema = settings.with_transform(RecursiveTransform(tidy)).into_generator().into_root_schema_for::<T>();
+    let mut schema =
+        settings.with_transform(RecursiveTransform(normalize)).into_generator().into_root_schema_for::<T>();
     RecursiveTransform(|it: &mut schemars::Schema| drop(it.remove("required"))).transform(&mut schema);
     schema.to_value()
 }
@@ -257,18 +258,18 @@ fn add_limits(schema: &mut Value) {
 }
 
 /// Moves limits into descriptions. Otherwise, schema-based fuzzers would mostly generate lists with thousands of items.
-fn limits_in_words(mut schema: Value) -> Value {
+fn move_limits_to_descriptions(mut schema: Value) -> Value {
     let words = [("maxItems", "items"), ("maxProperties", "entries"), ("maxLength", "bytes")];
     if let Some(fields) = schema.as_object_mut() {
         for (keyword, what) in words {
             let Some(max) = fields.get(keyword).and_then(Value::as_u64).filter(|it| *it > 0) else { continue };
             fields.remove(keyword);
-            let said =
+            let output =
                 fields.get("description").and_then(Value::as_str).map_or_else(String::new, |it| format!("{it} "));
-            fields.insert("description".to_owned(), format!("{said}At most {max} {what}.").into());
+            fields.insert("description".to_owned(), format!("{output}At most {max} {what}.").into());
         }
         for part in fields.values_mut() {
-            *part = limits_in_words(part.take());
+            *part = move_limits_to_descriptions(part.take());
         }
     }
     schema

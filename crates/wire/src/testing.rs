@@ -6,12 +6,12 @@ use proptest::test_runner::TestRunner;
 use serde_json::{Map, Value, json};
 
 /// Number of generated definitions.
-const MADE: usize = 500;
+const GENERATED: usize = 500;
 
 /// Returns the samples and a deterministic set of generated definitions.
 pub fn definitions() -> Vec<Value> {
     let mut runner = TestRunner::deterministic();
-    let made = (0..MADE).map(|n| {
+    let made = (0..GENERATED).map(|n| {
         let mut app = any_app().new_tree(&mut runner).expect("the strategy has no filters").current();
         app["id"] = json!(format!("/made/app-{n}"));
         app

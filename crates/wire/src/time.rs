@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Formats a Unix time in seconds.
-pub fn of_seconds(seconds: u64) -> String {
+pub fn format_seconds(seconds: u64) -> String {
     print(Timestamp(seconds.saturating_mul(1000)))
 }
 

@@ -2,7 +2,7 @@
 //!
 //! There is one struct per RAML type of Marathon 1.11, in the format used since 1.5 (`networks`,
 //! `container.portMappings`, `portDefinitions`). Fields that Ekiden never returns are omitted. Requests are parsed by
-//! [`crate::from_wire`], which also accepts the legacy format and reports errors per field. Absent fields are omitted,
+//! [`crate::parse`], which also accepts the legacy format and reports errors per field. Absent fields are omitted,
 //! never `null`.
 
 mod app;
@@ -19,7 +19,7 @@ mod readiness;
 mod task;
 
 pub use app::{
-    App, AppBeside, AppInfo, AppList, AppSingle, AppStar, Artifact, Container, DeploymentRef, DockerContainer,
+    App, AppEmbeds, AppInfo, AppList, AppSingle, AppStar, Artifact, Container, DeploymentRef, DockerContainer,
     DockerParameter, EnvValue, ExternalVolume, Network, PersistentVolume, PortDefinition, PortMapping, PullConfig,
     Residency, SecretSource, UnreachableStrategy, UpgradeStrategy, VersionInfo, VersionList, Volume,
 };
@@ -31,8 +31,8 @@ pub use event::{Event, EventBody};
 pub use group::{DeploymentSteps, GroupInfo};
 pub use health::{Command, Health, HealthCheck};
 pub use info::{
-    CallbackUrls, Counted, Distribution, HttpConfig, Info, LeaderInfo, LoggerChange, MarathonConfig, Measured, Message,
-    Metrics, PluginList, ZooKeeperConfig,
+    CallbackUrls, CounterValue, GaugeValue, HistogramValue, HttpConfig, Info, LeaderInfo, LoggerChange, MarathonConfig,
+    Message, Metrics, PluginList, ZooKeeperConfig,
 };
 pub use number::Number;
 pub use pod::{

@@ -9,18 +9,18 @@ thread_local! {
 
 /// Records units of work.
 #[cfg(any(test, feature = "testing"))]
-pub(crate) fn did(units: usize) {
+pub(crate) fn record(units: usize) {
     DONE.set(DONE.get() + units as u64);
 }
 
 /// Does nothing outside tests.
 #[cfg(not(any(test, feature = "testing")))]
 #[inline]
-pub(crate) const fn did(_units: usize) {}
+pub(crate) const fn record(_units: usize) {}
 
 /// Returns the work that this thread did while `f` ran.
 #[cfg(any(test, feature = "testing"))]
-pub fn of(f: impl FnOnce()) -> u64 {
+pub fn measure(f: impl FnOnce()) -> u64 {
     let before = DONE.get();
     f();
     DONE.get() - before

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 use tests::check::Violation;
 use tests::mutants::{Mutant, SEEDS_PER_MUTANT};
-use tests::sim::world::{Figures, Verdict, play};
+use tests::sim::world::{RunResult, RunStats, simulate};
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -33,10 +33,10 @@ fn main() -> ExitCode {
     }
     let quiet = args.iter().any(|it| it == "--quiet");
     if let Some(seed) = value("--seed").and_then(|it| it.parse().ok()) {
-        return one(seed, mutant, quiet);
+        return run_seed(seed, mutant, quiet);
     }
     match value("--seeds").and_then(|it| it.split_once("..")).map(|(a, b)| (a.parse(), b.parse())) {
-        Some((Ok(first), Ok(end))) if first < end => many(first, end, mutant),
+        Some((Ok(first), Ok(end))) if first < end => run_seeds(first, end, mutant),
         _ => usage(),
     }
 }
@@ -46,15 +46,15 @@ fn usage() -> ExitCode {
     ExitCode::from(2)
 }
 
-fn one(seed: u64, mutant: Option<Mutant>, quiet: bool) -> ExitCode {
-    let verdict = play(seed, mutant, !quiet);
+fn run_seed(seed: u64, mutant: Option<Mutant>, quiet: bool) -> ExitCode {
+    let verdict = simulate(seed, mutant, !quiet);
     let mut out = std::io::stdout().lock();
     for line in &verdict.trace {
         // Ignore a closed pipe.
         let _ = writeln!(out, "{line}");
     }
-    let _ = writeln!(out, "{:?}, trace {:016x}", verdict.figures, verdict.hash);
-    end(&verdict)
+    let _ = writeln!(out, "{:?}, trace {:016x}", verdict.stats, verdict.hash);
+    report_verdict(&verdict)
 }
 
 /// Finds a detecting seed for each injected bug and prints it in the format of `tests/src/mutants.rs`.
@@ -64,11 +64,11 @@ fn all_mutants() -> ExitCode {
         while let Some((mutant, promises, _)) = Mutant::ALL.get(next.fetch_add(1, Ordering::Relaxed) as usize) {
             let mut others = Vec::new();
             let seed = (1..=SEEDS_PER_MUTANT).find(|seed| {
-                let Some(Violation { promise, how }) = play(*seed, Some(*mutant), false).violation else {
+                let Some(Violation { invariant, detail }) = simulate(*seed, Some(*mutant), false).violation else {
                     return false;
                 };
-                let is_meant = promises.contains(&promise);
-                others.extend((!is_meant).then(|| format!(" {seed} {promise}: {how}")));
+                let is_meant = promises.contains(&invariant);
+                others.extend((!is_meant).then(|| format!(" {seed} {invariant}: {detail}")));
                 is_meant
             });
             println!("(Self::{mutant:?}, &{promises:?}, {}),{}", seed.unwrap_or_default(), others.concat());
@@ -82,7 +82,7 @@ fn n_threads() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-fn many(first: u64, end_: u64, mutant: Option<Mutant>) -> ExitCode {
+fn run_seeds(first: u64, end_: u64, mutant: Option<Mutant>) -> ExitCode {
     let start = Instant::now();
     let next = AtomicU64::new(first);
     let work = || {
@@ -92,9 +92,9 @@ fn many(first: u64, end_: u64, mutant: Option<Mutant>) -> ExitCode {
             if seed >= end_ {
                 return verdicts;
             }
-            let verdict = play(seed, mutant, false);
+            let verdict = simulate(seed, mutant, false);
             if verdict.violation.is_some() {
-                end(&verdict);
+                report_verdict(&verdict);
             }
             if (seed - first) % 50 == 49 {
                 eprintln!("{} runs in {:.0} s", seed - first + 1, start.elapsed().as_secs_f64());
@@ -102,17 +102,17 @@ fn many(first: u64, end_: u64, mutant: Option<Mutant>) -> ExitCode {
             verdicts.push(verdict);
         }
     };
-    let verdicts: Vec<Verdict> = std::thread::scope(|scope| {
+    let verdicts: Vec<RunResult> = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..n_threads()).map(|_| scope.spawn(work)).collect();
         threads.into_iter().flat_map(|it| it.join().expect("simulation thread does not panic")).collect()
     });
     let broken = verdicts.iter().filter(|it| it.violation.is_some()).count();
-    let all: Figures = verdicts.iter().map(|it| it.figures).sum();
+    let all: RunStats = verdicts.iter().map(|it| it.stats).sum();
     println!("{} runs, {broken} violated an invariant; {all}; {:.0} s", verdicts.len(), start.elapsed().as_secs_f64());
     if broken == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn end(verdict: &Verdict) -> ExitCode {
+fn report_verdict(verdict: &RunResult) -> ExitCode {
     match &verdict.violation {
         None => ExitCode::SUCCESS,
         Some(violation) => {

@@ -1,6 +1,6 @@
 //! Checks that all servers apply the same entries and have the same state at the same index.
 
-use super::{Check, Fact};
+use super::{Check, SimEvent};
 use cluster::{Entry, State};
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ pub(super) struct Agreement {
 }
 
 /// How many entries are retained. A server that lags further is checked again once it catches up.
-const KEPT: usize = 5_000;
+const HISTORY_LEN: usize = 5_000;
 
 /// After this many entries, states are only compared periodically. Divergence persists, and comparing every state would
 /// take a third of a long run's time.
-const EACH: u64 = 1_000;
-const NOW_AND_THEN: u64 = 8;
+const COMPARE_ALL_UNTIL: u64 = 1_000;
+const COMPARE_INTERVAL: u64 = 8;
 
 impl Agreement {
     fn compare(&mut self, member: u64, state: &State) -> Result<(), String> {
@@ -31,7 +31,7 @@ impl Agreement {
                 true
             }
         };
-        if self.states.len() > KEPT {
+        if self.states.len() > HISTORY_LEN {
             self.states.pop_first();
         }
         if known {
@@ -47,9 +47,9 @@ impl Check for Agreement {
         "agreement"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::Applied { member, taken, .. } => {
+            SimEvent::Applied { member, taken, .. } => {
                 let (index, entry) = (taken.entry.index, &taken.entry);
                 let known = self.entries.entry(index).or_insert_with(|| entry.clone());
                 if known != entry {
@@ -57,15 +57,17 @@ impl Check for Agreement {
                         "server {member} applied {entry:?} at index {index}, but another server applied {known:?}"
                     ));
                 }
-                if self.entries.len() > KEPT {
+                if self.entries.len() > HISTORY_LEN {
                     self.entries.pop_first();
                 }
-                if index > EACH && !index.is_multiple_of(NOW_AND_THEN) {
+                if index > COMPARE_ALL_UNTIL && !index.is_multiple_of(COMPARE_INTERVAL) {
                     return Ok(());
                 }
                 self.compare(*member, &taken.after)
             }
-            Fact::Replaced { member, state } | Fact::Started { member, state, .. } if state.index() > 0 => {
+            SimEvent::SnapshotInstalled { member, state } | SimEvent::Started { member, state, .. }
+                if state.index() > 0 =>
+            {
                 self.compare(*member, state)
             }
             _ => Ok(()),

@@ -1,22 +1,22 @@
 //! Checks that no node is overcommitted and no host port is assigned twice for the same transport. This must hold on
 //! the nodes and in the cluster state, where an instance counts until its container is confirmed removed.
 
-use super::{Check, Did, Fact};
-use crate::sim::docker::{Engine, Trouble};
-use cluster::{Command, InstanceId, Protocol, Resources, State, WantedHostPort};
+use super::{Check, DockerAction, SimEvent};
+use crate::sim::docker::{SimDocker, SimDockerError};
+use cluster::{Command, HostPortSpec, InstanceId, Protocol, Resources, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The holder of each host port and transport.
-type Held = BTreeMap<(u16, &'static str), InstanceId>;
+type PortHolders = BTreeMap<(u16, &'static str), InstanceId>;
 
-const NONE: WantedHostPort = WantedHostPort::None;
+const NONE: HostPortSpec = HostPortSpec::None;
 
 #[derive(Default)]
 pub(super) struct Capacity {
     /// The transports of each instance's host ports, kept because an app may be removed before its instances.
     transports: BTreeMap<InstanceId, Vec<Protocol>>,
     /// Instances on nodes that an operator removed. They no longer count.
-    forgotten: BTreeSet<InstanceId>,
+    on_removed_nodes: BTreeSet<InstanceId>,
 }
 
 impl Check for Capacity {
@@ -24,22 +24,22 @@ impl Check for Capacity {
         "capacity"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::Applied { first: true, taken, .. } => {
+            SimEvent::Applied { first: true, taken, .. } => {
                 if let (Command::RemoveNode { node }, Ok(_)) = (&taken.entry.command, &taken.result) {
                     let there = taken.before.instances().filter(|it| it.node == *node);
-                    self.forgotten.extend(there.map(|it| it.id));
+                    self.on_removed_nodes.extend(there.map(|it| it.id));
                 }
-                self.books(&taken.after)
+                self.check_state(&taken.after)
             }
-            Fact::Docker { node, did, engine } => {
-                if let Did::Refused(name, _, Trouble::PortTaken(port)) = did
-                    && !self.is_held_by_forgotten(engine, *port)
+            SimEvent::Docker { node, did, engine } => {
+                if let DockerAction::StartFailed(name, _, SimDockerError::PortTaken(port)) = did
+                    && !self.is_held_by_removed_instance(engine, *port)
                 {
                     return Err(format!("{node}: {name} got host port {port}, which another container has"));
                 }
-                self.machine(engine).map_err(|how| format!("{node}: {how} after {did:?}"))
+                self.check_node(engine).map_err(|how| format!("{node}: {how} after {did:?}"))
             }
             _ => Ok(()),
         }
@@ -47,7 +47,7 @@ impl Check for Capacity {
 }
 
 impl Capacity {
-    fn books(&mut self, state: &State) -> Result<(), String> {
+    fn check_state(&mut self, state: &State) -> Result<(), String> {
         let mut chosen: BTreeMap<u16, &cluster::AppId> = BTreeMap::new();
         for app in state.apps().filter(|it| !it.removing) {
             for port in app.current.spec.run.ports.iter().map(|it| it.service_port).filter(|it| *it > 0) {
@@ -57,7 +57,7 @@ impl Capacity {
             }
         }
         self.transports.retain(|it, _| state.instance(*it).is_some());
-        let mut sums: BTreeMap<&cluster::NodeId, (Resources, Held)> = BTreeMap::new();
+        let mut sums: BTreeMap<&cluster::NodeId, (Resources, PortHolders)> = BTreeMap::new();
         for instance in state.instances() {
             let (sum, ports) = sums.entry(&instance.node).or_default();
             *sum = add(*sum, instance.resources);
@@ -90,15 +90,15 @@ impl Capacity {
     }
 
     /// When a removed node rejoins, its containers are unknown until its agent reports them.
-    fn is_held_by_forgotten(&self, engine: &Engine, port: u16) -> bool {
+    fn is_held_by_removed_instance(&self, engine: &SimDocker, port: u16) -> bool {
         let mut held = engine.containers.values().filter(|it| it.ports.iter().any(|it| it.0 == port));
-        held.any(|it| self.forgotten.contains(&it.instance))
+        held.any(|it| self.on_removed_nodes.contains(&it.instance))
     }
 
-    fn machine(&self, engine: &Engine) -> Result<(), String> {
+    fn check_node(&self, engine: &SimDocker) -> Result<(), String> {
         let mut sum = Resources::default();
         let mut ports = BTreeMap::new();
-        for (name, container) in engine.containers.iter().filter(|it| !self.forgotten.contains(&it.1.instance)) {
+        for (name, container) in engine.containers.iter().filter(|it| !self.on_removed_nodes.contains(&it.1.instance)) {
             sum = add(sum, container.resources);
             for (port, protocol) in &container.ports {
                 for transport in transports(*protocol) {

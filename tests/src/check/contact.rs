@@ -1,6 +1,6 @@
 //! Checks that only unreachable nodes are marked lost, and that every message fits in a frame.
 
-use super::{Check, Fact};
+use super::{Check, SimEvent};
 
 #[derive(Default)]
 pub(super) struct Contact;
@@ -10,17 +10,17 @@ impl Check for Contact {
         "contact"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::GivenUp { node, reachable_ms, allowed_ms } if reachable_ms > allowed_ms => Err(format!(
+            SimEvent::MarkedLost { node, reachable_ms, allowed_ms } if reachable_ms > allowed_ms => Err(format!(
                 "{node} was marked lost although its agent could reach the leader for {reachable_ms} ms; \
                  {allowed_ms} ms is enough to send a heartbeat"
             )),
-            Fact::Judged { node, listened_ms, least_ms } if listened_ms < least_ms => Err(format!(
+            SimEvent::LossDetected { node, listened_ms, least_ms } if listened_ms < least_ms => Err(format!(
                 "{node} is being marked lost by a leader that has waited only {listened_ms} ms; the minimum is \
                  {least_ms} ms"
             )),
-            Fact::Framed { bytes, bytes_max, what } if bytes > bytes_max => {
+            SimEvent::FrameSent { bytes, bytes_max, what } if bytes > bytes_max => {
                 Err(format!("frame of {bytes} bytes exceeds the receiver's limit of {bytes_max}: {what}"))
             }
             _ => Ok(()),

@@ -1,7 +1,7 @@
 //! Checks that an acknowledged change survives any crash and is applied once, and that a change reported as not applied
 //! never is.
 
-use super::{Check, Fact, Told};
+use super::{Check, ClientOutcome, SimEvent};
 use cluster::{AppId, Applied, Command, Event, Expect, Outcome, Principal, State, Version};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ pub(super) struct Durability {
     /// The log index of each request.
     applied: BTreeMap<String, u64>,
     /// Acknowledged requests, by log index.
-    promised: BTreeMap<u64, String>,
+    acknowledged: BTreeMap<u64, String>,
     denied: BTreeSet<String>,
     /// The index of each app's last accepted change and the resulting version, or `None` if it removed the app.
     wanted: BTreeMap<AppId, (u64, Option<Version>)>,
@@ -19,7 +19,7 @@ pub(super) struct Durability {
 
 impl Durability {
     /// Checks that the state contains every accepted change.
-    fn holds(&self, member: u64, state: &State) -> Result<(), String> {
+    fn check_state(&self, member: u64, state: &State) -> Result<(), String> {
         for (app, (index, version)) in &self.wanted {
             if *index > state.index() {
                 continue;
@@ -42,15 +42,15 @@ impl Check for Durability {
         "durability"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::Applied { first: true, taken, .. } => {
+            SimEvent::Applied { first: true, taken, .. } => {
                 let index = taken.entry.index;
                 let name = match &taken.entry.principal {
                     Principal::User { address, .. } => Some(address),
                     _ => None,
                 };
-                if let Some(promise) = self.promised.get(&index)
+                if let Some(promise) = self.acknowledged.get(&index)
                     && name != Some(promise)
                 {
                     return Err(format!(
@@ -95,32 +95,36 @@ impl Check for Durability {
                     self.wanted.insert(app.clone(), (index, version));
                 }
                 match (&taken.entry.command, &taken.result) {
-                    (Command::PutApps { apps, .. }, Ok(_)) => whole(apps, &taken.after)?,
-                    (Command::Deploy { order }, Ok(applied)) if !applied.repeated => whole(&order.apps, &taken.after)?,
+                    (Command::PutApps { apps, .. }, Ok(_)) => check_stored(apps, &taken.after)?,
+                    (Command::Deploy { order }, Ok(applied)) if !applied.repeated => {
+                        check_stored(&order.apps, &taken.after)?
+                    }
                     _ => {}
                 }
-                self.holds(0, &taken.after)
+                self.check_state(0, &taken.after)
             }
-            Fact::Started { member, state, .. } | Fact::Replaced { member, state } => self.holds(*member, state),
-            Fact::Answered { name, answer: Told::Done(index, _) } => {
+            SimEvent::Started { member, state, .. } | SimEvent::SnapshotInstalled { member, state } => {
+                self.check_state(*member, state)
+            }
+            SimEvent::Responded { name, answer: ClientOutcome::Done(index, _) } => {
                 match self.applied.get(*name) {
                     Some(at) if at == index => {}
                     at => return Err(format!("{name} was acknowledged at {index}, applied at {at:?}")),
                 }
-                self.promised.insert(*index, (*name).to_owned());
+                self.acknowledged.insert(*index, (*name).to_owned());
                 Ok(())
             }
-            Fact::Answered { name, answer: Told::NotDone } => {
+            SimEvent::Responded { name, answer: ClientOutcome::NotDone } => {
                 if let Some(index) = self.applied.get(*name) {
                     return Err(format!("{name} was applied at {index}, but reported to its client as not applied"));
                 }
                 self.denied.insert((*name).to_owned());
                 Ok(())
             }
-            Fact::Calm { states, .. } => {
-                let newest = self.promised.last_key_value().map_or(0, |it| *it.0);
+            SimEvent::Quiescent { states, .. } => {
+                let newest = self.acknowledged.last_key_value().map_or(0, |it| *it.0);
                 for (member, state) in *states {
-                    self.holds(*member, state)?;
+                    self.check_state(*member, state)?;
                     if state.index() < newest {
                         return Err(format!(
                             "server {member} is at index {}, behind the acknowledged index {newest}",
@@ -136,7 +140,7 @@ impl Check for Durability {
 }
 
 /// Checks that every accepted app was stored as submitted.
-fn whole(apps: &[(cluster::AppSpec, Expect)], after: &State) -> Result<(), String> {
+fn check_stored(apps: &[(cluster::AppSpec, Expect)], after: &State) -> Result<(), String> {
     for (spec, _) in apps {
         let there = after.live_app(&spec.id).map(|it| &it.current.spec);
         let same = there.is_some_and(|it| {

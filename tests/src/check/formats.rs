@@ -1,6 +1,6 @@
 //! Checks that in a mixed-version cluster no server receives an entry or snapshot that its binary cannot read.
 
-use super::{Check, Fact};
+use super::{Check, SimEvent};
 use cluster::State;
 use std::collections::BTreeMap;
 
@@ -15,15 +15,15 @@ impl Check for Formats {
         "formats"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::Started { member, level, state } => {
+            SimEvent::Started { member, level, state } => {
                 self.reads.insert(*member, *level);
-                self.is_read(*member, state.level(), state)
+                self.check_readable(*member, state.level(), state)
             }
-            Fact::Replaced { member, state } => self.is_read(*member, state.level(), state),
-            Fact::Applied { member, taken, .. } => {
-                self.is_read(*member, taken.entry.command.level().max(taken.after.level()), &taken.after)
+            SimEvent::SnapshotInstalled { member, state } => self.check_readable(*member, state.level(), state),
+            SimEvent::Applied { member, taken, .. } => {
+                self.check_readable(*member, taken.entry.command.level().max(taken.after.level()), &taken.after)
             }
             _ => Ok(()),
         }
@@ -31,7 +31,7 @@ impl Check for Formats {
 }
 
 impl Formats {
-    fn is_read(&self, member: u64, level: u32, state: &State) -> Result<(), String> {
+    fn check_readable(&self, member: u64, level: u32, state: &State) -> Result<(), String> {
         let reads = self.reads[&member];
         // Removed servers do not hold back the format version.
         if level <= reads || state.is_former_member(member) {

@@ -1,6 +1,6 @@
 //! Checks that a read reflects every write that was acknowledged before it started.
 
-use super::{Check, Fact};
+use super::{Check, SimEvent};
 
 /// Stateless: the simulation tracks acknowledgements.
 #[derive(Default)]
@@ -11,9 +11,9 @@ impl Check for Freshness {
         "freshness"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::Read { member, known, seen, .. } if seen < known => {
+            SimEvent::Read { member, known, seen, .. } if seen < known => {
                 Err(format!("server {member} served a read at index {seen}, but {known} was already acknowledged"))
             }
             _ => Ok(()),

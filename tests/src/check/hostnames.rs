@@ -1,6 +1,6 @@
 //! Hostnames: Docker's DNS never resolves a name to instances of two apps, such as a database and its copy in a preview.
 
-use super::{Check, Fact};
+use super::{Check, SimEvent};
 use cluster::{Event, Instance, Network, State};
 
 /// Stateless: checks each instance at launch.
@@ -12,8 +12,8 @@ impl Check for Hostnames {
         "hostnames"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
-        let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
+        let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
         let (events, state) = (taken.result.iter().flat_map(|it| &it.events), &taken.after);
         for event in events {
             let Event::InstanceLaunched { instance } = event else { continue };

@@ -4,31 +4,31 @@
 //! - If an agent's data directory is copied, both agents are rejected while both run.
 //! - An orphaned container is listed with its reason, deregistered from Consul, and removed on request.
 
-use super::{Check, Fact, home};
-use crate::sim::docker::{Engine, Phase};
-use crate::sim::machine::Taken;
+use super::{Check, SimEvent, host_of};
+use crate::sim::docker::{Phase, SimDocker};
+use crate::sim::machine::AppliedEntry;
 use cluster::{
-    Command, Condition, Goal, Health, Instance, InstanceId, Moment, NodeId, OrphanReason, State, WantedHostPort,
+    ClusterTime, Command, Condition, Goal, Health, HostPortSpec, Instance, InstanceId, NodeId, OrphanReason, State,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub(super) struct Identity {
-    copied: Option<Pair>,
+    copied: Option<DuplicateHosts>,
     /// Orphans whose removal was requested.
-    doomed: BTreeSet<InstanceId>,
+    pending_removal: BTreeSet<InstanceId>,
 }
 
 /// A host whose data directory was copied, and the host with the copy.
-struct Pair {
+struct DuplicateHosts {
     original: usize,
     copy: usize,
     /// For each server and term: when it first detected the duplicate, and the newest connection at that time.
-    refused: BTreeMap<(u64, u64), (u64, u64)>,
+    rejected: BTreeMap<(u64, u64), (u64, u64)>,
 }
 
 /// A leader's decision on an agent's registration.
-struct Verdict<'a> {
+struct Admission<'a> {
     machine: usize,
     by: (u64, u64),
     link: u64,
@@ -38,40 +38,42 @@ struct Verdict<'a> {
 }
 
 /// The time within which the rejection reaches the other agent.
-const ON_ITS_WAY_MS: u64 = 1_000;
+const IN_FLIGHT_MS: u64 = 1_000;
 
 /// The time within which a healthy instance is registered in Consul.
-const TO_CONSUL_MS: u64 = 1_000;
+const CONSUL_SYNC_MS: u64 = 1_000;
 
 impl Check for Identity {
     fn name(&self) -> &'static str {
         "identity"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::Applied { first: true, taken, .. } => self.applied(taken),
-            Fact::Copied { original, copy } => {
-                self.copied = Some(Pair { original: *original, copy: *copy, refused: BTreeMap::new() });
+            SimEvent::Applied { first: true, taken, .. } => self.applied(taken),
+            SimEvent::Copied { original, copy } => {
+                self.copied = Some(DuplicateHosts { original: *original, copy: *copy, rejected: BTreeMap::new() });
                 Ok(())
             }
-            Fact::Verdict { machine, by, link, next_link, at, refused } => {
+            SimEvent::Admission { machine, by, link, next_link, at, refused } => {
                 let (machine, by, link, next_link, at, refused) = (*machine, *by, *link, *next_link, *at, *refused);
-                let verdict = Verdict { machine, by, link, next_link, at, refused };
-                self.copied.as_mut().map_or(Ok(()), |it| it.judged(&verdict))
+                let verdict = Admission { machine, by, link, next_link, at, refused };
+                self.copied.as_mut().map_or(Ok(()), |it| it.check_admission(&verdict))
             }
-            Fact::CopyStops { served_by, at } => {
+            SimEvent::CopyStops { served_by, at } => {
                 let Some(pair) = self.copied.take() else { return Ok(()) };
-                match served_by.and_then(|it| pair.refused.get(&it)) {
-                    Some((since, _)) if since + ON_ITS_WAY_MS < *at => Err(format!(
+                match served_by.and_then(|it| pair.rejected.get(&it)) {
+                    Some((since, _)) if since + IN_FLIGHT_MS < *at => Err(format!(
                         "host {} is still connected although its copy, host {}, was rejected as a duplicate",
                         pair.original, pair.copy
                     )),
                     _ => Ok(()),
                 }
             }
-            Fact::Calm { states, engines, now, .. } => match states.first() {
-                Some((_, state)) => engines.iter().try_for_each(|(node, it)| self.at_rest(state, node, it, *now)),
+            SimEvent::Quiescent { states, engines, now, .. } => match states.first() {
+                Some((_, state)) => {
+                    engines.iter().try_for_each(|(node, it)| self.check_quiescent(state, node, it, *now))
+                }
                 None => Ok(()),
             },
             _ => Ok(()),
@@ -79,8 +81,8 @@ impl Check for Identity {
     }
 }
 
-impl Pair {
-    fn judged(&mut self, it: &Verdict<'_>) -> Result<(), String> {
+impl DuplicateHosts {
+    fn check_admission(&mut self, it: &Admission<'_>) -> Result<(), String> {
         let (original, copy) = (self.original, self.copy);
         match it.refused {
             _ if it.machine != original && it.machine != copy => Ok(()),
@@ -88,13 +90,13 @@ impl Pair {
                 Err(format!("host {} was rejected for a reason other than being a duplicate: {reason}", it.machine))
             }
             Some(_) => {
-                self.refused.entry(it.by).or_insert((it.at, it.next_link));
+                self.rejected.entry(it.by).or_insert((it.at, it.next_link));
                 Ok(())
             }
             None if it.machine == copy => {
                 Err(format!("host {copy} was accepted with a copy of the data directory of host {original}"))
             }
-            None => match self.refused.get(&it.by) {
+            None => match self.rejected.get(&it.by) {
                 // Connections opened before the copy appeared may still arrive.
                 Some((_, newest)) if it.link > *newest => Err(format!(
                     "host {original} was accepted by the server that had rejected it as a duplicate of {copy}"
@@ -106,19 +108,19 @@ impl Pair {
 }
 
 impl Identity {
-    fn applied(&mut self, taken: &Taken) -> Result<(), String> {
+    fn applied(&mut self, taken: &AppliedEntry) -> Result<(), String> {
         if taken.result.is_err() {
             return Ok(());
         }
         match &taken.entry.command {
-            Command::RemoveOrphans { instances } => self.doomed.extend(instances),
+            Command::RemoveOrphans { instances } => self.pending_removal.extend(instances),
             // Removing a node drops its pending orphan removals. If it rejoins, its orphans are detected again.
             Command::RemoveNode { node } => {
                 let forgotten = taken.before.node(node).map(|it| &it.orphans);
-                self.doomed.retain(|it| forgotten.is_none_or(|orphans| !orphans.contains_key(it)));
+                self.pending_removal.retain(|it| forgotten.is_none_or(|orphans| !orphans.contains_key(it)));
             }
             Command::Register { node } => {
-                let same = |it: &&NodeId| home(it) == home(&node.id) && **it != node.id;
+                let same = |it: &&NodeId| host_of(it) == host_of(&node.id) && **it != node.id;
                 let Some(before) = taken.before.nodes().map(|it| it.id()).find(same) else { return Ok(()) };
                 let (old, new) = (taken.before.node(before), taken.after.node(&node.id));
                 if taken.after.node(before).is_some() {
@@ -133,7 +135,13 @@ impl Identity {
         Ok(())
     }
 
-    fn at_rest(&self, state: &State, node: &NodeId, engine: &Engine, now: Moment) -> Result<(), String> {
+    fn check_quiescent(
+        &self,
+        state: &State,
+        node: &NodeId,
+        engine: &SimDocker,
+        now: ClusterTime,
+    ) -> Result<(), String> {
         let Some(known) = state.node(node) else { return Err(format!("{node} is not in the cluster")) };
         for (name, container) in &engine.containers {
             let id = container.instance;
@@ -150,18 +158,18 @@ impl Identity {
             let reason = if own { OrphanReason::Forgotten } else { OrphanReason::NodeGone };
             let runs = container.phase == Phase::Running;
             // The node may have been renamed since the container was created.
-            let made_by = [&orphan.made_by, &container.maker.node].map(|it| home(&NodeId::new(it)).to_owned());
+            let made_by = [&orphan.made_by, &container.maker.node].map(|it| host_of(&NodeId::new(it)).to_owned());
             if orphan.reason != reason || orphan.running != runs || made_by[0] != made_by[1] {
                 return Err(format!("{node}: container {name} is {container:?}, but is reported as {orphan:?}"));
             }
             let is_booked = container.ports.iter().all(|(port, _)| known.ports.contains_key(port));
-            if runs && !is_booked && state.level() >= cluster::state::level::FOOTPRINTS {
+            if runs && !is_booked && state.level() >= cluster::state::format_version::FOOTPRINTS {
                 return Err(format!(
                     "{node}: orphan {name} uses host ports {:?}, which are not reserved",
                     container.ports
                 ));
             }
-            if self.doomed.contains(&id) {
+            if self.pending_removal.contains(&id) {
                 return Err(format!("{node}: orphan {name} still exists after its removal was requested"));
             }
         }
@@ -182,8 +190,8 @@ impl Identity {
                 && it.goal == Goal::Run
                 && it.condition == Condition::Running
                 && it.health == Health::Healthy
-                && it.since.healthy.is_some_and(|since| since.plus_ms(TO_CONSUL_MS) < now)
-                && is_reached(state, it)
+                && it.since.healthy.is_some_and(|since| since.plus_ms(CONSUL_SYNC_MS) < now)
+                && has_host_port(state, it)
         };
         match state.instances().filter(serves).find(|it| engine.consul && !engine.registered.contains_key(&it.id)) {
             Some(it) => Err(format!("{node}: {} is healthy but not registered in Consul", it.id)),
@@ -193,8 +201,8 @@ impl Identity {
 }
 
 /// Returns whether the instance's first port, if any, is a host port. Otherwise it is not registered.
-fn is_reached(state: &State, instance: &Instance) -> bool {
+fn has_host_port(state: &State, instance: &Instance) -> bool {
     let app = state.app(&instance.app);
     let launched = app.and_then(|it| it.versions.get(&instance.run)).map(|it| &it.spec.run.ports);
-    launched.is_some_and(|it| it.first().is_none_or(|it| it.host_port != WantedHostPort::None))
+    launched.is_some_and(|it| it.first().is_none_or(|it| it.host_port != HostPortSpec::None))
 }

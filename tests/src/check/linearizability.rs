@@ -1,9 +1,9 @@
 //! Checks that each app's history of requests and responses is linearizable. It uses the same black-box checker as the
 //! tests of real servers.
 
-use super::{Check, Fact, Told};
-use crate::histories::{self, Counterexample, Figures, History, Op};
-use crate::sim::machine::Taken;
+use super::{Check, ClientOutcome, SimEvent};
+use crate::histories::{self, Counterexample, History, HistoryStats, Op};
+use crate::sim::machine::AppliedEntry;
 use cluster::{AppId, Command, Rejected, State};
 use std::collections::BTreeMap;
 
@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 pub(super) struct Linearizability {
     history: History,
     /// Open operations by request name, one for each app that the request touches.
-    asked: BTreeMap<String, Vec<(AppId, usize)>>,
+    pending: BTreeMap<String, Vec<(AppId, usize)>>,
     /// The cached result, with the history length that it is for.
-    judged: Option<(usize, Result<Figures, Counterexample>)>,
+    cached_result: Option<(usize, Result<HistoryStats, Counterexample>)>,
 }
 
 impl Check for Linearizability {
@@ -21,31 +21,32 @@ impl Check for Linearizability {
         "linearizability"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::Asked { name, command } => {
+            SimEvent::Requested { name, command } => {
                 let asked = ops(command).into_iter();
                 let asked = asked.map(|(app, op)| (app.clone(), self.history.call(app.as_str(), op))).collect();
-                self.asked.insert((*name).to_owned(), asked);
+                self.pending.insert((*name).to_owned(), asked);
             }
-            Fact::Answered { name, answer } => {
-                let asked = self.asked.remove(*name).unwrap_or_default();
+            SimEvent::Responded { name, answer } => {
+                let asked = self.pending.remove(*name).unwrap_or_default();
                 let is_alone = asked.len() == 1;
                 for (app, id) in asked {
-                    self.history.returned(id, told(answer, &app, is_alone));
+                    self.history.returned(id, to_outcome(answer, &app, is_alone));
                 }
             }
-            Fact::Applied { first: true, taken, .. } => self.others(taken),
-            Fact::AsksToRead { name, app } => {
+            SimEvent::Applied { first: true, taken, .. } => self.record_indirect_changes(taken),
+            SimEvent::ReadStarted { name, app } => {
                 let id = self.history.call(app.as_str(), Op::Read);
-                self.asked.insert((*name).to_owned(), vec![((*app).clone(), id)]);
+                self.pending.insert((*name).to_owned(), vec![((*app).clone(), id)]);
             }
-            Fact::Read { name, there, .. } => {
-                for (_, id) in self.asked.remove(*name).unwrap_or_default() {
-                    self.history.returned(id, (*there).clone().map_or(histories::Told::NoApp, histories::Told::Is));
+            SimEvent::Read { name, there, .. } => {
+                for (_, id) in self.pending.remove(*name).unwrap_or_default() {
+                    self.history
+                        .returned(id, (*there).clone().map_or(histories::OpResult::NoApp, histories::OpResult::Found));
                 }
             }
-            Fact::Calm { .. } => return self.judge(),
+            SimEvent::Quiescent { .. } => return self.check_history(),
             _ => {}
         }
         Ok(())
@@ -53,22 +54,22 @@ impl Check for Linearizability {
 }
 
 impl Linearizability {
-    fn judge(&mut self) -> Result<(), String> {
+    fn check_history(&mut self) -> Result<(), String> {
         let n = self.history.len();
-        let judged = self.judged.take().filter(|it| it.0 == n);
-        let (_, verdict) = self.judged.insert(judged.unwrap_or_else(|| (n, self.history.check())));
+        let judged = self.cached_result.take().filter(|it| it.0 == n);
+        let (_, verdict) = self.cached_result.insert(judged.unwrap_or_else(|| (n, self.history.check())));
         match verdict {
-            Ok(it) if it.given_up > 0 => Err("too many concurrent operations to check".to_owned()),
+            Ok(it) if it.unchecked > 0 => Err("too many concurrent operations to check".to_owned()),
             Ok(_) => Ok(()),
             Err(it) => Err(it.to_string()),
         }
     }
 
     /// Records indirect changes, such as a rollback, as operations that complete immediately.
-    fn others(&mut self, taken: &Taken) {
+    fn record_indirect_changes(&mut self, taken: &AppliedEntry) {
         let named = ops(&taken.entry.command);
         for app in taken.before.apps().chain(taken.after.apps()).map(|it| &it.id) {
-            let (before, after) = (seen(&taken.before, app), seen(&taken.after, app));
+            let (before, after) = (read_app(&taken.before, app), read_app(&taken.after, app));
             if before == after || named.iter().any(|it| it.0 == app) {
                 continue;
             }
@@ -77,7 +78,7 @@ impl Linearizability {
                 Some(it) => (Op::Put { mark: it.mark.unwrap_or_default(), instances: it.instances }, it.version),
             };
             let id = self.history.call(app.as_str(), op);
-            self.history.returned(id, histories::Told::Done { version });
+            self.history.returned(id, histories::OpResult::Done { version });
         }
     }
 }
@@ -96,22 +97,22 @@ fn ops(command: &Command) -> Vec<(&AppId, Op)> {
     }
 }
 
-fn told(answer: &Told, app: &AppId, is_alone: bool) -> histories::Told {
-    match answer {
+fn to_outcome(response: &ClientOutcome, app: &AppId, is_alone: bool) -> histories::OpResult {
+    match response {
         // A retry; the first request applied the change.
-        Told::Done(_, Ok(applied)) if applied.repeated => histories::Told::Refused,
+        ClientOutcome::Done(_, Ok(applied)) if applied.repeated => histories::OpResult::Failed,
         // In a multi-app request, an unchanged app keeps its version.
-        Told::Done(_, Ok(applied)) => {
-            histories::Told::Done { version: applied.version.filter(|_| is_alone).map(|it| it.0.to_string()) }
+        ClientOutcome::Done(_, Ok(applied)) => {
+            histories::OpResult::Done { version: applied.version.filter(|_| is_alone).map(|it| it.0.to_string()) }
         }
-        Told::Done(_, Err(Rejected::NoApp { app: it })) if it == app => histories::Told::NoApp,
-        Told::Done(_, Err(_)) | Told::NotDone => histories::Told::Refused,
-        Told::Unknown => histories::Told::Unknown,
+        ClientOutcome::Done(_, Err(Rejected::NoApp { app: it })) if it == app => histories::OpResult::NoApp,
+        ClientOutcome::Done(_, Err(_)) | ClientOutcome::NotDone => histories::OpResult::Failed,
+        ClientOutcome::Unknown => histories::OpResult::Unknown,
     }
 }
 
 /// Returns the app as a user would read it.
-pub(crate) fn seen(state: &State, app: &AppId) -> Option<histories::App> {
+pub(crate) fn read_app(state: &State, app: &AppId) -> Option<histories::App> {
     let current = &state.live_app(app)?.current;
     Some(histories::App {
         mark: Some(current.spec.run.image.clone()),

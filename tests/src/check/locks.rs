@@ -1,28 +1,28 @@
 //! Checks that only its owner changes a locked path, that a pinned app keeps its definition, and that a released or
 //! expired lock blocks nothing.
 
-use super::{Check, Fact};
-use crate::sim::machine::Taken;
+use super::{Check, SimEvent};
+use crate::sim::machine::AppliedEntry;
 use cluster::{
-    AppId, Applied, Command, Event, LOCK_MS, LOCK_MS_MAX, LockId, LockTerms, PathId, Principal, Rejected, State,
+    AppId, Applied, Command, Event, LOCK_MS, LOCK_MS_MAX, LockId, LockOptions, PathId, Principal, Rejected, State,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The active locks and pins, derived from users' accepted commands.
 #[derive(Default)]
 pub(super) struct Locks {
-    held: BTreeMap<LockId, Held>,
+    held: BTreeMap<LockId, ActiveLock>,
 }
 
 #[derive(Debug)]
-struct Held {
+struct ActiveLock {
     path: PathId,
     owner: String,
     until: Option<u64>,
     pins: bool,
 }
 
-impl Held {
+impl ActiveLock {
     /// Returns the apps that the lock covers in either state.
     fn apps<'a>(&'a self, states: [&'a State; 2]) -> BTreeSet<&'a AppId> {
         let all = states.into_iter().flat_map(State::apps).map(|it| &it.id);
@@ -35,8 +35,8 @@ impl Check for Locks {
         "locks"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
-        let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
+        let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
         let now = taken.after.moment().0;
         self.held.retain(|_, it| it.until.is_none_or(|until| now < until));
         if let Ok(applied) = &taken.result {
@@ -48,10 +48,10 @@ impl Check for Locks {
         let Principal::User { name, .. } = &taken.entry.principal else { return Ok(()) };
         match &taken.result {
             Ok(applied) => {
-                self.keeps(name, taken)?;
-                self.note(name, &taken.entry.command, applied, now)
+                self.check_unchanged(name, taken)?;
+                self.update_locks(name, &taken.entry.command, applied, now)
             }
-            Err(Rejected::Guarded(guard)) if !self.held.contains_key(&guard.lock.id) => {
+            Err(Rejected::LockConflict(guard)) if !self.held.contains_key(&guard.lock.id) => {
                 Err(format!("{name} was blocked from {} by a lock that is no longer active: {guard}", guard.path))
             }
             Err(_) => Ok(()),
@@ -61,7 +61,7 @@ impl Check for Locks {
 
 impl Locks {
     /// Checks that the entry left locked and pinned apps unchanged.
-    fn keeps(&self, who: &str, taken: &Taken) -> Result<(), String> {
+    fn check_unchanged(&self, who: &str, taken: &AppliedEntry) -> Result<(), String> {
         let (before, after) = (&taken.before, &taken.after);
         let version = |state: &State, app: &AppId| state.live_app(app).map(|it| it.current.version);
         let definition = |state: &State, app: &AppId| {
@@ -89,7 +89,7 @@ impl Locks {
     }
 
     /// Updates the set of active locks.
-    fn note(&mut self, who: &str, command: &Command, applied: &Applied, now: u64) -> Result<(), String> {
+    fn update_locks(&mut self, who: &str, command: &Command, applied: &Applied, now: u64) -> Result<(), String> {
         let (path, terms, pins) = match command {
             Command::Lock { path, terms } => (path.clone(), terms, false),
             Command::Pin { app, terms } | Command::RestoreApp { app, pin: Some(terms), .. } => {
@@ -108,13 +108,13 @@ impl Locks {
             self.held.retain(|_, it| !it.pins || it.path != path);
         }
         let until = until(terms, pins, now);
-        self.held.insert(id, Held { path, owner: who.to_owned(), until, pins });
+        self.held.insert(id, ActiveLock { path, owner: who.to_owned(), until, pins });
         Ok(())
     }
 }
 
 /// Returns the expiry time, if any.
-fn until(terms: &LockTerms, pins: bool, now: u64) -> Option<u64> {
+fn until(terms: &LockOptions, pins: bool, now: u64) -> Option<u64> {
     let lasts = terms.for_ms.or((!pins).then_some(LOCK_MS));
     lasts.map(|it| now + it.min(LOCK_MS_MAX))
 }

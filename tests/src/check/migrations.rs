@@ -1,7 +1,7 @@
 //! Migrations: no instance starts with an image before the release command has succeeded with that image. This holds for
 //! the app that has the command, and for apps that were deployed together with it and share the image.
 
-use super::{Check, Fact};
+use super::{Check, SimEvent};
 use cluster::{AppSpec, Event, RELEASE_COMMAND_LABEL, RunOutcome};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,8 +19,8 @@ impl Check for Migrations {
         "migrations"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
-        let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
+        let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
         let Ok(applied) = &taken.result else { return Ok(()) };
         let put = applied.events.iter().filter_map(|it| match it {
             Event::AppPut { version, .. } => Some(&version.spec),

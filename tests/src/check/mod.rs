@@ -1,52 +1,53 @@
 //! Invariant checkers, one per module.
 //!
-//! A checker observes [`Fact`]s and keeps its own small model; it never calls the code that it checks.
+//! A checker observes [`SimEvent`]s and keeps its own small model; it never calls the code that it checks.
 //! [`crate::mutants`] validates the checkers by injecting bugs that they must detect.
 
 mod agreement;
+mod app_status;
+mod backoff;
+mod breaker;
 mod capacity;
-mod conditions;
+mod constraints;
 mod contact;
-mod doors;
+mod cordons;
+mod dependencies;
+mod diagnostics;
 mod durability;
-mod evidence;
 mod formats;
 mod freshness;
-mod haste;
-mod honesty;
 mod hostnames;
+mod idempotency;
 mod identity;
+mod lifecycle;
 mod linearizability;
 mod locks;
 mod migrations;
-mod monotony;
-mod once;
-mod order;
-mod pace;
+mod monotonicity;
 mod pause;
+mod preconditions;
 mod progress;
 mod residents;
-mod restraint;
-mod rules;
 mod triggers;
 mod uniqueness;
+mod update_limits;
 mod volumes;
-mod words;
 
-pub(crate) use linearizability::seen;
+pub(crate) use linearizability::read_app;
 
 use crate::histories;
-use crate::sim::docker::{Engine, Trouble};
-use crate::sim::machine::Taken;
+use crate::sim::docker::{SimDocker, SimDockerError};
+use crate::sim::machine::AppliedEntry;
 use cluster::{
-    App, AppId, AppSpec, AppVersion, Applied, Command, Instance, InstanceId, Moment, NodeId, Rejected, State, Volume,
+    App, AppId, AppSpec, AppVersion, Applied, ClusterTime, Command, Instance, InstanceId, NodeId, Rejected, State,
+    Volume,
 };
 use std::fmt;
 use std::ops::RangeInclusive;
 
 /// An event in a simulation run.
 #[derive(Debug)]
-pub enum Fact<'a> {
+pub enum SimEvent<'a> {
     /// A server started from its disk.
     Started {
         /// The server's id.
@@ -63,35 +64,35 @@ pub enum Fact<'a> {
         /// Whether it is the first server to apply this entry.
         first: bool,
         /// The entry, with the states before and after.
-        taken: &'a Taken,
+        taken: &'a AppliedEntry,
         /// Simulated time since the run started.
         lived_ms: u64,
         /// The range of wall-clock readings when it was proposed, unless a clock was recently skewed.
         wall: Option<RangeInclusive<u64>>,
     },
     /// A server installed a snapshot from the leader.
-    Replaced {
+    SnapshotInstalled {
         /// The server's id.
         member: u64,
         /// Its new state.
         state: &'a State,
     },
     /// A client sent a command.
-    Asked {
+    Requested {
         /// The request's unique name.
         name: &'a str,
         /// The command.
         command: &'a Command,
     },
     /// A client received a response.
-    Answered {
+    Responded {
         /// The request's name.
         name: &'a str,
         /// The response.
-        answer: &'a Told,
+        answer: &'a ClientOutcome,
     },
     /// A user started to read an app.
-    AsksToRead {
+    ReadStarted {
         /// The request's unique name.
         name: &'a str,
         /// The app's id.
@@ -111,14 +112,14 @@ pub enum Fact<'a> {
         seen: u64,
     },
     /// An agent accepted new assignments.
-    Obeyed {
+    AssignmentsApplied {
         /// The agent's node.
         node: &'a NodeId,
         /// The generation of the assignments.
         generation: u64,
     },
     /// A leader decided to mark a node lost.
-    Judged {
+    LossDetected {
         /// The node.
         node: &'a NodeId,
         /// How long it has been the leader and able to receive heartbeats.
@@ -127,7 +128,7 @@ pub enum Fact<'a> {
         least_ms: u64,
     },
     /// A node was marked lost.
-    GivenUp {
+    MarkedLost {
         /// The node.
         node: &'a NodeId,
         /// How long its agent could have reached the leader, directly or through another server.
@@ -150,7 +151,7 @@ pub enum Fact<'a> {
         at: u64,
     },
     /// A leader accepted or rejected an agent.
-    Verdict {
+    Admission {
         /// The agent's host.
         machine: usize,
         /// The server and its term.
@@ -165,7 +166,7 @@ pub enum Fact<'a> {
         refused: Option<&'a str>,
     },
     /// A message was sent to an agent.
-    Framed {
+    FrameSent {
         /// The frame size.
         bytes: usize,
         /// The receiver's frame size limit.
@@ -178,12 +179,12 @@ pub enum Fact<'a> {
         /// The daemon's node.
         node: &'a NodeId,
         /// The action.
-        did: Did<'a>,
+        did: DockerAction<'a>,
         /// The daemon's state afterwards.
-        engine: &'a Engine,
+        engine: &'a SimDocker,
     },
     /// Faults and requests have stopped. Emitted repeatedly until the cluster converges or time runs out.
-    Calm {
+    Quiescent {
         /// Time since they stopped.
         since_ms: u64,
         /// How long the cluster must stay converged.
@@ -191,20 +192,20 @@ pub enum Fact<'a> {
         /// Every server's state.
         states: &'a [(u64, State)],
         /// The Docker daemon of every node that is not permanently gone.
-        engines: &'a [(NodeId, Engine)],
+        engines: &'a [(NodeId, SimDocker)],
         /// The cluster time.
-        now: Moment,
+        now: ClusterTime,
     },
 }
 
 /// Returns a node's host name. Renaming turns `n0` into `n0-1`, then `n0-2`.
-pub(crate) fn home(node: &NodeId) -> &str {
+pub(crate) fn host_of(node: &NodeId) -> &str {
     node.as_str().split('-').next().unwrap_or_default()
 }
 
 /// The response that a client received.
 #[derive(Clone, Debug)]
-pub enum Told {
+pub enum ClientOutcome {
     /// Committed at this index.
     Done(u64, Result<Applied, Rejected>),
     /// Nothing was changed.
@@ -215,7 +216,7 @@ pub enum Told {
 
 /// A Docker action, with the container name and instance where it has them.
 #[derive(Clone, Copy, Debug)]
-pub enum Did<'a> {
+pub enum DockerAction<'a> {
     /// The container was created.
     Created(&'a str, InstanceId),
     /// The container was started.
@@ -223,13 +224,13 @@ pub enum Did<'a> {
     /// The running container was stopped.
     Stopped(&'a str, InstanceId),
     /// The agent saved the container's diagnostics.
-    Kept(&'a str, InstanceId),
+    DiagnosticsSaved(&'a str, InstanceId),
     /// The container was removed.
     Removed(&'a str, InstanceId),
     /// The container failed to start.
-    Refused(&'a str, InstanceId, &'a Trouble),
+    StartFailed(&'a str, InstanceId, &'a SimDockerError),
     /// The agent created this reservation's volume.
-    MadeVolume(InstanceId),
+    CreatedVolume(InstanceId),
     /// The agent destroyed this reservation's volume.
     DestroyedVolume(InstanceId),
 }
@@ -238,14 +239,14 @@ pub enum Did<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// The checker's name.
-    pub promise: &'static str,
+    pub invariant: &'static str,
     /// What went wrong.
-    pub how: String,
+    pub detail: String,
 }
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.promise, self.how)
+        write!(f, "{}: {}", self.invariant, self.detail)
     }
 }
 
@@ -254,7 +255,7 @@ trait Check {
     fn name(&self) -> &'static str;
 
     /// Observes an event. An error describes the violation.
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String>;
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String>;
 }
 
 /// The checkers of one simulation run.
@@ -280,31 +281,31 @@ impl Checks {
             Box::<linearizability::Linearizability>::default(),
             Box::<uniqueness::Uniqueness>::default(),
             Box::<contact::Contact>::default(),
-            Box::<restraint::Restraint>::default(),
-            Box::<rules::Rules>::default(),
-            Box::<doors::Doors>::default(),
-            Box::<conditions::Conditions>::default(),
-            Box::<haste::Haste>::default(),
+            Box::<breaker::Breaker>::default(),
+            Box::<constraints::Constraints>::default(),
+            Box::<cordons::Cordons>::default(),
+            Box::<preconditions::Preconditions>::default(),
+            Box::<backoff::Backoff>::default(),
             Box::<capacity::Capacity>::default(),
-            Box::<order::Order>::default(),
-            Box::<pace::Pace>::default(),
+            Box::<dependencies::DependencyOrder>::default(),
+            Box::<update_limits::UpdateLimits>::default(),
             Box::<pause::Pause>::default(),
-            Box::<once::Once>::default(),
+            Box::<idempotency::Idempotency>::default(),
             Box::<locks::Locks>::default(),
-            Box::<monotony::Monotony>::default(),
+            Box::<monotonicity::Monotonicity>::default(),
             Box::<identity::Identity>::default(),
-            Box::<honesty::Honesty>::default(),
+            Box::<lifecycle::Lifecycle>::default(),
             Box::<residents::Residents>::default(),
             Box::<volumes::Volumes>::default(),
-            Box::<evidence::Evidence>::default(),
+            Box::<diagnostics::Diagnostics>::default(),
             Box::<progress::Progress>::default(),
-            Box::<words::Words>::default(),
+            Box::<app_status::AppStatus>::default(),
         ];
         Self { checks, violation: None }
     }
 
     /// The checkers for the workload of [`crate::sim::stack`].
-    pub(crate) fn of_stack() -> Self {
+    pub(crate) fn for_stack() -> Self {
         let checks: Vec<Box<dyn Check>> = vec![
             Box::<agreement::Agreement>::default(),
             Box::<capacity::Capacity>::default(),
@@ -316,44 +317,44 @@ impl Checks {
     }
 
     /// The checkers that apply to any sequence of log entries.
-    pub(crate) fn of_entries() -> Self {
+    pub(crate) fn for_entries() -> Self {
         let checks: Vec<Box<dyn Check>> = vec![
             Box::<uniqueness::Uniqueness>::default(),
-            Box::<rules::Rules>::default(),
-            Box::<doors::Doors>::default(),
-            Box::<conditions::Conditions>::default(),
+            Box::<constraints::Constraints>::default(),
+            Box::<cordons::Cordons>::default(),
+            Box::<preconditions::Preconditions>::default(),
             Box::<capacity::Capacity>::default(),
-            Box::<order::Order>::default(),
+            Box::<dependencies::DependencyOrder>::default(),
             Box::<pause::Pause>::default(),
-            Box::<once::Once>::default(),
+            Box::<idempotency::Idempotency>::default(),
             Box::<locks::Locks>::default(),
-            Box::<monotony::Monotony>::default(),
+            Box::<monotonicity::Monotonicity>::default(),
         ];
         Self { checks, violation: None }
     }
 
     /// Passes an event to all checkers and records the first violation.
-    pub fn see(&mut self, fact: &Fact<'_>) {
+    pub fn observe(&mut self, fact: &SimEvent<'_>) {
         for check in &mut self.checks {
             if self.violation.is_none()
-                && let Err(how) = check.see(fact)
+                && let Err(detail) = check.observe(fact)
             {
-                self.violation = Some(Violation { promise: check.name(), how });
+                self.violation = Some(Violation { invariant: check.name(), detail });
             }
         }
     }
 
     /// Passes a quiescence event to all checkers. Fails if a liveness property does not hold yet.
-    pub fn at_rest(&mut self, fact: &Fact<'_>) -> Result<(), Violation> {
+    pub fn check_quiescent(&mut self, fact: &SimEvent<'_>) -> Result<(), Violation> {
         for check in &mut self.checks {
-            check.see(fact).map_err(|how| Violation { promise: check.name(), how })?;
+            check.observe(fact).map_err(|detail| Violation { invariant: check.name(), detail })?;
         }
         Ok(())
     }
 
     /// Records a failure that no checker can observe, such as a component giving up.
-    pub fn fail(&mut self, promise: &'static str, how: String) {
-        self.violation.get_or_insert(Violation { promise, how });
+    pub fn fail(&mut self, invariant: &'static str, detail: String) {
+        self.violation.get_or_insert(Violation { invariant, detail });
     }
 
     /// Returns the first violation.
@@ -363,7 +364,7 @@ impl Checks {
 }
 
 /// Returns the version that the app converges to. That is the previous one until its deployment reaches it.
-fn aim(app: &App) -> Option<&AppVersion> {
+fn target_version(app: &App) -> Option<&AppVersion> {
     match &app.held {
         Some(held) => app.versions.get(&held.at?).map(AsRef::as_ref),
         None => Some(&app.current),
@@ -371,8 +372,8 @@ fn aim(app: &App) -> Option<&AppVersion> {
 }
 
 /// Returns the desired instance count, or the count at the time its deployment was paused.
-fn n_wanted(app: &App) -> u32 {
-    app.held.and_then(|it| it.keeps).unwrap_or_else(|| aim(app).map_or(0, |it| it.spec.instances))
+fn n_desired(app: &App) -> u32 {
+    app.held.and_then(|it| it.keeps).unwrap_or_else(|| target_version(app).map_or(0, |it| it.spec.instances))
 }
 
 /// Returns whether the app has persistent volumes.
@@ -382,11 +383,11 @@ fn is_resident(spec: &AppSpec) -> bool {
 
 /// Returns whether an instance has health checks. Uses the version that its health is evaluated against, or else a
 /// version that it runs.
-fn is_checked(app: &App, instance: &Instance) -> bool {
+fn has_health_checks(app: &App, instance: &Instance) -> bool {
     if let Some(judge) = app.versions.get(&instance.judged_by).filter(|it| it.run == instance.run) {
         return !judge.spec.policy.health_checks.is_empty();
     }
     let of_its_content = app.versions.values().rev().find(|it| it.run == instance.run);
-    let aim = aim(app).filter(|it| it.run == instance.run);
+    let aim = target_version(app).filter(|it| it.run == instance.run);
     aim.or(of_its_content.map(AsRef::as_ref)).is_some_and(|it| !it.spec.policy.health_checks.is_empty())
 }

@@ -1,7 +1,7 @@
 //! Checks that a paused deployment neither launches its new version nor stops or adds instances.
 
-use super::{Check, Fact};
-use crate::sim::machine::Taken;
+use super::{Check, SimEvent};
+use crate::sim::machine::AppliedEntry;
 use cluster::{AppId, Command, Condition, DeploymentId, Event, Goal, State, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,8 +19,8 @@ impl Check for Pause {
         "pause"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
-        let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
+        let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
         if let Command::Cordon { node, .. } = &taken.entry.command {
             let there = taken.after.node(node).into_iter().flat_map(|it| taken.after.instances_on(it));
             self.moved.extend(there.map(|it| it.app.clone()));
@@ -30,22 +30,23 @@ impl Check for Pause {
             match event {
                 Event::DeploymentPaused { deployment } => {
                     let turn = deployment.changes.iter().filter(|(_, it)| it.step == deployment.step && !it.settled);
-                    let own = turn.filter(|(app, _)| holds(&taken.before, deployment.id, app));
-                    self.kept.extend(own.map(|(app, _)| ((deployment.id, app.clone()), wanted(&taken.before, app))));
+                    let own = turn.filter(|(app, _)| is_deployed_by(&taken.before, deployment.id, app));
+                    self.kept.extend(own.map(|(app, _)| ((deployment.id, app.clone()), n_live(&taken.before, app))));
                 }
-                Event::DeploymentContinued { deployment } | Event::DeploymentEnded { deployment } => {
+                Event::DeploymentResumed { deployment } | Event::DeploymentEnded { deployment } => {
                     self.kept.retain(|(id, _), _| *id != deployment.id);
                 }
                 _ => {}
             }
         }
-        if matches!(taken.entry.command, Command::Execute { .. }) { self.judge(taken, events) } else { Ok(()) }
+        if matches!(taken.entry.command, Command::Execute { .. }) { self.check_plan(taken, events) } else { Ok(()) }
     }
 }
 
 impl Pause {
-    fn judge(&self, taken: &Taken, events: &[Event]) -> Result<(), String> {
-        let stands_still = |id: DeploymentId, app: &AppId| holds(&taken.before, id, app) && !self.moved.contains(app);
+    fn check_plan(&self, taken: &AppliedEntry, events: &[Event]) -> Result<(), String> {
+        let stands_still =
+            |id: DeploymentId, app: &AppId| is_deployed_by(&taken.before, id, app) && !self.moved.contains(app);
         for ((id, app), kept) in self.kept.iter().filter(|((id, app), _)| stands_still(*id, app)) {
             for event in events {
                 match event {
@@ -59,7 +60,7 @@ impl Pause {
                         return Err(format!("{app}: {} was stopped while {id} is paused", instance.id));
                     }
                     Event::InstanceLaunched { instance } if instance.app == *app => {
-                        let there = wanted(&taken.after, app);
+                        let there = n_live(&taken.after, app);
                         if there > *kept {
                             return Err(format!("{app}: has {there} instances instead of {kept} while {id} is paused"));
                         }
@@ -79,11 +80,11 @@ impl Pause {
     }
 }
 
-fn holds(state: &State, id: DeploymentId, app: &AppId) -> bool {
+fn is_deployed_by(state: &State, id: DeploymentId, app: &AppId) -> bool {
     state.app(app).is_some_and(|it| it.deployment == Some(id))
 }
 
-fn wanted(state: &State, app: &AppId) -> usize {
+fn n_live(state: &State, app: &AppId) -> usize {
     let of_app = state.instances().filter(|it| it.app == *app && it.goal == Goal::Run);
     of_app.filter(|it| !matches!(it.condition, Condition::Ended(_))).count()
 }

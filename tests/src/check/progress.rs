@@ -1,13 +1,13 @@
 //! Checks liveness. Once faults stop, exactly the desired instances run and are healthy, and all deployments finish.
 //! Anything that cannot converge must report a reason.
 
-use super::{Check, Fact, aim, is_checked, is_resident};
+use super::{Check, SimEvent, has_health_checks, is_resident, target_version};
 use crate::sim::client::WRONG_PATH;
-use crate::sim::docker::{Daemon, Engine, Phase};
+use crate::sim::docker::{DaemonStatus, Phase, SimDocker};
 use cluster::scheduling::explain;
 use cluster::{
-    App, AppSpec, Condition, Goal, Health, HealthKind, Instance, Moment, Node, NodeId, NodeStatus, Operator, Protocol,
-    Resources, State, Unreachable, Volume, WantedHostPort,
+    App, AppSpec, ClusterTime, Condition, Goal, Health, HealthKind, HostPortSpec, Instance, Node, NodeId, NodeStatus,
+    Operator, Protocol, Resources, State, Unreachable, Volume,
 };
 
 /// A stalled deployment must be marked failed within this time after its deadline.
@@ -17,7 +17,7 @@ const LATE_MS: u64 = 10_000;
 #[derive(Default)]
 pub(super) struct Progress {
     /// The log index and time at which the cluster converged.
-    rest: Option<(u64, u64)>,
+    converged_at: Option<(u64, u64)>,
 }
 
 /// A deadline this close to the end of the quiet period may expire during it.
@@ -28,30 +28,30 @@ impl Check for Progress {
         "progress"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
-        let Fact::Calm { since_ms, quiet_ms, states, engines, now } = fact else { return Ok(()) };
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
+        let SimEvent::Quiescent { since_ms, quiet_ms, states, engines, now } = fact else { return Ok(()) };
         let Some((_, state)) = states.first() else { return Err("no server is running".to_owned()) };
         if let Some((member, other)) = states.iter().find(|it| it.1.index() != state.index()) {
-            self.rest = None;
+            self.converged_at = None;
             return Err(format!("server {member} is at index {}, but another is at {}", other.index(), state.index()));
         }
-        if let Err(how) = as_wanted(state, engines, *now) {
-            self.rest = None;
+        if let Err(how) = check_converged(state, engines, *now) {
+            self.converged_at = None;
             return Err(how);
         }
         // A deployment with a short deadline will fail and write to the log.
         let impatient = state
             .deployments()
             .any(|it| it.is_active() && it.due().is_some_and(|at| at < now.plus_ms(quiet_ms + SOON_MS)));
-        let waits = |it: &App| !is_good(it) || (is_any_sick(engines) && has_no_room(state, engines, it));
+        let waits = |it: &App| !can_become_healthy(it) || (is_any_broken(engines) && fits_nowhere(state, engines, it));
         let troubled = impatient || state.apps().any(|it| waits(it));
-        let (index, since) = *self.rest.get_or_insert((state.index(), *since_ms));
+        let (index, since) = *self.converged_at.get_or_insert((state.index(), *since_ms));
         if troubled {
             // Retries are expected to grow the log.
             return Ok(());
         }
         if index != state.index() {
-            self.rest = None;
+            self.converged_at = None;
             return Err(format!("the cluster has converged, but the log grew from {index} to {}", state.index()));
         }
         if since_ms - since < *quiet_ms {
@@ -62,7 +62,7 @@ impl Check for Progress {
     }
 }
 
-fn as_wanted(state: &State, engines: &[(NodeId, Engine)], now: Moment) -> Result<(), String> {
+fn check_converged(state: &State, engines: &[(NodeId, SimDocker)], now: ClusterTime) -> Result<(), String> {
     for node in state.nodes() {
         let there = engines.iter().any(|it| it.0 == *node.id());
         if there != (node.status == NodeStatus::Ready) {
@@ -70,7 +70,7 @@ fn as_wanted(state: &State, engines: &[(NodeId, Engine)], now: Moment) -> Result
         }
     }
     for app in state.apps() {
-        app_as_wanted(state, engines, app, now)?;
+        check_app(state, engines, app, now)?;
     }
     for deployment in state.deployments().filter(|it| it.is_active()) {
         if deployment.paused.is_none() && deployment.due().is_some_and(|it| it.plus_ms(LATE_MS) < now) {
@@ -88,8 +88,9 @@ fn as_wanted(state: &State, engines: &[(NodeId, Engine)], now: Moment) -> Result
         // An app that is configured to wait for lost nodes blocks its deployment too.
         let waits = |it: &App| it.current.spec.policy.unreachable == Unreachable::Disabled;
         let any_lost = state.nodes().any(|it| it.status != NodeStatus::Ready);
-        let excused =
-            apps.into_iter().any(|it| !is_good(it) || has_no_room(state, engines, it) || (any_lost && waits(it)));
+        let excused = apps
+            .into_iter()
+            .any(|it| !can_become_healthy(it) || fits_nowhere(state, engines, it) || (any_lost && waits(it)));
         if !excused {
             return Err(format!("deployment {} has not finished: {deployment:?}", deployment.id));
         }
@@ -97,10 +98,10 @@ fn as_wanted(state: &State, engines: &[(NodeId, Engine)], now: Moment) -> Result
             return Err(format!("deployment {} is waiting without a reported reason", deployment.id));
         }
     }
-    engines.iter().try_for_each(|(node, engine)| engine_as_wanted(state, node, engine))
+    engines.iter().try_for_each(|(node, engine)| check_daemon(state, node, engine))
 }
 
-fn app_as_wanted(state: &State, engines: &[(NodeId, Engine)], app: &App, now: Moment) -> Result<(), String> {
+fn check_app(state: &State, engines: &[(NodeId, SimDocker)], app: &App, now: ClusterTime) -> Result<(), String> {
     if app.removing {
         // Removal may be pending in a deployment that was never resumed.
         let is_paused = app.deployment.and_then(|it| state.deployment(it)).is_some_and(|it| it.paused.is_some());
@@ -118,40 +119,40 @@ fn app_as_wanted(state: &State, engines: &[(NodeId, Engine)], app: &App, now: Mo
     };
     let own = state.instances().filter(|it| it.app == app.id).map(AsRef::as_ref);
     let all: Vec<&Instance> = own.filter(|it| !on_lost(it) || waits_for_node(it)).collect();
-    let fine = all.iter().filter(|it| waits_for_node(it) || is_fine(app, it)).count();
+    let fine = all.iter().filter(|it| waits_for_node(it) || is_healthy(app, it)).count();
     if fine == wanted && all.len() == wanted {
         return Ok(());
     }
-    let told = explain::app(state, app, now);
+    let reported = explain::app(state, app, now);
     let waits = app.deployment.and_then(|it| state.deployment(it));
     let reasons = waits.map(|it| explain::deployment(state, it, now)).unwrap_or_default();
-    if !is_good(app) {
+    if !can_become_healthy(app) {
         let trying = all.iter().any(|it| it.goal == Goal::Run);
-        let reason = told.is_some() || !reasons.is_empty() || trying;
+        let reason = reported.is_some() || !reasons.is_empty() || trying;
         return if reason { Ok(()) } else { Err(format!("{} is stuck without a reported reason", app.id)) };
     }
-    let is_tried = |it: &Instance| is_sick(engines, &it.node);
+    let is_tried = |it: &Instance| is_broken(engines, &it.node);
     let only_old_are_left = all
         .iter()
-        .filter(|it| !waits_for_node(it) && !is_fine(app, it) && !is_tried(it))
+        .filter(|it| !waits_for_node(it) && !is_healthy(app, it) && !is_tried(it))
         .all(|it| it.run != app.current.run);
     if all.iter().any(|it| waits_for_node(it)) && !reasons.is_empty() {
         // The update waits for a new instance on a lost node, because the app disables replacement.
         return Ok(());
     }
-    if has_no_room(state, engines, app) && only_old_are_left {
-        return if told.is_some() || all.iter().any(|it| is_tried(it)) {
+    if fits_nowhere(state, engines, app) && only_old_are_left {
+        return if reported.is_some() || all.iter().any(|it| is_tried(it)) {
             Ok(())
         } else {
             Err(format!("{} fits on no node but does not report it", app.id))
         };
     }
     let all: Vec<_> = all.iter().map(|it| (it.id, &it.goal, &it.condition, it.health, &it.node, it.run)).collect();
-    Err(format!("{}: {fine} of {wanted} instances are healthy: {all:?}; {told:?} {reasons:?}", app.id))
+    Err(format!("{}: {fine} of {wanted} instances are healthy: {all:?}; {reported:?} {reasons:?}", app.id))
 }
 
-fn is_fine(app: &App, it: &Instance) -> bool {
-    let checked = is_checked(app, it);
+fn is_healthy(app: &App, it: &Instance) -> bool {
+    let checked = has_health_checks(app, it);
     it.goal == Goal::Run
         && it.condition == Condition::Running
         // A cancelled update leaves old instances running.
@@ -160,7 +161,7 @@ fn is_fine(app: &App, it: &Instance) -> bool {
 }
 
 /// Returns whether the app can ever become healthy, both at its current version and at the one it waits at.
-fn is_good(app: &App) -> bool {
+fn can_become_healthy(app: &App) -> bool {
     let good = |it: &AppSpec| {
         let (image, asked) = (&it.run.image, !it.policy.readiness_checks.is_empty());
         let answered = it
@@ -170,28 +171,28 @@ fn is_good(app: &App) -> bool {
             .all(|it| !matches!(&it.kind, HealthKind::Http { path, .. } if path == WRONG_PATH));
         answered && (image.starts_with("web:") || image.starts_with("slow:") || (image.starts_with("busy:") && !asked))
     };
-    good(&app.current.spec) && aim(app).is_none_or(|it| good(&it.spec))
+    good(&app.current.spec) && target_version(app).is_none_or(|it| good(&it.spec))
 }
 
 /// Returns whether no working node can take another instance, by trying each node.
-fn has_no_room(state: &State, engines: &[(NodeId, Engine)], app: &App) -> bool {
+fn fits_nowhere(state: &State, engines: &[(NodeId, SimDocker)], app: &App) -> bool {
     state
         .nodes()
-        .all(|it| it.status != NodeStatus::Ready || is_sick(engines, it.id()) || !takes(state, engines, it, app))
+        .all(|it| it.status != NodeStatus::Ready || is_broken(engines, it.id()) || !fits_on(state, engines, it, app))
 }
 
 /// Returns whether containers always fail to start on the node.
-fn is_sick(engines: &[(NodeId, Engine)], node: &NodeId) -> bool {
-    engines.iter().any(|(it, engine)| it == node && engine.sick.is_some())
+fn is_broken(engines: &[(NodeId, SimDocker)], node: &NodeId) -> bool {
+    engines.iter().any(|(it, engine)| it == node && engine.defect.is_some())
 }
 
-fn is_any_sick(engines: &[(NodeId, Engine)]) -> bool {
-    engines.iter().any(|it| it.1.sick.is_some())
+fn is_any_broken(engines: &[(NodeId, SimDocker)]) -> bool {
+    engines.iter().any(|it| it.1.defect.is_some())
 }
 
-fn takes(state: &State, engines: &[(NodeId, Engine)], node: &Node, app: &App) -> bool {
+fn fits_on(state: &State, engines: &[(NodeId, SimDocker)], node: &Node, app: &App) -> bool {
     // An app that waits for its turn in a deployment still launches its previous version.
-    let version = aim(app).unwrap_or(&app.current);
+    let version = target_version(app).unwrap_or(&app.current);
     let spec = &version.spec;
     let there: Vec<_> = state.instances().filter(|it| it.node == *node.id()).collect();
     let containers = engines.iter().filter(|it| it.0 == *node.id()).flat_map(|it| it.1.containers.values());
@@ -220,19 +221,19 @@ fn takes(state: &State, engines: &[(NodeId, Engine)], node: &Node, app: &App) ->
     let meets = |it: &cluster::Instance, port: u16, protocol: Protocol| {
         let launched = state.app(&it.app).and_then(|app| app.versions.get(&it.run));
         let wanted = launched.into_iter().flat_map(|it| &it.spec.run.ports);
-        let mut wanted = wanted.filter(|it| it.host_port != WantedHostPort::None);
+        let mut wanted = wanted.filter(|it| it.host_port != HostPortSpec::None);
         let mut held = it.ports.iter().map(|held| (*held, wanted.next().map_or(Protocol::Both, |it| it.protocol)));
-        held.any(|(held, by)| held == port && by.meets(protocol))
+        held.any(|(held, by)| held == port && by.overlaps(protocol))
     };
     let ports = spec.run.ports.iter().all(|wanted| match wanted.host_port {
-        WantedHostPort::Fixed(port) => {
+        HostPortSpec::Fixed(port) => {
             there.iter().all(|it| !meets(it, port, wanted.protocol))
-                && !ports_of_orphans().any(|(held, by)| *held == port && by.meets(wanted.protocol))
+                && !ports_of_orphans().any(|(held, by)| *held == port && by.overlaps(wanted.protocol))
         }
-        WantedHostPort::None | WantedHostPort::Any => true,
+        HostPortSpec::None | HostPortSpec::Any => true,
     });
     let range = node.description.ports;
-    let drawn = spec.run.ports.iter().filter(|it| it.host_port == WantedHostPort::Any).count();
+    let drawn = spec.run.ports.iter().filter(|it| it.host_port == HostPortSpec::Any).count();
     let free_to_draw = (range.first..=range.last).filter(|it| free(*it)).count();
     let ports = ports && drawn <= free_to_draw;
     let constraints = spec.policy.constraints.iter().all(|it| {
@@ -267,8 +268,8 @@ fn volume_bytes(spec: &AppSpec) -> u64 {
     spec.run.volumes.iter().map(size).sum()
 }
 
-fn engine_as_wanted(state: &State, node: &NodeId, engine: &Engine) -> Result<(), String> {
-    if engine.daemon != Daemon::Up {
+fn check_daemon(state: &State, node: &NodeId, engine: &SimDocker) -> Result<(), String> {
+    if engine.daemon != DaemonStatus::Up {
         return Err(format!("{node}: the daemon is {:?}", engine.daemon));
     }
     for (name, container) in &engine.containers {
@@ -276,13 +277,13 @@ fn engine_as_wanted(state: &State, node: &NodeId, engine: &Engine) -> Result<(),
             // An orphan. The identity checker verifies that it is listed.
             continue;
         };
-        let good = state.app(&instance.app).is_some_and(|it| is_good(it));
+        let good = state.app(&instance.app).is_some_and(|it| can_become_healthy(it));
         if good && instance.condition == Condition::Running && container.phase != Phase::Running {
             return Err(format!("{node}: container {name} is {:?}, but its instance is running", container.phase));
         }
     }
     for instance in state.instances().filter(|it| it.node == *node && it.condition == Condition::Running) {
-        let good = state.app(&instance.app).is_some_and(|it| is_good(it));
+        let good = state.app(&instance.app).is_some_and(|it| can_become_healthy(it));
         if good && !engine.containers.values().any(|it| it.instance == instance.id) {
             return Err(format!("{node}: instance {} runs without a container", instance.id));
         }

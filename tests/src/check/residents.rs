@@ -1,11 +1,11 @@
 //! Checks that a persistent volume stays on its node, has one user at a time, and is destroyed only when that is
 //! allowed.
 
-use super::{Check, Did, Fact, aim, home, is_resident, volumes};
-use crate::sim::docker::{Engine, Phase};
-use crate::sim::machine::Taken;
+use super::{Check, DockerAction, SimEvent, host_of, is_resident, target_version, volumes};
+use crate::sim::docker::{Phase, SimDocker};
+use crate::sim::machine::AppliedEntry;
 use cluster::{
-    AppId, Command, Condition, EndKind, Event, Instance, InstanceId, NodeId, NodeStatus, State, VolumeChange,
+    AppId, Command, Condition, Event, Instance, InstanceId, NodeId, NodeStatus, State, TerminationKind, VolumeChange,
 };
 use std::collections::BTreeMap;
 
@@ -21,14 +21,14 @@ struct Reservation {
     /// The instance that holds it, from launch until its container is confirmed removed.
     holder: Option<InstanceId>,
     /// The data may be destroyed: a user requested it, its retention expired, or no container ever started with it.
-    given_up: bool,
+    released: bool,
     /// Since when it belongs to no app, in cluster time.
     retained_at: Option<u64>,
     /// A start failed before any container used it, so destroying it is optional.
     unused: bool,
-    made: bool,
+    created: bool,
     /// Its node was removed from the cluster.
-    forgotten: bool,
+    node_removed: bool,
     /// A container has run with it.
     ran: bool,
 }
@@ -39,11 +39,11 @@ impl Reservation {
             app: app.clone(),
             node: node.clone(),
             holder,
-            given_up: false,
+            released: false,
             retained_at: None,
             unused: false,
-            made: false,
-            forgotten: false,
+            created: false,
+            node_removed: false,
             ran: false,
         }
     }
@@ -54,26 +54,28 @@ impl Check for Residents {
         "residents"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::Applied { first: true, taken, .. } => {
-                self.take_orders(taken);
+            SimEvent::Applied { first: true, taken, .. } => {
+                self.record_releases(taken);
                 let events = taken.result.iter().flat_map(|it| &it.events);
-                events.into_iter().try_for_each(|event| self.happened(taken, event))
+                events.into_iter().try_for_each(|event| self.check_event(taken, event))
             }
-            Fact::Docker { node, did, engine } => self.did(node, *did, engine),
-            Fact::Calm { states, engines, .. } => states.first().map_or(Ok(()), |it| self.at_rest(&it.1, engines)),
+            SimEvent::Docker { node, did, engine } => self.check_docker_action(node, *did, engine),
+            SimEvent::Quiescent { states, engines, .. } => {
+                states.first().map_or(Ok(()), |it| self.check_quiescent(&it.1, engines))
+            }
             _ => Ok(()),
         }
     }
 }
 
 impl Residents {
-    fn take_orders(&mut self, taken: &Taken) {
+    fn record_releases(&mut self, taken: &AppliedEntry) {
         let Ok(applied) = &taken.result else { return };
         if let Command::RemoveNode { node } = &taken.entry.command {
-            for it in self.reservations.values_mut().filter(|it| home(&it.node) == home(node)) {
-                (it.given_up, it.forgotten) = (true, true);
+            for it in self.reservations.values_mut().filter(|it| host_of(&it.node) == host_of(node)) {
+                (it.released, it.node_removed) = (true, true);
             }
         }
         let wiped = match &taken.entry.command {
@@ -81,14 +83,14 @@ impl Residents {
             _ => &[],
         };
         for reservation in wiped.iter().filter_map(|it| taken.before.instance(*it)?.reservation) {
-            self.reservations.entry(reservation).and_modify(|it| it.given_up = true);
+            self.reservations.entry(reservation).and_modify(|it| it.released = true);
         }
         if let Command::ChangeVolumes { change: VolumeChange::Remove { volume } } = &taken.entry.command {
-            self.reservations.entry(*volume).and_modify(|it| it.given_up = true);
+            self.reservations.entry(*volume).and_modify(|it| it.released = true);
         }
         for event in &applied.events {
             if let Event::InstanceChanged { instance } = event
-                && matches!(&instance.condition, Condition::Ended(it) if it.kind == EndKind::NotStarted)
+                && matches!(&instance.condition, Condition::Ended(it) if it.kind == TerminationKind::NotStarted)
                 && let Some(it) = instance.reservation.and_then(|it| self.reservations.get_mut(&it))
             {
                 it.unused |= !it.ran;
@@ -96,12 +98,12 @@ impl Residents {
             if let Event::AppRemoved { app } = event
                 && taken.before.level() < volumes::LEVEL
             {
-                self.reservations.values_mut().filter(|it| it.app == *app).for_each(|it| it.given_up = true);
+                self.reservations.values_mut().filter(|it| it.app == *app).for_each(|it| it.released = true);
             }
         }
     }
 
-    fn happened(&mut self, taken: &Taken, event: &Event) -> Result<(), String> {
+    fn check_event(&mut self, taken: &AppliedEntry, event: &Event) -> Result<(), String> {
         match event {
             Event::InstanceLaunched { instance } => self.launched(&taken.before, instance),
             Event::InstanceRemoved { instance } => {
@@ -125,8 +127,8 @@ impl Residents {
         }
         let has_expired = it.retained_at.is_some_and(|at| at + state.settings().volume_retention_ms <= moment);
         let is_empty = it.unused || (!it.ran && it.holder.is_none());
-        it.given_up |= is_empty || has_expired;
-        if it.given_up {
+        it.released |= is_empty || has_expired;
+        if it.released {
             Ok(())
         } else {
             Err(format!("volume {} is marked for destruction without a request or expiry", now.id))
@@ -134,7 +136,9 @@ impl Residents {
     }
 
     fn launched(&mut self, before: &State, instance: &Instance) -> Result<(), String> {
-        let Some(wanted) = before.app(&instance.app).and_then(|it| aim(it)).map(|it| &it.spec) else { return Ok(()) };
+        let Some(wanted) = before.app(&instance.app).and_then(|it| target_version(it)).map(|it| &it.spec) else {
+            return Ok(());
+        };
         let id = instance.id;
         let Some(reservation) = instance.reservation else {
             let stays = is_resident(wanted);
@@ -144,7 +148,7 @@ impl Residents {
                 Ok(())
             };
         };
-        let own = self.reservations.values().filter(|it| it.app == instance.app && !it.given_up).count();
+        let own = self.reservations.values().filter(|it| it.app == instance.app && !it.released).count();
         // With spare and retained volumes, the `volumes` checker verifies which one an instance gets.
         let counts_all = before.level() < volumes::LEVEL;
         match self.reservations.get_mut(&reservation) {
@@ -155,10 +159,10 @@ impl Residents {
                 self.reservations.insert(reservation, Reservation::new(&instance.app, &instance.node, Some(id)));
             }
             Some(it) => {
-                if it.app != instance.app || home(&it.node) != home(&instance.node) {
+                if it.app != instance.app || host_of(&it.node) != host_of(&instance.node) {
                     return Err(format!("{id} was placed on {}, but its volume is on {}", instance.node, it.node));
                 }
-                if it.given_up || it.retained_at.is_some() {
+                if it.released || it.retained_at.is_some() {
                     return Err(format!("{id} was launched on {reservation}, which is retained or to be destroyed"));
                 }
                 if let Some(holder) = it.holder.replace(id) {
@@ -169,22 +173,22 @@ impl Residents {
         Ok(())
     }
 
-    fn did(&mut self, node: &NodeId, did: Did<'_>, engine: &Engine) -> Result<(), String> {
+    fn check_docker_action(&mut self, node: &NodeId, did: DockerAction<'_>, engine: &SimDocker) -> Result<(), String> {
         let users = |volume: InstanceId| engine.containers.values().filter(move |it| it.volume == Some(volume));
         match did {
-            Did::MadeVolume(volume) => match self.reservations.get_mut(&volume) {
-                Some(it) if home(&it.node) != home(node) => {
+            DockerAction::CreatedVolume(volume) => match self.reservations.get_mut(&volume) {
+                Some(it) if host_of(&it.node) != host_of(node) => {
                     Err(format!("{node}: volume {volume} was created here but is reserved on {}", it.node))
                 }
-                Some(it) if it.made => Err(format!("{node}: volume {volume} was recreated, losing its data")),
+                Some(it) if it.created => Err(format!("{node}: volume {volume} was recreated, losing its data")),
                 Some(it) => {
-                    it.made = true;
+                    it.created = true;
                     Ok(())
                 }
                 None => Err(format!("{node}: volume {volume} was created without a reservation")),
             },
-            Did::DestroyedVolume(volume) => {
-                if self.reservations.get(&volume).is_none_or(|it| !it.given_up) {
+            DockerAction::DestroyedVolume(volume) => {
+                if self.reservations.get(&volume).is_none_or(|it| !it.released) {
                     return Err(format!("{node}: volume {volume} was destroyed without a request"));
                 }
                 match users(volume).next() {
@@ -192,7 +196,7 @@ impl Residents {
                     None => Ok(()),
                 }
             }
-            Did::Started(name, _) => {
+            DockerAction::Started(name, _) => {
                 let volume = engine.containers.get(name).and_then(|it| it.volume);
                 if let Some(it) = volume.and_then(|it| self.reservations.get_mut(&it)) {
                     it.ran = true;
@@ -210,20 +214,20 @@ impl Residents {
     }
 
     /// Checks that exactly the released volumes are gone.
-    fn at_rest(&self, state: &State, engines: &[(NodeId, Engine)]) -> Result<(), String> {
-        for (id, it) in self.reservations.iter().filter(|it| !it.1.forgotten) {
-            let engine = engines.iter().find(|(node, _)| home(node) == home(&it.node));
+    fn check_quiescent(&self, state: &State, engines: &[(NodeId, SimDocker)]) -> Result<(), String> {
+        for (id, it) in self.reservations.iter().filter(|it| !it.1.node_removed) {
+            let engine = engines.iter().find(|(node, _)| host_of(node) == host_of(&it.node));
             let is_ready = |node| state.node(node).is_some_and(|it| it.status == NodeStatus::Ready);
             let Some((_, engine)) = engine.filter(|it| is_ready(&it.0)) else { continue };
             let on_disk = engine.volumes.contains(id);
             let in_books = state.reservation(*id).is_some();
-            if !it.given_up && it.retained_at.is_some() {
+            if !it.released && it.retained_at.is_some() {
                 return Err(format!("{}: volume {id} is retained and has not expired", it.node));
             }
-            if it.given_up && (on_disk || in_books) {
+            if it.released && (on_disk || in_books) {
                 return Err(format!("{}: volume {id} should have been destroyed", it.node));
             }
-            if !it.given_up && (on_disk != it.made || !in_books) {
+            if !it.released && (on_disk != it.created || !in_books) {
                 return Err(format!("{}: volume {id} disappeared without a request", it.node));
             }
         }

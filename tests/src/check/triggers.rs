@@ -1,7 +1,7 @@
 //! Triggers: a job runs when its schedule says so, when a user restarts it, or, without a schedule, until it has succeeded
 //! once. The workload never redefines a job. Release jobs are left to `migrations`.
 
-use super::{Check, Fact};
+use super::{Check, SimEvent};
 use cluster::{AppId, Command, Event, RunCause, RunOutcome, SCHEDULE_LABEL};
 use std::collections::BTreeSet;
 
@@ -18,8 +18,8 @@ impl Check for Triggers {
         "triggers"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
-        let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
+        let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
         let Ok(applied) = &taken.result else { return Ok(()) };
         let restarted = if let Command::RestartApp { app, .. } = &taken.entry.command { Some(app) } else { None };
         self.requested.extend(restarted.cloned());

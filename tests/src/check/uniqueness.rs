@@ -1,6 +1,6 @@
 //! Checks that each instance has at most one container and that ids are never reused.
 
-use super::{Check, Did, Fact, home};
+use super::{Check, DockerAction, SimEvent, host_of};
 use cluster::{DeploymentId, Event, InstanceId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,9 +18,9 @@ impl Check for Uniqueness {
         "uniqueness"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            Fact::Applied { first: true, taken, .. } => {
+            SimEvent::Applied { first: true, taken, .. } => {
                 for event in taken.result.iter().flat_map(|it| &it.events) {
                     match event {
                         Event::InstanceLaunched { instance }
@@ -42,13 +42,17 @@ impl Check for Uniqueness {
                     None => Ok(()),
                 }
             }
-            Fact::Docker { node, did: Did::Created(name, id) | Did::Started(name, id), engine } => {
+            SimEvent::Docker {
+                node,
+                did: DockerAction::Created(name, id) | DockerAction::Started(name, id),
+                engine,
+            } => {
                 let others: Vec<_> = engine.containers.iter().filter(|it| it.1.instance == *id).collect();
                 if others.len() > 1 {
                     return Err(format!("{node}: {} containers for instance {id}", others.len()));
                 }
                 match self.launched.get(id) {
-                    Some(at) if home(at) == home(node) => Ok(()),
+                    Some(at) if host_of(at) == host_of(node) => Ok(()),
                     at => Err(format!("{node}: {name} for instance {id}, which was placed on {at:?}")),
                 }
             }

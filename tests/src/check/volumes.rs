@@ -1,8 +1,8 @@
 //! Volumes: a replacement keeps its volume, an app loses a volume only for a reason, and an import that does not succeed
 //! returns the old volumes. `residents` checks when volumes are destroyed.
 
-use super::{Check, Fact, aim, is_resident, n_wanted};
-use crate::sim::machine::Taken;
+use super::{Check, SimEvent, is_resident, n_desired, target_version};
+use crate::sim::machine::AppliedEntry;
 use cluster::{App, AppId, Command, Event, Goal, ImportOutcome, InstanceId, State, VolumeChange};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,8 +23,8 @@ impl Check for Volumes {
         "volumes"
     }
 
-    fn see(&mut self, fact: &Fact<'_>) -> Result<(), String> {
-        let Fact::Applied { first: true, taken, .. } = fact else { return Ok(()) };
+    fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
+        let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
         let Ok(applied) = &taken.result else { return Ok(()) };
         if taken.before.level() < LEVEL {
             return Ok(());
@@ -43,7 +43,7 @@ impl Check for Volumes {
 }
 
 impl Volumes {
-    fn check_launch(&mut self, taken: &Taken, app: &AppId, volume: InstanceId) -> Result<(), String> {
+    fn check_launch(&mut self, taken: &AppliedEntry, app: &AppId, volume: InstanceId) -> Result<(), String> {
         let in_use = self.in_use.entry(app.clone()).or_default();
         let n = desired(&taken.before, app);
         let has_enough = n == desired(&taken.after, app) && in_use.len() >= n;
@@ -55,7 +55,7 @@ impl Volumes {
     }
 
     /// Forgets the volumes that an app may have stopped using.
-    fn forget_unused(&mut self, taken: &Taken) {
+    fn forget_unused(&mut self, taken: &AppliedEntry) {
         let state = &taken.after;
         let is_restore = matches!(
             &taken.entry.command,
@@ -70,9 +70,9 @@ impl Volumes {
         }
     }
 
-    fn check_imports(&mut self, taken: &Taken) -> Result<(), String> {
+    fn check_imports(&mut self, taken: &AppliedEntry) -> Result<(), String> {
         if let Command::ChangeVolumes { change: VolumeChange::Import { app, .. } } = &taken.entry.command {
-            let running = taken.before.instances().filter(|it| it.app == *app && it.is_wanted());
+            let running = taken.before.instances().filter(|it| it.app == *app && it.is_desired());
             self.before_import.insert(app.clone(), running.filter_map(|it| it.reservation).collect());
             // The old instances are stopped, including those that have already ended.
             self.in_use.remove(app);
@@ -126,6 +126,6 @@ fn check_outcome(
 
 /// How many volumes an app needs.
 fn desired(state: &State, app: &AppId) -> usize {
-    let app = state.live_app(app).filter(|it| aim(it).is_some_and(|it| is_resident(&it.spec)));
-    app.map_or(0, |it| n_wanted(it) as usize)
+    let app = state.live_app(app).filter(|it| target_version(it).is_some_and(|it| is_resident(&it.spec)));
+    app.map_or(0, |it| n_desired(it) as usize)
 }

@@ -1,7 +1,7 @@
 //! Fuzzes the CLI's app file parser.
 
 use clap::FromArgMatches as _;
-use ctl::{Args, Global, Io, Pace, Verb};
+use ctl::{Args, CliCommand, Global, Io, PollIntervals};
 use serde_json::{Map, Value};
 use std::cell::RefCell;
 use std::future::pending;
@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::LazyLock;
 use wire::definition;
 
-static PROGRAM: LazyLock<clap::Command> = LazyLock::new(|| ctl::grammar("ekiden"));
+static PROGRAM: LazyLock<clap::Command> = LazyLock::new(|| ctl::client_cli("ekiden"));
 
 /// Parsed once, because argument parsing is slower than the rest of the target.
 static CONVERT: LazyLock<[Args; 2]> = LazyLock::new(|| {
@@ -18,14 +18,14 @@ static CONVERT: LazyLock<[Args; 2]> = LazyLock::new(|| {
         let words = std::iter::once("ekiden").chain(line.split(' '));
         let matches = PROGRAM.clone().try_get_matches_from(words).expect("a command line");
         let global = Global::from_arg_matches(&matches).expect("options");
-        Args { global, verb: Verb::from_arg_matches(&matches).expect("valid command") }
+        Args { global, verb: CliCommand::from_arg_matches(&matches).expect("valid command") }
     })
 });
 
 #[derive(Clone, Default)]
-struct Printed(Rc<RefCell<Vec<u8>>>);
+struct CapturedOutput(Rc<RefCell<Vec<u8>>>);
 
-impl Write for Printed {
+impl Write for CapturedOutput {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0.borrow_mut().extend_from_slice(bytes);
         Ok(bytes.len())
@@ -38,7 +38,7 @@ impl Write for Printed {
 
 /// Runs the command with `file` on stdin. Returns stdout if it succeeds.
 fn run(args: &Args, file: &[u8]) -> Option<Vec<u8>> {
-    let printed = Printed::default();
+    let printed = CapturedOutput::default();
     let mut io = Io {
         stdin: Box::new(Cursor::new(file.to_vec())),
         stdout: Box::new(printed.clone()),
@@ -55,7 +55,7 @@ fn run(args: &Args, file: &[u8]) -> Option<Vec<u8>> {
         var: Box::new(|_| None),
         interrupted: Box::pin(pending()),
         now_ms: || 0,
-        pace: Pace::default(),
+        intervals: PollIntervals::default(),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let code = runtime.block_on(ctl::run(args.clone(), &PROGRAM, &mut io));
@@ -65,7 +65,7 @@ fn run(args: &Args, file: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Parses Marathon JSON as a server would. Returns `None` if it would be rejected.
-fn meant(marathon: &[u8]) -> Option<Vec<wire::v2::App>> {
+fn parse_apps(marathon: &[u8]) -> Option<Vec<wire::v2::App>> {
     let apps: Value = serde_json::from_slice(marathon).expect("the output is JSON");
     let apps = if let Value::Array(apps) = apps { apps } else { vec![apps] };
     let read = |it: &Value| definition::check(it.as_object().unwrap_or(&Map::new())).ok().map(|it| it.0);
@@ -74,11 +74,11 @@ fn meant(marathon: &[u8]) -> Option<Vec<wire::v2::App>> {
 
 pub(super) fn app_file(bytes: &[u8]) {
     let [to_native, to_marathon] = &*CONVERT;
-    let Some(mut meant_first) = run(to_marathon, bytes).and_then(|it| meant(&it)) else { return };
+    let Some(mut meant_first) = run(to_marathon, bytes).and_then(|it| parse_apps(&it)) else { return };
     let short = run(to_native, bytes).expect("a valid app has a short form");
     let again = run(to_marathon, &short);
     let again = again.unwrap_or_else(|| panic!("the short form does not parse:\n{}", String::from_utf8_lossy(&short)));
-    let mut meant_again = meant(&again).expect("the short form is accepted");
+    let mut meant_again = parse_apps(&again).expect("the short form is accepted");
     let by_id = |a: &wire::v2::App, b: &wire::v2::App| a.id.cmp(&b.id);
     meant_first.sort_by(by_id);
     meant_again.sort_by(by_id);

@@ -4,11 +4,11 @@ use super::history::restarted;
 use cluster::plan;
 use cluster::testing::histories;
 use cluster::{
-    Agenda, AppId, ClusterId, Command, Entry, Expect, Moment, NodeDescription, PortRange, Principal, Resources, State,
-    Timestamp, testing,
+    AppId, ClusterId, ClusterTime, Command, Entry, Expect, NodeDescription, PortRange, Principal, Resources, State,
+    Timestamp, WorkQueue, testing,
 };
 use scheduler::log::{Disk, Log, Memory, Options, Recovered};
-use scheduler::machine::{Machine, Stamp};
+use scheduler::machine::{Stamp, StateMachine};
 use std::sync::{Arc, LazyLock};
 
 /// The file name of a log's first segment.
@@ -67,7 +67,7 @@ fn frames(mut bytes: &[u8]) -> Vec<u8> {
 
 /// A cluster with two nodes (agents 1 and 2) and a four-instance app.
 pub(super) static CLUSTER: LazyLock<State> = LazyLock::new(|| {
-    let (mut state, mut agenda) = (State::new(), Agenda::default());
+    let (mut state, mut agenda) = (State::new(), WorkQueue::default());
     let node = |n: u64| NodeDescription {
         capacity: Resources { cpu_milli: 8_000, memory_bytes: 8 << 30, disk_bytes: 1 << 40 },
         ports: PortRange::default(),
@@ -87,16 +87,16 @@ pub(super) static CLUSTER: LazyLock<State> = LazyLock::new(|| {
     state
 });
 
-fn step(state: &mut State, agenda: &mut Agenda, command: Command) {
+fn step(state: &mut State, agenda: &mut WorkQueue, command: Command) {
     let index = state.index() + 1;
-    let (time, moment, principal) = (Timestamp(index), Moment(index), Principal::Leader);
+    let (time, moment, principal) = (Timestamp(index), ClusterTime(index), Principal::Leader);
     if let Ok(applied) = state.apply(Entry { index, time, moment, principal, command }) {
-        agenda.note(state, &applied.events);
+        agenda.on_events(state, &applied.events);
     }
 }
 
 /// Runs the scheduler until it has nothing to do, for at most 20 rounds.
-fn settle(state: &mut State, agenda: &mut Agenda) {
+fn settle(state: &mut State, agenda: &mut WorkQueue) {
     for _ in 0..20 {
         let steps = plan(state, agenda, state.moment()).steps;
         if steps.is_empty() {
@@ -109,15 +109,15 @@ fn settle(state: &mut State, agenda: &mut Agenda) {
 /// The input is one encoded command.
 pub(super) fn entry(bytes: &[u8]) {
     let mut state = CLUSTER.clone();
-    if <State as Machine>::check(bytes).is_err() {
+    if <State as StateMachine>::check(bytes).is_err() {
         return;
     }
-    let stamp = Stamp { time: Timestamp(5_000), moment: Moment(5_000) };
+    let stamp = Stamp { time: Timestamp(5_000), moment: ClusterTime(5_000) };
     let index = state.index() + 1;
-    let outcome = <State as Machine>::apply(&mut state, index, stamp, bytes).expect("a validated command decodes");
+    let outcome = <State as StateMachine>::apply(&mut state, index, stamp, bytes).expect("a validated command decodes");
     if let Some(event) = outcome.event {
-        let mut agenda = Agenda::everything(&state);
-        agenda.note(&state, &event.events);
+        let mut agenda = WorkQueue::everything(&state);
+        agenda.on_events(&state, &event.events);
         settle(&mut state, &mut agenda);
     }
     assert!(restarted(&state) == state, "the state changed in a snapshot round trip");
@@ -125,6 +125,6 @@ pub(super) fn entry(bytes: &[u8]) {
 
 /// The input is a snapshot.
 pub(super) fn snapshot(bytes: &[u8]) {
-    let Ok(state) = <State as Machine>::restore(bytes) else { return };
+    let Ok(state) = <State as StateMachine>::restore(bytes) else { return };
     assert!(restarted(&state) == state, "the state changed in a snapshot round trip");
 }

@@ -2,11 +2,11 @@
 
 use super::history::check;
 use api::shared::metrics::HttpMetrics;
-use api::testing::Fake;
+use api::testing::FakeControlPlane;
 use api::{Api, Config};
 use axum::Router;
 use axum::body::Body;
-use cluster::{Command, PathId, Principal, Role, Settings, State, TokenTerms};
+use cluster::{Command, PathId, Principal, Role, Settings, State, TokenOptions};
 use http::{HeaderMap, Request};
 use http_body_util::BodyExt;
 use prometheus::Registry;
@@ -19,19 +19,19 @@ use tower_service::Service;
 
 /// How long to read a possibly endless response. This costs no real time, because the paused clock skips ahead when
 /// idle.
-const READS_FOR: Duration = Duration::from_secs(25);
+const READ_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Maximum requests per input.
 const REQUESTS_MAX: usize = 16;
 
 pub(super) struct Server {
-    pub(super) fake: Fake,
+    pub(super) fake: FakeControlPlane,
     router: Router,
     runtime: Runtime,
 }
 
 /// A response, possibly truncated.
-pub(super) struct Answer {
+pub(super) struct FuzzResponse {
     pub(super) status: u16,
     pub(super) text: String,
 }
@@ -40,7 +40,7 @@ impl Server {
     /// Creates a server with two nodes and a default image for command-only apps.
     pub(super) fn new() -> Self {
         let runtime = Builder::new_current_thread().enable_all().start_paused(true).build().expect("a runtime");
-        let fake = Fake::new();
+        let fake = FakeControlPlane::new();
         fake.add_node("n1", 4, 4096);
         fake.add_node("n2", 4, 4096);
         let settings = Settings { command_image: "alpine:3".to_owned(), ..fake.state().settings().clone() };
@@ -58,7 +58,7 @@ impl Server {
     /// # Panics
     ///
     /// Panics on status 500 or a malformed JSON response.
-    pub(super) fn ask(&self, line: &str, headers: &[(&str, &str)], body: &[u8]) -> Option<Answer> {
+    pub(super) fn request(&self, line: &str, headers: &[(&str, &str)], body: &[u8]) -> Option<FuzzResponse> {
         let (method, uri) = line.split_once(' ')?;
         let mut request = Request::builder().method(method).uri(uri).header("host", "ekiden:8080");
         let mut names = HeaderMap::new();
@@ -68,17 +68,17 @@ impl Server {
         names.entry("content-type").or_insert(http::HeaderValue::from_static("application/json"));
         request.headers_mut()?.extend(names);
         let request = request.body(Body::from(body.to_vec())).ok()?;
-        let answer = self.runtime.block_on(read(self.router.clone(), request));
-        assert_ne!(answer.status, 500, "{line}: {}", answer.text);
-        Some(answer)
+        let response = self.runtime.block_on(read(self.router.clone(), request));
+        assert_ne!(response.status, 500, "{line}: {}", response.text);
+        Some(response)
     }
 }
 
-async fn read(mut router: Router, request: Request<Body>) -> Answer {
-    let until = Instant::now() + READS_FOR;
+async fn read(mut router: Router, request: Request<Body>) -> FuzzResponse {
+    let until = Instant::now() + READ_TIMEOUT;
     let Ok(answered) = timeout_at(until, router.call(request)).await else {
         // A request that waits for a deployment can outlast the timeout.
-        return Answer { status: 0, text: String::new() };
+        return FuzzResponse { status: 0, text: String::new() };
     };
     let (parts, mut body) = answered.unwrap_or_else(|never| match never {}).into_parts();
     let (mut bytes, mut is_whole) = (Vec::new(), false);
@@ -94,7 +94,7 @@ async fn read(mut router: Router, request: Request<Body>) -> Answer {
     if is_whole && !text.is_empty() && (kind.starts_with("application/json") || kind.contains("+json")) {
         assert!(serde_json::from_str::<Value>(&text).is_ok(), "the response is not JSON: {text}");
     }
-    Answer { status: parts.status.as_u16(), text }
+    FuzzResponse { status: parts.status.as_u16(), text }
 }
 
 /// Each line is a request such as `PUT /v2/apps/a {"image":"x"}`, a header for the next request such as `if-match: x`,
@@ -107,8 +107,8 @@ pub(super) fn requests(bytes: &[u8]) {
         match line {
             "settle" => server.fake.settle(),
             "plan" => server.fake.plan(),
-            "wait" => server.fake.pass_ms(3_600_000),
-            "forget" => server.fake.forget_events(),
+            "wait" => server.fake.advance_ms(3_600_000),
+            "forget" => server.fake.discard_events(),
             _ => {
                 if let Some(header) = line.split_once(": ").filter(|it| !it.0.contains(' ')) {
                     headers.push(header);
@@ -116,7 +116,7 @@ pub(super) fn requests(bytes: &[u8]) {
                 }
                 let mut parts = line.splitn(3, ' ');
                 let head = format!("{} {}", parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-                let _ = server.ask(&head, &headers, parts.next().unwrap_or_default().as_bytes());
+                let _ = server.request(&head, &headers, parts.next().unwrap_or_default().as_bytes());
                 headers.clear();
             }
         }
@@ -129,10 +129,10 @@ pub(super) fn constraints(bytes: &[u8]) {
     let Ok(constraints) = serde_json::from_slice::<Value>(bytes) else { return };
     let server = Server::new();
     let app = json!({ "id": "/a", "cmd": "x", "instances": 3, "cpus": 0.1, "mem": 32, "constraints": constraints });
-    let posted = server.ask("POST /v2/apps", &[], app.to_string().as_bytes()).expect("a request");
+    let posted = server.request("POST /v2/apps", &[], app.to_string().as_bytes()).expect("a request");
     if posted.status == 201 {
         server.fake.settle();
-        let explained = server.ask("GET /v3/apps/a/explain", &[], b"").expect("a request");
+        let explained = server.request("GET /v3/apps/a/explain", &[], b"").expect("a request");
         assert_eq!(explained.status, 200, "{}", explained.text);
         let state = server.fake.state();
         let misses = state.n_instances() < 3;
@@ -155,34 +155,34 @@ pub(super) fn path(bytes: &[u8]) {
     for id in ["/team/a", "/other/b", "/teams/c", "/d"] {
         let hidden = if id.starts_with("/team/") { "seen" } else { HIDDEN };
         let app = json!({ "id": id, "cmd": hidden, "cpus": 0.1, "mem": 32, "env": { "A": hidden }, "labels": { "b": hidden } });
-        let posted = server.ask("POST /v2/apps", &[], app.to_string().as_bytes()).expect("a request");
+        let posted = server.request("POST /v2/apps", &[], app.to_string().as_bytes()).expect("a request");
         assert_eq!(posted.status, 201, "{}", posted.text);
     }
     server.fake.settle();
     let scope = PathId::parse("/team").expect("a path");
     for (name, sum, role, scope) in [
-        ("root", cluster::Sum(1, 1), Role::Admin, PathId::root()),
-        ("team", control::sum_of(TOKEN), Role::Admin, scope.clone()),
+        ("root", cluster::Hash128(1, 1), Role::Admin, PathId::root()),
+        ("team", control::truncated_sha256(TOKEN), Role::Admin, scope.clone()),
     ] {
         let terms =
-            TokenTerms { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, of_login: false };
+            TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, of_login: false };
         let principal =
-            Principal::User { address: String::new(), name: String::new(), token: Some(cluster::Sum(1, 1)) };
+            Principal::User { address: String::new(), name: String::new(), token: Some(cluster::Hash128(1, 1)) };
         server.fake.apply(principal, Command::AddToken { terms }).expect("a token");
     }
     let before = outside(&server.fake.state(), &scope);
     let login = format!("Bearer {TOKEN}");
-    let Some(answer) = server.ask(line, &[("authorization", &login)], body.as_bytes()) else { return };
+    let Some(response) = server.request(line, &[("authorization", &login)], body.as_bytes()) else { return };
     assert!(
-        !answer.text.contains(HIDDEN) || line.contains(HIDDEN) || body.contains(HIDDEN),
+        !response.text.contains(HIDDEN) || line.contains(HIDDEN) || body.contains(HIDDEN),
         "the response leaks hidden data: {}",
-        answer.text
+        response.text
     );
     assert_eq!(
         outside(&server.fake.state(), &scope),
         before,
         "an app outside the scope was changed, with status {}",
-        answer.status
+        response.status
     );
     check(&server.fake);
 }
@@ -200,7 +200,7 @@ pub(super) fn last_event_id(bytes: &[u8]) {
     let server = Server::new();
     for n in 0..2 {
         let app = json!({ "id": format!("/a{n}"), "cmd": "x", "cpus": 0.1, "mem": 32 });
-        server.ask("POST /v2/apps", &[], app.to_string().as_bytes()).expect("a request");
+        server.request("POST /v2/apps", &[], app.to_string().as_bytes()).expect("a request");
         server.fake.settle();
     }
     let newest = server.fake.state().index();
@@ -208,17 +208,17 @@ pub(super) fn last_event_id(bytes: &[u8]) {
     let of_deployment = format!("GET /v3/deployments/{deployment}/events");
     let headers = [("accept", "text/event-stream"), ("last-event-id", id)];
     for line in ["GET /v2/events", "GET /v3/events", "GET /v3/stream", "GET /v3/logs?app=/a0", &of_deployment] {
-        let Some(answer) = server.ask(line, &headers, b"") else { return };
-        assert!(matches!(answer.status, 0 | 200 | 204 | 400 | 410 | 412 | 422), "{line}: {}", answer.status);
-        let Some(asked) = position(id).filter(|_| answer.status == 200) else { continue };
-        let is_reset = answer.text.contains("event: reset");
+        let Some(response) = server.request(line, &headers, b"") else { return };
+        assert!(matches!(response.status, 0 | 200 | 204 | 400 | 410 | 412 | 422), "{line}: {}", response.status);
+        let Some(asked) = position(id).filter(|_| response.status == 200) else { continue };
+        let is_reset = response.text.contains("event: reset");
         let is_of_cluster = matches!(line, "GET /v2/events" | "GET /v3/events");
         assert!(
             !is_of_cluster || is_reset == (asked[0] > newest),
             "{line}: expected a reset exactly if {asked:?} is ahead of the log"
         );
-        let told = answer.text.lines().filter_map(|it| position(it.strip_prefix("id: ")?));
-        for it in told.filter(|_| !is_reset) {
+        let reported = response.text.lines().filter_map(|it| position(it.strip_prefix("id: ")?));
+        for it in reported.filter(|_| !is_reset) {
             assert!(it > asked, "{line}: {it:?} was sent when resuming after {asked:?}");
         }
     }

@@ -1,7 +1,7 @@
 //! Fuzzes the parsers of ids, patterns, times and other small text formats.
 
 use cluster::{AppId, DeploymentId, NodeId, PathId};
-use model::pattern::{Search, compile};
+use model::pattern::{LogSearch, compile};
 use model::protocol::{bytes, check_parameter, device, publish, ulimit};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -9,7 +9,7 @@ use serde_json::json;
 use std::fmt::Debug;
 
 /// Asserts that a value round-trips through the log encoding. An unreadable entry would halt every server.
-fn is_kept<T: Serialize + DeserializeOwned + PartialEq + Debug>(it: &T) {
+fn assert_log_round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(it: &T) {
     let bytes = rmp_serde::to_vec_named(it).expect("the value encodes");
     assert_eq!(rmp_serde::from_slice::<T>(&bytes).as_ref().ok(), Some(it), "the value changed in a log round trip");
 }
@@ -34,26 +34,26 @@ fn ids(text: &str) {
         assert_eq!(AppId::parse(id.as_str()).as_ref(), Ok(&id), "the id changed when parsed again");
         assert_eq!(PathId::from(&id).as_str(), id.as_str());
         assert!(id.group().contains(id.as_str()), "an app is in its group");
-        is_kept(&id);
+        assert_log_round_trip(&id);
     }
     for path in [PathId::parse(text), PathId::parse_in(&group, text)].into_iter().flatten() {
         assert_eq!(PathId::parse(path.as_str()).as_ref(), Ok(&path), "the path changed when parsed again");
         assert!(path.covers(path.as_str()));
-        is_kept(&path);
+        assert_log_round_trip(&path);
     }
     if NodeId::is_valid(text) {
-        is_kept(&NodeId::new(text));
+        assert_log_round_trip(&NodeId::new(text));
     }
     if let Ok(id) = text.parse::<DeploymentId>() {
         assert_eq!(id.to_string(), text.to_ascii_lowercase());
-        is_kept(&id);
+        assert_log_round_trip(&id);
     }
 }
 
 fn pattern(pattern: &str, values: &str) {
     let compiled = compile([Some(pattern)].into_iter()).remove(0).expect("one result per pattern");
     let is_plain = pattern.chars().all(|it| it.is_alphanumeric() || it == '-');
-    let search = Search::new(pattern);
+    let search = LogSearch::new(pattern);
     assert!(!is_plain || compiled.is_ok() || pattern.len() > 1_000, "plain text is a pattern");
     for value in values.lines() {
         let matches = compiled.as_ref().is_ok_and(|it| it.matches(value));

@@ -5,7 +5,7 @@ use crate::sim::rng::Rng;
 
 /// Checks a history in a short notation where each letter is one call. `a?put x` is a request. The responses are `a!`
 /// (success), `a!x` (read `x`), `a!-` (no such app) and `a!?` (indeterminate).
-fn check(history: &str) -> Result<Figures, Counterexample> {
+fn check(history: &str) -> Result<HistoryStats, Counterexample> {
     let (mut res, mut ids) = (History::default(), BTreeMap::new());
     for event in history.split(',').map(str::trim) {
         let (who, what) = event.split_once(['?', '!']).expect("a request or a response");
@@ -22,13 +22,13 @@ fn check(history: &str) -> Result<Figures, Counterexample> {
         res.returned(
             ids[who],
             match what {
-                "" => Told::Done { version: None },
-                "-" => Told::NoApp,
-                "?" => Told::Unknown,
-                "refused" => Told::Refused,
+                "" => OpResult::Done { version: None },
+                "-" => OpResult::NoApp,
+                "?" => OpResult::Unknown,
+                "refused" => OpResult::Failed,
                 it => match it.parse() {
-                    Ok(n) => Told::Is(App { instances: Some(n), ..App::default() }),
-                    Err(_) => Told::Is(App { mark: Some(it.to_owned()), ..App::default() }),
+                    Ok(n) => OpResult::Found(App { instances: Some(n), ..App::default() }),
+                    Err(_) => OpResult::Found(App { mark: Some(it.to_owned()), ..App::default() }),
                 },
             },
         );
@@ -75,8 +75,8 @@ fn rejects_stale_future_and_invented_values() {
     ] {
         assert!(check(history).is_err(), "{history}");
     }
-    let told = check("a?put x, a!, b?read, b!-").unwrap_err().to_string();
-    assert!(told.contains("/app") && told.ends_with("1 returns Some(NoApp)"), "{told}");
+    let reported = check("a?put x, a!, b?read, b!-").unwrap_err().to_string();
+    assert!(reported.contains("/app") && reported.ends_with("1 returns Some(NoApp)"), "{reported}");
 }
 
 #[test]
@@ -85,12 +85,12 @@ fn read_must_return_the_written_version() {
     let history = |seen: &str| {
         let mut it = History::default();
         let put = it.call("/a", Op::Put { mark: "x".to_owned(), instances: Some(1) });
-        it.returned(put, Told::Done { version: version("1") });
+        it.returned(put, OpResult::Done { version: version("1") });
         let read = it.call("/a", Op::Read);
-        it.returned(read, Told::Is(App { version: version(seen), ..App::default() }));
+        it.returned(read, OpResult::Found(App { version: version(seen), ..App::default() }));
         it.check()
     };
-    assert_eq!(history("1"), Ok(Figures { apps: 1, writes: 1, reads: 1, ..Figures::default() }));
+    assert_eq!(history("1"), Ok(HistoryStats { apps: 1, writes: 1, reads: 1, ..HistoryStats::default() }));
     assert!(history("2").is_err());
 }
 
@@ -101,31 +101,32 @@ fn handles_many_indeterminate_writes_and_bounds_the_search() {
     for n in 0..60 {
         history.call("/a", put(n));
         let read = history.call("/a", Op::Read);
-        history.returned(read, Told::Is(App { mark: Some((n / 2).to_string()), ..App::default() }));
+        history.returned(read, OpResult::Found(App { mark: Some((n / 2).to_string()), ..App::default() }));
     }
-    assert_eq!(history.check().map(|it| (it.open, it.given_up)), Ok((60, 0)));
+    assert_eq!(history.check().map(|it| (it.indeterminate, it.unchecked)), Ok((60, 0)));
 
     let ids: Vec<usize> = (0..16).map(|it| history.call("/b", put(it))).collect();
     for id in ids {
-        history.returned(id, Told::Done { version: None });
+        history.returned(id, OpResult::Done { version: None });
     }
-    assert_eq!(history.check().map(|it| it.given_up), Ok(1));
+    assert_eq!(history.check().map(|it| it.unchecked), Ok(1));
 }
 
 /// A brute-force checker that tries every order.
-fn fits_somewhere(history: &History, before: &[usize], app: Option<&App>) -> bool {
+fn brute_force(history: &History, before: &[usize], app: Option<&App>) -> bool {
     let place = |wanted: Event| {
         let same = |it: &Event| format!("{it:?}") == format!("{wanted:?}");
         history.events.iter().position(same).unwrap_or(usize::MAX)
     };
     let left: Vec<usize> =
-        (0..history.calls.len()).filter(|it| !before.contains(it) && history.calls[*it].counts()).collect();
-    let answered = |it: usize| if history.calls[it].is_open() { usize::MAX } else { place(Event::Answered(it)) };
-    left.iter().all(|it| history.calls[*it].is_open())
+        (0..history.calls.len()).filter(|it| !before.contains(it) && history.calls[*it].is_relevant()).collect();
+    let answered =
+        |it: usize| if history.calls[it].is_indeterminate() { usize::MAX } else { place(Event::Returned(it)) };
+    left.iter().all(|it| history.calls[*it].is_indeterminate())
         || left.iter().any(|it| {
-            let comes_first = left.iter().all(|other| answered(*other) > place(Event::Asked(*it)));
-            let next = history.calls[*it].does(app).ok().filter(|_| comes_first);
-            next.is_some_and(|next| fits_somewhere(history, &[before, &[*it]].concat(), next.as_ref()))
+            let comes_first = left.iter().all(|other| answered(*other) > place(Event::Called(*it)));
+            let next = history.calls[*it].apply_to(app).ok().filter(|_| comes_first);
+            next.is_some_and(|next| brute_force(history, &[before, &[*it]].concat(), next.as_ref()))
         })
 }
 
@@ -142,16 +143,16 @@ fn agrees_with_brute_force() {
             } else if !asked.is_empty() {
                 let id = asked.swap_remove(rng.below(asked.len() as u64) as usize);
                 let there = App { mark: Some((*rng.pick(&["x", "y"])).to_owned()), ..App::default() };
-                let told = match (&history.calls[id].op, rng.below(6)) {
-                    (_, 0) => Told::Unknown,
-                    (Op::Read | Op::Remove, 1) => Told::NoApp,
-                    (Op::Read, _) => Told::Is(there),
-                    _ => Told::Done { version: None },
+                let reported = match (&history.calls[id].op, rng.below(6)) {
+                    (_, 0) => OpResult::Unknown,
+                    (Op::Read | Op::Remove, 1) => OpResult::NoApp,
+                    (Op::Read, _) => OpResult::Found(there),
+                    _ => OpResult::Done { version: None },
                 };
-                history.returned(id, told);
+                history.returned(id, reported);
             }
         }
-        let fits = fits_somewhere(&history, &[], None);
+        let fits = brute_force(&history, &[], None);
         n_fit += u32::from(fits);
         assert_eq!(history.check().is_ok(), fits, "seed {seed}: {history:?}");
     }

@@ -2,11 +2,11 @@
 
 use cluster::State;
 
-pub(super) fn trusting(state: &State) -> State {
+pub(super) fn without_min_healthy_time(state: &State) -> State {
     edit(state, |json| json["settings"]["min_live_ms"] = 0.into())
 }
 
-pub(super) fn roomy(state: &State) -> State {
+pub(super) fn with_double_capacity(state: &State) -> State {
     edit(state, |json| {
         for node in values(&mut json["nodes"]) {
             for amount in values(&mut node["description"]["capacity"]) {
@@ -16,7 +16,7 @@ pub(super) fn roomy(state: &State) -> State {
     })
 }
 
-pub(super) fn careless(state: &State) -> State {
+pub(super) fn without_min_health(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
             app["current"]["spec"]["policy"]["upgrade"]["min_health_ppm"] = 0.into();
@@ -24,7 +24,7 @@ pub(super) fn careless(state: &State) -> State {
     })
 }
 
-pub(super) fn hasty(state: &State) -> State {
+pub(super) fn without_readiness_checks(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
             app["current"]["spec"]["policy"]["readiness_checks"] = serde_json::json!([]);
@@ -33,7 +33,7 @@ pub(super) fn hasty(state: &State) -> State {
 }
 
 /// Lets every app proceed without waiting for its deployment step.
-pub(super) fn impatient(state: &State) -> State {
+pub(super) fn without_steps(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
             app["held"] = serde_json::Value::Null;
@@ -41,7 +41,7 @@ pub(super) fn impatient(state: &State) -> State {
     })
 }
 
-pub(super) fn restless(state: &State) -> State {
+pub(super) fn without_pauses(state: &State) -> State {
     edit(state, |json| {
         values(&mut json["deployments"]).for_each(|it| it["paused"] = serde_json::Value::Null);
         for app in values(&mut json["apps"]).filter(|it| !it["held"]["keeps"].is_null()) {
@@ -69,7 +69,7 @@ pub(super) fn with_pauses(state: &State, before: &State) -> State {
 }
 
 /// Makes apps wait for their deployment steps again.
-pub(super) fn with_turns(state: &State) -> State {
+pub(super) fn with_steps(state: &State) -> State {
     edit(state, |json| {
         let deployments = json["deployments"].clone();
         for app in values(&mut json["apps"]) {
@@ -84,7 +84,7 @@ pub(super) fn with_turns(state: &State) -> State {
 }
 
 /// Sets every app's instance count to 1,000.
-pub(super) fn insatiable(state: &State) -> State {
+pub(super) fn with_inflated_counts(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
             app["current"]["spec"]["instances"] = 1_000.into();
@@ -93,7 +93,7 @@ pub(super) fn insatiable(state: &State) -> State {
 }
 
 /// Restores each app's current definition from its version history.
-pub(super) fn with_own_limits(state: &State) -> State {
+pub(super) fn with_original_specs(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
             let version = app["current"]["version"].to_string();
@@ -105,12 +105,12 @@ pub(super) fn with_own_limits(state: &State) -> State {
     })
 }
 
-pub(super) fn open(state: &State) -> State {
+pub(super) fn without_cordons(state: &State) -> State {
     edit(state, |json| values(&mut json["nodes"]).for_each(|it| it["cordon"] = serde_json::Value::Null))
 }
 
 /// Restores the cordons from `before`, except expired ones.
-pub(super) fn with_closures(state: &State, before: &State) -> State {
+pub(super) fn with_cordons(state: &State, before: &State) -> State {
     let before = serde_json::to_value(before).expect("a state can be encoded");
     edit(state, |json| {
         for (id, node) in json["nodes"].as_object_mut().into_iter().flatten() {
@@ -122,7 +122,7 @@ pub(super) fn with_closures(state: &State, before: &State) -> State {
     })
 }
 
-pub(super) fn allowing(state: &State) -> State {
+pub(super) fn without_constraints(state: &State) -> State {
     edit(state, |json| {
         for app in values(&mut json["apps"]) {
             app["current"]["spec"]["policy"]["constraints"] = serde_json::json!([]);

@@ -1,18 +1,19 @@
 //! Injected bugs in the replicated state machine and in the state that leaders plan from.
 
 use super::edits::{
-    allowing, careless, edit, hasty, impatient, insatiable, keys_of, open, restless, roomy, trusting, values,
-    with_closures, with_own_limits, with_pauses, with_turns,
+    edit, keys_of, values, with_cordons, with_double_capacity, with_inflated_counts, with_original_specs, with_pauses,
+    with_steps, without_constraints, without_cordons, without_min_health, without_min_healthy_time, without_pauses,
+    without_readiness_checks, without_steps,
 };
-use super::{BROKEN_MEMBER, MEMBER, Mutant, PLANTED, volumes};
+use super::{BROKEN_SERVER, MEMBER, Mutant, PLANTED, volumes};
 use crate::sim::EPOCH;
 use crate::sim::stack::YEARLY;
-use cluster::{Applied, Command, Entry, Expect, Moment, Principal, Rejected, State, Step, Timestamp};
+use cluster::{Applied, ClusterTime, Command, Entry, Expect, Principal, Rejected, State, Step, Timestamp};
 
 /// Calls `State::apply`, altered by the injected bug if there is one.
 pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
     match PLANTED.get() {
-        Some(Mutant::DivergentApply) if MEMBER.get() == BROKEN_MEMBER => {
+        Some(Mutant::DivergentApply) if MEMBER.get() == BROKEN_SERVER => {
             if let Command::Execute { steps } = &mut entry.command {
                 steps.retain(|it| !matches!(it, Step::Stop { .. }));
             }
@@ -35,7 +36,7 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
         }
         Some(Mutant::NoFitCheck) if matches!(entry.command, Command::Execute { .. }) => {
             let capacities = state.clone();
-            *state = roomy(state);
+            *state = with_double_capacity(state);
             let res = state.apply(entry);
             *state = edit(state, |json| {
                 let before = serde_json::to_value(&capacities).unwrap_or_default();
@@ -49,20 +50,20 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             res
         }
         Some(Mutant::IgnoresMinHealth) if matches!(entry.command, Command::Execute { .. }) => {
-            *state = careless(state);
+            *state = without_min_health(state);
             let res = state.apply(entry);
-            *state = with_own_limits(state);
+            *state = with_original_specs(state);
             res
         }
         Some(Mutant::IgnoresReadiness) if matches!(entry.command, Command::Execute { .. }) => {
-            *state = hasty(state);
+            *state = without_readiness_checks(state);
             let res = state.apply(entry);
-            *state = with_own_limits(state);
+            *state = with_original_specs(state);
             res
         }
         Some(Mutant::CountsAtOnce) if matches!(entry.command, Command::Execute { .. }) => {
             let live_ms = state.settings().min_live_ms;
-            *state = trusting(state);
+            *state = without_min_healthy_time(state);
             let res = state.apply(entry);
             *state = edit(state, |json| json["settings"]["min_live_ms"] = live_ms.into());
             res
@@ -115,14 +116,14 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             res
         }
         Some(Mutant::IgnoresOrder) if matches!(entry.command, Command::Execute { .. }) => {
-            *state = impatient(state);
+            *state = without_steps(state);
             let res = state.apply(entry);
-            *state = with_turns(state);
+            *state = with_steps(state);
             res
         }
         Some(Mutant::IgnoresPauses) if matches!(entry.command, Command::Execute { .. }) => {
             let before = state.clone();
-            *state = restless(state);
+            *state = without_pauses(state);
             let res = state.apply(entry);
             *state = with_pauses(state, &before);
             res
@@ -133,9 +134,9 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             res
         }
         Some(Mutant::StaleLeader) if matches!(entry.command, Command::Execute { .. }) => {
-            *state = insatiable(state);
+            *state = with_inflated_counts(state);
             let res = state.apply(entry);
-            *state = with_own_limits(state);
+            *state = with_original_specs(state);
             res
         }
         Some(Mutant::ForgetsFailures) if matches!(entry.command, Command::Report { .. }) => {
@@ -197,15 +198,15 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
         }
         Some(Mutant::PlacesOnClosedNodes) if matches!(entry.command, Command::Execute { .. }) => {
             let before = state.clone();
-            *state = open(state);
+            *state = without_cordons(state);
             let res = state.apply(entry);
-            *state = with_closures(state, &before);
+            *state = with_cordons(state, &before);
             res
         }
         Some(Mutant::IgnoresConstraints) if matches!(entry.command, Command::Execute { .. }) => {
-            *state = allowing(state);
+            *state = without_constraints(state);
             let res = state.apply(entry);
-            *state = with_own_limits(state);
+            *state = with_original_specs(state);
             res
         }
         Some(Mutant::ForgetsBackoff) if matches!(entry.command, Command::Report { .. }) => {
@@ -250,7 +251,7 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             res
         }
         Some(_) => {
-            misread(&mut entry.command, state);
+            alter_command(&mut entry.command, state);
             state.apply(entry)
         }
         None => state.apply(entry),
@@ -258,7 +259,7 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
 }
 
 /// Alters a command if the injected bug calls for it.
-fn misread(command: &mut Command, state: &State) {
+fn alter_command(command: &mut Command, state: &State) {
     match (PLANTED.get(), command) {
         (Some(Mutant::NeverOpensAgain), Command::Execute { steps }) => {
             steps.retain(|it| !matches!(it, Step::Uncordon { .. }));
@@ -301,21 +302,21 @@ fn misread(command: &mut Command, state: &State) {
 }
 
 /// Derives cluster time from a wall-clock time.
-pub fn by_wall_clock(time: Timestamp) -> Moment {
-    Moment(time.0.saturating_sub(EPOCH))
+pub fn by_wall_clock(time: Timestamp) -> ClusterTime {
+    ClusterTime(time.0.saturating_sub(EPOCH))
 }
 
 /// Returns the distorted state that the leader plans from, if the injected bug distorts it.
 pub fn view(state: &State) -> Option<State> {
     match PLANTED.get() {
-        Some(Mutant::NoFitCheck) => Some(roomy(state)),
-        Some(Mutant::IgnoresMinHealth) => Some(careless(state)),
-        Some(Mutant::IgnoresReadiness) => Some(hasty(state)),
-        Some(Mutant::IgnoresOrder) => Some(impatient(state)),
-        Some(Mutant::IgnoresPauses) => Some(restless(state)),
-        Some(Mutant::CountsAtOnce) => Some(trusting(state)),
-        Some(Mutant::PlacesOnClosedNodes) => Some(open(state)),
-        Some(Mutant::IgnoresConstraints) => Some(allowing(state)),
+        Some(Mutant::NoFitCheck) => Some(with_double_capacity(state)),
+        Some(Mutant::IgnoresMinHealth) => Some(without_min_health(state)),
+        Some(Mutant::IgnoresReadiness) => Some(without_readiness_checks(state)),
+        Some(Mutant::IgnoresOrder) => Some(without_steps(state)),
+        Some(Mutant::IgnoresPauses) => Some(without_pauses(state)),
+        Some(Mutant::CountsAtOnce) => Some(without_min_healthy_time(state)),
+        Some(Mutant::PlacesOnClosedNodes) => Some(without_cordons(state)),
+        Some(Mutant::IgnoresConstraints) => Some(without_constraints(state)),
         _ => None,
     }
 }

@@ -1,12 +1,12 @@
 //! Injects faults and recovers from them.
 
-use super::docker::Daemon;
-use super::network::Place;
-use super::seats::Seat;
-use super::world::{Event, Fault, Undo, World};
+use super::docker::DaemonStatus;
+use super::network::Host;
+use super::servers::SimServer;
+use super::world::{Event, Fault, Recovery, World};
 
 /// A leader detects pauses longer than this.
-const NOTICED_MS: u64 = 2_000;
+const PAUSE_DETECTION_MS: u64 = 2_000;
 
 impl World {
     pub(super) fn plan_faults(&mut self) {
@@ -19,10 +19,10 @@ impl World {
             Fault::Container,
             Fault::Node,
             Fault::Clock,
-            Fault::Silence,
+            Fault::LeaderIsolation,
             Fault::Copy,
             Fault::Operator,
-            Fault::Group,
+            Fault::Membership,
             Fault::Expiry,
         ];
         for fault in all {
@@ -40,10 +40,10 @@ impl World {
             Fault::Container => self.options.container_ms,
             Fault::Node => self.options.node_ms,
             Fault::Clock => self.options.clock_ms,
-            Fault::Silence => self.options.silence_ms,
+            Fault::LeaderIsolation => self.options.silence_ms,
             Fault::Copy => self.options.copy_ms,
             Fault::Operator => self.options.operator_ms,
-            Fault::Group => self.options.group_ms,
+            Fault::Membership => self.options.membership_ms,
             Fault::Expiry => self.options.expiry_ms,
         };
         if mean > 0 {
@@ -53,7 +53,7 @@ impl World {
     }
 
     pub(super) fn fault(&mut self, fault: Fault) {
-        if self.calm {
+        if self.faults_stopped {
             return;
         }
         self.plan_fault(fault);
@@ -61,83 +61,84 @@ impl World {
         let member = self.rng.range(1, (self.options.n_members + self.options.n_joining) as u64);
         // Skip faults that would hide the original agent, because the leader would then rightly accept its copy.
         let hides = match fault {
-            Fault::Partition | Fault::Silence | Fault::Pause => self.copied.is_some(),
-            Fault::Agent | Fault::Node => self.spares_copied(node),
+            Fault::Partition | Fault::LeaderIsolation | Fault::Pause => self.copied.is_some(),
+            Fault::Agent | Fault::Node => self.has_copy(node),
             _ => false,
         };
         if hides {
             return;
         }
-        self.figures.faults += 1;
+        self.stats.faults += 1;
         match fault {
             Fault::Copy => self.copy_node(node),
-            Fault::Operator if self.rng.chance(500) => self.close_node(node),
+            Fault::Operator if self.rng.chance(500) => self.toggle_cordon(node),
             Fault::Operator => self.remove_orphans(),
-            Fault::Group => self.change_members(),
-            Fault::Expiry => self.expire(node),
+            Fault::Membership => self.change_members(),
+            Fault::Expiry => self.expire_certificate(node),
             Fault::Partition => self.partition(),
-            Fault::Silence => self.silence(),
+            Fault::LeaderIsolation => self.isolate_leader(),
             Fault::Crash => {
                 if self.rng.chance(150) {
-                    let all: Vec<u64> = self.seats.keys().copied().collect();
+                    let all: Vec<u64> = self.servers.keys().copied().collect();
                     for id in all {
-                        self.crash_member(id);
-                        self.member_will_be_back(id);
+                        self.crash_server(id);
+                        self.schedule_server_restart(id);
                     }
                 } else if self.rng.chance(self.options.torn) {
-                    self.light_fuse(member);
+                    self.schedule_power_cut(member);
                 } else if self.is_alive(member) {
-                    self.crash_member(member);
-                    self.member_will_be_back(member);
+                    self.crash_server(member);
+                    self.schedule_server_restart(member);
                 }
             }
             Fault::Pause => {
-                let until = self.now + self.lasting(500, 6_000);
-                self.say(format_args!("server {member} is paused until {until}"));
+                let until = self.now + self.random_duration(500, 6_000);
+                self.log(format_args!("server {member} is paused until {until}"));
                 // The leader does not detect very short pauses.
-                let is_felt = until > self.now + NOTICED_MS.min(self.options.loss_after_ms / 4) + 500;
-                if let Some(seat) = self.seats.get_mut(&member) {
+                let is_felt = until > self.now + PAUSE_DETECTION_MS.min(self.options.heartbeat_timeout_ms / 4) + 500;
+                if let Some(seat) = self.servers.get_mut(&member) {
                     seat.paused_until = until;
-                    seat.hears_since = if is_felt || seat.hears_since > self.now { until } else { seat.hears_since };
+                    seat.listening_since =
+                        if is_felt || seat.listening_since > self.now { until } else { seat.listening_since };
                 }
             }
             Fault::Agent => {
-                self.end_agent(node);
+                self.stop_agent(node);
                 if self.rng.chance(self.options.renames) {
                     self.rename_node(node);
                 }
-                let ms = self.lasting(10, 12_000);
-                self.after(ms, Event::Undo(Undo::Agent(node)));
+                let ms = self.random_duration(10, 12_000);
+                self.after(ms, Event::Undo(Recovery::Agent(node)));
             }
             Fault::Daemon => {
                 let engine = &mut self.nodes[node].engine;
                 if self.rng.chance(500) {
-                    engine.daemon = Daemon::Hung;
+                    engine.daemon = DaemonStatus::Hung;
                 } else {
-                    engine.end_daemon();
+                    engine.stop_daemon();
                 }
                 let daemon = engine.daemon;
-                self.say(format_args!("the daemon of n{node} is {daemon:?}"));
-                let ms = self.lasting(100, 15_000);
-                self.after(ms, Event::Undo(Undo::Daemon(node)));
+                self.log(format_args!("the daemon of n{node} is {daemon:?}"));
+                let ms = self.random_duration(100, 15_000);
+                self.after(ms, Event::Undo(Recovery::Daemon(node)));
             }
-            Fault::Container => self.hurt_container(node),
+            Fault::Container => self.inject_container_fault(node),
             Fault::Node => {
-                self.say(format_args!("n{node} is off"));
-                self.end_agent(node);
+                self.log(format_args!("n{node} is off"));
+                self.stop_agent(node);
                 self.nodes[node].engine.power_off();
                 self.nodes[node].off = true;
-                let ms = self.lasting(2_000, 30_000);
-                self.after(ms, Event::Undo(Undo::Node(node)));
+                let ms = self.random_duration(2_000, 30_000);
+                self.after(ms, Event::Undo(Recovery::Node(node)));
             }
             Fault::Clock => self.set_clocks(member),
         }
     }
 
     /// Rejects new connections until the certificate is replaced. Open connections continue.
-    fn expire(&mut self, node: usize) {
-        let (until, all) = (self.now + self.lasting(2_000, 30_000), self.rng.chance(300));
-        self.say(format_args!("the certificate of n{node} is expired until {until}, all: {all}"));
+    fn expire_certificate(&mut self, node: usize) {
+        let (until, all) = (self.now + self.random_duration(2_000, 30_000), self.rng.chance(300));
+        self.log(format_args!("the certificate of n{node} is expired until {until}, all: {all}"));
         for (_, seat) in self.nodes.iter_mut().enumerate().filter(|it| all || it.0 == node) {
             seat.expired_until = until;
         }
@@ -148,48 +149,48 @@ impl World {
         let hours = *self.rng.pick(&[1, 24, 2 * 365 * 24]);
         let ms = if self.rng.chance(500) { hours * 3_600_000 } else { -hours * 3_600_000 };
         let all = self.rng.chance(300);
-        self.say(format_args!("the clock of server {member} jumps by {hours} h ({ms} ms), all: {all}"));
-        for (_, seat) in self.seats.iter_mut().filter(|it| all || *it.0 == member) {
+        self.log(format_args!("the clock of server {member} jumps by {hours} h ({ms} ms), all: {all}"));
+        for (_, seat) in self.servers.iter_mut().filter(|it| all || *it.0 == member) {
             seat.jump_ms = ms;
         }
         self.clocks_right_since = None;
-        let ms = self.lasting(500, 20_000);
-        self.after(ms, Event::Undo(Undo::Clocks));
+        let ms = self.random_duration(500, 20_000);
+        self.after(ms, Event::Undo(Recovery::Clocks));
     }
 
     fn correct_clocks(&mut self) {
-        self.seats.values_mut().for_each(|it| it.jump_ms = 0);
+        self.servers.values_mut().for_each(|it| it.jump_ms = 0);
         self.clocks_right_since.get_or_insert(self.now);
     }
 
     /// Cuts the leader off from all agents for a while, or fills its disk.
-    fn silence(&mut self) {
-        let leads = |it: &Seat| it.life.as_ref().is_some_and(|it| it.leader.is_some());
-        let Some(id) = self.seats.iter().find(|it| leads(it.1)).map(|it| *it.0) else { return };
-        let until = self.now + self.lasting(500, 20_000);
+    fn isolate_leader(&mut self) {
+        let leads = |it: &SimServer| it.process.as_ref().is_some_and(|it| it.leader.is_some());
+        let Some(id) = self.servers.iter().find(|it| leads(it.1)).map(|it| *it.0) else { return };
+        let until = self.now + self.random_duration(500, 20_000);
         if self.rng.chance(400) {
-            self.say(format_args!("the disk of server {id} is full until {until}"));
-            if let Some(seat) = self.seats.get_mut(&id) {
+            self.log(format_args!("the disk of server {id} is full until {until}"));
+            if let Some(seat) = self.servers.get_mut(&id) {
                 seat.full_until = until;
             }
             return;
         }
-        self.say(format_args!("server {id} is cut off from all agents"));
+        self.log(format_args!("server {id} is cut off from all agents"));
         let one_way = self.rng.chance(300);
         for n in 0..self.options.n_agents {
-            self.network.cut(Place::Member(id), Place::Node(n));
+            self.network.cut(Host::Member(id), Host::Node(n));
             if !one_way {
-                self.network.cut(Place::Node(n), Place::Member(id));
+                self.network.cut(Host::Node(n), Host::Member(id));
             }
         }
-        self.at(until, Event::Undo(Undo::Partition));
+        self.at(until, Event::Undo(Recovery::Partition));
     }
 
     fn partition(&mut self) {
-        let members = self.all_members().map(Place::Member);
-        let nodes = (0..self.options.n_agents).map(Place::Node);
-        let clients = (0..self.options.n_clients).map(Place::Client);
-        let all: Vec<Place> = members.chain(nodes).chain(clients).collect();
+        let members = self.all_members().map(Host::Member);
+        let nodes = (0..self.options.n_agents).map(Host::Node);
+        let clients = (0..self.options.n_clients).map(Host::Client);
+        let all: Vec<Host> = members.chain(nodes).chain(clients).collect();
         let one_way = self.rng.chance(300);
         let alone = self.rng.chance(400);
         let single = *self.rng.pick(&all);
@@ -205,70 +206,70 @@ impl World {
             }
         }
         let cut: Vec<_> = all.iter().zip(&side).filter(|it| *it.1).map(|it| *it.0).collect();
-        self.say(format_args!("partition: {cut:?} are cut off, one-way: {one_way}"));
-        let ms = self.lasting(200, 15_000);
-        self.after(ms, Event::Undo(Undo::Partition));
+        self.log(format_args!("partition: {cut:?} are cut off, one-way: {one_way}"));
+        let ms = self.random_duration(200, 15_000);
+        self.after(ms, Event::Undo(Recovery::Partition));
     }
 
-    pub(super) fn member_will_be_back(&mut self, id: u64) {
-        let ms = self.lasting(50, 8_000);
-        self.after(ms, Event::Undo(Undo::Member(id)));
+    pub(super) fn schedule_server_restart(&mut self, id: u64) {
+        let ms = self.random_duration(50, 8_000);
+        self.after(ms, Event::Undo(Recovery::Member(id)));
     }
 
-    pub(super) fn undo(&mut self, undo: Undo) {
+    pub(super) fn undo(&mut self, undo: Recovery) {
         match undo {
-            Undo::Partition => self.network.heal(),
-            Undo::Member(id) => self.start_member(id),
-            Undo::Daemon(n) => {
+            Recovery::Partition => self.network.heal(),
+            Recovery::Member(id) => self.start_server(id),
+            Recovery::Daemon(n) => {
                 if !self.nodes[n].off {
-                    self.nodes[n].engine.daemon = Daemon::Up;
-                    self.work_off(n);
+                    self.nodes[n].engine.daemon = DaemonStatus::Up;
+                    self.drain_docker_backlog(n);
                 }
             }
-            Undo::Node(n) if self.calm && self.nodes[n].off && self.options.node_gone => {}
-            Undo::Node(n) => {
-                if self.nodes[n].off && self.rng.chance(self.options.forgets) {
-                    self.forget_node(n);
+            Recovery::Node(n) if self.faults_stopped && self.nodes[n].off && self.options.node_gone => {}
+            Recovery::Node(n) => {
+                if self.nodes[n].off && self.rng.chance(self.options.node_removals) {
+                    self.remove_node(n);
                 }
                 self.nodes[n].off = false;
-                self.nodes[n].engine.daemon = Daemon::Up;
-                self.work_off(n);
+                self.nodes[n].engine.daemon = DaemonStatus::Up;
+                self.drain_docker_backlog(n);
                 self.start_agent(n);
             }
-            Undo::Agent(n) => self.start_agent(n),
-            Undo::Copy => self.stop_copy(),
-            Undo::Clocks => self.correct_clocks(),
-            Undo::Everything => self.heal(),
+            Recovery::Agent(n) => self.start_agent(n),
+            Recovery::Copy => self.stop_copy(),
+            Recovery::Clocks => self.correct_clocks(),
+            Recovery::Everything => self.heal(),
         }
     }
 
     /// Ends all faults and injects no more.
     fn heal(&mut self) {
-        self.say(format_args!("all faults are healed"));
+        self.log(format_args!("all faults are healed"));
         self.options.loss = 0;
         self.options.duplicates = 0;
         self.network.heal();
         self.correct_clocks();
         self.stop_copy();
-        let members: Vec<u64> = self.seats.keys().copied().collect();
+        let members: Vec<u64> = self.servers.keys().copied().collect();
         for id in members {
-            if let Some(seat) = self.seats.get_mut(&id) {
+            if let Some(seat) = self.servers.get_mut(&id) {
                 seat.paused_until = 0;
-                seat.hears_since = seat.hears_since.min(self.now);
+                seat.listening_since = seat.listening_since.min(self.now);
                 seat.full_until = 0;
-                seat.extinguish();
+                seat.cancel_power_cut();
             }
-            self.start_member(id);
+            self.start_server(id);
         }
         for n in 0..self.options.n_agents {
             self.nodes[n].expired_until = 0;
-            self.undo(Undo::Node(n));
+            self.undo(Recovery::Node(n));
         }
-        self.calm = true;
+        self.faults_stopped = true;
         if self.options.node_gone {
             let n = self.rng.below(self.options.n_agents as u64) as usize;
-            self.say(format_args!("n{n} is permanently gone"));
-            self.end_agent(n);
+            self.log(format_args!("n{n} is permanently gone"));
+            self.stop_agent(n);
             self.nodes[n].engine.power_off();
             self.nodes[n].off = true;
         }

@@ -2,12 +2,13 @@
 
 use super::rng::Rng;
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
-use cluster::state::level::LEVEL;
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::testing;
 use cluster::{
-    App, AppId, AppSpec, CheckPort, Command, Constraint, Expect, GroupUpdate, HealthCheck, HealthKind, KillSelection,
-    LockTerms, Once, Operator, Order, PathId, PersistentVolume, PortSpec, Protocol, ReadinessCheck, Resources, Scaling,
-    State, Sum, Terms, Unreachable, UpgradeStrategy, Volume, VolumeChange, VolumeMode, WantedHostPort,
+    App, AppId, AppSpec, CheckPort, Command, Constraint, DeployCommand, DeploymentOptions, Expect, GroupUpdate,
+    Hash128, HealthCheck, HealthKind, HostPortSpec, IdempotencyKey, KillSelection, LockOptions, Operator, PathId,
+    PersistentVolume, PortSpec, Protocol, ReadinessCheck, Resources, Scaling, State, Unreachable, UpgradeStrategy,
+    Volume, VolumeChange, VolumeMode,
 };
 use std::collections::BTreeMap;
 
@@ -15,39 +16,39 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default)]
 pub struct Client {
     /// The number of requests sent.
-    pub n_asked: u64,
+    pub n_requests: u64,
     /// The pending request and its deadline.
-    pub open: Option<(String, u64)>,
+    pub pending: Option<(String, u64)>,
     /// A deploy request with an unknown outcome, to be retried.
-    pub again: Option<Command>,
+    pub retry: Option<Command>,
 }
 
 /// The apps that all users contend for.
 const APPS: [&str; 5] = ["/web", "/pay/api", "/pay/db", "/batch", "/x"];
 
 /// Picks a random app id.
-pub fn an_app(rng: &mut Rng) -> AppId {
+pub fn random_app(rng: &mut Rng) -> AppId {
     AppId::parse(APPS[rng.below(APPS.len() as u64) as usize]).expect("a valid id")
 }
 
 /// Generates a user's next command from the current state.
-pub fn wish(state: &State, rng: &mut Rng) -> Command {
+pub fn next_command(state: &State, rng: &mut Rng) -> Command {
     if rng.chance(70) {
-        return hold(state, rng);
+        return lock_command(state, rng);
     }
     let force = rng.chance(500);
     let apps: Vec<_> = state.apps().filter(|it| !it.removing).collect();
     if apps.is_empty() || rng.chance(250) {
-        let app = an_app(rng);
+        let app = random_app(rng);
         let mut apps = vec![(spec(&app, rng), Expect::Any)];
-        let other = an_app(rng);
+        let other = random_app(rng);
         if rng.chance(500) && other != app {
             apps.push((spec(&other, rng), Expect::Any));
         }
         return put(apps, force, rng);
     }
     let app = *rng.pick(&apps);
-    if state.level() >= LEVEL && app.current.spec.is_resident() && rng.chance(250) {
+    if state.level() >= FORMAT_VERSION && app.current.spec.is_resident() && rng.chance(250) {
         return Command::ChangeVolumes { change: volume_change(state, app, rng) };
     }
     let put = |spec: AppSpec, expect| Command::PutApps { apps: vec![(spec, expect)], force };
@@ -117,18 +118,21 @@ fn put(apps: Vec<(AppSpec, Expect)>, force: bool, rng: &mut Rng) -> Command {
     if rng.chance(500) {
         return Command::PutApps { apps, force };
     }
-    let once = Once { key: Sum(rng.below(u64::MAX), rng.below(u64::MAX)), body: Sum(0, 0) };
-    Command::Deploy { order: Box::new(Order { apps, force, once: Some(once), terms: Terms::default() }) }
+    let once = IdempotencyKey { key: Hash128(rng.below(u64::MAX), rng.below(u64::MAX)), body: Hash128(0, 0) };
+    Command::Deploy {
+        order: Box::new(DeployCommand { apps, force, once: Some(once), terms: DeploymentOptions::default() }),
+    }
 }
 
 /// Generates a lock, pin or unlock. Locks are short, so that other users can make progress.
-fn hold(state: &State, rng: &mut Rng) -> Command {
+fn lock_command(state: &State, rng: &mut Rng) -> Command {
     let locks: Vec<_> = state.locks().collect();
     if !locks.is_empty() && rng.chance(400) {
         let broken = rng.chance(400).then(|| "incident".to_owned());
         return Command::Unlock { lock: rng.pick(&locks).id, broken };
     }
-    let terms = LockTerms { reason: "load test".to_owned(), link: String::new(), for_ms: Some(rng.range(500, 15_000)) };
+    let terms =
+        LockOptions { reason: "load test".to_owned(), link: String::new(), for_ms: Some(rng.range(500, 15_000)) };
     let apps: Vec<_> = state.apps().filter(|it| !it.removing).collect();
     match rng.below(4) {
         2 if !apps.is_empty() => Command::Pin { app: rng.pick(&apps).id.clone(), terms },
@@ -174,7 +178,7 @@ fn dependencies(app: &AppId, rng: &mut Rng) -> Vec<PathId> {
 }
 
 /// Gives some deployments a short deadline.
-fn patience(rng: &mut Rng) -> BTreeMap<String, String> {
+fn deadline_labels(rng: &mut Rng) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();
     if rng.chance(300) {
         labels.insert(DEADLINE_LABEL.to_owned(), rng.range(5, 30).to_string());
@@ -218,7 +222,7 @@ fn spec(app: &AppId, rng: &mut Rng) -> AppSpec {
         Resources { cpu_milli: rng.range(1, 8) * 100, memory_bytes: rng.range(1, 8) << 26, disk_bytes: 0 };
     spec.run.image = image(rng);
     spec.run.ports = ports;
-    spec.policy.labels = patience(rng);
+    spec.policy.labels = deadline_labels(rng);
     spec.policy.constraints = constraints;
     spec.policy.health_checks = if rng.chance(700) { vec![health_check("/health")] } else { Vec::new() };
     spec.policy.upgrade = upgrade;
@@ -247,10 +251,10 @@ fn resident(mut spec: AppSpec) -> AppSpec {
 }
 
 fn port(n: u64, rng: &mut Rng) -> PortSpec {
-    let fixed = WantedHostPort::Fixed(8_000 + rng.below(6) as u16 * 10 + n as u16);
+    let fixed = HostPortSpec::Fixed(8_000 + rng.below(6) as u16 * 10 + n as u16);
     PortSpec {
         container_port: 80 + n as u16,
-        host_port: *rng.pick(&[WantedHostPort::Any, WantedHostPort::Any, WantedHostPort::None, fixed]),
+        host_port: *rng.pick(&[HostPortSpec::Any, HostPortSpec::Any, HostPortSpec::None, fixed]),
         service_port: 0,
         protocol: *rng.pick(&[Protocol::Tcp, Protocol::Tcp, Protocol::Udp, Protocol::Both]),
         name: (n == 0).then(|| "http".to_owned()),

@@ -15,23 +15,23 @@
 //! | `missing:…` | cannot be pulled |
 
 use super::rng::Rng;
-use agent_core::Maker;
+use agent_core::ContainerOrigin;
 use cluster::{InstanceId, NodeId, Protocol, Resources};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One node's Docker daemon and host state.
 #[derive(Clone, Debug)]
-pub struct Engine {
+pub struct SimDocker {
     /// The host's resources.
     pub capacity: Resources,
     /// The daemon's availability.
-    pub daemon: Daemon,
+    pub daemon: DaemonStatus,
     /// Whether containers keep running when the daemon stops.
     pub live_restore: bool,
     /// All containers by name.
     pub containers: BTreeMap<String, Container>,
     /// A permanent defect of this daemon, if any.
-    pub sick: Option<Sickness>,
+    pub defect: Option<Defect>,
     /// Requests received while it was hung.
     pub backlog: Vec<Request>,
     /// The volumes on the host's disk, by reservation.
@@ -45,16 +45,16 @@ pub struct Engine {
 
 /// A permanent defect of a daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sickness {
+pub enum Defect {
     /// Creates fail, as when no network is available.
-    Creates,
+    CreateFails,
     /// Starts fail, as with a broken runtime.
-    Starts,
+    StartFails,
 }
 
 /// A daemon's availability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Daemon {
+pub enum DaemonStatus {
     /// It responds.
     Up,
     /// It accepts requests but never responds.
@@ -69,7 +69,7 @@ pub struct Container {
     /// The instance id from its labels.
     pub instance: InstanceId,
     /// The creator and app from its labels.
-    pub maker: Maker,
+    pub maker: ContainerOrigin,
     /// Its image.
     pub image: String,
     /// Its resource limits.
@@ -120,11 +120,11 @@ pub enum Request {
 }
 
 /// The daemon's response.
-pub type Answer = Result<Vec<(String, Container)>, Trouble>;
+pub type DockerResponse = Result<Vec<(String, Container)>, SimDockerError>;
 
 /// The reason that a request failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum SimDockerError {
     /// The daemon is down.
     Down,
     /// The request timed out. It may still have taken effect.
@@ -140,29 +140,29 @@ pub enum Trouble {
     /// A running container has bound this host port.
     PortTaken(u16),
     /// The container is still running.
-    Runs,
+    StillRunning,
     /// Any other error.
     Broken,
 }
 
 /// Failure rates, per thousand.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Luck {
+pub struct FailureRates {
     /// The rate of failed starts.
     pub start_fails: u64,
     /// The rate of failed pulls.
     pub pull_fails: u64,
 }
 
-impl Engine {
+impl SimDocker {
     /// Creates a daemon without containers.
     pub fn new(capacity: Resources, live_restore: bool) -> Self {
         Self {
             capacity,
-            daemon: Daemon::Up,
+            daemon: DaemonStatus::Up,
             live_restore,
             containers: BTreeMap::new(),
-            sick: None,
+            defect: None,
             backlog: Vec::new(),
             volumes: BTreeSet::new(),
             consul: false,
@@ -172,36 +172,36 @@ impl Engine {
     }
 
     /// Performs a request.
-    pub fn perform(&mut self, request: &Request, now: u64, luck: Luck, rng: &mut Rng) -> Answer {
+    pub fn perform(&mut self, request: &Request, now: u64, luck: FailureRates, rng: &mut Rng) -> DockerResponse {
         match request {
             Request::List => return Ok(self.containers.iter().map(|(name, it)| (name.clone(), it.clone())).collect()),
             Request::Pull(image) => {
                 if image.starts_with("missing:") {
-                    return Err(Trouble::NoImage);
+                    return Err(SimDockerError::NoImage);
                 }
                 if rng.chance(luck.pull_fails) {
-                    return Err(Trouble::Broken);
+                    return Err(SimDockerError::Broken);
                 }
                 self.images.insert(image.clone());
             }
             Request::Create(name, container) => {
                 if !self.images.contains(&container.image) {
-                    return Err(Trouble::NoImage);
+                    return Err(SimDockerError::NoImage);
                 }
                 if self.containers.contains_key(name) {
-                    return Err(Trouble::NameTaken);
+                    return Err(SimDockerError::NameTaken);
                 }
                 if container.volume.is_some_and(|it| !self.volumes.contains(&it)) {
-                    return Err(Trouble::NoVolume);
+                    return Err(SimDockerError::NoVolume);
                 }
-                if self.sick == Some(Sickness::Creates) {
-                    return Err(Trouble::Broken);
+                if self.defect == Some(Defect::CreateFails) {
+                    return Err(SimDockerError::Broken);
                 }
                 self.containers.insert(name.clone(), Container::clone(container));
             }
             Request::Start(name) => self.start(name, now, luck, rng)?,
             Request::Stop(name, _) => {
-                let container = self.containers.get_mut(name).ok_or(Trouble::NoContainer)?;
+                let container = self.containers.get_mut(name).ok_or(SimDockerError::NoContainer)?;
                 if container.phase == Phase::Running {
                     // A container that ignores SIGTERM is killed after the grace period.
                     let code = if container.image.starts_with("slow:") { 137 } else { 143 };
@@ -209,9 +209,9 @@ impl Engine {
                 }
             }
             Request::Remove(name) => {
-                let container = self.containers.get(name).ok_or(Trouble::NoContainer)?;
+                let container = self.containers.get(name).ok_or(SimDockerError::NoContainer)?;
                 if container.phase == Phase::Running {
-                    return Err(Trouble::Runs);
+                    return Err(SimDockerError::StillRunning);
                 }
                 self.containers.remove(name);
             }
@@ -219,20 +219,20 @@ impl Engine {
         Ok(Vec::new())
     }
 
-    fn start(&mut self, name: &str, now: u64, luck: Luck, rng: &mut Rng) -> Result<(), Trouble> {
-        let container = self.containers.get(name).ok_or(Trouble::NoContainer)?;
+    fn start(&mut self, name: &str, now: u64, luck: FailureRates, rng: &mut Rng) -> Result<(), SimDockerError> {
+        let container = self.containers.get(name).ok_or(SimDockerError::NoContainer)?;
         if container.phase == Phase::Running {
             return Ok(());
         }
         let running = || self.containers.values().filter(|it| it.phase == Phase::Running);
         let taken = |(port, protocol): &&(u16, Protocol)| {
-            running().flat_map(|it| &it.ports).any(|(other, by)| other == port && by.meets(*protocol))
+            running().flat_map(|it| &it.ports).any(|(other, by)| other == port && by.overlaps(*protocol))
         };
         if let Some((port, _)) = container.ports.iter().find(taken) {
-            return Err(Trouble::PortTaken(*port));
+            return Err(SimDockerError::PortTaken(*port));
         }
-        if rng.chance(luck.start_fails) || self.sick == Some(Sickness::Starts) {
-            return Err(Trouble::Broken);
+        if rng.chance(luck.start_fails) || self.defect == Some(Defect::StartFails) {
+            return Err(SimDockerError::Broken);
         }
         if let Some(container) = self.containers.get_mut(name) {
             container.phase = Phase::Running;
@@ -243,7 +243,7 @@ impl Engine {
     }
 
     /// Makes a running container exit. Returns `None` if it does not exist.
-    pub fn end(&mut self, name: &str, code: i64, oom: bool) -> Option<&Container> {
+    pub fn exit_container(&mut self, name: &str, code: i64, oom: bool) -> Option<&Container> {
         let container = self.containers.get_mut(name)?;
         if container.phase == Phase::Running {
             container.phase = Phase::Exited { code, oom };
@@ -252,8 +252,8 @@ impl Engine {
     }
 
     /// Stops the daemon, and all containers unless live-restore is on.
-    pub fn end_daemon(&mut self) {
-        self.daemon = Daemon::Down;
+    pub fn stop_daemon(&mut self) {
+        self.daemon = DaemonStatus::Down;
         self.backlog.clear();
         if !self.live_restore {
             self.power_off();
@@ -262,7 +262,7 @@ impl Engine {
 
     /// Cuts the host's power.
     pub fn power_off(&mut self) {
-        self.daemon = Daemon::Down;
+        self.daemon = DaemonStatus::Down;
         self.backlog.clear();
         for container in self.containers.values_mut().filter(|it| it.phase == Phase::Running) {
             // Docker reports 255 for containers that it finds dead at startup.
@@ -288,7 +288,7 @@ impl Engine {
 
 impl Container {
     /// Returns whether it passes its health checks.
-    pub fn serves(&self, now: u64) -> bool {
+    pub fn is_healthy(&self, now: u64) -> bool {
         let after = if self.image.starts_with("slow:") { 3_000 } else { 400 };
         let until = if self.image.starts_with("faint:") { self.started_at + 2_000 } else { u64::MAX };
         let in_time = (self.started_at + after..until).contains(&now);
@@ -297,7 +297,7 @@ impl Container {
 
     /// Returns whether it passes its readiness checks.
     pub fn is_ready(&self, now: u64) -> bool {
-        self.serves(now) && !self.image.starts_with("busy:") && now >= self.started_at + 1_500
+        self.is_healthy(now) && !self.image.starts_with("busy:") && now >= self.started_at + 1_500
     }
 
     /// Returns its exit code when it exits on its own.
@@ -306,7 +306,7 @@ impl Container {
     }
 
     /// Returns how long it runs before exiting on its own, if it does.
-    pub fn ends_after(&self, rng: &mut Rng) -> Option<u64> {
+    pub fn exits_after(&self, rng: &mut Rng) -> Option<u64> {
         match self.image.split(':').next() {
             Some("crash") => Some(rng.range(100, 1_500)),
             Some("brief" | "job") => Some(rng.range(500, 4_000)),

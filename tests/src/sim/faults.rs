@@ -3,10 +3,10 @@
 //! Each run enables a random subset of faults at random rates (swarm testing). A run with no partitions but constant
 //! torn writes finds different bugs than one with a little of everything.
 
-use super::life::Life;
 use super::rng::Rng;
+use super::time_scale::TimeScale;
 use crate::mutants::Mutant;
-use cluster::state::level::{LEVEL, MEMBERS};
+use cluster::state::format_version::{FORMAT_VERSION, MEMBERS};
 
 /// The cluster size and fault rates of one run. A fault's `_ms` field is the mean interval between occurrences, or 0
 /// for never.
@@ -17,7 +17,7 @@ pub struct Options {
     /// Servers that join later, each replacing another.
     pub n_joining: usize,
     /// Membership changes.
-    pub group_ms: u64,
+    pub membership_ms: u64,
     /// Nodes, each with an agent and a Docker daemon.
     pub n_agents: usize,
     /// Simulated users.
@@ -65,7 +65,7 @@ pub struct Options {
     /// Whether one node disappears permanently when the faults stop.
     pub node_gone: bool,
     /// A node whose daemon can never create or start containers, even after the faults stop.
-    pub sick_node: Option<usize>,
+    pub broken_node: Option<usize>,
     /// Maximum clock skew between servers.
     pub skew_ms: u64,
     /// Clock jumps of hours, days or years, on one server or all.
@@ -79,7 +79,7 @@ pub struct Options {
     /// Whether nodes run Consul.
     pub consul: bool,
     /// The heartbeat timeout.
-    pub loss_after_ms: u64,
+    pub heartbeat_timeout_ms: u64,
     /// Faults that cut the leader off from all agents or fill its disk, for a few seconds.
     pub silence_ms: u64,
     /// Temporary copies of an agent's data directory to another host.
@@ -91,15 +91,15 @@ pub struct Options {
     /// Agent restarts that change the node name, per thousand.
     pub renames: u64,
     /// Lost nodes that are removed before they return, per thousand.
-    pub forgets: u64,
+    pub node_removals: u64,
     /// Whether nodes start with orphans from an earlier cluster.
-    pub strangers: bool,
+    pub orphans: bool,
     /// The agents' maximum frame size.
     pub frame_bytes: usize,
     /// The format version that the initial servers support. Each upgrades to the latest at its first restart.
     pub first_level: u32,
     /// The time scale.
-    pub life: Life,
+    pub time_scale: TimeScale,
 }
 
 impl Options {
@@ -128,17 +128,17 @@ impl Options {
         let copy_ms = rate(250, 5_000, 30_000);
         let operator_ms = rate(400, 10_000, 60_000);
         let renames = rate(400, 100, 500);
-        let forgets = rate(400, 200, 800);
+        let node_removals = rate(400, 200, 800);
         let n_agents = rng.range(2, 6) as usize;
         let n_joining = if rng.chance(300) { rng.range(1, 3) as usize } else { 0 };
         // With two nodes, one broken node would be half the cluster.
-        let sick_node = (n_agents > 2 && rng.chance(250)).then(|| rng.below(n_agents as u64) as usize);
+        let broken_node = (n_agents > 2 && rng.chance(250)).then(|| rng.below(n_agents as u64) as usize);
         Self {
             n_members,
             n_joining,
-            group_ms: if n_joining > 0 { 8_000 } else { 0 },
+            membership_ms: if n_joining > 0 { 8_000 } else { 0 },
             n_agents,
-            sick_node,
+            broken_node,
             n_clients: rng.range(1, 3) as usize,
             storm_ms: rng.range(40_000, 120_000),
             settle_ms: 180_000,
@@ -168,33 +168,33 @@ impl Options {
             snapshot_entries: *rng.pick(&[5, 20, 100, 10_000]),
             segment_bytes: *rng.pick(&[1 << 12, 1 << 14, 1 << 16]),
             consul: rng.chance(500),
-            loss_after_ms: *rng.pick(&[2_000, 3_000, 6_000, 10_000, 15_000]),
+            heartbeat_timeout_ms: *rng.pick(&[2_000, 3_000, 6_000, 10_000, 15_000]),
             silence_ms: if rng.chance(500) { rng.range(3_000, 20_000) } else { 0 },
             copy_ms,
             expiry_ms: 0,
             operator_ms,
             renames,
-            forgets,
-            strangers: rng.chance(300),
+            node_removals,
+            orphans: rng.chance(300),
             frame_bytes: *rng.pick(&[1 << 15, link::MAX_FRAME_BYTES]),
-            first_level: LEVEL,
-            life: Life::SHORT,
+            first_level: FORMAT_VERSION,
+            time_scale: TimeScale::SHORT,
         }
     }
 
     /// Starts every tenth seed on an older format version, cycling through them, and enables certificate expiry for
     /// another tenth. It draws no random numbers, so other seeds are unaffected.
-    pub fn age(&mut self, seed: u64) {
+    pub fn vary_by_seed(&mut self, seed: u64) {
         match seed % 10 {
-            6 => self.first_level = MEMBERS + (seed / 10) as u32 % (LEVEL - MEMBERS),
+            6 => self.first_level = MEMBERS + (seed / 10) as u32 % (FORMAT_VERSION - MEMBERS),
             // Duplicate detection can only be checked if both agents can connect.
-            3 => (self.expiry_ms, self.copy_ms) = (20_000 * self.life.slower, 0),
+            3 => (self.expiry_ms, self.copy_ms) = (20_000 * self.time_scale.factor, 0),
             _ => {}
         }
     }
 
     /// Raises the rates of the faults that expose `mutant`.
-    pub fn suit(&mut self, mutant: Mutant) {
+    pub fn tune_for(&mut self, mutant: Mutant) {
         match mutant {
             Mutant::AckBeforeSync | Mutant::ForgetfulDisk => {
                 self.crash_ms = 4_000;
@@ -224,7 +224,7 @@ impl Options {
             }
             Mutant::ForgetsFailures => {
                 self.n_agents = self.n_agents.max(4);
-                self.sick_node = Some(1);
+                self.broken_node = Some(1);
                 self.node_gone = false;
             }
             Mutant::SendsWithoutBound => {
@@ -251,8 +251,8 @@ impl Options {
             Mutant::WaitsAsLongAsEver => {
                 self.n_members = 3;
                 // With more nodes, the circuit breaker would prevent the losses.
-                (self.n_agents, self.sick_node) = (3, None);
-                self.loss_after_ms = 2_000;
+                (self.n_agents, self.broken_node) = (3, None);
+                self.heartbeat_timeout_ms = 2_000;
                 // Use only partitions: a crashed leader closes its connections, which agents notice without a timeout.
                 (self.partition_ms, self.crash_ms, self.pause_ms, self.silence_ms) = (6_000, 0, 0, 0);
                 self.loss = 0;
@@ -270,7 +270,7 @@ impl Options {
             }
             Mutant::KeepsOrphans | Mutant::HidesOrphans => {
                 self.consul = true;
-                self.strangers = true;
+                self.orphans = true;
             }
             Mutant::KeepsOldNames => {
                 self.consul = true;
@@ -294,18 +294,18 @@ impl Options {
             Mutant::IgnoresNewMembers => {
                 self.n_members = 3;
                 self.n_joining = 1;
-                self.group_ms = 8_000;
+                self.membership_ms = 8_000;
             }
             Mutant::IgnoresMassSilence => {
                 self.n_members = 1;
                 self.n_agents = 6;
                 self.silence_ms = 8_000;
-                self.loss_after_ms = 2_000;
+                self.heartbeat_timeout_ms = 2_000;
             }
             Mutant::CountsItsOwnPauses => {
                 self.n_members = 1;
                 self.pause_ms = 4_000;
-                self.loss_after_ms = 2_000;
+                self.heartbeat_timeout_ms = 2_000;
             }
             Mutant::NeverOpensAgain | Mutant::PlacesOnClosedNodes => self.operator_ms = 4_000,
             Mutant::ListsWhatIsGone => self.container_ms = 2_000,
@@ -314,7 +314,7 @@ impl Options {
                 self.think_ms = 15_000;
                 self.start_fails = 500;
             }
-            Mutant::RisesAlone => (self.n_members, self.crash_ms, self.first_level) = (3, 8_000, LEVEL - 1),
+            Mutant::RisesAlone => (self.n_members, self.crash_ms, self.first_level) = (3, 8_000, FORMAT_VERSION - 1),
             Mutant::WritesAhead => (self.operator_ms, self.first_level) = (4_000, MEMBERS),
             Mutant::TakesSpareVolume => (self.think_ms, self.container_ms) = (1_000, 2_000),
             Mutant::DropsFallbackVolumes => (self.think_ms, self.start_fails) = (500, 300),

@@ -3,13 +3,16 @@
 use super::EPOCH;
 use super::faults::Options;
 use super::rng::Rng;
-use super::world::{Event, Undo, World};
-use cluster::{AppId, Command, Expect, Once, Order, Run, RunCause, RunOutcome, SCHEDULE_LABEL, Sum, Terms, testing};
+use super::world::{Event, Recovery, World};
+use cluster::{
+    AppId, Command, DeployCommand, DeploymentOptions, Expect, Hash128, IdempotencyKey, Run, RunCause, RunOutcome,
+    SCHEDULE_LABEL, testing,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The schedule's interval.
-pub const EVERY_MS: u64 = 10_000;
+pub const INTERVAL_MS: u64 = 10_000;
 
 /// The observed runs of the job.
 #[derive(Clone, Debug, Default)]
@@ -23,12 +26,12 @@ pub struct Runs {
 }
 
 /// Runs the job until `leaders` leaders have been killed.
-pub fn play(seed: u64, leaders: u32) -> Runs {
+pub fn simulate(seed: u64, leaders: u32) -> Runs {
     let mut rng = Rng::new(seed);
     let calm = Options {
         n_members: 3,
         n_joining: 0,
-        group_ms: 0,
+        membership_ms: 0,
         n_agents: 2,
         n_clients: 1,
         storm_ms: u64::from(leaders) * 60_000,
@@ -43,20 +46,20 @@ pub fn play(seed: u64, leaders: u32) -> Runs {
         pull_fails: 0,
         node_ms: 0,
         node_gone: false,
-        sick_node: None,
+        broken_node: None,
         clock_ms: 0,
         silence_ms: 0,
         copy_ms: 0,
         operator_ms: 0,
-        strangers: false,
+        orphans: false,
         ..Options::draw(&mut rng)
     };
     let mut world = World::new(rng, calm, false);
     // Disable the random workload.
-    world.clients[0].open = Some((String::new(), u64::MAX));
+    world.clients[0].pending = Some((String::new(), u64::MAX));
     for (member, at) in [(1, 20_000), (2, 25_000), (3, 30_000)] {
-        let command = Box::new(Command::Deploy { order: Box::new(order()) });
-        world.at(at, Event::Asked { member, client: 0, name: format!("operator#{member}"), command });
+        let command = Box::new(Command::Deploy { order: Box::new(deploy_request()) });
+        world.at(at, Event::Command { member, client: 0, name: format!("operator#{member}"), command });
     }
     let mut runs = Runs::default();
     let (mut next_look, mut next_kill) = (0, 60_000);
@@ -64,21 +67,21 @@ pub fn play(seed: u64, leaders: u32) -> Runs {
         assert!(world.step(), "the event queue is empty");
         if world.now >= next_look {
             next_look = world.now + 1_000;
-            runs.look(&world);
+            runs.record(&world);
         }
         if world.now >= next_kill && runs.leaders_killed < leaders {
             next_kill = world.now + world.rng.range(5_000, 45_000);
-            let leads = |it: &&u64| world.seats[*it].life.as_ref().is_some_and(|it| it.leader.is_some());
-            if let Some(leader) = world.seats.keys().find(leads).copied() {
-                world.crash_member(leader);
+            let leads = |it: &&u64| world.servers[*it].process.as_ref().is_some_and(|it| it.leader.is_some());
+            if let Some(leader) = world.servers.keys().find(leads).copied() {
+                world.crash_server(leader);
                 let ms = world.rng.range(500, 4_000);
-                world.after(ms, Event::Undo(Undo::Member(leader)));
+                world.after(ms, Event::Undo(Recovery::Member(leader)));
                 runs.leaders_killed += 1;
             }
         }
     }
-    runs.look(&world);
-    runs.starts = world.figures.starts;
+    runs.record(&world);
+    runs.starts = world.stats.starts;
     runs
 }
 
@@ -86,18 +89,18 @@ fn job() -> AppId {
     AppId::parse("/nightly").expect("a valid id")
 }
 
-fn order() -> Order {
+fn deploy_request() -> DeployCommand {
     let mut spec = testing::app(job().as_str(), 0);
     "job:1".clone_into(&mut spec.run.image);
-    spec.policy.labels.insert(SCHEDULE_LABEL.to_owned(), format!("*/{} * * * * *", EVERY_MS / 1000));
-    let once = Some(Once { key: Sum(1, 1), body: Sum(0, 0) });
-    Order { apps: vec![(spec, Expect::Any)], force: false, once, terms: Terms::default() }
+    spec.policy.labels.insert(SCHEDULE_LABEL.to_owned(), format!("*/{} * * * * *", INTERVAL_MS / 1000));
+    let once = Some(IdempotencyKey { key: Hash128(1, 1), body: Hash128(0, 0) });
+    DeployCommand { apps: vec![(spec, Expect::Any)], force: false, once, terms: DeploymentOptions::default() }
 }
 
 impl Runs {
     /// Records the runs in the most recent state. The state may keep only the last thirty, so call this regularly.
-    fn look(&mut self, world: &World) {
-        let states = world.seats.values().filter_map(|it| it.state());
+    fn record(&mut self, world: &World) {
+        let states = world.servers.values().filter_map(|it| it.state());
         let newest = states.max_by_key(|it| it.index()).and_then(|it| it.app(&job()));
         let past: Vec<Arc<Run>> =
             newest.and_then(|it| it.runs.as_ref()).map(|it| it.past.iter().cloned().collect()).unwrap_or_default();

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`world`] | the clock, the event queue and the convergence check |
 //! | [`faults`] | fault kinds and rates |
-//! | [`life`] | the time scale of short and long runs |
+//! | [`time_scale`] | the time scale of short and long runs |
 //! | [`network`], [`disk`], [`docker`] | the simulated environment |
 //! | `servers`, `leader`, `sessions`, `nodes`, `agent_io`, `users`, `reachability` | drivers that run the real state machines and perform their I/O |
 //! | `identity` | faults of node and container identity |
@@ -17,25 +17,25 @@ pub mod client;
 pub mod disk;
 pub mod docker;
 pub mod faults;
-mod group;
 pub mod jobs;
-pub mod life;
 pub mod machine;
+mod membership;
 pub mod network;
 pub mod rng;
 pub mod stack;
+pub mod time_scale;
 pub mod trace;
 pub mod world;
 
+mod agent_io;
 mod chaos;
-mod errands;
 mod identity;
+mod leader;
 mod nodes;
-mod office;
-mod seats;
+mod reachability;
+mod servers;
 mod sessions;
 mod users;
-mod ways;
 
 /// The initial wall-clock time, realistically far from zero.
 pub const EPOCH: u64 = 1_700_000_000_000;

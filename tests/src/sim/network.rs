@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A network endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum Host {
     /// A server.
     Member(u64),
     /// A node.
@@ -19,24 +19,24 @@ pub enum Place {
 #[derive(Clone, Debug, Default)]
 pub struct Network {
     /// The source and destination pairs that are cut.
-    cut: BTreeSet<(Place, Place)>,
+    cut: BTreeSet<(Host, Host)>,
     /// The arrival time of each connection's last message, to keep messages in order.
-    last: BTreeMap<(Place, Place), u64>,
+    last: BTreeMap<(Host, Host), u64>,
 }
 
 impl Network {
     /// Returns whether messages from `from` to `to` are dropped.
-    pub fn is_cut(&self, from: Place, to: Place) -> bool {
+    pub fn is_cut(&self, from: Host, to: Host) -> bool {
         self.cut.contains(&(from, to))
     }
 
     /// Returns whether there is no partition.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_healed(&self) -> bool {
         self.cut.is_empty()
     }
 
     /// Cuts one direction.
-    pub fn cut(&mut self, from: Place, to: Place) {
+    pub fn cut(&mut self, from: Host, to: Host) {
         self.cut.insert((from, to));
     }
 
@@ -46,7 +46,7 @@ impl Network {
     }
 
     /// Returns the arrival time of each copy of a message between servers. The list is empty if it is lost.
-    pub fn arrivals(&mut self, from: Place, to: Place, now: u64, options: &Options, rng: &mut Rng) -> Vec<u64> {
+    pub fn arrivals(&mut self, from: Host, to: Host, now: u64, options: &Options, rng: &mut Rng) -> Vec<u64> {
         if self.is_cut(from, to) || rng.chance(options.loss) {
             return Vec::new();
         }
@@ -55,7 +55,7 @@ impl Network {
     }
 
     /// Returns the arrival time of a delivered message, in connection order unless reordering is on.
-    pub fn arrival(&mut self, from: Place, to: Place, now: u64, options: &Options, rng: &mut Rng) -> u64 {
+    pub fn arrival(&mut self, from: Host, to: Host, now: u64, options: &Options, rng: &mut Rng) -> u64 {
         let (low, high) = options.delay_ms;
         let at = now + rng.range(low, high);
         if options.reorder {

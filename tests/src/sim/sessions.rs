@@ -1,69 +1,69 @@
 //! Drives a server's real agent sessions: delivers agents' messages, sends replies and submits commands.
 
-use super::network::Place;
-use super::office::Asked;
+use super::leader::Requester;
+use super::network::Host;
 use super::world::{Event, World};
-use crate::check::Fact;
+use crate::check::SimEvent;
 use crate::mutants::{self, Mutant};
 use cluster::{Command, Principal, Timestamp};
-use model::protocol::{FromAgent, Observation, PROTOCOL, Seen, ToAgent};
-use scheduler::member::{Input, Refused, Ticket};
-use scheduler::sessions::{Answer, Effect, Letter, Sent};
+use model::protocol::{FromAgent, Observation, ObservedState, PROTOCOL, ToAgent};
+use scheduler::member::{Input, RequestError, Ticket};
+use scheduler::sessions::{Effect, LinkAction, LogResult, SentAssignments};
 use std::sync::Arc;
 
 impl World {
     /// Delivers an agent's message to its server.
-    pub(super) fn agent_says(&mut self, link: u64, message: FromAgent) {
+    pub(super) fn server_receives(&mut self, link: u64, message: FromAgent) {
         let Some(it) = self.links.get(&link).copied() else { return };
         let id = it.to.unwrap_or(it.member);
         mutants::enter(id);
-        let Some(seat) = self.seats.get_mut(&id) else { return };
+        let Some(seat) = self.servers.get_mut(&id) else { return };
         if seat.paused_until > self.now {
             let at = seat.paused_until;
             return self.at(at, Event::ToMember { link, message });
         }
-        let Some(life) = &mut seat.life else { return };
+        let Some(life) = &mut seat.process else { return };
         let now = Timestamp(self.now);
         if matches!(message, FromAgent::Hello { .. }) {
             life.sessions.open(link, PROTOCOL, it.to.is_some(), now);
         }
         let is_report = matches!(message, FromAgent::Report { .. });
         if let FromAgent::Report { sequence, .. } = message
-            && mutants::planted(Mutant::AcksReportsAtOnce)
+            && mutants::is_injected(Mutant::AcksReportsAtOnce)
             && self.rng.chance(200)
         {
             // Acknowledge the report and then drop it.
             return self.send_to_agent(link, ToAgent::Reported { sequence });
         }
-        life.sessions.said(link, message, &life.state, now);
-        if is_report && mutants::planted(Mutant::BelievesAnybody) && self.rng.chance(200) {
-            self.lie(id, it.node);
+        life.sessions.on_message(link, message, &life.state, now);
+        if is_report && mutants::is_injected(Mutant::BelievesAnybody) && self.rng.chance(200) {
+            self.forge_report(id, it.node);
         }
         self.pump(id);
         self.drain(id);
     }
 
     /// Reports another node's container as removed, bypassing the session that would reject it.
-    fn lie(&mut self, id: u64, n: usize) {
+    fn forge_report(&mut self, id: u64, n: usize) {
         let others = self.nodes.iter().enumerate().filter(|it| it.0 != n);
         let foreign = others.flat_map(|it| it.1.engine.containers.values()).map(|it| it.instance).next();
         let gone = |instance| Observation {
             instance,
             judged_by: Timestamp::default(),
             trial: None,
-            seen: Seen::Removed,
+            seen: ObservedState::Removed,
             evidence: None,
         };
         let node = self.nodes[n].id();
         let observations = foreign.map(gone).into_iter().collect();
         let command = Command::Report { node: node.clone(), observations, destroyed: Vec::new() };
-        self.submit(id, &Principal::Agent(node), &command, Asked::Nobody);
+        self.submit(id, &Principal::Agent(node), &command, Requester::Nobody);
     }
 
     /// Tells the server that a connection has closed.
     pub(super) fn agent_gone(&mut self, id: u64, link: u64) {
         let now = Timestamp(self.now);
-        let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return };
+        let Some(life) = self.servers.get_mut(&id).and_then(|it| it.process.as_mut()) else { return };
         life.sessions.closed(link, now);
         life.sent.remove(&link);
     }
@@ -72,7 +72,7 @@ impl World {
     pub(super) fn pump(&mut self, id: u64) -> bool {
         let mut any = false;
         loop {
-            let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return any };
+            let Some(life) = self.servers.get_mut(&id).and_then(|it| it.process.as_mut()) else { return any };
             let effects = life.sessions.effects();
             if effects.is_empty() {
                 return any;
@@ -80,9 +80,9 @@ impl World {
             any = true;
             for effect in effects {
                 match effect {
-                    Effect::Wake(link) => self.post(id, link),
+                    Effect::Wake(link) => self.flush_session(id, link),
                     Effect::Submit { question, agent, command } => {
-                        self.submit(id, &Principal::Agent(agent), &command, Asked::Session(question));
+                        self.submit(id, &Principal::Agent(agent), &command, Requester::Session(question));
                     }
                     Effect::Read { question } => self.session_reads(id, question),
                 }
@@ -91,63 +91,63 @@ impl World {
     }
 
     fn session_reads(&mut self, id: u64, question: u64) {
-        let Some(seat) = self.seats.get_mut(&id) else { return };
+        let Some(seat) = self.servers.get_mut(&id) else { return };
         let now = seat.clocks(self.now);
-        let Some(life) = &mut seat.life else { return };
+        let Some(life) = &mut seat.process else { return };
         life.next_ticket += 1;
         let ticket = Ticket(life.next_ticket);
         life.session_reads.insert(ticket, question);
-        if mutants::planted(Mutant::HearsOnlyTheRegistered) && seat.full_until > self.now {
+        if mutants::is_injected(Mutant::HearsOnlyTheRegistered) && seat.full_until > self.now {
             // The bug makes registration depend on a log write.
             let incarnation = seat.incarnation();
-            return self.after(1, Event::Full { member: id, incarnation, ticket });
+            return self.after(1, Event::DiskFull { member: id, incarnation, ticket });
         }
         life.member.handle(Input::Read(ticket), now);
     }
 
     /// Passes the result of a command or read to the sessions.
-    pub(super) fn session_answered<T>(
+    pub(super) fn finish_session_request<T>(
         &mut self,
         id: u64,
         question: u64,
-        answer: &Result<T, Refused>,
+        response: &Result<T, RequestError>,
         refusal: Option<String>,
     ) {
-        let answer = match (answer, refusal) {
-            (Ok(_), None) => Answer::Done,
-            (Ok(_), Some(reason)) => Answer::Refused { reason },
-            (Err(Refused::Overloaded | Refused::DiskFull), _) => Answer::NotNow,
-            (Err(_), _) => Answer::Gone,
+        let response = match (response, refusal) {
+            (Ok(_), None) => LogResult::Done,
+            (Ok(_), Some(reason)) => LogResult::Rejected { reason },
+            (Err(RequestError::Overloaded | RequestError::DiskFull), _) => LogResult::RetryLater,
+            (Err(_), _) => LogResult::Unavailable,
         };
         let now = Timestamp(self.now);
-        if let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) {
-            life.sessions.answered(question, answer, &life.state, now);
+        if let Some(life) = self.servers.get_mut(&id).and_then(|it| it.process.as_mut()) {
+            life.sessions.on_log_result(question, response, &life.state, now);
         }
         self.pump(id);
     }
 
     /// Sends the sessions' queued messages to one agent.
-    fn post(&mut self, id: u64, link: u64) {
+    fn flush_session(&mut self, id: u64, link: u64) {
         let part_bytes =
-            if mutants::planted(Mutant::AssignsInOneFrame) { usize::MAX } else { self.options.frame_bytes / 8 };
+            if mutants::is_injected(Mutant::AssignsInOneFrame) { usize::MAX } else { self.options.frame_bytes / 8 };
         let now = Timestamp(self.now);
         loop {
-            let Some(life) = self.seats.get_mut(&id).and_then(|it| it.life.as_mut()) else { return };
+            let Some(life) = self.servers.get_mut(&id).and_then(|it| it.process.as_mut()) else { return };
             match life.sessions.next(link) {
                 None => return,
                 // Simulated agents know all servers from the start.
-                Some(Letter::Say(ToAgent::Keep { .. })) => {}
-                Some(Letter::Say(message)) => self.send_to_agent(link, message),
-                Some(Letter::News { mut node, news }) => {
-                    if mutants::planted(Mutant::SendsToOthers) && link.is_multiple_of(3) {
+                Some(LinkAction::Send(ToAgent::Keep { .. })) => {}
+                Some(LinkAction::Send(message)) => self.send_to_agent(link, message),
+                Some(LinkAction::Update { mut node, news }) => {
+                    if mutants::is_injected(Mutant::SendsToOthers) && link.is_multiple_of(3) {
                         let other = life.state.nodes().map(|it| it.id()).find(|it| **it != node);
                         node = other.cloned().unwrap_or(node);
                     }
-                    let sent = life.sent.entry(link).or_insert_with(|| Sent::in_parts_of(part_bytes));
+                    let sent = life.sent.entry(link).or_insert_with(|| SentAssignments::in_parts_of(part_bytes));
                     // As if from an old backup or a stale server.
-                    let stale = mutants::planted(Mutant::ObeysOldGenerations) && sent.is_new();
+                    let stale = mutants::is_injected(Mutant::ObeysOldGenerations) && sent.is_new();
                     let state = Arc::new(if stale { life.past.clone() } else { life.state.clone() });
-                    sent.note(news);
+                    sent.add_changes(news);
                     let mut messages = Vec::new();
                     while let Some(message) = sent.next(&state, &node) {
                         if let ToAgent::Assign { generation, more, .. } = &message {
@@ -159,8 +159,8 @@ impl World {
                         self.send_to_agent(link, message);
                     }
                 }
-                Some(Letter::Relay { to, hello }) => self.relay(link, to, hello),
-                Some(Letter::End) => {
+                Some(LinkAction::Relay { to, hello }) => self.relay(link, to, hello),
+                Some(LinkAction::Close) => {
                     self.agent_gone(id, link);
                     return self.close_link(link, 5);
                 }
@@ -171,10 +171,10 @@ impl World {
     /// Relays an agent's connection to the leader.
     fn relay(&mut self, link: u64, to: u64, hello: FromAgent) {
         let Some(it) = self.links.get_mut(&link) else { return };
-        let (from, member) = (it.member, Place::Member(to));
+        let (from, member) = (it.member, Host::Member(to));
         it.to = Some(to);
-        let relay = Place::Member(from);
-        if mutants::planted(Mutant::NeverRelays) || !self.is_alive(to) || self.network.is_cut(relay, member) {
+        let relay = Host::Member(from);
+        if mutants::is_injected(Mutant::NeverRelays) || !self.is_alive(to) || self.network.is_cut(relay, member) {
             if let Some(it) = self.links.get_mut(&link) {
                 it.to = None;
             }
@@ -191,14 +191,14 @@ impl World {
         if let ToAgent::Assign { assignments, .. } = &message {
             let bytes = link::encode(&message).map_or(usize::MAX, |it| it.len());
             let what = format!("{} assignments", assignments.len());
-            self.see(&Fact::Framed { bytes, bytes_max: self.options.frame_bytes, what: &what });
+            self.observe(&SimEvent::FrameSent { bytes, bytes_max: self.options.frame_bytes, what: &what });
         }
         self.send_over(link, false, || Event::ToAgent { link, message });
     }
 
     /// Closes a connection from the server's side, after the messages in flight arrive.
     pub(super) fn close_link(&mut self, link: u64, ms: u64) {
-        let said = self.links.get(&link).map_or(0, |it| it.last[1]);
-        self.at((self.now + ms).max(said + 1), Event::LinkLost { link });
+        let output = self.links.get(&link).map_or(0, |it| it.last[1]);
+        self.at((self.now + ms).max(output + 1), Event::LinkLost { link });
     }
 }

@@ -3,10 +3,10 @@
 //! It runs under the same faults as the general workload, with the checkers for migrations, jobs and previews.
 
 use super::rng::Rng;
-use cluster::copies::{CopyWish, ReleaseMode, copies};
+use cluster::copies::{CopyOptions, ReleaseMode, copies};
 use cluster::{
-    AppId, AppSpec, Command, EnvironmentTerms, Expect, JOB_LABEL, Network, Order, PathId, RELEASE_COMMAND_LABEL,
-    SCHEDULE_LABEL, Scaling, Sealed, State, Terms, testing,
+    AppId, AppSpec, Ciphertext, Command, DeployCommand, DeploymentOptions, EnvironmentOptions, Expect, JOB_LABEL,
+    Network, PathId, RELEASE_COMMAND_LABEL, SCHEDULE_LABEL, Scaling, State, testing,
 };
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -28,7 +28,8 @@ const SECRET: &str = "/shop/key";
 pub fn command(state: &State, rng: &mut Rng) -> Command {
     let force = rng.chance(400);
     let apps: Vec<_> = state.apps().filter(|it| !it.removing).collect();
-    let set_secret = |restart| Command::SetSecret { path: path(SECRET), sealed: Sealed::new(vec![1]), restart, force };
+    let set_secret =
+        |restart| Command::SetSecret { path: path(SECRET), sealed: Ciphertext::new(vec![1]), restart, force };
     if state.secret(&path(SECRET)).is_none() {
         return set_secret(false);
     }
@@ -89,15 +90,15 @@ fn project(rng: &mut Rng) -> Vec<AppSpec> {
 
 fn preview(state: &State, rng: &mut Rng, force: bool) -> Command {
     let name = AppId::parse(rng.pick::<&str>(&["web", "db"])).expect("a valid id");
-    let wishes = [(name, CopyWish::default())].into();
-    let apps = copies(state, &path(BASE), &path(PREVIEW), &wishes, false, ReleaseMode::AllowBase).unwrap_or_default();
-    let terms = EnvironmentTerms { base: Some(path(BASE)), ..EnvironmentTerms::default() };
+    let requests = [(name, CopyOptions::default())].into();
+    let apps = copies(state, &path(BASE), &path(PREVIEW), &requests, false, ReleaseMode::AllowBase).unwrap_or_default();
+    let terms = EnvironmentOptions { base: Some(path(BASE)), ..EnvironmentOptions::default() };
     Command::PutEnvironment { path: path(PREVIEW), terms, order: order(apps, force) }
 }
 
-fn order(apps: Vec<AppSpec>, force: bool) -> Box<Order> {
+fn order(apps: Vec<AppSpec>, force: bool) -> Box<DeployCommand> {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    Box::new(Order { apps, force, once: None, terms: Terms::default() })
+    Box::new(DeployCommand { apps, force, once: None, terms: DeploymentOptions::default() })
 }
 
 fn path(text: &str) -> PathId {

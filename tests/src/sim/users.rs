@@ -1,82 +1,82 @@
 //! Simulated users, who send one request at a time to a random server.
 
 use super::client;
-use super::network::Place;
-use super::office::Reading;
+use super::leader::ReadRequest;
+use super::network::Host;
 use super::world::{Event, World};
-use crate::check::{Fact, Told};
+use crate::check::{ClientOutcome, SimEvent};
 use cluster::Command;
 
 /// A user's request timeout.
-const GIVES_UP_MS: u64 = 12_000;
+const REQUEST_TIMEOUT_MS: u64 = 12_000;
 
 impl World {
     /// Lets a user send the next request.
     pub(super) fn user_acts(&mut self, client: usize) {
-        if self.calm {
+        if self.faults_stopped {
             return;
         }
         let think = self.rng.around(self.options.think_ms).max(1);
-        self.at(self.options.life.at_work(self.now + think), Event::User(client));
-        if self.clients[client].open.as_ref().is_some_and(|it| it.1 > self.now) {
+        self.at(self.options.time_scale.next_active_time(self.now + think), Event::User(client));
+        if self.clients[client].pending.as_ref().is_some_and(|it| it.1 > self.now) {
             return;
         }
-        let members: Vec<u64> = self.seats.keys().copied().collect();
+        let members: Vec<u64> = self.servers.keys().copied().collect();
         let (read_from, member) = (*self.rng.pick(&members), *self.rng.pick(&members));
-        let (from, to) = (Place::Client(client), Place::Member(member));
+        let (from, to) = (Host::Client(client), Host::Member(member));
         if self.rng.chance(300) {
             // Also send a concurrent read.
             let at = self.network.arrival(from, to, self.now, &self.options, &mut self.rng);
             if !self.network.is_cut(from, to) {
                 self.n_reads += 1;
-                let (name, app) = (format!("reader#{}", self.n_reads), client::an_app(&mut self.rng));
-                self.see(&Fact::AsksToRead { name: &name, app: &app });
-                let reading = Reading { name, app, known: self.acknowledged };
-                self.at(at, Event::AskedToRead { member, reading });
+                let (name, app) = (format!("reader#{}", self.n_reads), client::random_app(&mut self.rng));
+                self.observe(&SimEvent::ReadStarted { name: &name, app: &app });
+                let reading = ReadRequest { name, app, known: self.acknowledged };
+                self.at(at, Event::Read { member, reading });
             }
         }
-        let Some(state) = self.seats[&read_from].state().cloned() else { return };
-        let command = self.clients[client].again.take().unwrap_or_else(|| {
-            let mut wish = (self.workload)(&state, &mut self.rng);
-            self.options.life.slow_down(&mut wish);
-            wish
+        let Some(state) = self.servers[&read_from].state().cloned() else { return };
+        let command = self.clients[client].retry.take().unwrap_or_else(|| {
+            let mut requested = (self.workload)(&state, &mut self.rng);
+            self.options.time_scale.slow_down(&mut requested);
+            requested
         });
         let it = &mut self.clients[client];
         // Retry a deploy request until its outcome is known.
-        it.again = Some(&command).filter(|it| matches!(it, Command::Deploy { .. })).cloned();
-        it.n_asked += 1;
-        let name = format!("user-{client}#{}", it.n_asked);
-        it.open = Some((name.clone(), self.now + GIVES_UP_MS));
-        self.figures.asked += 1;
-        self.say(format_args!("{name} sends to server {member}: {command:?}"));
-        self.see(&Fact::Asked { name: &name, command: &command });
+        it.retry = Some(&command).filter(|it| matches!(it, Command::Deploy { .. })).cloned();
+        it.n_requests += 1;
+        let name = format!("user-{client}#{}", it.n_requests);
+        it.pending = Some((name.clone(), self.now + REQUEST_TIMEOUT_MS));
+        self.stats.requests += 1;
+        self.log(format_args!("{name} sends to server {member}: {command:?}"));
+        self.observe(&SimEvent::Requested { name: &name, command: &command });
         if self.network.is_cut(from, to) || self.rng.chance(self.options.loss) {
             return;
         }
         let at = self.network.arrival(from, to, self.now, &self.options, &mut self.rng);
-        self.at(at, Event::Asked { member, client, name, command: Box::new(command) });
+        self.at(at, Event::Command { member, client, name, command: Box::new(command) });
     }
 
     /// Delivers a response.
-    pub(super) fn answered(&mut self, client: usize, name: &str, told: &Told) {
-        let known = !matches!(told, Told::Unknown);
-        if let Told::Done(index, _) = told {
+    pub(super) fn user_receives(&mut self, client: usize, name: &str, reported: &ClientOutcome) {
+        let known = !matches!(reported, ClientOutcome::Unknown);
+        if let ClientOutcome::Done(index, _) = reported {
             self.acknowledged = self.acknowledged.max(*index);
         }
-        self.figures.answered += u64::from(known);
-        if known && self.clients[client].open.as_ref().is_some_and(|it| it.0 == name) {
-            self.clients[client].again = None;
+        self.stats.completed += u64::from(known);
+        if known && self.clients[client].pending.as_ref().is_some_and(|it| it.0 == name) {
+            self.clients[client].retry = None;
         }
-        self.say(format_args!("{name} receives {}", brief(told)));
-        self.clients[client].open.take_if(|it| it.0 == name);
+        self.log(format_args!("{name} receives {}", brief(reported)));
+        self.clients[client].pending.take_if(|it| it.0 == name);
     }
 }
 
-fn brief(told: &Told) -> String {
-    match told {
-        Told::Done(index, Ok(_)) => format!("done at {index}"),
-        Told::Done(index, Err(rejected)) => format!("rejected at {index}: {rejected:?}"),
-        Told::NotDone => "not done".to_owned(),
-        Told::Unknown => "unknown".to_owned(),
+fn brief(reported: &ClientOutcome) -> String {
+    match reported {
+        ClientOutcome::Done(index, Ok(_)) => format!("done at {index}"),
+        ClientOutcome::Done(index, Err(rejected)) => format!("rejected at {index}: {rejected:?}"),
+        ClientOutcome::NotDone => "not done".to_owned(),
+        ClientOutcome::Unknown => "unknown".to_owned(),
     }
 }

@@ -6,12 +6,12 @@ mod app_deploy_integration_test {
     use serde_json::{Value, json};
 
     /// Asserts that an app with this health check finishes deploying only once the check passes.
-    fn comes_up_with(check: &Value) {
+    fn assert_deploys_with(check: &Value) {
         let world = World::new();
         let id = world.change("POST /v2/apps", with(app("/a", 1), json!({ "healthChecks": [check] })));
-        world.obey(Health::Unknown);
+        world.run_agents(Health::Unknown);
         assert!(world.is_deploying(), "running is not enough");
-        world.running(world.wanted("/a")[0], Health::Healthy);
+        world.running(world.instance_ids("/a")[0], Health::Healthy);
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
         let a = world.app("/a");
         assert_eq!((&a["tasksRunning"], &a["tasksHealthy"]), (&json!(1), &json!(1)));
@@ -22,12 +22,12 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.change("POST /v2/apps", plain("/a", 1));
         for _ in 0..3 {
-            while world.wanted("/a").is_empty() {
-                world.pass(1);
+            while world.instance_ids("/a").is_empty() {
+                world.advance(1);
             }
-            world.crash(world.wanted("/a")[0]);
+            world.crash(world.instance_ids("/a")[0]);
         }
-        assert_eq!(world.picture("/a"), "", "the next launch waits");
+        assert_eq!(world.summary("/a"), "", "the next launch waits");
         world
     }
 
@@ -47,8 +47,8 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.run(app("/a", 2));
         let (before, version) = (world.tasks("/a"), world.app("/a")["version"].clone());
-        let answer = world.ask("PUT /v2/apps/a", app("/a", 2));
-        assert_eq!((answer.status, &answer.json["version"]), (200, &version));
+        let response = world.request("PUT /v2/apps/a", app("/a", 2));
+        assert_eq!((response.status, &response.json["version"]), (200, &version));
         world.settle();
         assert_eq!(world.tasks("/a"), before);
     }
@@ -57,18 +57,18 @@ mod app_deploy_integration_test {
     fn backoff_delays_are_reset_on_configuration_changes() {
         let world = crash_looping();
         world.change("PUT /v2/apps/a?force=true", json!({ "cmd": "sleep 2000" }));
-        assert_eq!(world.picture("/a"), "1 new staging");
+        assert_eq!(world.summary("/a"), "1 new staging");
     }
 
     #[test]
     fn backoff_delays_are_not_reset_on_scaling_changes() {
         let world = crash_looping();
         world.change("PUT /v2/apps/a?force=true", json!({ "instances": 3 }));
-        assert_eq!(world.picture("/a"), "");
+        assert_eq!(world.summary("/a"), "");
         let item = world.get("/v2/queue")["queue"][0].clone();
         assert_eq!((&item["count"], &item["delay"]["overdue"]), (&json!(3), &json!(false)));
-        world.pass(5);
-        assert_eq!(world.picture("/a"), "3 new staging");
+        world.advance(5);
+        assert_eq!(world.summary("/a"), "3 new staging");
     }
 
     #[test]
@@ -76,23 +76,23 @@ mod app_deploy_integration_test {
         let world = crash_looping();
         let delay = world.get("/v2/queue")["queue"][0]["delay"].clone();
         assert!(delay["timeLeftSeconds"].as_u64().unwrap() > 0, "{delay}");
-        assert_eq!(world.ask("DELETE /v2/queue//a/delay", Value::Null).status, 204);
+        assert_eq!(world.request("DELETE /v2/queue//a/delay", Value::Null).status, 204);
         world.plan();
-        assert_eq!(world.picture("/a"), "1 new staging");
+        assert_eq!(world.summary("/a"), "1 new staging");
     }
 
     #[test]
     fn restarting_an_app_with_backoff_delay_starts_immediately() {
         let world = crash_looping();
         world.change("POST /v2/apps/a/restart?force=true", Value::Null);
-        assert_eq!(world.picture("/a"), "1 new staging");
+        assert_eq!(world.summary("/a"), "1 new staging");
     }
 
     #[test]
     fn increase_the_app_count_metric_when_an_app_is_created() {
         let world = World::new();
         let count = || {
-            let text = world.ask("GET /metrics/prometheus", Value::Null).text;
+            let text = world.request("GET /metrics/prometheus", Value::Null).text;
             text.lines().find(|it| it.starts_with("ekiden_apps ")).map(str::to_owned)
         };
         assert_eq!(count().as_deref(), Some("ekiden_apps 0"));
@@ -102,32 +102,32 @@ mod app_deploy_integration_test {
 
     #[test]
     fn create_a_simple_app_with_a_marathon_http_health_check() {
-        comes_up_with(&json!({ "protocol": "HTTP", "path": "/ping", "portIndex": 0 }));
+        assert_deploys_with(&json!({ "protocol": "HTTP", "path": "/ping", "portIndex": 0 }));
     }
 
     #[test]
     fn create_a_simple_app_with_a_mesos_http_health_check() {
-        comes_up_with(&json!({ "protocol": "MESOS_HTTP", "path": "/ping", "portIndex": 0 }));
+        assert_deploys_with(&json!({ "protocol": "MESOS_HTTP", "path": "/ping", "portIndex": 0 }));
     }
 
     #[test]
     fn create_a_simple_app_with_a_marathon_http_health_check_using_port_instead_of_portindex() {
-        comes_up_with(&json!({ "protocol": "HTTP", "path": "/ping", "port": 80 }));
+        assert_deploys_with(&json!({ "protocol": "HTTP", "path": "/ping", "port": 80 }));
     }
 
     #[test]
     fn create_a_simple_app_with_a_marathon_tcp_health_check() {
-        comes_up_with(&json!({ "protocol": "TCP", "portIndex": 0 }));
+        assert_deploys_with(&json!({ "protocol": "TCP", "portIndex": 0 }));
     }
 
     #[test]
     fn create_a_simple_app_with_a_mesos_tcp_health_check() {
-        comes_up_with(&json!({ "protocol": "MESOS_TCP", "portIndex": 0 }));
+        assert_deploys_with(&json!({ "protocol": "MESOS_TCP", "portIndex": 0 }));
     }
 
     #[test]
     fn create_a_simple_app_with_a_command_health_check() {
-        comes_up_with(&json!({ "protocol": "COMMAND", "command": { "value": "true" } }));
+        assert_deploys_with(&json!({ "protocol": "COMMAND", "command": { "value": "true" } }));
     }
 
     #[test]
@@ -146,7 +146,7 @@ mod app_deploy_integration_test {
         let world = World::new();
         let id = world.change("POST /v2/apps", app("/a", 1));
         for _ in 0..5 {
-            world.obey(Health::Unhealthy);
+            world.run_agents(Health::Unhealthy);
         }
         assert_eq!(world.outcome(&id), None);
         let a = world.app("/a");
@@ -160,10 +160,10 @@ mod app_deploy_integration_test {
         let world = World::new();
         let labels = json!({ "labels": { "EKIDEN_DEPLOYMENT_DEADLINE": "60" } });
         let id = world.change("POST /v2/apps", with(app("/a", 1), labels));
-        world.obey(Health::Unknown);
-        world.pass(59);
+        world.run_agents(Health::Unknown);
+        world.advance(59);
         assert_eq!(world.outcome(&id), None);
-        world.pass(2);
+        world.advance(2);
         let Some(Outcome::Failed { reason, .. }) = world.outcome(&id) else {
             panic!("the deployment should have failed")
         };
@@ -175,7 +175,7 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.run(plain("/a", 2));
         let before = world.tasks("/a");
-        world.done("PUT /v2/apps/a", json!({ "cmd": "sleep 2000", "instances": 2, "cpus": 0.2 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "cmd": "sleep 2000", "instances": 2, "cpus": 0.2 }));
         let (after, a) = (world.tasks("/a"), world.app("/a"));
         assert!(after.len() == 2 && after.iter().all(|it| !before.contains(it)), "{after:?}");
         assert_eq!((&a["cmd"], &a["cpus"]), (&json!("sleep 2000"), &json!(0.2)));
@@ -186,7 +186,7 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.run(plain("/a", 1));
         let before = world.tasks("/a");
-        world.done("PATCH /v2/apps/a", json!({ "cmd": "sleep 2000" }));
+        world.change_and_settle("PATCH /v2/apps/a", json!({ "cmd": "sleep 2000" }));
         assert_ne!(world.tasks("/a"), before);
         assert_eq!((&world.app("/a")["cmd"], &world.app("/a")["mem"]), (&json!("sleep 2000"), &json!(32)));
     }
@@ -196,9 +196,9 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.run(plain("/a", 1));
         let first = world.tasks("/a");
-        world.done("PUT /v2/apps/a", json!({ "instances": 4 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 4 }));
         assert_eq!((world.tasks("/a").len(), &world.tasks("/a")[0]), (4, &first[0]));
-        world.done("PUT /v2/apps/a", json!({ "instances": 1 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 1 }));
         assert_eq!(world.tasks("/a"), first, "the oldest instance is kept");
     }
 
@@ -226,7 +226,7 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.run(plain("/a", 1));
         let first = world.app("/a");
-        world.done("PUT /v2/apps/a", json!({ "cmd": "sleep 2000" }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "cmd": "sleep 2000" }));
         let second = world.app("/a");
         assert_eq!(world.get("/v2/apps/a/versions"), json!({ "versions": [second["version"], first["version"]] }));
         let stored = world.get(&format!("/v2/apps/a/versions/{}", first["version"].as_str().unwrap()));
@@ -240,8 +240,8 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.run(plain("/a", 1));
         let before = world.tasks("/a")[0].clone();
-        let answer = world.ask(&format!("DELETE /v2/apps/a/tasks/{before}"), Value::Null);
-        assert_eq!((answer.status, &answer.json["task"]["id"]), (200, &json!(before)));
+        let response = world.request(&format!("DELETE /v2/apps/a/tasks/{before}"), Value::Null);
+        assert_eq!((response.status, &response.json["task"]["id"]), (200, &json!(before)));
         assert!(!world.is_deploying(), "a kill does not start a deployment");
         world.settle();
         assert!(world.tasks("/a").len() == 1 && world.tasks("/a")[0] != before);
@@ -252,7 +252,7 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.run(plain("/a", 2));
         let before = world.tasks("/a");
-        world.done(&format!("DELETE /v2/apps/a/tasks/{}?scale=true", before[0]), Value::Null);
+        world.change_and_settle(&format!("DELETE /v2/apps/a/tasks/{}?scale=true", before[0]), Value::Null);
         assert_eq!((world.tasks("/a"), &world.app("/a")["instances"]), (vec![before[1].clone()], &json!(1)));
     }
 
@@ -261,8 +261,8 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.run(plain("/a", 2));
         let before = world.tasks("/a");
-        let answer = world.ask("DELETE /v2/apps/a/tasks", Value::Null);
-        assert_eq!(answer.json["tasks"].as_array().unwrap().len(), 2);
+        let response = world.request("DELETE /v2/apps/a/tasks", Value::Null);
+        assert_eq!(response.json["tasks"].as_array().unwrap().len(), 2);
         world.settle();
         assert!(world.tasks("/a").len() == 2 && world.tasks("/a").iter().all(|it| !before.contains(it)));
     }
@@ -271,7 +271,7 @@ mod app_deploy_integration_test {
     fn kill_all_tasks_of_an_app_with_scaling() {
         let world = World::new();
         world.run(plain("/a", 2));
-        let id = world.done("DELETE /v2/apps/a/tasks?scale=true", Value::Null);
+        let id = world.change_and_settle("DELETE /v2/apps/a/tasks?scale=true", Value::Null);
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
         assert_eq!((world.tasks("/a").len(), &world.app("/a")["instances"]), (0, &json!(0)));
     }
@@ -280,8 +280,8 @@ mod app_deploy_integration_test {
     fn delete_an_application() {
         let world = World::new();
         world.run(plain("/a", 1));
-        world.done("DELETE /v2/apps/a", Value::Null);
-        assert_eq!(world.ask("GET /v2/apps/a", Value::Null).status, 404);
+        world.change_and_settle("DELETE /v2/apps/a", Value::Null);
+        assert_eq!(world.request("GET /v2/apps/a", Value::Null).status, 404);
         assert_eq!(world.get("/v2/tasks"), json!({ "tasks": [] }));
     }
 
@@ -289,7 +289,7 @@ mod app_deploy_integration_test {
     fn create_and_deploy_an_app_with_two_tasks() {
         let world = World::new();
         let id = world.change("POST /v2/apps", plain("/a", 2));
-        world.running(world.wanted("/a")[0], Health::Unknown);
+        world.running(world.instance_ids("/a")[0], Health::Unknown);
         assert_eq!(world.outcome(&id), None, "one of two");
         world.settle();
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
@@ -302,8 +302,8 @@ mod app_deploy_integration_test {
     fn stop_forcefully_delete_a_deployment() {
         let world = World::new();
         let id = world.change("POST /v2/apps", with(plain("/a", 1), json!({ "cpus": 1000 })));
-        let answer = world.ask(&format!("DELETE /v2/deployments/{id}?force=true"), Value::Null);
-        assert_eq!((answer.status, answer.text.as_str()), (202, ""));
+        let response = world.request(&format!("DELETE /v2/deployments/{id}?force=true"), Value::Null);
+        assert_eq!((response.status, response.text.as_str()), (202, ""));
         assert_eq!(world.get("/v2/deployments"), json!([]));
         assert_eq!(world.outcome(&id), Some(Outcome::Cancelled));
         assert_eq!(world.app("/a")["instances"], 1, "nothing is reverted");
@@ -313,9 +313,9 @@ mod app_deploy_integration_test {
     fn rollback_a_deployment_by_removing_an_app() {
         let world = World::new();
         let id = world.change("POST /v2/apps", with(plain("/a", 1), json!({ "cpus": 1000 })));
-        let back = world.done(&format!("DELETE /v2/deployments/{id}"), Value::Null);
+        let back = world.change_and_settle(&format!("DELETE /v2/deployments/{id}"), Value::Null);
         assert_ne!(back, id);
-        assert_eq!(world.ask("GET /v2/apps/a", Value::Null).status, 404);
+        assert_eq!(world.request("GET /v2/apps/a", Value::Null).status, 404);
         assert!(!world.is_deploying());
     }
 
@@ -327,8 +327,8 @@ mod app_deploy_integration_test {
         world.run(plain("/b", 1));
         let (a, b) = (world.tasks("/a"), world.tasks("/b"));
         let id = world.change("PUT /v2/apps/a", json!({ "cmd": "sleep 2000", "cpus": 1000 }));
-        world.done("PUT /v2/apps/b", json!({ "instances": 2 }));
-        world.done(&format!("DELETE /v2/deployments/{id}"), Value::Null);
+        world.change_and_settle("PUT /v2/apps/b", json!({ "instances": 2 }));
+        world.change_and_settle(&format!("DELETE /v2/deployments/{id}"), Value::Null);
         assert_eq!((world.tasks("/a"), &world.app("/a")["cmd"]), (a, &json!("sleep 1000")));
         assert_eq!((world.tasks("/b").len(), &world.tasks("/b")[0]), (2, &b[0]), "the other app is left alone");
     }
@@ -339,9 +339,9 @@ mod app_deploy_integration_test {
         world.run(app("/a", 2));
         let before = world.tasks("/a");
         let id = world.change("PUT /v2/apps/a", json!({ "env": { "BROKEN": "1" } }));
-        world.obey(Health::Unhealthy);
-        assert_eq!(world.picture("/a"), "2 new running, 2 old healthy");
-        let back = world.done(&format!("DELETE /v2/deployments/{id}"), Value::Null);
+        world.run_agents(Health::Unhealthy);
+        assert_eq!(world.summary("/a"), "2 new running, 2 old healthy");
+        let back = world.change_and_settle(&format!("DELETE /v2/deployments/{id}"), Value::Null);
         assert_eq!(world.outcome(&back), Some(Outcome::Succeeded));
         assert_eq!(world.tasks("/a"), before);
     }
@@ -351,7 +351,7 @@ mod app_deploy_integration_test {
         let world = World::new();
         world.run(app("/a", 1));
         let container = json!({ "docker": { "image": "web:2" }, "portMappings": [{ "containerPort": 8080 }] });
-        world.done("PUT /v2/apps/a", json!({ "container": container }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "container": container }));
         let a = world.app("/a");
         assert_eq!(a["container"]["docker"]["image"], "web:2");
         assert_eq!(
@@ -366,40 +366,47 @@ mod app_deploy_integration_test {
         world.run(with(plain("/a", 1), json!({ "portDefinitions": [{ "port": 0 }, { "port": 0 }] })));
         let ports = world.app("/a")["portDefinitions"].clone();
         assert_eq!((&ports[0]["port"], &ports[1]["port"]), (&json!(10000), &json!(10001)));
-        world.done("PUT /v2/apps/a", json!({ "cmd": "sleep 2000" }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "cmd": "sleep 2000" }));
         assert_eq!(world.app("/a")["portDefinitions"], ports);
-        world.done("PUT /v2/apps/a", json!({ "portDefinitions": [{ "port": 0 }, { "port": 0 }, { "port": 0 }] }));
+        world.change_and_settle(
+            "PUT /v2/apps/a",
+            json!({ "portDefinitions": [{ "port": 0 }, { "port": 0 }, { "port": 0 }] }),
+        );
         assert_eq!(world.app("/a")["portDefinitions"][2]["port"], 10002);
         assert_eq!(world.app("/a")["tasks"][0]["ports"].as_array().unwrap().len(), 3);
     }
 }
 
 mod apps_resource_test {
-    use crate::world::{World, app, plain, says, with};
+    use crate::world::{World, app, assert_error, plain, with};
     use serde_json::{Value, json};
 
     #[test]
     fn create_a_new_app_successfully() {
         let world = World::new();
-        let answer = world.ask("POST /v2/apps", plain("/a/b", 5));
-        assert_eq!((answer.status, answer.header("location")), (201, "http://ekiden:8080/v2/apps/a/b"));
-        assert_eq!((&answer.json["id"], &answer.json["instances"]), (&json!("/a/b"), &json!(5)));
-        assert_eq!(answer.json["deployments"], json!([{ "id": answer.header("marathon-deployment-id") }]));
-        assert!(answer.json["versionInfo"]["lastScalingAt"].is_string());
-        assert_eq!(answer.json["tasksRunning"], 0);
+        let response = world.request("POST /v2/apps", plain("/a/b", 5));
+        assert_eq!((response.status, response.header("location")), (201, "http://ekiden:8080/v2/apps/a/b"));
+        assert_eq!((&response.json["id"], &response.json["instances"]), (&json!("/a/b"), &json!(5)));
+        assert_eq!(response.json["deployments"], json!([{ "id": response.header("marathon-deployment-id") }]));
+        assert!(response.json["versionInfo"]["lastScalingAt"].is_string());
+        assert_eq!(response.json["tasksRunning"], 0);
     }
 
     #[test]
     fn do_partial_update_with_patch_methods() {
         let world = World::new();
         world.run(with(plain("/a", 1), json!({ "labels": { "x": "1" } })));
-        world.done("PATCH /v2/apps/a", json!({ "instances": 2 }));
+        world.change_and_settle("PATCH /v2/apps/a", json!({ "instances": 2 }));
         let a = world.app("/a");
         assert_eq!((&a["instances"], &a["cmd"], &a["labels"]), (&json!(2), &json!("sleep 1000"), &json!({ "x": "1" })));
-        let many = world.ask("PATCH /v2/apps", json!([{ "id": "/a", "mem": 64 }]));
+        let many = world.request("PATCH /v2/apps", json!([{ "id": "/a", "mem": 64 }]));
         assert_eq!(many.status, 200, "{}", many.text);
         assert_eq!(world.app("/a")["mem"], 64);
-        says(&world.ask("PATCH /v2/apps", json!([{ "id": "/b", "mem": 64 }])), 404, "App '/b' does not exist");
+        assert_error(
+            &world.request("PATCH /v2/apps", json!([{ "id": "/b", "mem": 64 }])),
+            404,
+            "App '/b' does not exist",
+        );
     }
 
     #[test]
@@ -418,8 +425,8 @@ mod apps_resource_test {
     fn create_a_new_app_fails_with_validation_errors_for_negative_resources() {
         let world = World::new();
         for field in ["cpus", "mem", "disk", "instances"] {
-            let answer = world.refused(with(plain("/a", 1), json!({ field: -1 })));
-            assert!(!answer.errors(&format!("/{field}")).is_empty(), "{}", answer.text);
+            let response = world.rejected(with(plain("/a", 1), json!({ field: -1 })));
+            assert!(!response.errors(&format!("/{field}")).is_empty(), "{}", response.text);
         }
     }
 
@@ -433,17 +440,18 @@ mod apps_resource_test {
 
     #[test]
     fn create_a_new_app_fails_with_validation_errors() {
-        let answer = World::new().refused(with(plain("/a", 1), json!({ "backoffFactor": 0.5, "killSelection": "X" })));
-        assert_eq!(answer.json["message"], "Object is not valid");
-        assert!(!answer.errors("/backoffFactor").is_empty() && !answer.errors("/killSelection").is_empty());
+        let response =
+            World::new().rejected(with(plain("/a", 1), json!({ "backoffFactor": 0.5, "killSelection": "X" })));
+        assert_eq!(response.json["message"], "Object is not valid");
+        assert!(!response.errors("/backoffFactor").is_empty() && !response.errors("/killSelection").is_empty());
     }
 
     #[test]
     fn create_a_new_app_with_float_instance_count_fails() {
         let world = World::new();
-        let answer = world.refused(with(plain("/a", 1), json!({ "instances": 0.1 })));
-        assert_eq!(answer.json["message"], "Invalid JSON");
-        assert!(answer.errors("/instances").contains("error.expected"), "{}", answer.text);
+        let response = world.rejected(with(plain("/a", 1), json!({ "instances": 0.1 })));
+        assert_eq!(response.json["message"], "Invalid JSON");
+        assert!(response.errors("/instances").contains("error.expected"), "{}", response.text);
         assert_eq!(world.created(with(plain("/a", 1), json!({ "instances": 2.0 })))["instances"], 2);
     }
 
@@ -451,9 +459,10 @@ mod apps_resource_test {
     fn replace_an_existing_application() {
         let world = World::new();
         world.run(with(plain("/a", 1), json!({ "labels": { "x": "1" } })));
-        let answer = world.ask("PUT /v2/apps/a?partialUpdate=false", with(plain("/a", 2), json!({ "cmd": "x y" })));
-        assert_eq!(answer.status, 200, "{}", answer.text);
-        assert!(answer.json["deploymentId"].is_string() && answer.json["version"].is_string());
+        let response =
+            world.request("PUT /v2/apps/a?partialUpdate=false", with(plain("/a", 2), json!({ "cmd": "x y" })));
+        assert_eq!(response.status, 200, "{}", response.text);
+        assert!(response.json["deploymentId"].is_string() && response.json["version"].is_string());
         let a = world.app("/a");
         assert_eq!((&a["cmd"], &a["labels"]), (&json!("x y"), &json!({})));
     }
@@ -462,7 +471,7 @@ mod apps_resource_test {
     fn replace_an_existing_application_using_ports_instead_of_portdefinitions() {
         let world = World::new();
         world.run(with(plain("/a", 1), json!({ "portDefinitions": [{ "port": 3000, "name": "x" }] })));
-        world.done("PUT /v2/apps/a", json!({ "ports": [1000, 1001] }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "ports": [1000, 1001] }));
         let ports = world.app("/a")["portDefinitions"].clone();
         assert_eq!(
             (&ports[0]["port"], &ports[1]["port"], ports.as_array().unwrap().len()),
@@ -474,31 +483,35 @@ mod apps_resource_test {
     fn replace_an_existing_application_fails_due_to_docker_container_validation() {
         let world = World::new();
         world.run(plain("/a", 1));
-        let answer = world.ask("PUT /v2/apps/a", json!({ "container": { "type": "DOCKER", "docker": {} } }));
-        assert_eq!(answer.status, 422);
-        assert!(answer.errors("/container/docker/image").contains("error.path.missing"), "{}", answer.text);
+        let response = world.request("PUT /v2/apps/a", json!({ "container": { "type": "DOCKER", "docker": {} } }));
+        assert_eq!(response.status, 422);
+        assert!(response.errors("/container/docker/image").contains("error.path.missing"), "{}", response.text);
         assert_eq!(world.app("/a")["container"]["docker"]["image"], "busybox:1");
     }
 
     #[test]
     fn creating_an_app_with_broken_volume_definition_fails_with_readable_error_message() {
         let container = json!({ "docker": { "image": "x" }, "volumes": [{ "containerPath": "/a", "mode": "RX" }] });
-        let answer = World::new().refused(with(plain("/a", 1), json!({ "container": container })));
-        assert!(answer.errors("/container/volumes(0)/mode").contains("must be one of"), "{}", answer.text);
+        let response = World::new().rejected(with(plain("/a", 1), json!({ "container": container })));
+        assert!(response.errors("/container/volumes(0)/mode").contains("must be one of"), "{}", response.text);
     }
 
     #[test]
     fn restart_an_existing_app() {
         let world = World::new();
         world.run(plain("/a", 1));
-        let answer = world.ask("POST /v2/apps/a/restart?force=true", Value::Null);
-        assert_eq!(answer.status, 200);
-        assert!(answer.json["deploymentId"].is_string() && answer.json["version"].is_string());
+        let response = world.request("POST /v2/apps/a/restart?force=true", Value::Null);
+        assert_eq!(response.status, 200);
+        assert!(response.json["deploymentId"].is_string() && response.json["version"].is_string());
     }
 
     #[test]
     fn restart_a_non_existing_app_will_fail() {
-        says(&World::new().ask("POST /v2/apps/none/restart", Value::Null), 404, "App '/none' does not exist");
+        assert_error(
+            &World::new().request("POST /v2/apps/none/restart", Value::Null),
+            404,
+            "App '/none' does not exist",
+        );
     }
 
     #[test]
@@ -517,7 +530,7 @@ mod apps_resource_test {
     fn index_passes_with_embed_lasttaskfailure_regression_for_4765() {
         let world = World::new();
         world.run(plain("/a", 1));
-        world.crash(world.wanted("/a")[0]);
+        world.crash(world.instance_ids("/a")[0]);
         assert!(world.get("/v2/apps")["apps"][0].get("lastTaskFailure").is_none());
         let a = world.get("/v2/apps?embed=apps.lastTaskFailure")["apps"][0].clone();
         assert_eq!(a["lastTaskFailure"]["state"], "TASK_FAILED");
@@ -546,7 +559,7 @@ mod apps_resource_test {
 
     #[test]
     fn delete_with_authorization_gives_a_404_if_the_app_doesnt_exist() {
-        says(&World::new().ask("DELETE /v2/apps/none", Value::Null), 404, "App '/none' does not exist");
+        assert_error(&World::new().request("DELETE /v2/apps/none", Value::Null), 404, "App '/none' does not exist");
     }
 
     #[test]
@@ -556,9 +569,9 @@ mod apps_resource_test {
         let before = world.app("/a")["versionInfo"].clone();
         let info =
             json!({ "lastScalingAt": "2015-02-11T09:31:50.021Z", "lastConfigChangeAt": "2015-02-11T09:31:50.021Z" });
-        world.done("PUT /v2/apps/a", json!({ "versionInfo": info }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "versionInfo": info }));
         assert_eq!(world.app("/a")["versionInfo"], before);
-        world.done("PUT /v2/apps/a", json!({ "instances": 2, "versionInfo": info }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 2, "versionInfo": info }));
         assert_eq!(world.app("/a")["versionInfo"]["lastConfigChangeAt"], before["lastConfigChangeAt"]);
     }
 
@@ -569,8 +582,8 @@ mod apps_resource_test {
 
     #[test]
     fn create_a_new_top_level_app_with_a_custom_role_defined_should_reject() {
-        let answer = World::new().refused(with(plain("/a", 1), json!({ "role": "custom" })));
-        assert!(!answer.errors("/role").is_empty(), "{}", answer.text);
+        let response = World::new().rejected(with(plain("/a", 1), json!({ "role": "custom" })));
+        assert!(!response.errors("/role").is_empty(), "{}", response.text);
     }
 
     #[test]
@@ -581,18 +594,22 @@ mod apps_resource_test {
 
     #[test]
     fn create_an_app_in_root_with_acceptedresourceroles_custommesosrole_with_an_invalid_acceptedresourceroles_value() {
-        let answer = World::new().refused(with(plain("/a", 1), json!({ "acceptedResourceRoles": ["other"] })));
-        assert!(answer.errors("/acceptedResourceRoles").contains("acceptedResourceRoles can only contain"));
+        let response = World::new().rejected(with(plain("/a", 1), json!({ "acceptedResourceRoles": ["other"] })));
+        assert!(response.errors("/acceptedResourceRoles").contains("acceptedResourceRoles can only contain"));
     }
 }
 
 mod app_versions_resource_test {
-    use crate::world::{World, plain, says};
+    use crate::world::{World, assert_error, plain};
     use serde_json::Value;
 
     #[test]
     fn access_to_index_without_authorization_leads_to_404_when_the_app_does_not_exist() {
-        says(&World::new().ask("GET /v2/apps/none/versions", Value::Null), 404, "App '/none' does not exist");
+        assert_error(
+            &World::new().request("GET /v2/apps/none/versions", Value::Null),
+            404,
+            "App '/none' does not exist",
+        );
     }
 
     #[test]
@@ -601,7 +618,7 @@ mod app_versions_resource_test {
         world.run(plain("/a", 1));
         let at = "2014-01-01T00:00:00.000Z";
         let expected = format!("App '/a' does not exist in version {at}");
-        says(&world.ask(&format!("GET /v2/apps/a/versions/{at}"), Value::Null), 404, &expected);
+        assert_error(&world.request(&format!("GET /v2/apps/a/versions/{at}"), Value::Null), 404, &expected);
     }
 }
 
@@ -613,7 +630,7 @@ mod app_update_test {
     fn after(app: Value, update: Value) -> Value {
         let world = World::new();
         world.run(app);
-        world.done("PUT /v2/apps/a", update);
+        world.change_and_settle("PUT /v2/apps/a", update);
         world.app("/a")
     }
 
@@ -622,7 +639,7 @@ mod app_update_test {
         let world = World::new();
         world.run(app("/a", 1));
         let (before, tasks) = (world.app("/a"), world.tasks("/a"));
-        world.done("PUT /v2/apps/a", json!({}));
+        world.change_and_settle("PUT /v2/apps/a", json!({}));
         assert_eq!((world.app("/a"), world.tasks("/a")), (before, tasks));
     }
 
@@ -647,7 +664,10 @@ mod app_update_test {
     fn empty_json_corresponds_to_default_instance() {
         let world = World::new();
         world.run(plain("/a", 3));
-        world.done("PUT /v2/apps/a?partialUpdate=false", json!({ "container": { "docker": { "image": "x" } } }));
+        world.change_and_settle(
+            "PUT /v2/apps/a?partialUpdate=false",
+            json!({ "container": { "docker": { "image": "x" } } }),
+        );
         let a = world.app("/a");
         assert_eq!((&a["instances"], &a["cpus"], &a["mem"]), (&json!(1), &json!(1), &json!(128)));
         assert!(a.get("cmd").is_none());
@@ -657,7 +677,7 @@ mod app_update_test {
     fn args_are_correctly_read() {
         let world = World::new();
         world.run(app("/a", 1));
-        world.done("PUT /v2/apps/a", json!({ "args": ["a", "b", "c"] }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "args": ["a", "b", "c"] }));
         assert_eq!(world.app("/a")["args"], json!(["a", "b", "c"]));
     }
 
@@ -710,12 +730,12 @@ mod app_update_test {
         let world = World::new();
         world.run(plain("/a", 1));
         let first = world.app("/a")["version"].clone();
-        world.done("PUT /v2/apps/a", json!({ "instances": 2 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 2 }));
         let both = json!({ "id": "/a", "version": first, "instances": 3 });
-        let answer = world.ask("PUT /v2/apps/a", both);
-        assert_eq!(answer.status, 422);
-        assert!(answer.errors("/").contains("may only be combined with the 'id' field"), "{}", answer.text);
-        world.done("PUT /v2/apps/a", json!({ "id": "/a", "version": first }));
+        let response = world.request("PUT /v2/apps/a", both);
+        assert_eq!(response.status, 422);
+        assert!(response.errors("/").contains("may only be combined with the 'id' field"), "{}", response.text);
+        world.change_and_settle("PUT /v2/apps/a", json!({ "id": "/a", "version": first }));
         assert_eq!(world.app("/a")["instances"], 1);
     }
 }
@@ -728,9 +748,9 @@ mod app_update_format_test {
     fn fromjson_should_not_fail_when_cpus_is_greater_than_0() {
         let world = World::new();
         world.run(plain("/a", 1));
-        world.done("PUT /v2/apps/a", json!({ "cpus": 0.001 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "cpus": 0.001 }));
         assert_eq!(world.app("/a")["cpus"], 0.001);
-        assert_eq!(world.ask("PUT /v2/apps/a", json!({ "cpus": 0 })).status, 422);
+        assert_eq!(world.request("PUT /v2/apps/a", json!({ "cpus": 0 })).status, 422);
     }
 
     #[test]
@@ -738,7 +758,7 @@ mod app_update_format_test {
         let world = World::new();
         world.run(plain("/a", 1));
         for word in ["OLDEST_FIRST", "YOUNGEST_FIRST"] {
-            world.done("PUT /v2/apps/a", json!({ "killSelection": word }));
+            world.change_and_settle("PUT /v2/apps/a", json!({ "killSelection": word }));
             assert_eq!(world.app("/a")["killSelection"], word);
         }
     }
@@ -747,8 +767,8 @@ mod app_update_format_test {
     fn fromjson_should_default_to_empty_kill_selection() {
         let world = World::new();
         world.run(plain("/a", 1));
-        world.done("PUT /v2/apps/a", json!({ "killSelection": "OLDEST_FIRST" }));
-        world.done("PUT /v2/apps/a", json!({ "instances": 2 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "killSelection": "OLDEST_FIRST" }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 2 }));
         assert_eq!(world.app("/a")["killSelection"], "OLDEST_FIRST", "an omitted field keeps its value");
     }
 
@@ -756,7 +776,10 @@ mod app_update_format_test {
     fn fromjson_should_set_healthcheck_portindex_to_0_when_neither_port_nor_portindex_are_set() {
         let world = World::new();
         world.run(app("/a", 1));
-        world.done("PUT /v2/apps/a", json!({ "healthChecks": [{ "path": "/x" }, { "protocol": "TCP", "port": 80 }] }));
+        world.change_and_settle(
+            "PUT /v2/apps/a",
+            json!({ "healthChecks": [{ "path": "/x" }, { "protocol": "TCP", "port": 80 }] }),
+        );
         let checks = world.app("/a")["healthChecks"].clone();
         assert_eq!((&checks[0]["portIndex"], &checks[1]["port"]), (&json!(0), &json!(80)));
         assert!(checks[1].get("portIndex").is_none());

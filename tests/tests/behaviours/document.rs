@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 const BEGIN: &str = "<!-- BEGIN GENERATED: UPDATE_EXPECT=1 cargo test -p tests --test behaviours -->\n";
 const END: &str = "<!-- END GENERATED -->\n";
 /// The minimum number of mirrored behaviours.
-const AT_LEAST: usize = 250;
+const MIN_BEHAVIOURS: usize = 250;
 
 /// A Marathon test suite and its mirrored behaviours.
 struct Suite {
@@ -17,14 +17,14 @@ struct Suite {
 struct Behaviour {
     name: String,
     /// How Ekiden differs, if it does.
-    better: Option<String>,
+    difference: Option<String>,
 }
 
 #[test]
 fn document_is_up_to_date() {
     let suites = suites();
     let n: usize = suites.iter().map(|it| it.behaviours.len()).sum();
-    assert!(n >= AT_LEAST, "only {n} behaviours are mirrored");
+    assert!(n >= MIN_BEHAVIOURS, "only {n} behaviours are mirrored");
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/development/behaviours.md");
     let document = std::fs::read_to_string(&path).unwrap();
     let (before, rest) = document.split_once(BEGIN).expect("the document has a begin marker");
@@ -49,8 +49,8 @@ fn parses_suites_and_behaviours_from_source() {
 }
 
 fn suites() -> Vec<Suite> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/behaviours");
-    let mut files: Vec<PathBuf> = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/behaviours");
+    let mut files: Vec<PathBuf> = std::fs::read_dir(directory).unwrap().map(|it| it.unwrap().path()).collect();
     files.sort();
     let mut suites = Vec::new();
     for file in
@@ -81,7 +81,7 @@ fn read(source: &str, suites: &mut Vec<Suite>) {
             is_test = true;
         } else if let Some(name) = line.strip_prefix("    fn ").and_then(|it| it.split('(').next()) {
             if let (true, Some(suite)) = (is_test, suites.last_mut()) {
-                suite.behaviours.push(Behaviour { name: name.replace('_', " "), better: better.take() });
+                suite.behaviours.push(Behaviour { name: name.replace('_', " "), difference: better.take() });
             }
             (better, is_test) = (None, false);
         }
@@ -104,7 +104,7 @@ fn list(suites: &[Suite]) -> String {
     text.push_str("| Suite | Behaviour | Ekiden |\n|---|---|---|\n");
     for suite in suites {
         for it in &suite.behaviours {
-            if let Some(better) = &it.better {
+            if let Some(better) = &it.difference {
                 let _ = writeln!(text, "| `{}` | {} | {better} |", suite.name, it.name);
             }
         }

@@ -1,7 +1,7 @@
 //! Group structure, updates and deployment order.
 
 mod root_group_test {
-    use crate::tree::{after, around, group, group_after, path, small};
+    use crate::tree::{after, group, group_after, group_of_groups, path, small};
     use crate::world::{World, id};
     use cluster::Rejected;
 
@@ -82,7 +82,7 @@ mod root_group_test {
         let a = group_after(group("/test/a", vec![small("/test/a/x", 1)]), &["/test/b"]);
         let b = group_after(group("/test/b", vec![small("/test/b/y", 1)]), &["/test/c"]);
         let c = group("/test/c", vec![small("/test/c/z", 1)]);
-        let applied = world.put_group(around("/test", vec![a, b, c])).unwrap();
+        let applied = world.put_group(group_of_groups("/test", vec![a, b, c])).unwrap();
         assert_eq!(world.steps(&applied), [["/test/c/z"], ["/test/b/y"], ["/test/a/x"]]);
     }
 
@@ -113,7 +113,7 @@ mod root_group_test {
         assert_eq!(world.put_group(group("/test", apps)), Err(Rejected::Cyclic));
         let a = group_after(group("/test/a", vec![small("/test/a/x", 1)]), &["/test/b"]);
         let b = group("/test/b", vec![after(small("/test/b/y", 1), &["/test/a/x"])]);
-        assert_eq!(world.put_group(around("/test", vec![a, b])), Err(Rejected::Cyclic));
+        assert_eq!(world.put_group(group_of_groups("/test", vec![a, b])), Err(Rejected::Cyclic));
         assert!(world.apps().is_empty() && !world.has_group("/test"), "a rejected change has no effect");
     }
 
@@ -129,7 +129,7 @@ mod root_group_test {
     fn should_receive_a_non_root_group_with_nested_groups_as_an_updated_and_properly_propagate_transitiveappsbyid() {
         let world = of(&["/other"]);
         let inner = group("/test/group1", vec![small("/test/group1/app1", 0)]);
-        let mut outer = around("/test", vec![inner]);
+        let mut outer = group_of_groups("/test", vec![inner]);
         outer.apps = Some(vec![small("/test/app2", 0)]);
         world.run_group(outer);
         assert_eq!(world.apps(), ["/other", "/test/app2", "/test/group1/app1"]);
@@ -175,15 +175,17 @@ mod root_group_test {
 }
 
 mod group_update_test {
-    use crate::tree::{around, group, group_after, path, small};
+    use crate::tree::{group, group_after, group_of_groups, path, small};
     use crate::world::World;
     use cluster::PathId;
 
     #[test]
     fn a_group_update_can_be_applied_to_an_empty_group() {
         let world = World::new();
-        let test =
-            around("/test", vec![group("/test/foo", vec![]), group("/test/apps", vec![small("/test/apps/a", 1)])]);
+        let test = group_of_groups(
+            "/test",
+            vec![group("/test/foo", vec![]), group("/test/apps", vec![small("/test/apps/a", 1)])],
+        );
         world.run_group(group_after(test, &["/other"]));
         assert_eq!(world.apps(), ["/test/apps/a"]);
         assert!(world.has_group("/test/foo"), "empty groups are kept");
@@ -200,12 +202,12 @@ mod group_update_test {
             )
             .unwrap();
         world.settle();
-        let before = world.wanted("/test/group1/app1");
+        let before = world.instance_ids("/test/group1/app1");
         let one = group("/test/group1", vec![small("/test/group1/app1", 1), small("/test/group1/new", 1)]);
         let two = cluster::GroupUpdate { apps: None, ..group("/test/group2", vec![]) };
-        world.run_group(around("/test", vec![one, two]));
+        world.run_group(group_of_groups("/test", vec![one, two]));
         assert_eq!(world.apps(), ["/test/group1/app1", "/test/group1/new", "/test/group2/app2"]);
-        assert_eq!(world.wanted("/test/group1/app1"), before);
+        assert_eq!(world.instance_ids("/test/group1/app1"), before);
         assert!(!world.has_group("/test/group3"));
     }
 
@@ -213,9 +215,9 @@ mod group_update_test {
     fn groupupdate_will_update_a_group_correctly() {
         let world = World::new();
         world.run_group(group("/test", vec![small("/test/app", 1)]));
-        let before = world.wanted("/test/app");
+        let before = world.instance_ids("/test/app");
         world.run_group(group("/test", vec![small("/test/app", 3)]));
-        assert_eq!((world.wanted("/test/app").len(), world.wanted("/test/app")[0]), (3, before[0]));
+        assert_eq!((world.instance_ids("/test/app").len(), world.instance_ids("/test/app")[0]), (3, before[0]));
     }
 
     #[test]
@@ -230,14 +232,14 @@ mod group_update_test {
 }
 
 mod group_deploy_integration_test {
-    use crate::tree::{after, around, group, group_after, path, small};
+    use crate::tree::{after, group, group_after, group_of_groups, path, small};
     use crate::world::{World, app, spec, with};
     use cluster::{Command, Health, Outcome, Rejected};
     use serde_json::json;
 
     /// Returns the HTTP status of a rejection.
     fn status(rejected: Rejected) -> u16 {
-        api::transport::error::Error::from(rejected).answer().0.as_u16()
+        api::transport::error::Error::from(rejected).status_and_body().0.as_u16()
     }
 
     /// An app with a health check and a minimum health capacity of 0.5.
@@ -310,9 +312,9 @@ mod group_deploy_integration_test {
     fn create_a_group_with_application_with_health_checks() {
         let world = World::new();
         world.put_group(group("/test", vec![checked("/test/app", 1, "x 1")])).unwrap();
-        world.obey(Health::Unknown);
+        world.run_agents(Health::Unknown);
         assert!(world.is_deploying());
-        world.running(world.wanted("/test/app")[0], Health::Healthy);
+        world.running(world.instance_ids("/test/app")[0], Health::Healthy);
         assert!(!world.is_deploying());
     }
 
@@ -323,7 +325,7 @@ mod group_deploy_integration_test {
         world.put_group(group("/test", vec![checked("/test/app", 2, "x 2")])).unwrap();
         world.settle();
         assert_eq!(
-            (world.picture("/test/app").as_str(), &world.app("/test/app")["cmd"]),
+            (world.summary("/test/app").as_str(), &world.app("/test/app")["cmd"]),
             ("2 new healthy", &json!("x 2"))
         );
     }
@@ -338,7 +340,7 @@ mod group_deploy_integration_test {
         world.command(Command::RestoreGroup { group: path("/test"), version, force: false }).unwrap();
         world.settle();
         assert_eq!((world.apps(), &world.app("/test/app")["cmd"]), (vec!["/test/app".to_owned()], &json!("x 1")));
-        assert_eq!(world.picture("/test/app"), "2 new healthy");
+        assert_eq!(world.summary("/test/app"), "2 new healthy");
     }
 
     #[test]
@@ -349,9 +351,9 @@ mod group_deploy_integration_test {
         let healthy = || world.instances("/test/app").iter().filter(|it| it.health == Health::Healthy).count();
         let mut rounds = 0;
         while world.is_deploying() {
-            assert!(healthy() >= 2, "{}", world.picture("/test/app"));
+            assert!(healthy() >= 2, "{}", world.summary("/test/app"));
             // One instance at a time becomes healthy.
-            world.obey(Health::Unknown);
+            world.run_agents(Health::Unknown);
             let slow = world
                 .instances("/test/app")
                 .iter()
@@ -363,7 +365,7 @@ mod group_deploy_integration_test {
             rounds += 1;
             assert!(rounds < 50);
         }
-        assert_eq!(world.picture("/test/app"), "4 new healthy");
+        assert_eq!(world.summary("/test/app"), "4 new healthy");
     }
 
     #[test]
@@ -378,7 +380,7 @@ mod group_deploy_integration_test {
         world.command(Command::PutGroup { update: third, absent: false, force: true }).unwrap();
         world.settle();
         assert_eq!(
-            (world.picture("/test/app").as_str(), &world.app("/test/app")["cmd"]),
+            (world.summary("/test/app").as_str(), &world.app("/test/app")["cmd"]),
             ("2 new healthy", &json!("x 3"))
         );
     }
@@ -387,7 +389,7 @@ mod group_deploy_integration_test {
     fn a_group_with_a_running_deployment_can_not_be_deleted_without_force() {
         let world = World::new();
         world.put_group(group("/test", vec![checked("/test/app", 2, "x 1")])).unwrap();
-        world.obey(Health::Unhealthy);
+        world.run_agents(Health::Unhealthy);
         assert_eq!(status(world.remove_group("/test", false).unwrap_err()), 409);
         world.remove_group("/test", true).unwrap();
         world.settle();
@@ -411,8 +413,8 @@ mod group_deploy_integration_test {
     fn rounds(world: &World) -> Vec<Vec<String>> {
         let mut rounds = Vec::new();
         loop {
-            rounds.push(world.apps().into_iter().filter(|it| !world.wanted(it).is_empty()).collect());
-            if !world.obey(Health::Healthy) {
+            rounds.push(world.apps().into_iter().filter(|it| !world.instance_ids(it).is_empty()).collect());
+            if !world.run_agents(Health::Healthy) {
                 return rounds;
             }
         }
@@ -442,7 +444,7 @@ mod group_deploy_integration_test {
         let db = group("/test/db", vec![small("/test/db/db1", 1)]);
         let service = group_after(group("/test/service", vec![small("/test/service/s1", 1)]), &["/test/db"]);
         let frontend = group_after(group("/test/frontend", vec![small("/test/frontend/f1", 1)]), &["/test/service"]);
-        world.put_group(around("/test", vec![frontend, service, db])).unwrap();
+        world.put_group(group_of_groups("/test", vec![frontend, service, db])).unwrap();
         let rounds = rounds(&world);
         assert_eq!(rounds[0], ["/test/db/db1"]);
         assert_eq!(rounds[1], ["/test/db/db1", "/test/service/s1"]);
@@ -456,7 +458,9 @@ mod group_deploy_integration_test {
         let relative = cluster::PathId::parse_in(&inside, "../db").unwrap();
         let mut service = group("/test/service", vec![small("/test/service/s1", 1)]);
         service.dependencies = Some(vec![relative]);
-        world.put_group(around("/test", vec![service, group("/test/db", vec![small("/test/db/db1", 1)])])).unwrap();
+        world
+            .put_group(group_of_groups("/test", vec![service, group("/test/db", vec![small("/test/db/db1", 1)])]))
+            .unwrap();
         assert_eq!(rounds(&world)[0], ["/test/db/db1"]);
         assert_eq!(world.apps().len(), 2);
     }

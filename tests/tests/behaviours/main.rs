@@ -12,12 +12,12 @@ mod world;
 
 mod deploying;
 mod groups;
-mod members;
 mod placing;
 mod planning;
 mod replacing;
 mod running;
 mod scaling;
+mod servers;
 mod units;
 mod validating;
 mod viewing;

@@ -2,7 +2,7 @@
 
 mod constraints_test {
     use crate::world::{World, id, plain, with};
-    use cluster::scheduling::place::Rules;
+    use cluster::scheduling::place::PlacementRules;
     use serde_json::{Value, json};
 
     /// Nodes, each with its attributes.
@@ -27,7 +27,7 @@ mod constraints_test {
     /// Returns a cluster with an app of `n` instances under one constraint.
     fn placed(nodes: Nodes<'_>, constraint: &Value, n: u32) -> World {
         let world = world(nodes);
-        world.done("POST /v2/apps", with(plain("/a", n), json!({ "constraints": [constraint] })));
+        world.change_and_settle("POST /v2/apps", with(plain("/a", n), json!({ "constraints": [constraint] })));
         world
     }
 
@@ -41,17 +41,17 @@ mod constraints_test {
     }
 
     /// Returns the nodes that can take another instance.
-    fn takers(world: &World) -> Vec<String> {
+    fn eligible_nodes(world: &World) -> Vec<String> {
         let state = world.state();
-        let rules = Rules::of(&state, state.app(&id("/a")).unwrap(), state.moment());
-        state.nodes().filter(|it| rules.refusal(it).is_none()).map(|it| it.id().to_string()).collect()
+        let rules = PlacementRules::of(&state, state.app(&id("/a")).unwrap(), state.moment());
+        state.nodes().filter(|it| rules.rejection(it).is_none()).map(|it| it.id().to_string()).collect()
     }
 
     #[test]
     fn select_tasks_to_kill_for_a_single_group_by_works() {
         let world = placed(&RACKS[..4], &json!(["rack", "GROUP_BY"]), 6);
         assert_eq!(values(&world, "rack"), ["1", "1", "1", "2", "2", "2"]);
-        world.done("PUT /v2/apps/a", json!({ "instances": 4 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 4 }));
         assert_eq!(values(&world, "rack"), ["1", "1", "2", "2"]);
     }
 
@@ -60,9 +60,9 @@ mod constraints_test {
         let world = world(&RACKS[..1]);
         world.run(with(plain("/a", 5), json!({ "constraints": [["rack", "GROUP_BY"]] })));
         world.add_node("b1", &[("rack", "2")]);
-        world.done("PUT /v2/apps/a", json!({ "instances": 6 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 6 }));
         assert_eq!(values(&world, "rack"), ["1", "1", "1", "1", "1", "2"]);
-        world.done("PUT /v2/apps/a", json!({ "instances": 3 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 3 }));
         assert_eq!(values(&world, "rack"), ["1", "1", "2"], "only instances in the fuller rack are stopped");
     }
 
@@ -71,7 +71,7 @@ mod constraints_test {
         let world = world(&RACKS[..4]);
         let constraints = json!({ "constraints": [["rack", "GROUP_BY"], ["jdk", "GROUP_BY"]] });
         world.run(with(plain("/a", 8), constraints));
-        world.done("PUT /v2/apps/a", json!({ "instances": 4 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 4 }));
         assert_eq!(values(&world, "rack"), ["1", "1", "2", "2"]);
         assert_eq!(values(&world, "jdk"), ["7", "7", "8", "8"]);
     }
@@ -80,23 +80,23 @@ mod constraints_test {
     fn does_not_select_any_task_without_constraint() {
         let world = world(&RACKS[..1]);
         world.run(plain("/a", 3));
-        let oldest = world.wanted("/a")[0];
+        let oldest = world.instance_ids("/a")[0];
         world.add_node("b1", &[("rack", "2")]);
-        world.done("PUT /v2/apps/a", json!({ "instances": 4 }));
-        world.done("PUT /v2/apps/a", json!({ "instances": 1 }));
-        assert_eq!(world.wanted("/a"), [oldest], "selected by age only");
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 4 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 1 }));
+        assert_eq!(world.instance_ids("/a"), [oldest], "selected by age only");
     }
 
     #[test]
     fn uniquehostconstraint() {
         let world = placed(&RACKS[..3], &json!(["hostname", "UNIQUE"]), 4);
         assert_eq!(values(&world, "hostname"), ["a1", "a2", "b1"]);
-        assert!(takers(&world).is_empty() && world.is_deploying(), "the fourth waits");
+        assert!(eligible_nodes(&world).is_empty() && world.is_deploying(), "the fourth waits");
     }
 
     #[test]
     fn generic_property_constraints() {
-        assert_eq!(takers(&placed(RACKS, &json!(["jdk", "CLUSTER", "7"]), 0)), ["a1", "b1"]);
+        assert_eq!(eligible_nodes(&placed(RACKS, &json!(["jdk", "CLUSTER", "7"]), 0)), ["a1", "b1"]);
         let world = placed(RACKS, &json!(["rack", "CLUSTER"]), 4);
         let racks = values(&world, "rack");
         assert!(
@@ -108,19 +108,23 @@ mod constraints_test {
 
     #[test]
     fn attributeslikebyconstraints() {
-        assert_eq!(takers(&placed(RACKS, &json!(["jdk", "LIKE", "7"]), 0)), ["a1", "b1"]);
-        assert_eq!(takers(&placed(RACKS, &json!(["jdk", "LIKE", "[78]"]), 0)), ["a1", "a2", "b1", "b2"]);
-        assert_eq!(takers(&placed(RACKS, &json!(["hostname", "LIKE", "a"]), 0)), [""; 0], "the whole value must match");
+        assert_eq!(eligible_nodes(&placed(RACKS, &json!(["jdk", "LIKE", "7"]), 0)), ["a1", "b1"]);
+        assert_eq!(eligible_nodes(&placed(RACKS, &json!(["jdk", "LIKE", "[78]"]), 0)), ["a1", "a2", "b1", "b2"]);
+        assert_eq!(
+            eligible_nodes(&placed(RACKS, &json!(["hostname", "LIKE", "a"]), 0)),
+            [""; 0],
+            "the whole value must match"
+        );
     }
 
     #[test]
     fn attributesunlikebyconstraints() {
-        assert_eq!(takers(&placed(RACKS, &json!(["jdk", "UNLIKE", "7"]), 0)), ["a2", "b2", "c1"]);
+        assert_eq!(eligible_nodes(&placed(RACKS, &json!(["jdk", "UNLIKE", "7"]), 0)), ["a2", "b2", "c1"]);
     }
 
     #[test]
     fn allow_initial_placement_when_no_placements_yet() {
-        assert_eq!(takers(&placed(RACKS, &json!(["rack", "GROUP_BY", "3"]), 0)).len(), 5);
+        assert_eq!(eligible_nodes(&placed(RACKS, &json!(["rack", "GROUP_BY", "3"]), 0)).len(), 5);
     }
 
     #[test]
@@ -128,7 +132,7 @@ mod constraints_test {
         let world = placed(RACKS, &json!(["rack", "GROUP_BY", "3"]), 1);
         let taken = values(&world, "rack")[0].clone();
         let state = world.state();
-        let racks: Vec<String> = takers(&world)
+        let racks: Vec<String> = eligible_nodes(&world)
             .iter()
             .map(|it| state.node(&cluster::NodeId::new(it)).unwrap().field("rack").unwrap().to_owned())
             .collect();
@@ -163,13 +167,13 @@ mod constraints_test {
         let world = placed(&RACKS[..4], &json!(["rack", "GROUP_BY", "2"]), 2);
         assert_eq!(values(&world, "rack"), ["1", "2"]);
         world.add_node("c1", &[("rack", "3")]);
-        world.done("PUT /v2/apps/a", json!({ "instances": 3 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 3 }));
         assert_eq!(values(&world, "rack"), ["1", "2", "3"]);
     }
 
     #[test]
     fn not_accept_an_offer_lacking_the_attribute_being_grouped_by() {
-        assert_eq!(takers(&placed(RACKS, &json!(["jdk", "GROUP_BY", "2"]), 0)), ["a1", "a2", "b1", "b2"]);
+        assert_eq!(eligible_nodes(&placed(RACKS, &json!(["jdk", "GROUP_BY", "2"]), 0)), ["a1", "a2", "b1", "b2"]);
     }
 
     #[test]
@@ -188,7 +192,7 @@ mod constraints_test {
     fn hostnamemaxperconstraints() {
         let world = placed(&RACKS[..2], &json!(["hostname", "MAX_PER", "2"]), 5);
         assert_eq!(values(&world, "hostname"), ["a1", "a1", "a2", "a2"]);
-        assert!(takers(&world).is_empty());
+        assert!(eligible_nodes(&world).is_empty());
     }
 
     #[test]
@@ -202,7 +206,7 @@ mod constraints_test {
         let nodes: Nodes<'_> =
             &[("a", &[("x", "[1-3]")]), ("b", &[("x", "{a,b}")]), ("c", &[("x", "1.5")]), ("d", &[("x", "t")])];
         for (pattern, expected) in [(r"\[1-3\]", "a"), (r"\{a,b\}", "b"), (r"1\.5", "c"), ("t", "d")] {
-            assert_eq!(takers(&placed(nodes, &json!(["x", "LIKE", pattern]), 0)), [expected], "{pattern}");
+            assert_eq!(eligible_nodes(&placed(nodes, &json!(["x", "LIKE", pattern]), 0)), [expected], "{pattern}");
         }
     }
 
@@ -214,13 +218,13 @@ mod constraints_test {
 
     #[test]
     fn apply_constraints_when_region_is_specified() {
-        assert_eq!(takers(&placed(ZONES, &json!(["@region", "IS", "eu"]), 0)), ["a", "b"]);
+        assert_eq!(eligible_nodes(&placed(ZONES, &json!(["@region", "IS", "eu"]), 0)), ["a", "b"]);
         assert_eq!(values(&placed(ZONES, &json!(["@region", "UNIQUE"]), 3), "@region"), ["eu", "us"]);
     }
 
     #[test]
     fn apply_constraints_when_zone_is_specified() {
-        assert_eq!(takers(&placed(ZONES, &json!(["@zone", "LIKE", "eu-.*"]), 0)), ["a", "b"]);
+        assert_eq!(eligible_nodes(&placed(ZONES, &json!(["@zone", "LIKE", "eu-.*"]), 0)), ["a", "b"]);
         assert_eq!(values(&placed(ZONES, &json!(["@zone", "GROUP_BY"]), 3), "@zone"), ["eu-1", "eu-2", "us-1"]);
     }
 
@@ -228,6 +232,6 @@ mod constraints_test {
     fn require_that_a_value_match_exactly() {
         let nodes: Nodes<'_> =
             &[("a", &[("x", "value")]), ("b", &[("x", "value2")]), ("c", &[("x", "Value")]), ("d", &[])];
-        assert_eq!(takers(&placed(nodes, &json!(["x", "IS", "value"]), 0)), ["a"]);
+        assert_eq!(eligible_nodes(&placed(nodes, &json!(["x", "IS", "value"]), 0)), ["a"]);
     }
 }

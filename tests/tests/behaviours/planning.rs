@@ -12,7 +12,7 @@ mod deployment_plan_test {
     }
 
     /// Returns the actions of each step as the API reports them.
-    fn printed(world: &World) -> Vec<Vec<String>> {
+    fn reported_steps(world: &World) -> Vec<Vec<String>> {
         let words = |it: &Value| {
             format!(
                 "{} {}",
@@ -64,7 +64,7 @@ mod deployment_plan_test {
     fn start_from_empty_group() {
         let world = World::new();
         world.put_group(group("/group", vec![small("/group/app", 2)])).unwrap();
-        assert_eq!(printed(&world), [["Start /group/app"], ["Scale /group/app"]]);
+        assert_eq!(reported_steps(&world), [["Start /group/app"], ["Scale /group/app"]]);
     }
 
     #[test]
@@ -74,7 +74,7 @@ mod deployment_plan_test {
         let applied =
             world.put_group(group("/", vec![changed(small("/app", 1)), scaled, small("/app3", 1), new])).unwrap();
         let expected = [vec!["Stop /app4"], vec!["Start /app5"], vec!["Restart /app", "Scale /app2", "Scale /app5"]];
-        assert_eq!(printed(&world), expected, "/app3 is unchanged");
+        assert_eq!(reported_steps(&world), expected, "/app3 is unchanged");
         assert!(applied.deployment.is_some());
     }
 
@@ -97,8 +97,8 @@ mod deployment_plan_test {
         };
         world.run_group(group("/test", apps("x 1")));
         world.put_group(group("/test", apps("x 2"))).unwrap();
-        assert_eq!(printed(&world), [["Restart /test/mongo"], ["Restart /test/service"]]);
-        assert_eq!(world.picture("/test/service"), "1 new running", "it waits for its step");
+        assert_eq!(reported_steps(&world), [["Restart /test/mongo"], ["Restart /test/service"]]);
+        assert_eq!(world.summary("/test/service"), "1 new running", "it waits for its step");
         world.settle();
         assert!(!world.is_deploying());
     }
@@ -108,15 +108,15 @@ mod deployment_plan_test {
         let world = World::new();
         world.put_group(group("/test", vec![small("/test/a", 1), small("/test/b", 4)])).unwrap();
         let expected = [["Start /test/a", "Start /test/b"], ["Scale /test/a", "Scale /test/b"]];
-        assert_eq!(printed(&world), expected);
-        assert_eq!((world.wanted("/test/a").len(), world.wanted("/test/b").len()), (1, 4));
+        assert_eq!(reported_steps(&world), expected);
+        assert_eq!((world.instance_ids("/test/a").len(), world.instance_ids("/test/b").len()), (1, 4));
     }
 
     #[test]
     fn when_updating_apps_without_dependencies_the_restarts_are_executed_in_the_same_step() {
         let world = running(&["/test/a", "/test/b"]);
         world.put_group(group("/test", vec![changed(small("/test/a", 1)), changed(small("/test/b", 1))])).unwrap();
-        assert_eq!(printed(&world), [["Restart /test/a", "Restart /test/b"]]);
+        assert_eq!(reported_steps(&world), [["Restart /test/a", "Restart /test/b"]]);
     }
 
     #[test]
@@ -134,14 +134,14 @@ mod deployment_plan_test {
             vec!["Scale /test/independent", "Restart /test/mongo"],
             vec!["Scale /test/service"],
         ];
-        assert_eq!(printed(&world), expected);
+        assert_eq!(reported_steps(&world), expected);
     }
 
     #[test]
     fn when_the_only_action_is_to_stop_an_application() {
         let world = running(&["/test/app"]);
         world.put_group(group("/test", vec![])).unwrap();
-        assert_eq!(printed(&world), [["Stop /test/app"]]);
+        assert_eq!(reported_steps(&world), [["Stop /test/app"]]);
         world.settle();
         assert!(world.apps().is_empty());
     }
@@ -152,36 +152,36 @@ mod deployment_plan_test {
         let mut other = small("/app", 1);
         (other.run.cmd, other.run.args) = (None, vec!["bar".to_owned()]);
         world.put(other).unwrap();
-        assert_eq!(printed(&world), [["Restart /app"]]);
+        assert_eq!(reported_steps(&world), [["Restart /app"]]);
     }
 
     #[test]
     fn dont_restart_apps_that_have_not_changed() {
         let world = running(&["/app"]);
-        let before = world.wanted("/app");
+        let before = world.instance_ids("/app");
         let applied = world.put_group(group("/", vec![small("/app", 1)])).unwrap();
-        assert_eq!((world.steps(&applied).len(), world.wanted("/app"), world.is_deploying()), (0, before, false));
+        assert_eq!((world.steps(&applied).len(), world.instance_ids("/app"), world.is_deploying()), (0, before, false));
     }
 
     #[test]
     fn restart_apps_that_have_not_changed_but_a_new_version() {
         let world = running(&["/app"]);
-        let before = world.wanted("/app");
+        let before = world.instance_ids("/app");
         world.command(Command::RestartApp { app: id("/app"), force: false }).unwrap();
-        assert_eq!(printed(&world), [["Restart /app"]]);
+        assert_eq!(reported_steps(&world), [["Restart /app"]]);
         world.settle();
-        assert_ne!(world.wanted("/app"), before);
+        assert_ne!(world.instance_ids("/app"), before);
     }
 
     #[test]
     fn scaleapplication_step_is_created_with_taskstokill() {
         let world = World::new();
         world.run_spec(small("/app", 2));
-        let [kept, killed] = world.wanted("/app")[..] else { panic!("two") };
+        let [kept, killed] = world.instance_ids("/app")[..] else { panic!("two") };
         let kill = Command::Kill { instances: vec![killed], scale: true, force: false, wipe: false };
         world.command(kill).unwrap();
-        assert_eq!(printed(&world), [["Scale /app"]]);
-        assert_eq!(world.wanted("/app"), [kept]);
+        assert_eq!(reported_steps(&world), [["Scale /app"]]);
+        assert_eq!(world.instance_ids("/app"), [kept]);
     }
 
     #[test]
@@ -190,7 +190,7 @@ mod deployment_plan_test {
         world.run_spec(resident(small("/app", 1)));
         let before = world.instances("/app")[0].reservation;
         world.run_spec(changed(resident(small("/app", 1))));
-        assert_eq!((world.instances("/app")[0].reservation, world.picture("/app").as_str()), (before, "1 new running"));
+        assert_eq!((world.instances("/app")[0].reservation, world.summary("/app").as_str()), (before, "1 new running"));
     }
 
     #[test]
@@ -212,14 +212,14 @@ mod deployment_plan_test {
         let world = World::new();
         world.run(with(crate::world::plain("/app", 2), json!({ "labels": { "x": "y" } })));
         let id = world.change("PUT /v2/apps/app", json!({ "cmd": "x y", "instances": 0 }));
-        assert_eq!(world.picture("/app"), "2 old stopping", "all stop together and none is launched");
+        assert_eq!(world.summary("/app"), "2 old stopping", "all stop together and none is launched");
         world.settle();
         assert_eq!(world.outcome(&id), Some(cluster::Outcome::Succeeded));
     }
 }
 
 mod deployment_plan_revert_test {
-    use crate::tree::{around, group, group_after, path, small};
+    use crate::tree::{group, group_after, group_of_groups, path, small};
     use crate::world::World;
     use cluster::Command;
 
@@ -251,7 +251,7 @@ mod deployment_plan_revert_test {
         let removed = world.command(Command::RemoveApp { app: crate::world::id("/g/app"), force: false }).unwrap();
         assert_eq!(world.apps(), ["/app", "/other/app"]);
         world.roll_back(&removed);
-        assert_eq!((world.apps().len(), world.picture("/g/app").as_str()), (3, "1 new running"));
+        assert_eq!((world.apps().len(), world.summary("/g/app").as_str()), (3, "1 new running"));
     }
 
     #[test]
@@ -283,7 +283,7 @@ mod deployment_plan_revert_test {
         let of = |dependencies: &[&str], cmd: &str| {
             let mut app = small("/g/app", 1);
             app.run.cmd = Some(cmd.to_owned());
-            around(
+            group_of_groups(
                 "/",
                 vec![group_after(group("/g", vec![app]), dependencies), group("/other", vec![small("/other/app", 1)])],
             )
@@ -315,9 +315,9 @@ mod deployment_actor_test {
         let mut events = world.listen("?event_type=deployment_success&event_type=deployment_step_success");
         world.settle();
         assert_eq!(world.outcome(&applied.deployment.unwrap().to_string()), Some(Outcome::Succeeded));
-        let told = events.until("deployment_success");
-        assert_eq!(told.len(), 5, "one event per app, plus the final one: {told:?}");
-        let n = ["/g/app1", "/g/app2", "/g/app3", "/g/app4"].map(|it| world.wanted(it).len());
+        let reported = events.until("deployment_success");
+        assert_eq!(reported.len(), 5, "one event per app, plus the final one: {reported:?}");
+        let n = ["/g/app1", "/g/app2", "/g/app3", "/g/app4"].map(|it| world.instance_ids(it).len());
         assert_eq!(n, [1, 2, 1, 0]);
     }
 
@@ -325,10 +325,10 @@ mod deployment_actor_test {
     fn restart_app() {
         let world = World::new();
         world.run_spec(small("/a", 2));
-        let before = world.wanted("/a");
+        let before = world.instance_ids("/a");
         let applied = world.command(Command::RestartApp { app: id("/a"), force: false }).unwrap();
         world.settle();
-        assert!(world.wanted("/a").iter().all(|it| !before.contains(it)));
+        assert!(world.instance_ids("/a").iter().all(|it| !before.contains(it)));
         assert_eq!(world.outcome(&applied.deployment.unwrap().to_string()), Some(Outcome::Succeeded));
     }
 
@@ -342,18 +342,18 @@ mod deployment_actor_test {
             Some(Outcome::Succeeded),
             "it succeeds immediately"
         );
-        assert!(world.wanted("/a").is_empty());
+        assert!(world.instance_ids("/a").is_empty());
     }
 
     #[test]
     fn scale_with_taskstokill() {
         let world = World::new();
         world.run_spec(small("/a", 3));
-        let [first, second, third] = world.wanted("/a")[..] else { panic!("three") };
+        let [first, second, third] = world.instance_ids("/a")[..] else { panic!("three") };
         let kill = Command::Kill { instances: vec![second], scale: true, force: false, wipe: false };
         world.command(kill).unwrap();
         world.settle();
-        assert_eq!(world.wanted("/a"), [first, third]);
+        assert_eq!(world.instance_ids("/a"), [first, third]);
     }
 }
 
@@ -391,9 +391,9 @@ mod deployment_manager_actor_test {
         let world = World::new();
         let first = world.put(small("/a", 1)).unwrap();
         assert_eq!(world.put(small("/a", 2)), Err(Rejected::Locked { deployments: vec![first] }));
-        let answer = world.ask("PUT /v2/apps/a", serde_json::json!({ "instances": 2 }));
-        assert_eq!((answer.status, &answer.json["deployments"][0]["id"]), (409, &first.to_string().into()));
-        assert!(answer.json["message"].as_str().unwrap().starts_with("App is locked by one or more deployments."));
+        let response = world.request("PUT /v2/apps/a", serde_json::json!({ "instances": 2 }));
+        assert_eq!((response.status, &response.json["deployments"][0]["id"]), (409, &first.to_string().into()));
+        assert!(response.json["message"].as_str().unwrap().starts_with("App is locked by one or more deployments."));
         assert_eq!(world.outcome(&first.to_string()), None, "the first deployment continues");
     }
 
@@ -406,7 +406,7 @@ mod deployment_manager_actor_test {
         assert_eq!(world.outcome(&first.to_string()), Some(Outcome::Superseded { by: second }));
         assert_eq!(events.next().1["id"], first.to_string());
         world.settle();
-        assert_eq!((world.outcome(&second.to_string()), world.wanted("/a").len()), (Some(Outcome::Succeeded), 2));
+        assert_eq!((world.outcome(&second.to_string()), world.instance_ids("/a").len()), (Some(Outcome::Succeeded), 2));
     }
 
     #[test]
@@ -419,7 +419,7 @@ mod deployment_manager_actor_test {
             assert_eq!(world.outcome(&pair[0].to_string()), Some(Outcome::Superseded { by: pair[1] }));
         }
         world.settle();
-        assert_eq!(world.wanted("/a").len(), 4);
+        assert_eq!(world.instance_ids("/a").len(), 4);
     }
 
     #[test]

@@ -10,13 +10,13 @@ mod graceful_task_kill_integration_test {
         let world = World::new();
         world.run(app);
         let task = world.tasks("/a")[0].clone();
-        let killed = world.wanted("/a")[0];
+        let killed = world.instance_ids("/a")[0];
         world.change(&format!("DELETE /v2/apps/a/tasks/{task}"), Value::Null);
         let state = world.state();
         let assignment = state.assignment(state.instance(killed).unwrap());
         assert!(assignment.stop);
         assert_eq!(world.get("/v2/tasks")["tasks"][0]["state"], "TASK_KILLING");
-        world.obey(Health::Unknown);
+        world.run_agents(Health::Unknown);
         assert!(world.state().instance(killed).is_none());
         assignment.kill_grace_ms
     }
@@ -35,13 +35,13 @@ mod graceful_task_kill_integration_test {
 
 mod health_check_integration_test {
     use crate::world::{World, app, with};
-    use agent_core::{Checks, Outcome};
+    use agent_core::{HealthChecker, ProbeOutcome};
     use cluster::Health;
-    use model::protocol::Seen;
+    use model::protocol::ObservedState;
     use serde_json::json;
 
     /// Asserts that an instance is killed and replaced after too many consecutive check failures.
-    fn is_killed_with(protocol: &str) {
+    fn assert_killed_with(protocol: &str) {
         let world = World::new();
         let check = json!({
             "protocol": protocol, "path": "/", "gracePeriodSeconds": 0, "intervalSeconds": 3,
@@ -51,32 +51,35 @@ mod health_check_integration_test {
         let state = world.state();
         let instance = world.instances("/a")[0].clone();
         let checks = state.spec_of(&instance).unwrap().policy.health_checks.clone();
-        let mut checks = Checks::new(&checks, state.time(), &instance.checks, 0);
+        let mut checks = HealthChecker::new(&checks, state.time(), &instance.checks, 0);
         let mut events = world.listen("");
         for expected in [Health::Unhealthy, Health::Failed] {
-            checks.answered(0, Outcome::Failure("503".to_owned()), 1, state.time());
+            checks.record(0, ProbeOutcome::Failure("503".to_owned()), 1, state.time());
             assert_eq!(checks.health(), expected);
             let (health, checks) = (checks.health(), checks.results());
-            world.see(instance.id, Seen::Running { ip: None, health, checks, readiness: instance.readiness.clone() });
+            world.report(
+                instance.id,
+                ObservedState::Running { ip: None, health, checks, readiness: instance.readiness.clone() },
+            );
         }
         let events = events.until("unhealthy_instance_kill_event");
         assert!(events.iter().any(|it| it.0 == "failed_health_check_event"));
         assert_eq!(events.last().unwrap().1["reason"], "503");
-        world.pass(1);
+        world.advance(1);
         world.settle();
-        assert!(world.wanted("/a").len() == 1 && world.wanted("/a")[0] != instance.id, "it was replaced");
+        assert!(world.instance_ids("/a").len() == 1 && world.instance_ids("/a")[0] != instance.id, "it was replaced");
         let failure = world.app("/a")["lastTaskFailure"].clone();
         assert!(failure["message"].as_str().unwrap().contains("killed since health check failed"), "{failure}");
     }
 
     #[test]
     fn kill_instance_with_failing_marathon_health_checks() {
-        is_killed_with("HTTP");
+        assert_killed_with("HTTP");
     }
 
     #[test]
     fn kill_instance_with_failing_mesos_health_checks() {
-        is_killed_with("MESOS_HTTP");
+        assert_killed_with("MESOS_HTTP");
     }
 }
 
@@ -111,7 +114,7 @@ mod launch_queue_integration_test {
     fn get_v2_queue_with_backed_off_failing_app() {
         let world = World::new();
         world.run(with(plain("/a", 1), json!({ "backoffSeconds": 100 })));
-        world.crash(world.wanted("/a")[0]);
+        world.crash(world.instance_ids("/a")[0]);
         let item = world.get("/v2/queue")["queue"][0].clone();
         assert_eq!(
             (&item["app"]["id"], &item["count"], &item["delay"]["overdue"]),
@@ -119,24 +122,24 @@ mod launch_queue_integration_test {
         );
         let left = item["delay"]["timeLeftSeconds"].as_u64().unwrap();
         assert!((90..=100).contains(&left), "{left}");
-        world.pass(50);
+        world.advance(50);
         let later = world.get("/v2/queue")["queue"][0]["delay"]["timeLeftSeconds"].as_u64().unwrap();
         assert!((left - 51..=left - 49).contains(&later), "{left} {later}");
     }
 }
 
 mod readiness_check_integration_test {
-    use crate::world::asking_readiness;
+    use crate::world::with_readiness_check;
     use crate::world::{World, app, plain, spec};
     use cluster::{Health, Outcome};
 
     #[test]
     fn a_deployment_of_an_application_with_readiness_checks_no_health_does_finish_when_the_app_is_ready() {
         let world = World::new();
-        let id = world.put(asking_readiness(spec(&plain("/a", 1)))).unwrap().to_string();
-        world.obey(Health::Unknown);
-        assert_eq!((world.picture("/a").as_str(), world.outcome(&id)), ("1 new running", None));
-        world.ready(world.wanted("/a")[0], Health::Unknown);
+        let id = world.put(with_readiness_check(spec(&plain("/a", 1)))).unwrap().to_string();
+        world.run_agents(Health::Unknown);
+        assert_eq!((world.summary("/a").as_str(), world.outcome(&id)), ("1 new running", None));
+        world.ready(world.instance_ids("/a")[0], Health::Unknown);
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
     }
 
@@ -145,9 +148,9 @@ mod readiness_check_integration_test {
      {
         for health_first in [true, false] {
             let world = World::new();
-            let id = world.put(asking_readiness(spec(&app("/a", 1)))).unwrap().to_string();
-            world.obey(Health::Unknown);
-            let instance = world.wanted("/a")[0];
+            let id = world.put(with_readiness_check(spec(&app("/a", 1)))).unwrap().to_string();
+            world.run_agents(Health::Unknown);
+            let instance = world.instance_ids("/a")[0];
             if health_first {
                 world.running(instance, Health::Healthy);
             } else {
@@ -162,22 +165,22 @@ mod readiness_check_integration_test {
     #[test]
     fn an_upgrade_of_an_application_will_wait_for_the_readiness_checks() {
         let world = World::new();
-        let mut spec = asking_readiness(spec(&app("/a", 1)));
+        let mut spec = with_readiness_check(spec(&app("/a", 1)));
         world.put(spec.clone()).unwrap();
-        world.obey(Health::Healthy);
-        world.ready(world.wanted("/a")[0], Health::Healthy);
+        world.run_agents(Health::Healthy);
+        world.ready(world.instance_ids("/a")[0], Health::Healthy);
         assert!(!world.is_deploying());
         spec.run.image = "web:2".to_owned();
         world.put(spec).unwrap();
-        world.obey(Health::Healthy);
-        world.pass(100);
+        world.run_agents(Health::Healthy);
+        world.advance(100);
         assert_eq!(
-            world.picture("/a"),
+            world.summary("/a"),
             "1 new healthy, 1 old healthy",
             "the old instance stays until the new one is ready"
         );
-        world.ready(world.wanted("/a")[1], Health::Healthy);
-        assert_eq!(world.picture("/a"), "1 new healthy, 1 old stopping");
+        world.ready(world.instance_ids("/a")[1], Health::Healthy);
+        assert_eq!(world.summary("/a"), "1 new healthy, 1 old stopping");
     }
 }
 
@@ -190,7 +193,7 @@ mod resident_task_integration_test {
     fn running(n: u32) -> World {
         let world = World::new();
         world.run_spec(resident(spec(&plain("/a", n))));
-        assert_eq!(world.wanted("/a").len(), n as usize);
+        assert_eq!(world.instance_ids("/a").len(), n as usize);
         world
     }
 
@@ -225,7 +228,10 @@ mod resident_task_integration_test {
         let before = world.instances("/a")[0].clone();
         let mut spec = resident(spec(&plain("/a", 0)));
         world.run_spec(spec.clone());
-        assert!(world.wanted("/a").is_empty() && reservations(&world).len() == 1, "a suspended app keeps its data");
+        assert!(
+            world.instance_ids("/a").is_empty() && reservations(&world).len() == 1,
+            "a suspended app keeps its data"
+        );
         spec.instances = 1;
         world.run_spec(spec);
         let after = world.instances("/a")[0].clone();
@@ -237,7 +243,7 @@ mod resident_task_integration_test {
         let world = running(1);
         let before = world.instances("/a")[0].clone();
         world.crash(before.id);
-        world.pass(10);
+        world.advance(10);
         world.settle();
         let after = world.instances("/a")[0].clone();
         assert_ne!(after.id, before.id);
@@ -249,7 +255,7 @@ mod resident_task_integration_test {
         let world = running(1);
         let node = world.state().node(&world.instances("/a")[0].node).unwrap().clone();
         assert_eq!(node.used.disk_bytes, 10 << 20, "the volume counts against the node's disk");
-        world.crash(world.wanted("/a")[0]);
+        world.crash(world.instance_ids("/a")[0]);
         let held = world.state().node(node.id()).unwrap().used;
         assert_eq!((held.disk_bytes, held.cpu_milli), (10 << 20, 0), "the volume stays reserved without an instance");
     }
@@ -259,7 +265,7 @@ mod resident_task_integration_test {
         let world = running(2);
         let before = reservations(&world);
         world.run_spec(resident(spec(&plain("/a", 4))));
-        assert_eq!(world.wanted("/a").len(), 4);
+        assert_eq!(world.instance_ids("/a").len(), 4);
         let after = reservations(&world);
         assert!(after.len() == 4 && before.iter().all(|it| after.contains(it)));
     }
@@ -268,7 +274,7 @@ mod resident_task_integration_test {
     fn scale_down() {
         let world = running(4);
         world.run_spec(resident(spec(&plain("/a", 2))));
-        assert_eq!((world.wanted("/a").len(), reservations(&world).len()), (2, 4), "the other volumes are kept");
+        assert_eq!((world.instance_ids("/a").len(), reservations(&world).len()), (2, 4), "the other volumes are kept");
     }
 
     #[test]
@@ -276,7 +282,7 @@ mod resident_task_integration_test {
         let world = running(2);
         let before = world.instances("/a");
         world.command(Command::RestartApp { app: id("/a"), force: false }).unwrap();
-        assert_eq!(world.picture("/a"), "1 old running, 1 old stopping", "never more instances than desired");
+        assert_eq!(world.summary("/a"), "1 old running, 1 old stopping", "never more instances than desired");
         world.settle();
         let after = world.instances("/a");
         assert!(after.iter().all(|it| before.iter().all(|old| old.id != it.id)));
@@ -295,15 +301,15 @@ mod resident_task_integration_test {
         let mut other = resident(spec(&plain("/a", 1)));
         other.run.cmd = Some("sleep 7".to_owned());
         world.run_spec(other.clone());
-        assert_eq!((world.instances("/a")[0].reservation, world.picture("/a").as_str()), (before, "1 new running"));
+        assert_eq!((world.instances("/a")[0].reservation, world.summary("/a").as_str()), (before, "1 new running"));
         other.run.volumes.clear();
         assert!(matches!(world.put(other), Err(Rejected::Resident { .. })), "persistent volumes cannot be removed");
-        world.obey(Health::Healthy);
+        world.run_agents(Health::Healthy);
     }
 }
 
 mod restart_integration_test {
-    use crate::world::asking_readiness;
+    use crate::world::with_readiness_check;
     use crate::world::{World, app, plain, spec, with};
     use cluster::{Health, Outcome};
     use serde_json::json;
@@ -312,11 +318,11 @@ mod restart_integration_test {
     fn not_kill_a_running_task_currently_involved_in_a_deployment() {
         let world = World::new();
         world.run(plain("/a", 2));
-        let before = world.wanted("/a");
+        let before = world.instance_ids("/a");
         let id = world.change("PUT /v2/apps/a", json!({ "instances": 3 }));
         world.fail_over();
         assert_eq!(
-            (world.wanted("/a")[..2].to_vec(), world.picture("/a")),
+            (world.instance_ids("/a")[..2].to_vec(), world.summary("/a")),
             (before, "2 new running, 1 new staging".to_owned())
         );
         world.settle();
@@ -326,12 +332,12 @@ mod restart_integration_test {
     #[test]
     fn deployment_with_1_ready_and_1_not_ready_instance_is_continued_properly_after_a_restart() {
         let world = World::new();
-        let id = world.put(asking_readiness(spec(&plain("/a", 2)))).unwrap().to_string();
-        world.obey(Health::Unknown);
-        let [first, second] = world.wanted("/a")[..] else { panic!("two") };
+        let id = world.put(with_readiness_check(spec(&plain("/a", 2)))).unwrap().to_string();
+        world.run_agents(Health::Unknown);
+        let [first, second] = world.instance_ids("/a")[..] else { panic!("two") };
         world.ready(first, Health::Unknown);
         world.fail_over();
-        assert_eq!((world.wanted("/a"), world.outcome(&id)), (vec![first, second], None));
+        assert_eq!((world.instance_ids("/a"), world.outcome(&id)), (vec![first, second], None));
         world.ready(second, Health::Unknown);
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
     }
@@ -341,17 +347,17 @@ mod restart_integration_test {
         let world = World::new();
         let strategy = json!({ "upgradeStrategy": { "minimumHealthCapacity": 1, "maximumOverCapacity": 1 } });
         world.run(with(app("/a", 2), strategy));
-        let old = world.wanted("/a");
+        let old = world.instance_ids("/a");
         let id = world.change("PUT /v2/apps/a", json!({ "env": { "NEW": "1" } }));
-        world.obey(Health::Unhealthy);
+        world.run_agents(Health::Unhealthy);
         world.fail_over();
-        assert_eq!(world.picture("/a"), "2 new running, 2 old healthy");
-        assert!(old.iter().all(|it| world.wanted("/a").contains(it)));
-        for new in world.wanted("/a").into_iter().filter(|it| !old.contains(it)) {
+        assert_eq!(world.summary("/a"), "2 new running, 2 old healthy");
+        assert!(old.iter().all(|it| world.instance_ids("/a").contains(it)));
+        for new in world.instance_ids("/a").into_iter().filter(|it| !old.contains(it)) {
             world.running(new, Health::Healthy);
         }
         world.settle();
-        assert_eq!((world.picture("/a").as_str(), world.outcome(&id)), ("2 new healthy", Some(Outcome::Succeeded)));
+        assert_eq!((world.summary("/a").as_str(), world.outcome(&id)), ("2 new healthy", Some(Outcome::Succeeded)));
     }
 }
 
@@ -365,10 +371,10 @@ mod task_killing_integration_test {
         world.run(plain("/a", 1));
         let task = world.tasks("/a")[0].clone();
         let mut events = world.listen("?event_type=status_update_event");
-        world.done(&format!("DELETE /v2/apps/a/tasks/{task}"), Value::Null);
-        let told: Vec<(Value, Value)> =
+        world.change_and_settle(&format!("DELETE /v2/apps/a/tasks/{task}"), Value::Null);
+        let reported: Vec<(Value, Value)> =
             (0..2).map(|_| events.next().1).map(|it| (it["taskStatus"].clone(), it["taskId"].clone())).collect();
-        assert!(told.contains(&(json!("TASK_KILLING"), json!(task))), "{told:?}");
+        assert!(reported.contains(&(json!("TASK_KILLING"), json!(task))), "{reported:?}");
     }
 
     /// Differs: Every instance gets a new id, so no two containers ever share a name. Marathon reuses the instance id
@@ -379,7 +385,7 @@ mod task_killing_integration_test {
         let world = World::new();
         world.run(plain("/a", 1));
         let before = world.instances("/a")[0].clone();
-        world.done("DELETE /v2/apps/a/tasks", Value::Null);
+        world.change_and_settle("DELETE /v2/apps/a/tasks", Value::Null);
         let after = world.instances("/a")[0].clone();
         assert!(after.id > before.id, "ids sort by age");
         assert_eq!(after.version, before.version);
@@ -389,11 +395,11 @@ mod task_killing_integration_test {
     fn killing_an_ephemeral_task_with_wipe_causes_a_brand_new_instance_to_be_created() {
         let world = World::new();
         world.run(plain("/a", 1));
-        let before = world.wanted("/a");
-        let answer = world.ask("DELETE /v2/apps/a/tasks?wipe=true", Value::Null);
-        assert_eq!(answer.status, 200);
+        let before = world.instance_ids("/a");
+        let response = world.request("DELETE /v2/apps/a/tasks?wipe=true", Value::Null);
+        assert_eq!(response.status, 200);
         world.settle();
-        assert!(world.wanted("/a").len() == 1 && world.wanted("/a") != before);
+        assert!(world.instance_ids("/a").len() == 1 && world.instance_ids("/a") != before);
     }
 }
 
@@ -417,9 +423,9 @@ mod task_unreachable_integration_test {
         let mut events = world.listen("?event_type=status_update_event");
         world.lose(&node);
         assert_eq!(events.next().1["taskStatus"], "TASK_UNREACHABLE");
-        world.pass(59);
-        assert_eq!(world.wanted("/a").len(), 1, "not yet");
-        world.pass(2);
+        world.advance(59);
+        assert_eq!(world.instance_ids("/a").len(), 1, "not yet");
+        world.advance(2);
         world.settle();
         let after = world.instances("/a");
         assert!(after.len() == 1 && after[0].node != NodeId::new(&node) && after[0].is_running(), "{after:?}");
@@ -445,7 +451,7 @@ mod task_unreachable_integration_test {
         });
         world.run(with(plain("/a", 2), fields));
         world.lose("n1");
-        let id = world.done("PUT /v2/apps/a", json!({ "instances": 1 }));
+        let id = world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 1 }));
         assert_eq!(world.outcome(&id), Some(cluster::Outcome::Succeeded));
         let left = world.instances("/a");
         assert!(left.len() == 1 && left[0].node == NodeId::new("n2"), "the unreachable instance is stopped first");
@@ -493,9 +499,9 @@ mod agent_gone_by_operator_integration_test {
         world.run_spec(resident(spec(&plain("/a", 1))));
         let before = world.instances("/a")[0].clone();
         world.lose(before.node.as_str());
-        world.pass(100_000);
-        assert_eq!(world.wanted("/a"), [before.id], "the instance waits for the node with its data");
-        assert_eq!(world.ask(&format!("DELETE /v3/nodes/{}", before.node), Value::Null).status, 204);
+        world.advance(100_000);
+        assert_eq!(world.instance_ids("/a"), [before.id], "the instance waits for the node with its data");
+        assert_eq!(world.request(&format!("DELETE /v3/nodes/{}", before.node), Value::Null).status, 204);
         world.plan();
         world.settle();
         let after = world.instances("/a");
@@ -513,7 +519,7 @@ mod task_failure_test {
         world.run(plain("/a", 1));
         let instance = world.instances("/a")[0].clone();
         let task = world.tasks("/a")[0].clone();
-        world.end(instance.id, cluster::EndKind::Failed);
+        world.end(instance.id, cluster::TerminationKind::Failed);
         let a = world.app("/a");
         let failure = &a["lastTaskFailure"];
         let at = failure["timestamp"].as_str().unwrap();

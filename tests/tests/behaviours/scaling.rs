@@ -37,14 +37,14 @@ mod scaling_proposition_test {
     fn given_a_staged_task_to_kill_lead_to_scalingproposition_list_of_instances_to_decommission() {
         let world = World::new();
         world.change("POST /v2/apps", plain("/a", 1));
-        let staged = world.wanted("/a");
+        let staged = world.instance_ids("/a");
         assert_eq!(proposed(&world, 0).stop, [(staged[0], StopReason::Surplus)]);
     }
 
     #[test]
     fn given_no_tasks_and_scaleto_0_lead_to_scalingproposition_none() {
         let world = running(1);
-        world.done("PUT /v2/apps/a", json!({ "instances": 0 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 0 }));
         assert_eq!(proposed(&world, 0).launch, 0);
         assert_eq!(world.get("/v2/queue")["queue"], json!([]));
     }
@@ -53,8 +53,8 @@ mod scaling_proposition_test {
     #[test]
     fn given_no_tasks_and_negative_scaleto_lead_to_scalingproposition_none() {
         let world = World::new();
-        let answer = world.refused(with(plain("/a", 1), json!({ "instances": -1 })));
-        assert!(answer.errors("/instances").contains("must be 0 or more"), "{}", answer.text);
+        let response = world.rejected(with(plain("/a", 1), json!({ "instances": -1 })));
+        assert!(response.errors("/instances").contains("must be 0 or more"), "{}", response.text);
         assert_eq!(world.state().n_apps(), 0);
     }
 
@@ -76,7 +76,7 @@ mod scaling_proposition_test {
     #[test]
     fn scaling_to_0_determine_tasks_to_kill() {
         let world = running(3);
-        let mut all = world.wanted("/a");
+        let mut all = world.instance_ids("/a");
         all.reverse();
         assert_eq!(stopped(&proposed(&world, 0)), all, "youngest first");
     }
@@ -87,9 +87,9 @@ mod scaling_proposition_test {
     }
 
     /// Kills the oldest instance together with unknown ids, and returns the instances killed.
-    fn killed_beside_unknown(world: &World) -> Vec<InstanceId> {
+    fn kill_with_unknown_ids(world: &World) -> Vec<InstanceId> {
         let unknown = InstanceId::derive(cluster::ClusterId(7), 7, 7);
-        let instances = vec![unknown, world.wanted("/a")[0], unknown];
+        let instances = vec![unknown, world.instance_ids("/a")[0], unknown];
         world
             .fake
             .apply(Principal::Leader, Command::Kill { instances, scale: false, force: false, wipe: false })
@@ -100,22 +100,22 @@ mod scaling_proposition_test {
     #[test]
     fn given_invalid_tasks_determine_tasks_to_kill() {
         let world = running(3);
-        let oldest = world.wanted("/a")[0];
-        assert_eq!(killed_beside_unknown(&world), [oldest]);
+        let oldest = world.instance_ids("/a")[0];
+        assert_eq!(kill_with_unknown_ids(&world), [oldest]);
         assert_eq!(proposed(&world, 3).stop, []);
     }
 
     #[test]
     fn given_invalid_tasks_determine_tasks_to_start() {
         let world = running(3);
-        killed_beside_unknown(&world);
+        kill_with_unknown_ids(&world);
         assert_eq!(proposed(&world, 3).launch, 1, "only the existing instance is replaced");
     }
 
     #[test]
     fn given_already_killed_tasks_determine_tasks_to_kill() {
         let world = running(3);
-        let killed = killed_beside_unknown(&world)[0];
+        let killed = kill_with_unknown_ids(&world)[0];
         let decision = proposed(&world, 0);
         assert!(decision.stop.len() == 2 && !stopped(&decision).contains(&killed), "none is killed twice");
     }
@@ -123,7 +123,7 @@ mod scaling_proposition_test {
     #[test]
     fn given_already_killed_tasks_determine_no_tasks_to_start() {
         let world = running(3);
-        killed_beside_unknown(&world);
+        kill_with_unknown_ids(&world);
         assert_eq!(proposed(&world, 2).launch, 0, "the remaining instances are enough");
     }
 
@@ -232,39 +232,39 @@ mod kill_selection_test {
     use serde_json::json;
 
     /// Returns which of three instances survives scaling to one, where 0 is the oldest.
-    fn stays(selection: &str) -> usize {
+    fn survivor(selection: &str) -> usize {
         let world = World::new();
         world.run(with(plain("/a", 1), json!({ "killSelection": selection })));
-        world.done("PUT /v2/apps/a", json!({ "instances": 2 }));
-        world.done("PUT /v2/apps/a", json!({ "instances": 3 }));
-        let all = world.wanted("/a");
-        world.done("PUT /v2/apps/a", json!({ "instances": 1 }));
-        all.iter().position(|it| *it == world.wanted("/a")[0]).unwrap()
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 2 }));
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 3 }));
+        let all = world.instance_ids("/a");
+        world.change_and_settle("PUT /v2/apps/a", json!({ "instances": 1 }));
+        all.iter().position(|it| *it == world.instance_ids("/a")[0]).unwrap()
     }
 
     #[test]
     fn select_the_younger_timestamp() {
-        assert_eq!(stays("YOUNGEST_FIRST"), 0);
+        assert_eq!(survivor("YOUNGEST_FIRST"), 0);
     }
 
     #[test]
     fn select_the_older_timestamp() {
-        assert_eq!(stays("OLDEST_FIRST"), 2);
+        assert_eq!(survivor("OLDEST_FIRST"), 2);
     }
 }
 
 mod task_start_actor_test {
     use crate::world::{World, app, plain, resident, spec, with};
-    use cluster::{EndKind, Health, Outcome};
+    use cluster::{Health, Outcome, TerminationKind};
     use serde_json::{Value, json};
 
     /// Starts an app and asserts that its deployment succeeds.
-    fn starts(app: Value, health: Health) {
+    fn assert_starts(app: Value, health: Health) {
         let world = World::new();
         let n = app["instances"].as_u64().unwrap() as usize;
         let id = world.change("POST /v2/apps", app);
-        assert_eq!((world.wanted("/a").len(), world.outcome(&id).is_some()), (n, n == 0));
-        for (k, instance) in world.wanted("/a").into_iter().enumerate() {
+        assert_eq!((world.instance_ids("/a").len(), world.outcome(&id).is_some()), (n, n == 0));
+        for (k, instance) in world.instance_ids("/a").into_iter().enumerate() {
             assert_eq!(world.outcome(&id), None, "{k} of {n}");
             world.running(instance, health);
         }
@@ -273,7 +273,7 @@ mod task_start_actor_test {
 
     #[test]
     fn start_success_no_items_in_the_queue() {
-        starts(plain("/a", 5), Health::Unknown);
+        assert_starts(plain("/a", 5), Health::Unknown);
     }
 
     #[test]
@@ -281,7 +281,7 @@ mod task_start_actor_test {
         let world = World::new();
         world.run(plain("/a", 4));
         let id = world.change("PUT /v2/apps/a", json!({ "instances": 5 }));
-        assert_eq!(world.picture("/a"), "4 new running, 1 new staging");
+        assert_eq!(world.summary("/a"), "4 new running, 1 new staging");
         world.settle();
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
     }
@@ -292,41 +292,41 @@ mod task_start_actor_test {
         let id =
             world.change("POST /v2/apps", with(plain("/a", 3), json!({ "constraints": [["hostname", "UNIQUE"]] })));
         assert_eq!(
-            (world.picture("/a").as_str(), &world.get("/v2/queue")["queue"][0]["count"]),
+            (world.summary("/a").as_str(), &world.get("/v2/queue")["queue"][0]["count"]),
             ("2 new staging", &json!(1))
         );
         world.add_node("n3", &[]);
-        assert_eq!(world.picture("/a"), "3 new staging", "only the waiting instance is added");
+        assert_eq!(world.summary("/a"), "3 new staging", "only the waiting instance is added");
         world.settle();
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
     }
 
     #[test]
     fn start_success_with_no_instances_to_start() {
-        starts(plain("/a", 0), Health::Unknown);
+        assert_starts(plain("/a", 0), Health::Unknown);
     }
 
     #[test]
     fn start_with_health_checks() {
-        starts(app("/a", 5), Health::Healthy);
+        assert_starts(app("/a", 5), Health::Healthy);
     }
 
     #[test]
     fn start_with_health_checks_with_no_instances_to_start() {
-        starts(app("/a", 0), Health::Healthy);
+        assert_starts(app("/a", 0), Health::Healthy);
     }
 
     #[test]
     fn task_fails_to_start_but_the_goal_of_instance_is_still_running() {
         let world = World::new();
         let id = world.change("POST /v2/apps", plain("/a", 1));
-        let failed = world.wanted("/a")[0];
-        world.end(failed, EndKind::NotStarted);
-        world.obey(Health::Unknown);
-        assert_eq!((world.wanted("/a"), world.outcome(&id)), (vec![], None));
-        world.pass(2);
+        let failed = world.instance_ids("/a")[0];
+        world.end(failed, TerminationKind::NotStarted);
+        world.run_agents(Health::Unknown);
+        assert_eq!((world.instance_ids("/a"), world.outcome(&id)), (vec![], None));
+        world.advance(2);
         world.settle();
-        assert!(world.wanted("/a").len() == 1 && world.wanted("/a")[0] != failed);
+        assert!(world.instance_ids("/a").len() == 1 && world.instance_ids("/a")[0] != failed);
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
     }
 
@@ -334,12 +334,12 @@ mod task_start_actor_test {
     fn task_fails_and_the_instance_is_decommissioned_while_starting_an_app() {
         let world = World::new();
         let id = world.change("POST /v2/apps", plain("/a", 1));
-        let killed = world.wanted("/a")[0];
+        let killed = world.instance_ids("/a")[0];
         world.change("DELETE /v2/apps/a/tasks", Value::Null);
-        world.end(killed, EndKind::Failed);
+        world.end(killed, TerminationKind::Failed);
         assert!(world.app("/a").get("lastTaskFailure").is_none(), "a requested stop is not a failure");
         world.settle();
-        assert!(world.wanted("/a").len() == 1 && world.wanted("/a")[0] != killed);
+        assert!(world.instance_ids("/a").len() == 1 && world.instance_ids("/a")[0] != killed);
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
     }
 
@@ -349,7 +349,7 @@ mod task_start_actor_test {
         let id = world.put(resident(spec(&plain("/a", 1)))).unwrap().to_string();
         let failed = world.instances("/a")[0].clone();
         world.crash(failed.id);
-        world.pass(2);
+        world.advance(2);
         world.settle();
         assert_eq!(world.instances("/a")[0].reservation, failed.reservation, "the reservation was kept");
         assert_eq!(world.outcome(&id), Some(Outcome::Succeeded));
@@ -365,10 +365,10 @@ mod stop_actor_test {
         let world = World::new();
         world.run(plain("/a", 2));
         world.change("DELETE /v2/apps/a", Value::Null);
-        assert_eq!(world.picture("/a"), "2 new stopping");
+        assert_eq!(world.summary("/a"), "2 new stopping");
         let mut events = world.listen("?event_type=app_terminated_event");
         world.settle();
-        assert_eq!((world.picture("/a").as_str(), world.state().n_instances()), ("gone", 0));
+        assert_eq!((world.summary("/a").as_str(), world.state().n_instances()), ("gone", 0));
         assert_eq!(events.next().1["appId"], "/a");
         assert!(world.state().nodes().all(|it| it.used.cpu_milli == 0 && it.ports.is_empty()));
     }

@@ -24,7 +24,7 @@ pub(crate) fn group(of: &str, apps: Vec<AppSpec>) -> GroupUpdate {
 }
 
 /// A group with these subgroups.
-pub(crate) fn around(of: &str, groups: Vec<GroupUpdate>) -> GroupUpdate {
+pub(crate) fn group_of_groups(of: &str, groups: Vec<GroupUpdate>) -> GroupUpdate {
     GroupUpdate { id: path(of), apps: None, groups: Some(groups), dependencies: None }
 }
 

@@ -3,7 +3,7 @@
 mod path_id_test {
     use crate::world::{World, plain, with};
     use cluster::{AppId, IdError, PathId};
-    use model::catalog::{Subject, services};
+    use model::catalog::{ServiceSource, services};
 
     fn path(text: &str) -> PathId {
         PathId::parse(text).unwrap()
@@ -71,7 +71,7 @@ mod path_id_test {
             world.run(plain(app, 1));
             let instance = world.instances(app)[0].clone();
             let state = world.state();
-            let services = services(&Subject {
+            let services = services(&ServiceSource {
                 cluster: state.cluster(),
                 node: &instance.node,
                 agent: 1,
@@ -144,7 +144,7 @@ mod path_id_test {
         for text in ["/@§", "/Foo", "/a_b", "/a b", "/-a", "/a-", "/a..b", "/a/b\u{e9}", "/a\n"] {
             assert_eq!(AppId::parse(text), Err(IdError::Pattern), "{text:?}");
         }
-        let refused = World::bare().refused(with(plain("/@§", 1), serde_json::json!({})));
+        let refused = World::bare().rejected(with(plain("/@§", 1), serde_json::json!({})));
         assert!(refused.errors("/id").contains("must fully match regular expression"));
     }
 
@@ -168,7 +168,7 @@ mod version_info_test {
     use serde_json::{Value, json};
 
     /// Returns an app's version, last scaling time and last config change time, before and after a change.
-    fn around(line: &str, change: Value) -> [[String; 3]; 2] {
+    fn versions_around(line: &str, change: Value) -> [[String; 3]; 2] {
         let world = World::new();
         world.run(plain("/a", 1));
         let read = || {
@@ -178,20 +178,20 @@ mod version_info_test {
                 .map(|it| it.as_str().unwrap().to_owned())
         };
         let before = read();
-        world.done(line, change);
+        world.change_and_settle(line, change);
         [before, read()]
     }
 
     #[test]
     fn a_scaling_change_on_fullversion_only_changes_scalingat() {
-        let [before, after] = around("PUT /v2/apps/a", json!({ "instances": 2 }));
+        let [before, after] = versions_around("PUT /v2/apps/a", json!({ "instances": 2 }));
         assert!(after[0] > before[0]);
         assert_eq!((&after[1], &after[2]), (&after[0], &before[2]));
     }
 
     #[test]
     fn a_restart_change_on_fullversion_only_changes_lastconfigchangeat() {
-        let [before, after] = around("POST /v2/apps/a/restart", Value::Null);
+        let [before, after] = versions_around("POST /v2/apps/a/restart", Value::Null);
         assert!(after[0] > before[0]);
         assert_eq!((&after[1], &after[2]), (&before[1], &after[0]));
     }
@@ -199,7 +199,7 @@ mod version_info_test {
     #[test]
     fn a_config_change_on_fullversion_changes_scalingat_lastconfigchangeat() {
         for change in [json!({ "cmd": "x y" }), json!({ "labels": { "a": "b" } })] {
-            let [before, after] = around("PUT /v2/apps/a", change);
+            let [before, after] = versions_around("PUT /v2/apps/a", change);
             assert!(after[0] > before[0]);
             assert_eq!((&after[1], &after[2]), (&after[0], &after[0]));
         }
@@ -247,15 +247,15 @@ mod timestamp_test {
         }
         let world = World::new();
         world.run(plain("/a", 1));
-        let answer = world.ask("GET /v2/apps/a/versions/20:39:32.972Z", Value::Null);
-        assert_eq!(answer.status, 422);
-        assert!(answer.json["message"].as_str().unwrap().starts_with("Invalid timestamp provided '20:39:32.972Z'."));
+        let response = world.request("GET /v2/apps/a/versions/20:39:32.972Z", Value::Null);
+        assert_eq!(response.status, 422);
+        assert!(response.json["message"].as_str().unwrap().starts_with("Invalid timestamp provided '20:39:32.972Z'."));
     }
 }
 
 mod app_definition_port_assignments_test {
     use crate::world::{World, plain, spec, with};
-    use cluster::{AppSpec, Network, PortSpec, WantedHostPort};
+    use cluster::{AppSpec, HostPortSpec, Network, PortSpec};
     use serde_json::json;
     use std::collections::BTreeMap;
 
@@ -269,11 +269,11 @@ mod app_definition_port_assignments_test {
     }
 
     /// An app on a named Docker network, with these host ports.
-    fn on_named_network(ports: &[WantedHostPort]) -> AppSpec {
+    fn on_named_network(ports: &[HostPortSpec]) -> AppSpec {
         let mut spec = spec(&plain("/a", 1));
         spec.run.network = Network::Container { name: "prod".to_owned(), labels: BTreeMap::new() };
         let port = spec.run.ports[0].clone();
-        let named = |(n, host_port): (usize, &WantedHostPort)| PortSpec {
+        let named = |(n, host_port): (usize, &HostPortSpec)| PortSpec {
             container_port: 80 + n as u16,
             host_port: *host_port,
             name: Some(format!("p{n}")),
@@ -305,17 +305,17 @@ mod app_definition_port_assignments_test {
 
     #[test]
     fn portassignments_with_ip_per_task_using_docker_user_networking_and_a_port_mapping_not_requesting_a_host_port() {
-        assert_eq!(assigned(on_named_network(&[WantedHostPort::None])), [None]);
+        assert_eq!(assigned(on_named_network(&[HostPortSpec::None])), [None]);
     }
 
     #[test]
     fn portassignments_with_ip_per_task_docker_user_networking_and_a_port_mapping_requesting_a_host_port() {
-        assert_eq!(assigned(on_named_network(&[WantedHostPort::Any])), [Some(31_000)]);
+        assert_eq!(assigned(on_named_network(&[HostPortSpec::Any])), [Some(31_000)]);
     }
 
     #[test]
     fn portassignments_with_ip_per_task_docker_user_networking_and_a_mix_of_port_mappings() {
-        let ports = [WantedHostPort::None, WantedHostPort::Any, WantedHostPort::Fixed(32_500)];
+        let ports = [HostPortSpec::None, HostPortSpec::Any, HostPortSpec::Fixed(32_500)];
         assert_eq!(assigned(on_named_network(&ports)), [None, Some(31_000), Some(32_500)]);
     }
 

@@ -9,10 +9,10 @@ fn read(fields: Value) -> Value {
 }
 
 /// Asserts that an app with these fields is rejected, and returns the errors at the path `place`.
-fn refused(fields: Value, place: &str) -> String {
-    let answer = World::bare().refused(with(plain("/a", 1), fields));
-    let errors = answer.errors(place);
-    assert!(!errors.is_empty(), "no error at {place}: {}", answer.text);
+fn validation_errors(fields: Value, place: &str) -> String {
+    let response = World::bare().rejected(with(plain("/a", 1), fields));
+    let errors = response.errors(place);
+    assert!(!errors.is_empty(), "no error at {place}: {}", response.text);
     errors
 }
 
@@ -23,7 +23,7 @@ fn mapped(mappings: &Value) -> Value {
 }
 
 mod app_validation_test {
-    use super::{mapped, read, refused};
+    use super::{mapped, read, validation_errors};
     use serde_json::{Value, json};
 
     fn mapping(mapping: &Value) -> Value {
@@ -33,7 +33,7 @@ mod app_validation_test {
     #[test]
     fn limit_docker_containers_to_a_single_network() {
         let networks = json!({ "networks": [{ "mode": "container/bridge" }, { "mode": "container/bridge" }] });
-        refused(networks, "/networks");
+        validation_errors(networks, "/networks");
     }
 
     #[test]
@@ -60,14 +60,14 @@ mod app_validation_test {
     #[test]
     fn port_definitions_must_have_unique_ports() {
         let ports = json!({ "portDefinitions": [{ "port": 9000 }, { "port": 9000 }] });
-        assert!(refused(ports, "/portDefinitions").contains("Ports must be unique"));
+        assert!(validation_errors(ports, "/portDefinitions").contains("Ports must be unique"));
         read(json!({ "portDefinitions": [{ "port": 0 }, { "port": 0 }, { "port": 9000 }] }));
     }
 
     #[test]
     fn port_definitions_must_have_unique_names() {
         let ports = json!({ "portDefinitions": [{ "port": 1, "name": "x" }, { "port": 2, "name": "x" }] });
-        assert!(refused(ports, "/portDefinitions").contains("Port names must be unique."));
+        assert!(validation_errors(ports, "/portDefinitions").contains("Port names must be unique."));
         read(json!({ "portDefinitions": [{ "port": 1, "name": "x" }, { "port": 2 }, { "port": 3 }] }));
     }
 
@@ -94,21 +94,21 @@ mod app_validation_test {
 }
 
 mod env_var_validation_test {
-    use super::refused;
+    use super::validation_errors;
     use serde_json::json;
 
     #[test]
     fn fail_when_an_undefined_secret_is_referenced() {
-        assert!(refused(json!({ "env": { "X": { "secret": "none" } } }), "/env/X").contains("secret"));
+        assert!(validation_errors(json!({ "env": { "X": { "secret": "none" } } }), "/env/X").contains("secret"));
     }
 }
 
 mod scheduling_validation_test {
-    use super::{read, refused};
+    use super::{read, validation_errors};
     use serde_json::{Value, json};
 
     fn wrong(constraint: &Value) -> String {
-        refused(json!({ "constraints": [constraint] }), "/constraints(0)")
+        validation_errors(json!({ "constraints": [constraint] }), "/constraints(0)")
     }
 
     #[test]
@@ -143,7 +143,7 @@ mod scheduling_validation_test {
 }
 
 mod app_definition_formats_test {
-    use super::{read, refused};
+    use super::{read, validation_errors};
     use crate::world::World;
     use serde_json::json;
 
@@ -194,25 +194,25 @@ mod app_definition_formats_test {
 
     #[test]
     fn fromjson_should_fail_for_empty_id() {
-        refused(json!({ "id": "" }), "/id");
+        validation_errors(json!({ "id": "" }), "/id");
     }
 
     #[test]
     fn fromjson_should_fail_when_using_as_an_id() {
-        refused(json!({ "id": "/" }), "/id");
+        validation_errors(json!({ "id": "/" }), "/id");
     }
 
     #[test]
     fn fromjson_should_not_fail_when_cpus_is_greater_than_0() {
         assert_eq!(read(json!({ "cpus": 0.001 }))["cpus"], 0.001);
-        refused(json!({ "cpus": 0 }), "/cpus");
+        validation_errors(json!({ "cpus": 0 }), "/cpus");
     }
 
     #[test]
     fn fromjson_should_fail_when_env_contains_invalid_keys() {
-        refused(json!({ "env": { "": "x" } }), "/env/");
+        validation_errors(json!({ "env": { "": "x" } }), "/env/");
         // Marathon accepts this name, but it is not a valid environment variable.
-        refused(json!({ "env": { "A=B": "x" } }), "/env/A=B");
+        validation_errors(json!({ "env": { "A=B": "x" } }), "/env/A=B");
     }
 
     #[test]
@@ -225,13 +225,13 @@ mod app_definition_formats_test {
     #[test]
     fn fromjson_should_throw_a_validation_exception_while_parsing_a_docker_container_with_unsupported_parameter() {
         let docker = json!({ "image": "x", "parameters": [{ "key": "pid", "value": "host" }] });
-        refused(json!({ "container": { "docker": docker } }), "/container/docker/parameters(0)");
+        validation_errors(json!({ "container": { "docker": docker } }), "/container/docker/parameters(0)");
     }
 
     #[test]
     fn fromjson_should_parse_unreachable_disabled_instance_strategy() {
         assert_eq!(read(json!({ "unreachableStrategy": "disabled" }))["unreachableStrategy"], "disabled");
-        refused(json!({ "unreachableStrategy": "never" }), "/unreachableStrategy");
+        validation_errors(json!({ "unreachableStrategy": "never" }), "/unreachableStrategy");
     }
 
     #[test]
@@ -254,7 +254,7 @@ mod app_definition_formats_test {
 
     #[test]
     fn fromjson_should_fail_for_invalid_kill_selection() {
-        let errors = refused(json!({ "killSelection": "unknown" }), "/killSelection");
+        let errors = validation_errors(json!({ "killSelection": "unknown" }), "/killSelection");
         assert!(errors.contains("YOUNGEST_FIRST, OLDEST_FIRST"), "{errors}");
     }
 
@@ -265,19 +265,19 @@ mod app_definition_formats_test {
 
     #[test]
     fn fromjson_should_fail_for_empty_container_4978() {
-        refused(json!({ "container": {} }), "/container");
+        validation_errors(json!({ "container": {} }), "/container");
     }
 
     #[test]
     fn fromjson_should_throw_a_validation_exception_if_ports_and_portdefinitions_are_both_specified_and_not_equal() {
         let both = |ports| json!({ "ports": ports, "portDefinitions": [{ "port": 80 }] });
-        refused(both(json!([81])), "/ports");
+        validation_errors(both(json!([81])), "/ports");
         assert_eq!(read(both(json!([80])))["portDefinitions"][0]["port"], 80);
     }
 }
 
 mod app_definition_test {
-    use super::{mapped, read, refused};
+    use super::{mapped, read, validation_errors};
     use crate::world::{World, plain, with};
     use serde_json::{Value, json};
 
@@ -291,18 +291,21 @@ mod app_definition_test {
         let world = World::new();
         let first = world.created(with(plain("/a", 1), fields));
         let line = "PUT /v2/apps/a?partialUpdate=false&force=true";
-        let answer = world.ask(line, with(first.clone(), json!({ "version": null })));
-        assert_eq!((answer.status, &answer.json["version"]), (200, &first["version"]), "{}", answer.text);
+        let response = world.request(line, with(first.clone(), json!({ "version": null })));
+        assert_eq!((response.status, &response.json["version"]), (200, &first["version"]), "{}", response.text);
         first
     }
 
     #[test]
     fn validation() {
-        refused(json!({ "id": "/A" }), "/id");
-        refused(json!({ "cmd": "x", "args": ["y"] }), "/");
-        refused(json!({ "container": { "docker": { "image": "" } } }), "/container/docker/image");
-        refused(json!({ "upgradeStrategy": { "maximumOverCapacity": -1 } }), "/upgradeStrategy/maximumOverCapacity");
-        refused(json!({ "healthChecks": [{ "portIndex": 1 }] }), "/healthChecks(0)/portIndex");
+        validation_errors(json!({ "id": "/A" }), "/id");
+        validation_errors(json!({ "cmd": "x", "args": ["y"] }), "/");
+        validation_errors(json!({ "container": { "docker": { "image": "" } } }), "/container/docker/image");
+        validation_errors(
+            json!({ "upgradeStrategy": { "maximumOverCapacity": -1 } }),
+            "/upgradeStrategy/maximumOverCapacity",
+        );
+        validation_errors(json!({ "healthChecks": [{ "portIndex": 1 }] }), "/healthChecks(0)/portIndex");
         read(json!({ "healthChecks": [{ "portIndex": 0 }] }));
     }
 
@@ -354,7 +357,10 @@ mod app_definition_test {
     #[test]
     fn reading_appdefinition_does_not_add_portindex_to_a_marathon_http_health_check_if_the_app_doesnt_have_ports() {
         let fields = json!({ "portDefinitions": [], "healthChecks": [{}] });
-        assert!(refused(fields, "/healthChecks(0)/portIndex").contains("must address an element of the ports array"));
+        assert!(
+            validation_errors(fields, "/healthChecks(0)/portIndex")
+                .contains("must address an element of the ports array")
+        );
     }
 
     #[test]
@@ -368,7 +374,7 @@ mod app_definition_test {
     fn reading_appdefinition_does_not_add_portindex_to_a_marathon_http_health_check_if_it_has_no_ports_nor_portmappings()
      {
         let fields = with(mapped(&json!([])), json!({ "healthChecks": [{}] }));
-        refused(fields, "/healthChecks(0)/portIndex");
+        validation_errors(fields, "/healthChecks(0)/portIndex");
         let fields = with(mapped(&json!([])), json!({ "healthChecks": [{ "port": 8080 }] }));
         assert!(
             read(fields)["healthChecks"][0].get("portIndex").is_none(),
@@ -381,7 +387,7 @@ mod app_definition_test {
     #[test]
     fn reading_appdefinition_does_not_add_portindex_to_a_mesos_http_health_check_if_the_app_doesnt_have_ports() {
         let fields = json!({ "portDefinitions": [], "healthChecks": [{ "protocol": "MESOS_HTTP" }] });
-        refused(fields, "/healthChecks(0)/portIndex");
+        validation_errors(fields, "/healthChecks(0)/portIndex");
     }
 
     #[test]
@@ -408,7 +414,7 @@ mod app_definition_test {
         let world = World::new();
         world.run(plain("/a", 1));
         let before = world.tasks("/a");
-        world.done("PUT /v2/apps/a", fields);
+        world.change_and_settle("PUT /v2/apps/a", fields);
         world.tasks("/a") != before
     }
 
@@ -443,7 +449,7 @@ mod app_definition_test {
 }
 
 mod port_definition_test {
-    use super::{read, refused};
+    use super::{read, validation_errors};
     use serde_json::{Value, json};
 
     fn port(definition: &Value) -> Value {
@@ -470,19 +476,22 @@ mod port_definition_test {
 
     #[test]
     fn portdefinition_with_invalid_protocol_is_invalid() {
-        refused(json!({ "portDefinitions": [{ "port": 80, "protocol": "icmp" }] }), "/portDefinitions(0)/protocol");
+        validation_errors(
+            json!({ "portDefinitions": [{ "port": 80, "protocol": "icmp" }] }),
+            "/portDefinitions(0)/protocol",
+        );
     }
 
     #[test]
     fn portdefinition_with_invalid_port_is_invalid() {
         for port in [-1, 65_536] {
-            refused(json!({ "portDefinitions": [{ "port": port }] }), "/portDefinitions(0)/port");
+            validation_errors(json!({ "portDefinitions": [{ "port": port }] }), "/portDefinitions(0)/port");
         }
     }
 }
 
 mod unreachable_strategy_test {
-    use super::{read, refused};
+    use super::{read, validation_errors};
     use serde_json::{Value, json};
 
     fn strategy(inactive: u64, expunge: u64) -> Value {
@@ -509,7 +518,7 @@ mod unreachable_strategy_test {
 
     #[test]
     fn fail_when_time_until_expunge_is_smaller() {
-        let errors = refused(strategy(2, 1), "/unreachableStrategy/inactiveAfterSeconds");
+        let errors = validation_errors(strategy(2, 1), "/unreachableStrategy/inactiveAfterSeconds");
         assert!(errors.contains("must be less than or equal to expungeAfterSeconds"), "{errors}");
     }
 
@@ -545,8 +554,8 @@ mod model_validation_test {
     #[test]
     fn multiple_errors_within_one_field_of_a_validator_should_be_grouped_into_one_array() {
         let ports = json!({ "portDefinitions": [{ "port": 80, "name": "x" }, { "port": 80, "name": "x" }] });
-        let answer = World::new().refused(with(plain("/a", 1), ports));
-        let details = answer.json["details"].as_array().unwrap();
+        let response = World::new().rejected(with(plain("/a", 1), ports));
+        let details = response.json["details"].as_array().unwrap();
         assert_eq!((details.len(), details[0]["errors"].as_array().unwrap().len()), (1, 2), "{details:?}");
         assert_eq!(details[0]["path"], "/portDefinitions");
     }
@@ -554,8 +563,8 @@ mod model_validation_test {
     #[test]
     fn validators_should_not_produce_value_string_at_the_end_of_description() {
         let fields = json!({ "cpus": -1, "upgradeStrategy": { "minimumHealthCapacity": -1 } });
-        let answer = World::new().refused(with(plain("/a", 1), fields));
-        let paths: Vec<_> = answer.json["details"].as_array().unwrap().iter().map(|it| it["path"].clone()).collect();
+        let response = World::new().rejected(with(plain("/a", 1), fields));
+        let paths: Vec<_> = response.json["details"].as_array().unwrap().iter().map(|it| it["path"].clone()).collect();
         assert_eq!(paths, ["/upgradeStrategy/minimumHealthCapacity", "/cpus"]);
     }
 
@@ -567,7 +576,7 @@ mod model_validation_test {
 }
 
 mod resource_role_test {
-    use super::{read, refused};
+    use super::{read, validation_errors};
     use crate::world::{World, plain, resident, spec};
     use serde_json::json;
 
@@ -577,13 +586,13 @@ mod resource_role_test {
         world.put(spec(&plain("/a", 1))).unwrap();
         world.put(resident(spec(&plain("/b", 1)))).unwrap();
         world.settle();
-        assert_eq!((world.wanted("/a").len(), world.wanted("/b").len()), (1, 1));
+        assert_eq!((world.instance_ids("/a").len(), world.instance_ids("/b").len()), (1, 1));
     }
 
     #[test]
     fn if_acceptedresourceroles_is_provided_a_non_resident_app_is_valid_only_if_it_contains_valid_role_names() {
         assert_eq!(read(json!({ "acceptedResourceRoles": ["*"] }))["acceptedResourceRoles"], json!(["*"]));
         // Without `*`, the role must be a known one.
-        refused(json!({ "acceptedResourceRoles": ["badRole"] }), "/acceptedResourceRoles");
+        validation_errors(json!({ "acceptedResourceRoles": ["badRole"] }), "/acceptedResourceRoles");
     }
 }

@@ -51,7 +51,7 @@ mod info_embed_resolver_test {
     fn embedded(query: &str) -> Vec<&'static str> {
         let world = World::new();
         world.run(app("/a", 1));
-        world.crash(world.wanted("/a")[0]);
+        world.crash(world.instance_ids("/a")[0]);
         let a = world.get(&format!("/v2/apps{query}"))["apps"][0].clone();
         ["tasks", "lastTaskFailure", "readinessCheckResults", "taskStats"]
             .into_iter()
@@ -87,7 +87,7 @@ mod label_selector_parsers_test {
     use serde_json::{Value, json};
 
     /// Returns the ids of the apps that match a selector.
-    fn taken(selector: &str) -> Vec<String> {
+    fn matching_apps(selector: &str) -> Vec<String> {
         let world = World::bare();
         for (id, labels) in [
             ("/foo", json!({ "foo": "" })),
@@ -104,56 +104,56 @@ mod label_selector_parsers_test {
 
     #[test]
     fn a_valid_existence_label_query_can_be_parsed() {
-        assert_eq!(taken("foo"), ["/foo", "/one", "/two"]);
-        assert_eq!(taken("none"), [""; 0]);
+        assert_eq!(matching_apps("foo"), ["/foo", "/one", "/two"]);
+        assert_eq!(matching_apps("none"), [""; 0]);
     }
 
     #[test]
     fn a_valid_label_equals_query_can_be_parsed() {
-        assert_eq!(taken("foo == one"), ["/one"]);
-        assert_eq!(taken("foo==two"), ["/two"]);
+        assert_eq!(matching_apps("foo == one"), ["/one"]);
+        assert_eq!(matching_apps("foo==two"), ["/two"]);
     }
 
     #[test]
     fn a_valid_label_not_equals_query_can_be_parsed() {
-        assert_eq!(taken("foo != one"), ["/foo", "/two"], "the label must exist");
+        assert_eq!(matching_apps("foo != one"), ["/foo", "/two"], "the label must exist");
     }
 
     #[test]
     fn a_valid_label_set_query_can_be_parsed() {
-        assert_eq!(taken("foo in (one, two, three)"), ["/one", "/two"]);
-        assert_eq!(taken("foo in (one)"), ["/one"]);
+        assert_eq!(matching_apps("foo in (one, two, three)"), ["/one", "/two"]);
+        assert_eq!(matching_apps("foo in (one)"), ["/one"]);
     }
 
     #[test]
     fn a_valid_notin_label_set_query_can_be_parsed() {
-        assert_eq!(taken("foo notin (one, bla, foo)"), ["/foo", "/two"]);
+        assert_eq!(matching_apps("foo notin (one, bla, foo)"), ["/foo", "/two"]);
     }
 
     #[test]
     fn a_valid_combined_label_query_can_be_parsed() {
-        assert_eq!(taken("foo==one, bah"), ["/one"]);
-        assert_eq!(taken("foo==one, bla"), [""; 0]);
-        assert_eq!(taken("foo in (one, two), bla!=x, foo"), ["/two"]);
+        assert_eq!(matching_apps("foo==one, bah"), ["/one"]);
+        assert_eq!(matching_apps("foo==one, bla"), [""; 0]);
+        assert_eq!(matching_apps("foo in (one, two), bla!=x, foo"), ["/two"]);
     }
 
     #[test]
     fn a_valid_combined_label_query_without_alphanumeric_characters_can_be_parsed() {
-        assert_eq!(taken(r"\{\{\{ == \]\]\], a\ b == c\,d"), ["/odd"]);
+        assert_eq!(matching_apps(r"\{\{\{ == \]\]\], a\ b == c\,d"), ["/odd"]);
     }
 
     #[test]
     fn an_invalid_combined_label_query_can_not_be_parsed() {
         let world = World::bare();
         for selector in ["foo in (bla", "foo%20%3D%3D", "foo%3Dbla", "foo,,bla", "foo in ()"] {
-            let answer = world.ask(&format!("GET /v2/apps?label={}", selector.replace(' ', "%20")), Value::Null);
-            assert_eq!(answer.status, 422, "{selector}: {}", answer.text);
+            let response = world.request(&format!("GET /v2/apps?label={}", selector.replace(' ', "%20")), Value::Null);
+            assert_eq!(response.status, 422, "{selector}: {}", response.text);
         }
     }
 }
 
 mod queue_resource_test {
-    use crate::world::{World, plain, says, with};
+    use crate::world::{World, assert_error, plain, with};
     use serde_json::{Value, json};
 
     fn waiting() -> World {
@@ -185,16 +185,16 @@ mod queue_resource_test {
 
     #[test]
     fn unknown_application_backoff_can_not_be_removed_from_the_launch_queue() {
-        let answer = waiting().ask("DELETE /v2/queue/unknown/delay", Value::Null);
-        says(&answer, 404, "Application /unknown not found in tasks queue.");
+        let response = waiting().request("DELETE /v2/queue/unknown/delay", Value::Null);
+        assert_error(&response, 404, "Application /unknown not found in tasks queue.");
     }
 
     #[test]
     fn application_backoff_can_be_removed_from_the_launch_queue() {
         let world = World::new();
         world.run(with(plain("/a", 1), json!({ "backoffSeconds": 100 })));
-        world.crash(world.wanted("/a")[0]);
-        assert_eq!(world.ask("DELETE /v2/queue/a/delay", Value::Null).status, 204);
+        world.crash(world.instance_ids("/a")[0]);
+        assert_eq!(world.request("DELETE /v2/queue/a/delay", Value::Null).status, 204);
         assert_eq!(world.get("/v2/queue")["queue"][0]["delay"], json!({ "timeLeftSeconds": 0, "overdue": true }));
     }
 
@@ -202,13 +202,13 @@ mod queue_resource_test {
     fn access_without_authorization_leads_to_a_404_if_the_app_is_not_in_the_queue() {
         let world = World::new();
         world.run(plain("/a", 1));
-        let answer = world.ask("DELETE /v2/queue/a/delay", Value::Null);
-        says(&answer, 404, "Application /a not found in tasks queue.");
+        let response = world.request("DELETE /v2/queue/a/delay", Value::Null);
+        assert_error(&response, 404, "Application /a not found in tasks queue.");
     }
 }
 
 mod spec_instances_resource_test {
-    use crate::world::{World, plain, says};
+    use crate::world::{World, assert_error, plain};
     use serde_json::{Value, json};
 
     fn running() -> World {
@@ -223,16 +223,16 @@ mod spec_instances_resource_test {
     fn deletemany() {
         let world = running();
         let tasks = world.tasks("/a");
-        let answer = world.ask("DELETE /v2/apps/a/tasks?host=*", Value::Null);
-        let killed: Vec<&Value> = answer.json["tasks"].as_array().unwrap().iter().map(|it| &it["id"]).collect();
-        assert_eq!((answer.status, killed), (200, vec![&json!(tasks[0]), &json!(tasks[1])]));
-        assert!(world.state().instances().all(|it| !it.is_wanted()));
+        let response = world.request("DELETE /v2/apps/a/tasks?host=*", Value::Null);
+        let killed: Vec<&Value> = response.json["tasks"].as_array().unwrap().iter().map(|it| &it["id"]).collect();
+        assert_eq!((response.status, killed), (200, vec![&json!(tasks[0]), &json!(tasks[1])]));
+        assert!(world.state().instances().all(|it| !it.is_desired()));
     }
 
     #[test]
     fn deletemany_with_scale_and_wipe_fails() {
         let world = running();
-        says(&world.ask("DELETE /v2/apps/a/tasks?scale=true&wipe=true", Value::Null), 400, BOTH);
+        assert_error(&world.request("DELETE /v2/apps/a/tasks?scale=true&wipe=true", Value::Null), 400, BOTH);
         assert_eq!(world.instances("/a").len(), 2);
     }
 
@@ -240,7 +240,7 @@ mod spec_instances_resource_test {
     fn deletemany_with_wipe_delegates_to_taskkiller_with_wipe_value() {
         let world = World::new();
         world.run_spec(crate::world::resident(crate::world::spec(&plain("/a", 2))));
-        assert_eq!(world.ask("DELETE /v2/apps/a/tasks?wipe=true", Value::Null).status, 200);
+        assert_eq!(world.request("DELETE /v2/apps/a/tasks?wipe=true", Value::Null).status, 200);
         assert!(world.state().reservations().all(|it| it.doomed), "their volumes are destroyed too");
     }
 
@@ -248,8 +248,8 @@ mod spec_instances_resource_test {
     fn deleteone() {
         let world = running();
         let tasks = world.tasks("/a");
-        let answer = world.ask(&format!("DELETE /v2/apps/a/tasks/{}", tasks[0]), Value::Null);
-        assert_eq!((answer.status, &answer.json["task"]["id"]), (200, &json!(tasks[0])));
+        let response = world.request(&format!("DELETE /v2/apps/a/tasks/{}", tasks[0]), Value::Null);
+        assert_eq!((response.status, &response.json["task"]["id"]), (200, &json!(tasks[0])));
         assert_eq!(world.instances("/a").len(), 1);
     }
 
@@ -257,7 +257,7 @@ mod spec_instances_resource_test {
     fn deleteone_with_scale_and_wipe_fails() {
         let world = running();
         let line = format!("DELETE /v2/apps/a/tasks/{}?scale=true&wipe=true", world.tasks("/a")[0]);
-        says(&world.ask(&line, Value::Null), 400, BOTH);
+        assert_error(&world.request(&line, Value::Null), 400, BOTH);
         assert_eq!(world.instances("/a").len(), 2);
     }
 
@@ -266,7 +266,7 @@ mod spec_instances_resource_test {
         let world = World::new();
         world.run_spec(crate::world::resident(crate::world::spec(&plain("/a", 2))));
         let line = format!("DELETE /v2/apps/a/tasks/{}?wipe=true", world.tasks("/a")[0]);
-        assert_eq!(world.ask(&line, Value::Null).status, 200);
+        assert_eq!(world.request(&line, Value::Null).status, 200);
         assert_eq!(world.state().reservations().filter(|it| it.doomed).count(), 1, "only its volume is destroyed");
     }
 
@@ -281,29 +281,33 @@ mod spec_instances_resource_test {
 
     #[test]
     fn access_to_indexjson_without_authorization_leads_to_a_404_if_the_app_does_not_exist() {
-        says(&World::new().ask("GET /v2/apps/none/tasks", Value::Null), 404, "App '/none' does not exist");
+        assert_error(&World::new().request("GET /v2/apps/none/tasks", Value::Null), 404, "App '/none' does not exist");
     }
 
     #[test]
     fn access_to_indextxt_without_authorization_leads_to_a_404_if_the_the_app_does_not_exist() {
-        let answer = World::new().send("GET /v2/apps/none/tasks", &[("accept", "text/plain")], "");
-        says(&answer, 404, "App '/none' does not exist");
+        let response = World::new().send("GET /v2/apps/none/tasks", &[("accept", "text/plain")], "");
+        assert_error(&response, 404, "App '/none' does not exist");
     }
 
     #[test]
     fn access_to_deleteone_without_authorization_leads_to_a_404_if_the_the_app_does_not_exist() {
         let line = "DELETE /v2/apps/none/tasks/none.12345678-1234-8123-8123-123456789abc";
-        says(&World::new().ask(line, Value::Null), 404, "App '/none' does not exist");
+        assert_error(&World::new().request(line, Value::Null), 404, "App '/none' does not exist");
     }
 
     #[test]
     fn access_to_deletemany_without_authorization_leads_to_a_404_if_the_the_app_does_not_exist() {
-        says(&World::new().ask("DELETE /v2/apps/none/tasks", Value::Null), 404, "App '/none' does not exist");
+        assert_error(
+            &World::new().request("DELETE /v2/apps/none/tasks", Value::Null),
+            404,
+            "App '/none' does not exist",
+        );
     }
 }
 
 mod tasks_resource_test {
-    use crate::world::{World, plain, says};
+    use crate::world::{World, assert_error, plain};
     use cluster::Outcome;
     use serde_json::{Value, json};
 
@@ -324,9 +328,9 @@ mod tasks_resource_test {
     #[test]
     fn killtasks() {
         let (world, ids) = running();
-        let answer = world.ask("POST /v2/tasks/delete", ids.clone());
-        let killed: Vec<Value> = answer.json["tasks"].as_array().unwrap().iter().map(|it| it["id"].clone()).collect();
-        assert_eq!((answer.status, json!(killed)), (200, ids["ids"].clone()));
+        let response = world.request("POST /v2/tasks/delete", ids.clone());
+        let killed: Vec<Value> = response.json["tasks"].as_array().unwrap().iter().map(|it| it["id"].clone()).collect();
+        assert_eq!((response.status, json!(killed)), (200, ids["ids"].clone()));
         assert_eq!((world.instances("/a").len(), world.instances("/b").len()), (1, 0));
     }
 
@@ -334,10 +338,10 @@ mod tasks_resource_test {
     fn killtasks_with_force() {
         let (world, ids) = running();
         let held = world.change("PUT /v2/apps/a", json!({ "instances": 1000, "cpus": 4 }));
-        let locked = world.ask("POST /v2/tasks/delete?scale=true", ids.clone());
+        let locked = world.request("POST /v2/tasks/delete?scale=true", ids.clone());
         assert_eq!((locked.status, &locked.json["deployments"][0]["id"]), (409, &json!(held)));
         assert_eq!(world.instances("/b").len(), 1, "nothing was killed");
-        let forced = world.ask("POST /v2/tasks/delete?scale=true&force=true", ids);
+        let forced = world.request("POST /v2/tasks/delete?scale=true&force=true", ids);
         assert_eq!(forced.status, 200, "{}", forced.text);
         assert!(matches!(world.outcome(&held), Some(Outcome::Superseded { .. })));
         assert_eq!(world.app("/b")["instances"], 0);
@@ -346,8 +350,8 @@ mod tasks_resource_test {
     #[test]
     fn killtasks_with_scale_and_wipe_fails() {
         let (world, ids) = running();
-        let answer = world.ask("POST /v2/tasks/delete?scale=true&wipe=true", ids);
-        says(&answer, 400, "You cannot use scale and wipe at the same time.");
+        let response = world.request("POST /v2/tasks/delete?scale=true&wipe=true", ids);
+        assert_error(&response, 400, "You cannot use scale and wipe at the same time.");
     }
 
     #[test]
@@ -355,16 +359,16 @@ mod tasks_resource_test {
         let world = World::new();
         world.run_spec(crate::world::resident(crate::world::spec(&plain("/a", 1))));
         let ids = json!({ "ids": world.tasks("/a") });
-        assert_eq!(world.ask("POST /v2/tasks/delete?wipe=true", ids).status, 200);
+        assert_eq!(world.request("POST /v2/tasks/delete?wipe=true", ids).status, 200);
         assert!(world.state().reservations().all(|it| it.doomed));
     }
 
     #[test]
     fn killtasks_fails_for_invalid_taskid() {
         let (world, _) = running();
-        let answer = world.ask("POST /v2/tasks/delete", json!({ "ids": ["invalidTaskId"] }));
-        assert_eq!(answer.status, 400);
-        assert!(answer.json["message"].as_str().unwrap().starts_with("Invalid task id 'invalidTaskId'"));
+        let response = world.request("POST /v2/tasks/delete", json!({ "ids": ["invalidTaskId"] }));
+        assert_eq!(response.status, 400);
+        assert!(response.json["message"].as_str().unwrap().starts_with("Invalid task id 'invalidTaskId'"));
     }
 }
 
@@ -374,10 +378,10 @@ mod validation_test {
 
     #[test]
     fn write_validations_errors() {
-        let answer = World::new()
-            .refused(with(plain("/a", 1), json!({ "cpus": -1, "upgradeStrategy": { "minimumHealthCapacity": 2 } })));
-        assert_eq!(answer.json["message"], "Object is not valid");
-        let details = answer.json["details"].as_array().unwrap();
+        let response = World::new()
+            .rejected(with(plain("/a", 1), json!({ "cpus": -1, "upgradeStrategy": { "minimumHealthCapacity": 2 } })));
+        assert_eq!(response.json["message"], "Object is not valid");
+        let details = response.json["details"].as_array().unwrap();
         assert_eq!(details.len(), 2, "all errors are reported together: {details:?}");
         let expected =
             json!({ "path": "/upgradeStrategy/minimumHealthCapacity", "errors": ["must be between 0 and 1"] });
@@ -388,7 +392,7 @@ mod validation_test {
 mod enriched_task_writes_test {
     use crate::world::{World, app, plain};
     use cluster::{Health, Readiness};
-    use model::protocol::Seen;
+    use model::protocol::ObservedState;
     use serde_json::json;
 
     #[test]
@@ -410,9 +414,9 @@ mod enriched_task_writes_test {
     fn json_serialization_of_a_task_with_multiple_ips() {
         let world = World::new();
         world.change("POST /v2/apps", app("/a", 2));
-        for (id, ip) in world.wanted("/a").into_iter().zip(["123.123.123.123", "fe80::42"]) {
+        for (id, ip) in world.instance_ids("/a").into_iter().zip(["123.123.123.123", "fe80::42"]) {
             let (ip, readiness) = (Some(ip.to_owned()), Readiness::default());
-            world.see(id, Seen::Running { ip, health: Health::Unknown, checks: Vec::new(), readiness });
+            world.report(id, ObservedState::Running { ip, health: Health::Unknown, checks: Vec::new(), readiness });
         }
         let tasks = world.get("/v2/tasks")["tasks"].clone();
         assert_eq!(tasks[0]["ipAddresses"], json!([{ "ipAddress": "123.123.123.123", "protocol": "IPv4" }]));
@@ -430,7 +434,7 @@ mod app_definition_app_info_test {
     fn app_with_taskcounts() {
         let world = World::new();
         world.change("POST /v2/apps", app("/a", 4));
-        let [_, running, sick, healthy] = world.wanted("/a")[..] else { panic!("four") };
+        let [_, running, sick, healthy] = world.instance_ids("/a")[..] else { panic!("four") };
         world.running(running, Health::Unknown);
         world.running(sick, Health::Unhealthy);
         world.running(healthy, Health::Healthy);
@@ -477,7 +481,7 @@ mod app_definition_app_info_test {
         let world = World::new();
         world.run(plain("/a", 1));
         let task = world.tasks("/a")[0].clone();
-        world.crash(world.wanted("/a")[0]);
+        world.crash(world.instance_ids("/a")[0]);
         let a = world.get("/v2/apps?embed=apps.lastTaskFailure")["apps"][0].clone();
         assert_eq!(
             (&a["lastTaskFailure"]["taskId"], &a["lastTaskFailure"]["message"]),
@@ -507,11 +511,11 @@ mod task_stats_by_version_format_test {
     fn fulltaskstats_not_by_version_get_rendered_correctly() {
         let world = World::new();
         world.change("POST /v2/apps", app("/a", 3));
-        let [first, second, _] = world.wanted("/a")[..] else { panic!("three") };
+        let [first, second, _] = world.instance_ids("/a")[..] else { panic!("three") };
         world.running(first, Health::Healthy);
-        world.pass(20);
+        world.advance(20);
         world.running(second, Health::Unhealthy);
-        world.pass(10);
+        world.advance(10);
         let total = stats(&world)["totalSummary"]["stats"].clone();
         assert_eq!(total["counts"], json!({ "staged": 1, "running": 2, "healthy": 1, "unhealthy": 1 }));
         for field in ["averageSeconds", "medianSeconds"] {
@@ -533,7 +537,7 @@ mod task_stats_by_version_format_test {
         let world = World::new();
         world.run(app("/a", 2));
         world.change("PUT /v2/apps/a", json!({ "env": { "NEW": "1" } }));
-        world.obey(Health::Unknown);
+        world.run_agents(Health::Unknown);
         let stats = stats(&world);
         let running = |group: &str| stats[group]["stats"]["counts"]["running"].clone();
         assert_eq!((running("withLatestConfig"), running("withOutdatedConfig")), (json!(2), json!(2)), "{stats}");

@@ -2,19 +2,19 @@
 
 use api::server::{Limits, serve};
 use api::shared::metrics::HttpMetrics;
-use api::testing::Fake;
+use api::testing::FakeControlPlane;
 use api::{Api, Config};
 use axum::Router;
 use axum::body::{Body, BodyDataStream};
 use cluster::{
-    AppId, AppSpec, Applied, CheckResult, Command, Condition, DeploymentId, End, EndKind, Expect, Goal, Health,
-    Instance, InstanceId, NodeDescription, NodeId, Outcome, PersistentVolume, PortRange, Principal, Readiness,
-    ReadinessCheck, Rejected, Resources, State, Unreachable, UpgradeStrategy, Volume, VolumeMode,
+    AppId, AppSpec, Applied, CheckResult, Command, Condition, DeploymentId, Expect, Goal, Health, Instance, InstanceId,
+    NodeDescription, NodeId, Outcome, PersistentVolume, PortRange, Principal, Readiness, ReadinessCheck, Rejected,
+    Resources, State, Termination, TerminationKind, Unreachable, UpgradeStrategy, Volume, VolumeMode,
 };
 use futures::StreamExt;
 use http::{HeaderMap, Request};
 use http_body_util::BodyExt;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 use prometheus::Registry;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -28,20 +28,20 @@ use tower::ServiceExt;
 
 /// An API router, its control plane and the runtime that they run on.
 pub(crate) struct World {
-    pub(crate) fake: Fake,
+    pub(crate) fake: FakeControlPlane,
     router: Router,
     runtime: Runtime,
 }
 
 /// A fully buffered response.
-pub(crate) struct Answer {
+pub(crate) struct TestResponse {
     pub(crate) status: u16,
     pub(crate) headers: HeaderMap,
     pub(crate) text: String,
     pub(crate) json: Value,
 }
 
-impl Answer {
+impl TestResponse {
     /// Returns a header's value, or an empty string.
     pub(crate) fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", |it| it.to_str().unwrap())
@@ -55,7 +55,7 @@ impl Answer {
     }
 }
 
-pub(crate) fn router(fake: &Fake) -> Router {
+pub(crate) fn router(fake: &FakeControlPlane) -> Router {
     let metrics = HttpMetrics::register(&Registry::new()).unwrap();
     Api::new(fake.clone(), Config::default(), metrics, CancellationToken::new()).router()
 }
@@ -72,7 +72,7 @@ impl World {
 
     /// Creates a cluster without nodes.
     pub(crate) fn bare() -> Self {
-        let fake = Fake::new();
+        let fake = FakeControlPlane::new();
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         Self { router: router(&fake), fake, runtime }
     }
@@ -104,14 +104,14 @@ impl World {
     }
 
     /// Sends a request such as `GET /v2/apps`, with a JSON body or none.
-    pub(crate) fn ask(&self, line: &str, body: impl Into<Value>) -> Answer {
+    pub(crate) fn request(&self, line: &str, body: impl Into<Value>) -> TestResponse {
         let body = body.into();
         let text = if body.is_null() { String::new() } else { body.to_string() };
         self.send(line, &[("content-type", "application/json")], &text)
     }
 
     /// Sends a request with these headers.
-    pub(crate) fn send(&self, line: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+    pub(crate) fn send(&self, line: &str, headers: &[(&str, &str)], body: &str) -> TestResponse {
         let (method, uri) = line.split_once(' ').unwrap();
         let mut request = Request::builder().method(method).uri(uri).header("host", "ekiden:8080");
         for (name, value) in headers {
@@ -124,27 +124,27 @@ impl World {
             let bytes = body.collect().await.unwrap().to_bytes();
             let text = String::from_utf8(bytes.to_vec()).unwrap();
             let json = serde_json::from_str(&text).unwrap_or(Value::Null);
-            Answer { status: parts.status.as_u16(), headers: parts.headers, text, json }
+            TestResponse { status: parts.status.as_u16(), headers: parts.headers, text, json }
         })
     }
 
     /// Sends a `GET` that must succeed and returns its JSON.
     pub(crate) fn get(&self, path: &str) -> Value {
-        let answer = self.ask(&format!("GET {path}"), Value::Null);
-        assert_eq!(answer.status, 200, "{path}: {}", answer.text);
-        answer.json
+        let response = self.request(&format!("GET {path}"), Value::Null);
+        assert_eq!(response.status, 200, "{path}: {}", response.text);
+        response.json
     }
 
     /// Sends a change that must succeed and runs the scheduler, but not the agents. Returns the deployment id.
     pub(crate) fn change(&self, line: &str, body: impl Into<Value>) -> String {
-        let answer = self.ask(line, body);
-        assert!((200..300).contains(&answer.status), "{line}: {} {}", answer.status, answer.text);
+        let response = self.request(line, body);
+        assert!((200..300).contains(&response.status), "{line}: {} {}", response.status, response.text);
         self.plan();
-        answer.header("marathon-deployment-id").to_owned()
+        response.header("marathon-deployment-id").to_owned()
     }
 
     /// Like `change`, and then lets the cluster converge.
-    pub(crate) fn done(&self, line: &str, body: impl Into<Value>) -> String {
+    pub(crate) fn change_and_settle(&self, line: &str, body: impl Into<Value>) -> String {
         let id = self.change(line, body);
         self.settle();
         id
@@ -152,13 +152,13 @@ impl World {
 
     /// Creates an app and waits for its deployment.
     pub(crate) fn run(&self, app: impl Into<Value>) {
-        self.done("POST /v2/apps", app);
+        self.change_and_settle("POST /v2/apps", app);
         assert!(!self.is_deploying(), "the deployment has finished");
     }
 
     /// Applies a user's command and runs the scheduler.
     pub(crate) fn command(&self, command: Command) -> Result<Applied, Rejected> {
-        let applied = self.fake.apply(Principal::at("10.0.0.1"), command);
+        let applied = self.fake.apply(Principal::anonymous("10.0.0.1"), command);
         self.plan();
         applied
     }
@@ -180,8 +180,8 @@ impl World {
     }
 
     /// Advances the clock and runs the scheduler.
-    pub(crate) fn pass(&self, seconds: u64) {
-        self.fake.pass_ms(seconds * 1000);
+    pub(crate) fn advance(&self, seconds: u64) {
+        self.fake.advance_ms(seconds * 1000);
         self.plan();
     }
 
@@ -195,19 +195,19 @@ impl World {
 
     /// Lets the agents of all reachable nodes act on their assignments once. Started instances get this health. Returns
     /// whether there was any work.
-    pub(crate) fn obey(&self, health: Health) -> bool {
+    pub(crate) fn run_agents(&self, health: Health) -> bool {
         let state = self.state();
         let mut busy = false;
         for instance in state.instances().filter(|it| !state.is_unreachable(it)) {
             match (instance.goal, &instance.condition) {
-                (Goal::Stop(_), _) | (_, Condition::Ended(_)) => self.see(instance.id, Seen::Removed),
+                (Goal::Stop(_), _) | (_, Condition::Ended(_)) => self.report(instance.id, ObservedState::Removed),
                 (Goal::Run, Condition::Staging) => self.running(instance.id, health),
                 (Goal::Run, Condition::Running) => continue,
             }
             busy = true;
         }
         for node in state.nodes().filter(|it| !it.is_lost()) {
-            let destroyed: Vec<InstanceId> = state.doomed_on(node).collect();
+            let destroyed: Vec<InstanceId> = state.pending_volume_deletes(node).collect();
             if !destroyed.is_empty() {
                 let node = node.id().clone();
                 let report = Command::Report { node: node.clone(), observations: Vec::new(), destroyed };
@@ -223,7 +223,7 @@ impl World {
     pub(crate) fn settle(&self) {
         self.plan();
         for _ in 0..1_000 {
-            if !self.obey(Health::Healthy) {
+            if !self.run_agents(Health::Healthy) {
                 return;
             }
         }
@@ -231,7 +231,7 @@ impl World {
     }
 
     /// Reports an agent's observation of an instance.
-    pub(crate) fn see(&self, instance: InstanceId, seen: Seen) {
+    pub(crate) fn report(&self, instance: InstanceId, seen: ObservedState) {
         let instance = Arc::clone(self.state().instance(instance).unwrap());
         self.fake.report(&instance, seen);
         self.plan();
@@ -239,15 +239,15 @@ impl World {
 
     /// Reports an instance as running, with this health if it has health checks.
     pub(crate) fn running(&self, id: InstanceId, health: Health) {
-        self.see_running(id, health, Readiness::default());
+        self.report_running(id, health, Readiness::default());
     }
 
     /// Reports an instance as running and ready.
     pub(crate) fn ready(&self, id: InstanceId, health: Health) {
-        self.see_running(id, health, Readiness { ready: true, response: None });
+        self.report_running(id, health, Readiness { ready: true, response: None });
     }
 
-    fn see_running(&self, id: InstanceId, health: Health, readiness: Readiness) {
+    fn report_running(&self, id: InstanceId, health: Health, readiness: Readiness) {
         let state = self.state();
         let spec = state.spec_of(state.instance(id).unwrap()).unwrap();
         let n_checks = spec.policy.health_checks.len();
@@ -263,35 +263,38 @@ impl World {
         };
         let checks = if health == Health::Unknown { Vec::new() } else { vec![result; n_checks] };
         let health = if n_checks == 0 { Health::Unknown } else { health };
-        self.see(id, Seen::Running { ip: Some("172.17.0.2".to_owned()), health, checks, readiness });
+        self.report(id, ObservedState::Running { ip: Some("172.17.0.2".to_owned()), health, checks, readiness });
     }
 
     /// Reports that an instance has exited.
-    pub(crate) fn end(&self, id: InstanceId, kind: EndKind) {
-        let code = i64::from(kind != EndKind::Finished);
-        self.see(id, Seen::Ended(End { kind, exit_code: Some(code), message: format!("exit code {code}") }));
+    pub(crate) fn end(&self, id: InstanceId, kind: TerminationKind) {
+        let code = i64::from(kind != TerminationKind::Finished);
+        self.report(
+            id,
+            ObservedState::Ended(Termination { kind, exit_code: Some(code), message: format!("exit code {code}") }),
+        );
     }
 
     /// Reports that an instance has failed and that its container is removed.
     pub(crate) fn crash(&self, id: InstanceId) {
-        self.end(id, EndKind::Failed);
-        self.see(id, Seen::Removed);
+        self.end(id, TerminationKind::Failed);
+        self.report(id, ObservedState::Removed);
     }
 
     /// Returns the app's instances that should run and have not exited, oldest first.
     pub(crate) fn instances(&self, app: &str) -> Vec<Arc<Instance>> {
         let state = self.state();
         let Some(app) = state.app(&id(app)) else { return Vec::new() };
-        state.instances_of(app).filter(|it| it.is_wanted()).cloned().collect()
+        state.instances_of(app).filter(|it| it.is_desired()).cloned().collect()
     }
 
     /// Returns the ids of `instances`.
-    pub(crate) fn wanted(&self, app: &str) -> Vec<InstanceId> {
+    pub(crate) fn instance_ids(&self, app: &str) -> Vec<InstanceId> {
         self.instances(app).iter().map(|it| it.id).collect()
     }
 
     /// Summarizes an app's instances by version and condition, such as `2 new healthy, 1 old stopping`.
-    pub(crate) fn picture(&self, app: &str) -> String {
+    pub(crate) fn summary(&self, app: &str) -> String {
         let state = self.state();
         let Some(app) = state.app(&id(app)) else { return "gone".to_owned() };
         let mut groups: BTreeMap<String, u32> = BTreeMap::new();
@@ -331,17 +334,17 @@ impl World {
     }
 
     /// Submits an app that must be rejected with 422.
-    pub(crate) fn refused(&self, app: impl Into<Value>) -> Answer {
-        let answer = self.ask("POST /v2/apps", app);
-        assert_eq!(answer.status, 422, "{}", answer.text);
-        answer
+    pub(crate) fn rejected(&self, app: impl Into<Value>) -> TestResponse {
+        let response = self.request("POST /v2/apps", app);
+        assert_eq!(response.status, 422, "{}", response.text);
+        response
     }
 
     /// Creates an app and returns the response body.
     pub(crate) fn created(&self, app: impl Into<Value>) -> Value {
-        let answer = self.ask("POST /v2/apps", app);
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        answer.json
+        let response = self.request("POST /v2/apps", app);
+        assert_eq!(response.status, 201, "{}", response.text);
+        response.json
     }
 
     /// Serves another server's API on a loopback port.
@@ -433,11 +436,11 @@ pub(crate) fn with(mut app: Value, fields: impl Into<Value>) -> Value {
 /// Parses an app into its internal form.
 pub(crate) fn spec(app: &Value) -> AppSpec {
     let fields = app.as_object().unwrap();
-    wire::from_wire::app(&id(app["id"].as_str().unwrap()), fields, &cluster::Settings::default()).unwrap().0
+    wire::parse::app(&id(app["id"].as_str().unwrap()), fields, &cluster::Settings::default()).unwrap().0
 }
 
 /// Adds a readiness check.
-pub(crate) fn asking_readiness(mut spec: AppSpec) -> AppSpec {
+pub(crate) fn with_readiness_check(mut spec: AppSpec) -> AppSpec {
     let port_name = spec.run.ports[0].name.clone().unwrap();
     spec.policy.readiness_checks = vec![ReadinessCheck {
         name: "ready".to_owned(),
@@ -463,6 +466,6 @@ pub(crate) fn resident(mut spec: AppSpec) -> AppSpec {
 }
 
 /// Asserts a response's status and message.
-pub(crate) fn says(answer: &Answer, status: u16, message: &str) {
-    assert_eq!((answer.status, &answer.json["message"]), (status, &json!(message)), "{}", answer.text);
+pub(crate) fn assert_error(response: &TestResponse, status: u16, message: &str) {
+    assert_eq!((response.status, &response.json["message"]), (status, &json!(message)), "{}", response.text);
 }

@@ -1,8 +1,8 @@
 //! Restores a cluster from a backup after losing all servers, without disturbing running containers.
 
 use crate::harness::cluster::{Task, list, text};
-use crate::harness::ekiden::verb;
-use crate::harness::wait::{figure, timed};
+use crate::harness::ekiden::run_cli;
+use crate::harness::wait::{print_measurement, timed};
 use crate::harness::world::World;
 use crate::harness::{Consul, Tool, docker, eventually, have, seconds, web};
 use serde_json::{Value, json};
@@ -16,8 +16,8 @@ fn restore_from_backup_keeps_containers_running() {
     let consul = Consul::start();
     let mut world = World::<3>::start();
     world.agent("node-1", "node-1", &format!("[consul]\naddress = \"{}\"", consul.url()));
-    world.has_nodes(1);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
     let is_set = cluster.send("PUT", "/v3/secrets/word", &json!({ "value": "horse" }));
     assert_eq!(is_set.status, 201, "{is_set}");
     let mut a = web("/a", 2);
@@ -27,9 +27,9 @@ fn restore_from_backup_keeps_containers_running() {
     let first_of_b = cluster.deploy(&web("/b", 1));
 
     let file = world.scratch.path("all.snapshot");
-    let saved = verb(&world.members[1].cluster, &["snapshot", "save", &file.display().to_string()]);
+    let saved = run_cli(&world.servers[1].cluster, &["snapshot", "save", &file.display().to_string()]);
     assert!(saved.code == 0 && saved.err.contains("2 apps, 3 instances"), "{saved:?}");
-    let inspected = verb(&cluster, &["snapshot", "inspect", &file.display().to_string(), "-o", "json"]);
+    let inspected = run_cli(&cluster, &["snapshot", "inspect", &file.display().to_string(), "-o", "json"]);
     let content: Value = serde_json::from_str(&inspected.out).expect("JSON");
     assert_eq!((&content["apps"][1]["id"], &content["nSecrets"]), (&json!("/b"), &json!(1)));
     let audit = cluster.get("/v3/audit")["entries"].take();
@@ -46,7 +46,7 @@ fn restore_from_backup_keeps_containers_running() {
         world.restore(&file);
         Ok::<_, String>(())
     });
-    figure("time to restore from a backup", format!("{took:?}"));
+    print_measurement("time to restore from a backup", format!("{took:?}"));
     let orphans = || {
         let all = cluster.get("/v3/orphans")["orphans"].take();
         all.as_array().into_iter().flatten().map(|it| text(&it["id"]).to_owned()).collect::<BTreeSet<_>>()
@@ -70,10 +70,10 @@ fn restore_from_backup_keeps_containers_running() {
     assert_eq!(booked, 5, "the orphans' ports stay reserved: {nodes}");
 
     // Adopting the orphans does not restart them.
-    let plan = verb(&cluster, &["orphan", "adopt", "--all", "--dry-run"]);
+    let plan = run_cli(&cluster, &["orphan", "adopt", "--all", "--dry-run"]);
     assert!(plan.code == 0 && plan.err.contains("/c  comes back with 1 orphan"), "{plan:?}");
     assert_eq!(orphans(), late, "a dry run changes nothing");
-    let adopted = verb(&cluster, &["orphan", "adopt", "--all"]);
+    let adopted = run_cli(&cluster, &["orphan", "adopt", "--all"]);
     assert_eq!(adopted.code, 0, "{adopted:?}");
     // Adoption gives them a new version, so compare only ids.
     let ids = |tasks: &[Task]| tasks.iter().map(|it| it.id.clone()).collect::<BTreeSet<_>>();

@@ -23,7 +23,7 @@ fn rejects_invalid_requests() {
     let dev = Dev::start(&[]);
     let cluster = dev.cluster();
     cluster.post("/v2/apps", &idle("/there"));
-    cluster.no_deployments();
+    cluster.wait_for_deployments();
     let before = cluster.get("/v2/apps");
 
     let app = |fields: Value| with(idle("/a"), fields).to_string();
@@ -85,7 +85,7 @@ fn rejects_invalid_requests() {
         ("a NUL in a string", app(json!({ "labels": { "a": "\u{0}" } })), 422),
     ];
     for (what, body, status) in &bad_apps {
-        refused(&cluster, what, "POST", "/v2/apps", body, *status);
+        assert_rejected(&cluster, what, "POST", "/v2/apps", body, *status);
     }
     for (what, method, path, body, status) in [
         ("a duplicate app", "POST", "/v2/apps", &*idle("/there").to_string(), 409),
@@ -115,7 +115,7 @@ fn rejects_invalid_requests() {
         ("a bare percent sign", "GET", "/v2/apps/%", "", 400),
         ("invalid UTF-8", "GET", "/v2/apps/%ff%fe", "", 400),
     ] {
-        refused(&cluster, what, method, path, body, status);
+        assert_rejected(&cluster, what, method, path, body, status);
     }
     for (what, bytes) in [
         ("not HTTP", &b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"[..]),
@@ -127,39 +127,39 @@ fn rejects_invalid_requests() {
         ),
         ("a truncated body", b"POST /v2/apps HTTP/1.1\r\nhost: x\r\ncontent-length: 100\r\n\r\n{\"id\""),
     ] {
-        raw(&cluster, what, bytes);
+        assert_raw_rejected(&cluster, what, bytes);
     }
     let media = http::request("POST", "/v2/apps", &[("content-type", "text/xml")], b"<app/>");
     assert_eq!(http::exchange(cluster.http, &media).expect("a response").status, 415);
 
     assert_eq!(cluster.get("/v2/apps"), before, "the requests changed nothing");
-    assert!(!dev.said().contains("panicked"), "{}", dev.said());
+    assert!(!dev.log_text().contains("panicked"), "{}", dev.log_text());
 }
 
 /// Asserts that the response has this status, a message and well-formed details, and that the server survives.
 #[track_caller]
-fn refused(cluster: &Cluster, what: &str, method: &str, path: &str, body: &str, status: u16) {
-    let answer = http::send(cluster.http, method, path, body.as_bytes());
-    let answer = answer.unwrap_or_else(|error| panic!("{what}: {error}"));
-    assert_eq!(answer.status, status, "{what}: {answer}");
-    let said = answer.json();
-    assert!(said["message"].as_str().is_some_and(|it| !it.is_empty()), "{what}: {answer}");
-    if let Some(details) = said["details"].as_array() {
+fn assert_rejected(cluster: &Cluster, what: &str, method: &str, path: &str, body: &str, status: u16) {
+    let response = http::send(cluster.http, method, path, body.as_bytes());
+    let response = response.unwrap_or_else(|error| panic!("{what}: {error}"));
+    assert_eq!(response.status, status, "{what}: {response}");
+    let output = response.json();
+    assert!(output["message"].as_str().is_some_and(|it| !it.is_empty()), "{what}: {response}");
+    if let Some(details) = output["details"].as_array() {
         let is_told = |it: &Value| it["path"].is_string() && it["errors"].as_array().is_some_and(|it| !it.is_empty());
-        assert!(!details.is_empty() && details.iter().all(is_told), "{what}: {answer}");
+        assert!(!details.is_empty() && details.iter().all(is_told), "{what}: {response}");
     }
     assert_eq!(http::get(cluster.http, "/ping").expect("the server is still up").status, 200, "after {what}");
 }
 
 /// Asserts that malformed HTTP gets a 4xx response or none, and that the server survives.
 #[track_caller]
-fn raw(cluster: &Cluster, what: &str, bytes: &[u8]) {
+fn assert_raw_rejected(cluster: &Cluster, what: &str, bytes: &[u8]) {
     let mut stream = TcpStream::connect(cluster.http).expect("the server listens");
     stream.write_all(bytes).expect("the server reads");
     let _ = stream.shutdown(std::net::Shutdown::Write);
-    let mut answer = Vec::new();
-    let _ = stream.read_to_end(&mut answer);
-    let first = String::from_utf8_lossy(&answer).lines().next().unwrap_or_default().to_owned();
+    let mut response = Vec::new();
+    let _ = stream.read_to_end(&mut response);
+    let first = String::from_utf8_lossy(&response).lines().next().unwrap_or_default().to_owned();
     assert!(first.is_empty() || first.starts_with("HTTP/1.1 4"), "{what}: {first}");
     assert_eq!(http::get(cluster.http, "/ping").expect("the server is still up").status, 200, "after {what}");
 }

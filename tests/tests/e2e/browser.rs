@@ -11,13 +11,13 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 /// Returns the web UI's source directory.
-pub(crate) fn sources() -> PathBuf {
+pub(crate) fn ui_dir() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../ui")
 }
 
 /// Returns whether `make ui` has installed the test dependencies.
 pub(crate) fn is_set_up() -> bool {
-    sources().join("node_modules/playwright-core").exists()
+    ui_dir().join("node_modules/playwright-core").exists()
         || skip("the web UI's packages are not installed: run make ui")
 }
 
@@ -44,7 +44,7 @@ fn script(path: &str, dev: &Dev) -> Command {
         .args(["--pdeathsig", "KILL"])
         .arg(Tool::Node.path())
         .arg(path)
-        .current_dir(sources())
+        .current_dir(ui_dir())
         .env("EKIDEN_URL", format!("http://{}", dev.cluster().http));
     command
 }
@@ -61,23 +61,23 @@ fn pages_work_in_a_browser() {
     let Some(mut dev) = start_server() else { return };
     let mut browser =
         script("tests/e2e.mjs", &dev).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("node starts");
-    let mut answers = browser.stdin.take().expect("a pipe");
-    let mut said = String::new();
+    let mut responses = browser.stdin.take().expect("a pipe");
+    let mut output = String::new();
     for line in BufReader::new(browser.stdout.take().expect("a pipe")).lines() {
         let line = line.expect("text");
         match line.as_str() {
             "!kill" => dev.kill_hard(),
-            "!start" => dev.start_again(),
+            "!start" => dev.restart(),
             _ => {
-                said.extend([line.as_str(), "\n"]);
+                output.extend([line.as_str(), "\n"]);
                 continue;
             }
         }
-        answers.write_all(b"done\n").expect("write to node's stdin");
+        responses.write_all(b"done\n").expect("write to node's stdin");
     }
     let status = browser.wait().expect("wait for node");
-    assert!(status.success(), "{status}:\n{said}");
-    println!("{said}");
+    assert!(status.success(), "{status}:\n{output}");
+    println!("{output}");
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn ui_unit_tests_pass() {
     if !have(&[Tool::Node]) || !is_set_up() {
         return;
     }
-    let units = sources().join("tests/units.mjs");
+    let units = ui_dir().join("tests/units.mjs");
     let output = run(Tool::Node.path(), &["--test", &units.display().to_string()]);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }

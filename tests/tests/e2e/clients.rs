@@ -3,7 +3,7 @@
 use crate::harness::app::with;
 use crate::harness::cluster::Task;
 use crate::harness::process::{Process, Scratch, free_ports, run};
-use crate::harness::wait::{figure, timed};
+use crate::harness::wait::{print_measurement, timed};
 use crate::harness::{Dev, Tool, eventually, have, http, seconds, web};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ fn python_marathon_client_works() {
     let output = run(Tool::Python.path(), &[&script.display().to_string(), &url, "ekiden-demo:1"]);
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "{out}{err}");
-    figure("client marathon", out.trim());
+    print_measurement("client marathon", out.trim());
 }
 
 #[test]
@@ -55,12 +55,12 @@ fn prometheus_discovers_instances() {
     let mut lists = |what: &str, wanted: &BTreeSet<SocketAddr>| {
         let (targets, took) = timed(what, seconds(30), || {
             prometheus.check();
-            let answer = http::get(address, "/api/v1/targets?state=active").map_err(|it| it.to_string())?.json();
-            let targets = answer["data"]["activeTargets"].as_array().cloned().unwrap_or_default();
+            let response = http::get(address, "/api/v1/targets?state=active").map_err(|it| it.to_string())?.json();
+            let targets = response["data"]["activeTargets"].as_array().cloned().unwrap_or_default();
             let found: BTreeSet<_> = targets.iter().filter_map(target).collect();
-            if found == *wanted { Ok(targets) } else { Err(answer.to_string()) }
+            if found == *wanted { Ok(targets) } else { Err(response.to_string()) }
         });
-        figure(what, format!("{took:?}"));
+        print_measurement(what, format!("{took:?}"));
         targets
     };
     let addresses = |tasks: &[Task]| tasks.iter().map(Task::address).collect();
@@ -72,9 +72,9 @@ fn prometheus_discovers_instances() {
         assert_eq!(labels["__meta_marathon_image"], "ekiden-demo:1", "{labels}");
     }
     eventually("Prometheus has scraped every instance", seconds(20), || {
-        let answer = http::get(address, "/api/v1/query?query=up").map_err(|it| it.to_string())?.json();
-        let n = answer["data"]["result"].as_array().map_or(0, Vec::len);
-        if n == 3 { Ok(()) } else { Err(answer.to_string()) }
+        let response = http::get(address, "/api/v1/query?query=up").map_err(|it| it.to_string())?.json();
+        let n = response["data"]["result"].as_array().map_or(0, Vec::len);
+        if n == 3 { Ok(()) } else { Err(response.to_string()) }
     });
 
     cluster.put("/demo/web", &json!({ "instances": 1 }));

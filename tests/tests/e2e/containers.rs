@@ -22,7 +22,7 @@ fn container_has_app_limits_labels_and_env() {
     assert!(host["CpuShares"].as_i64() > Some(0) || host["NanoCpus"].as_i64() > Some(0), "{host}");
     assert_eq!(
         host["LogConfig"],
-        docker::own_log_config(),
+        docker::default_log_config(),
         "the daemon's default log driver applies, with a size limit"
     );
     let labels = &container["Config"]["Labels"];
@@ -116,6 +116,6 @@ fn stop_sends_sigkill_after_grace_period() {
     cluster.delete("/v2/apps/deaf");
     let ((), took) = timed("the container that ignores SIGTERM is gone", seconds(10), || gone(deaf[0].instance()));
     assert!(took > seconds(1), "it had its grace period: {took:?}");
-    cluster.no_deployments();
+    cluster.wait_for_deployments();
     assert_eq!(cluster.send("GET", "/v2/apps/deaf", &Value::Null).status, 404);
 }

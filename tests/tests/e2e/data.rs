@@ -1,6 +1,6 @@
 //! Data snapshots: taking them, importing them into previews, and rejecting truncated ones.
 
-use crate::harness::ekiden::{Said, verb};
+use crate::harness::ekiden::{CliOutput, run_cli};
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds};
 use std::fs;
 
@@ -33,8 +33,8 @@ fn preview_imports_snapshot_and_rejects_truncated_one() {
     let dir = tempfile::tempdir().expect("create temp dir");
     let file = dir.path().join("ekiden.yaml");
     fs::write(&file, FILE).expect("write app file");
-    let does = |code: i32, args: &[&str]| -> Said {
-        let done = verb(&cluster, args);
+    let does = |code: i32, args: &[&str]| -> CliOutput {
+        let done = run_cli(&cluster, args);
         assert_eq!(done.code, code, "{args:?}: {done:?}");
         done
     };

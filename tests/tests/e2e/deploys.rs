@@ -2,8 +2,8 @@
 
 use crate::harness::app::with;
 use crate::harness::cluster::{Cluster, text};
-use crate::harness::ekiden::verb;
-use crate::harness::process::says;
+use crate::harness::ekiden::run_cli;
+use crate::harness::process::stdout_of;
 use crate::harness::world::World;
 use crate::harness::{Dev, Tool, eventually, have, seconds, web};
 use serde_json::{Value, json};
@@ -15,12 +15,12 @@ const APP: &str = "/pay/api";
 #[track_caller]
 fn curl(cluster: &Cluster, path: &str, args: &[&str]) -> Value {
     let url = format!("http://{}{path}", cluster.http);
-    let said = says("curl", &[&["-sS", "--max-time", "120", &url], args].concat());
-    serde_json::from_str(&said).unwrap_or_else(|error| panic!("{error}: {said}"))
+    let output = stdout_of("curl", &[&["-sS", "--max-time", "120", &url], args].concat());
+    serde_json::from_str(&output).unwrap_or_else(|error| panic!("{error}: {output}"))
 }
 
 #[track_caller]
-fn order(cluster: &Cluster, key: &str, body: &Value) -> Value {
+fn post_deploy(cluster: &Cluster, key: &str, body: &Value) -> Value {
     let (body, key) = (body.to_string(), format!("Idempotency-Key: {key}"));
     curl(cluster, "/v3/deploy", &["-H", "Content-Type: application/json", "-H", &key, "-d", &body])
 }
@@ -42,22 +42,22 @@ fn curl_deploy_reports_result_and_logs_across_failover() {
     }
     let mut world = World::<3>::start();
     world.agent("node-1", "node-1", "");
-    world.has_nodes(1);
+    world.wait_for_nodes(1);
     let leader = world.leader();
-    let [one, other] = [1, 2].map(|it| world.members[(leader + it) % 3].cluster);
+    let [one, other] = [1, 2].map(|it| world.servers[(leader + it) % 3].cluster);
     one.deploy(&web(APP, 1));
 
     let body = json!({ "apps": [dying()], "deadline": "8s", "git": { "sha": "4be1a0" }, "ci": { "build": 8812 } });
-    let started = order(&one, "ci-8812", &body);
+    let started = post_deploy(&one, "ci-8812", &body);
     let id = text(&started["id"]).to_owned();
     let waits = {
         let id = id.clone();
         thread::spawn(move || curl(&other, &format!("/v3/deployments/{id}?wait=2m"), &[]))
     };
     // Kill the leader that accepted the request, and retry as a CI job would.
-    world.members[leader].process.kill_hard();
+    world.servers[leader].process.kill_hard();
     let again = eventually("a new leader is elected", seconds(20), || {
-        let again = order(&one, "ci-8812", &body);
+        let again = post_deploy(&one, "ci-8812", &body);
         if again["id"].is_string() { Ok(again) } else { Err(again) }
     });
     assert_eq!(again["id"], json!(id), "the retry does not deploy again");
@@ -84,16 +84,16 @@ fn cli_and_curl_report_the_same_result() {
     let file = dev.scratch.write("api.json", bad.to_string()).display().to_string();
     for (rollback, code) in [(&["--rollback"][..], 5), (&[], 3)] {
         let args = [&["deploy", &file, "--deadline", "4s", "--wait", "--timeout", "60s"], rollback].concat();
-        let said = verb(&cluster, &args);
-        assert_eq!(said.code, code, "{said:?}");
+        let output = run_cli(&cluster, &args);
+        assert_eq!(output.code, code, "{output:?}");
         let newest = curl(&cluster, "/v3/deployments", &[])["deployments"].clone();
         let failed = newest.as_array().unwrap().iter().rev().find(|it| it["status"] == "failed").unwrap().clone();
-        let told = curl(&cluster, &format!("/v3/deployments/{}?wait=10s", text(&failed["id"])), &[]);
-        assert_eq!(told["exitCode"], code, "{told}");
-        let lines = lines(&told["evidence"][0]);
-        assert!(lines.iter().any(|it| it.contains("exiting after 50ms")), "{told}");
+        let reported = curl(&cluster, &format!("/v3/deployments/{}?wait=10s", text(&failed["id"])), &[]);
+        assert_eq!(reported["exitCode"], code, "{reported}");
+        let lines = lines(&reported["evidence"][0]);
+        assert!(lines.iter().any(|it| it.contains("exiting after 50ms")), "{reported}");
         for line in lines {
-            assert!(said.err.contains(&line), "{line:?} is not in {said:?}");
+            assert!(output.err.contains(&line), "{line:?} is not in {output:?}");
         }
         if code == 5 {
             cluster.settled(APP, 1);
@@ -110,9 +110,9 @@ fn paused_deployment_stops_and_resumes() {
     let cluster = dev.cluster();
     let upgrade = json!({ "upgradeStrategy": { "minimumHealthCapacity": 1, "maximumOverCapacity": 0 } });
     let old = cluster.deploy(&with(web(APP, 3), upgrade));
-    let started = order(&cluster, "pause", &json!({ "apps": [{ "id": APP, "image": "ekiden-demo:2" }] }));
+    let started = post_deploy(&cluster, "pause", &json!({ "apps": [{ "id": APP, "image": "ekiden-demo:2" }] }));
     let id = text(&started["id"]).to_owned();
-    let paused = verb(&cluster, &["deployment", "pause", &id]);
+    let paused = run_cli(&cluster, &["deployment", "pause", &id]);
     assert_eq!(paused.code, 0, "{paused:?}");
     // Launches in flight complete, but no new ones start.
     let there = eventually("the instances stop changing", seconds(20), || {
@@ -125,11 +125,11 @@ fn paused_deployment_stops_and_resumes() {
     let follows = {
         let (url, id) = (format!("http://{}/v3/deployments/{id}/events", cluster.http), id.clone());
         thread::spawn(move || {
-            (id, says("curl", &["-sSN", "--max-time", "90", "-H", "Accept: text/event-stream", &url]))
+            (id, stdout_of("curl", &["-sSN", "--max-time", "90", "-H", "Accept: text/event-stream", &url]))
         })
     };
-    assert_eq!(verb(&cluster, &["deployment", "continue", &id]).code, 0);
-    let (id, told) = follows.join().expect("the stream ends with the result");
+    assert_eq!(run_cli(&cluster, &["deployment", "continue", &id]).code, 0);
+    let (id, reported) = follows.join().expect("the stream ends with the result");
     for event in [
         "event: deployment-started",
         "event: deployment-paused",
@@ -137,7 +137,10 @@ fn paused_deployment_stops_and_resumes() {
         "event: deployment-settled",
         "event: result",
     ] {
-        assert!(told.contains(event), "{event}: {told}");
+        assert!(reported.contains(event), "{event}: {reported}");
     }
-    assert!(told.trim_end().lines().last().is_some_and(|it| it.contains(&id) && it.contains("succeeded")), "{told}");
+    assert!(
+        reported.trim_end().lines().last().is_some_and(|it| it.contains(&id) && it.contains("succeeded")),
+        "{reported}"
+    );
 }

@@ -1,9 +1,9 @@
 //! Consul registration: exactly the healthy instances are listed, promptly, and other entries are untouched.
 
 use crate::harness::cluster::{Cluster, Task, text};
-use crate::harness::ekiden::verb;
-use crate::harness::wait::{eventually, figure, timed};
-use crate::harness::{Consul, Dev, Tool, docker, have, http, json_of_demo, seconds, web};
+use crate::harness::ekiden::run_cli;
+use crate::harness::wait::{eventually, print_measurement, timed};
+use crate::harness::{Consul, Dev, Tool, demo_app, docker, have, http, seconds, web};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,7 @@ const OTHER: &str = "/demo/other";
 const SERVICE: &str = "web-demo";
 
 /// The time within which Consul must reflect a change.
-const FOLLOWS: Duration = seconds(5);
+const SYNC_TIMEOUT: Duration = seconds(5);
 
 #[test]
 fn dns_lists_exactly_the_healthy_instances() {
@@ -32,42 +32,42 @@ fn dns_lists_exactly_the_healthy_instances() {
     let dev = Dev::start(&["--consul", &consul.url()]);
     let cluster = dev.cluster();
 
-    let tasks = cluster.deploy(&json_of_demo());
-    let took = follows(&consul, &cluster, 3);
-    figure("DNS delay after deploying 3", format!("{took:?}"));
+    let tasks = cluster.deploy(&demo_app());
+    let took = wait_for_dns(&consul, &cluster, 3);
+    print_measurement("DNS delay after deploying 3", format!("{took:?}"));
     assert_eq!(consul.srv(SERVICE), names(&tasks));
 
     cluster.put(APP, &json!({ "instances": 5 }));
     let scaled = cluster.settled(APP, 5);
-    let took = follows(&consul, &cluster, 5);
-    figure("DNS delay after scaling to 5", format!("{took:?}"));
+    let took = wait_for_dns(&consul, &cluster, 5);
+    print_measurement("DNS delay after scaling to 5", format!("{took:?}"));
 
     docker::kill(scaled[2].instance());
     let dead = (scaled[2].host.clone(), scaled[2].port);
-    let ((), took) = timed("the killed instance is deregistered", FOLLOWS, || {
+    let ((), took) = timed("the killed instance is deregistered", SYNC_TIMEOUT, || {
         let named = consul.srv(SERVICE);
         if named.contains(&dead) { Err(format!("{named:?}")) } else { Ok(()) }
     });
-    figure("DNS delay after a kill", format!("{took:?}"));
+    print_measurement("DNS delay after a kill", format!("{took:?}"));
     cluster.settled(APP, 5);
-    follows(&consul, &cluster, 5);
+    wait_for_dns(&consul, &cluster, 5);
 
     let sick = &cluster.tasks(APP)[0];
     let sick_name = (sick.host.clone(), sick.port);
     http::send(sick.address(), "POST", "/fail?on=1", b"").expect("the instance responds");
-    let ((), took) = timed("the unhealthy instance is deregistered", FOLLOWS, || {
+    let ((), took) = timed("the unhealthy instance is deregistered", SYNC_TIMEOUT, || {
         let named = consul.srv(SERVICE);
         if named.contains(&sick_name) { Err(format!("{named:?}")) } else { Ok(()) }
     });
-    figure("DNS delay after a failed health check", format!("{took:?}"));
+    print_measurement("DNS delay after a failed health check", format!("{took:?}"));
 
-    let removed = verb(&cluster, &["app", "remove", APP, "--yes", "--wait"]);
+    let removed = run_cli(&cluster, &["app", "remove", APP, "--yes", "--wait"]);
     assert_eq!(removed.code, 0, "{removed:?}");
-    let ((), took) = timed("all instances are deregistered", FOLLOWS, || match consul.srv(SERVICE) {
+    let ((), took) = timed("all instances are deregistered", SYNC_TIMEOUT, || match consul.srv(SERVICE) {
         named if named.is_empty() => Ok(()),
         named => Err(format!("{named:?}")),
     });
-    figure("DNS delay after removing the app", format!("{took:?}"));
+    print_measurement("DNS delay after removing the app", format!("{took:?}"));
     assert_eq!(consul.entries(), entries, "other entries are unchanged");
 }
 
@@ -81,7 +81,7 @@ fn hung_consul_blocks_only_updates() {
     let cluster = dev.cluster();
     let other = cluster.deploy(&web(OTHER, 1));
     cluster.deploy(&web(APP, 1));
-    follows(&consul, &cluster, 1);
+    wait_for_dns(&consul, &cluster, 1);
 
     consul.hang(true);
     docker::kill(other[0].instance());
@@ -101,7 +101,7 @@ fn hung_consul_blocks_only_updates() {
         let why = report["waiting"].to_string();
         if why.contains("Consul") { Ok(why) } else { Err(report) }
     });
-    figure("reason reported while Consul hangs", why);
+    print_measurement("reason reported while Consul hangs", why);
 
     consul.hang(false);
     let tasks = cluster.settled_within(APP, 1, seconds(30));
@@ -109,7 +109,7 @@ fn hung_consul_blocks_only_updates() {
         let named = consul.srv(SERVICE);
         if named == names(&tasks) { Ok(()) } else { Err(format!("{named:?}")) }
     });
-    figure("time to catch up after Consul recovers", format!("{took:?}"));
+    print_measurement("time to catch up after Consul recovers", format!("{took:?}"));
 }
 
 #[test]
@@ -121,23 +121,23 @@ fn consul_entries_survive_outage_and_stale_ones_are_removed() {
     let mut dev = Dev::start(&["--consul", &consul.url()]);
     let cluster = dev.cluster();
     let tasks = cluster.deploy(&web(APP, 2));
-    follows(&consul, &cluster, 2);
+    wait_for_dns(&consul, &cluster, 2);
 
     dev.kill_hard();
     assert_eq!(consul.srv(SERVICE), names(&tasks), "running instances stay registered");
     docker::kill(tasks[0].instance());
-    dev.start_again();
+    dev.restart();
     // Right after the restart, the stored state still shows both as running.
     eventually("the killed instance is detected", seconds(20), || {
         let now = cluster.tasks(APP);
         if now.iter().any(|it| it.id == tasks[0].id) { Err(format!("{} instances", now.len())) } else { Ok(()) }
     });
     cluster.settled(APP, 2);
-    follows(&consul, &cluster, 2);
+    wait_for_dns(&consul, &cluster, 2);
 }
 
 /// Waits until DNS lists exactly the `n` healthy instances. Returns how long that took.
-fn follows(consul: &Consul, cluster: &Cluster, n: usize) -> Duration {
+fn wait_for_dns(consul: &Consul, cluster: &Cluster, n: usize) -> Duration {
     let what = format!("DNS lists the {n} healthy instances");
     let look = || {
         let (named, healthy) = (consul.srv(SERVICE), names(&cluster.tasks(APP)));
@@ -147,7 +147,7 @@ fn follows(consul: &Consul, cluster: &Cluster, n: usize) -> Duration {
             Err(format!("{named:?}, but the healthy ones are {healthy:?}"))
         }
     };
-    timed(&what, FOLLOWS, look).1
+    timed(&what, SYNC_TIMEOUT, look).1
 }
 
 fn names(tasks: &[Task]) -> BTreeSet<(String, u16)> {

@@ -2,11 +2,11 @@
 
 use crate::harness::app::with;
 use crate::harness::cluster::{list, text};
-use crate::harness::ekiden::verb;
-use crate::harness::wait::figure;
+use crate::harness::ekiden::run_cli;
+use crate::harness::wait::print_measurement;
 use crate::harness::world::World;
 use crate::harness::{Consul, Tool, docker, eventually, have, seconds, web};
-use crate::rolling::ask_one;
+use crate::rolling::request_one;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,7 +17,7 @@ use std::time::Instant;
 const APPS: [(&str, u32); 6] = [("a", 5), ("b", 4), ("c", 4), ("d", 3), ("e", 2), ("f", 2)];
 
 /// Sends requests to these services while `act` runs. Returns its result, the request count and the failures.
-fn asked_meanwhile<T>(consul: &Consul, services: &[String], act: impl FnOnce() -> T) -> (T, usize, Vec<String>) {
+fn under_load<T>(consul: &Consul, services: &[String], act: impl FnOnce() -> T) -> (T, usize, Vec<String>) {
     let (done, began) = (AtomicBool::new(false), Instant::now());
     thread::scope(|scope| {
         let prober = scope.spawn(|| {
@@ -25,7 +25,7 @@ fn asked_meanwhile<T>(consul: &Consul, services: &[String], act: impl FnOnce() -
             while !done.load(Ordering::Relaxed) {
                 for service in services {
                     n += 1;
-                    if let Err(failure) = ask_one(consul, service, n) {
+                    if let Err(failure) = request_one(consul, service, n) {
                         failures.push(format!("{:?}: {failure}", began.elapsed()));
                     }
                 }
@@ -48,8 +48,8 @@ fn drain_follows_plan_without_failed_requests() {
     let mut world = World::<1>::start();
     let settings = format!("[consul]\naddress = \"{}\"", consul.url());
     world.agent("node-1", "node-1", &settings);
-    world.has_nodes(1);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
     for (name, n) in APPS {
         // An app without over-capacity moves one instance at a time.
         let over = u32::from(name != "a");
@@ -71,10 +71,10 @@ fn drain_follows_plan_without_failed_requests() {
     cluster.settled("/stays", 1);
     world.agent("node-2", "node-2", &settings);
     world.agent("node-3", "node-3", &settings);
-    world.has_nodes(3);
+    world.wait_for_nodes(3);
 
-    let said = verb(&cluster, &["node", "drain", "node-1", "--dry-run", "-o", "json"]);
-    let plan: Value = serde_json::from_str(&said.out).unwrap_or_else(|_| panic!("{said:?}"));
+    let output = run_cli(&cluster, &["node", "drain", "node-1", "--dry-run", "-o", "json"]);
+    let plan: Value = serde_json::from_str(&output.out).unwrap_or_else(|_| panic!("{output:?}"));
     let foreseen: BTreeMap<&str, u64> = list(&plan["moves"])
         .map(|it| {
             (
@@ -95,11 +95,10 @@ fn drain_follows_plan_without_failed_requests() {
     );
 
     let began = Instant::now();
-    let (drained, requests, failures) =
-        asked_meanwhile(&consul, &APPS.map(|(name, _)| format!("{name}-drain")), || {
-            verb(&cluster, &["node", "drain", "node-1", "--yes", "--reason", "kernel update", "--timeout", "3m"])
-        });
-    figure("time to drain 20 instances of 6 apps", format!("{:?}, {requests} requests", began.elapsed()));
+    let (drained, requests, failures) = under_load(&consul, &APPS.map(|(name, _)| format!("{name}-drain")), || {
+        run_cli(&cluster, &["node", "drain", "node-1", "--yes", "--reason", "kernel update", "--timeout", "3m"])
+    });
+    print_measurement("time to drain 20 instances of 6 apps", format!("{:?}, {requests} requests", began.elapsed()));
     assert_eq!(failures, [""; 0], "{drained:?}");
     assert!(requests > 100, "{requests}");
     assert_eq!(drained.code, 8, "one instance cannot move: {drained:?}");
@@ -115,7 +114,7 @@ fn drain_follows_plan_without_failed_requests() {
     assert_eq!((text(&node["status"]), &node["nInstances"]), ("draining", &json!(1)), "{node}");
     assert_eq!(docker::running(&world.id).len(), 21);
     // Uncordoning makes the node ready again.
-    assert_eq!(verb(&cluster, &["node", "uncordon", "node-1"]).code, 0);
+    assert_eq!(run_cli(&cluster, &["node", "uncordon", "node-1"]).code, 0);
     assert_eq!(cluster.get("/v3/nodes/node-1")["status"], "ready");
 }
 
@@ -128,8 +127,8 @@ fn rebalance_fills_empty_node_without_failed_requests() {
     let mut world = World::<1>::start();
     let settings = format!("[consul]\naddress = \"{}\"", consul.url());
     world.agent("node-1", "node-1", &settings);
-    world.has_nodes(1);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
     let names = ["a", "b", "c"];
     for name in names {
         cluster.post("/v2/apps", &with(web(&format!("/fill/{name}"), 2), json!({ "cpus": 0.02 })));
@@ -142,14 +141,14 @@ fn rebalance_fills_empty_node_without_failed_requests() {
         });
     }
     world.agent("node-2", "node-2", &settings);
-    world.has_nodes(2);
+    world.wait_for_nodes(2);
     let on = |node: &str| cluster.get(&format!("/v3/nodes/{node}"))["nInstances"].as_u64();
     assert_eq!(on("node-2"), Some(0), "instances do not move without a rebalance");
-    let said = verb(&cluster, &["rebalance", "--dry-run"]);
-    assert_eq!((said.code, said.err.matches("goes from node-1 to node-2").count()), (0, 3), "{said:?}");
+    let output = run_cli(&cluster, &["rebalance", "--dry-run"]);
+    assert_eq!((output.code, output.err.matches("goes from node-1 to node-2").count()), (0, 3), "{output:?}");
 
-    let (filled, requests, failures) = asked_meanwhile(&consul, &names.map(|it| format!("{it}-fill")), || {
-        verb(&cluster, &["rebalance", "--yes", "--timeout", "2m"])
+    let (filled, requests, failures) = under_load(&consul, &names.map(|it| format!("{it}-fill")), || {
+        run_cli(&cluster, &["rebalance", "--yes", "--timeout", "2m"])
     });
     assert_eq!((failures, filled.code), (Vec::new(), 0), "{filled:?}");
     assert!(requests > 20, "{requests}");

@@ -31,9 +31,9 @@ fn resumed_subscriber_misses_no_events() {
     let logged: Vec<&Event> = all.iter().filter(|it| !it.id.is_empty()).collect();
     let (seen, missed) = logged.split_at(logged.len() / 2);
     let mut again = Events::open(&cluster, Some(&seen.last().expect("at least two events").id));
-    let told = again.until("deployment_success");
-    let told: Vec<&str> = told.iter().filter(|it| !it.id.is_empty()).map(|it| it.id.as_str()).collect();
-    assert_eq!(told, missed.iter().map(|it| it.id.as_str()).collect::<Vec<_>>());
+    let reported = again.until("deployment_success");
+    let reported: Vec<&str> = reported.iter().filter(|it| !it.id.is_empty()).map(|it| it.id.as_str()).collect();
+    assert_eq!(reported, missed.iter().map(|it| it.id.as_str()).collect::<Vec<_>>());
 }
 
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! `ekiden exec` through any server: stdin, output and exit code.
 
 use crate::harness::app::{with, with_image};
-use crate::harness::ekiden::{ekiden, verb};
+use crate::harness::ekiden::{ekiden, run_cli};
 use crate::harness::process::run;
 use crate::harness::world::World;
 use crate::harness::{Cluster, Tool, docker, eventually, have, seconds, web};
@@ -36,9 +36,9 @@ fn exec_forwards_stdio_and_exit_code() {
     }
     let mut world = World::<3>::start();
     world.agent("first", "node-1", "exec = true");
-    world.has_nodes(1);
+    world.wait_for_nodes(1);
     let leader = world.leader();
-    let (leading, other) = (world.members[leader].cluster, world.members[(leader + 1) % 3].cluster);
+    let (leading, other) = (world.servers[leader].cluster, world.servers[(leader + 1) % 3].cluster);
     let app = with_image(with(web(APP, 1), json!({ "cmd": null })), docker::image_with_shell());
     let tasks = leading.deploy(&app);
 
@@ -56,7 +56,7 @@ fn exec_forwards_stdio_and_exit_code() {
     );
     // Docker sets the terminal size shortly after the start, so poll for it.
     let wait = "test -t 0 || exit 1; until stty size 2>/dev/null | grep .; do :; done";
-    let sized = verb(&leading, &["exec", "--tty", &tasks[0].id, "--", "sh", "-c", wait]);
+    let sized = run_cli(&leading, &["exec", "--tty", &tasks[0].id, "--", "sh", "-c", wait]);
     assert_eq!((sized.code, sized.out.trim()), (0, "24 80"), "{sized:?}");
     let missing = exec(&leading, b"", &["no-such-program"]);
     assert!(!missing.status.success());
@@ -77,7 +77,7 @@ fn exec_forwards_stdio_and_exit_code() {
     child.kill().expect("kill ekiden");
     let _ = child.wait();
     eventually("the command is stopped", seconds(20), || if sleeps() { Err("still running") } else { Ok(()) });
-    let events = verb(&other, &["events", "--type", "instance-entered", "-o", "json"]);
+    let events = run_cli(&other, &["events", "--type", "instance-entered", "-o", "json"]);
     assert!(events.out.contains("sleep 98765") && events.out.contains("no-such-program"), "{events:?}");
 }
 
@@ -88,11 +88,11 @@ fn exec_is_denied_unless_enabled_on_agent() {
     }
     let mut world = World::<1>::start();
     world.agent("first", "node-1", "");
-    world.has_nodes(1);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
     cluster.deploy(&web(APP, 1));
-    let said = verb(&cluster, &["exec", APP, "--", "true"]);
-    assert!(said.code == 77 && said.err.contains("E0503") && said.err.contains("exec = true"), "{said:?}");
+    let output = run_cli(&cluster, &["exec", APP, "--", "true"]);
+    assert!(output.code == 77 && output.err.contains("E0503") && output.err.contains("exec = true"), "{output:?}");
 }
 
 #[test]
@@ -103,8 +103,8 @@ fn run_and_exec_pass_output_through_or_fail() {
     let mut world = World::<1>::start();
     // The log is rotated long before the output below ends.
     world.agent("first", "node-1", "exec = true\n[docker]\nlog_max_mib = 1\ndisk_max_percent = 100");
-    world.has_nodes(1);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
     cluster.deploy(&with_image(with(web(APP, 1), json!({ "cmd": null })), docker::image_with_shell()));
     let start = |name: &str, script: &str| {
         Command::new(ekiden())

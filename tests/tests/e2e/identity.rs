@@ -17,7 +17,7 @@ fn only_node(cluster: &Cluster, name: &str) -> Result<(), Value> {
 
 /// Waits until Consul lists exactly these instances, all under this node name.
 #[track_caller]
-fn lists(consul: &Consul, node: &str, instances: &BTreeSet<String>) {
+fn wait_for_consul(consul: &Consul, node: &str, instances: &BTreeSet<String>) {
     let expected: BTreeSet<(String, String)> = instances.iter().map(|it| (it.clone(), node.to_owned())).collect();
     eventually("Consul is up to date", seconds(20), || {
         let entries = consul.entries();
@@ -42,28 +42,28 @@ fn renamed_node_keeps_identity_and_copied_data_dir_is_rejected() {
     let settings = format!("[consul]\naddress = \"{}\"", consul.url());
     let mut world = World::<1>::start();
     world.agent("first", "node-1", &settings);
-    world.has_nodes(1);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
     let tasks = cluster.deploy(&web("/web", 2));
     let containers = docker::running(&world.id);
     let ids = instances(&cluster, "/web");
-    lists(&consul, "node-1", &ids);
+    wait_for_consul(&consul, "node-1", &ids);
     world.agents[0].kill_hard();
     world.agent("first", "renamed", &settings);
     eventually("the node appears under its new name", seconds(20), || only_node(&cluster, "renamed"));
     assert_eq!(cluster.settled("/web", 2), tasks, "the node keeps its instances");
     assert_eq!(docker::running(&world.id), containers);
-    lists(&consul, "renamed", &ids);
+    wait_for_consul(&consul, "renamed", &ids);
 
     let (from, to) = (world.scratch.path("first"), world.scratch.path("copy"));
     assert!(Command::new("cp").arg("-r").arg(from).arg(to).status().expect("cp").success());
-    assert!(!world.agents[1].said().contains("was copied"), "{}", world.agents[1].said());
+    assert!(!world.agents[1].log_text().contains("was copied"), "{}", world.agents[1].log_text());
     // A separate host would have its own Consul agent.
     world.agent("copy", "node-2", "");
     for n in [1, 2] {
         eventually("both agents log the duplicate", seconds(20), || {
-            let said = world.agents[n].said();
-            if said.contains("data directory was copied") { Ok(()) } else { Err(said) }
+            let output = world.agents[n].log_text();
+            if output.contains("data directory was copied") { Ok(()) } else { Err(output) }
         });
     }
     assert_eq!(docker::running(&world.id), containers, "no container is stopped");
@@ -71,7 +71,7 @@ fn renamed_node_keeps_identity_and_copied_data_dir_is_rejected() {
     eventually("the remaining agent is accepted", seconds(40), || only_node(&cluster, "renamed"));
     assert_eq!(cluster.settled("/web", 2), tasks);
     assert_eq!(docker::running(&world.id), containers);
-    lists(&consul, "renamed", &ids);
+    wait_for_consul(&consul, "renamed", &ids);
 }
 
 #[test]
@@ -83,18 +83,18 @@ fn removed_node_leaves_orphans_until_they_are_removed() {
     let settings = format!("[consul]\naddress = \"{}\"", consul.url());
     let mut world = World::<1>::start();
     world.agent("first", "node-1", &settings);
-    world.has_nodes(1);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
     cluster.deploy(&web("/web", 2));
     let (before, old) = (docker::running(&world.id), instances(&cluster, "/web"));
-    lists(&consul, "node-1", &old);
+    wait_for_consul(&consul, "node-1", &old);
     world.agents[0].kill_hard();
     eventually("the node is lost", seconds(20), || {
-        let answer = cluster.send("DELETE", "/v3/nodes/node-1", &Value::Null);
-        if answer.status == 204 { Ok(()) } else { Err(answer) }
+        let response = cluster.send("DELETE", "/v3/nodes/node-1", &Value::Null);
+        if response.status == 204 { Ok(()) } else { Err(response) }
     });
     assert_eq!(docker::running(&world.id), before, "its containers are not touched");
-    world.invite_again(0);
+    world.rejoin_agent(0);
     let orphans = eventually("its containers are orphans", seconds(20), || {
         let list = cluster.get("/v3/orphans")["orphans"].take();
         if list.as_array().is_some_and(|it| it.len() == 2) { Ok(list) } else { Err(list) }
@@ -107,7 +107,7 @@ fn removed_node_leaves_orphans_until_they_are_removed() {
     assert_eq!(docker::running(&world.id).len(), 4, "the replacements run alongside the orphans");
     let new = instances(&cluster, "/web");
     assert!(new.is_disjoint(&old));
-    lists(&consul, "node-1", &new);
+    wait_for_consul(&consul, "node-1", &new);
     for it in orphans {
         let path = format!("/v3/orphans/{}", it["id"].as_str().expect("an id"));
         assert_eq!(cluster.send("DELETE", &path, &Value::Null).status, 204);
@@ -117,5 +117,5 @@ fn removed_node_leaves_orphans_until_they_are_removed() {
         if left.len() == 2 && list == json!({ "orphans": [] }) { Ok(()) } else { Err(format!("{left:?} {list}")) }
     });
     assert!(docker::running(&world.id).keys().all(|it| !before.contains_key(it)));
-    lists(&consul, "node-1", &new);
+    wait_for_consul(&consul, "node-1", &new);
 }

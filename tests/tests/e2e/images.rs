@@ -2,8 +2,8 @@
 
 use crate::harness::app::with_image;
 use crate::harness::cluster::Task;
-use crate::harness::ekiden::verb;
-use crate::harness::process::{Process, Scratch, free_ports, run, says};
+use crate::harness::ekiden::run_cli;
+use crate::harness::process::{Process, Scratch, free_ports, run, stdout_of};
 use crate::harness::world::World;
 use crate::harness::{Cluster, Dev, Tool, docker, eventually, have, http, seconds, web};
 use serde_json::json;
@@ -30,9 +30,9 @@ fn registry(scratch: &Scratch) -> (Process, String) {
 
 /// Pushes an image under `tag` and removes the local tag.
 fn push(image: &str, tag: &str) {
-    says("docker", &["tag", image, tag]);
-    says("docker", &["push", "--quiet", tag]);
-    says("docker", &["rmi", tag]);
+    stdout_of("docker", &["tag", image, tag]);
+    stdout_of("docker", &["push", "--quiet", tag]);
+    stdout_of("docker", &["rmi", tag]);
 }
 
 /// Returns the version that an instance reports.
@@ -62,7 +62,7 @@ fn version_keeps_its_digest_when_tag_moves() {
 
     // Move the tag to another image and replace an instance.
     push("ekiden-demo:2", &tag);
-    cluster.send("DELETE", &format!("/v2/apps/pinned/tasks/{}", first[0].id), &json!(null)).good();
+    cluster.send("DELETE", &format!("/v2/apps/pinned/tasks/{}", first[0].id), &json!(null)).ok_json();
     let replaced = eventually("the instance is replaced", seconds(40), || {
         let tasks = app_of(&cluster);
         if tasks.iter().any(|it| it.id == first[0].id) { Err("not yet") } else { Ok(tasks) }
@@ -71,21 +71,21 @@ fn version_keeps_its_digest_when_tag_moves() {
 
     // The same file changes nothing unless `--refresh` resolves the tag again.
     let file = dev.scratch.write("app.json", app.to_string()).display().to_string();
-    let same = verb(&cluster, &["plan", "--detailed-exit-code", &file]);
+    let same = run_cli(&cluster, &["plan", "--detailed-exit-code", &file]);
     assert_eq!(same.code, 0, "{same:?}");
-    let planned = verb(&cluster, &["plan", "--refresh", "--detailed-exit-code", &file]);
+    let planned = run_cli(&cluster, &["plan", "--refresh", "--detailed-exit-code", &file]);
     assert!(planned.code == 2 && planned.out.contains("digests"), "{planned:?}");
-    let refreshed = verb(&cluster, &["deploy", "--refresh", "--wait", &file]);
+    let refreshed = run_cli(&cluster, &["deploy", "--refresh", "--wait", &file]);
     assert_eq!(refreshed.code, 0, "{refreshed:?}");
     let now = app_of(&cluster);
     assert!(now.iter().all(|it| version(it) != of_one), "{}", version(&now[0]));
     assert_ne!(cluster.get("/v3/apps/pinned")["digest"], one);
 
     // A rollback restores the old digest, not the tag's current one.
-    let back = verb(&cluster, &["rollback", "/pinned", "--wait", "--yes"]);
+    let back = run_cli(&cluster, &["rollback", "/pinned", "--wait", "--yes"]);
     assert_eq!(back.code, 0, "{back:?}");
     assert!(app_of(&cluster).iter().all(|it| version(it) == of_one));
-    let versions = verb(&cluster, &["app", "versions", "/pinned", "-o", "wide"]);
+    let versions = run_cli(&cluster, &["app", "versions", "/pinned", "-o", "wide"]);
     assert!(versions.out.contains(&format!("{tag}@{}", one.as_str().unwrap_or_default())), "{versions:?}");
     for image in ["1", "2"] {
         let name = format!("ekiden-demo:{image}");
@@ -136,7 +136,7 @@ fn a_tag_is_pinned_or_the_user_is_warned() {
     for (name, reason) in [("limited", Some("toomanyrequests")), ("private", Some("unauthorized")), ("busy", None)] {
         let app = with_image(web(&format!("/{name}"), 0), &format!("{address}/{name}:1"));
         let file = dev.scratch.write("app.json", app.to_string()).display().to_string();
-        let deployed = verb(&cluster, &["deploy", &file]);
+        let deployed = run_cli(&cluster, &["deploy", &file]);
         assert_eq!(deployed.code, 0, "{deployed:?}");
         assert_eq!(deployed.err.contains("cannot pin the tag"), reason.is_some(), "{deployed:?}");
         assert!(deployed.err.contains(reason.unwrap_or_default()), "{deployed:?}");
@@ -152,19 +152,19 @@ fn an_agent_removes_only_images_that_it_pulled_and_no_version_needs() {
     let mut world = World::<1>::start();
     // Any disk counts as too full. The agent collects when it starts.
     world.agent("agent", "n1", "[docker]\ndisk_max_percent = 100\nimage_gc_percent = 1");
-    world.has_nodes(1);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
     let (_registry, address) = registry(&world.scratch);
     let names = ["unused", "kept", "preloaded"];
     let tags = names.map(|it| format!("{address}/{it}:1"));
     let ids = tags.each_ref().map(|tag| {
         docker::image_with(&format!("ORIGIN={tag}"), tag);
-        let id = says("docker", &["image", "inspect", "--format", "{{.Id}}", tag]).trim().to_owned();
+        let id = stdout_of("docker", &["image", "inspect", "--format", "{{.Id}}", tag]).trim().to_owned();
         push(tag, tag);
         id
     });
     let present = || ids.each_ref().map(|id| run("docker", &["image", "inspect", id]).status.success());
-    says("docker", &["pull", "--quiet", &tags[2]]);
+    stdout_of("docker", &["pull", "--quiet", &tags[2]]);
     assert_eq!(present(), [false, false, true]);
 
     for (name, tag) in names.iter().zip(&tags) {
@@ -172,7 +172,7 @@ fn an_agent_removes_only_images_that_it_pulled_and_no_version_needs() {
         let mut app = with_image(web(id, 1), tag);
         app["container"]["docker"]["forcePullImage"] = (*name == "preloaded").into();
         cluster.put(id, &app);
-        cluster.no_deployments();
+        cluster.wait_for_deployments();
     }
     cluster.put("/kept", &web("/kept", 0));
     // An app keeps its newest 50 versions, and those that still have an instance.
@@ -180,26 +180,28 @@ fn an_agent_removes_only_images_that_it_pulled_and_no_version_needs() {
         let mut app = web("/often-deployed", 0);
         app["env"]["N"] = n.to_string().into();
         cluster.put("/often-deployed", &app);
-        cluster.no_deployments();
+        cluster.wait_for_deployments();
     }
     eventually("the containers are gone", seconds(40), || match docker::containers(&world.id) {
         left if left.is_empty() => Ok(()),
         left => Err(left.join(" ")),
     });
     let logs = |world: &World<1>, text: &str| {
-        eventually(text, seconds(60), || Some(world.agents[0].said()).filter(|it| it.contains(text)).ok_or("not yet"));
+        eventually(text, seconds(60), || {
+            Some(world.agents[0].log_text()).filter(|it| it.contains(text)).ok_or("not yet")
+        });
     };
 
-    world.members[0].process.kill_hard();
+    world.servers[0].process.kill_hard();
     world.restart_agent(0);
     logs(&world, "removing no images");
     assert_eq!(present(), [true; 3]);
 
-    world.start_again(0);
-    world.has_nodes(1);
+    world.restart_server(0);
+    world.wait_for_nodes(1);
     world.restart_agent(0);
     logs(&world, "removed an unused image");
-    assert_eq!(present(), [false, true, true], "{}", world.agents[0].said());
-    assert_eq!(world.agents[0].said().matches("removed an unused image").count(), 1);
-    says("docker", &["rmi", "--force", &ids[1], &ids[2]]);
+    assert_eq!(present(), [false, true, true], "{}", world.agents[0].log_text());
+    assert_eq!(world.agents[0].log_text().matches("removed an unused image").count(), 1);
+    stdout_of("docker", &["rmi", "--force", &ids[1], &ids[2]]);
 }

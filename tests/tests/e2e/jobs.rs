@@ -1,6 +1,6 @@
 //! Jobs on a real Docker daemon: release commands, schedules across restarts, and one-off commands.
 
-use crate::harness::ekiden::verb;
+use crate::harness::ekiden::run_cli;
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds};
 use serde_json::Value;
 use std::fs;
@@ -40,7 +40,7 @@ fn jobs_run_once_at_the_right_time() {
     let file = file.to_str().expect("a path");
     let deploy = |text: &str| {
         fs::write(file, text).expect("write app file");
-        verb(&cluster, &["deploy", file, "--wait"])
+        run_cli(&cluster, &["deploy", file, "--wait"])
     };
     let first = deploy(FILE);
     assert_eq!(first.code, 0, "{first:?}");
@@ -53,7 +53,7 @@ fn jobs_run_once_at_the_right_time() {
     assert_eq!(cluster.settled("/pay/api", 1)[0].id, before);
 
     // A one-off command gets the app's environment, and the CLI returns its exit code.
-    let once = verb(&cluster, &["run", "/pay/api", "--", "sh", "-c", "echo level $LEVEL; exit 7"]);
+    let once = run_cli(&cluster, &["run", "/pay/api", "--", "sh", "-c", "echo level $LEVEL; exit 7"]);
     assert_eq!((once.code, once.out.trim()), (7, "level info"), "{once:?}");
     eventually("the temporary environment is removed", seconds(10), || {
         match cluster.get("/v3/environments")["environments"].as_array() {
@@ -65,7 +65,7 @@ fn jobs_run_once_at_the_right_time() {
     // Kill the leader repeatedly. No scheduled time may run twice.
     for _ in 0..6 {
         dev.kill_hard();
-        dev.start_again();
+        dev.restart();
         eventually("the server is the leader again", seconds(20), || {
             let n = times(&cluster.get("/v3/apps/pay/tidy")).len();
             if n > 0 { Ok(()) } else { Err("no runs yet") }

@@ -1,7 +1,7 @@
 //! Locks, pins and waiting for locks through the CLI, including across a failover.
 
 use crate::harness::app::with;
-use crate::harness::ekiden::{Said, verb};
+use crate::harness::ekiden::{CliOutput, run_cli};
 use crate::harness::process::Scratch;
 use crate::harness::world::World;
 use crate::harness::{Cluster, Dev, Tool, eventually, have, seconds, web};
@@ -14,33 +14,33 @@ fn lock_survives_failover_and_expires() {
     }
     let mut world = World::<3>::start();
     world.agent("node-1", "node-1", "");
-    world.has_nodes(1);
+    world.wait_for_nodes(1);
     let leader = world.leader();
-    let follower = world.members[(leader + 1) % 3].cluster;
+    let follower = world.servers[(leader + 1) % 3].cluster;
     follower.deploy(&web("/staging/web", 1));
 
-    ends(&follower, 0, &["lock", "/staging", "--reason", "load test", "--for", "1h", "--as", "anna"]);
+    assert_exit(&follower, 0, &["lock", "/staging", "--reason", "load test", "--for", "1h", "--as", "anna"]);
     let update = write(&world.scratch, &with(web("/staging/web", 1), json!({ "env": { "GREETING": "ben" } })));
     let tried = |cluster: &Cluster| {
-        let refused = ends(cluster, 6, &["deploy", &update, "--as", "ben"]);
+        let refused = assert_exit(cluster, 6, &["deploy", &update, "--as", "ben"]);
         for part in ["'/staging/web' is locked by anna since 20", "as all of '/staging', until 20", ": load test"] {
             assert!(refused.err.contains(part), "{part}: {refused:?}");
         }
     };
     tried(&follower);
 
-    world.members[leader].process.kill_hard();
-    world.accepts_a_write(leader, "/first");
+    world.servers[leader].process.kill_hard();
+    world.time_to_write(leader, "/first");
     tried(&follower);
-    ends(&follower, 0, &["app", "scale", "/staging/web", "2", "--as", "anna", "--wait"]);
+    assert_exit(&follower, 0, &["app", "scale", "/staging/web", "2", "--as", "anna", "--wait"]);
 
-    ends(&follower, 0, &["lock", "/staging", "--for", "1s", "--as", "anna"]);
+    assert_exit(&follower, 0, &["lock", "/staging", "--for", "1s", "--as", "anna"]);
     eventually("the lock expires", seconds(30), || {
-        let said = verb(&follower, &["deploy", &update, "--as", "ben"]);
-        if said.code == 0 { Ok(()) } else { Err(said.err) }
+        let output = run_cli(&follower, &["deploy", &update, "--as", "ben"]);
+        if output.code == 0 { Ok(()) } else { Err(output.err) }
     });
     assert_eq!(follower.get("/v3/locks"), json!({ "locks": [] }));
-    world.start_again(leader);
+    world.restart_server(leader);
 }
 
 #[test]
@@ -54,21 +54,21 @@ fn rollback_pin_blocks_next_deploy() {
     cluster.deploy(&version("good"));
     let good = cluster.app("/pay/web")["version"].as_str().expect("a version").to_owned();
     let bad = write(&dev.scratch, &version("bad"));
-    ends(&cluster, 0, &["deploy", &bad, "--as", "ci", "--wait"]);
+    assert_exit(&cluster, 0, &["deploy", &bad, "--as", "ci", "--wait"]);
 
-    let back = ends(&cluster, 0, &["rollback", "/pay/web", "--reason", "answers 500", "--as", "anna", "--wait"]);
+    let back = assert_exit(&cluster, 0, &["rollback", "/pay/web", "--reason", "answers 500", "--as", "anna", "--wait"]);
     assert!(back.err.contains(&format!("pinned to version {good} by anna")), "{back:?}");
     assert_eq!(cluster.app("/pay/web")["env"]["GREETING"], "good");
     cluster.settled("/pay/web", 1);
 
-    let refused = ends(&cluster, 6, &["deploy", &bad, "--as", "ci"]);
+    let refused = assert_exit(&cluster, 6, &["deploy", &bad, "--as", "ci"]);
     let named = format!("'/pay/web' is pinned to version {good} by anna");
     assert!(refused.err.contains(&named) && refused.err.contains("answers 500"), "{refused:?}");
-    ends(&cluster, 0, &["app", "scale", "/pay/web", "2", "--as", "ci", "--wait"]);
-    let listed = ends(&cluster, 0, &["locks"]);
+    assert_exit(&cluster, 0, &["app", "scale", "/pay/web", "2", "--as", "ci", "--wait"]);
+    let listed = assert_exit(&cluster, 0, &["locks"]);
     assert!(listed.out.contains("/pay/web") && listed.out.contains(&good), "{listed:?}");
-    ends(&cluster, 0, &["unpin", "/pay/web", "--as", "ci"]);
-    ends(&cluster, 0, &["deploy", &bad, "--as", "ci", "--wait"]);
+    assert_exit(&cluster, 0, &["unpin", "/pay/web", "--as", "ci"]);
+    assert_exit(&cluster, 0, &["deploy", &bad, "--as", "ci", "--wait"]);
     assert_eq!(cluster.app("/pay/web")["env"]["GREETING"], "bad");
 }
 
@@ -82,9 +82,9 @@ fn change_waits_for_running_deployment() {
     cluster.deploy(&web("/web", 1));
     let labels = json!({ "EKIDEN_MIN_LIVE": "3" });
     let first = write(&dev.scratch, &with(web("/web", 1), json!({ "env": { "N": "1" }, "labels": labels })));
-    ends(&cluster, 0, &["deploy", &first]);
-    ends(&cluster, 6, &["app", "scale", "/web", "2"]);
-    let waited = ends(&cluster, 0, &["app", "scale", "/web", "2", "--wait-for-lock", "60s", "--wait"]);
+    assert_exit(&cluster, 0, &["deploy", &first]);
+    assert_exit(&cluster, 6, &["app", "scale", "/web", "2"]);
+    let waited = assert_exit(&cluster, 0, &["app", "scale", "/web", "2", "--wait-for-lock", "60s", "--wait"]);
     assert!(waited.err.contains("waits: locked by a deployment that is under way; 1 in the line"), "{waited:?}");
     assert_eq!((cluster.tasks("/web").len(), &cluster.app("/web")["env"]["N"]), (2, &json!("1")));
 }
@@ -94,8 +94,8 @@ fn write(scratch: &Scratch, app: &Value) -> String {
 }
 
 #[track_caller]
-fn ends(cluster: &Cluster, code: i32, args: &[&str]) -> Said {
-    let said = verb(cluster, args);
-    assert_eq!(said.code, code, "ekiden {}\n{}{}", args.join(" "), said.out, said.err);
-    said
+fn assert_exit(cluster: &Cluster, code: i32, args: &[&str]) -> CliOutput {
+    let output = run_cli(cluster, args);
+    assert_eq!(output.code, code, "ekiden {}\n{}{}", args.join(" "), output.out, output.err);
+    output
 }

@@ -1,8 +1,8 @@
 //! OIDC single sign-on with a real provider, from a browser and from the CLI, through any server.
 
-use crate::browser::{is_set_up, sources};
+use crate::browser::{is_set_up, ui_dir};
 use crate::harness::cluster::{Cluster, text};
-use crate::harness::ekiden::{ekiden, verb};
+use crate::harness::ekiden::{ekiden, run_cli};
 use crate::harness::process::{Process, free_ports, run};
 use crate::harness::tools::skip;
 use crate::harness::world::World;
@@ -30,7 +30,7 @@ impl Provider {
         it
     }
 
-    fn start_again(&mut self) {
+    fn restart(&mut self) {
         self.process = launch(&self.args, &self.log);
         self.ready();
     }
@@ -50,7 +50,7 @@ fn launch(args: &[String], log: &Path) -> Process {
 
 /// Runs a login scenario in a browser.
 fn browse(task: &[&str]) {
-    let script = sources().join("tests/login.mjs").display().to_string();
+    let script = ui_dir().join("tests/login.mjs").display().to_string();
     let output = run(Tool::Node.path(), &[&[script.as_str()], task].concat());
     let said = [output.stdout, output.stderr].map(|it| String::from_utf8_lossy(&it).into_owned()).concat();
     assert!(output.status.success(), "{task:?}: {said}");
@@ -63,16 +63,16 @@ fn log_in(world: &World<3>, member: Cluster, file: &str) {
     let url = format!("http://{}", member.http);
     let mut login = Process::start("ekiden login", &ekiden(), &["login", "--url", &url, "--token-file", file], &log);
     let address = eventually("the CLI prints the verification URL", seconds(20), || {
-        let said = login.said();
-        let address = said.lines().find_map(|it| it.strip_prefix("or open ")).map(str::to_owned);
-        address.ok_or(said)
+        let output = login.log_text();
+        let address = output.lines().find_map(|it| it.strip_prefix("or open ")).map(str::to_owned);
+        address.ok_or(output)
     });
     browse(&["device", &address]);
-    let status = login.ends(seconds(60));
+    let status = login.wait_for_exit(seconds(60));
     assert!(
-        status.success() && login.said().contains("You are anna@pay.example, deployer of /pay"),
+        status.success() && login.log_text().contains("You are anna@pay.example, deployer of /pay"),
         "{}",
-        login.said()
+        login.log_text()
     );
 }
 
@@ -93,10 +93,10 @@ fn oidc_login_and_logout() {
     );
     let mut world = World::<3>::set_up(IpAddr::from([127, 0, 0, 1]), &sections);
     world.agent("node-1", "node-1", "");
-    world.has_nodes(1);
+    world.wait_for_nodes(1);
     std::fs::remove_file(&secret).expect("remove the secret file");
     let leader = world.leader();
-    let members = world.members.each_ref().map(|it| it.cluster);
+    let members = world.servers.each_ref().map(|it| it.cluster);
     let (follower, other) = (members[(leader + 1) % 3], members[(leader + 2) % 3]);
     if http::get(follower.http, "/ui/").expect("a response").to_string().contains("make ui") {
         skip("the binary was built without the web UI: run make ui and rebuild");
@@ -104,27 +104,28 @@ fn oidc_login_and_logout() {
     }
 
     // While the provider is down, login fails with an explanation and tokens still work.
-    let wish = json!({ "name": "root", "role": "admin" }).to_string();
+    let requested = json!({ "name": "root", "role": "admin" }).to_string();
     let root = eventually("all servers support tokens", seconds(20), || {
-        let answer = http::send(follower.http, "POST", "/v3/tokens", wish.as_bytes()).map_err(|it| it.to_string())?;
-        if answer.status == 201 { Ok(answer.json()) } else { Err(answer.to_string()) }
+        let response =
+            http::send(follower.http, "POST", "/v3/tokens", requested.as_bytes()).map_err(|it| it.to_string())?;
+        if response.status == 201 { Ok(response.json()) } else { Err(response.to_string()) }
     });
     let root = world.scratch.write("root", text(&root["token"])).display().to_string();
     let token = world.scratch.path("token").display().to_string();
-    let said = verb(&follower, &["login", "--token-file", &token]);
+    let output = run_cli(&follower, &["login", "--token-file", &token]);
     assert!(
-        said.code == 75 && said.err.contains("E0136") && said.err.contains("Example ID was not reached"),
+        output.code == 75 && output.err.contains("E0136") && output.err.contains("Example ID was not reached"),
         "{}",
-        said.err
+        output.err
     );
-    let as_root = |args: &[&str]| verb(&follower, &[args, &["--token-file", &root, "-o", "json"]].concat());
+    let as_root = |args: &[&str]| run_cli(&follower, &[args, &["--token-file", &root, "-o", "json"]].concat());
     assert_eq!(as_root(&["app", "list"]).code, 0);
 
     let mut provider = Provider::start(at, &members, &world.scratch.path("provider.log"));
     browse(&["page", &format!("http://{}", follower.http), &format!("http://{}", other.http)]);
 
     log_in(&world, follower, &token);
-    let whoami = |member: &Cluster| verb(member, &["whoami", "--token-file", &token]).out;
+    let whoami = |member: &Cluster| run_cli(member, &["whoami", "--token-file", &token]).out;
     for member in &members {
         eventually("every server accepts the token", seconds(5), || match whoami(member) {
             it if it == "anna@pay.example, deployer of /pay\n" => Ok(()),
@@ -133,15 +134,15 @@ fn oidc_login_and_logout() {
     }
     // Restarting the provider rotates its keys without notifying the servers.
     provider.process.kill_hard();
-    provider.start_again();
+    provider.restart();
     let second = world.scratch.path("second").display().to_string();
     log_in(&world, other, &second);
 
     let tokens: Value = serde_json::from_str(&as_root(&["token", "list"]).out).expect("JSON");
     let logins = tokens.as_array().into_iter().flatten().filter(|it| it["ofLogin"] == true).count();
     assert_eq!(logins, 2, "{tokens}");
-    let said = verb(&follower, &["logout", "--everywhere", "--token-file", &second]);
-    assert_eq!(said.code, 0, "{}", said.err);
+    let output = run_cli(&follower, &["logout", "--everywhere", "--token-file", &second]);
+    assert_eq!(output.code, 0, "{}", output.err);
     for member in &members {
         eventually("the token is revoked", seconds(5), || match whoami(member) {
             it if it.starts_with("not authenticated") => Ok(()),

@@ -2,8 +2,8 @@
 //! files on the node.
 
 use crate::harness::cluster::{Cluster, Task};
-use crate::harness::ekiden::verb;
-use crate::harness::http::Answer;
+use crate::harness::ekiden::run_cli;
+use crate::harness::http::HttpResponse;
 use crate::harness::process::run;
 use crate::harness::world::World;
 use crate::harness::{Tool, docker, eventually, have, http, seconds, web};
@@ -18,7 +18,7 @@ const APP: &str = "/logs/web";
 fn write(task: &Task, word: &str) {
     http::get(task.address(), &format!("/{word}")).expect("the instance responds");
     eventually("Docker has the line", seconds(10), || {
-        let log = of_docker(task.instance());
+        let log = docker_logs(task.instance());
         if log.contains(word) { Ok(()) } else { Err(log) }
     });
 }
@@ -26,21 +26,21 @@ fn write(task: &Task, word: &str) {
 /// Returns the output lines of `ekiden logs`.
 #[track_caller]
 fn lines(cluster: &Cluster, args: &[&str]) -> Vec<String> {
-    let said = verb(cluster, &[&["logs"], args].concat());
-    assert_eq!(said.code, 0, "{said:?}");
-    said.out.lines().map(str::to_owned).collect()
+    let output = run_cli(cluster, &[&["logs"], args].concat());
+    assert_eq!(output.code, 0, "{output:?}");
+    output.out.lines().map(str::to_owned).collect()
 }
 
 #[track_caller]
 fn text(cluster: &Cluster, query: &str) -> String {
     let request = http::request("GET", &format!("/v3/logs?{query}"), &[("accept", "text/plain")], b"");
-    let answer: Answer = http::exchange(cluster.http, &request).expect("a response");
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    answer.text()
+    let response: HttpResponse = http::exchange(cluster.http, &request).expect("a response");
+    assert_eq!(response.status, 200, "{}", response.text());
+    response.text()
 }
 
 /// Returns the output of `docker logs`.
-fn of_docker(container: &str) -> String {
+fn docker_logs(container: &str) -> String {
     let output = run("docker", &["logs", &docker::container_of(container)]);
     String::from_utf8(output.stdout).expect("UTF-8")
 }
@@ -53,9 +53,9 @@ fn logs_are_merged_through_any_server_and_outlive_containers() {
     let mut world = World::<3>::start();
     world.agent("first", "node-1", "");
     world.agent("second", "node-2", "");
-    world.has_nodes(2);
+    world.wait_for_nodes(2);
     let leader = world.leader();
-    let (leading, other) = (world.members[leader].cluster, world.members[(leader + 1) % 3].cluster);
+    let (leading, other) = (world.servers[leader].cluster, world.servers[(leader + 1) % 3].cluster);
     let mut app = web(APP, 2);
     app["constraints"] = json!([["hostname", "UNIQUE"]]);
     let tasks = leading.deploy(&app);
@@ -63,58 +63,58 @@ fn logs_are_merged_through_any_server_and_outlive_containers() {
         write(&tasks[n % 2], &format!("hello-{n}"));
     }
     // Read through a follower. Lines from both nodes are merged in order.
-    let told = eventually("all lines are there", seconds(20), || {
-        let told = lines(&other, &[APP, "--grep", "hello-", "--no-names"]);
-        if told.len() == 6 { Ok(told) } else { Err(format!("{told:?}")) }
+    let reported = eventually("all lines are there", seconds(20), || {
+        let reported = lines(&other, &[APP, "--grep", "hello-", "--no-names"]);
+        if reported.len() == 6 { Ok(reported) } else { Err(format!("{reported:?}")) }
     });
-    for (n, line) in told.iter().enumerate() {
-        assert!(line.starts_with(&format!("GET /hello-{n} ")), "{told:?}");
+    for (n, line) in reported.iter().enumerate() {
+        assert!(line.starts_with(&format!("GET /hello-{n} ")), "{reported:?}");
     }
     assert_eq!(
         lines(&other, &["/logs", "--grep", "hello-", "--tail", "2", "--no-names"]),
-        told[4..],
+        reported[4..],
         "logs of the group"
     );
     let one = lines(&other, &["--instance", &tasks[0].id, "--grep", "hello-", "--no-names"]);
-    assert_eq!(one, [&told[0][..], &told[2], &told[4]]);
+    assert_eq!(one, [&reported[0][..], &reported[2], &reported[4]]);
     assert!(!lines(&other, &[APP, "--grep", "hello-", "--invert"]).iter().any(|it| it.contains("hello-")));
 
     // A download matches Docker's log byte for byte, and so does the file on the node.
     for task in &tasks {
         eventually("the log matches Docker's", seconds(10), || {
             let (ours, dockers) =
-                (text(&leading, &format!("instance={}&stream=stdout", task.id)), of_docker(task.instance()));
+                (text(&leading, &format!("instance={}&stream=stdout", task.id)), docker_logs(task.instance()));
             if ours == dockers && !ours.is_empty() { Ok(()) } else { Err(format!("{ours:?} and {dockers:?}")) }
         });
     }
 
     // A followed stream delivers each line once, even across a failover.
-    let mut follower = Follower::open(&other, &format!("app={APP}&follow=true&tail=0&grep=after-"));
+    let mut follower = LogStream::open(&other, &format!("app={APP}&follow=true&tail=0&grep=after-"));
     write(&tasks[1], "after-0");
     assert_eq!(follower.line(), "after-0");
-    world.members[leader].process.kill_hard();
-    let place = follower.ends();
-    let mut again = Follower::again(&world, leader, &format!("app={APP}&follow=true&grep=after-"), &place);
+    world.servers[leader].process.kill_hard();
+    let place = follower.read_to_end();
+    let mut again = LogStream::resume(&world, leader, &format!("app={APP}&follow=true&grep=after-"), &place);
     write(&tasks[0], "after-1");
     assert_eq!(again.line(), "after-1", "no line is repeated");
-    world.start_again(leader);
+    world.restart_server(leader);
 
     // The logs outlive the containers.
     eventually("the app is removed", seconds(40), || {
-        let said = verb(&other, &["app", "remove", APP, "--yes", "--wait"]);
-        if said.code == 0 { Ok(()) } else { Err(format!("{said:?}")) }
+        let output = run_cli(&other, &["app", "remove", APP, "--yes", "--wait"]);
+        if output.code == 0 { Ok(()) } else { Err(format!("{output:?}")) }
     });
     // After a failover, the last container may be removed a little later.
     eventually("the containers are removed", seconds(20), || match &docker::containers(&world.id)[..] {
         [] => Ok(()),
         left => Err(format!("{left:?}")),
     });
-    assert_eq!(lines(&other, &[APP, "--grep", "hello-", "--no-names"]), told);
+    assert_eq!(lines(&other, &[APP, "--grep", "hello-", "--no-names"]), reported);
     let files: Vec<String> =
-        ["first", "second"].iter().flat_map(|it| kept(&world.scratch.path(it).join("logs/logs_web"))).collect();
+        ["first", "second"].iter().flat_map(|it| log_files(&world.scratch.path(it).join("logs/logs_web"))).collect();
     assert_eq!(files.len(), 2, "{files:?}");
     assert!(files.iter().all(|it| it.contains("hello-")), "the plain files have the same lines: {files:?}");
-    let nothing = verb(&other, &["logs", "/nothing"]);
+    let nothing = run_cli(&other, &["logs", "/nothing"]);
     assert_eq!(nothing.code, 66, "{nothing:?}");
 }
 
@@ -125,8 +125,8 @@ fn exited_container_log_is_complete() {
     }
     let mut world = World::<1>::start();
     world.agent("first", "node-1", "");
-    world.has_nodes(1);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(1);
+    let cluster = world.servers[0].cluster;
     let mut app = web("/dies", 1);
     app["container"]["docker"]["image"] = docker::image_with_shell().into();
     app["cmd"] = "i=0; while test $i -lt 2000; do i=$((i+1)); echo line $i; done; echo -n the last word; exit 3".into();
@@ -140,12 +140,12 @@ fn exited_container_log_is_complete() {
     });
     let task = failed["taskId"].as_str().expect("a task").to_owned();
     eventually("the log is complete", seconds(10), || {
-        let told = text(&cluster, &format!("instance={task}"));
-        let told: Vec<_> = told.lines().collect();
-        if told.len() == 2_001 && told[1_999] == "line 2000" && told[2_000] == "the last word" {
+        let reported = text(&cluster, &format!("instance={task}"));
+        let reported: Vec<_> = reported.lines().collect();
+        if reported.len() == 2_001 && reported[1_999] == "line 2000" && reported[2_000] == "the last word" {
             return Ok(());
         }
-        Err(format!("{} lines, the last is {:?}", told.len(), told.last()))
+        Err(format!("{} lines, the last is {:?}", reported.len(), reported.last()))
     });
     cluster.remove("/dies");
 }
@@ -158,8 +158,8 @@ fn logs_are_kept_for_an_hour_and_expire_after_a_day() {
     let mut world = World::<1>::start();
     world.agent("first", "node-1", "");
     world.agent("second", "node-2", "");
-    world.has_nodes(2);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(2);
+    let cluster = world.servers[0].cluster;
     let mut app = web(APP, 2);
     app["constraints"] = json!([["hostname", "UNIQUE"]]);
     let tasks = cluster.deploy(&app);
@@ -172,8 +172,8 @@ fn logs_are_kept_for_an_hour_and_expire_after_a_day() {
         left => Err(format!("{left:?}")),
     });
 
-    world.goes_on_later("1h");
-    world.has_nodes(2);
+    world.restart_with_clock_ahead("1h");
+    world.wait_for_nodes(2);
     eventually("both nodes return their lines", seconds(20), || {
         let found = text(&cluster, &format!("app={APP}&grep=long-ago"));
         if found.lines().count() == 2 { Ok(()) } else { Err(found) }
@@ -184,8 +184,8 @@ fn logs_are_kept_for_an_hour_and_expire_after_a_day() {
     assert_eq!(text(&cluster, &format!("app={APP}&since=30m")), "", "nothing was written since");
     assert_eq!(text(&cluster, &format!("app={APP}&grep=long-ago&download=plain")).lines().count(), 2);
 
-    world.goes_on_later("25h");
-    world.has_nodes(2);
+    world.restart_with_clock_ahead("25h");
+    world.wait_for_nodes(2);
     eventually("day-old logs are deleted", seconds(60), || {
         let left = text(&cluster, &format!("app={APP}"));
         if left.is_empty() { Ok(()) } else { Err(left) }
@@ -193,22 +193,22 @@ fn logs_are_kept_for_an_hour_and_expire_after_a_day() {
 }
 
 /// Returns the contents of the log files in a directory.
-fn kept(dir: &Path) -> Vec<String> {
+fn log_files(dir: &Path) -> Vec<String> {
     let files = std::fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.path());
     files.filter(|it| !it.is_symlink()).map(|it| std::fs::read_to_string(it).expect("a log")).collect()
 }
 
 /// A server-sent event stream of log lines.
-struct Follower {
+struct LogStream {
     from: BufReader<std::net::TcpStream>,
-    place: String,
+    last_id: String,
 }
 
-impl Follower {
+impl LogStream {
     fn open(cluster: &Cluster, query: &str) -> Self {
         let stream = http::open(cluster.http, &format!("/v3/logs?{query}"), &[]).expect("open log stream");
         stream.set_read_timeout(Some(Duration::from_secs(20))).expect("a socket");
-        let mut follower = Self { from: BufReader::new(stream), place: String::new() };
+        let mut follower = Self { from: BufReader::new(stream), last_id: String::new() };
         let head = follower.next().expect("a response");
         assert!(head.contains("200"), "{head}");
         // The first event marks the end of the backlog.
@@ -217,12 +217,12 @@ impl Follower {
     }
 
     /// Resumes after the event id `place`, through a surviving server.
-    fn again(world: &World<3>, dead: usize, query: &str, place: &str) -> Self {
-        let alive = &world.members[(dead + 1) % 3].cluster;
+    fn resume(world: &World<3>, dead: usize, query: &str, place: &str) -> Self {
+        let alive = &world.servers[(dead + 1) % 3].cluster;
         eventually("a new leader is elected", seconds(20), || {
             let stream = http::open(alive.http, &format!("/v3/logs?{query}"), &[("last-event-id", place)])?;
             stream.set_read_timeout(Some(Duration::from_secs(20)))?;
-            let mut follower = Self { from: BufReader::new(stream), place: place.to_owned() };
+            let mut follower = Self { from: BufReader::new(stream), last_id: place.to_owned() };
             match follower.next() {
                 Some(head) if head.contains("200") => Ok(follower),
                 other => Err(std::io::Error::other(format!("{other:?}"))),
@@ -242,7 +242,7 @@ impl Follower {
         loop {
             let line = self.next().expect("the stream stays open");
             if let Some(id) = line.strip_prefix("id: ") {
-                id.trim().clone_into(&mut self.place);
+                id.trim().clone_into(&mut self.last_id);
             }
             let Some(data) = line.strip_prefix("data: ") else { continue };
             let data: Value = serde_json::from_str(data).expect("JSON");
@@ -253,12 +253,12 @@ impl Follower {
     }
 
     /// Reads until the stream closes and returns the last event id.
-    fn ends(mut self) -> String {
+    fn read_to_end(mut self) -> String {
         while let Some(line) = self.next() {
             if let Some(id) = line.strip_prefix("id: ") {
-                id.trim().clone_into(&mut self.place);
+                id.trim().clone_into(&mut self.last_id);
             }
         }
-        self.place
+        self.last_id
     }
 }

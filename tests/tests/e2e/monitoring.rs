@@ -48,20 +48,20 @@ fn alerts(prometheus: SocketAddr) -> BTreeMap<String, Value> {
 }
 
 /// Runs an instant query.
-fn ask(prometheus: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
+fn prometheus_query(prometheus: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
     let query = query.bytes().fold(String::new(), |mut text, it| {
         let _ = if it.is_ascii_alphanumeric() { write!(text, "{}", it as char) } else { write!(text, "%{it:02X}") };
         text
     });
-    let answer = http::get(prometheus, &format!("/api/v1/query?query={query}")).map_err(|it| it.to_string())?.json();
-    match answer["data"]["result"].as_array() {
-        Some(found) if answer["status"] == "success" => Ok(found.clone()),
-        _ => Err(answer.to_string()),
+    let response = http::get(prometheus, &format!("/api/v1/query?query={query}")).map_err(|it| it.to_string())?.json();
+    match response["data"]["result"].as_array() {
+        Some(found) if response["status"] == "success" => Ok(found.clone()),
+        _ => Err(response.to_string()),
     }
 }
 
 /// Returns the Ekiden metrics that a text mentions, without histogram suffixes.
-fn named(text: &str) -> BTreeSet<String> {
+fn metric_names(text: &str) -> BTreeSet<String> {
     let words = text.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
     let ours = words.filter(|it| it.starts_with("ekiden_"));
     let whole = |it: &str| {
@@ -83,9 +83,10 @@ fn alert_rules_pass_promtool() {
     ] {
         let (last, before) = args.split_last().expect("a file");
         let file = deploy(last).display().to_string();
-        let told = run(Tool::Promtool.path(), &[before, &[&file]].concat());
-        let text = format!("{}{}", String::from_utf8_lossy(&told.stdout), String::from_utf8_lossy(&told.stderr));
-        assert!(told.status.success(), "promtool {}: {text}", args.join(" "));
+        let reported = run(Tool::Promtool.path(), &[before, &[&file]].concat());
+        let text =
+            format!("{}{}", String::from_utf8_lossy(&reported.stdout), String::from_utf8_lossy(&reported.stderr));
+        assert!(reported.status.success(), "promtool {}: {text}", args.join(" "));
     }
 }
 
@@ -103,14 +104,14 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
         let settings = format!("listen = \"127.0.0.1:{port}\"\n[consul]\naddress = \"{}\"", consul.url());
         world.agent(&format!("agent-{}", n + 1), &format!("node-{}", n + 1), &settings);
     }
-    world.has_nodes(2);
-    let cluster = world.members[0].cluster;
+    world.wait_for_nodes(2);
+    let cluster = world.servers[0].cluster;
     let mut app = web("/watch/web", 2);
     app["constraints"] = json!([["hostname", "UNIQUE"]]);
     cluster.deploy(&app);
 
     // Use the shipped file, changing only addresses and intervals.
-    let members = world.members.each_ref().map(|it| it.cluster.http.to_string());
+    let members = world.servers.each_ref().map(|it| it.cluster.http.to_string());
     let agents = ports.map(|it| format!("127.0.0.1:{it}"));
     let mut config = read("prometheus/prometheus.yml").replace("scrape_interval: 15s", "scrape_interval: 1s");
     config = config.replace("rule_files:", "  evaluation_interval: 1s\nrule_files:");
@@ -137,7 +138,7 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     let mut prometheus = Process::start("prometheus", &Tool::Prometheus.path(), &args, &log);
     eventually("Prometheus scrapes all targets", seconds(30), || {
         prometheus.check();
-        let up = ask(address, "sum(up)")?;
+        let up = prometheus_query(address, "sum(up)")?;
         if up.first().is_some_and(|it| it["value"][1] == "5") { Ok(()) } else { Err(format!("{up:?}")) }
     });
 
@@ -152,7 +153,7 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     assert!(all.len() > 60, "{}", all.len());
     eventually("every query returns data", seconds(90), || {
         let is_number = |it: &Value| it["value"][1].as_str().is_some_and(|it| it != "NaN");
-        let without = all.iter().filter_map(|(name, query)| match ask(address, query) {
+        let without = all.iter().filter_map(|(name, query)| match prometheus_query(address, query) {
             Ok(found) if found.iter().any(is_number) => None,
             found => Some(format!("{name}: {query}: {found:?}")),
         });
@@ -168,7 +169,7 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     });
     for (name, rule) in &rules {
         // Every alert's query must run.
-        assert!(ask(address, rule["query"].as_str().expect("a query")).is_ok(), "{name}");
+        assert!(prometheus_query(address, rule["query"].as_str().expect("a query")).is_ok(), "{name}");
     }
 
     let files = DASHBOARDS.iter().map(|it| read(&format!("grafana/{it}.json")));
@@ -183,7 +184,7 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
             let types = text.lines().filter_map(|it| it.strip_prefix("# TYPE ")?.split(' ').next());
             printed.extend(types.map(str::to_owned));
         }
-        let unknown: Vec<_> = named(&texts).difference(&printed).cloned().collect();
+        let unknown: Vec<_> = metric_names(&texts).difference(&printed).cloned().collect();
         if unknown.is_empty() { Ok(()) } else { Err(format!("not exported: {unknown:?}")) }
     });
 }

@@ -1,13 +1,13 @@
 //! `ekiden perf run`: compares two images of an app under the same load on the cluster.
 
-use crate::harness::ekiden::{ekiden, verb};
+use crate::harness::ekiden::{ekiden, run_cli};
 use crate::harness::process::Process;
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds, web};
 use serde_json::json;
 use std::thread;
 
 /// Waits until a comparison's environment and containers are gone.
-fn is_gone(dev: &Dev, containers: &[String]) {
+fn wait_for_cleanup(dev: &Dev, containers: &[String]) {
     eventually("the comparison is cleaned up", seconds(30), || {
         let (there, now) = (dev.cluster().get("/v3/environments"), docker::containers(dev.id()));
         let is_so = there == json!({ "environments": [] }) && now == containers;
@@ -28,7 +28,7 @@ fn slower_image_fails_and_equal_image_passes() {
     // With only three blocks and other tests running, allow up to twice the cost.
     let line = "perf run --app pay/api --for 5s --warm-up 0 --blocks 3 --max-blocks 3 --fail 100% -o csv \
                 --metric memory-p95,warn-only --metric latency-p95,warn-only --child";
-    let run = |child: &str| verb(&cluster, &line.split(' ').chain([child]).collect::<Vec<_>>());
+    let run = |child: &str| run_cli(&cluster, &line.split(' ').chain([child]).collect::<Vec<_>>());
     let (equal, busy) = thread::scope(|scope| {
         let busy = scope.spawn(|| run("ekiden-demo:busy"));
         (run("ekiden-demo:2"), busy.join().expect("no panic"))
@@ -44,7 +44,7 @@ fn slower_image_fails_and_equal_image_passes() {
         assert!(medians.len() == 2 && medians.iter().all(|it| *it > 0.0), "{row}");
     }
     assert!(equal.out.contains(",errors,,"), "{}", equal.out);
-    is_gone(&dev, &before);
+    wait_for_cleanup(&dev, &before);
 }
 
 #[test]
@@ -57,10 +57,10 @@ fn failed_or_interrupted_comparison_is_cleaned_up() {
     cluster.deploy(&web("/pay/api", 1));
     let before = docker::containers(dev.id());
 
-    let broken = verb(&cluster, &["perf", "run", "--app", "/pay/api", "--child", "ekiden-demo:not-there"]);
+    let broken = run_cli(&cluster, &["perf", "run", "--app", "/pay/api", "--child", "ekiden-demo:not-there"]);
     assert_eq!(broken.code, 3, "{broken:#?}");
     assert!(broken.err.contains("/child: an instance failed") && broken.err.contains("at: the warm-up"), "{broken:#?}");
-    is_gone(&dev, &before);
+    wait_for_cleanup(&dev, &before);
 
     let url = format!("http://{}", cluster.http);
     let args = ["perf", "run", "--app", "/pay/api", "--child", "ekiden-demo:2", "--url", &url];
@@ -68,10 +68,10 @@ fn failed_or_interrupted_comparison_is_cleaned_up() {
         let mut process = Process::start("a comparison", &ekiden(), &args, &dev.scratch.path("perf.log"));
         eventually("an instance is measured", seconds(30), || {
             let n = docker::containers(dev.id()).len();
-            if n > before.len() { Ok(()) } else { Err(process.said()) }
+            if n > before.len() { Ok(()) } else { Err(process.log_text()) }
         });
         process.signal(signal);
-        assert_eq!(process.ends(seconds(10)).code(), Some(130), "{signal}: {}", process.said());
-        is_gone(&dev, &before);
+        assert_eq!(process.wait_for_exit(seconds(10)).code(), Some(130), "{signal}: {}", process.log_text());
+        wait_for_cleanup(&dev, &before);
     }
 }

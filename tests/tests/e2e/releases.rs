@@ -1,6 +1,6 @@
 //! Releases from commit to production: version numbers, promotion and timing statistics.
 
-use crate::harness::ekiden::{verb, verb_in};
+use crate::harness::ekiden::{run_cli, run_cli_in};
 use crate::harness::process::run;
 use crate::harness::{Dev, Tool, docker, have};
 use std::fs;
@@ -43,7 +43,7 @@ fn release_is_created_and_promoted() {
     git(&["add", "."]);
     git(&["commit", "--quiet", "--message", "feat: the first of all"]);
 
-    let create = || verb_in(&cluster, dir, &["release", "create", "--out", "made"]);
+    let create = || run_cli_in(&cluster, dir, &["release", "create", "--out", "made"]);
     let first = create();
     assert_eq!((first.code, first.out.trim()), (0, "0.1.0"), "{first:?}");
     assert_eq!(create().out.trim(), "0.1.0", "a commit has one release");
@@ -55,17 +55,17 @@ fn release_is_created_and_promoted() {
     assert!(!notes.contains("the first of all"), "the notes list only new commits: {notes}");
 
     for to in ["production", "staging"] {
-        let promoted = verb_in(&cluster, dir, &["promote", "0.2.0", "--to", to, "--wait"]);
+        let promoted = run_cli_in(&cluster, dir, &["promote", "0.2.0", "--to", to, "--wait"]);
         assert_eq!(promoted.code, 0, "{promoted:?}");
         cluster.settled(&format!("/{to}/pay/api"), 1);
     }
     let flow = cluster.get("/v3/flow?to=production");
     let arrived = &flow["releases"][0];
     assert_eq!((&arrived["release"], &arrived["slowest"]), (&"/staging/pay/0.2.0".into(), &"health".into()), "{flow}");
-    let said = verb(&cluster, &["flow", "--to", "production"]);
+    let said = run_cli(&cluster, &["flow", "--to", "production"]);
     assert!(said.out.contains("0.2.0") && said.out.contains("health"), "{said:?}");
 
-    let unknown = verb_in(&cluster, dir, &["promote", "0.2.0", "--to", "prodution"]);
+    let unknown = run_cli_in(&cluster, dir, &["promote", "0.2.0", "--to", "prodution"]);
     assert_eq!(unknown.code, 65, "{unknown:?}");
     assert!(unknown.err.contains("did you mean `production`?"), "{unknown:?}");
 }

@@ -3,13 +3,13 @@
 use crate::harness::app::with_image;
 use crate::harness::cluster::{list, text};
 use crate::harness::docker::image_with_shell;
-use crate::harness::process::says;
+use crate::harness::process::stdout_of;
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds, web};
 use serde_json::{Value, json};
 
 /// Returns the output of a shell command in a container.
 fn sh(container: &str, command: &str) -> String {
-    says("docker", &["exec", &docker::container_of(container), "/bin/sh", "-c", command]).trim().to_owned()
+    stdout_of("docker", &["exec", &docker::container_of(container), "/bin/sh", "-c", command]).trim().to_owned()
 }
 
 #[test]
@@ -45,20 +45,20 @@ fn persistent_volume_keeps_data() {
     assert_ne!(before.id, after.id);
     let containers = docker::running(dev.id());
     dev.kill_hard();
-    dev.start_again();
+    dev.restart();
     check("kill -9 of the agent", &cluster);
     assert_eq!(docker::running(dev.id()), containers, "the same container");
     cluster.put("/db", &json!({ "instances": 0 }));
-    cluster.no_deployments();
+    cluster.wait_for_deployments();
     cluster.put("/db", &json!({ "instances": 1 }));
     check("suspending it", &cluster);
 
-    let folder = dev.scratch.path("data/agent/volumes");
-    let kept = || std::fs::read_dir(&folder).map_or(0, Iterator::count);
-    assert_eq!(kept(), 1, "{}", folder.display());
+    let directory = dev.scratch.path("data/agent/volumes");
+    let kept = || std::fs::read_dir(&directory).map_or(0, Iterator::count);
+    assert_eq!(kept(), 1, "{}", directory.display());
     cluster.remove("/db");
     assert_eq!(kept(), 1, "the volume is retained");
-    let removed = crate::harness::ekiden::verb(&cluster, &["volume", "remove", "/db", "--yes"]);
+    let removed = crate::harness::ekiden::run_cli(&cluster, &["volume", "remove", "/db", "--yes"]);
     assert_eq!(removed.code, 0, "{removed:?}");
     eventually("the volume is deleted", seconds(20), || if kept() == 0 { Ok(()) } else { Err(kept()) });
 }
@@ -138,7 +138,7 @@ fn pod_shares_network_and_volume_and_restarts_as_a_unit() {
         if old.is_empty() && now.len() == 3 { Ok(()) } else { Err(format!("{now:?}")) }
     });
     assert_eq!(cluster.send("DELETE", "/v2/pods/pair", &Value::Null).status, 202);
-    cluster.no_deployments();
+    cluster.wait_for_deployments();
     eventually("the pod's containers are gone", seconds(30), || {
         let left = docker::containers(dev.id());
         if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }

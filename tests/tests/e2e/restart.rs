@@ -19,7 +19,7 @@ fn sigkill_keeps_containers_and_acknowledged_writes() {
     dev.kill_hard();
     assert!(contains(&docker::running(dev.id()), &containers), "containers outlive the control plane");
 
-    dev.start_again();
+    dev.restart();
     assert_eq!(cluster.app("/late")["id"], "/late", "the acknowledged write survives");
     cluster.settled("/late", 1);
     assert_eq!(cluster.settled("/web", 3), before, "the same tasks");
@@ -38,7 +38,7 @@ fn replaces_container_that_died_during_outage() {
     let before = cluster.deploy(&web("/web", 2));
     dev.kill_hard();
     docker::kill(before[0].instance());
-    dev.start_again();
+    dev.restart();
     eventually("the killed instance is replaced", seconds(30), || {
         let tasks = cluster.tasks("/web");
         let is_gone = tasks.iter().all(|it| it.id != before[0].id);
@@ -60,7 +60,7 @@ fn sigterm_exits_0_and_leaves_containers_running() {
     let status = dev.terminate();
     assert_eq!(status.code(), Some(0), "{status}");
     assert_eq!(docker::running(dev.id()), containers);
-    dev.start_again();
+    dev.restart();
     assert_eq!(cluster.settled("/web", 1), tasks);
 }
 
@@ -70,12 +70,12 @@ fn rejects_second_process_on_data_dir() {
         return;
     }
     let dev = Dev::start(&[]);
-    let (status, said) = dev.start_second();
-    assert!(!status.success(), "{status}: {said}");
+    let (status, output) = dev.start_second();
+    assert!(!status.success(), "{status}: {output}");
     let dir = dev.scratch.path("data").display().to_string();
     assert!(
-        said.contains(&dir) && said.contains("another process"),
-        "the error names the directory and the cause: {said}"
+        output.contains(&dir) && output.contains("another process"),
+        "the error names the directory and the cause: {output}"
     );
     let app = with(web("/web", 0), json!({ "healthChecks": null }));
     dev.cluster().post("/v2/apps", &app);

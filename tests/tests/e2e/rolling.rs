@@ -2,8 +2,8 @@
 
 use crate::harness::app::{with, with_image};
 use crate::harness::cluster::{Cluster, text};
-use crate::harness::ekiden::verb;
-use crate::harness::wait::figure;
+use crate::harness::ekiden::run_cli;
+use crate::harness::wait::print_measurement;
 use crate::harness::{Consul, Dev, Tool, eventually, have, http, seconds, web};
 use serde_json::{Value, json};
 use std::sync::Mutex;
@@ -25,22 +25,22 @@ fn rolling_update_keeps_min_health_without_failed_requests() {
     let upgrade = json!({ "upgradeStrategy": { "minimumHealthCapacity": 0.75, "maximumOverCapacity": 0.25 } });
     let app = with(web(APP, 4), upgrade);
     cluster.deploy(&app);
-    named(&consul, 4);
+    wait_for_consul(&consul, 4);
 
-    let watched = Watched::during(&cluster, &consul, || {
+    let watched = Observed::during(&cluster, &consul, || {
         cluster.put(APP, &with_image(app.clone(), "ekiden-demo:2"));
         cluster.settled(APP, 4);
     });
-    figure("rolling update of 4", &watched);
+    print_measurement("rolling update of 4", &watched);
     watched.assert(3, 5);
 
-    let watched = Watched::during(&cluster, &consul, || {
+    let watched = Observed::during(&cluster, &consul, || {
         cluster.put(APP, &json!({ "upgradeStrategy": { "minimumHealthCapacity": 1, "maximumOverCapacity": 0 } }));
         cluster.settled(APP, 4);
         cluster.post(&format!("/v2/apps{APP}/restart"), &Value::Null);
         cluster.settled_within(APP, 4, seconds(90));
     });
-    figure("restart of 4 with one temporary extra instance", &watched);
+    print_measurement("restart of 4 with one temporary extra instance", &watched);
     watched.assert(4, 5);
 }
 
@@ -55,10 +55,10 @@ fn unhealthy_update_keeps_old_instances_until_rollback() {
     let app =
         with(web(APP, 4), json!({ "upgradeStrategy": { "minimumHealthCapacity": 1, "maximumOverCapacity": 0.5 } }));
     let old = cluster.deploy(&app);
-    named(&consul, 4);
+    wait_for_consul(&consul, 4);
 
     let mut deployment = String::new();
-    let watched = Watched::during(&cluster, &consul, || {
+    let watched = Observed::during(&cluster, &consul, || {
         let put = cluster.put(APP, &with_image(app.clone(), "ekiden-demo:never-healthy"));
         text(&put["deploymentId"]).clone_into(&mut deployment);
         eventually("the new instances run but are unhealthy", seconds(30), || {
@@ -70,10 +70,10 @@ fn unhealthy_update_keeps_old_instances_until_rollback() {
         assert_eq!(report["status"], "running");
         assert_ne!(report["waiting"], json!([]), "the deployment reports what it waits for");
 
-        let rolled_back = verb(&cluster, &["deployment", "rollback", &deployment, "--wait", "--timeout", "60s"]);
+        let rolled_back = run_cli(&cluster, &["deployment", "rollback", &deployment, "--wait", "--timeout", "60s"]);
         assert_eq!(rolled_back.code, 0, "{rolled_back:?}");
     });
-    figure("update that never becomes healthy, rolled back", &watched);
+    print_measurement("update that never becomes healthy, rolled back", &watched);
     watched.assert(4, 6);
     assert_eq!(cluster.settled(APP, 4), old, "the original instances are kept");
     assert_eq!(cluster.get(&format!("/v3/deployments/{deployment}"))["status"], "rolled-back");
@@ -81,7 +81,7 @@ fn unhealthy_update_keeps_old_instances_until_rollback() {
     assert_eq!(again["container"]["docker"]["image"], "ekiden-demo:1");
 }
 
-fn named(consul: &Consul, n: usize) {
+fn wait_for_consul(consul: &Consul, n: usize) {
     eventually("Consul lists the instances", seconds(5), || match consul.catalog(SERVICE) {
         Ok(named) if named.len() == n => Ok(()),
         other => Err(format!("{other:?}")),
@@ -89,7 +89,7 @@ fn named(consul: &Consul, n: usize) {
 }
 
 /// Measurements of an app during a change.
-struct Watched {
+struct Observed {
     requests: u32,
     failures: Vec<String>,
     healthy_min: u64,
@@ -98,7 +98,7 @@ struct Watched {
     took: Duration,
 }
 
-impl Watched {
+impl Observed {
     /// Sends requests to the instances in Consul and samples the API while `act` runs.
     fn during(cluster: &Cluster, consul: &Consul, act: impl FnOnce()) -> Self {
         let began = Instant::now();
@@ -112,7 +112,7 @@ impl Watched {
                 scope.spawn(move || {
                     while !done.load(Ordering::Relaxed) {
                         let n = requests.fetch_add(1, Ordering::Relaxed);
-                        if let Err(failure) = ask_one(consul, SERVICE, n as usize + seat) {
+                        if let Err(failure) = request_one(consul, SERVICE, n as usize + seat) {
                             let at = began.elapsed();
                             failures.lock().expect("lock is not poisoned").push(format!("{at:?}: {failure}"));
                         }
@@ -150,7 +150,7 @@ impl Watched {
     }
 }
 
-impl std::fmt::Display for Watched {
+impl std::fmt::Display for Observed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { requests, failures, healthy_min, running_max, samples, took } = self;
         let failed = failures.len();
@@ -162,12 +162,12 @@ impl std::fmt::Display for Watched {
 }
 
 /// Sends one request to an instance that Consul currently lists.
-pub(crate) fn ask_one(consul: &Consul, service: &str, n: usize) -> Result<(), String> {
+pub(crate) fn request_one(consul: &Consul, service: &str, n: usize) -> Result<(), String> {
     let named = consul.catalog(service).map_err(|it| format!("Consul: {it}"))?;
     let address = named.get(n % named.len().max(1)).ok_or("Consul lists no instance")?;
     match http::get(*address, "/") {
-        Ok(answer) if answer.status == 200 => Ok(()),
-        Ok(answer) => Err(format!("{address}: {answer}")),
+        Ok(response) if response.status == 200 => Ok(()),
+        Ok(response) => Err(format!("{address}: {response}")),
         Err(error) => Err(format!("{address}: {error}")),
     }
 }

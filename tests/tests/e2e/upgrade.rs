@@ -7,7 +7,7 @@ mod without_certificates;
 
 use crate::harness::cluster::Task;
 use crate::harness::process::run;
-use crate::harness::wait::figure;
+use crate::harness::wait::print_measurement;
 use crate::harness::world::World;
 use crate::harness::{Tool, docker, have, http, web};
 use std::io::ErrorKind;
@@ -33,8 +33,8 @@ fn upgrade_and_downgrade_fail_no_request() {
     }
     let mut world = World::<3>::before_an_upgrade();
     world.agent("node-1", "node-1", "");
-    world.has_nodes(1);
-    let members = world.members.each_ref().map(|it| it.cluster);
+    world.wait_for_nodes(1);
+    let members = world.servers.each_ref().map(|it| it.cluster);
     let tasks = members[0].deploy(&web("/web", 2));
     let containers = docker::running(&world.id);
     let instances: Vec<SocketAddr> = tasks.iter().map(Task::address).collect();
@@ -44,7 +44,7 @@ fn upgrade_and_downgrade_fail_no_request() {
         let prober = scope.spawn(|| {
             let mut n_asked = 0;
             while !over.load(Ordering::Relaxed) {
-                ask_one_of(&members.map(|it| it.http), n_asked);
+                request_any(&members.map(|it| it.http), n_asked);
                 http::get(instances[n_asked % 2], "/").expect("the service responds");
                 n_asked += 1;
                 // Leave CPU for the cluster.
@@ -53,14 +53,14 @@ fn upgrade_and_downgrade_fail_no_request() {
             n_asked
         });
         let upgraded = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
-            world.upgrade_member(0, true);
-            world.upgrade_member(1, true);
+            world.upgrade_server(0, true);
+            world.upgrade_server(1, true);
             // A downgrade still works, because nothing has been written in a newer format yet.
-            world.upgrade_member(1, false);
-            world.upgrade_member(1, true);
-            world.upgrade_member(2, true);
+            world.upgrade_server(1, false);
+            world.upgrade_server(1, true);
+            world.upgrade_server(2, true);
             world.upgrade_agent(0);
-            world.has_nodes(1);
+            world.wait_for_nodes(1);
             members[2].deploy(&web("/later", 1));
         }));
         over.store(true, Ordering::Relaxed);
@@ -68,23 +68,23 @@ fn upgrade_and_downgrade_fail_no_request() {
         upgraded.expect("the upgrade succeeds");
         n_asked
     });
-    figure("requests served during an upgrade", n_asked);
+    print_measurement("requests served during an upgrade", n_asked);
     let after = docker::running(&world.id);
     assert!(containers.iter().all(|(id, since)| after.get(id) == Some(since)), "{containers:?} {after:?}");
 }
 
 /// Sends a request like a client with a server list, trying the next server if a connection is refused. A truncated or
 /// unavailable response fails the test.
-fn ask_one_of(members: &[SocketAddr; 3], first: usize) {
+fn request_any(members: &[SocketAddr; 3], first: usize) {
     for n in first..first + members.len() {
         let address = members[n % members.len()];
         let is_gone = || TcpStream::connect(address).is_err_and(|it| it.kind() == ErrorKind::ConnectionRefused);
         match http::get(address, "/v2/apps//web") {
-            Ok(answer) if answer.status == 200 => return,
+            Ok(response) if response.status == 200 => return,
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => {}
             // Linux resets connections that arrive just as a listener closes.
             Err(error) if error.kind() == ErrorKind::ConnectionReset && is_gone() => {}
-            Ok(answer) => panic!("request {first} to server {}: {answer}", n % members.len() + 1),
+            Ok(response) => panic!("request {first} to server {}: {response}", n % members.len() + 1),
             Err(error) => panic!("request {first} to server {}: {error}", n % members.len() + 1),
         }
     }

@@ -1,6 +1,6 @@
 //! A volume keeps its data through scaling, a failed import and the removal of its app.
 
-use crate::harness::ekiden::{Said, verb};
+use crate::harness::ekiden::{CliOutput, run_cli};
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds};
 use std::fs;
 
@@ -30,13 +30,13 @@ fn data_survives_scaling_failed_import_and_removal() {
     let cluster = dev.cluster();
     let file = dev.scratch.path("ekiden.yaml");
     fs::write(&file, FILE).expect("the app file is written");
-    let run = |code: i32, line: &str| -> Said {
-        let output = verb(&cluster, &line.split(' ').collect::<Vec<_>>());
+    let run = |code: i32, line: &str| -> CliOutput {
+        let output = run_cli(&cluster, &line.split(' ').collect::<Vec<_>>());
         assert_eq!(output.code, code, "{line}: {output:?}");
         output
     };
     let shell = |command: &str| {
-        let output = verb(&cluster, &["exec", "/shop/db", "--", "sh", "-c", command]);
+        let output = run_cli(&cluster, &["exec", "/shop/db", "--", "sh", "-c", command]);
         assert_eq!(output.code, 0, "{command}: {output:?}");
         output.out.trim().to_owned()
     };

@@ -1,7 +1,7 @@
 //! Tests for readiness and health checks.
 
 use super::*;
-use model::{AppSpec, Network, PortSpec, ReadinessCheck, ReadinessResponse, WantedHostPort};
+use model::{AppSpec, HostPortSpec, Network, PortSpec, ReadinessCheck, ReadinessResponse};
 
 fn readiness_check() -> ReadinessCheck {
     ReadinessCheck {
@@ -23,9 +23,9 @@ fn spec_with_readiness() -> AppSpec {
     spec
 }
 
-fn ask() -> Output {
-    let get = Get { host: "10.0.0.1".into(), port: 31_000, path: "/ready".into(), tls: true };
-    Output::Ask { instance: instance(1), get, timeout_ms: 10_000, host_network: false }
+fn readiness_request() -> Output {
+    let get = HttpGet { host: "10.0.0.1".into(), port: 31_000, path: "/ready".into(), tls: true };
+    Output::ProbeReadiness { instance: instance(1), get, timeout_ms: 10_000, host_network: false }
 }
 
 fn response(status: u16) -> ReadinessResponse {
@@ -33,63 +33,75 @@ fn response(status: u16) -> ReadinessResponse {
 }
 
 fn answer(answer: Result<ReadinessResponse, String>) -> Input {
-    Input::Answered { instance: instance(1), answer }
+    Input::ReadinessProbed { instance: instance(1), answer }
 }
 
-fn told(ready: bool, status: u16) -> Seen {
-    let Seen::Running { ip, health, checks, .. } = seen_running() else { unreachable!() };
-    Seen::Running { ip, health, checks, readiness: Readiness { ready, response: Some(Box::new(response(status))) } }
+fn seen_with_readiness(ready: bool, status: u16) -> ObservedState {
+    let ObservedState::Running { ip, health, checks, .. } = seen_running() else { unreachable!() };
+    ObservedState::Running {
+        ip,
+        health,
+        checks,
+        readiness: Readiness { ready, response: Some(Box::new(response(status))) },
+    }
 }
 
 #[test]
 fn readiness_check_stops_once_ready_even_after_restart() {
-    let mut desk = Desk::new(false);
+    let mut desk = Harness::new(false);
     desk.assign(vec![testing::assignment(instance(1), spec_with_readiness())]);
-    assert_eq!(desk.done(1, Done::Now(running())), [ask(), report(1, 1, seen_running())]);
+    assert_eq!(
+        desk.done(1, OperationResult::Succeeded(running())),
+        [readiness_request(), report(1, 1, seen_running())]
+    );
     desk.acknowledge();
-    assert_eq!(desk.give(answer(Err("connection refused".into()))), []);
-    assert_eq!(desk.pass(99), []);
-    assert_eq!(desk.pass(1), [ask()]);
-    assert_eq!(desk.give(answer(Ok(response(503)))), [report(2, 1, told(false, 503))]);
+    assert_eq!(desk.feed(answer(Err("connection refused".into()))), []);
+    assert_eq!(desk.advance(99), []);
+    assert_eq!(desk.advance(1), [readiness_request()]);
+    assert_eq!(desk.feed(answer(Ok(response(503)))), [report(2, 1, seen_with_readiness(false, 503))]);
     desk.acknowledge();
-    assert_eq!(desk.pass(200), [ask()]);
-    assert_eq!(desk.give(answer(Ok(response(200)))), [report(3, 1, told(true, 200))]);
+    assert_eq!(desk.advance(200), [readiness_request()]);
+    assert_eq!(desk.feed(answer(Ok(response(200)))), [report(3, 1, seen_with_readiness(true, 200))]);
     desk.acknowledge();
-    assert_eq!(desk.pass(120_000), []);
+    assert_eq!(desk.advance(120_000), []);
 
-    let mut desk = Desk::remembering(false, desk.agent.saved());
-    desk.give(Input::Connected { cluster: CLUSTER });
-    let again = desk.list(&[(1, Listing::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
-    assert_eq!(again, [report(1, 1, told(true, 200))]);
-    assert_eq!(desk.pass(120_000).len(), 1, "only an unacknowledged report, and no check");
+    let mut desk = Harness::from_saved(false, desk.agent.saved());
+    desk.feed(Input::Connected { cluster: CLUSTER });
+    let again = desk.list(&[(1, ListedState::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
+    assert_eq!(again, [report(1, 1, seen_with_readiness(true, 200))]);
+    assert_eq!(desk.advance(120_000).len(), 1, "only an unacknowledged report, and no check");
 }
 
 #[test]
 fn new_readiness_check_applies_to_running_instances() {
-    let mut desk = Desk::new(false);
+    let mut desk = Harness::new(false);
     let mut without = spec_with_readiness();
     without.policy.readiness_checks.clear();
     desk.assign(vec![testing::assignment(instance(1), without)]);
-    assert_eq!(desk.done(1, Done::Now(running())), [report(1, 1, seen_running())]);
+    assert_eq!(desk.done(1, OperationResult::Succeeded(running())), [report(1, 1, seen_running())]);
     desk.acknowledge();
     let with = testing::assignment(instance(1), spec_with_readiness());
-    assert_eq!(desk.assign(vec![Assignment { started: true, ..with }]), [ask()]);
-    desk.give(answer(Ok(response(200))));
+    assert_eq!(desk.assign(vec![Assignment { started: true, ..with }]), [readiness_request()]);
+    desk.feed(answer(Ok(response(200))));
     let other_port = {
         let mut spec = spec_with_readiness();
         spec.policy.readiness_checks[0].port_name = "none".into();
         spec
     };
-    let mut desk = Desk::new(false);
+    let mut desk = Harness::new(false);
     desk.assign(vec![testing::assignment(instance(1), other_port)]);
-    assert_eq!(desk.done(1, Done::Now(running())), [report(1, 1, seen_running())], "there is no port to check");
+    assert_eq!(
+        desk.done(1, OperationResult::Succeeded(running())),
+        [report(1, 1, seen_running())],
+        "there is no port to check"
+    );
 }
 
 #[test]
 fn health_checks_target_the_right_address() {
     let http = |port| HealthKind::Http { path: "/ok".into(), port, tls: true, ignore_1xx: false };
     let get_in = |host_network, host: &str, port| Probe::Http {
-        get: Get { host: host.into(), port, path: "/ok".into(), tls: true },
+        get: HttpGet { host: host.into(), port, path: "/ok".into(), tls: true },
         ignore_1xx: false,
         host_network,
     };
@@ -130,7 +142,7 @@ fn health_checks_target_the_right_address() {
     ] {
         let mut spec = testing::app("/web", 1);
         spec.run.network = network.clone();
-        let nowhere = PortSpec { container_port: 0, host_port: WantedHostPort::None, ..spec.run.ports[0].clone() };
+        let nowhere = PortSpec { container_port: 0, host_port: HostPortSpec::None, ..spec.run.ports[0].clone() };
         spec.run.ports.push(nowhere);
         spec.policy.health_checks = vec![HealthCheck {
             kind,
@@ -143,19 +155,19 @@ fn health_checks_target_the_right_address() {
             max_failures: 3,
             delay_ms: 0,
         }];
-        let mut desk = Desk::new(false);
+        let mut desk = Harness::new(false);
         desk.assign(vec![testing::assignment(instance(1), spec)]);
         let running = Container::Running { ip: Some("172.17.0.2".into()), ipv6: address.map(str::to_owned) };
-        let mut outputs = desk.done(1, Done::Now(running));
+        let mut outputs = desk.done(1, OperationResult::Succeeded(running));
         desk.acknowledge();
-        outputs.extend(desk.pass(10_000));
+        outputs.extend(desk.advance(10_000));
         let probed = outputs.iter().find_map(|it| match it {
             Output::Probe { probe, .. } => Some(Ok(probe.clone())),
             _ => None,
         });
         let cause = outputs.iter().find_map(|it| match it {
             Output::Report { observations, .. } => match &observations[0].seen {
-                Seen::Running { checks, .. } => checks.first()?.last_failure_cause.clone(),
+                ObservedState::Running { checks, .. } => checks.first()?.last_failure_cause.clone(),
                 _ => None,
             },
             _ => None,
@@ -184,7 +196,7 @@ fn stays_registered_while_new_checks_are_on_trial() {
         Assignment { started: true, policy: POLICY, ..testing::assignment(instance(1), spec) }
     };
     let command = HealthKind::Command { value: "true".into() };
-    let tell = |desk: &mut Desk, input| {
+    let tell = |desk: &mut Harness, input| {
         desk.agent.handle(input, desk.now);
         published(&desk.agent.drain())
     };
@@ -194,29 +206,30 @@ fn stays_registered_while_new_checks_are_on_trial() {
         (vec![check(tcp(), 5_000)], vec![check(command, 5_000)], false),
         (vec![], vec![check(tcp(), 5_000)], false),
     ] {
-        let mut desk = Desk::new(true);
+        let mut desk = Harness::new(true);
         let is_checked = !before.is_empty();
         desk.assign(vec![Assignment { started: false, policy: Timestamp(1_000), ..order(before) }]);
-        let mut wish = tell(&mut desk, Input::Done { instance: instance(1), result: Done::Now(running()) });
+        let mut requested =
+            tell(&mut desk, Input::Completed { instance: instance(1), result: OperationResult::Succeeded(running()) });
         if is_checked {
-            wish = tell(&mut desk, probed(0, Outcome::Success));
+            requested = tell(&mut desk, probed(0, ProbeOutcome::Success));
         }
-        assert_eq!(wish.unwrap().services.len(), 1);
+        assert_eq!(requested.unwrap().services.len(), 1);
         let (generation, assignments) = (20, vec![order(after)]);
         let input = Input::Assigned { generation, assignments, forget: vec![], destroy: vec![], complete: false };
         assert_eq!(tell(&mut desk, input), None);
         let n = u32::from(is_checked);
         if !known {
             assert_eq!(
-                tell(&mut desk, probed(n, Outcome::Refused("refused".into()))),
+                tell(&mut desk, probed(n, ProbeOutcome::Refused("refused".into()))),
                 None,
                 "the new check is only on trial"
             );
-            let passes = report_of(&mut desk, probed(n, Outcome::Success));
+            let passes = report_of(&mut desk, probed(n, ProbeOutcome::Success));
             assert_eq!(passes.map(|it| (it.judged_by, it.trial)), Some((POLICY, None)));
         }
-        let wish = tell(&mut desk, probed(n, Outcome::Refused("refused".into()))).unwrap();
-        assert!(wish.services.is_empty() && wish.keep.is_empty(), "it is known to be unhealthy");
+        let requested = tell(&mut desk, probed(n, ProbeOutcome::Refused("refused".into()))).unwrap();
+        assert!(requested.services.is_empty() && requested.keep.is_empty(), "it is known to be unhealthy");
     }
 }
 
@@ -224,7 +237,7 @@ fn stays_registered_while_new_checks_are_on_trial() {
 const POLICY: Timestamp = Timestamp(2_000);
 
 /// Handles an input and returns the resulting observation.
-fn report_of(desk: &mut Desk, input: Input) -> Option<Observation> {
+fn report_of(desk: &mut Harness, input: Input) -> Option<Observation> {
     // Flush pending reports first.
     while !desk.acknowledge().is_empty() {}
     desk.agent.handle(input, desk.now);
@@ -251,34 +264,36 @@ fn http_check(path: &str) -> HealthCheck {
 }
 
 /// Returns an assignment with these checks that deregisters after two failures.
-fn patient(n: u32, checks: Vec<HealthCheck>) -> Assignment {
+fn tolerant_assignment(n: u32, checks: Vec<HealthCheck>) -> Assignment {
     let mut spec = testing::app("/web", 1);
     spec.policy.health_checks = checks;
     Assignment { leave_after: 2, min_live_ms: 5_000, ..testing::assignment(instance(n), spec) }
 }
 
-fn say(n: u32, check: u32, outcome: Outcome) -> Input {
+fn probe_result(n: u32, check: u32, outcome: ProbeOutcome) -> Input {
     Input::Probed { instance: instance(n), check, outcome }
 }
 
-fn fail() -> Outcome {
-    Outcome::Failure("answered 503".into())
+fn fail() -> ProbeOutcome {
+    ProbeOutcome::Failure("answered 503".into())
 }
 
 /// Returns an agent with `n` healthy instances of one app.
-fn healthy(n: u32, leave_after: u32) -> Desk {
-    let mut desk = Desk::new(true);
-    desk.assign((1..=n).map(|n| Assignment { leave_after, ..patient(n, vec![http_check("/ok")]) }).collect());
+fn healthy(n: u32, leave_after: u32) -> Harness {
+    let mut desk = Harness::new(true);
+    desk.assign(
+        (1..=n).map(|n| Assignment { leave_after, ..tolerant_assignment(n, vec![http_check("/ok")]) }).collect(),
+    );
     for n in 1..=n {
-        desk.done(n, Done::Now(running()));
-        desk.give(say(n, 0, Outcome::Success));
+        desk.done(n, OperationResult::Succeeded(running()));
+        desk.feed(probe_result(n, 0, ProbeOutcome::Success));
     }
     while !desk.acknowledge().is_empty() {}
     desk
 }
 
 /// Handles an input and returns the number of registered services, if they changed.
-fn registered(desk: &mut Desk, input: Input) -> Option<usize> {
+fn registered(desk: &mut Harness, input: Input) -> Option<usize> {
     desk.agent.handle(input, desk.now);
     published(&desk.agent.drain()).map(|it| it.services.len())
 }
@@ -286,20 +301,24 @@ fn registered(desk: &mut Desk, input: Input) -> Option<usize> {
 #[test]
 fn rechecks_soon_after_one_failure_and_deregisters_on_second() {
     let mut desk = healthy(2, 2);
-    desk.pass(10_000);
-    assert_eq!(registered(&mut desk, say(1, 0, fail())), None, "one failure is tolerated");
+    desk.advance(10_000);
+    assert_eq!(registered(&mut desk, probe_result(1, 0, fail())), None, "one failure is tolerated");
     let probes = |it: &Output| matches!(it, Output::Probe { instance: it, .. } if *it == instance(1));
-    assert!(!desk.pass(999).iter().any(probes));
-    assert!(desk.pass(1).iter().any(probes), "an early recheck");
-    let told = report_of(&mut desk, say(1, 0, fail()));
-    let Some(Seen::Running { health, checks, .. }) = told.map(|it| it.seen) else { panic!("expected a report") };
+    assert!(!desk.advance(999).iter().any(probes));
+    assert!(desk.advance(1).iter().any(probes), "an early recheck");
+    let reported = report_of(&mut desk, probe_result(1, 0, fail()));
+    let Some(ObservedState::Running { health, checks, .. }) = reported.map(|it| it.seen) else {
+        panic!("expected a report")
+    };
     assert_eq!((health, checks[0].consecutive_failures, checks[0].forgiven), (Health::Unhealthy, 1, false));
     assert_eq!(desk.agent.counts().serving, 1);
     // The recheck does not count toward the kill threshold.
     for n in 2..=3 {
-        desk.pass(10_000);
-        let told = report_of(&mut desk, say(1, 0, fail()));
-        let Some(Seen::Running { health, checks, .. }) = told.map(|it| it.seen) else { panic!("expected a report") };
+        desk.advance(10_000);
+        let reported = report_of(&mut desk, probe_result(1, 0, fail()));
+        let Some(ObservedState::Running { health, checks, .. }) = reported.map(|it| it.seen) else {
+            panic!("expected a report")
+        };
         let expect = if n == 3 { Health::Failed } else { Health::Unhealthy };
         assert_eq!((health, checks[0].consecutive_failures), (expect, n));
     }
@@ -308,8 +327,8 @@ fn rechecks_soon_after_one_failure_and_deregisters_on_second() {
 #[test]
 fn deregisters_immediately_on_refusal_or_exit() {
     let mut desk = healthy(2, 2);
-    desk.pass(10_000);
-    assert_eq!(registered(&mut desk, say(1, 0, Outcome::Refused("refused".into()))), Some(1));
+    desk.advance(10_000);
+    assert_eq!(registered(&mut desk, probe_result(1, 0, ProbeOutcome::Refused("refused".into()))), Some(1));
     let ended = Input::Inspected { instance: instance(2), epoch: u64::MAX, container: Ok(exited(1)) };
     assert_eq!(registered(&mut desk, ended), Some(0), "even the last instance");
 }
@@ -317,71 +336,77 @@ fn deregisters_immediately_on_refusal_or_exit() {
 #[test]
 fn one_failure_never_deregisters_last_instance() {
     let mut desk = healthy(3, 1);
-    desk.pass(10_000);
-    assert_eq!(registered(&mut desk, say(1, 0, fail())), Some(2));
-    assert_eq!(registered(&mut desk, say(2, 0, fail())), Some(1));
+    desk.advance(10_000);
+    assert_eq!(registered(&mut desk, probe_result(1, 0, fail())), Some(2));
+    assert_eq!(registered(&mut desk, probe_result(2, 0, fail())), Some(1));
     // The last instance stays, and so do those that are no worse.
-    assert_eq!(registered(&mut desk, say(3, 0, fail())), Some(3));
-    desk.pass(10_000);
-    assert_eq!(registered(&mut desk, say(3, 0, fail())), Some(2));
-    assert_eq!(registered(&mut desk, say(1, 0, Outcome::Success)), Some(1));
+    assert_eq!(registered(&mut desk, probe_result(3, 0, fail())), Some(3));
+    desk.advance(10_000);
+    assert_eq!(registered(&mut desk, probe_result(3, 0, fail())), Some(2));
+    assert_eq!(registered(&mut desk, probe_result(1, 0, ProbeOutcome::Success)), Some(1));
 }
 
 #[test]
 fn failure_in_grace_period_is_reported_once_and_health_stays_unknown() {
-    let mut desk = Desk::new(true);
+    let mut desk = Harness::new(true);
     let check = HealthCheck { grace_ms: 60_000, ..http_check("/ok") };
-    desk.assign(vec![patient(1, vec![check])]);
-    desk.done(1, Done::Now(running()));
-    let told = report_of(&mut desk, say(1, 0, fail()));
-    let Some(Seen::Running { health, checks, .. }) = told.map(|it| it.seen) else { panic!("expected a report") };
-    let answer = checks[0].last_failure_cause.as_deref();
-    assert_eq!((health, answer), (Health::Unknown, Some("answered 503")));
+    desk.assign(vec![tolerant_assignment(1, vec![check])]);
+    desk.done(1, OperationResult::Succeeded(running()));
+    let reported = report_of(&mut desk, probe_result(1, 0, fail()));
+    let Some(ObservedState::Running { health, checks, .. }) = reported.map(|it| it.seen) else {
+        panic!("expected a report")
+    };
+    let response = checks[0].last_failure_cause.as_deref();
+    assert_eq!((health, response), (Health::Unknown, Some("answered 503")));
     assert_eq!((checks[0].alive, checks[0].consecutive_failures), (false, 0));
-    assert_eq!(report_of(&mut desk, say(1, 0, fail())), None, "nothing new");
-    let other = Outcome::Failure("answered 404".into());
-    assert!(report_of(&mut desk, say(1, 0, other)).is_some());
+    assert_eq!(report_of(&mut desk, probe_result(1, 0, fail())), None, "nothing new");
+    let other = ProbeOutcome::Failure("answered 404".into());
+    assert!(report_of(&mut desk, probe_result(1, 0, other)).is_some());
 
     // After a restart, that failure still does not count.
-    let mut next = Desk::remembering(true, desk.agent.saved());
-    next.give(Input::Connected { cluster: CLUSTER });
-    next.list(&[(1, Listing::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
+    let mut next = Harness::from_saved(true, desk.agent.saved());
+    next.feed(Input::Connected { cluster: CLUSTER });
+    next.list(&[(1, ListedState::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
     assert_eq!(next.agent.counts().serving, 0);
-    let told = report_of(&mut next, say(1, 0, Outcome::Success));
-    let Some(Seen::Running { health, .. }) = told.map(|it| it.seen) else { panic!("expected a report") };
+    let reported = report_of(&mut next, probe_result(1, 0, ProbeOutcome::Success));
+    let Some(ObservedState::Running { health, .. }) = reported.map(|it| it.seen) else { panic!("expected a report") };
     assert_eq!(health, Health::Healthy);
 }
 
 #[test]
 fn check_trial_lasts_min_healthy_time_and_survives_restart() {
-    let edit = || Assignment { policy: POLICY, started: true, ..patient(1, vec![http_check("/wrong")]) };
+    let edit = || Assignment { policy: POLICY, started: true, ..tolerant_assignment(1, vec![http_check("/wrong")]) };
     let mut desk = healthy(1, 2);
     desk.acknowledge();
     desk.assign(vec![edit()]);
-    let asked = desk.pass(10_000);
+    let asked = desk.advance(10_000);
     assert!(asked.iter().any(|it| matches!(it, Output::Probe { check: 1, .. })), "{asked:?}");
     let judged = |it: Option<Observation>| it.map(|it| (it.judged_by == POLICY, it.trial));
     let cause = Some("answered 503".to_owned());
-    assert_eq!(judged(report_of(&mut desk, say(1, 1, fail()))), Some((false, cause.clone())));
+    assert_eq!(judged(report_of(&mut desk, probe_result(1, 1, fail()))), Some((false, cause.clone())));
     for _ in 0..5 {
-        desk.pass(10_000);
-        report_of(&mut desk, say(1, 1, Outcome::Refused("refused".into())));
+        desk.advance(10_000);
+        report_of(&mut desk, probe_result(1, 1, ProbeOutcome::Refused("refused".into())));
         assert_eq!(desk.agent.counts().serving, 1, "the old checks still decide its health");
     }
 
-    let mut desk = Desk::remembering(true, desk.agent.saved());
-    desk.give(Input::Connected { cluster: CLUSTER });
-    desk.list(&[(1, Listing::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
+    let mut desk = Harness::from_saved(true, desk.agent.saved());
+    desk.feed(Input::Connected { cluster: CLUSTER });
+    desk.list(&[(1, ListedState::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
     desk.assign_all(vec![edit()]);
-    assert_eq!(judged(report_of(&mut desk, say(1, 1, fail()))), Some((false, cause)));
+    assert_eq!(judged(report_of(&mut desk, probe_result(1, 1, fail()))), Some((false, cause)));
     assert_eq!(desk.agent.counts().serving, 1, "even after an agent restart");
-    assert_eq!(judged(report_of(&mut desk, say(1, 1, Outcome::Success))), Some((false, None)));
+    assert_eq!(judged(report_of(&mut desk, probe_result(1, 1, ProbeOutcome::Success))), Some((false, None)));
     desk.now = desk.now.plus_ms(4_999);
     assert_eq!(judged(report_of(&mut desk, Input::Tick)), None);
     desk.now = desk.now.plus_ms(1);
     assert!(desk.agent.wake_at().is_some_and(|it| it <= desk.now));
     assert_eq!(judged(report_of(&mut desk, Input::Tick)), Some((true, None)));
     // Reverting the checks starts another trial.
-    desk.assign(vec![Assignment { policy: Timestamp(3_000), started: true, ..patient(1, vec![http_check("/ok")]) }]);
+    desk.assign(vec![Assignment {
+        policy: Timestamp(3_000),
+        started: true,
+        ..tolerant_assignment(1, vec![http_check("/ok")])
+    }]);
     assert_eq!(desk.agent.counts().serving, 1);
 }

@@ -39,7 +39,7 @@ impl ResourceArgs {
             memory_bytes: self.mem.map_or_else(all_memory, mib),
             disk_bytes: self.disk.map_or_else(|| free_disk(data_dir), mib),
         };
-        let tenth = |said: Option<u64>, all: u64| if said.is_some() { 0 } else { all / 10 };
+        let tenth = |output: Option<u64>, all: u64| if output.is_some() { 0 } else { all / 10 };
         let own = Resources {
             cpu_milli: cores("reserve.cpus", reserve.cpus, 0.0)?.unwrap_or(0),
             memory_bytes: reserve.mem.map_or_else(|| tenth(self.mem, has.memory_bytes).min(1 << 30), mib),
@@ -58,12 +58,12 @@ fn mib(it: u64) -> u64 {
 }
 
 /// Validates a core count and converts it to millicores.
-fn cores(key: &'static str, said: Option<f64>, least: f64) -> Result<Option<u64>, ConfigError> {
-    match said {
+fn cores(key: &'static str, output: Option<f64>, least: f64) -> Result<Option<u64>, ConfigError> {
+    match output {
         Some(it) if !it.is_finite() || !(least..=4096.0).contains(&it) => {
             Err(bad(key, format!("{it} is outside the range {least} to 4096")))
         }
-        said => Ok(said.map(|it| (it * 1000.0).round() as u64)),
+        output => Ok(output.map(|it| (it * 1000.0).round() as u64)),
     }
 }
 

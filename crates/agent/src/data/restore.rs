@@ -6,8 +6,8 @@
 use super::command::{self, Tail, WAITING_MAX};
 use super::{Data, compress, unpack};
 use crate::dirs::Dirs;
-use crate::docker::{self, Docker, Listener};
-use agent_core::{Container, Done, dir_name};
+use crate::docker::{self, Docker, StartListener};
+use agent_core::{Container, OperationResult, dir_name};
 use model::protocol::{Assignment, FromExec, ToExec};
 use model::{AppSpec, ClusterId, DATA_LABEL, DataSnapshot, InstanceId, RESTORE_LABEL, SnapshotName, Volume};
 use std::io::{self, Read};
@@ -41,22 +41,22 @@ impl Data {
         docker: &Docker,
         cluster: ClusterId,
         assignment: &Assignment,
-        listener: Listener,
+        listener: StartListener,
         abandoned: CancellationToken,
-    ) -> Done {
+    ) -> OperationResult {
         let instance = assignment.instance;
         let progress: Arc<Progress> = listener.progress.into();
         let pending = match self.prepare(docker, assignment, &*progress, &abandoned).await {
-            _ if abandoned.is_cancelled() => return Done::Abandoned,
+            _ if abandoned.is_cancelled() => return OperationResult::Cancelled,
             Ok(pending) => pending,
-            Err(reason) => return docker.give_up(instance, reason).await,
+            Err(reason) => return docker.abort_start(instance, reason).await,
         };
         self.interrupted().remove(&instance);
         let shared = Arc::clone(&progress);
-        let listener = Listener { progress: Box::new(move |message| shared(message)), slow: listener.slow };
+        let listener = StartListener { progress: Box::new(move |message| shared(message)), slow: listener.slow };
         let started = Box::pin(docker.start(cluster, assignment, listener, abandoned.clone())).await;
         let Some(pending) = pending else { return started };
-        if !matches!(started, Done::Now(Container::Running { .. })) {
+        if !matches!(started, OperationResult::Succeeded(Container::Running { .. })) {
             // The container may have started even if Docker did not confirm it.
             self.interrupted().insert(instance);
             return started;
@@ -69,10 +69,10 @@ impl Data {
                 None => "the restore was cancelled".to_owned(),
             };
         match docker.kill(instance).await {
-            Ok(()) => docker.give_up(instance, failed(&pending.snapshot.id(), &reason)).await,
+            Ok(()) => docker.abort_start(instance, failed(&pending.snapshot.id(), &reason)).await,
             Err(error) => {
                 self.interrupted().insert(instance);
-                Done::Unavailable { message: error.to_string() }
+                OperationResult::Unavailable { message: error.to_string() }
             }
         }
     }
@@ -86,7 +86,7 @@ impl Data {
                 Ok(()) => {
                     self.interrupted().remove(&instance);
                 }
-                Err(error @ docker::Error::Away(_)) => return Err(error),
+                Err(error @ docker::Error::Unavailable(_)) => return Err(error),
                 Err(error) => {
                     tracing::warn!(%instance, %error, "cannot stop an instance whose restore was interrupted");
                 }
@@ -105,7 +105,7 @@ impl Data {
     ) -> Result<Option<PendingDump>, String> {
         let Some((spec, reservation)) = assignment.spec.as_ref().zip(assignment.reservation) else { return Ok(None) };
         let dirs = &self.inner.dirs;
-        let is_incomplete = dirs.is_beginning(reservation);
+        let is_incomplete = dirs.is_restoring(reservation);
         if volume_paths(spec).is_empty() || dirs.has_volumes(reservation) && !is_incomplete {
             return Ok(None);
         }
@@ -117,7 +117,7 @@ impl Data {
         let Some(name): Option<SnapshotName> = name else {
             if is_incomplete {
                 // An earlier release left the marker, and the app may have used the volume since.
-                self.on_disk(move |dirs| dirs.has_begun(reservation)).await?;
+                self.on_disk(move |dirs| dirs.clear_restore_marker(reservation)).await?;
             }
             return Ok(None);
         };
@@ -132,7 +132,7 @@ impl Data {
                 return self.unpack_volumes(reservation, &snapshot, spec, progress, abandoned).await.map(|()| None);
             };
             let (instance, id) = (assignment.instance, snapshot.id());
-            self.on_disk(move |dirs| dirs.note_beginning(reservation, instance, &id)).await?;
+            self.on_disk(move |dirs| dirs.mark_restoring(reservation, instance, &id)).await?;
             Ok(Some(PendingDump { reservation, snapshot, command }))
         };
         prepared.await.map_err(|reason| failed(&name, &reason))
@@ -158,13 +158,13 @@ impl Data {
         let from = Source::new(self.store()?.read(snapshot).await?, abandoned.clone());
         let (dirs, bytes_read) = (self.inner.dirs.clone(), Arc::clone(&from.bytes_read));
         let wanted: Vec<String> = volume_paths(spec).into_iter().map(dir_name).collect();
-        let work = self.inner.hands.run(move || {
+        let work = self.inner.pool.run(move || {
             let part = dirs.new_part(reservation).map_err(|it| it.to_string())?;
             if let Err(error) = unpack::unpack(from, &part) {
                 Dirs::discard_part(&part);
                 return Err(error.to_string());
             }
-            dirs.take_part(reservation, &part, &wanted).map_err(|it| it.to_string())
+            dirs.commit_part(reservation, &part, &wanted).map_err(|it| it.to_string())
         });
         with_progress(work, snapshot, &bytes_read, progress).await.map_err(|it| it.to_string())?
     }
@@ -184,7 +184,7 @@ impl Data {
         let (input, input_receiver) = mpsc::channel(WAITING_MAX);
         let (output_sender, mut output) = mpsc::channel(WAITING_MAX);
         let (feeding_stop, running_stop) = (stop.clone(), stop);
-        let feed = self.inner.hands.run(move || {
+        let feed = self.inner.pool.run(move || {
             // The checksum is at the end, so the dump is read completely even if the command succeeds before that.
             let read = compress::read_chunks(from, |chunk| {
                 let _ = input.blocking_send(ToExec::Input(chunk));

@@ -33,24 +33,24 @@ pub(super) struct Store {
     uploads: Arc<dyn ObjectStore>,
     prefix: Path,
     /// The directory or bucket, as configured.
-    place: String,
+    location: String,
 }
 
 impl Store {
     /// Opens the configured store, creating the directory if needed.
     pub(super) fn open(config: &store::Config) -> Result<Self, String> {
-        let place = config.store.clone();
-        let failed = |problem: String| format!("cannot open snapshot store {place}: {problem}");
-        if !store::is_bucket(&place) {
-            std::fs::create_dir_all(&place).map_err(|it| failed(it.to_string()))?;
+        let location = config.store.clone();
+        let failed = |problem: String| format!("cannot open snapshot store {location}: {problem}");
+        if !store::is_bucket(&location) {
+            std::fs::create_dir_all(&location).map_err(|it| failed(it.to_string()))?;
         }
         let (objects, prefix) = config.open().map_err(failed)?;
         let (uploads, _) = config.open_for_uploads().map_err(failed)?;
-        Ok(Self { objects, uploads, prefix, place })
+        Ok(Self { objects, uploads, prefix, location })
     }
 
     fn failed(&self, action: &str, error: &dyn Error) -> String {
-        format!("cannot {action} snapshot store {}: {}", self.place, store::describe(error))
+        format!("cannot {action} snapshot store {}: {}", self.location, store::describe(error))
     }
 
     fn directory(&self, name: &PathId) -> Path {
@@ -71,7 +71,7 @@ impl Store {
     }
 
     /// Stores a file as the data of a snapshot. On success the snapshot survives a power loss.
-    pub(super) async fn keep(&self, snapshot: &DataSnapshot, file: &std::path::Path) -> Result<(), String> {
+    pub(super) async fn save(&self, snapshot: &DataSnapshot, file: &std::path::Path) -> Result<(), String> {
         let result = self.write(snapshot, file).await.map_err(|it| self.failed("write to", &*it));
         if result.is_err() {
             let _ = self.remove(&snapshot.name, snapshot.taken).await;
@@ -96,10 +96,10 @@ impl Store {
 
     /// Flushes a file and its two parent directories to disk, which `object_store` does not do.
     async fn sync(&self, path: &Path) -> std::io::Result<()> {
-        if store::is_bucket(&self.place) {
+        if store::is_bucket(&self.location) {
             return Ok(());
         }
-        let file = LocalFileSystem::new_with_prefix(&self.place)?.path_to_filesystem(path)?;
+        let file = LocalFileSystem::new_with_prefix(&self.location)?.path_to_filesystem(path)?;
         for path in file.ancestors().take(3) {
             tokio::fs::File::open(path).await?.sync_all().await?;
         }
@@ -108,9 +108,9 @@ impl Store {
 
     /// Lists all snapshots, or those of one name.
     pub(super) async fn list(&self, name: Option<&PathId>) -> Result<Vec<(DataSnapshot, DataState)>, String> {
-        if !store::is_bucket(&self.place) {
+        if !store::is_bucket(&self.location) {
             // `object_store` lists a missing directory as empty, but its disk may have been unmounted.
-            drop(tokio::fs::read_dir(&self.place).await.map_err(|it| self.failed("list", &it))?);
+            drop(tokio::fs::read_dir(&self.location).await.map_err(|it| self.failed("list", &it))?);
         }
         let prefix = name.map_or_else(|| self.prefix.clone(), |it| self.directory(it));
         let objects = self.objects.list(Some(&prefix)).map_ok(|it| (it.location, it.size));
@@ -151,7 +151,7 @@ impl Store {
         match matching.max_by_key(|it| it.0.taken) {
             Some((_, DataState::Broken(problem))) => Err(problem),
             Some((snapshot, _)) => Ok(snapshot),
-            None => Err(format!("there is no such snapshot in {}; see `ekiden data list`", self.place)),
+            None => Err(format!("there is no such snapshot in {}; see `ekiden data list`", self.location)),
         }
     }
 

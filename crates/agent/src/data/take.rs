@@ -3,7 +3,7 @@
 use super::command::{self, DumpOutput, Tail, WAITING_MAX};
 use super::{Data, compress, pack};
 use crate::docker::Docker;
-use model::protocol::{DataState, FromExec, TakeData, ToExec};
+use model::protocol::{DataState, FromExec, TakeSnapshotRequest, ToExec};
 use model::{DataSnapshot, InstanceId, Stream, Timestamp};
 use std::io;
 use std::path::PathBuf;
@@ -21,9 +21,9 @@ type Sizes = (u64, u64);
 
 impl Data {
     /// Starts a snapshot in the background, so that it continues if the caller disconnects.
-    pub(super) fn begin_to_take(&self, docker: Docker, request: TakeData) -> Result<(), String> {
+    pub(super) fn start_snapshot(&self, docker: Docker, request: TakeSnapshotRequest) -> Result<(), String> {
         self.store()?;
-        let TakeData { name, at: taken, app, volumes, dump, .. } = &request;
+        let TakeSnapshotRequest { name, at: taken, app, volumes, dump, .. } = &request;
         let volumes = if dump.is_some() { Vec::new() } else { volumes.clone() };
         let mut snapshot =
             DataSnapshot { name: name.clone(), taken: *taken, app: app.clone(), volumes, bytes: 0, kept_bytes: 0 };
@@ -56,26 +56,31 @@ impl Data {
         Ok(())
     }
 
-    async fn take(&self, docker: &Docker, request: &TakeData, snapshot: &mut DataSnapshot) -> Result<(), String> {
+    async fn take(
+        &self,
+        docker: &Docker,
+        request: &TakeSnapshotRequest,
+        snapshot: &mut DataSnapshot,
+    ) -> Result<(), String> {
         if let Some(pending) = request.reservation.and_then(|it| self.inner.dirs.pending_restore(it)) {
             return Err(format!("the volume is incomplete: the restore of {pending} has not finished"));
         }
         let id = request.reservation.or(request.instance).ok_or("the app has no volume and no running instance")?;
-        let file = self.on_disk(move |dirs| dirs.packed(id)).await?;
+        let file = self.on_disk(move |dirs| dirs.snapshot_staging_path(id)).await?;
         let stored = async {
             (snapshot.bytes, snapshot.kept_bytes) = match (&request.dump, request.instance) {
                 (Some(line), Some(instance)) => self.dump(docker, instance, line, file.clone()).await?,
                 (Some(_), None) => return Err("the dump command needs a running instance".to_owned()),
                 (None, _) => self.archive(docker, request, file.clone()).await?,
             };
-            self.store()?.keep(snapshot, &file).await
+            self.store()?.save(snapshot, &file).await
         };
         let stored = stored.await;
         let _ = tokio::fs::remove_file(&file).await;
         stored
     }
 
-    async fn evict(&self, request: &TakeData) -> Result<(), String> {
+    async fn evict(&self, request: &TakeSnapshotRequest) -> Result<(), String> {
         let store = self.store()?;
         let all = store.list(Some(&request.name)).await?;
         let all: Vec<_> = all.into_iter().map(|(it, state)| (it.taken, state == DataState::Kept)).collect();
@@ -86,15 +91,15 @@ impl Data {
     }
 
     /// Archives an app's volumes while its container is paused.
-    async fn archive(&self, docker: &Docker, request: &TakeData, file: PathBuf) -> Result<Sizes, String> {
-        let dir = request.reservation.map(|it| self.inner.dirs.reserved(it)).filter(|it| it.is_dir());
+    async fn archive(&self, docker: &Docker, request: &TakeSnapshotRequest, file: PathBuf) -> Result<Sizes, String> {
+        let dir = request.reservation.map(|it| self.inner.dirs.reservation_dir(it)).filter(|it| it.is_dir());
         let dir = dir.ok_or("the app has no persistent volume on this node, and no dump command")?;
         let paused = match request.instance {
             Some(instance) => Some(docker.freeze(instance).await.map_err(|it| it.to_string())?),
             None => None,
         };
         let deadline = paused.is_some().then(|| Instant::now() + PAUSE_MAX);
-        let work = self.inner.hands.run(move || {
+        let work = self.inner.pool.run(move || {
             let (compressed, bytes) = pack::pack(&dir, compress::create(&file)?, deadline)?;
             Ok((bytes, compress::finish(compressed)?))
         });
@@ -103,7 +108,7 @@ impl Data {
             Some(paused) => {
                 // The work checks the deadline itself, but not while it waits for a thread or for a hung disk.
                 let result = tokio::time::timeout(PAUSE_MAX + Duration::from_secs(1), work).await;
-                paused.end().await;
+                paused.resume().await;
                 result.unwrap_or_else(|_| Ok(Err(io::ErrorKind::TimedOut.into())))
             }
         };
@@ -122,7 +127,7 @@ impl Data {
         let (input, input_receiver) = mpsc::channel(1);
         let (output_sender, mut output) = mpsc::channel(WAITING_MAX);
         let _ = input.send(ToExec::InputEnds).await;
-        let write = self.inner.hands.run(move || {
+        let write = self.inner.pool.run(move || {
             let (mut dump, mut stderr) = (DumpOutput::new(compress::create(&file)?), Tail::default());
             while let Some(message) = output.blocking_recv() {
                 match message {

@@ -41,7 +41,7 @@ impl Docker {
     async fn attach(&self, assignment: &Assignment, container: &str) -> Result<(), String> {
         let (app, instance, version) = (assignment.app.clone(), assignment.instance, assignment.version);
         let dir = self.inner.place.dirs.cache().with_file_name("output");
-        let created = self.inner.place.hands.run(move || Capture::create(&dir, app, instance, version)).await;
+        let created = self.inner.place.pool.run(move || Capture::create(&dir, app, instance, version)).await;
         let created = created.map_err(|_| "the data directory is unresponsive".to_owned())?;
         let capture = Arc::new(created.map_err(|it| it.to_string())?);
         let options = AttachContainerOptions { stream: true, stdout: true, stderr: true, ..Default::default() };

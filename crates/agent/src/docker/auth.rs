@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use bollard::auth::DockerCredentials;
-use model::{Clear, DOCKER_HUB, registry_of};
+use model::{DOCKER_HUB, Plaintext, registry_of};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,7 +38,7 @@ struct Entry {
 }
 
 /// Returns the credentials for an image's registry, from the app's secret or else the node's file.
-pub(super) fn credentials(login: Option<&Clear>, file: Option<&Path>, image: &str) -> Option<DockerCredentials> {
+pub(super) fn credentials(login: Option<&Plaintext>, file: Option<&Path>, image: &str) -> Option<DockerCredentials> {
     let own = || find(login?.expose(), &"a secret", image);
     own().or_else(|| find(&std::fs::read(file?).ok()?, &file?.display(), image))
 }
@@ -56,7 +56,7 @@ fn find(text: &[u8], place: &dyn fmt::Display, image: &str) -> Option<DockerCred
 }
 
 /// Returns a hint for a registry error if the app's secret lists the registry without credentials.
-pub(super) fn advice(login: Option<&Clear>, image: &str) -> &'static str {
+pub(super) fn advice(login: Option<&Plaintext>, image: &str) -> &'static str {
     let file = login.and_then(|it| serde_json::from_slice::<File>(it.expose()).ok()).unwrap_or_default();
     let registry = registry_of(image);
     if file.entries(registry).next().is_some() && file.find(registry).is_none() {
@@ -115,7 +115,7 @@ mod tests {
         std::fs::write(&file, node).unwrap();
         for entry in ["{}", r#"{"auth": ""}"#, r#"{"auth": "Og=="}"#, r#"{"username": "me", "identitytoken": ""}"#] {
             let text = format!(r#"{{"auths": {{"r.example": {entry}}}, "credsStore": "desktop"}}"#);
-            let login = Clear::new(text.into_bytes());
+            let login = Plaintext::new(text.into_bytes());
             let found = credentials(Some(&login), Some(&file), "r.example/web").unwrap();
             assert_eq!(found.username.as_deref(), Some("node"), "{entry}");
             assert_eq!(credentials(Some(&login), None, "r.example/web"), None, "{entry}");
@@ -135,7 +135,7 @@ mod tests {
             "http://other:5000/v2/": {"identitytoken": "token"}
         }, "credsStore": "none"}"#;
         std::fs::write(&file, text).unwrap();
-        let own = Clear::new(*br#"{"auths": {"other:5000": {"username": "own", "password": "y"}}}"#);
+        let own = Plaintext::new(*br#"{"auths": {"other:5000": {"username": "own", "password": "y"}}}"#);
         let with = |login, image| {
             credentials(login, Some(&file), image).map(|it| (it.username, it.password, it.identitytoken))
         };
@@ -152,7 +152,7 @@ mod tests {
             "the app's credentials take precedence"
         );
         assert_eq!(with(Some(&own), "busybox"), found("busybox"));
-        assert_eq!(with(Some(&Clear::new(*b"no JSON")), "busybox"), found("busybox"));
+        assert_eq!(with(Some(&Plaintext::new(*b"no JSON")), "busybox"), found("busybox"));
         assert_eq!(credentials(None, Some(&dir.path().join("none")), "busybox"), None);
     }
 }

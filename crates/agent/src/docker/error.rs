@@ -8,7 +8,7 @@ use link::causes::with_causes;
 pub(crate) enum Error {
     /// The daemon is down, hung or failing internally.
     #[error("{0}")]
-    Away(String),
+    Unavailable(String),
     /// The daemon rejected the request.
     #[error("{message}")]
     Refused {
@@ -22,18 +22,20 @@ pub(crate) enum Error {
 impl From<Bollard> for Error {
     fn from(error: Bollard) -> Self {
         match error {
-            Bollard::DockerResponseServerError { status_code, message } if !is_stumble(status_code, &message) => {
+            Bollard::DockerResponseServerError { status_code, message }
+                if !is_daemon_failure(status_code, &message) =>
+            {
                 Self::Refused { status: status_code, message }
             }
             Bollard::DockerStreamError { error } => Self::Refused { status: 500, message: error },
-            Bollard::RequestTimeoutError => Self::Away("the request timed out".to_owned()),
-            error => Self::Away(with_causes(&error)),
+            Bollard::RequestTimeoutError => Self::Unavailable("the request timed out".to_owned()),
+            error => Self::Unavailable(with_causes(&error)),
         }
     }
 }
 
 /// Returns whether an error is about the daemon's own health rather than the request.
-fn is_stumble(status: u16, message: &str) -> bool {
+fn is_daemon_failure(status: u16, message: &str) -> bool {
     let signs = ["shutting down", "transport is closing", "connection refused", "containerd.sock", "context deadline"];
     // The daemon was replaced by one that does not support the negotiated API version.
     let is_outdated = status == 400 && message.starts_with("client version ");
@@ -41,7 +43,7 @@ fn is_stumble(status: u16, message: &str) -> bool {
 }
 
 /// Rewrites obscure Docker errors so that they name the cause.
-pub(super) fn explained(status: u16, message: String, image: &str) -> String {
+pub(super) fn explain_docker_error(status: u16, message: String, image: &str) -> String {
     let taken = ["port is already allocated", "address already in use"];
     if status == 404 && is_missing_image(&message) {
         format!("image {image}: {message}")
@@ -75,14 +77,14 @@ mod tests {
 
     #[test]
     fn daemon_failures_are_not_rejections() {
-        let answer =
+        let response =
             |status_code, message: &str| Bollard::DockerResponseServerError { status_code, message: message.into() };
         for (error, refused) in [
-            (answer(404, "No such image: web:1"), true),
-            (answer(409, "Conflict"), true),
-            (answer(500, "port is already allocated"), true),
-            (answer(500, "dial unix /run/containerd/containerd.sock: connect: connection refused"), false),
-            (answer(503, "the engine starts"), false),
+            (response(404, "No such image: web:1"), true),
+            (response(409, "Conflict"), true),
+            (response(500, "port is already allocated"), true),
+            (response(500, "dial unix /run/containerd/containerd.sock: connect: connection refused"), false),
+            (response(503, "the engine starts"), false),
             (Bollard::RequestTimeoutError, false),
             (Bollard::IOError { err: std::io::ErrorKind::ConnectionReset.into() }, false),
         ] {
@@ -111,7 +113,7 @@ mod tests {
             ),
             (400, "invalid mount", "invalid mount"),
         ] {
-            assert_eq!(explained(status, message.to_owned(), "web:1"), expect);
+            assert_eq!(explain_docker_error(status, message.to_owned(), "web:1"), expect);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Interactive commands in containers.
 
-use super::inside::UNREAPED;
+use super::exec_tracker::ZOMBIE_HINT;
 use super::output::forward;
 use super::{Docker, Error, READ_DEADLINE};
 use crate::processes;
@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 /// Docker closes a command's output a few milliseconds before it has the exit code.
-const CODE_WITHIN: Duration = Duration::from_secs(2);
+const EXIT_CODE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A terminal type that all programs and the web UI support.
 const TERM: &str = "TERM=xterm-256color";
@@ -38,13 +38,13 @@ impl Docker {
         if !is_container_name(&query.container) {
             return Err(Error::Refused { status: 404, message: "no container has this name".to_owned() });
         }
-        if self.inner.inside.has_no_room(instance) {
-            let message = format!("too many zombie processes remain from earlier commands; {UNREAPED}");
+        if self.inner.inside.has_too_many_zombies(instance) {
+            let message = format!("too many zombie processes remain from earlier commands; {ZOMBIE_HINT}");
             return Err(Error::Refused { status: 409, message });
         }
-        let marked = self.inner.inside.mark();
+        let marked = self.inner.inside.new_tag();
         let tty = query.terminal.is_some();
-        let mut env = vec![format!("{}={}", processes::MARK, marked.mark)];
+        let mut env = vec![format!("{}={}", processes::TAG_VAR, marked.tag)];
         env.extend(tty.then(|| TERM.to_owned()));
         let config = CreateExecOptions {
             cmd: Some(query.command.clone()),
@@ -56,7 +56,7 @@ impl Docker {
             attach_stderr: Some(true),
             ..CreateExecOptions::default()
         };
-        let exec = self.make_inside(instance, &query.container, config).await?;
+        let exec = self.create_exec_in(instance, &query.container, config).await?;
         let options = StartExecOptions { detach: false, tty, output_capacity: None };
         let started = self.call("exec", READ_DEADLINE, |it| it.start_exec(&exec, Some(options))).await?;
         let StartExecResults::Attached { output, mut input } = started else { return Ok(None) };
@@ -92,10 +92,10 @@ impl Docker {
             // Notice a disconnect even while a write to stdin is blocked.
             () = tell.closed() => None,
         };
-        let (code, pid) = self.end_of_exec(&exec, matches!(forwarded, Some(Ok(())))).await;
-        self.clear_inside(instance, &marked.mark, pid).await;
+        let (code, pid) = self.exec_result(&exec, matches!(forwarded, Some(Ok(())))).await;
+        self.kill_tagged(instance, &marked.tag, pid).await;
         match forwarded {
-            Some(Err(reason)) => Err(Error::Away(format!("the output is incomplete: {reason}"))),
+            Some(Err(reason)) => Err(Error::Unavailable(format!("the output is incomplete: {reason}"))),
             _ => Ok(code),
         }
     }
@@ -107,8 +107,8 @@ impl Docker {
     }
 
     /// Returns the exit code, if the command has exited, and its PID.
-    async fn end_of_exec(&self, exec: &str, has_ended: bool) -> (Option<i64>, Option<i32>) {
-        let deadline = Instant::now() + CODE_WITHIN;
+    async fn exec_result(&self, exec: &str, has_ended: bool) -> (Option<i64>, Option<i32>) {
+        let deadline = Instant::now() + EXIT_CODE_TIMEOUT;
         loop {
             let seen = self.call("exec", READ_DEADLINE, |it| it.inspect_exec(exec)).await.unwrap_or_default();
             let pid = seen.pid.and_then(|it| i32::try_from(it).ok()).filter(|it| *it > 0);

@@ -3,16 +3,16 @@
 use super::{Docker, Error, LABEL_AGENT, LIST_DEADLINE, WRITE_DEADLINE};
 use bollard::query_parameters::ListContainersOptions;
 use model::InstanceId;
-use model::catalog::agent_text;
+use model::catalog::format_agent_id;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
 /// Paused instances (`None`) and recently resumed ones, with the time of resumption.
 #[derive(Debug, Default)]
-pub(super) struct Stills(Mutex<BTreeMap<InstanceId, Option<Instant>>>);
+pub(super) struct PauseLog(Mutex<BTreeMap<InstanceId, Option<Instant>>>);
 
-impl Stills {
+impl PauseLog {
     /// Records a pause, and prunes instances that resumed long ago.
     fn begin(&self, instance: InstanceId) {
         let mut stills = self.lock();
@@ -27,48 +27,48 @@ impl Stills {
 
 /// A paused container. It stays paused until it is explicitly resumed.
 #[must_use]
-pub(crate) struct Still<'a> {
+pub(crate) struct PausedContainer<'a> {
     docker: &'a Docker,
     instance: InstanceId,
     name: String,
 }
 
-impl Still<'_> {
+impl PausedContainer<'_> {
     /// Resumes the container, retrying until that succeeds.
-    pub(crate) async fn end(self) {
+    pub(crate) async fn resume(self) {
         let Self { docker, instance, name } = self;
         while let Err(error) = docker.thaw(&name).await {
             tracing::warn!(%instance, %error, "cannot unpause container; retrying");
             tokio::time::sleep(std::time::Duration::from_millis(200)).await;
         }
-        docker.inner.stills.lock().insert(instance, Some(Instant::now()));
+        docker.inner.paused.lock().insert(instance, Some(Instant::now()));
     }
 }
 
 impl Docker {
     /// Pauses an app's container.
-    pub(crate) async fn freeze(&self, instance: InstanceId) -> Result<Still<'_>, Error> {
+    pub(crate) async fn freeze(&self, instance: InstanceId) -> Result<PausedContainer<'_>, Error> {
         let unknown = || Error::Refused { status: 404, message: "its container does not exist".to_owned() };
-        let name = self.name_of(instance, "").await.ok_or_else(unknown)?;
-        self.inner.stills.begin(instance);
+        let name = self.container_name(instance, "").await.ok_or_else(unknown)?;
+        self.inner.paused.begin(instance);
         let frozen = self.call("pause", WRITE_DEADLINE, |it| it.pause_container(&name)).await;
-        let still = Still { docker: self, instance, name };
+        let still = PausedContainer { docker: self, instance, name };
         if let Err(error) = frozen {
             // The daemon may have paused it despite the error.
-            still.end().await;
+            still.resume().await;
             return Err(error);
         }
         Ok(still)
     }
 
     /// Returns whether an instance was paused at any time since `begun`, which invalidates a check result.
-    pub(crate) fn stood_still(&self, instance: InstanceId, begun: Instant) -> bool {
-        self.inner.stills.lock().get(&instance).is_some_and(|it| it.is_none_or(|it| it >= begun))
+    pub(crate) fn was_paused_since(&self, instance: InstanceId, begun: Instant) -> bool {
+        self.inner.paused.lock().get(&instance).is_some_and(|it| it.is_none_or(|it| it >= begun))
     }
 
     /// Unpauses all containers that an earlier process of this agent left paused.
     pub(crate) async fn thaw_all(&self) -> Result<(), Error> {
-        let of_ours = format!("{LABEL_AGENT}={}", agent_text(self.inner.place.agent));
+        let of_ours = format!("{LABEL_AGENT}={}", format_agent_id(self.inner.place.agent));
         let filters =
             HashMap::from([("label".to_owned(), vec![of_ours]), ("status".to_owned(), vec!["paused".to_owned()])]);
         let options = ListContainersOptions { filters: Some(filters), ..Default::default() };

@@ -6,7 +6,7 @@ use bollard::auth::DockerCredentials;
 use bollard::query_parameters::{CreateImageOptions, ListImagesOptions};
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt, Shared};
-use model::Clear;
+use model::Plaintext;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -27,40 +27,46 @@ type PullKey = (String, String);
 /// The pulls in progress.
 pub(super) struct Images {
     credentials: Option<PathBuf>,
-    under_way: Arc<Mutex<HashMap<PullKey, Pull>>>,
+    in_progress: Arc<Mutex<HashMap<PullKey, Pull>>>,
     pub(super) ledger: Ledger,
 }
 
 impl Images {
     /// Uses the `credentials` file, and loads the record of pulled images from `data_dir`.
     pub(super) fn new(credentials: Option<PathBuf>, data_dir: &Path) -> Self {
-        Self { credentials, under_way: Arc::default(), ledger: Ledger::load(data_dir) }
+        Self { credentials, in_progress: Arc::default(), ledger: Ledger::load(data_dir) }
     }
 
     /// Pulls an image, or joins a pull in progress. The pull continues even if all callers cancel.
-    pub(super) async fn pull(&self, client: bollard::Docker, image: &str, login: Option<&Clear>) -> Result<(), Error> {
+    pub(super) async fn pull(
+        &self,
+        client: bollard::Docker,
+        image: &str,
+        login: Option<&Plaintext>,
+    ) -> Result<(), Error> {
         let credentials = auth::credentials(login, self.credentials.as_deref(), image);
         let key = (image.to_owned(), serde_json::json!(credentials).to_string());
         let pull = {
-            let mut under_way = self.under_way.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut under_way = self.in_progress.lock().unwrap_or_else(PoisonError::into_inner);
             under_way.entry(key.clone()).or_insert_with(|| self.begin(client, key, credentials)).clone()
         };
         pull.await.map_err(|error| match error {
             Error::Refused { status, message } => {
                 Error::Refused { status, message: message + auth::advice(login, image) }
             }
-            away @ Error::Away(_) => away,
+            away @ Error::Unavailable(_) => away,
         })
     }
 
     fn begin(&self, client: bollard::Docker, key: PullKey, credentials: Option<DockerCredentials>) -> Pull {
-        let (under_way, ledger) = (Arc::clone(&self.under_way), self.ledger.clone());
+        let (under_way, ledger) = (Arc::clone(&self.in_progress), self.ledger.clone());
         let task = tokio::spawn(async move {
             let result = timeout(DEADLINE, fetch_and_record(&client, credentials, &key.0, &ledger)).await;
             under_way.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
-            result.unwrap_or_else(|_| Err(too_slow(&key.0, DEADLINE)))
+            result.unwrap_or_else(|_| Err(pull_timeout(&key.0, DEADLINE)))
         });
-        let joined = async { task.await.unwrap_or_else(|_| Err(Error::Away("the pull was aborted".to_owned()))) };
+        let joined =
+            async { task.await.unwrap_or_else(|_| Err(Error::Unavailable("the pull was aborted".to_owned()))) };
         joined.boxed().shared()
     }
 }
@@ -92,16 +98,16 @@ async fn fetch(client: &bollard::Docker, credentials: Option<DockerCredentials>,
     loop {
         match timeout(IDLE_DEADLINE, steps.next()).await {
             Ok(Some(Ok(_))) => {}
-            Ok(Some(Err(error))) => return Err(refusal(error, image)),
+            Ok(Some(Err(error))) => return Err(pull_error(error, image)),
             Ok(None) => return Ok(()),
-            Err(_) => return Err(too_slow(image, IDLE_DEADLINE)),
+            Err(_) => return Err(pull_timeout(image, IDLE_DEADLINE)),
         }
     }
 }
 
 /// Classifies a failed pull. If the daemon responded, errors such as `connection refused` and `context deadline
 /// exceeded` are about the registry and must be reported.
-fn refusal(error: bollard::errors::Error, image: &str) -> Error {
+fn pull_error(error: bollard::errors::Error, image: &str) -> Error {
     let answered = match error {
         bollard::errors::Error::DockerResponseServerError { status_code, message }
             if status_code != 503 && !message.contains("shutting down") =>
@@ -114,11 +120,11 @@ fn refusal(error: bollard::errors::Error, image: &str) -> Error {
         Error::Refused { status, message } => {
             Error::Refused { status, message: format!("cannot pull image {image}: {message}") }
         }
-        away @ Error::Away(_) => away,
+        away @ Error::Unavailable(_) => away,
     }
 }
 
-fn too_slow(image: &str, deadline: Duration) -> Error {
+fn pull_timeout(image: &str, deadline: Duration) -> Error {
     let message = format!("cannot pull image {image}: no progress within {} s", deadline.as_secs());
     Error::Refused { status: 504, message }
 }
@@ -148,20 +154,20 @@ mod tests {
 
     #[test]
     fn distinguishes_registry_outage_from_daemon_outage() {
-        let answer = |status_code, message: &str| {
+        let response = |status_code, message: &str| {
             let message = message.to_owned();
-            refusal(bollard::errors::Error::DockerResponseServerError { status_code, message }, "r:9/a:1")
+            pull_error(bollard::errors::Error::DockerResponseServerError { status_code, message }, "r:9/a:1")
         };
         for (status, message) in [
             (404, "pull access denied for a"),
             (500, "Get \"http://r:9/v2/\": dial tcp r:9: connect: connection refused"),
             (500, "Get \"https://r:9/v2/\": context deadline exceeded"),
         ] {
-            let told = format!("cannot pull image r:9/a:1: {message}");
-            assert_eq!(answer(status, message), Error::Refused { status, message: told });
+            let reported = format!("cannot pull image r:9/a:1: {message}");
+            assert_eq!(response(status, message), Error::Refused { status, message: reported });
         }
         for (status, message) in [(503, "not now"), (500, "the daemon is shutting down")] {
-            assert!(matches!(answer(status, message), Error::Away(_)), "{message}");
+            assert!(matches!(response(status, message), Error::Unavailable(_)), "{message}");
         }
     }
 }

@@ -1,13 +1,13 @@
 //! Locates the containers' log files.
 
-use super::seen::listed;
+use super::convert::listed;
 use super::spec::LABEL_AGENT;
 use super::{Docker, Error, LIST_DEADLINE, READ_DEADLINE};
-use agent_core::Role;
+use agent_core::ContainerRole;
 use bollard::models::ContainerStateStatusEnum;
 use bollard::query_parameters::{InspectContainerOptions, ListContainersOptions};
 use model::AppId;
-use model::catalog::agent_text;
+use model::catalog::format_agent_id;
 use model::protocol::LogSource;
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ pub(crate) struct LogFile {
 impl Docker {
     /// Returns the logs of this agent's containers, running or not, except those in `known`.
     pub(crate) async fn log_files(&self, known: &BTreeSet<LogSource>) -> Result<Vec<LogFile>, Error> {
-        let label = format!("{LABEL_AGENT}={}", agent_text(self.inner.place.agent));
+        let label = format!("{LABEL_AGENT}={}", format_agent_id(self.inner.place.agent));
         let filters = HashMap::from([("label".to_owned(), vec![label])]);
         let options = ListContainersOptions { all: true, filters: Some(filters), ..Default::default() };
         let containers = self.call("list", LIST_DEADLINE, |it| it.list_containers(Some(options))).await?;
@@ -36,9 +36,9 @@ impl Docker {
             let Some((instance, maker, part)) = listed(container) else { continue };
             let Ok(app) = AppId::parse(&maker.app) else { continue };
             let name = match part.role {
-                Role::Network { .. } => continue,
-                Role::Member(name) => name,
-                Role::Sole => String::new(),
+                ContainerRole::Network { .. } => continue,
+                ContainerRole::Member(name) => name,
+                ContainerRole::Sole => String::new(),
             };
             let source = LogSource { instance, container: name };
             if known.contains(&source) {

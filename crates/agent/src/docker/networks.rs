@@ -11,7 +11,7 @@ pub const LABEL_NETWORK: &str = "ekiden.network";
 
 impl Docker {
     /// Ensures that a network exists. Concurrent starts create it only once.
-    pub(super) async fn make_network(&self, name: &str) -> Result<(), Error> {
+    pub(super) async fn ensure_network(&self, name: &str) -> Result<(), Error> {
         let _turn = self.inner.networks.lock().await;
         let options = None::<InspectNetworkOptions>;
         match self.call("inspect-network", READ_DEADLINE, |it| it.inspect_network(name, options)).await {

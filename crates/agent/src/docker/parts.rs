@@ -7,7 +7,7 @@
 use super::names::member_name;
 use super::spec::{LABEL_GRACE, LABEL_INSTANCE, LABEL_RESERVATION};
 use super::{Docker, Error, LIST_DEADLINE, READ_DEADLINE, STOP_MARGIN, WRITE_DEADLINE, inspected};
-use agent_core::{Container, Done, Part, Role, fold};
+use agent_core::{Container, ContainerRole, InstanceContainer, OperationResult, fold};
 use bollard::models::ContainerSummary;
 use bollard::query_parameters::{
     InspectContainerOptions, KillContainerOptions, ListContainersOptions, RemoveContainerOptions, StopContainerOptions,
@@ -18,13 +18,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// A container of an instance.
-pub(super) struct Found {
+pub(super) struct FoundContainer {
     /// The container ID: 64 hex digits.
     id: String,
     /// Its current name or ID.
     pub(super) name: String,
     /// Its role and state.
-    pub(super) part: Part,
+    pub(super) part: InstanceContainer,
     /// Its own kill grace period in milliseconds, if it has one.
     grace_ms: Option<u64>,
     /// The PID of its main process, while it runs.
@@ -36,28 +36,32 @@ pub(super) struct Found {
 impl Docker {
     /// Returns the combined state of an instance's containers.
     pub(crate) async fn inspect(&self, instance: InstanceId) -> Result<Container, Error> {
-        let parts: Vec<Part> = self.parts(instance).await?.into_iter().map(|it| it.part).collect();
+        let parts: Vec<InstanceContainer> = self.parts(instance).await?.into_iter().map(|it| it.part).collect();
         Ok(fold(&parts))
     }
 
     /// Returns the ID and the host PID of each running container of an instance.
-    pub(crate) async fn first_processes(&self, instance: InstanceId) -> Result<Vec<(String, i32)>, Error> {
+    pub(crate) async fn main_pids(&self, instance: InstanceId) -> Result<Vec<(String, i32)>, Error> {
         Ok(self.parts(instance).await?.into_iter().filter_map(|it| Some((it.id, it.pid?))).collect())
     }
 
     /// Returns the Docker name of an instance's container. `container` is empty except in pods.
-    pub(super) async fn name_of(&self, instance: InstanceId, container: &str) -> Option<String> {
+    pub(super) async fn container_name(&self, instance: InstanceId, container: &str) -> Option<String> {
         let parts = self.parts(instance).await.ok()?;
-        let is_it = |it: &Found| match &it.part.role {
-            Role::Sole => container.is_empty(),
-            Role::Member(name) => name == container,
-            Role::Network { .. } => false,
+        let is_it = |it: &FoundContainer| match &it.part.role {
+            ContainerRole::Sole => container.is_empty(),
+            ContainerRole::Member(name) => name == container,
+            ContainerRole::Network { .. } => false,
         };
         parts.into_iter().find(is_it).map(|it| it.name)
     }
 
     /// Inspects the container with this name, if it belongs to `instance`.
-    pub(super) async fn found(&self, name: &str, instance: InstanceId) -> Result<Option<Found>, Error> {
+    pub(super) async fn find_container(
+        &self,
+        name: &str,
+        instance: InstanceId,
+    ) -> Result<Option<FoundContainer>, Error> {
         let options = None::<InspectContainerOptions>;
         let seen = match self.call("inspect", READ_DEADLINE, |it| it.inspect_container(name, options)).await {
             Ok(seen) => seen,
@@ -75,20 +79,20 @@ impl Docker {
         let log = seen.log_path.clone().filter(|it| !it.is_empty()).map(PathBuf::from);
         let (id, mut part) = (seen.id.clone().unwrap_or_default(), inspected(&seen));
         if let Container::Exited(exit) = &mut part.container {
-            self.inner.heard.complete(&id, exit).await;
+            self.inner.event_filter.complete(&id, exit).await;
         }
-        Ok(Some(Found { id, name: name.to_owned(), part, grace_ms, pid, log }))
+        Ok(Some(FoundContainer { id, name: name.to_owned(), part, grace_ms, pid, log }))
     }
 
     /// Returns all containers of an instance.
-    pub(super) async fn parts(&self, instance: InstanceId) -> Result<Vec<Found>, Error> {
+    pub(super) async fn parts(&self, instance: InstanceId) -> Result<Vec<FoundContainer>, Error> {
         if let Some(parts) = self.parts_by_name(instance).await? {
             return Ok(parts);
         }
         let mut parts = Vec::new();
         for container in self.labelled(LABEL_INSTANCE, instance).await? {
             if let Some(id) = container.id {
-                parts.extend(self.found(&id, instance).await?);
+                parts.extend(self.find_container(&id, instance).await?);
             }
         }
         // If there are duplicates, prefer the running one.
@@ -97,16 +101,16 @@ impl Docker {
     }
 
     /// Looks up an instance's containers by name. Returns `None` if any is missing.
-    async fn parts_by_name(&self, instance: InstanceId) -> Result<Option<Vec<Found>>, Error> {
+    async fn parts_by_name(&self, instance: InstanceId) -> Result<Option<Vec<FoundContainer>>, Error> {
         let first_name = self.inner.names.get(instance);
-        let Some(first) = self.found(&first_name, instance).await? else { return Ok(None) };
+        let Some(first) = self.find_container(&first_name, instance).await? else { return Ok(None) };
         let members = match &first.part.role {
-            Role::Network { members } => members.clone(),
-            Role::Sole | Role::Member(_) => Vec::new(),
+            ContainerRole::Network { members } => members.clone(),
+            ContainerRole::Sole | ContainerRole::Member(_) => Vec::new(),
         };
         let mut parts = vec![first];
         for name in members {
-            match self.found(&member_name(&first_name, &name), instance).await? {
+            match self.find_container(&member_name(&first_name, &name), instance).await? {
                 Some(found) => parts.push(found),
                 None => return Ok(None),
             }
@@ -132,22 +136,22 @@ impl Docker {
 
     /// Stops an instance: each container gets its stop signal, then `SIGKILL` after the grace period. A pod's network
     /// container stops last.
-    pub(crate) async fn stop(&self, instance: InstanceId, grace_ms: u64) -> Done {
+    pub(crate) async fn stop(&self, instance: InstanceId, grace_ms: u64) -> OperationResult {
         let parts = match self.parts(instance).await {
             Ok(parts) => parts,
-            Err(error) => return Done::Unavailable { message: error.to_string() },
+            Err(error) => return OperationResult::Unavailable { message: error.to_string() },
         };
-        let (members, others): (Vec<Found>, Vec<Found>) =
-            parts.into_iter().partition(|it| matches!(it.part.role, Role::Member(_)));
+        let (members, others): (Vec<FoundContainer>, Vec<FoundContainer>) =
+            parts.into_iter().partition(|it| matches!(it.part.role, ContainerRole::Member(_)));
         for group in [members, others] {
             let stops = group.iter().map(|it| self.stop_one(&it.name, it.grace_ms.unwrap_or(grace_ms)));
             for stopped in futures::future::join_all(stops).await {
                 if let Err(error) = stopped {
-                    return self.refused(instance, error).await;
+                    return self.handle_refusal(instance, error).await;
                 }
             }
         }
-        self.look(instance).await
+        self.current_state(instance).await
     }
 
     async fn stop_one(&self, name: &str, grace_ms: u64) -> Result<(), Error> {
@@ -173,25 +177,25 @@ impl Docker {
     }
 
     /// Removes an instance's containers, anonymous volumes and sandboxes.
-    pub(crate) async fn remove(&self, instance: InstanceId) -> Done {
+    pub(crate) async fn remove(&self, instance: InstanceId) -> OperationResult {
         let mut parts = match self.parts(instance).await {
             Ok(parts) => parts,
-            Err(error) => return Done::Unavailable { message: error.to_string() },
+            Err(error) => return OperationResult::Unavailable { message: error.to_string() },
         };
         // Remove the network container last.
-        parts.sort_by_key(|it| !matches!(it.part.role, Role::Member(_)));
-        let is_pod = parts.iter().any(|it| it.part.role != Role::Sole);
+        parts.sort_by_key(|it| !matches!(it.part.role, ContainerRole::Member(_)));
+        let is_pod = parts.iter().any(|it| it.part.role != ContainerRole::Sole);
         for part in parts {
             if let Err(error) = self.remove_one(&part.name, is_pod).await {
-                return self.refused(instance, error).await;
+                return self.handle_refusal(instance, error).await;
             }
         }
         let dirs = self.inner.place.dirs.clone();
-        let removed = self.inner.place.hands.run(move || dirs.remove_sandboxes(instance)).await;
+        let removed = self.inner.place.pool.run(move || dirs.remove_sandboxes(instance)).await;
         if let Ok(Err(error)) = removed {
             tracing::warn!(%instance, %error, "cannot remove the instance's directories; will retry");
         }
-        Done::Now(Container::Absent)
+        OperationResult::Succeeded(Container::Absent)
     }
 
     /// Removes a container. Only pods need `force`, because parts of a half-created pod may still run.

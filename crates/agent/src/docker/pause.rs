@@ -106,7 +106,7 @@ impl Docker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::patience::until;
+    use crate::test_wait::until;
     use std::io::ErrorKind::ExecutableFileBusy;
     use std::os::unix::fs::PermissionsExt;
     use std::os::unix::process::ExitStatusExt;

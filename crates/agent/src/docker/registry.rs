@@ -3,8 +3,8 @@
 use super::{Docker, Error, READ_DEADLINE, auth};
 use agent_core::images::repository_of;
 use bollard::errors::Error as Bollard;
-use model::protocol::ImageAnswer;
-use model::{Clear, registry_of};
+use model::protocol::ImageResponse;
+use model::{Plaintext, registry_of};
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -60,14 +60,14 @@ fn classify(status: u16, message: &str) -> Failure {
 }
 
 impl Docker {
-    /// Looks up the digest of a tag. Returns [`ImageAnswer::End`] if there is nothing to pin: the registry has no such image,
+    /// Looks up the digest of a tag. Returns [`ImageResponse::End`] if there is nothing to pin: the registry has no such image,
     /// or the image was built on this node.
-    pub(crate) async fn resolve(&self, image: &str, login: Option<&Clear>) -> ImageAnswer {
+    pub(crate) async fn resolve(&self, image: &str, login: Option<&Plaintext>) -> ImageResponse {
         let local = match self.call("inspect-image", READ_DEADLINE, |it| it.inspect_image(image)).await {
             Ok(local) => Some(local),
             Err(Error::Refused { .. }) => None,
-            Err(Error::Away(reason)) => {
-                return ImageAnswer::Unresolved { reason: format!("Docker is unavailable: {reason}") };
+            Err(Error::Unavailable(reason)) => {
+                return ImageResponse::Unresolved { reason: format!("Docker is unavailable: {reason}") };
             }
         };
         // Docker records a digest in each repository that it pulled the image from or pushed it to.
@@ -75,20 +75,20 @@ impl Docker {
         let is_built_here = digests.is_some_and(|all| all.iter().all(|it| repository_of(it) != repository_of(image)));
         let limit = if is_built_here { LOCAL_IMAGE_TIMEOUT } else { TIMEOUT };
         match self.query_registry(image, login, limit).await {
-            Ok(Some(digest)) => ImageAnswer::Digest(digest),
-            Ok(None) | Err((Failure::NotFound, _)) => ImageAnswer::End,
-            Err(_) if is_built_here => ImageAnswer::End,
+            Ok(Some(digest)) => ImageResponse::Digest(digest),
+            Ok(None) | Err((Failure::NotFound, _)) => ImageResponse::End,
+            Err(_) if is_built_here => ImageResponse::End,
             // Docker Hub denies access to repositories that do not exist, and the containerd image store gives local builds
             // a digest too.
-            Err((Failure::Denied, _)) if local.is_some() && !image.contains('/') => ImageAnswer::End,
-            Err((_, reason)) => ImageAnswer::Unresolved { reason: reason + auth::advice(login, image) },
+            Err((Failure::Denied, _)) if local.is_some() && !image.contains('/') => ImageResponse::End,
+            Err((_, reason)) => ImageResponse::Unresolved { reason: reason + auth::advice(login, image) },
         }
     }
 
     async fn query_registry(
         &self,
         image: &str,
-        login: Option<&Clear>,
+        login: Option<&Plaintext>,
         limit: Duration,
     ) -> Result<Option<String>, (Failure, String)> {
         let registry = registry_of(image);

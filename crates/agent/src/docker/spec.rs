@@ -3,20 +3,20 @@
 //! The environment variables match Marathon's (`docs/reference/api-v2.md`). Memory is a hard limit. CPU is a share, so idle
 //! cores are available to any container and requests matter only under contention.
 
-use super::bound::{Places, Wanted};
-use super::log_bound::LogBound;
+use super::bind_mounts::{MountRequest, StagingDir};
+use super::log_limit::LogLimit;
 use super::names::member_name;
 use super::pause;
-use super::volumes::{self, Mounted, VolumeError};
+use super::volumes::{self, MountSet, VolumeError};
 use crate::dirs::Dirs;
 use agent_core::{SANDBOX, mount_point};
 use bollard::models::{
     ContainerCreateBody, DeviceMapping, HealthConfig, HostConfig, HostConfigLogConfig, PortBinding, ResourcesUlimits,
 };
-use model::catalog::agent_text;
+use model::catalog::format_agent_id;
 use model::protocol::{Assignment, PIDS_MAX, ParameterError, bytes, check_parameter, device, publish, task_id, ulimit};
 use model::{
-    AppSpec, Clear, ClusterId, Fetch, Grants, HostVolume, Network, NodeId, Pod, PodCommand, PodContainer, Protocol,
+    AppSpec, ClusterId, Fetch, Grants, HostVolume, Network, NodeId, Plaintext, Pod, PodCommand, PodContainer, Protocol,
     Resources, RunSpec, Volume,
 };
 use std::collections::{BTreeMap, HashMap};
@@ -76,7 +76,7 @@ const MAX_LABEL_NAME_BYTES: usize = 493;
 
 /// The node settings that container definitions depend on.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct HostContext {
     pub(super) cluster: ClusterId,
     /// The agent ID.
     pub(super) agent: u64,
@@ -89,10 +89,10 @@ pub(super) struct Place {
     /// The privileged options that apps may use.
     pub(super) grants: Grants,
     /// The log size limit.
-    pub(super) log: LogBound,
+    pub(super) log: LogLimit,
     pub(super) dirs: Dirs,
     /// The staging directory for host volumes.
-    pub(super) places: Places,
+    pub(super) staging: StagingDir,
 }
 
 /// Why an assignment cannot be turned into containers.
@@ -127,7 +127,7 @@ pub(super) enum SpecError {
 
 /// One container to create.
 #[derive(Clone, Debug)]
-pub(super) struct Piece {
+pub(super) struct ContainerRequest {
     /// Its name.
     pub(super) name: String,
     /// Whether to pull the image even if the node has it.
@@ -135,19 +135,23 @@ pub(super) struct Piece {
     /// The body of the create request.
     pub(super) body: ContainerCreateBody,
     /// The mounts to stage first.
-    pub(super) wanted: Vec<Wanted>,
+    pub(super) wanted: Vec<MountRequest>,
 }
 
 /// Returns an instance's containers in creation and start order. The first is called `name`, unless the app sets a
 /// name.
-pub(super) fn containers(assignment: &Assignment, place: &Place, name: &str) -> Result<Vec<Piece>, SpecError> {
+pub(super) fn containers(
+    assignment: &Assignment,
+    place: &HostContext,
+    name: &str,
+) -> Result<Vec<ContainerRequest>, SpecError> {
     let spec = assignment.spec.as_deref().ok_or(SpecError::NoSpec)?;
     check_granted(&spec.run, place)?;
     let has_own_log = spec.run.parameters.iter().any(|it| matches!(&*it.0, "log-driver" | "log-opt"));
     let own;
     let place = match place.log {
-        LogBound::Usual(_) if has_own_log => {
-            own = Place { log: LogBound::Engine, ..place.clone() };
+        LogLimit::Overridable(_) if has_own_log => {
+            own = HostContext { log: LogLimit::Daemon, ..place.clone() };
             &own
         }
         _ => place,
@@ -158,12 +162,12 @@ pub(super) fn containers(assignment: &Assignment, place: &Place, name: &str) -> 
     let name = spec.run.container_name().unwrap_or(name).to_owned();
     let force_pull = spec.run.force_pull;
     let (body, wanted) = container(assignment, spec, place)?;
-    Ok(vec![Piece { name, force_pull, body, wanted }])
+    Ok(vec![ContainerRequest { name, force_pull, body, wanted }])
 }
 
 /// Checks that this node allows all options that the app requests.
-fn check_granted(run: &RunSpec, place: &Place) -> Result<(), SpecError> {
-    if let Some(ask) = run.asks().find(|it| !place.grants.cover(it)) {
+fn check_granted(run: &RunSpec, place: &HostContext) -> Result<(), SpecError> {
+    if let Some(ask) = run.required_grants().find(|it| !place.grants.allows(it)) {
         let names: Vec<&str> = place.grants.0.iter().map(String::as_str).collect();
         let allowed = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
         return Err(SpecError::NotAllowed { asked: ask.to_string(), allowed });
@@ -173,7 +177,7 @@ fn check_granted(run: &RunSpec, place: &Place) -> Result<(), SpecError> {
         "log-opt" => value.starts_with("max-size=") || value.starts_with("max-file="),
         _ => false,
     };
-    match run.parameters.iter().find(breaks_bound).filter(|_| matches!(place.log, LogBound::Strict(_))) {
+    match run.parameters.iter().find(breaks_bound).filter(|_| matches!(place.log, LogLimit::Strict(_))) {
         Some((key, value)) => Err(SpecError::BoundedLog { asked: format!("{key}={value}") }),
         None => Ok(()),
     }
@@ -183,8 +187,8 @@ fn check_granted(run: &RunSpec, place: &Place) -> Result<(), SpecError> {
 fn container(
     assignment: &Assignment,
     spec: &AppSpec,
-    place: &Place,
-) -> Result<(ContainerCreateBody, Vec<Wanted>), SpecError> {
+    place: &HostContext,
+) -> Result<(ContainerCreateBody, Vec<MountRequest>), SpecError> {
     let run = &spec.run;
     let (entrypoint, cmd) = match &run.cmd {
         Some(cmd) => (Some(shell()), Some(vec![cmd.clone()])),
@@ -193,14 +197,14 @@ fn container(
     let env = environment(assignment, spec, &place.address)?;
     let mut host_config = host_config(run.resources, place);
     host_config.network_mode = Some(network_mode(&run.network)?);
-    let wanted = mounts(assignment, run, place)?.put(&mut host_config);
+    let wanted = mounts(assignment, run, place)?.apply_to(&mut host_config);
     let mut body = ContainerCreateBody {
         image: Some(image(&run.pinned(&run.image), || format!("app {}", assignment.app))?),
         entrypoint,
         cmd,
         tty: run.tty.then_some(true),
         user: run.user.clone(),
-        env: Some(printed(&env)),
+        env: Some(env_list(&env)),
         labels: Some(labels(assignment, place)),
         host_config: Some(host_config),
         ..ContainerCreateBody::default()
@@ -232,9 +236,9 @@ fn pod_containers(
     assignment: &Assignment,
     spec: &AppSpec,
     pod: &Pod,
-    place: &Place,
+    place: &HostContext,
     first: &str,
-) -> Result<Vec<Piece>, SpecError> {
+) -> Result<Vec<ContainerRequest>, SpecError> {
     let names: Vec<&str> = pod.containers.iter().map(|it| it.name.as_str()).collect();
     let mut labels = labels(assignment, place);
     let mut host_config = host_config(Resources { memory_bytes: MIN_MEMORY_BYTES, ..Resources::default() }, place);
@@ -255,24 +259,24 @@ fn pod_containers(
     if spec.run.network != Network::Host {
         map_ports(&mut body, assignment, spec);
     }
-    let mut pieces = vec![Piece { name: first.to_owned(), force_pull: false, body, wanted: Vec::new() }];
+    let mut pieces = vec![ContainerRequest { name: first.to_owned(), force_pull: false, body, wanted: Vec::new() }];
     for container in &pod.containers {
         let name = member_name(first, &container.name);
-        let (body, wanted) = member(assignment, spec, pod, container, place, first)?;
-        pieces.push(Piece { name, force_pull: container.force_pull, body, wanted });
+        let (body, wanted) = pod_container(assignment, spec, pod, container, place, first)?;
+        pieces.push(ContainerRequest { name, force_pull: container.force_pull, body, wanted });
     }
     Ok(pieces)
 }
 
 /// Builds one of a pod's user containers.
-fn member(
+fn pod_container(
     assignment: &Assignment,
     spec: &AppSpec,
     pod: &Pod,
     container: &PodContainer,
-    place: &Place,
+    place: &HostContext,
     first: &str,
-) -> Result<(ContainerCreateBody, Vec<Wanted>), SpecError> {
+) -> Result<(ContainerCreateBody, Vec<MountRequest>), SpecError> {
     let (entrypoint, cmd) = match &container.command {
         None => (None, None),
         Some(PodCommand::Shell(line)) => (Some(shell()), Some(vec![line.clone()])),
@@ -286,7 +290,7 @@ fn member(
         Network::Host => "host".to_owned(),
         Network::Bridge | Network::Container { .. } => format!("container:{first}"),
     });
-    let mut mounted = Mounted::default();
+    let mut mounted = MountSet::default();
     if !container.fetch.is_empty() {
         mounted.bind(&place.dirs.sandbox(assignment.instance, &container.name), SANDBOX, false);
     }
@@ -296,20 +300,20 @@ fn member(
         let inside = mount_point(&mount.path).ok_or_else(|| VolumeError::inside(&mount.path))?;
         let found = pod.volumes.iter().find(|it| it.name == *volume).ok_or_else(missing)?;
         if let Some(secret) = &found.secret {
-            let at = place.places.secret_of(assignment.instance, &container.name, mounted.wanted.len());
+            let at = place.staging.secret_of(assignment.instance, &container.name, mounted.to_stage.len());
             mounted.secret(secret_of(assignment, secret)?.clone(), at, &inside);
             continue;
         }
         match &found.host_path {
             Some(path) => {
-                let n = mounted.wanted.len();
-                let at = place.places.path_of(assignment.instance, &container.name, n);
+                let n = mounted.to_stage.len();
+                let at = place.staging.path_of(assignment.instance, &container.name, n);
                 mounted.host(path, at, &inside, mount.read_only)?;
             }
             None => mounted.bind(&place.dirs.shared(assignment.instance, volume), &inside, mount.read_only),
         }
     }
-    let wanted = mounted.put(&mut host_config);
+    let wanted = mounted.apply_to(&mut host_config);
     let mut labels: HashMap<String, String> =
         container.labels.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
     labels.retain(|key, _| !key.starts_with("ekiden."));
@@ -326,7 +330,7 @@ fn member(
         cmd,
         tty: container.tty.then_some(true),
         user: container.user.clone().or_else(|| spec.run.user.clone()),
-        env: Some(printed(&member_environment(assignment, spec, container, &place.address)?)),
+        env: Some(env_list(&member_environment(assignment, spec, container, &place.address)?)),
         labels: Some(labels),
         host_config: Some(host_config),
         ..ContainerCreateBody::default()
@@ -338,7 +342,7 @@ fn shell() -> Vec<String> {
     vec!["/bin/sh".to_owned(), "-c".to_owned()]
 }
 
-fn printed(env: &BTreeMap<String, String>) -> Vec<String> {
+fn env_list(env: &BTreeMap<String, String>) -> Vec<String> {
     env.iter().map(|(name, value)| format!("{name}={value}")).collect()
 }
 
@@ -362,8 +366,8 @@ fn network_mode(network: &Network) -> Result<String, SpecError> {
 }
 
 /// Builds the mounts of an app's container.
-fn mounts(assignment: &Assignment, run: &RunSpec, place: &Place) -> Result<Mounted, SpecError> {
-    let mut mounted = Mounted::default();
+fn mounts(assignment: &Assignment, run: &RunSpec, place: &HostContext) -> Result<MountSet, SpecError> {
+    let mut mounted = MountSet::default();
     if needs_sandbox(run) {
         mounted.bind(&place.dirs.sandbox(assignment.instance, ""), SANDBOX, false);
     }
@@ -381,14 +385,14 @@ fn mounts(assignment: &Assignment, run: &RunSpec, place: &Place) -> Result<Mount
                 continue;
             }
             Volume::Host(it) => {
-                let at = place.places.path_of(assignment.instance, "", mounted.wanted.len());
+                let at = place.staging.path_of(assignment.instance, "", mounted.to_stage.len());
                 let inside = mount_point(&it.container_path).ok_or_else(|| VolumeError::inside(&it.container_path))?;
                 mounted.host(&it.host_path, at, &inside, it.mode == model::VolumeMode::Ro)?;
                 continue;
             }
             Volume::Secret(it) => {
                 let inside = mount_point(&it.container_path).ok_or_else(|| VolumeError::inside(&it.container_path))?;
-                let at = place.places.secret_of(assignment.instance, "", mounted.wanted.len());
+                let at = place.staging.secret_of(assignment.instance, "", mounted.to_stage.len());
                 mounted.secret(secret_of(assignment, &it.secret)?.clone(), at, &inside);
                 continue;
             }
@@ -463,7 +467,7 @@ pub(super) fn sandboxes<'a>(assignment: &'a Assignment, dirs: &Dirs) -> Vec<(Pat
 }
 
 /// Returns the settings common to all containers.
-fn host_config(resources: Resources, place: &Place) -> HostConfig {
+fn host_config(resources: Resources, place: &HostContext) -> HostConfig {
     let memory = Some(resources.memory_bytes).filter(|it| *it > 0);
     let pids = memory.map_or(PIDS_WITHOUT_MEMORY_LIMIT, |it| ((it >> 20) * PIDS_PER_MIB).clamp(PIDS_MIN, PIDS_MAX));
     HostConfig {
@@ -473,8 +477,8 @@ fn host_config(resources: Resources, place: &Place) -> HostConfig {
         cap_drop: Some(vec!["NET_RAW".to_owned()]),
         security_opt: Some(vec!["no-new-privileges".to_owned()]),
         log_config: match place.log {
-            LogBound::Engine => None,
-            LogBound::Usual(mib) | LogBound::Strict(mib) => Some(bounded_log(mib)),
+            LogLimit::Daemon => None,
+            LogLimit::Overridable(mib) | LogLimit::Strict(mib) => Some(bounded_log(mib)),
         },
         ..HostConfig::default()
     }
@@ -489,11 +493,11 @@ fn bounded_log(mib: u64) -> HostConfigLogConfig {
     }
 }
 
-fn labels(assignment: &Assignment, place: &Place) -> HashMap<String, String> {
+fn labels(assignment: &Assignment, place: &HostContext) -> HashMap<String, String> {
     let instance = assignment.instance;
     let mut labels = HashMap::from([
         (LABEL_CLUSTER.to_owned(), place.cluster.to_string()),
-        (LABEL_AGENT.to_owned(), agent_text(place.agent)),
+        (LABEL_AGENT.to_owned(), format_agent_id(place.agent)),
         (LABEL_NODE.to_owned(), place.node.to_string()),
         (LABEL_APP.to_owned(), assignment.app.to_string()),
         (LABEL_INSTANCE.to_owned(), instance.to_string()),
@@ -555,7 +559,7 @@ fn environment(assignment: &Assignment, spec: &AppSpec, address: &str) -> Result
 }
 
 /// Returns the value of one of the app's secrets.
-fn secret_of<'a>(assignment: &'a Assignment, name: &str) -> Result<&'a Clear, SpecError> {
+fn secret_of<'a>(assignment: &'a Assignment, name: &str) -> Result<&'a Plaintext, SpecError> {
     assignment.secrets.get(name).ok_or_else(|| SpecError::NoSecret { name: name.to_owned() })
 }
 

@@ -4,8 +4,8 @@ use super::*;
 use model::protocol::PARAMETERS;
 use model::testing;
 use model::{
-    ExternalVolume, HostVolume, InstanceId, Mount, PersistentVolume, PodVolume, PortSpec, Resources, VolumeMode,
-    WantedHostPort,
+    ExternalVolume, HostPortSpec, HostVolume, InstanceId, Mount, PersistentVolume, PodVolume, PortSpec, Resources,
+    VolumeMode,
 };
 use serde_json::{Value, json};
 use std::path::Path;
@@ -19,7 +19,7 @@ fn instance() -> InstanceId {
 fn port(container_port: u16, protocol: Protocol, name: Option<&str>) -> PortSpec {
     PortSpec {
         container_port,
-        host_port: WantedHostPort::Any,
+        host_port: HostPortSpec::Any,
         service_port: 10_000,
         protocol,
         name: name.map(str::to_owned),
@@ -34,8 +34,8 @@ fn spec() -> AppSpec {
     spec
 }
 
-fn made(spec: AppSpec, ports: &[u16]) -> Result<Value, SpecError> {
-    let bodies = all_made(spec, ports)?;
+fn build_one(spec: AppSpec, ports: &[u16]) -> Result<Value, SpecError> {
+    let bodies = build_all(spec, ports)?;
     assert_eq!(bodies.len(), 1);
     Ok(bodies[0].1.clone())
 }
@@ -56,13 +56,13 @@ const GRANTED: &[&str] = &[
 ];
 
 /// Returns each container's name and configuration.
-fn all_made(spec: AppSpec, ports: &[u16]) -> Result<Vec<(String, Value)>, SpecError> {
-    made_with(spec, ports, LogBound::Engine)
+fn build_all(spec: AppSpec, ports: &[u16]) -> Result<Vec<(String, Value)>, SpecError> {
+    build_with_log_limit(spec, ports, LogLimit::Daemon)
 }
 
 /// Like `all_made`, with a log size limit.
-fn made_with(spec: AppSpec, ports: &[u16], log: LogBound) -> Result<Vec<(String, Value)>, SpecError> {
-    let place = Place {
+fn build_with_log_limit(spec: AppSpec, ports: &[u16], log: LogLimit) -> Result<Vec<(String, Value)>, SpecError> {
+    let place = HostContext {
         cluster: CLUSTER,
         agent: 0xa1,
         node: NodeId::new("n1"),
@@ -71,7 +71,7 @@ fn made_with(spec: AppSpec, ports: &[u16], log: LogBound) -> Result<Vec<(String,
         grants: Grants(GRANTED.iter().map(|it| (*it).to_owned()).collect()),
         log,
         dirs: Dirs::new(Path::new("/agent")),
-        places: Places::new(7),
+        staging: StagingDir::new(7),
     };
     let reservation = spec.is_resident().then(instance);
     let assignment = Assignment { ports: ports.to_vec(), reservation, ..testing::assignment(instance(), spec) };
@@ -133,7 +133,7 @@ fn check(what: &str, edit: impl FnOnce(&mut AppSpec), ports: &[u16], expect: &[(
             parent[key] = value.clone();
         }
     }
-    let mut found = made(spec, ports).expect(what);
+    let mut found = build_one(spec, ports).expect(what);
     // This label repeats ports and resources, and has its own test.
     found["Labels"].as_object_mut().unwrap().remove("ekiden.footprint");
     let variables =
@@ -150,14 +150,14 @@ fn footprint_label_records_resources_and_ports() {
     let mut spec = spec();
     spec.run.ports = vec![port(53, Protocol::Udp, None)];
     let expect = model::Footprint { resources: spec.run.resources, ports: vec![(31_007, Protocol::Udp)] };
-    let labels = made(spec, &[31_007]).unwrap()["Labels"].take();
+    let labels = build_one(spec, &[31_007]).unwrap()["Labels"].take();
     assert_eq!(
         labels["ekiden.footprint"],
         r#"{"resources":{"cpu_milli":500,"memory_bytes":67108864,"disk_bytes":0},"ports":[[31007,"Udp"]]}"#,
         "later versions must be able to read this format"
     );
     let summary = serde_json::from_value(json!({ "State": "running", "Labels": labels })).unwrap();
-    assert_eq!(crate::docker::seen::listed(summary).unwrap().1.footprint, Some(expect));
+    assert_eq!(crate::docker::convert::listed(summary).unwrap().1.footprint, Some(expect));
 }
 
 #[test]
@@ -218,7 +218,7 @@ fn maps_ports_only_on_bridge_network() {
             port(8080, Protocol::Tcp, Some("http")),
             port(53, Protocol::Both, None),
             port(0, Protocol::Udp, None),
-            PortSpec { host_port: WantedHostPort::None, ..port(9000, Protocol::Tcp, None) },
+            PortSpec { host_port: HostPortSpec::None, ..port(9000, Protocol::Tcp, None) },
         ];
     };
     let to = |port: &str| json!([{"HostPort": port}]);
@@ -253,7 +253,7 @@ fn sets_marathon_env_and_user_values_override() {
         ("long".into(), "x".repeat(512)),
         ("team".into(), "pay".into()),
     ]);
-    let made = made(spec.clone(), &[31_001, 31_002]).unwrap();
+    let made = build_one(spec.clone(), &[31_001, 31_002]).unwrap();
     let found: Vec<&str> = made["Env"].as_array().unwrap().iter().map(|it| it.as_str().unwrap()).collect();
     for expect in [
         "HOST=mine",
@@ -276,21 +276,21 @@ fn sets_marathon_env_and_user_values_override() {
     for (mesos, has_image) in [(false, true), (true, false)] {
         let mut typed = spec.clone();
         typed.run.mesos = mesos;
-        let made = self::made(typed, &[31_001, 31_002]).unwrap();
+        let made = self::build_one(typed, &[31_001, 31_002]).unwrap();
         assert_eq!(made["Env"].as_array().unwrap().iter().any(is_image), has_image, "of type MESOS: {mesos}");
     }
     let mut unmapped = spec.clone();
     unmapped.run.network = Network::Container { name: "mesh".into(), labels: BTreeMap::new() };
-    let unwanted = |number| PortSpec { host_port: WantedHostPort::None, ..port(number, Protocol::Tcp, None) };
+    let unwanted = |number| PortSpec { host_port: HostPortSpec::None, ..port(number, Protocol::Tcp, None) };
     unmapped.run.ports = vec![unwanted(0), unwanted(1025), port(0, Protocol::Tcp, None), unwanted(0)];
-    let made = self::made(unmapped, &[31_001]).unwrap();
+    let made = self::build_one(unmapped, &[31_001]).unwrap();
     let found = made["Env"].as_array().unwrap();
     for expect in ["PORTS=1026,1025,31001,1027", "PORT_1026=1026", "PORT3=1027"] {
         assert!(found.contains(&json!(expect)), "{expect} in {found:?}");
     }
     assert_eq!(made["ExposedPorts"], json!({"1026/tcp": {}, "1025/tcp": {}, "31001/tcp": {}, "1027/tcp": {}}));
     spec.run.network = Network::Host;
-    let made = self::made(spec, &[31_001, 31_002]).unwrap();
+    let made = self::build_one(spec, &[31_001, 31_002]).unwrap();
     assert!(
         made["Env"].as_array().unwrap().contains(&json!("PORT_10000=31002")),
         "named after the port definition's number"
@@ -317,16 +317,16 @@ fn revalidates_volumes_and_parameters() {
     );
     let mut hostile = spec();
     hostile.run.volumes = vec![volume("/srv/../etc", VolumeMode::Rw)];
-    assert!(matches!(made(hostile, &[]), Err(SpecError::Volume(VolumeError::Malformed { .. }))));
+    assert!(matches!(build_one(hostile, &[]), Err(SpecError::Volume(VolumeError::Malformed { .. }))));
     for (key, value) in [("volume", "/:/host"), ("label", "ekiden.node=other"), ("pids-limit", "-1"), ("pid", "x")] {
         let mut hostile = spec();
         hostile.run.parameters = vec![(key.into(), value.into())];
-        assert!(matches!(made(hostile, &[]), Err(SpecError::Parameter(_))), "{key}={value}");
+        assert!(matches!(build_one(hostile, &[]), Err(SpecError::Parameter(_))), "{key}={value}");
     }
     for (key, value) in [("cap-add", "SYS_ADMIN"), ("cap-add", "ALL")] {
         let mut hostile = spec();
         hostile.run.parameters = vec![(key.into(), value.into())];
-        let error = made(hostile, &[]).unwrap_err().to_string();
+        let error = build_one(hostile, &[]).unwrap_err().to_string();
         assert!(error.starts_with(&format!("'{key}={value}' is not allowed on this node")), "{error}");
     }
 }
@@ -423,7 +423,7 @@ fn container_name_defaults_to_instance_id() {
     let named = |parameters: &[(&str, &str)]| {
         let mut spec = spec();
         spec.run.parameters = parameters.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
-        all_made(spec, &[]).unwrap().remove(0).0
+        build_all(spec, &[]).unwrap().remove(0).0
     };
     assert_eq!(named(&[("name", "web")]), "web");
     assert_eq!(named(&[("name", "web"), ("name", "web-2")]), "web-2", "the last one wins, as in Docker");
@@ -436,7 +436,7 @@ fn the_process_limit_grows_with_memory() {
         let mut spec = spec();
         spec.run.resources.memory_bytes = mib << 20;
         spec.run.parameters.extend(parameter.map(|it| ("pids-limit".to_owned(), it.to_owned())));
-        made(spec, &[]).unwrap()["HostConfig"]["PidsLimit"].as_u64().unwrap()
+        build_one(spec, &[]).unwrap()["HostConfig"]["PidsLimit"].as_u64().unwrap()
     };
     assert_eq!([32, 1024, 16_384, 1 << 20, 0].map(|it| limit(it, None)), [4096, 32_768, 524_288, 4_194_304, 65_536]);
     assert_eq!([limit(32, Some("50000")), limit(16_384, Some("100"))], [50_000, 100]);
@@ -447,16 +447,18 @@ fn uses_node_log_driver_unless_logs_are_limited() {
     let log = |parameters: &[(&str, &str)], bound| {
         let mut spec = spec();
         spec.run.parameters = parameters.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
-        made_with(spec, &[], bound).map(|it| it[0].1["HostConfig"]["LogConfig"].clone()).map_err(|it| it.to_string())
+        build_with_log_limit(spec, &[], bound)
+            .map(|it| it[0].1["HostConfig"]["LogConfig"].clone())
+            .map_err(|it| it.to_string())
     };
     let bounded = |driver: &str| json!({"Type": driver, "Config": {"max-size": "10240k", "max-file": "3"}});
-    let (strict, usual) = (LogBound::Strict(30), LogBound::Usual(30));
-    assert_eq!(log(&[], LogBound::Engine), Ok(Value::Null));
+    let (strict, usual) = (LogLimit::Strict(30), LogLimit::Overridable(30));
+    assert_eq!(log(&[], LogLimit::Daemon), Ok(Value::Null));
     assert_eq!((log(&[], strict), log(&[], usual)), (Ok(bounded("json-file")), Ok(bounded("json-file"))));
     assert_eq!(log(&[("log-driver", "local")], strict), Ok(bounded("local")));
     assert_eq!(log(&[("log-driver", "local")], usual), Ok(json!({"Type": "local"})), "the app's setting wins");
     for parameter in [("log-driver", "journald"), ("log-opt", "max-size=1g"), ("log-opt", "max-file=99")] {
-        assert!(log(&[parameter], LogBound::Engine).is_ok() && log(&[parameter], usual).is_ok());
+        assert!(log(&[parameter], LogLimit::Daemon).is_ok() && log(&[parameter], usual).is_ok());
         assert!(log(&[parameter], strict).unwrap_err().contains("where logs are bounded"), "{parameter:?}");
     }
 }
@@ -471,12 +473,12 @@ fn mounts_fetched_files_only_from_sandbox() {
     let mut spec = spec();
     spec.run.fetch = vec![fetch];
     spec.run.volumes = vec![volume("app.conf")];
-    let body = made(spec.clone(), &[]).unwrap();
+    let body = build_one(spec.clone(), &[]).unwrap();
     let source = Dirs::new(Path::new("/agent")).sandbox(instance(), "").join("app.conf");
     let mount = json!({"Type": "bind", "Source": source.display().to_string(), "Target": "/c", "ReadOnly": true});
     assert!(body["HostConfig"]["Mounts"].as_array().unwrap().contains(&mount), "{body}");
     spec.run.volumes = vec![volume("../app.conf")];
-    assert!(matches!(made(spec, &[]), Err(SpecError::Volume(VolumeError::Malformed { .. }))));
+    assert!(matches!(build_one(spec, &[]), Err(SpecError::Volume(VolumeError::Malformed { .. }))));
 }
 
 #[test]
@@ -530,7 +532,7 @@ fn mounts_every_volume_kind() {
     let mut twice = spec();
     twice.run.volumes = vec![elsewhere("data"), persistent("data", VolumeMode::Rw)];
     assert_eq!(
-        made(twice.clone(), &[]).unwrap()["HostConfig"]["Mounts"],
+        build_one(twice.clone(), &[]).unwrap()["HostConfig"]["Mounts"],
         json!([
             {"Type": "bind", "Source": sandbox, "Target": "/mnt/mesos/sandbox"},
             {"Type": "bind", "Source": format!("{dir}/data"), "Target": "/var/lib/mysql", "ReadOnly": true},
@@ -538,7 +540,7 @@ fn mounts_every_volume_kind() {
         ])
     );
     twice.run.volumes[0] = elsewhere("other");
-    assert!(matches!(made(twice, &[]).unwrap_err(), SpecError::Volume(VolumeError::Malformed { .. })));
+    assert!(matches!(build_one(twice, &[]).unwrap_err(), SpecError::Volume(VolumeError::Malformed { .. })));
     let external: fn(&mut AppSpec) = |it| {
         it.run.volumes = vec![Volume::External(ExternalVolume {
             container_path: "/data".into(),
@@ -555,7 +557,7 @@ fn mounts_every_volume_kind() {
     check("terminal", |it| it.run.tty = true, &[], &[("/Tty", json!(true))]);
     let mut outside = spec();
     outside.run.volumes = vec![persistent("../../etc", VolumeMode::Rw)];
-    assert!(matches!(made(outside, &[]), Err(SpecError::Volume(VolumeError::Inside { .. }))));
+    assert!(matches!(build_one(outside, &[]), Err(SpecError::Volume(VolumeError::ContainerPath { .. }))));
 }
 
 #[test]
@@ -563,18 +565,18 @@ fn rejects_missing_image_and_invalid_network() {
     let refused = |edit: fn(&mut AppSpec)| {
         let mut spec = spec();
         edit(&mut spec);
-        made(spec, &[]).unwrap_err().to_string()
+        build_one(spec, &[]).unwrap_err().to_string()
     };
     let no_image = "app /pay/api names no image, and the cluster has no command_image; set it, or name an image";
     assert_eq!(refused(|it| it.run.image.clear()), no_image);
     for name in ["host", "none", "bridge", "container:x", "", "../x", "-a"] {
         let mut spec = spec();
         spec.run.network = Network::Container { name: name.into(), labels: BTreeMap::new() };
-        assert!(matches!(made(spec, &[]), Err(SpecError::Network { .. })), "{name}");
+        assert!(matches!(build_one(spec, &[]), Err(SpecError::Network { .. })), "{name}");
     }
     let mut spec = spec();
     spec.run.network = Network::Container { name: "backend".into(), labels: BTreeMap::new() };
-    assert_eq!(made(spec, &[]).unwrap()["HostConfig"]["NetworkMode"], "backend");
+    assert_eq!(build_one(spec, &[]).unwrap()["HostConfig"]["NetworkMode"], "backend");
 }
 
 fn pod_container(name: &str) -> PodContainer {
@@ -622,7 +624,7 @@ fn pod_has_pause_container_and_shared_network() {
         PodVolume { name: "host".into(), host_path: Some("/srv/a".into()), secret: None },
     ];
     spec.run.pod = Some(Pod { containers: vec![web, log], volumes });
-    let bodies = all_made(spec.clone(), &[31_001, 31_002]).unwrap();
+    let bodies = build_all(spec.clone(), &[31_001, 31_002]).unwrap();
     let names: Vec<&str> = bodies.iter().map(|it| it.0.as_str()).collect();
     let id = instance();
     assert_eq!(names, [id.to_string(), format!("{id}.web"), format!("{id}.log")]);
@@ -680,11 +682,11 @@ fn pod_has_pause_container_and_shared_network() {
     let hostile = |edit: fn(&mut Pod)| {
         let mut spec = spec.clone();
         edit(spec.run.pod.as_mut().unwrap());
-        all_made(spec, &[31_001, 31_002]).unwrap_err()
+        build_all(spec, &[31_001, 31_002]).unwrap_err()
     };
     let forbidden = hostile(|it| it.volumes[1].host_path = Some("/srv/../etc".into()));
     assert!(matches!(forbidden, SpecError::Volume(VolumeError::Malformed { .. })));
     let inside = hostile(|it| it.containers[0].mounts[0].path = "/".into());
-    assert!(matches!(inside, SpecError::Volume(VolumeError::Inside { .. })));
+    assert!(matches!(inside, SpecError::Volume(VolumeError::ContainerPath { .. })));
     assert!(matches!(hostile(|it| it.containers[1].image.clear()), SpecError::NoImage { .. }));
 }

@@ -3,12 +3,12 @@
 //! The check applies to the resolved path, after following symlinks. `bind_mounts.rs` ensures that it cannot change
 //! before the mount.
 
-use super::bound::Wanted;
+use super::bind_mounts::MountRequest;
 use agent_core::mount_point;
 use bollard::models::{
     HostConfig, Mount, MountType, MountVolumeOptions, MountVolumeOptionsDriverConfig as DriverConfig,
 };
-use model::{Clear, ExternalVolume, VolumeMode};
+use model::{ExternalVolume, Plaintext, VolumeMode};
 use std::path::{Component, Path, PathBuf};
 
 /// Never mounted, even if allowed: write access to these gives control of the node.
@@ -48,7 +48,7 @@ pub enum VolumeError {
     },
     /// The container path is invalid.
     #[error("'{path}' is not a valid container path: it must name a file or directory, without '..' or ':'")]
-    Inside {
+    ContainerPath {
         /// The path.
         path: String,
     },
@@ -76,20 +76,20 @@ pub enum VolumeError {
 
 impl VolumeError {
     pub(super) fn inside(path: &str) -> Self {
-        Self::Inside { path: path.to_owned() }
+        Self::ContainerPath { path: path.to_owned() }
     }
 }
 
 /// The mounts of a container.
 #[derive(Debug, Default)]
-pub(super) struct Mounted {
+pub(super) struct MountSet {
     /// The mounts to pass to Docker.
     pub(super) mounts: Vec<Mount>,
     /// The host paths and secrets that the agent must stage first.
-    pub(super) wanted: Vec<Wanted>,
+    pub(super) to_stage: Vec<MountRequest>,
 }
 
-impl Mounted {
+impl MountSet {
     /// Adds a bind mount of an existing path.
     pub(super) fn bind(&mut self, host: &Path, inside: &str, read_only: bool) {
         self.mounts.push(Mount {
@@ -105,26 +105,26 @@ impl Mounted {
     pub(super) fn host(
         &mut self,
         path: &str,
-        place: PathBuf,
+        staging_path: PathBuf,
         inside: &str,
         read_only: bool,
     ) -> Result<(), VolumeError> {
         check_form(path)?;
-        self.bind(&place, inside, read_only);
-        self.wanted.push(Wanted { path: path.to_owned(), place, secret: None });
+        self.bind(&staging_path, inside, read_only);
+        self.to_stage.push(MountRequest { path: path.to_owned(), staging_path, secret: None });
         Ok(())
     }
 
     /// Adds a secret file.
-    pub(super) fn secret(&mut self, value: Clear, place: PathBuf, inside: &str) {
-        self.bind(&place, inside, true);
-        self.wanted.push(Wanted { path: inside.to_owned(), place, secret: Some(value) });
+    pub(super) fn secret(&mut self, value: Plaintext, staging_path: PathBuf, inside: &str) {
+        self.bind(&staging_path, inside, true);
+        self.to_stage.push(MountRequest { path: inside.to_owned(), staging_path, secret: Some(value) });
     }
 
     /// Stores the mounts in `host_config` and returns those that need staging.
-    pub(super) fn put(self, host_config: &mut HostConfig) -> Vec<Wanted> {
+    pub(super) fn apply_to(self, host_config: &mut HostConfig) -> Vec<MountRequest> {
         host_config.mounts = (!self.mounts.is_empty()).then_some(self.mounts);
-        self.wanted
+        self.to_stage
     }
 }
 
@@ -253,6 +253,6 @@ mod tests {
         assert!(matches!(of(&volume("db", "rexray", &[]), &[]), VolumeError::Driver { .. }));
         assert!(matches!(of(&volume("/etc", "local", &[]), &allowed), VolumeError::Name { .. }));
         let outside = ExternalVolume { container_path: "../x".into(), ..volume("db", "local", &[]) };
-        assert!(matches!(of(&outside, &allowed), VolumeError::Inside { .. }));
+        assert!(matches!(of(&outside, &allowed), VolumeError::ContainerPath { .. }));
     }
 }

@@ -4,7 +4,7 @@
 //! after all its files.
 
 use super::copy;
-use super::rules::inside;
+use super::rules::safe_relative_path;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt, symlink};
@@ -46,7 +46,7 @@ pub(crate) enum Error {
     TooMany,
     /// Unpacking timed out or was cancelled.
     #[error("it exceeds the time limit ([fetch] timeout_s)")]
-    TooLong,
+    TimedOut,
 }
 
 /// An instance's remaining fetch budget.
@@ -54,12 +54,12 @@ pub(crate) enum Error {
 pub(super) struct Limits {
     pub(super) bytes_left: u64,
     pub(super) deadline: Instant,
-    pub(super) called_off: CancellationToken,
+    pub(super) cancelled: CancellationToken,
 }
 
 impl Limits {
     pub(super) fn check(&self) -> Result<(), Error> {
-        if self.called_off.is_cancelled() || Instant::now() > self.deadline { Err(Error::TooLong) } else { Ok(()) }
+        if self.cancelled.is_cancelled() || Instant::now() > self.deadline { Err(Error::TimedOut) } else { Ok(()) }
     }
 
     pub(super) fn take(&mut self, bytes: u64) -> Result<(), Error> {
@@ -151,7 +151,7 @@ impl Links {
             if ups >= name.components().count() {
                 return Err(wrong("is a link that leads out of the sandbox"));
             }
-            let path = room_for(&name, sandbox)?;
+            let path = prepare_path(&name, sandbox)?;
             symlink(&target, &path).map_err(Error::Io)?;
         }
         Ok(())
@@ -172,15 +172,15 @@ fn untar(reader: impl Read, sandbox: &Path, limits: &mut Limits) -> Result<(), E
         let kind = entry.header().entry_type();
         match kind {
             EntryType::GNULongName => {
-                long_name = Some(text(&mut entry)?);
+                long_name = Some(read_name(&mut entry)?);
                 continue;
             }
             EntryType::GNULongLink => {
-                long_target = Some(text(&mut entry)?);
+                long_target = Some(read_name(&mut entry)?);
                 continue;
             }
             EntryType::XHeader => {
-                let content = text(&mut entry)?;
+                let content = read_name(&mut entry)?;
                 for extension in tar::PaxExtensions::new(&content) {
                     let extension = extension.map_err(Error::Io)?;
                     let value = extension.value_bytes().to_vec();
@@ -238,7 +238,7 @@ fn unzip(file: BufReader<File>, sandbox: &Path, limits: &mut Limits) -> Result<(
         let mode = entry.unix_mode().unwrap_or(0o644);
         match mode & TYPE {
             0o120_000 => {
-                let target = text(&mut entry)?;
+                let target = read_name(&mut entry)?;
                 links.symbolic.push((name, path_of(target)));
             }
             _ if entry.is_dir() => make_dir(&name, sandbox, mode)?,
@@ -253,7 +253,7 @@ fn unzip(file: BufReader<File>, sandbox: &Path, limits: &mut Limits) -> Result<(
 }
 
 /// Reads a name of at most [`MAX_NAME`] bytes.
-fn text(reader: &mut dyn Read) -> Result<Vec<u8>, Error> {
+fn read_name(reader: &mut dyn Read) -> Result<Vec<u8>, Error> {
     let mut bytes = Vec::new();
     reader.take(MAX_NAME + 1).read_to_end(&mut bytes).map_err(Error::Io)?;
     if bytes.len() as u64 > MAX_NAME {
@@ -273,12 +273,12 @@ fn path_of(mut bytes: Vec<u8>) -> PathBuf {
 
 fn clean(name: &Path) -> Result<PathBuf, Error> {
     let problem = "leads out of the sandbox";
-    inside(name).ok_or_else(|| Error::Entry { name: name.display().to_string(), problem })
+    safe_relative_path(name).ok_or_else(|| Error::Entry { name: name.display().to_string(), problem })
 }
 
 /// Extends the owner's read and execute bits to everyone, since the container's user is unknown. Drops `setuid` and
 /// similar bits.
-const fn open_mode(mode: u32) -> u32 {
+const fn sandbox_mode(mode: u32) -> u32 {
     let owner = mode & 0o500;
     (mode & 0o777) | owner | owner >> 3 | owner >> 6
 }
@@ -302,11 +302,11 @@ fn make_dir(name: &Path, sandbox: &Path, mode: u32) -> Result<(), Error> {
             Err(error) => return Err(Error::Io(error)),
         }
     }
-    fs::set_permissions(&path, fs::Permissions::from_mode(open_mode(mode | 0o700))).map_err(Error::Io)
+    fs::set_permissions(&path, fs::Permissions::from_mode(sandbox_mode(mode | 0o700))).map_err(Error::Io)
 }
 
 /// Returns the path for an entry, after creating its parent and removing any existing file.
-fn room_for(name: &Path, sandbox: &Path) -> Result<PathBuf, Error> {
+fn prepare_path(name: &Path, sandbox: &Path) -> Result<PathBuf, Error> {
     if let Some(parent) = name.parent().filter(|it| !it.as_os_str().is_empty()) {
         let there = fs::symlink_metadata(sandbox.join(parent)).is_ok_and(|it| it.is_dir());
         if !there || passes_link(parent, sandbox) {
@@ -330,10 +330,10 @@ fn passes_link(name: &Path, sandbox: &Path) -> bool {
 }
 
 fn write(from: &mut dyn Read, name: &Path, sandbox: &Path, mode: u32, limits: &mut Limits) -> Result<(), Error> {
-    let path = room_for(name, sandbox)?;
+    let path = prepare_path(name, sandbox)?;
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path).map_err(Error::Io)?;
     copy(from, &mut file, limits)?;
-    file.set_permissions(fs::Permissions::from_mode(open_mode(mode))).map_err(Error::Io)
+    file.set_permissions(fs::Permissions::from_mode(sandbox_mode(mode))).map_err(Error::Io)
 }
 
 /// Creates a hard link to an already extracted file.
@@ -347,5 +347,5 @@ fn link(target: &Path, name: &Path, sandbox: &Path) -> Result<(), Error> {
     if target == name {
         return Ok(());
     }
-    fs::hard_link(there, room_for(name, sandbox)?).map_err(Error::Io)
+    fs::hard_link(there, prepare_path(name, sandbox)?).map_err(Error::Io)
 }

@@ -30,13 +30,13 @@ impl Cache {
     }
 
     /// Adds a file to the cache. A failure is only logged.
-    pub(super) fn keep(&self, uri: &str, file: &Path) {
-        if let Err(error) = self.try_keep(uri, file) {
+    pub(super) fn insert(&self, uri: &str, file: &Path) {
+        if let Err(error) = self.try_insert(uri, file) {
             tracing::warn!(dir = %self.dir.display(), %error, "cannot cache a fetched file");
         }
     }
 
-    fn try_keep(&self, uri: &str, file: &Path) -> io::Result<()> {
+    fn try_insert(&self, uri: &str, file: &Path) -> io::Result<()> {
         DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
         let path = self.path(uri);
         let name = path.with_extension("uri");
@@ -89,7 +89,7 @@ mod tests {
             let file = dir.path().join("part");
             let _ = fs::remove_file(&file);
             fs::write(&file, content).unwrap();
-            cache.keep(uri, &file);
+            cache.insert(uri, &file);
         };
         let get = |uri: &str| {
             let mut text = String::new();

@@ -16,7 +16,7 @@ pub struct FetchConfig {
     /// Local directories from which files may be fetched.
     pub files: Vec<PathBuf>,
     /// The networks that host names may resolve to.
-    pub reach: Reach,
+    pub allowed_networks: AllowedNetworks,
     /// A file of CAs to trust for `https`, in addition to the public ones.
     pub ca_file: Option<PathBuf>,
     /// The limit on one instance's unpacked files, in bytes.
@@ -29,7 +29,7 @@ pub struct FetchConfig {
 
 /// The networks that files may be fetched from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Reach {
+pub enum AllowedNetworks {
     /// Public addresses only.
     Public,
     /// Also private networks.
@@ -43,7 +43,7 @@ pub enum Reach {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
     #[error("fetching is disabled on this node: set the agent's [fetch] enabled")]
-    Off,
+    Disabled,
     #[error("cannot fetch '{uri}': {problem}")]
     Malformed { uri: String, problem: &'static str },
     #[error("{uri} is not allowed on this node (the agent's [fetch] uris: {allowed})")]
@@ -52,14 +52,14 @@ pub(crate) enum Error {
         "{uri} resolves to {address}, which this node may not fetch from (the agent's [fetch] allowed_networks: \
              {reach:?})"
     )]
-    Address { uri: String, address: IpAddr, reach: Reach },
+    Address { uri: String, address: IpAddr, reach: AllowedNetworks },
     #[error("{uri} resolves to {address}, which this node may not fetch from: it is a cloud metadata service")]
     Metadata { uri: String, address: IpAddr },
     #[error(
         "{uri} resolves to {address}, which this node may not fetch from: it is the node's own address. List the \
          server in the agent's [fetch] uris, or set allowed_networks to \"any\""
     )]
-    Own { uri: String, address: IpAddr },
+    LocalAddress { uri: String, address: IpAddr },
     #[error("{} is not under a directory that this node may fetch from (the agent's [fetch] files: {allowed})", path.display())]
     File { path: PathBuf, allowed: String },
     #[error("destPath '{path}' must be a relative path without '..'")]
@@ -78,38 +78,38 @@ pub(super) enum Source {
 /// Parses a URI and checks that it is allowed.
 pub(super) fn source(config: &FetchConfig, uri: &str) -> Result<Source, Error> {
     if !config.enabled {
-        return Err(Error::Off);
+        return Err(Error::Disabled);
     }
-    let malformed = |problem| Error::Malformed { uri: shown(uri), problem };
+    let malformed = |problem| Error::Malformed { uri: redact_uri(uri), problem };
     if uri.starts_with('/') {
         return Ok(Source::File(PathBuf::from(uri)));
     }
     let url = Url::parse(uri).map_err(|_| malformed("it is not a valid URI"))?;
     match url.scheme() {
-        "http" | "https" => redirect(config, url).map(Source::Web),
+        "http" | "https" => check_url(config, url).map(Source::Web),
         "file" => url.to_file_path().map(Source::File).map_err(|()| malformed("it names another host")),
         _ => Err(malformed("its scheme must be http, https or file")),
     }
 }
 
 /// Checks an HTTP URL, either the original or a redirect target.
-pub(super) fn redirect(config: &FetchConfig, url: Url) -> Result<Url, Error> {
-    let malformed = |problem| Error::Malformed { uri: shown(url.as_str()), problem };
+pub(super) fn check_url(config: &FetchConfig, url: Url) -> Result<Url, Error> {
+    let malformed = |problem| Error::Malformed { uri: redact_uri(url.as_str()), problem };
     if !matches!(url.scheme(), "http" | "https") {
         return Err(malformed("it redirects to a scheme other than http or https"));
     }
     if !url.username().is_empty() || url.password().is_some() {
         return Err(malformed("it contains a user name or password"));
     }
-    if config.uris.is_empty() || config.uris.iter().any(|it| begins(&url, it)) {
+    if config.uris.is_empty() || config.uris.iter().any(|it| has_prefix(&url, it)) {
         Ok(url)
     } else {
-        Err(Error::Uri { uri: shown(url.as_str()), allowed: config.uris.join(", ") })
+        Err(Error::Uri { uri: redact_uri(url.as_str()), allowed: config.uris.join(", ") })
     }
 }
 
 /// Returns whether `url` has the same origin as `prefix` and a path under it.
-fn begins(url: &Url, prefix: &str) -> bool {
+fn has_prefix(url: &Url, prefix: &str) -> bool {
     let Ok(prefix) = Url::parse(prefix) else { return false };
     let server = |it: &Url| (it.scheme().to_owned(), it.host_str().map(str::to_owned), it.port_or_known_default());
     let rest = url.path().strip_prefix(prefix.path());
@@ -163,9 +163,9 @@ const fn v6(it: [u16; 8]) -> IpAddr {
 
 /// This host's addresses, each with its prefix length.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Own(Vec<(IpAddr, u8)>);
+pub(super) struct LocalAddresses(Vec<(IpAddr, u8)>);
 
-impl Own {
+impl LocalAddresses {
     /// Reads the current addresses from the kernel, and adds the node's advertised address.
     pub(super) fn now(reached_at: &str) -> Self {
         let read = |it| std::fs::read_to_string(it).unwrap_or_default();
@@ -191,7 +191,7 @@ impl Own {
         Self(own)
     }
 
-    fn has(&self, address: IpAddr) -> bool {
+    fn contains(&self, address: IpAddr) -> bool {
         let is_in = |net: &(IpAddr, u8)| match (net.0, address) {
             (IpAddr::V4(own), IpAddr::V4(it)) => {
                 (own.to_bits() ^ it.to_bits()).leading_zeros() >= u32::from(net.1).min(32)
@@ -203,27 +203,32 @@ impl Own {
 }
 
 /// Checks that a resolved address may be fetched from.
-pub(super) fn address_allowed(config: &FetchConfig, url: &Url, address: IpAddr, own: &Own) -> Result<(), Error> {
-    let uri = || shown(url.as_str());
-    for address in leads_to(address) {
+pub(super) fn address_allowed(
+    config: &FetchConfig,
+    url: &Url,
+    address: IpAddr,
+    own: &LocalAddresses,
+) -> Result<(), Error> {
+    let uri = || redact_uri(url.as_str());
+    for address in destinations(address) {
         let is_net = |it: std::net::Ipv6Addr| METADATA_NETS.contains(&[it.segments()[0], it.segments()[1]]);
         if METADATA.contains(&address) || matches!(address, IpAddr::V6(it) if is_net(it)) {
             return Err(Error::Metadata { uri: uri(), address });
         }
         // If `uris` is set, the URL has already matched it, so the operator named this server.
-        if own.has(address) && config.uris.is_empty() && config.reach != Reach::Any {
-            return Err(Error::Own { uri: uri(), address });
+        if own.contains(address) && config.uris.is_empty() && config.allowed_networks != AllowedNetworks::Any {
+            return Err(Error::LocalAddress { uri: uri(), address });
         }
     }
-    if needed(address).is_some_and(|it| it <= config.reach) {
+    if required_networks(address).is_some_and(|it| it <= config.allowed_networks) {
         Ok(())
     } else {
-        Err(Error::Address { uri: uri(), address, reach: config.reach })
+        Err(Error::Address { uri: uri(), address, reach: config.allowed_networks })
     }
 }
 
 /// Returns the address and any IPv4 address embedded in it, since a packet may reach either.
-fn leads_to(address: IpAddr) -> impl Iterator<Item = IpAddr> {
+fn destinations(address: IpAddr) -> impl Iterator<Item = IpAddr> {
     let address = address.to_canonical();
     let inner = match address {
         IpAddr::V4(_) => None,
@@ -244,36 +249,36 @@ fn leads_to(address: IpAddr) -> impl Iterator<Item = IpAddr> {
 }
 
 /// Returns the lowest setting that allows an address, or `None` if it is not unicast.
-fn needed(address: IpAddr) -> Option<Reach> {
+fn required_networks(address: IpAddr) -> Option<AllowedNetworks> {
     let [least, carried] = {
-        let mut all = leads_to(address).map(least);
-        [all.next()?, all.next().unwrap_or(Some(Reach::Public))]
+        let mut all = destinations(address).map(network_class);
+        [all.next()?, all.next().unwrap_or(Some(AllowedNetworks::Public))]
     };
     Some(least?.max(carried?))
 }
 
-fn least(address: IpAddr) -> Option<Reach> {
+fn network_class(address: IpAddr) -> Option<AllowedNetworks> {
     match address {
         IpAddr::V4(it) => {
             let [a, b, c, _] = it.octets();
             match (a, b, c) {
                 (224.., ..) => None,
                 // 192.0.0.0/24 is reserved for protocol assignments.
-                (169, 254, _) | (192, 0, 0) => Some(Reach::Any),
+                (169, 254, _) | (192, 0, 0) => Some(AllowedNetworks::Any),
                 (0 | 10 | 127, ..) | (172, 16..=31, _) | (192, 168, _) | (100, 64..=127, _) | (198, 18 | 19, _) => {
-                    Some(Reach::Private)
+                    Some(AllowedNetworks::Private)
                 }
-                _ => Some(Reach::Public),
+                _ => Some(AllowedNetworks::Public),
             }
         }
         IpAddr::V6(it) => match it.segments() {
             [0xff00..=0xffff, ..] => None,
-            [0xfe80..=0xfebf, ..] => Some(Reach::Any),
+            [0xfe80..=0xfebf, ..] => Some(AllowedNetworks::Any),
             // 64:ff9b:1::/48 is for local NAT64.
             [0xfc00..=0xfdff | 0xfec0..=0xfeff, ..] | [0x64, 0xff9b, 1, ..] | [0, 0, 0, 0, 0, 0, ..] => {
-                Some(Reach::Private)
+                Some(AllowedNetworks::Private)
             }
-            _ => Some(Reach::Public),
+            _ => Some(AllowedNetworks::Public),
         },
     }
 }
@@ -297,11 +302,11 @@ pub(super) fn destination(fetch: &Fetch) -> Result<PathBuf, Error> {
         path.split_once('/').and_then(|(_, it)| it.rsplit('/').next()).unwrap_or_default().to_owned()
     };
     let name = fetch.dest_path.clone().unwrap_or_else(last);
-    inside(Path::new(&name)).ok_or(Error::Destination { path: name })
+    safe_relative_path(Path::new(&name)).ok_or(Error::Destination { path: name })
 }
 
 /// Normalizes a relative path. Returns `None` if it could escape its base directory.
-pub(super) fn inside(path: &Path) -> Option<PathBuf> {
+pub(super) fn safe_relative_path(path: &Path) -> Option<PathBuf> {
     let mut clean = PathBuf::new();
     for part in path.components() {
         match part {
@@ -315,7 +320,7 @@ pub(super) fn inside(path: &Path) -> Option<PathBuf> {
 }
 
 /// Removes the query, fragment and credentials from a URI, since they may hold secrets.
-pub(super) fn shown(uri: &str) -> String {
+pub(super) fn redact_uri(uri: &str) -> String {
     let uri = uri.split(['?', '#']).next().unwrap_or_default();
     match uri.split_once("://") {
         Some((scheme, rest)) => {
@@ -336,7 +341,7 @@ mod tests {
             enabled: true,
             uris: vec![],
             files: vec![],
-            reach: Reach::Public,
+            allowed_networks: AllowedNetworks::Public,
             ca_file: None,
             max_bytes: 1 << 20,
             timeout: Duration::from_secs(5),
@@ -368,38 +373,38 @@ mod tests {
             assert_eq!(source(&config, uri).is_ok(), allowed, "{uri}: {:?}", source(&config, uri));
         }
         let off = FetchConfig { enabled: false, ..config };
-        assert_eq!(source(&off, "https://files.example/apps/a"), Err(Error::Off));
+        assert_eq!(source(&off, "https://files.example/apps/a"), Err(Error::Disabled));
     }
 
     #[test]
     fn classifies_addresses_including_embedded_ipv4() {
         for (address, least) in [
-            ("93.184.216.34", Some(Reach::Public)),
-            ("2606:2800:220:1::1", Some(Reach::Public)),
-            ("10.1.2.3", Some(Reach::Private)),
-            ("172.16.0.1", Some(Reach::Private)),
-            ("172.32.0.1", Some(Reach::Public)),
-            ("192.168.1.1", Some(Reach::Private)),
-            ("100.64.0.1", Some(Reach::Private)),
-            ("127.0.0.1", Some(Reach::Private)),
-            ("0.0.0.0", Some(Reach::Private)),
-            ("::1", Some(Reach::Private)),
-            ("::", Some(Reach::Private)),
-            ("::ffff:127.0.0.1", Some(Reach::Private)),
-            ("fd00::1", Some(Reach::Private)),
-            ("169.254.1.1", Some(Reach::Any)),
-            ("::ffff:169.254.1.1", Some(Reach::Any)),
-            ("64:ff9b::a9fe:101", Some(Reach::Any)),
-            ("64:ff9b::5db8:d822", Some(Reach::Public)),
-            ("64:ff9b:1::5db8:d822", Some(Reach::Private)),
-            ("2002:a9fe:101::1", Some(Reach::Any)),
-            ("2001:0:5db8:d822:0:0:f501:fefe", Some(Reach::Private)),
-            ("fe80::1", Some(Reach::Any)),
+            ("93.184.216.34", Some(AllowedNetworks::Public)),
+            ("2606:2800:220:1::1", Some(AllowedNetworks::Public)),
+            ("10.1.2.3", Some(AllowedNetworks::Private)),
+            ("172.16.0.1", Some(AllowedNetworks::Private)),
+            ("172.32.0.1", Some(AllowedNetworks::Public)),
+            ("192.168.1.1", Some(AllowedNetworks::Private)),
+            ("100.64.0.1", Some(AllowedNetworks::Private)),
+            ("127.0.0.1", Some(AllowedNetworks::Private)),
+            ("0.0.0.0", Some(AllowedNetworks::Private)),
+            ("::1", Some(AllowedNetworks::Private)),
+            ("::", Some(AllowedNetworks::Private)),
+            ("::ffff:127.0.0.1", Some(AllowedNetworks::Private)),
+            ("fd00::1", Some(AllowedNetworks::Private)),
+            ("169.254.1.1", Some(AllowedNetworks::Any)),
+            ("::ffff:169.254.1.1", Some(AllowedNetworks::Any)),
+            ("64:ff9b::a9fe:101", Some(AllowedNetworks::Any)),
+            ("64:ff9b::5db8:d822", Some(AllowedNetworks::Public)),
+            ("64:ff9b:1::5db8:d822", Some(AllowedNetworks::Private)),
+            ("2002:a9fe:101::1", Some(AllowedNetworks::Any)),
+            ("2001:0:5db8:d822:0:0:f501:fefe", Some(AllowedNetworks::Private)),
+            ("fe80::1", Some(AllowedNetworks::Any)),
             ("224.0.0.1", None),
             ("255.255.255.255", None),
             ("ff02::1", None),
         ] {
-            assert_eq!(needed(address.parse().unwrap()), least, "{address}");
+            assert_eq!(required_networks(address.parse().unwrap()), least, "{address}");
         }
         let odd = Url::parse("http://0x7f.1/").unwrap();
         assert_eq!(odd.host_str(), Some("127.0.0.1"), "unusual notations are normalized before the check");
@@ -407,7 +412,8 @@ mod tests {
 
     #[test]
     fn always_blocks_metadata_services() {
-        let anything = FetchConfig { reach: Reach::Any, uris: vec!["http://a.example/".into()], ..config() };
+        let anything =
+            FetchConfig { allowed_networks: AllowedNetworks::Any, uris: vec!["http://a.example/".into()], ..config() };
         let url = Url::parse("http://a.example/").unwrap();
         for address in [
             "169.254.169.254",
@@ -428,7 +434,7 @@ mod tests {
             "2001:0:1:1::5601:5601",
             "fe80::5efe:a9fe:a9fe",
         ] {
-            let judged = address_allowed(&anything, &url, address.parse().unwrap(), &Own::default());
+            let judged = address_allowed(&anything, &url, address.parse().unwrap(), &LocalAddresses::default());
             assert!(matches!(judged, Err(Error::Metadata { .. })), "{address}: {judged:?}");
         }
     }
@@ -437,11 +443,11 @@ mod tests {
     fn blocks_own_addresses_unless_allowed() {
         let trie = "Main:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 0.0.0.0\n        /0 universe UNICAST\n     |-- 10.1.0.0\n        /16 link UNICAST\nLocal:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 10.1.2.3\n        /32 host LOCAL\n     |-- 10.1.255.255\n        /32 link BROADCAST\n     |-- 127.0.0.0\n        /8 host LOCAL\n     |-- 203.0.113.64\n        /26 host LOCAL\n";
         let inet6 = "fd000000000000000000000000000005 02 40 00 80     eth0\n";
-        let own = Own::of(trie, inet6);
+        let own = LocalAddresses::of(trie, inet6);
         let url = Url::parse("http://a.example/").unwrap();
-        let private = FetchConfig { reach: Reach::Private, ..config() };
+        let private = FetchConfig { allowed_networks: AllowedNetworks::Private, ..config() };
         let named = FetchConfig { uris: vec!["http://a.example/".into()], ..private.clone() };
-        let any = FetchConfig { reach: Reach::Any, ..config() };
+        let any = FetchConfig { allowed_networks: AllowedNetworks::Any, ..config() };
         for (address, is_own) in [
             ("10.1.2.3", true),
             ("10.1.2.4", false),
@@ -458,12 +464,12 @@ mod tests {
         ] {
             let address = address.parse().unwrap();
             let judged = address_allowed(&private, &url, address, &own);
-            assert_eq!(matches!(judged, Err(Error::Own { .. })), is_own, "{address}: {judged:?}");
+            assert_eq!(matches!(judged, Err(Error::LocalAddress { .. })), is_own, "{address}: {judged:?}");
             assert_eq!(address_allowed(&named, &url, address, &own), Ok(()), "{address}");
             assert_eq!(address_allowed(&any, &url, address, &own), Ok(()), "{address}");
         }
-        let here = Own::now("198.51.100.7");
-        assert!(here.has("127.0.0.1".parse().unwrap()) && here.has("198.51.100.7".parse().unwrap()));
+        let here = LocalAddresses::now("198.51.100.7");
+        assert!(here.contains("127.0.0.1".parse().unwrap()) && here.contains("198.51.100.7".parse().unwrap()));
     }
 
     #[test]
@@ -495,7 +501,7 @@ mod tests {
 
     #[test]
     fn displayed_uri_omits_secrets() {
-        assert_eq!(shown("https://me:secret@a.example/b?token=secret#secret"), "https://a.example/b");
-        assert_eq!(shown("/etc/a"), "/etc/a");
+        assert_eq!(redact_uri("https://me:secret@a.example/b?token=secret#secret"), "https://a.example/b");
+        assert_eq!(redact_uri("/etc/a"), "/etc/a");
     }
 }

@@ -12,12 +12,12 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 
-fn config(reach: Reach) -> FetchConfig {
+fn config(allowed_networks: AllowedNetworks) -> FetchConfig {
     FetchConfig {
         enabled: true,
         uris: vec![],
         files: vec![],
-        reach,
+        allowed_networks,
         ca_file: None,
         max_bytes: 1 << 20,
         timeout: Duration::from_secs(5),
@@ -27,7 +27,7 @@ fn config(reach: Reach) -> FetchConfig {
 
 fn limits(bytes_left: u64) -> Limits {
     let deadline = Instant::now() + Duration::from_mins(1);
-    Limits { bytes_left, deadline, called_off: CancellationToken::new() }
+    Limits { bytes_left, deadline, cancelled: CancellationToken::new() }
 }
 
 fn fetch(uri: &str) -> Fetch {
@@ -35,21 +35,21 @@ fn fetch(uri: &str) -> Fetch {
 }
 
 /// Starts a server with these responses by path. Returns its address and request count.
-async fn server(answers: Vec<(&'static str, String)>) -> (String, tokio::sync::watch::Receiver<u32>) {
+async fn server(responses: Vec<(&'static str, String)>) -> (String, tokio::sync::watch::Receiver<u32>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let (asked, count) = tokio::sync::watch::channel(0);
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             asked.send_modify(|it| *it += 1);
-            answer(stream, &answers).await;
+            respond(stream, &responses).await;
         }
     });
     (address, count)
 }
 
 /// Starts a TLS server for `localhost`, with a certificate issued by [`CA`].
-async fn tls_server(answers: Vec<(&'static str, String)>) -> String {
+async fn tls_server(responses: Vec<(&'static str, String)>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let certificates = CertificateDer::pem_slice_iter(include_bytes!("testdata/server.pem"));
@@ -62,7 +62,7 @@ async fn tls_server(answers: Vec<(&'static str, String)>) -> String {
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             if let Ok(stream) = acceptor.accept(stream).await {
-                answer(stream, &answers).await;
+                respond(stream, &responses).await;
             }
         }
     });
@@ -71,14 +71,14 @@ async fn tls_server(answers: Vec<(&'static str, String)>) -> String {
 
 const CA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/fetch/testdata/ca.pem");
 
-async fn answer(mut stream: impl AsyncRead + AsyncWrite + Unpin, answers: &[(&'static str, String)]) {
+async fn respond(mut stream: impl AsyncRead + AsyncWrite + Unpin, responses: &[(&'static str, String)]) {
     let mut request = [0; 2048];
     let n = stream.read(&mut request).await.unwrap_or(0);
     let line = String::from_utf8_lossy(&request[..n]).into_owned();
     let path = line.split(' ').nth(1).unwrap_or_default().to_owned();
-    let answer = answers.iter().find(|it| it.0 == path).map(|it| it.1.clone());
-    let answer = answer.unwrap_or("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n".into());
-    let _ = stream.write_all(answer.as_bytes()).await;
+    let response = responses.iter().find(|it| it.0 == path).map(|it| it.1.clone());
+    let response = response.unwrap_or("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n".into());
+    let _ = stream.write_all(response.as_bytes()).await;
     let _ = stream.shutdown().await;
 }
 
@@ -90,21 +90,21 @@ fn redirect_to(uri: &str) -> String {
     format!("HTTP/1.1 302 Found\r\nlocation: {uri}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n")
 }
 
-struct Desk {
+struct Harness {
     fetcher: Fetcher,
     sandbox: PathBuf,
     dir: tempfile::TempDir,
 }
 
-impl Desk {
+impl Harness {
     fn new(config: FetchConfig) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let dirs = Dirs::new(dir.path());
         let instance = InstanceId::derive(ClusterId(7), 1, 1);
         let sandbox = dirs.sandbox(instance, "");
         dirs.make_sandboxes(instance, std::slice::from_ref(&sandbox)).unwrap();
-        let hands = (Hands::for_directories(), Hands::for_files(config.timeout));
-        Self { fetcher: Fetcher::new(config, dirs, "127.0.0.1", hands.0, hands.1), sandbox, dir }
+        let pool = (BlockingPool::for_directories(), BlockingPool::for_files(config.timeout));
+        Self { fetcher: Fetcher::new(config, dirs, "127.0.0.1", pool.0, pool.1), sandbox, dir }
     }
 
     fn with_proxies(mut self, proxies: Proxies) -> Self {
@@ -113,13 +113,13 @@ impl Desk {
     }
 
     async fn fetch(&self, fetches: &[Fetch]) -> Result<Vec<String>, String> {
-        let told = std::sync::Mutex::new(Vec::new());
+        let reported = std::sync::Mutex::new(Vec::new());
         let instance = InstanceId::derive(ClusterId(7), 1, 1);
-        let progress = |it: String| told.lock().unwrap().push(it);
-        let start = Start { instance, abandoned: &CancellationToken::new(), progress: &progress };
+        let progress = |it: String| reported.lock().unwrap().push(it);
+        let start = FetchContext { instance, abandoned: &CancellationToken::new(), progress: &progress };
         let done = self.fetcher.fetch_all(&[(self.sandbox.clone(), fetches)], &start).await;
         done.map_err(|it| it.to_string())?;
-        Ok(told.into_inner().unwrap())
+        Ok(reported.into_inner().unwrap())
     }
 
     fn text(&self, name: &str) -> String {
@@ -139,12 +139,16 @@ async fn fetches_names_and_caches_files() {
         ("/data", ok("data")),
     ])
     .await;
-    let desk = Desk::new(config(Reach::Any));
+    let desk = Harness::new(config(AllowedNetworks::Any));
     let uri = |path: &str| format!("http://{address}{path}");
     let run = Fetch { executable: true, ..fetch(&uri("/a/run.sh?key=secret")) };
     let moved = Fetch { dest_path: Some("sub/dir/moved".into()), ..fetch(&uri("/moved")) };
-    let told = desk.fetch(&[run, moved]).await.unwrap();
-    assert_eq!(told[0], format!("fetching http://{address}/a/run.sh"), "the query string may be secret and is omitted");
+    let reported = desk.fetch(&[run, moved]).await.unwrap();
+    assert_eq!(
+        reported[0],
+        format!("fetching http://{address}/a/run.sh"),
+        "the query string may be secret and is omitted"
+    );
     assert_eq!((desk.text("run.sh").as_str(), desk.mode("run.sh")), ("echo hello", 0o755));
     assert_eq!((desk.text("sub/dir/moved").as_str(), desk.mode("sub/dir/moved")), ("echo hello", 0o644));
 
@@ -165,11 +169,11 @@ async fn fetches_names_and_caches_files() {
 async fn verifies_https_and_trusts_configured_ca() {
     let address = tls_server(vec![("/data", ok("data")), ("/moved", redirect_to("/data"))]).await;
     let uri = |path: &str| fetch(&format!("https://{address}{path}"));
-    let refused = Desk::new(config(Reach::Any)).fetch(&[uri("/data")]).await.unwrap_err();
+    let refused = Harness::new(config(AllowedNetworks::Any)).fetch(&[uri("/data")]).await.unwrap_err();
     assert!(refused.contains("UnknownIssuer") && refused.contains(&address), "{refused}");
 
-    let trusting = FetchConfig { ca_file: Some(CA.into()), ..config(Reach::Any) };
-    let desk = Desk::new(trusting.clone());
+    let trusting = FetchConfig { ca_file: Some(CA.into()), ..config(AllowedNetworks::Any) };
+    let desk = Harness::new(trusting.clone());
     let moved = Fetch { dest_path: Some("moved".into()), ..uri("/moved") };
     desk.fetch(&[uri("/data"), moved]).await.unwrap();
     assert_eq!((desk.text("data").as_str(), desk.text("moved").as_str()), ("data", "data"));
@@ -178,7 +182,7 @@ async fn verifies_https_and_trusts_configured_ca() {
     assert!(refused.contains("not valid for name"), "the certificate is for another name: {refused}");
 
     let gone = FetchConfig { ca_file: Some("/nonexistent/ca.pem".into()), ..trusting };
-    let refused = Desk::new(gone).fetch(&[uri("/data")]).await.unwrap_err();
+    let refused = Harness::new(gone).fetch(&[uri("/data")]).await.unwrap_err();
     assert!(refused.contains("/nonexistent/ca.pem: No such file"), "{refused}");
 }
 
@@ -187,7 +191,7 @@ async fn tunnels_to_the_checked_address_and_verifies_the_name() {
     let proxy = MockProxy::start().await;
     let secure = tls_server(vec![("/data", ok("data"))]).await;
     let (plain, _) = server(vec![("/data", redirect_to(&format!("https://{secure}/data")))]).await;
-    let desk = Desk::new(FetchConfig { ca_file: Some(CA.into()), ..config(Reach::Any) });
+    let desk = Harness::new(FetchConfig { ca_file: Some(CA.into()), ..config(AllowedNetworks::Any) });
     let desk = desk.with_proxies(proxies(&[("ALL_PROXY", &proxy.url())]).including_loopback());
     desk.fetch(&[fetch(&format!("http://{plain}/data"))]).await.unwrap();
     assert_eq!(desk.text("data"), "data");
@@ -204,7 +208,7 @@ async fn applies_the_address_rules_before_using_a_proxy() {
     let named = address.replace("127.0.0.1", "localhost");
     for host in [address, named] {
         for uris in [vec![], vec![format!("http://{host}/")]] {
-            let desk = Desk::new(FetchConfig { uris, ..config(Reach::Public) });
+            let desk = Harness::new(FetchConfig { uris, ..config(AllowedNetworks::Public) });
             let desk = desk.with_proxies(proxies(&[("ALL_PROXY", &proxy.url())]).including_loopback());
             let error = desk.fetch(&[fetch(&format!("http://{host}/data"))]).await.unwrap_err();
             assert!(error.contains("which this node may not fetch from"), "{error}");
@@ -220,7 +224,7 @@ async fn bypasses_the_proxy_for_loopback_and_no_proxy() {
     let (url, uri) = (proxy.url(), format!("http://{}/data", address.replace("127.0.0.1", "localhost")));
     let except = |hosts: &str| proxies(&[("http_proxy", &url), ("no_proxy", hosts)]);
     for it in [except(""), except("localhost").including_loopback(), except("127.0.0.0/8,::1").including_loopback()] {
-        Desk::new(config(Reach::Any)).with_proxies(it).fetch(&[fetch(&uri)]).await.unwrap();
+        Harness::new(config(AllowedNetworks::Any)).with_proxies(it).fetch(&[fetch(&uri)]).await.unwrap();
     }
     assert_eq!(proxy.requests().len(), 0);
 }
@@ -237,12 +241,13 @@ async fn rejects_disallowed_addresses_and_redirects() {
         ("/endless", format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(2 << 20))),
     ])
     .await;
-    let public = Desk::new(config(Reach::Public));
+    let public = Harness::new(config(AllowedNetworks::Public));
     for uri in [format!("http://{metadata}/keys"), format!("http://localhost:{}/keys", &metadata[10..])] {
         let error = public.fetch(&[fetch(&uri)]).await.unwrap_err();
         assert!(error.contains("which this node may not fetch from: it is the node's own"), "{error}");
     }
-    let prefixed = Desk::new(FetchConfig { uris: vec![format!("http://{outside}/")], ..config(Reach::Private) });
+    let prefixed =
+        Harness::new(FetchConfig { uris: vec![format!("http://{outside}/")], ..config(AllowedNetworks::Private) });
     for (path, expect) in [
         ("/in", "is not among what this node may fetch"),
         ("/link-local", "is not among what this node may fetch"),
@@ -255,13 +260,16 @@ async fn rejects_disallowed_addresses_and_redirects() {
         let error = prefixed.fetch(&[fetch(&format!("http://{outside}{path}"))]).await.unwrap_err();
         assert!(error.contains(expect), "{path}: {error}");
     }
-    let own = Desk::new(config(Reach::Private)).fetch(&[fetch(&format!("http://{outside}/none"))]).await.unwrap_err();
+    let own = Harness::new(config(AllowedNetworks::Private))
+        .fetch(&[fetch(&format!("http://{outside}/none"))])
+        .await
+        .unwrap_err();
     assert!(own.contains("it is the node's own"), "{own}");
-    let any = Desk::new(config(Reach::Any));
+    let any = Harness::new(config(AllowedNetworks::Any));
     let error = any.fetch(&[fetch(&format!("http://{outside}/link-local"))]).await.unwrap_err();
     assert!(error.contains("169.254.169.254, which this node may not fetch from"), "{error}");
     assert_eq!(*asked.borrow(), 0, "the internal server received no request");
-    let off = Desk::new(FetchConfig { enabled: false, ..config(Reach::Any) });
+    let off = Harness::new(FetchConfig { enabled: false, ..config(AllowedNetworks::Any) });
     let error = off.fetch(&[fetch("http://a.example/b")]).await.unwrap_err();
     assert!(error.contains("[fetch] enabled is not set"), "{error}");
 }
@@ -271,7 +279,7 @@ async fn fetches_local_files_only_from_allowed_directories() {
     let allowed = tempfile::tempdir().unwrap();
     std::fs::write(allowed.path().join("a.txt"), "a").unwrap();
     symlink("/etc/passwd", allowed.path().join("link")).unwrap();
-    let desk = Desk::new(FetchConfig { files: vec![allowed.path().to_owned()], ..config(Reach::Public) });
+    let desk = Harness::new(FetchConfig { files: vec![allowed.path().to_owned()], ..config(AllowedNetworks::Public) });
     let path = |name: &str| allowed.path().join(name).display().to_string();
     desk.fetch(&[fetch(&format!("file://{}", path("a.txt")))]).await.unwrap();
     assert_eq!(desk.text("a.txt"), "a");
@@ -475,13 +483,13 @@ fn decompression_bomb_stops_at_limit() {
     let called_off =
         Limits { deadline: Instant::now().checked_sub(Duration::from_secs(1)).unwrap(), ..limits(1 << 20) };
     let place = archive::put(File::open(&file).unwrap(), Path::new("f"), dir.path(), 0o644, &mut { called_off });
-    assert!(matches!(place, Err(archive::Error::TooLong)));
+    assert!(matches!(place, Err(archive::Error::TimedOut)));
 }
 
 #[tokio::test]
 async fn reports_corrupt_archives() {
     let allowed = tempfile::tempdir().unwrap();
-    let desk = Desk::new(FetchConfig { files: vec![allowed.path().to_owned()], ..config(Reach::Public) });
+    let desk = Harness::new(FetchConfig { files: vec![allowed.path().to_owned()], ..config(AllowedNetworks::Public) });
     for name in ["a.tgz", "a.zip", "a.txz", "a.tbz2", "a.tar", "a.gz"] {
         let path = allowed.path().join(name);
         std::fs::write(&path, "this is no archive at all, only some text".repeat(40)).unwrap();

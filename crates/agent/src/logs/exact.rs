@@ -1,9 +1,9 @@
 //! Serves captured output in response to a log query with `exact` set.
 
-use super::shelf::{is_about, is_of};
+use super::log_store::{selects_app, selects_container};
 use crate::capture::{Capture, Captures, Read};
 use model::Stream;
-use model::protocol::{LogFrom, LogLines, LogPlace, LogQuery, LogSkipped, LogSource, LoggedLine};
+use model::protocol::{AppLogSource, LogLines, LogPosition, LogQuery, LogSkipped, LogSource, LoggedLine};
 
 /// The `inode` of a position in a capture, which distinguishes it from a position in a log file.
 const CAPTURE: u64 = u64::MAX;
@@ -44,7 +44,7 @@ pub(super) fn send_captured<E>(
                 let reason = end.and_then(Result::err);
                 let skipped = reason.map(|reason| LogSkipped { source: source.clone(), lines: None, reason });
                 send(LogLines {
-                    sources: vec![LogFrom { app: capture.app.clone(), source: source.clone() }],
+                    sources: vec![AppLogSource { app: capture.app.clone(), source: source.clone() }],
                     lines: std::mem::take(&mut lines),
                     skipped: skipped.into_iter().collect(),
                     ..LogLines::default()
@@ -60,8 +60,8 @@ pub(super) fn send_captured<E>(
 
 fn is_requested(capture: &Capture, query: &LogQuery) -> bool {
     // Versions are in cluster time, like the start of a deployment, so the node's clock does not matter.
-    is_of(query, &capture.app)
-        && is_about(query, &source_of(capture))
+    selects_app(query, &capture.app)
+        && selects_container(query, &source_of(capture))
         && query.since_ns.is_none_or(|it| time_ns(capture) >= it)
 }
 
@@ -73,12 +73,12 @@ const fn time_ns(capture: &Capture) -> u64 {
     capture.version.0.saturating_mul(1_000_000)
 }
 
-const fn is_end(place: &LogPlace) -> bool {
+const fn is_end(place: &LogPosition) -> bool {
     place.told > 0
 }
 
 fn chunk(capture: &Capture, stream: Stream, bytes: Vec<u8>, offset: u64, last: bool) -> LoggedLine {
-    let place = LogPlace { born_ns: 0, inode: CAPTURE, offset, told: last.into() };
+    let place = LogPosition { born_ns: 0, inode: CAPTURE, offset, told: last.into() };
     LoggedLine { from: 0, time_ns: time_ns(capture), stream, text: String::new(), place, data: Some(bytes), last }
 }
 
@@ -132,7 +132,7 @@ mod tests {
             LogQuery { apps: vec![AppId::parse("/other").unwrap()], ..query() },
             LogQuery { since_ns: Some(1_001_000_000), ..query() },
             LogQuery { exact: false, ..query() },
-            LogQuery { after: [(source_of(&capture), LogPlace::default())].into(), ..query() },
+            LogQuery { after: [(source_of(&capture), LogPosition::default())].into(), ..query() },
         ] {
             assert!(!replaces_log(&captures, &query, &source_of(&capture)));
             assert_eq!(poll(&captures, &mut query), [""; 0]);

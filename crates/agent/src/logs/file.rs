@@ -20,7 +20,7 @@ pub(super) struct LogFile {
     /// The compressed data could not be read to its end.
     pub(super) is_damaged: bool,
     /// Earlier files may have been rotated away unread.
-    pub(super) is_behind_gap: bool,
+    pub(super) follows_gap: bool,
 }
 
 #[derive(Debug)]
@@ -50,14 +50,14 @@ enum Beginning {
     Unwritten,
     /// No entry could be parsed.
     Unreadable,
-    Entry(First),
+    Entry(FirstEntry),
 }
 
 /// A file's first entry.
 #[derive(Clone, Copy, Debug)]
-struct First {
+struct FirstEntry {
     /// Its timestamp.
-    born_ns: u64,
+    time_ns: u64,
     /// Its end offset and last bytes. They include the timestamp, so they identify the file.
     end: u64,
     mark: [u8; MARK_LEN],
@@ -91,7 +91,7 @@ impl LogFile {
             inode: metadata.ino(),
             beginning: Beginning::Unwritten,
             is_damaged: false,
-            is_behind_gap: false,
+            follows_gap: false,
         }))
     }
 
@@ -131,12 +131,12 @@ impl LogFile {
     }
 
     /// Returns the time of the first entry, which identifies the file within its log, or 0 if there is none.
-    pub(super) fn born_ns(&mut self) -> io::Result<u64> {
+    pub(super) fn first_entry_ns(&mut self) -> io::Result<u64> {
         if let Beginning::Unwritten = self.beginning {
             self.beginning = self.read_beginning()?;
         }
         match self.beginning {
-            Beginning::Entry(first) => Ok(first.born_ns),
+            Beginning::Entry(first) => Ok(first.time_ns),
             Beginning::Unwritten | Beginning::Unreadable => Ok(0),
         }
     }
@@ -152,7 +152,7 @@ impl LogFile {
                 end += raw.len();
                 let Some(mark) = raw.last_chunk() else { continue };
                 if let Some(entry) = Entry::parse(raw) {
-                    return Ok(Beginning::Entry(First { born_ns: entry.time_ns, end: end as u64, mark: *mark }));
+                    return Ok(Beginning::Entry(FirstEntry { time_ns: entry.time_ns, end: end as u64, mark: *mark }));
                 }
             }
             if n < len {

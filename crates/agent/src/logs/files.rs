@@ -14,7 +14,7 @@ const TRIES: usize = 16;
 
 /// A position in the files. A file keeps its number for as long as it is open.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct FilePosition {
     pub(super) file: u64,
     pub(super) offset: u64,
 }
@@ -70,7 +70,7 @@ impl Files {
         let closed = (self.first - number.min(self.first)) as usize;
         match self.closed.len().checked_sub(closed).and_then(|it| self.closed.get(it)) {
             Some(identity) => Ok(*identity),
-            None => self.with(number, |it| Ok((it.born_ns()?, it.inode))),
+            None => self.with(number, |it| Ok((it.first_entry_ns()?, it.inode))),
         }
     }
 
@@ -88,19 +88,19 @@ impl Files {
             Err(err) => return Err(at(&self.current)(err)),
         }
         let mut found = scan(&self.current)?;
-        let known = at_number(&mut found, newest).map_err(at(&self.current))?;
+        let known = index_of(&mut found, newest).map_err(at(&self.current))?;
         let known_inodes: HashSet<u64> = self.list.iter().map(|it| it.inode).collect();
         found.drain(..known.map_or(0, |it| it + 1));
         found.retain(|it| !known_inodes.contains(&it.inode));
         if let Some(oldest) = found.front_mut() {
-            oldest.is_behind_gap = known.is_none();
+            oldest.follows_gap = known.is_none();
         }
         self.list.append(&mut found);
         Ok(())
     }
 
     /// Returns the number of bytes from `place` to the end.
-    pub(super) fn bytes_after(&mut self, place: Place) -> Result<u64, Error> {
+    pub(super) fn bytes_after(&mut self, place: FilePosition) -> Result<u64, Error> {
         let mut sum = 0;
         for number in place.file..self.end() {
             sum += self.with(number, |it| it.len())?;
@@ -126,14 +126,14 @@ impl Files {
 }
 
 /// Returns the index of `file`, or of its compressed copy, in `found`.
-fn at_number(found: &mut VecDeque<LogFile>, file: &mut LogFile) -> io::Result<Option<usize>> {
+fn index_of(found: &mut VecDeque<LogFile>, file: &mut LogFile) -> io::Result<Option<usize>> {
     if let Some(n) = found.iter().position(|it| it.inode == file.inode) {
         return Ok(Some(n));
     }
-    let born_ns = file.born_ns()?;
+    let born_ns = file.first_entry_ns()?;
     if born_ns != 0 {
         for (n, it) in found.iter_mut().enumerate() {
-            if it.born_ns()? == born_ns {
+            if it.first_entry_ns()? == born_ns {
                 return Ok(Some(n));
             }
         }

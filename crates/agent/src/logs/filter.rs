@@ -1,8 +1,8 @@
 //! Log line filters.
 
-use super::pieces::Whole;
+use super::reassembly::WholeLine;
 use model::Stream;
-use model::pattern::Search;
+use model::pattern::LogSearch;
 
 /// How far out of time order a log's lines can be, due to its two streams and to long lines, which carry their start
 /// time. Searches look no further than this beyond `since` and `until`.
@@ -18,14 +18,14 @@ pub(crate) struct Filter {
     /// Only this stream.
     pub(crate) stream: Option<Stream>,
     /// Only lines that match this pattern.
-    pub(crate) search: Option<Search>,
+    pub(crate) search: Option<LogSearch>,
     /// Inverts the pattern.
     pub(crate) is_inverted: bool,
 }
 
 impl Filter {
     /// Returns whether the line matches.
-    pub(super) fn passes(&self, line: &Whole) -> bool {
+    pub(super) fn passes(&self, line: &WholeLine) -> bool {
         self.since_ns.is_none_or(|it| line.time_ns >= it)
             && self.until_ns.is_none_or(|it| line.time_ns < it)
             && self.stream.is_none_or(|it| line.stream == it)
@@ -33,7 +33,7 @@ impl Filter {
     }
 
     /// Returns whether no matching line can follow this one.
-    pub(super) fn ends_before(&self, line: &Whole) -> bool {
+    pub(super) fn ends_before(&self, line: &WholeLine) -> bool {
         self.until_ns.is_some_and(|it| line.time_ns >= it.saturating_add(DISORDER_NS))
     }
 

@@ -43,7 +43,7 @@ pub(crate) enum Item {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Cursor {
     /// The time of the file's first entry, or 0 if none is readable.
-    pub(super) born_ns: u64,
+    pub(super) first_entry_ns: u64,
     pub(super) inode: u64,
     /// Where to resume: before the earliest incomplete line, or else after the last line.
     pub(super) offset: u64,

@@ -1,6 +1,6 @@
 //! Merges several containers' logs by time.
 
-use super::reader::{Found, Limits};
+use super::reader::{Limits, ReadStep};
 use super::{Cursor, Error, Item, Reader};
 
 /// Merges keyed readers by line time, breaking ties by insertion order. Each reader's own order is preserved.
@@ -126,9 +126,9 @@ impl<K> Source<K> {
         while self.is_open() && *n_bytes_left > 0 {
             let n_walked = self.reader.n_walked();
             match self.reader.step()? {
-                Found::Item(item) => self.head = Some(item),
-                Found::Nothing => {}
-                Found::End => self.is_drained = true,
+                ReadStep::Item(item) => self.head = Some(item),
+                ReadStep::Nothing => {}
+                ReadStep::End => self.is_drained = true,
             }
             *n_bytes_left = n_bytes_left.saturating_sub(self.reader.n_walked() - n_walked);
         }

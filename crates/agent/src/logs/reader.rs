@@ -1,8 +1,8 @@
 //! Reads and follows one container's log.
 
-use super::files::{Files, Place};
+use super::files::{FilePosition, Files};
 use super::line::{Cursor, Gap, Item, Line};
-use super::pieces::Whole;
+use super::reassembly::WholeLine;
 use super::walk::{Step, Walk};
 use super::{Error, Filter, start};
 use std::path::Path;
@@ -51,7 +51,7 @@ pub(crate) struct Reader {
 
 /// The result of reading one entry.
 #[derive(Debug)]
-pub(super) enum Found {
+pub(super) enum ReadStep {
     Item(Item),
     /// No item yet, but there may be more entries.
     Nothing,
@@ -66,7 +66,7 @@ impl Reader {
         let mut files = Files::open(current)?;
         let place = match filter.earliest_ns() {
             Some(time_ns) => start::since(&mut files, time_ns)?,
-            None => Place { file: files.first(), offset: 0 },
+            None => FilePosition { file: files.first(), offset: 0 },
         };
         Ok(Self {
             files,
@@ -93,14 +93,14 @@ impl Reader {
 
     /// Resumes at a cursor. If its file is gone, starts with a gap and then the oldest line.
     pub(crate) fn seek(&mut self, cursor: Cursor) -> Result<(), Error> {
-        let oldest = Place { file: self.files.first(), offset: 0 };
+        let oldest = FilePosition { file: self.files.first(), offset: 0 };
         let mut place = oldest;
         if cursor != Cursor::default() {
-            let file = self.files.find(cursor.born_ns, cursor.inode)?;
+            let file = self.files.find(cursor.first_entry_ns, cursor.inode)?;
             let len = file.map(|it| self.files.with(it, |file| file.len())).transpose()?;
             match file.filter(|_| len.is_some_and(|it| it >= cursor.offset)) {
                 Some(file) => {
-                    place = Place { file, offset: cursor.offset };
+                    place = FilePosition { file, offset: cursor.offset };
                     self.n_delivered = cursor.delivered;
                 }
                 None => self.gap = Some(Gap::UNKNOWN),
@@ -135,9 +135,9 @@ impl Reader {
         let n_walked = self.n_walked();
         while items.len() < limits.n_lines && self.n_walked() - n_walked < limits.n_bytes {
             match self.step()? {
-                Found::Item(item) => items.push(item),
-                Found::Nothing => {}
-                Found::End => return Ok(Batch { items, is_more: false }),
+                ReadStep::Item(item) => items.push(item),
+                ReadStep::Nothing => {}
+                ReadStep::End => return Ok(Batch { items, is_more: false }),
             }
         }
         Ok(Batch { items, is_more: true })
@@ -145,14 +145,14 @@ impl Reader {
 
     /// Returns the resume position. Resuming there reports any pending gap again.
     pub(crate) fn cursor(&mut self) -> Result<Cursor, Error> {
-        let (place, n_overtaken) = self.walk.restart();
+        let (place, n_overtaken) = self.walk.resume_position();
         if place.file < self.files.end() && self.gap.is_none() {
-            let (born_ns, inode) = self.files.identity(place.file)?;
+            let (first_entry_ns, inode) = self.files.identity(place.file)?;
             // While a new file is empty, keep the cursor in the previous one.
-            if place.offset > 0 || born_ns != 0 {
+            if place.offset > 0 || first_entry_ns != 0 {
                 // Saturate, because the count may come from a client.
                 let delivered = self.n_delivered.saturating_add(n_overtaken);
-                self.cursor = Cursor { born_ns, inode, offset: place.offset, delivered };
+                self.cursor = Cursor { first_entry_ns, inode, offset: place.offset, delivered };
             }
         }
         Ok(self.cursor)
@@ -179,10 +179,10 @@ impl Reader {
     pub(super) fn begin(&mut self) -> Result<(), Error> {
         self.refresh()?;
         // Close finished files even if a line is incomplete: deleted files use disk space while they are open.
-        let (restart, _) = self.walk.restart();
+        let (restart, _) = self.walk.resume_position();
         self.files.forget_before(self.walk.place().file, restart.file)?;
         if self.has_caught_up {
-            self.look_for_rewriting()?;
+            self.check_truncation()?;
         }
         match self.behind_max {
             Some(behind_max) if self.has_caught_up => self.jump(behind_max),
@@ -191,52 +191,52 @@ impl Reader {
     }
 
     /// Reads one entry.
-    pub(super) fn step(&mut self) -> Result<Found, Error> {
+    pub(super) fn step(&mut self) -> Result<ReadStep, Error> {
         if let Some(gap) = self.gap.take() {
-            return Ok(Found::Item(Item::Gap(gap)));
+            return Ok(ReadStep::Item(Item::Gap(gap)));
         }
         if self.is_over {
-            return Ok(Found::End);
+            return Ok(ReadStep::End);
         }
         match self.walk.step(&mut self.files, self.is_final)? {
-            Step::Line(line) => self.pass(line),
-            Step::Nothing => Ok(Found::Nothing),
-            Step::Gap(gap) => Ok(Found::Item(Item::Gap(gap))),
+            Step::Line(line) => self.emit(line),
+            Step::Nothing => Ok(ReadStep::Nothing),
+            Step::Gap(gap) => Ok(ReadStep::Item(Item::Gap(gap))),
             Step::End => {
                 // Finish the open files before checking for rotations.
                 if self.refresh()? {
-                    return Ok(Found::Nothing);
+                    return Ok(ReadStep::Nothing);
                 }
                 self.has_caught_up = true;
                 // Record the file's identity.
                 self.cursor()?;
                 if self.is_final
-                    && let Some(line) = self.walk.give_up()
+                    && let Some(line) = self.walk.flush_earliest()
                 {
-                    return self.pass(line);
+                    return self.emit(line);
                 }
-                Ok(Found::End)
+                Ok(ReadStep::End)
             }
         }
     }
 
     /// Returns the line as an item, unless it is filtered or skipped.
-    fn pass(&mut self, line: Whole) -> Result<Found, Error> {
+    fn emit(&mut self, line: WholeLine) -> Result<ReadStep, Error> {
         if self.n_delivered > 0 {
             self.n_delivered -= 1;
-            return Ok(Found::Nothing);
+            return Ok(ReadStep::Nothing);
         }
         self.is_over = self.filter.ends_before(&line);
         if !self.filter.passes(&line) {
-            return Ok(Found::Nothing);
+            return Ok(ReadStep::Nothing);
         }
         if self.n_surplus > 0 {
             self.n_surplus -= 1;
-            return Ok(Found::Nothing);
+            return Ok(ReadStep::Nothing);
         }
         let next = self.cursor()?;
-        let Whole { time_ns, stream, text } = line;
-        Ok(Found::Item(Item::Line(Line { time_ns, stream, text, next })))
+        let WholeLine { time_ns, stream, text } = line;
+        Ok(ReadStep::Item(Item::Line(Line { time_ns, stream, text, next })))
     }
 
     /// Opens newer files, and returns whether there were any.
@@ -247,10 +247,10 @@ impl Reader {
     }
 
     /// Restarts a truncated file, reporting a gap for anything unread.
-    fn look_for_rewriting(&mut self) -> Result<(), Error> {
+    fn check_truncation(&mut self) -> Result<(), Error> {
         let place = self.walk.place();
         if place.file < self.files.end() && self.files.with(place.file, |it| it.is_rewritten(place.offset))? {
-            self.walk.jump_to(Place { file: place.file, offset: 0 });
+            self.walk.jump_to(FilePosition { file: place.file, offset: 0 });
             self.gap = Some(Gap::UNKNOWN);
         }
         Ok(())

@@ -1,16 +1,16 @@
 //! Tests of the log reader against files written by a mock of Docker's log driver.
 
-mod engine;
 mod entry;
 mod follow;
 mod history;
 mod merge;
+mod mock_driver;
 mod random;
-mod shelf;
+mod store;
 
 use super::line::Line;
 use super::*;
-use engine::Engine;
+use mock_driver::MockLogDriver;
 use model::Stream;
 
 /// Limits that no test log reaches.
@@ -46,7 +46,7 @@ fn numbered(numbers: std::ops::Range<u64>) -> Vec<String> {
 }
 
 /// Reads all of a finished log.
-fn read_all(engine: &Engine, filter: Filter) -> Vec<Line> {
+fn read_all(engine: &MockLogDriver, filter: Filter) -> Vec<Line> {
     let mut reader = Reader::open(&engine.path, filter).unwrap();
     reader.finish();
     lines(drain(&mut reader))

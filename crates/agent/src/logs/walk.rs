@@ -2,8 +2,8 @@
 
 use super::entry::Entry;
 use super::file::ENTRY_LEN_MAX;
-use super::files::{Files, Place};
-use super::pieces::{Pieces, Whole};
+use super::files::{FilePosition, Files};
+use super::reassembly::{Reassembler, WholeLine};
 use super::{Error, Gap};
 
 /// The read size.
@@ -12,12 +12,12 @@ const BLOCK_LEN: usize = 64 * 1024;
 /// The current position and the buffered data.
 #[derive(Debug, Default)]
 pub(super) struct Walk {
-    place: Place,
+    place: FilePosition,
     /// The buffer. Unconsumed data lies between `taken`, which corresponds to `place`, and `filled`.
     block: Vec<u8>,
     taken: usize,
     filled: usize,
-    pieces: Pieces,
+    pieces: Reassembler,
     /// Whether an overlong entry is being skipped.
     is_skipping: bool,
     /// The number of bytes consumed.
@@ -30,7 +30,7 @@ pub(super) struct Walk {
 #[derive(Debug)]
 pub(super) enum Step {
     /// A complete line.
-    Line(Whole),
+    Line(WholeLine),
     /// Progress without a complete line.
     Nothing,
     /// Files, or part of one, may be missing here.
@@ -41,22 +41,22 @@ pub(super) enum Step {
 
 impl Walk {
     /// Starts at `place`, which must be the start of an entry.
-    pub(super) fn from(place: Place) -> Self {
+    pub(super) fn from(place: FilePosition) -> Self {
         Self { place, ..Self::default() }
     }
 
     /// Moves to `place`, discarding incomplete lines.
-    pub(super) fn jump_to(&mut self, place: Place) {
+    pub(super) fn jump_to(&mut self, place: FilePosition) {
         *self = Self { n_walked: self.n_walked, n_unreadable: self.n_unreadable, ..Self::from(place) };
     }
 
     /// Returns the position of the next entry.
-    pub(super) fn place(&self) -> Place {
+    pub(super) fn place(&self) -> FilePosition {
         self.place
     }
 
     /// Returns the resume position that loses no incomplete line, and the number of lines completed after it.
-    pub(super) fn restart(&self) -> (Place, u64) {
+    pub(super) fn resume_position(&self) -> (FilePosition, u64) {
         self.pieces.earliest().unwrap_or((self.place, 0))
     }
 
@@ -66,8 +66,8 @@ impl Walk {
     }
 
     /// Returns the earliest incomplete line without waiting for its rest.
-    pub(super) fn give_up(&mut self) -> Option<Whole> {
-        self.pieces.give_up()
+    pub(super) fn flush_earliest(&mut self) -> Option<WholeLine> {
+        self.pieces.flush_earliest()
     }
 
     /// Reads the next entry. An unterminated entry is held back only at the end of the newest file, and only unless
@@ -91,10 +91,10 @@ impl Walk {
             n_seen = rest.len();
             if n_seen > ENTRY_LEN_MAX {
                 self.is_skipping = true;
-                self.pass(n_seen);
+                self.advance(n_seen);
                 return Ok(Step::Nothing);
             }
-            if self.read_on(files)? > 0 {
+            if self.fill_buffer(files)? > 0 {
                 continue;
             }
             if is_newest && !is_final {
@@ -108,8 +108,8 @@ impl Walk {
             }
             let next = self.place.file + 1;
             let is_gap =
-                files.with(self.place.file, |it| Ok(it.is_damaged))? || files.with(next, |it| Ok(it.is_behind_gap))?;
-            if is_gap && let Some(line) = self.pieces.give_up() {
+                files.with(self.place.file, |it| Ok(it.is_damaged))? || files.with(next, |it| Ok(it.follows_gap))?;
+            if is_gap && let Some(line) = self.pieces.flush_earliest() {
                 // The rest of this line is in the gap; later pieces belong to other lines.
                 return Ok(Step::Line(line));
             }
@@ -119,7 +119,7 @@ impl Walk {
     }
 
     /// Reads more data into the buffer and returns its length.
-    fn read_on(&mut self, files: &mut Files) -> Result<usize, Error> {
+    fn fill_buffer(&mut self, files: &mut Files) -> Result<usize, Error> {
         self.block.copy_within(self.taken..self.filled, 0);
         (self.taken, self.filled) = (0, self.filled - self.taken);
         if self.block.len() < self.filled + BLOCK_LEN {
@@ -145,18 +145,18 @@ impl Walk {
             Some(entry.and_then(|it| self.pieces.push(it, from)))
         };
         self.n_unreadable += u64::from(step.is_none());
-        self.pass(len);
+        self.advance(len);
         step.flatten().map_or(Step::Nothing, Step::Line)
     }
 
-    fn pass(&mut self, len: usize) {
+    fn advance(&mut self, len: usize) {
         self.taken += len;
         self.place.offset += len as u64;
         self.n_walked += len as u64;
     }
 
     fn move_to(&mut self, file: u64) {
-        self.place = Place { file, offset: 0 };
+        self.place = FilePosition { file, offset: 0 };
         (self.taken, self.filled) = (0, 0);
         self.is_skipping = false;
     }

@@ -7,7 +7,7 @@
 
 use super::listeners::{self, Listener};
 use crate::docker::Docker;
-use agent_core::Outcome;
+use agent_core::ProbeOutcome;
 use model::InstanceId;
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -36,12 +36,12 @@ pub(super) struct TcpCheck<'a> {
 
 impl TcpCheck<'_> {
     /// Checks a port at the container's own address.
-    pub(super) async fn direct(&self) -> Outcome {
-        self.connect().await.err().unwrap_or(Outcome::Success)
+    pub(super) async fn direct(&self) -> ProbeOutcome {
+        self.connect().await.err().unwrap_or(ProbeOutcome::Success)
     }
 
     /// Checks a port of the node that Docker forwards to `container_port`.
-    pub(super) async fn published(&self, container_port: u16) -> Outcome {
+    pub(super) async fn published(&self, container_port: u16) -> ProbeOutcome {
         // This comes first because a server may stop listening while it serves the check's connection.
         let listener = self.look_up(move |containers| listeners::in_container(containers, container_port)).await;
         let started = Instant::now();
@@ -49,41 +49,45 @@ impl TcpCheck<'_> {
             Ok(stream) => {
                 confirm(stream, listener, container_port, self.timeout.saturating_sub(started.elapsed())).await
             }
-            Err(Outcome::Refused(_)) if listener == Some(Listener::Loopback) => loopback_only(container_port),
+            Err(ProbeOutcome::Refused(_)) if listener == Some(Listener::Loopback) => loopback_only(container_port),
             Err(outcome) => outcome,
         }
     }
 
     /// Checks a port of an instance on the host network.
-    pub(super) async fn on_host_network(&self) -> Outcome {
+    pub(super) async fn on_host_network(&self) -> ProbeOutcome {
         let resolved = timeout(LOOKUP_TIMEOUT, lookup_host((self.host, self.port))).await;
         let addresses: Vec<_> = resolved.into_iter().flatten().flatten().collect();
         let listener = self.look_up(move |containers| listeners::on_host(containers, &addresses)).await;
         match self.connect().await {
-            Ok(_) if listener == Some(Listener::OtherProcess) => Outcome::Refused(format!(
+            Ok(_) if listener == Some(Listener::OtherProcess) => ProbeOutcome::Refused(format!(
                 "port {} is open, but it belongs to another process on the node, not to the container",
                 self.port
             )),
             // The port opened after the lookup, so its owner is unknown until the next check.
-            Ok(_) if listener == Some(Listener::Absent) => Outcome::Ignored,
-            Ok(_) => Outcome::Success,
+            Ok(_) if listener == Some(Listener::Absent) => ProbeOutcome::Ignored,
+            Ok(_) => ProbeOutcome::Success,
             Err(outcome) => outcome,
         }
     }
 
-    async fn connect(&self) -> Result<TcpStream, Outcome> {
+    async fn connect(&self) -> Result<TcpStream, ProbeOutcome> {
         let Self { host, port, .. } = *self;
         let connected = timeout(self.timeout, TcpStream::connect((host, port))).await;
-        connected.map_err(|_| Outcome::Failure(super::late(self.timeout)))?.map_err(|error| {
+        connected.map_err(|_| ProbeOutcome::Failure(super::timeout_message(self.timeout)))?.map_err(|error| {
             let cause = format!("cannot connect to {host}:{port}: {error}");
-            if error.kind() == ErrorKind::ConnectionRefused { Outcome::Refused(cause) } else { Outcome::Failure(cause) }
+            if error.kind() == ErrorKind::ConnectionRefused {
+                ProbeOutcome::Refused(cause)
+            } else {
+                ProbeOutcome::Failure(cause)
+            }
         })
     }
 
     /// Runs `find` on the instance's containers. Returns `None` if Docker does not respond.
     async fn look_up(&self, find: impl FnOnce(&[(String, i32)]) -> Listener + Send + 'static) -> Option<Listener> {
         let lookup = async {
-            let containers = self.docker.first_processes(self.instance).await.ok()?;
+            let containers = self.docker.main_pids(self.instance).await.ok()?;
             tokio::task::spawn_blocking(move || find(&containers)).await.ok()
         };
         timeout(LOOKUP_TIMEOUT, lookup).await.ok()?
@@ -91,24 +95,29 @@ impl TcpCheck<'_> {
 }
 
 /// Decides whether an open connection to a published port reached the container.
-async fn confirm(mut stream: TcpStream, listener: Option<Listener>, container_port: u16, left: Duration) -> Outcome {
+async fn confirm(
+    mut stream: TcpStream,
+    listener: Option<Listener>,
+    container_port: u16,
+    left: Duration,
+) -> ProbeOutcome {
     let wait = match listener {
-        Some(Listener::Container) => return Outcome::Success,
+        Some(Listener::Container) => return ProbeOutcome::Success,
         Some(Listener::Unknown) | None => CLOSE_WAIT,
         Some(_) => CLOSE_WAIT_WITHOUT_LISTENER,
     };
     let is_closed = matches!(timeout(wait.min(left), stream.read(&mut [0])).await, Ok(Ok(0) | Err(_)));
     match listener {
-        _ if !is_closed => Outcome::Success,
+        _ if !is_closed => ProbeOutcome::Success,
         // Some servers close every connection immediately. An unavailable daemon must not get them killed.
-        None => Outcome::Ignored,
+        None => ProbeOutcome::Ignored,
         Some(Listener::Loopback) => loopback_only(container_port),
-        Some(_) => Outcome::Refused(format!("nothing in the container listens on port {container_port}")),
+        Some(_) => ProbeOutcome::Refused(format!("nothing in the container listens on port {container_port}")),
     }
 }
 
-fn loopback_only(port: u16) -> Outcome {
-    Outcome::Refused(format!("the container listens on port {port} only on loopback; make it listen on 0.0.0.0"))
+fn loopback_only(port: u16) -> ProbeOutcome {
+    ProbeOutcome::Refused(format!("the container listens on port {port} only on loopback; make it listen on 0.0.0.0"))
 }
 
 #[cfg(test)]
@@ -120,16 +129,16 @@ mod tests {
     #[tokio::test]
     async fn a_closed_connection_passes_only_if_the_container_listens() {
         let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let nothing = Outcome::Refused("nothing in the container listens on port 80".to_owned());
+        let nothing = ProbeOutcome::Refused("nothing in the container listens on port 80".to_owned());
         for (listener, peer, expect) in [
-            (Some(Listener::Container), "closes", Outcome::Success),
+            (Some(Listener::Container), "closes", ProbeOutcome::Success),
             (Some(Listener::Absent), "closes", nothing.clone()),
             (Some(Listener::Unknown), "closes", nothing),
             (Some(Listener::Loopback), "closes", loopback_only(80)),
-            (None, "closes", Outcome::Ignored),
-            (Some(Listener::Absent), "greets", Outcome::Success),
-            (Some(Listener::Absent), "waits", Outcome::Success),
-            (None, "waits", Outcome::Success),
+            (None, "closes", ProbeOutcome::Ignored),
+            (Some(Listener::Absent), "greets", ProbeOutcome::Success),
+            (Some(Listener::Absent), "waits", ProbeOutcome::Success),
+            (None, "waits", ProbeOutcome::Success),
         ] {
             let stream = TcpStream::connect(server.local_addr().unwrap()).await.unwrap();
             let (mut accepted, _) = server.accept().await.unwrap();

@@ -13,11 +13,11 @@ use prometheus::{CounterVec, GaugeVec, IntCounterVec, IntGaugeVec, Opts, Registr
 const MICROS: f64 = 1e6;
 
 /// Prometheus metrics for a node's instances.
-pub(super) struct Series {
+pub(super) struct InstanceMetrics {
     node: String,
     cpu: CounterVec,
     waiting: CounterVec,
-    wanted: GaugeVec,
+    cpu_requested: GaugeVec,
     memory: IntGaugeVec,
     memory_limit: IntGaugeVec,
     oom_kills: IntCounterVec,
@@ -28,7 +28,7 @@ pub(super) struct Series {
     failures: IntCounterVec,
 }
 
-impl Series {
+impl InstanceMetrics {
     /// Registers all metrics with `registry`.
     pub(super) fn new(node: &str, registry: &Registry) -> Result<Self, prometheus::Error> {
         // Lets queries join the agent's other series to a node.
@@ -48,7 +48,7 @@ impl Series {
                 let help = "Time that an instance had a runnable process waiting for a CPU.";
                 registered(registry, CounterVec::new(opts("cpu_waiting_seconds_total", help), labels)?)?
             },
-            wanted: {
+            cpu_requested: {
                 let help = "CPU cores requested by an instance. It may use more if cores are idle.";
                 registered(registry, GaugeVec::new(opts("cpu_cores", help), labels)?)?
             },
@@ -74,14 +74,14 @@ impl Series {
     }
 
     /// Marks a slot as occupied.
-    pub(super) fn join(&self, app: &AppId, slot: u32, cpu_milli: u64) {
-        self.wanted.with_label_values(&self.labels(app, &slot.to_string())).set(cpu_milli as f64 / 1000.0);
+    pub(super) fn occupy_slot(&self, app: &AppId, slot: u32, cpu_milli: u64) {
+        self.cpu_requested.with_label_values(&self.labels(app, &slot.to_string())).set(cpu_milli as f64 / 1000.0);
         // Export zero now, or Prometheus would not see the first failure as an increase.
         self.failures.with_label_values(&[app.as_str(), &self.node]);
     }
 
     /// Adds `more` to the slot's counters and sets its memory gauges.
-    pub(super) fn used(
+    pub(super) fn record_usage(
         &self,
         app: &AppId,
         slot: u32,
@@ -115,27 +115,27 @@ impl Series {
     }
 
     /// Counts an OOM kill.
-    pub(super) fn out_of_memory(&self, app: &AppId, slot: u32) {
+    pub(super) fn record_oom_kill(&self, app: &AppId, slot: u32) {
         self.oom_kills.with_label_values(&self.labels(app, &slot.to_string())).inc();
     }
 
     /// Counts an unexpected exit.
-    pub(super) fn failed(&self, app: &AppId) {
+    pub(super) fn record_failure(&self, app: &AppId) {
         self.failures.with_label_values(&[app.as_str(), &self.node]).inc();
     }
 
     /// Removes a vacated slot's gauges. Its counters can still be scraped.
-    pub(super) fn leave(&self, app: &AppId, slot: u32) {
+    pub(super) fn vacate_slot(&self, app: &AppId, slot: u32) {
         let slot = slot.to_string();
         let labels = self.labels(app, &slot);
         // The series may not exist.
-        let _ = self.wanted.remove_label_values(&labels);
+        let _ = self.cpu_requested.remove_label_values(&labels);
         let _ = self.memory.remove_label_values(&labels);
         let _ = self.memory_limit.remove_label_values(&labels);
     }
 
     /// Removes a slot's counters.
-    pub(super) fn forget(&self, app: &AppId, slot: u32) {
+    pub(super) fn remove_slot(&self, app: &AppId, slot: u32) {
         let slot = slot.to_string();
         let labels = self.labels(app, &slot);
         for counter in [&self.cpu, &self.waiting] {
@@ -147,7 +147,7 @@ impl Series {
     }
 
     /// Removes an app's failure counter.
-    pub(super) fn forget_app(&self, app: &AppId) {
+    pub(super) fn remove_app(&self, app: &AppId) {
         let _ = self.failures.remove_label_values(&[app.as_str(), &self.node]);
     }
 

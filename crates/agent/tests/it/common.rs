@@ -2,9 +2,9 @@
 
 use agent::config::DockerArgs;
 use agent::{Args, LABEL_CLUSTER};
-use identity::{Authority, Identity, Role, Subject};
+use identity::{Ca, Identity, Role, Subject};
 use link::{Greeting, Link};
-use model::protocol::{Assignment, FromAgent, Observation, Seen, ToAgent};
+use model::protocol::{Assignment, FromAgent, Observation, ObservedState, ToAgent};
 use model::testing;
 use model::{
     AppSpec, ClusterId, Health, HealthCheck, HealthKind, InstanceId, NodeId, Resources, Timestamp, Unreachable,
@@ -22,15 +22,15 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) const IMAGE: &str = "ekiden-agent-test:1";
 
-static AUTHORITY: LazyLock<Authority> = LazyLock::new(|| Authority::found("test", SystemTime::now()).unwrap());
+static AUTHORITY: LazyLock<Ca> = LazyLock::new(|| Ca::generate("test", SystemTime::now()).unwrap());
 
 pub(crate) fn identity(role: Role) -> Identity {
     let subject = Subject { cluster: "test".to_owned(), role, since: 0 };
-    Identity::new(AUTHORITY.papers(&subject, SystemTime::now()).unwrap()).unwrap()
+    Identity::new(AUTHORITY.issue_credentials(&subject, SystemTime::now()).unwrap()).unwrap()
 }
 
 /// Returns whether Docker and the test image are available. Prints the reason if not.
-pub(crate) fn docker_is_here() -> bool {
+pub(crate) fn docker_is_available() -> bool {
     if !docker(&["info"]).0 {
         eprintln!("skipped: Docker is not available; run scripts/setup docker");
         return false;
@@ -96,13 +96,13 @@ pub(crate) fn free_port() -> u16 {
 }
 
 #[derive(Default)]
-pub(crate) struct Book {
-    pub(crate) seen: BTreeMap<InstanceId, Seen>,
+pub(crate) struct Reports {
+    pub(crate) seen: BTreeMap<InstanceId, ObservedState>,
     pub(crate) history: Vec<(Instant, Observation)>,
     pub(crate) degraded: Option<String>,
     pub(crate) destroyed: BTreeSet<InstanceId>,
     pub(crate) connections: u32,
-    pub(crate) strangers: Vec<model::Stranger>,
+    pub(crate) orphans: Vec<model::UnassignedContainer>,
 }
 
 /// The next update: assignments, and reservations to destroy.
@@ -112,8 +112,8 @@ type Change = (Vec<Assignment>, Vec<InstanceId>);
 pub(crate) struct Scheduler {
     pub(crate) cluster: ClusterId,
     pub(crate) address: String,
-    pub(crate) book: Arc<Mutex<Book>>,
-    orders: Arc<Mutex<BTreeMap<InstanceId, Assignment>>>,
+    pub(crate) reports: Arc<Mutex<Reports>>,
+    assignments: Arc<Mutex<BTreeMap<InstanceId, Assignment>>>,
     changed: mpsc::UnboundedSender<Change>,
     served: JoinHandle<()>,
     n: Mutex<u32>,
@@ -125,11 +125,11 @@ impl Scheduler {
         let cluster = ClusterId((nanos ^ (u64::from(std::process::id()) << 32)) & ((1 << 48) - 1));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let book = Arc::<Mutex<Book>>::default();
-        let orders = Arc::<Mutex<BTreeMap<InstanceId, Assignment>>>::default();
+        let reports = Arc::<Mutex<Reports>>::default();
+        let assignments = Arc::<Mutex<BTreeMap<InstanceId, Assignment>>>::default();
         let (changed, changes) = mpsc::unbounded_channel();
-        let served = tokio::spawn(serve(listener, cluster, Arc::clone(&book), Arc::clone(&orders), changes));
-        Self { cluster, address, book, orders, changed, served, n: Mutex::new(0) }
+        let served = tokio::spawn(serve(listener, cluster, Arc::clone(&reports), Arc::clone(&assignments), changes));
+        Self { cluster, address, reports, assignments, changed, served, n: Mutex::new(0) }
     }
 
     pub(crate) fn instance(&self) -> InstanceId {
@@ -145,14 +145,14 @@ impl Scheduler {
     }
 
     pub(crate) fn assign(&self, assignments: &[Assignment]) {
-        let mut orders = self.orders.lock().unwrap();
+        let mut orders = self.assignments.lock().unwrap();
         orders.extend(assignments.iter().map(|it| (it.instance, it.clone())));
         self.changed.send((assignments.to_vec(), vec![])).unwrap();
     }
 
     /// Drops an instance, as if the control plane had never known it.
     pub(crate) fn forget(&self, instance: InstanceId) -> Assignment {
-        self.orders.lock().unwrap().remove(&instance).unwrap()
+        self.assignments.lock().unwrap().remove(&instance).unwrap()
     }
 
     pub(crate) fn destroy(&self, reservation: InstanceId) {
@@ -160,32 +160,32 @@ impl Scheduler {
     }
 
     pub(crate) fn stop(&self, instance: InstanceId) {
-        let order = self.orders.lock().unwrap()[&instance].clone();
+        let order = self.assignments.lock().unwrap()[&instance].clone();
         self.assign(&[Assignment { stop: true, spec: None, ..order }]);
     }
 
-    pub(crate) fn seen(&self, instance: InstanceId) -> Option<Seen> {
-        self.book.lock().unwrap().seen.get(&instance).cloned()
+    pub(crate) fn seen(&self, instance: InstanceId) -> Option<ObservedState> {
+        self.reports.lock().unwrap().seen.get(&instance).cloned()
     }
 
     pub(crate) fn is_running(&self, instance: InstanceId) -> bool {
-        matches!(self.seen(instance), Some(Seen::Running { .. }))
+        matches!(self.seen(instance), Some(ObservedState::Running { .. }))
     }
 
     pub(crate) fn health(&self, instance: InstanceId) -> Option<Health> {
         match self.seen(instance) {
-            Some(Seen::Running { health, .. }) => Some(health),
+            Some(ObservedState::Running { health, .. }) => Some(health),
             _ => None,
         }
     }
 
     pub(crate) fn is_removed(&self, instance: InstanceId) -> bool {
-        self.seen(instance) == Some(Seen::Removed)
+        self.seen(instance) == Some(ObservedState::Removed)
     }
 
-    pub(crate) async fn ended(&self, instance: InstanceId) -> model::End {
-        wait_for("the instance to exit", || matches!(self.seen(instance), Some(Seen::Ended(_)))).await;
-        let Some(Seen::Ended(end)) = self.seen(instance) else { unreachable!() };
+    pub(crate) async fn ended(&self, instance: InstanceId) -> model::Termination {
+        wait_for("the instance to exit", || matches!(self.seen(instance), Some(ObservedState::Ended(_)))).await;
+        let Some(ObservedState::Ended(end)) = self.seen(instance) else { unreachable!() };
         end
     }
 
@@ -226,7 +226,7 @@ impl Drop for Scheduler {
 async fn serve(
     listener: TcpListener,
     cluster: ClusterId,
-    book: Arc<Mutex<Book>>,
+    book: Arc<Mutex<Reports>>,
     orders: Arc<Mutex<BTreeMap<InstanceId, Assignment>>>,
     mut changes: mpsc::UnboundedReceiver<Change>,
 ) {
@@ -274,7 +274,7 @@ async fn serve(
                         let mut book = book.lock().unwrap();
                         book.destroyed.extend(destroyed);
                         for it in observations {
-                            if matches!(it.seen, Seen::Running { .. })
+                            if matches!(it.seen, ObservedState::Running { .. })
                                 && let Some(order) = orders.lock().unwrap().get_mut(&it.instance)
                             {
                                 order.started = true;
@@ -289,7 +289,7 @@ async fn serve(
                         continue;
                     }
                     Ok(FromAgent::Strangers { strangers }) => {
-                        book.lock().unwrap().strangers = strangers;
+                        book.lock().unwrap().orphans = strangers;
                         continue;
                     }
                     Ok(FromAgent::Alive | FromAgent::Obeys { .. }) => ToAgent::Alive,
@@ -305,23 +305,23 @@ async fn serve(
 }
 
 /// A running agent, which stops on drop.
-pub(crate) struct Running {
+pub(crate) struct RunningAgent {
     shutdown: CancellationToken,
     task: Option<JoinHandle<Result<(), agent::Error>>>,
 }
 
-impl Running {
+impl RunningAgent {
     pub(crate) fn new(args: Args) -> Self {
         let shutdown = CancellationToken::new();
         let config = args.check().unwrap();
         let nanos = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos() as u64;
-        let identity = identity(Role::Agent(agent::identity_of(&config.data_dir).unwrap_or(nanos)));
+        let identity = identity(Role::Agent(agent::node_id_of(&config.data_dir).unwrap_or(nanos)));
         let task = tokio::spawn(agent::run(config, identity, prometheus::Registry::new(), shutdown.clone()));
         Self { shutdown, task: Some(task) }
     }
 
     /// Shuts the agent down gracefully.
-    pub(crate) async fn end(mut self) -> Result<(), agent::Error> {
+    pub(crate) async fn shut_down(mut self) -> Result<(), agent::Error> {
         self.shutdown.cancel();
         self.task.take().unwrap().await.unwrap()
     }
@@ -334,7 +334,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningAgent {
     fn drop(&mut self) {
         self.shutdown.cancel();
     }

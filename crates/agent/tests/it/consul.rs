@@ -1,6 +1,6 @@
 //! Tests of the agent against a real Docker daemon and a Consul agent that the test starts.
 
-use crate::common::{Running, Scheduler, WEB, app, check, docker_is_here, wait_for};
+use crate::common::{RunningAgent, Scheduler, WEB, app, check, docker_is_available, wait_for};
 use agent::ConsulConfig;
 use agent::consul::{Consul, Registry};
 use model::catalog::Service;
@@ -11,14 +11,14 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// A private Consul agent in a temporary directory.
-struct OwnConsul {
+struct TestConsul {
     process: Child,
     address: String,
     http: u16,
     dir: tempfile::TempDir,
 }
 
-impl OwnConsul {
+impl TestConsul {
     async fn new() -> Option<Self> {
         let found = std::env::var_os("EKIDEN_CONSUL_BIN").map(PathBuf::from);
         let on_path = || {
@@ -35,7 +35,7 @@ impl OwnConsul {
         let http = crate::common::free_port();
         let process = start(&program, dir.path(), http);
         let own = Self { process, address: format!("http://127.0.0.1:{http}"), http, dir };
-        own.is_ready().await;
+        own.wait_until_ready().await;
         Some(own)
     }
 
@@ -43,7 +43,7 @@ impl OwnConsul {
         ConsulConfig { address: self.address.clone(), ..ConsulConfig::default() }
     }
 
-    async fn is_ready(&self) {
+    async fn wait_until_ready(&self) {
         let registry = Consul::new(&self.config()).unwrap();
         let begun = Instant::now();
         while registry.list().await.is_err() {
@@ -67,12 +67,12 @@ impl OwnConsul {
     }
 
     /// Restarts Consul with no data, like a rebuilt node.
-    async fn is_wiped(&mut self) {
+    async fn wipe(&mut self) {
         let program = std::fs::read_link(format!("/proc/{}/exe", self.process.id())).unwrap();
         self.process.kill().unwrap();
         self.process.wait().unwrap();
         self.process = start(&program, self.dir.path(), self.http);
-        self.is_ready().await;
+        self.wait_until_ready().await;
     }
 }
 
@@ -92,7 +92,7 @@ fn start(program: &std::path::Path, dir: &std::path::Path, http: u16) -> Child {
     command.current_dir(dir).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
 }
 
-impl Drop for OwnConsul {
+impl Drop for TestConsul {
     fn drop(&mut self) {
         let _ = self.process.kill();
         let _ = self.process.wait();
@@ -124,7 +124,7 @@ fn foreign() -> Service {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn registers_updates_and_deregisters() {
-    let Some(consul) = OwnConsul::new().await else { return };
+    let Some(consul) = TestConsul::new().await else { return };
     let registry = Consul::new(&consul.config()).unwrap();
     registry.register(&foreign()).await.unwrap();
     let meta = BTreeMap::from([("ekiden-node".to_owned(), "n1".to_owned())]);
@@ -159,8 +159,8 @@ async fn registers_updates_and_deregisters() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn registers_only_healthy_instances() {
-    let Some(mut consul) = OwnConsul::new().await else { return };
-    if !docker_is_here() {
+    let Some(mut consul) = TestConsul::new().await else { return };
+    if !docker_is_available() {
         return;
     }
     let registry = Consul::new(&consul.config()).unwrap();
@@ -168,7 +168,7 @@ async fn registers_only_healthy_instances() {
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let mut args = scheduler.args(dir.path());
     args.consul.address = Some(consul.address.clone());
-    let agent = Running::new(args.clone());
+    let agent = RunningAgent::new(args.clone());
     let mut spec = app(WEB);
     spec.policy.health_checks =
         vec![check(HealthKind::Http { path: "/ok".into(), port: CheckPort::Index(0), ignore_1xx: false, tls: false })];
@@ -202,7 +202,7 @@ async fn registers_only_healthy_instances() {
     wait_for("removal", || scheduler.is_removed(first.instance)).await;
 
     // After Consul loses its data, healthy instances are registered again.
-    consul.is_wiped().await;
+    consul.wipe().await;
     let wiped = Instant::now();
     wait_for_entries(&registry, 1).await;
     println!("registered again {:?} after Consul restarted empty", wiped.elapsed());
@@ -224,9 +224,9 @@ async fn registers_only_healthy_instances() {
     // Restarting the agent leaves registrations unchanged.
     let before = entries(&registry).await;
     tokio::time::sleep(Duration::from_millis(300)).await;
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
     assert_eq!(entries(&registry).await, before, "instances stay registered while the agent is down");
-    let _agent = Running::new(args);
+    let _agent = RunningAgent::new(args);
     for _ in 0..100 {
         assert_eq!(entries(&registry).await, before);
         tokio::time::sleep(Duration::from_millis(20)).await;

@@ -1,8 +1,10 @@
 //! Tests of the agent against a real Docker daemon.
 
-use crate::common::{Running, Scheduler, WEB, app, check, container_of, docker, docker_is_here, free_port, wait_for};
-use model::protocol::{Assignment, Seen};
-use model::{CheckPort, EndKind, Health, HealthKind};
+use crate::common::{
+    RunningAgent, Scheduler, WEB, app, check, container_of, docker, docker_is_available, free_port, wait_for,
+};
+use model::protocol::{Assignment, ObservedState};
+use model::{CheckPort, Health, HealthKind, TerminationKind};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,11 +13,11 @@ use tokio::net::{UnixListener, UnixStream};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn instance_lifecycle() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let agent = Running::new(scheduler.args(dir.path()));
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut spec = app(WEB);
     let http =
         |path: &str| HealthKind::Http { path: path.into(), port: CheckPort::Index(0), ignore_1xx: false, tls: false };
@@ -29,7 +31,7 @@ async fn instance_lifecycle() {
         wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
     }
     println!("two instances healthy after {:?}", begun.elapsed());
-    let Some(Seen::Running { ip, checks, .. }) = scheduler.seen(first.instance) else { panic!() };
+    let Some(ObservedState::Running { ip, checks, .. }) = scheduler.seen(first.instance) else { panic!() };
     assert!(ip.is_some_and(|it| it.starts_with("172.")));
     assert!(checks.iter().all(|it| it.alive && it.first_success.is_some()));
 
@@ -47,7 +49,7 @@ async fn instance_lifecycle() {
     assert!(docker(&["kill", &name]).0);
     let end = scheduler.ended(first.instance).await;
     println!("a killed container was reported {:?} after `docker kill`", killed.elapsed());
-    assert_eq!((end.kind, end.exit_code), (EndKind::Failed, Some(137)));
+    assert_eq!((end.kind, end.exit_code), (TerminationKind::Failed, Some(137)));
     assert_eq!(scheduler.containers().len(), 2, "the container stays until its removal is requested");
 
     scheduler.stop(first.instance);
@@ -56,16 +58,16 @@ async fn instance_lifecycle() {
         wait_for("removal", || scheduler.is_removed(it.instance)).await;
     }
     assert_eq!(scheduler.containers(), [] as [&str; 0]);
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn classifies_exit_reasons() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut missing = app("true");
     missing.run.image = "ekiden-no-such-image:1".into();
     let taken = std::net::TcpListener::bind(("0.0.0.0", free_port())).unwrap();
@@ -81,13 +83,13 @@ async fn classifies_exit_reasons() {
     let mut oom = app("x=aaaaaaaaaaaaaaaa; while true; do x=$x$x; done");
     oom.run.resources.memory_bytes = 8 << 20;
     let cases = [
-        (app("exit 0"), EndKind::Finished, "exited with code 0"),
-        (app("exit 3"), EndKind::Failed, "exited with code 3"),
-        (oom, EndKind::OutOfMemory, "killed by the kernel"),
-        (missing, EndKind::NotStarted, "image ekiden-no-such-image:1"),
-        (app("sleep 1000"), EndKind::NotStarted, "address already in use"),
-        (bad_volume, EndKind::NotStarted, "volumes_allowed names none"),
-        (no_program, EndKind::NotStarted, "no such file or directory"),
+        (app("exit 0"), TerminationKind::Finished, "exited with code 0"),
+        (app("exit 3"), TerminationKind::Failed, "exited with code 3"),
+        (oom, TerminationKind::OutOfMemory, "killed by the kernel"),
+        (missing, TerminationKind::NotStarted, "image ekiden-no-such-image:1"),
+        (app("sleep 1000"), TerminationKind::NotStarted, "address already in use"),
+        (bad_volume, TerminationKind::NotStarted, "volumes_allowed names none"),
+        (no_program, TerminationKind::NotStarted, "no such file or directory"),
     ];
     let mut launched = Vec::new();
     for (spec, kind, message) in cases {
@@ -114,11 +116,11 @@ async fn classifies_exit_reasons() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restarted_agent_adopts_its_containers() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let agent = Running::new(scheduler.args(dir.path()));
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut spec = app(WEB);
     spec.policy.health_checks = vec![check(HealthKind::Tcp { port: CheckPort::Index(0) })];
     let assignments: Vec<_> = (0..3).map(|_| scheduler.launch(spec.clone())).collect();
@@ -128,24 +130,24 @@ async fn restarted_agent_adopts_its_containers() {
     }
     let before = scheduler.containers();
     tokio::time::sleep(Duration::from_millis(300)).await;
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
     assert_eq!(scheduler.containers(), before, "stopping the agent leaves containers running");
 
     let health = |scheduler: &Scheduler| {
-        let history = &scheduler.book.lock().unwrap().history;
-        history.iter().all(|(_, it)| matches!(&it.seen, Seen::Running { health: Health::Healthy, .. }))
+        let history = &scheduler.reports.lock().unwrap().history;
+        history.iter().all(|(_, it)| matches!(&it.seen, ObservedState::Running { health: Health::Healthy, .. }))
     };
-    scheduler.book.lock().unwrap().history.clear();
-    let agent = Running::new(scheduler.args(dir.path()));
-    wait_for("a second connection", || scheduler.book.lock().unwrap().connections == 2).await;
-    wait_for("reports", || scheduler.book.lock().unwrap().history.len() >= 3).await;
+    scheduler.reports.lock().unwrap().history.clear();
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
+    wait_for("a second connection", || scheduler.reports.lock().unwrap().connections == 2).await;
+    wait_for("reports", || scheduler.reports.lock().unwrap().history.len() >= 3).await;
     assert!(health(&scheduler), "instances stay healthy across the restart");
     agent.kill().await;
 
     // Without its data directory, the agent finds containers by their labels.
     let other = tempfile::tempdir().unwrap();
-    scheduler.book.lock().unwrap().seen.clear();
-    let _agent = Running::new(scheduler.args(other.path()));
+    scheduler.reports.lock().unwrap().seen.clear();
+    let _agent = RunningAgent::new(scheduler.args(other.path()));
     for it in &assignments {
         wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
     }
@@ -154,11 +156,11 @@ async fn restarted_agent_adopts_its_containers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn identifies_renamed_container_on_renamed_node() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let agent = Running::new(scheduler.args(dir.path()));
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut spec = app("exec sleep 1000");
     spec.policy.health_checks = vec![check(HealthKind::Command { value: "true".into() })];
     let (kept, orphan) = (scheduler.launch(spec.clone()), scheduler.launch(spec));
@@ -167,7 +169,7 @@ async fn identifies_renamed_container_on_renamed_node() {
         wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
     }
     let before = scheduler.containers();
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
     for it in [&kept, &orphan] {
         assert!(docker(&["rename", &container_of(it.instance), &format!("by-hand-{}", it.instance)]).0);
     }
@@ -175,17 +177,17 @@ async fn identifies_renamed_container_on_renamed_node() {
     let impostor = container_of(kept.instance);
     assert!(docker(&["create", "--name", &impostor, crate::common::IMAGE, "true"]).0);
     scheduler.forget(orphan.instance);
-    scheduler.book.lock().unwrap().seen.clear();
+    scheduler.reports.lock().unwrap().seen.clear();
     let mut renamed = scheduler.args(dir.path());
     renamed.name = Some("another-name".into());
-    let agent = Running::new(renamed);
+    let agent = RunningAgent::new(renamed);
     wait_for("health", || scheduler.health(kept.instance) == Some(Health::Healthy)).await;
-    let stranger = |scheduler: &Scheduler| {
-        let book = scheduler.book.lock().unwrap();
-        book.strangers.iter().map(|it| (it.instance, it.app.clone(), it.node.clone(), it.running)).collect::<Vec<_>>()
+    let unknown = |scheduler: &Scheduler| {
+        let book = scheduler.reports.lock().unwrap();
+        book.orphans.iter().map(|it| (it.instance, it.app.clone(), it.node.clone(), it.running)).collect::<Vec<_>>()
     };
     let expect = vec![(orphan.instance, "/test/web".to_owned(), "another-name".to_owned(), true)];
-    wait_for("the orphan to be reported", || stranger(&scheduler) == expect).await;
+    wait_for("the orphan to be reported", || unknown(&scheduler) == expect).await;
     assert_eq!(scheduler.containers(), before, "no container was stopped or created");
 
     // Stop commands work regardless of the container's name.
@@ -196,14 +198,14 @@ async fn identifies_renamed_container_on_renamed_node() {
         wait_for("removal", || scheduler.is_removed(it.instance)).await;
     }
     assert_eq!(scheduler.containers(), [] as [&str; 0]);
-    wait_for("no orphans", || stranger(&scheduler).is_empty()).await;
+    wait_for("no orphans", || unknown(&scheduler).is_empty()).await;
     assert!(docker(&["rm", &impostor]).0, "the unrelated container was left alone");
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hung_docker_degrades_node_without_stopping_instances() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
@@ -211,7 +213,7 @@ async fn hung_docker_degrades_node_without_stopping_instances() {
     let hanging = hangable_docker(&socket);
     let mut args = scheduler.args(dir.path());
     args.docker.host = Some(format!("unix://{}", socket.display()));
-    let _agent = Running::new(args);
+    let _agent = RunningAgent::new(args);
     let first = scheduler.launch(app("sleep 1000"));
     scheduler.assign(std::slice::from_ref(&first));
     wait_for("a running instance", || scheduler.is_running(first.instance)).await;
@@ -219,15 +221,15 @@ async fn hung_docker_degrades_node_without_stopping_instances() {
     let second = scheduler.launch(app("sleep 1000"));
     scheduler.assign(std::slice::from_ref(&second));
     let begun = Instant::now();
-    wait_for("the node to be degraded", || scheduler.book.lock().unwrap().degraded.is_some()).await;
+    wait_for("the node to be degraded", || scheduler.reports.lock().unwrap().degraded.is_some()).await;
     println!("degraded {:?} after Docker hung", begun.elapsed());
     assert!(scheduler.is_running(first.instance));
-    assert!(!matches!(scheduler.seen(second.instance), Some(Seen::Ended(_))));
+    assert!(!matches!(scheduler.seen(second.instance), Some(ObservedState::Ended(_))));
     hanging.store(false, Ordering::Relaxed);
     let healed = Instant::now();
     wait_for("the second instance", || scheduler.is_running(second.instance)).await;
     println!("running {:?} after Docker recovered", healed.elapsed());
-    wait_for("the node to recover", || scheduler.book.lock().unwrap().degraded.is_none()).await;
+    wait_for("the node to recover", || scheduler.reports.lock().unwrap().degraded.is_none()).await;
     assert_eq!(scheduler.containers().len(), 2);
 }
 
@@ -255,9 +257,9 @@ fn hangable_docker(socket: &Path) -> Arc<AtomicBool> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rejects_second_agent_on_same_directory() {
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
-    wait_for("the first agent", || scheduler.book.lock().unwrap().connections == 1).await;
-    let second = Running::new(scheduler.args(dir.path())).end().await;
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
+    wait_for("the first agent", || scheduler.reports.lock().unwrap().connections == 1).await;
+    let second = RunningAgent::new(scheduler.args(dir.path())).shut_down().await;
     let message = second.unwrap_err().to_string();
     assert!(message.contains("another agent runs with the directory"), "{message}");
 }
@@ -268,7 +270,7 @@ async fn starts_fifty_containers_as_fast_as_bare_client() {
     use bollard::query_parameters::{CreateContainerOptions, StartContainerOptions};
     use futures::StreamExt;
     const N: usize = 50;
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let clear = |scheduler: &Scheduler| {
@@ -304,8 +306,8 @@ async fn starts_fifty_containers_as_fast_as_bare_client() {
         tokio::time::sleep(Duration::from_secs(2)).await;
 
         let dir = tempfile::tempdir().unwrap();
-        let agent = Running::new(scheduler.args(dir.path()));
-        wait_for("a connection", || scheduler.book.lock().unwrap().connections == 1).await;
+        let agent = RunningAgent::new(scheduler.args(dir.path()));
+        wait_for("a connection", || scheduler.reports.lock().unwrap().connections == 1).await;
         tokio::time::sleep(Duration::from_millis(500)).await;
         let spec = app("exec sleep 1000");
         let mut assignments: Vec<_> = (0..N).map(|_| scheduler.launch(spec.clone())).collect();
@@ -317,19 +319,19 @@ async fn starts_fifty_containers_as_fast_as_bare_client() {
         wait_for("all to run", || assignments.iter().all(|it| scheduler.is_running(it.instance))).await;
         let ours = begun.elapsed();
         println!("round {round}: bare {bare:?}, agent {ours:?}: {:.3}", ours.as_secs_f64() / bare.as_secs_f64());
-        agent.end().await.unwrap();
+        agent.shut_down().await.unwrap();
         clear(&scheduler);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn applies_only_allowed_docker_options() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let parameters_allowed = Some(vec!["log-driver".to_owned(), "log-opt".to_owned(), "cap-add=NET_ADMIN".to_owned()]);
-    let agent = Running::new(agent::Args { parameters_allowed, ..scheduler.args(dir.path()) });
+    let agent = RunningAgent::new(agent::Args { parameters_allowed, ..scheduler.args(dir.path()) });
     let with = |parameters: &[(&str, &str)]| {
         let mut spec = app("sleep 1000");
         spec.run.parameters = parameters.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
@@ -369,24 +371,24 @@ async fn applies_only_allowed_docker_options() {
     assert_eq!(effective.map(str::trim), Some("0000000000001000"), "only NET_ADMIN remains");
     for (it, asked) in [(&denied, "'cap-add=SYS_ADMIN'"), (&on_host, "'network=host'")] {
         let end = scheduler.ended(it.instance).await;
-        assert_eq!(end.kind, EndKind::NotStarted);
+        assert_eq!(end.kind, TerminationKind::NotStarted);
         assert!(end.message.contains(asked) && end.message.contains("parameters_allowed"), "{}", end.message);
     }
     for it in [plain, set, denied, on_host] {
         scheduler.stop(it.instance);
         wait_for("removal", || scheduler.is_removed(it.instance)).await;
     }
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn uses_custom_container_name() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let parameters_allowed = Some(vec!["name".to_owned()]);
-    let agent = Running::new(agent::Args { parameters_allowed, ..scheduler.args(dir.path()) });
+    let agent = RunningAgent::new(agent::Args { parameters_allowed, ..scheduler.args(dir.path()) });
     let name = format!("ekiden-test-{}", std::process::id());
     let mut spec = app("sleep 1000");
     spec.run.parameters = vec![("name".into(), name.clone())];
@@ -400,7 +402,7 @@ async fn uses_custom_container_name() {
     let second = scheduler.launch(spec);
     scheduler.assign(&[first.clone(), second.clone()]);
     let end = scheduler.ended(second.instance).await;
-    assert_eq!(end.kind, EndKind::NotStarted);
+    assert_eq!(end.kind, TerminationKind::NotStarted);
     let words = format!("its container cannot be called '{name}' (Docker parameter 'name'): another container");
     assert!(end.message.contains(&words), "{}", end.message);
     scheduler.stop(second.instance);
@@ -409,18 +411,18 @@ async fn uses_custom_container_name() {
     scheduler.stop(first.instance);
     wait_for("removal", || scheduler.is_removed(first.instance)).await;
     assert!(!docker(&["inspect", &name]).0, "the container was removed");
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn applies_configured_log_limit() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let mut args = scheduler.args(dir.path());
     args.docker.log_max_mib = Some(3);
-    let agent = Running::new(args);
+    let agent = RunningAgent::new(args);
     let it = scheduler.launch(app("sleep 1000"));
     scheduler.assign(std::slice::from_ref(&it));
     wait_for("start", || scheduler.is_running(it.instance)).await;
@@ -428,12 +430,12 @@ async fn applies_configured_log_limit() {
     assert_eq!(log.trim(), r#"{"Type":"json-file","Config":{"max-file":"3","max-size":"1024k"}}"#);
     scheduler.stop(it.instance);
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn adopts_containers_with_legacy_names() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
@@ -452,7 +454,7 @@ async fn adopts_containers_with_legacy_names() {
     let before = state(&names[0]);
 
     scheduler.assign(&launched);
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     for it in &launched {
         wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
     }

@@ -1,7 +1,7 @@
 //! TCP health checks against real containers, on every kind of network.
 
-use crate::common::{Running, Scheduler, app, check, docker, docker_is_here, wait_for};
-use model::protocol::{Assignment, Seen};
+use crate::common::{RunningAgent, Scheduler, app, check, docker, docker_is_available, wait_for};
+use model::protocol::{Assignment, ObservedState};
 use model::{AppSpec, CheckPort, Health, HealthCheck, HealthKind, Network, PodCommand};
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ fn checked(command: &str, network: &Network, is_pod: bool) -> AppSpec {
 /// Waits until the instance's check fails with this cause, and asserts that it has never passed.
 async fn fails_with(scheduler: &Scheduler, assignment: &Assignment, cause: &str) {
     wait_for(cause, || {
-        let Some(Seen::Running { checks, .. }) = scheduler.seen(assignment.instance) else { return false };
+        let Some(ObservedState::Running { checks, .. }) = scheduler.seen(assignment.instance) else { return false };
         assert!(checks.iter().all(|it| it.first_success.is_none()), "expected {cause:?}: {checks:?}");
         checks.iter().any(|it| it.last_failure_cause.as_ref().is_some_and(|it| it.contains(cause)))
     })
@@ -30,11 +30,11 @@ async fn fails_with(scheduler: &Scheduler, assignment: &Assignment, cause: &str)
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_tcp_check_passes_only_if_the_container_listens() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let agent = Running::new(scheduler.args(dir.path()));
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
     let name = format!("ekiden-health-{}", scheduler.cluster);
     let named = Network::Container { name: name.clone(), labels: BTreeMap::new() };
     let (mut passing, mut failing, mut other_processes) = (Vec::new(), Vec::new(), Vec::new());
@@ -70,7 +70,7 @@ async fn a_tcp_check_passes_only_if_the_container_listens() {
     for (it, cause) in &failing {
         fails_with(&scheduler, it, cause).await;
     }
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
     drop(scheduler);
     assert!(docker(&["network", "rm", &name]).0);
 }

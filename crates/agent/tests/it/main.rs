@@ -2,11 +2,11 @@
 
 mod common;
 mod consul;
+mod diagnostics;
 mod docker;
-mod evidence;
+mod faulty_docker;
 mod health;
-mod hostile;
-mod line;
 mod pods;
 mod processes;
+mod reconnect;
 mod volumes;

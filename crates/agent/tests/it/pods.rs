@@ -1,10 +1,10 @@
 //! Tests of pods and networks on a real Docker daemon.
 
-use crate::common::{IMAGE, Running, Scheduler, app, check, container_of, docker, docker_is_here, wait_for};
-use model::protocol::Seen;
+use crate::common::{IMAGE, RunningAgent, Scheduler, app, check, container_of, docker, docker_is_available, wait_for};
+use model::protocol::ObservedState;
 use model::{
-    AppSpec, CheckPort, EndKind, Health, HealthKind, Mount, Network, Pod, PodCommand, PodContainer, PodVolume,
-    Protocol, ReadinessCheck, Resources, WantedHostPort,
+    AppSpec, CheckPort, Health, HealthKind, HostPortSpec, Mount, Network, Pod, PodCommand, PodContainer, PodVolume,
+    Protocol, ReadinessCheck, Resources, TerminationKind,
 };
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,21 +45,21 @@ pub(crate) fn pod() -> AppSpec {
     spec
 }
 
-fn of_pod(name: &str, format: &str) -> String {
+fn inspect(name: &str, format: &str) -> String {
     docker(&["inspect", "--format", format, name]).1
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pod_lifecycle_with_adoption() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let agent = Running::new(scheduler.args(dir.path()));
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
     let it = scheduler.launch(pod());
     scheduler.assign(std::slice::from_ref(&it));
     wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
-    let Some(Seen::Running { ip, .. }) = scheduler.seen(it.instance) else { panic!() };
+    let Some(ObservedState::Running { ip, .. }) = scheduler.seen(it.instance) else { panic!() };
     assert!(ip.is_some_and(|it| it.starts_with("172.")));
     assert_eq!(scheduler.containers().len(), 3);
 
@@ -79,21 +79,21 @@ async fn pod_lifecycle_with_adoption() {
     }
     assert_eq!(docker(&["exec", &side, "cat", "/shared/ok"]).1, "written by web");
     assert!(!docker(&["exec", &side, "sh", "-c", "echo x > /shared/no"]).0, "the mount is read-only");
-    assert_eq!(of_pod(&side, "{{.Config.Labels.tier}}"), "side");
+    assert_eq!(inspect(&side, "{{.Config.Labels.tier}}"), "side");
 
     agent.kill().await;
     let before = scheduler.containers();
-    scheduler.book.lock().unwrap().seen.clear();
-    let _agent = Running::new(scheduler.args(dir.path()));
+    scheduler.reports.lock().unwrap().seen.clear();
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     wait_for("adoption", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
     assert_eq!(scheduler.containers(), before);
 
     assert!(docker(&["kill", &side]).0);
     let end = scheduler.ended(it.instance).await;
-    assert_eq!((end.kind, end.exit_code), (EndKind::Failed, Some(137)));
+    assert_eq!((end.kind, end.exit_code), (TerminationKind::Failed, Some(137)));
     assert_eq!(end.message, "container side: exited with code 137 (signal KILL)");
-    wait_for("the other containers to stop", || of_pod(&web, "{{.State.Running}}") == "false").await;
-    wait_for("the network container to stop", || of_pod(&main, "{{.State.Running}}") == "false").await;
+    wait_for("the other containers to stop", || inspect(&web, "{{.State.Running}}") == "false").await;
+    wait_for("the network container to stop", || inspect(&main, "{{.State.Running}}") == "false").await;
     assert_eq!(scheduler.containers().len(), 3, "the pod stays until its removal is requested");
     scheduler.stop(it.instance);
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
@@ -104,11 +104,11 @@ async fn pod_lifecycle_with_adoption() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_pod_leaves_no_containers() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let with = |edit: fn(&mut PodContainer)| {
         let mut spec = pod();
         edit(&mut spec.run.pod.as_mut().unwrap().containers[1]);
@@ -128,7 +128,7 @@ async fn failed_pod_leaves_no_containers() {
     ] {
         scheduler.assign(std::slice::from_ref(it));
         let end = scheduler.ended(it.instance).await;
-        assert_eq!(end.kind, EndKind::NotStarted, "{end:?}");
+        assert_eq!(end.kind, TerminationKind::NotStarted, "{end:?}");
         assert!(end.message.contains(message), "{:?} should contain {message:?}", end.message);
     }
     wait_for("cleanup of failed starts", || scheduler.containers().is_empty()).await;
@@ -147,11 +147,11 @@ async fn failed_pod_leaves_no_containers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pod_uses_host_network_and_container_grace_period() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut spec = pod();
     spec.run.network = Network::Host;
     spec.policy.health_checks.remove(0);
@@ -166,29 +166,30 @@ async fn pod_uses_host_network_and_container_grace_period() {
     scheduler.assign(std::slice::from_ref(&it));
     wait_for("health", || scheduler.health(it.instance) == Some(Health::Healthy)).await;
     let web = format!("{}.web", container_of(it.instance));
-    assert_eq!(of_pod(&web, "{{.HostConfig.NetworkMode}}"), "host");
+    assert_eq!(inspect(&web, "{{.HostConfig.NetworkMode}}"), "host");
     let (_, env) = docker(&["exec", &web, "env"]);
     assert!(env.contains(&format!("ENDPOINT_HTTP_API={}", it.ports[0])) && !env.contains("EP_CONTAINER"), "{env}");
     // The assignment's one-second grace period would have killed it before it finished.
     scheduler.stop(it.instance);
-    let history = || scheduler.book.lock().unwrap().history.iter().any(|(_, it)| matches!(it.seen, Seen::Ended(_)));
+    let history =
+        || scheduler.reports.lock().unwrap().history.iter().any(|(_, it)| matches!(it.seen, ObservedState::Ended(_)));
     wait_for("the pod to stop", history).await;
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
-    let book = scheduler.book.lock().unwrap();
+    let book = scheduler.reports.lock().unwrap();
     let end = book.history.iter().find_map(|(_, it)| match &it.seen {
-        Seen::Ended(end) => Some(end.clone()),
+        ObservedState::Ended(end) => Some(end.clone()),
         _ => None,
     });
-    assert_eq!(end.map(|it| it.kind), Some(EndKind::Killed));
+    assert_eq!(end.map(|it| it.kind), Some(TerminationKind::Killed));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn creates_and_joins_named_network() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let name = format!("ekiden-test-{}", scheduler.cluster);
     let mut spec = app("mkdir -p /tmp/www; echo fine > /tmp/www/ok; exec httpd -f -p $PORT0 -h /tmp/www");
     spec.run.network = Network::Container { name: name.clone(), labels: BTreeMap::new() };
@@ -199,7 +200,7 @@ async fn creates_and_joins_named_network() {
     let mut inside = spec.clone();
     inside.run.cmd = Some("mkdir -p /tmp/www; echo fine > /tmp/www/ok; exec httpd -f -p 8080 -h /tmp/www".into());
     inside.run.ports[0].container_port = 8080;
-    inside.run.ports[0].host_port = WantedHostPort::None;
+    inside.run.ports[0].host_port = HostPortSpec::None;
     let mut no_ipv6 = inside.clone();
     no_ipv6.policy.health_checks[0].ipv6 = true;
     no_ipv6.policy.health_checks[0].grace_ms = 0;
@@ -212,14 +213,14 @@ async fn creates_and_joins_named_network() {
     let subnet = docker(&["network", "inspect", "--format", "{{(index .IPAM.Config 0).Subnet}} {{.Labels}}", &name]).1;
     assert!(subnet.ends_with("map[ekiden.network:made]"), "{subnet}");
     let prefix: String = subnet.split('.').take(2).collect::<Vec<_>>().join(".");
-    let Some(Seen::Running { ip: Some(ip), .. }) = scheduler.seen(launched[0].instance) else { panic!() };
+    let Some(ObservedState::Running { ip: Some(ip), .. }) = scheduler.seen(launched[0].instance) else { panic!() };
     assert!(ip.starts_with(&prefix), "{ip} in {subnet}");
     let id = container_of(launched[0].instance);
-    let ports = of_pod(&id, "{{range $port, $to := .NetworkSettings.Ports}}{{$port}} {{end}}");
+    let ports = inspect(&id, "{{range $port, $to := .NetworkSettings.Ports}}{{$port}} {{end}}");
     let host = launched[0].ports[0];
     assert_eq!(ports.trim(), format!("{host}/tcp {host}/udp"));
     wait_for("a failed check", || scheduler.health(launched[2].instance) == Some(Health::Unhealthy)).await;
-    let Some(Seen::Running { checks, .. }) = scheduler.seen(launched[2].instance) else { panic!() };
+    let Some(ObservedState::Running { checks, .. }) = scheduler.seen(launched[2].instance) else { panic!() };
     let cause = "the instance has no IPv6 address: its Docker network gives it none";
     assert_eq!(checks[0].last_failure_cause.as_deref(), Some(cause));
 
@@ -239,11 +240,11 @@ async fn creates_and_joins_named_network() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn polls_readiness_until_ready() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let web = "mkdir -p /tmp/www; httpd -p 8080 -h /tmp/www; sleep 1; echo fine > /tmp/www/ok; exec sleep 1000";
     let mut spec = app(web);
     spec.run.ports[0].name = Some("http".into());
@@ -260,7 +261,7 @@ async fn polls_readiness_until_ready() {
     let it = scheduler.launch(spec);
     scheduler.assign(std::slice::from_ref(&it));
     let readiness = || match scheduler.seen(it.instance) {
-        Some(Seen::Running { readiness, .. }) => readiness,
+        Some(ObservedState::Running { readiness, .. }) => readiness,
         _ => model::Readiness::default(),
     };
     wait_for("a not-ready response", || readiness().response.is_some_and(|it| it.status == 404)).await;
@@ -275,11 +276,11 @@ async fn polls_readiness_until_ready() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn completes_partially_created_pod() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let agent = Running::new(scheduler.args(dir.path()));
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
     // The first pod builds the pause image if needed.
     let first = scheduler.launch(pod());
     scheduler.assign(std::slice::from_ref(&first));
@@ -295,7 +296,7 @@ async fn completes_partially_created_pod() {
     let web = (format!("{id}.web"), label(agent::LABEL_CONTAINER, "web"));
     assert!(docker(&["create", "--name", &web.0, &cluster, &node, &instance, &web.1, IMAGE, "sleep", "1000"]).0);
     scheduler.assign(std::slice::from_ref(&it));
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     wait_for("the partially created pod", || scheduler.is_running(it.instance)).await;
     assert_eq!(scheduler.containers().len(), 6);
     for it in [&first, &it] {
@@ -307,7 +308,7 @@ async fn completes_partially_created_pod() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn health_check_uses_ipv6_address() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
@@ -318,7 +319,7 @@ async fn health_check_uses_ipv6_address() {
         eprintln!("skipped: this Docker daemon cannot create IPv6 networks");
         return;
     }
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut spec = app("mkdir -p /tmp/www; echo fine > /tmp/www/ok; exec httpd -f -p [::]:8080 -h /tmp/www");
     spec.run.network = Network::Container { name: name.clone(), labels: BTreeMap::new() };
     let kind = HealthKind::Http { path: "/ok".into(), port: CheckPort::Index(0), ignore_1xx: false, tls: false };

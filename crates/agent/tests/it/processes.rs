@@ -1,7 +1,7 @@
 //! Tests of check commands inside containers, and of which process responds to a check, on a real Docker daemon.
 
-use crate::common::{Running, Scheduler, app, cache, check, container_of, docker, docker_is_here, wait_for};
-use model::protocol::{Assignment, Seen};
+use crate::common::{RunningAgent, Scheduler, app, cache, check, container_of, docker, docker_is_available, wait_for};
+use model::protocol::{Assignment, ObservedState};
 use model::{AppSpec, Health, HealthCheck, HealthKind, Network, ReadinessCheck};
 use std::process::Command;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ fn checked(command: &str) -> AppSpec {
 
 fn failures(scheduler: &Scheduler, it: &Assignment) -> (u64, String) {
     match scheduler.seen(it.instance) {
-        Some(Seen::Running { checks, .. }) => {
+        Some(ObservedState::Running { checks, .. }) => {
             let check = checks.first().cloned().unwrap_or_default();
             (check.consecutive_failures.into(), check.last_failure_cause.unwrap_or_default())
         }
@@ -32,13 +32,13 @@ fn processes(it: &Assignment) -> Vec<String> {
     text.lines().skip(1).map(|it| it.trim().to_owned()).collect()
 }
 
-fn left(it: &Assignment, sign: &str) -> Vec<String> {
+fn matching_processes(it: &Assignment, sign: &str) -> Vec<String> {
     processes(it).into_iter().filter(|it| it.contains(sign)).collect()
 }
 
 /// Counts the zombie children of the container's init process. Reads `/proc`, because cgroups, and so `docker top`,
 /// omit zombies.
-fn unreaped(it: &Assignment) -> usize {
+fn count_zombies(it: &Assignment) -> usize {
     let (_, first) = docker(&["inspect", "-f", "{{.State.Pid}}", &container_of(it.instance)]);
     let sign = format!(") Z {} ", first.trim());
     let all = std::fs::read_dir("/proc").unwrap().flatten();
@@ -47,11 +47,11 @@ fn unreaped(it: &Assignment) -> usize {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn timed_out_command_is_killed_with_its_children() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let deaf = "trap '' TERM HUP INT; sh -c 'trap \"\" TERM; sleep 4711; true' & sleep 4711; true";
     let daemon = "(busybox setsid sh -c 'trap \"\" TERM; sleep 4711; true' &) ; busybox setsid sleep 4711; true";
     let bare = "busybox setsid env -i /bin/sh -c 'sleep 4711; true' & sleep 4711; true";
@@ -69,32 +69,32 @@ async fn timed_out_command_is_killed_with_its_children() {
         scheduler.assign(&[Assignment { policy, spec: Some(Arc::new(spec)), ..it.clone() }]);
     }
     for it in &launched {
-        wait_for("all check processes to exit", || left(it, "sleep 4711").is_empty()).await;
+        wait_for("all check processes to exit", || matching_processes(it, "sleep 4711").is_empty()).await;
         scheduler.stop(it.instance);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn kills_background_processes_and_leftovers_after_restart() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let agent = Running::new(scheduler.args(dir.path()));
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
     let polite = scheduler.launch(checked("busybox setsid sleep 4712 >/dev/null 2>&1 & exit 0"));
     let mut slow = checked("sleep 4713");
     slow.policy.health_checks[0].timeout_ms = 60_000;
     let slow = scheduler.launch(slow);
     scheduler.assign(&[polite.clone(), slow.clone()]);
     wait_for("health", || scheduler.health(polite.instance) == Some(Health::Healthy)).await;
-    wait_for("background processes to exit", || left(&polite, "sleep 4712").is_empty()).await;
-    wait_for("a long probe", || !left(&slow, "sleep 4713").is_empty()).await;
-    let before = left(&slow, "sleep 4713");
+    wait_for("background processes to exit", || matching_processes(&polite, "sleep 4712").is_empty()).await;
+    wait_for("a long probe", || !matching_processes(&slow, "sleep 4713").is_empty()).await;
+    let before = matching_processes(&slow, "sleep 4713");
     agent.kill().await;
-    assert_eq!(left(&slow, "sleep 4713"), before, "no agent is running to kill it");
-    let _agent = Running::new(scheduler.args(dir.path()));
+    assert_eq!(matching_processes(&slow, "sleep 4713"), before, "no agent is running to kill it");
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     wait_for("the earlier check to be killed", || {
-        let now = left(&slow, "sleep 4713");
+        let now = matching_processes(&slow, "sleep 4713");
         before.iter().all(|it| !now.contains(it))
     })
     .await;
@@ -103,11 +103,11 @@ async fn kills_background_processes_and_leftovers_after_restart() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reports_and_limits_zombies_without_init() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     // The container's init process is `sleep`, which reaps no children.
     let few = scheduler.launch(checked("sleep 4715 & sleep 4715; true"));
     let many = "n=0; while [ $n -lt 100 ]; do sleep 4715 & n=$((n+1)); done; sleep 4715; true";
@@ -120,11 +120,11 @@ async fn reports_and_limits_zombies_without_init() {
     let cause = failures(&scheduler, &few).1;
     assert!(cause.starts_with("the command did not end within 500 ms; the container's first process waits"), "{cause}");
     assert!(cause.contains("'init' with the value 'true'"), "{cause}");
-    assert!(unreaped(&few) >= 2);
+    assert!(count_zombies(&few) >= 2);
     assert_eq!(failures(&scheduler, &reaped).1, "the command did not end within 500 ms");
-    assert_eq!(unreaped(&reaped), 0);
+    assert_eq!(count_zombies(&reaped), 0);
     wait_for("the check to be suspended", || failures(&scheduler, &many).1.contains("is not run any more: 256")).await;
-    let left = unreaped(&many);
+    let left = count_zombies(&many);
     assert!((256..=256 + 102).contains(&left), "{left}: the last check started below the limit");
     for it in [few, many, reaped] {
         scheduler.stop(it.instance);
@@ -146,11 +146,11 @@ fn bare_image() -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reports_missing_shell() {
-    if !docker_is_here() || !bare_image() {
+    if !docker_is_available() || !bare_image() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut spec = checked("sleep 4714");
     spec.run.image = BARE.into();
     spec.run.cmd = None;
@@ -164,11 +164,11 @@ async fn reports_missing_shell() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn readiness_hides_response_of_other_process() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let service = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = service.local_addr().unwrap().port();
     tokio::spawn(async move {
@@ -193,8 +193,8 @@ async fn readiness_hides_response_of_other_process() {
         }];
         spec
     };
-    let answer = |it: &Assignment| match scheduler.seen(it.instance) {
-        Some(Seen::Running { readiness, .. }) => readiness.response.map(|it| (it.status, it.body)),
+    let response = |it: &Assignment| match scheduler.seen(it.instance) {
+        Some(ObservedState::Running { readiness, .. }) => readiness.response.map(|it| (it.status, it.body)),
         _ => None,
     };
     let mut thief = scheduler.launch(ready("exec sleep 1000"));
@@ -202,8 +202,8 @@ async fn readiness_hides_response_of_other_process() {
     let honest = "mkdir -p /tmp/www; echo fine > /tmp/www/ok; exec httpd -f -p $PORT0 -h /tmp/www";
     let honest = scheduler.launch(ready(honest));
     scheduler.assign(&[thief.clone(), honest.clone()]);
-    wait_for("answers", || answer(&thief).is_some() && answer(&honest).is_some_and(|it| it.0 == 200)).await;
-    let (status, body) = answer(&thief).unwrap();
+    wait_for("answers", || response(&thief).is_some() && response(&honest).is_some_and(|it| it.0 == 200)).await;
+    let (status, body) = response(&thief).unwrap();
     assert!(status == 200 && body.starts_with("(not shown"), "{body}");
-    assert_eq!(answer(&honest), Some((200, "fine\n".to_owned())), "its own response is shown");
+    assert_eq!(response(&honest), Some((200, "fine\n".to_owned())), "its own response is shown");
 }

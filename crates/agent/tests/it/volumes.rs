@@ -1,8 +1,8 @@
 //! Tests of volumes, sandboxes and fetched files on a real Docker daemon.
 
-use crate::common::{Running, Scheduler, app, container_of, docker, docker_is_here, wait_for};
-use model::protocol::{Assignment, Seen};
-use model::{AppSpec, EndKind, ExternalVolume, Fetch, InstanceId, PersistentVolume, Volume, VolumeMode};
+use crate::common::{RunningAgent, Scheduler, app, container_of, docker, docker_is_available, wait_for};
+use model::protocol::{Assignment, ObservedState};
+use model::{AppSpec, ExternalVolume, Fetch, InstanceId, PersistentVolume, TerminationKind, Volume, VolumeMode};
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
@@ -18,18 +18,18 @@ fn resident(cmd: &str, paths: &[&str]) -> AppSpec {
     spec
 }
 
-fn on(reservation: Option<InstanceId>, assignment: Assignment) -> Assignment {
+fn with_reservation(reservation: Option<InstanceId>, assignment: Assignment) -> Assignment {
     let reservation = reservation.or(Some(assignment.instance));
     Assignment { reservation, ..assignment }
 }
 
-async fn gone(scheduler: &Scheduler, it: &Assignment) {
+async fn stop_and_remove(scheduler: &Scheduler, it: &Assignment) {
     scheduler.stop(it.instance);
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
 }
 
 /// Returns the host volume staging directories of the agent whose data directory is `dir`.
-fn places(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
+fn staging_dirs(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
     let id = std::fs::read_to_string(dir.join("id")).unwrap();
     let root = std::path::Path::new("/run/ekiden/volumes").join(id.trim());
     std::fs::read_dir(root).into_iter().flatten().map(|it| it.unwrap().path()).collect()
@@ -37,7 +37,7 @@ fn places(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn mounts_validated_host_volumes_and_cleans_up() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir, node) = (Scheduler::new().await, tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -49,7 +49,7 @@ async fn mounts_validated_host_volumes_and_cleans_up() {
     std::os::unix::fs::symlink("../secret", node.join("allowed/out")).unwrap();
     let mut args = scheduler.args(dir.path());
     args.volumes_allowed = vec![node.join("allowed")];
-    let agent = Running::new(args.clone());
+    let agent = RunningAgent::new(args.clone());
     let mounting = |cmd: &str, name: &str, mode| {
         let mut spec = app(cmd);
         let host_path = node.join("allowed").join(name).display().to_string();
@@ -63,14 +63,14 @@ async fn mounts_validated_host_volumes_and_cleans_up() {
     scheduler.assign(&[writer.clone(), reader.clone(), maker.clone(), thief.clone()]);
     wait_for("the writer", || node.join("allowed/data/g").exists()).await;
     let end = scheduler.ended(thief.instance).await;
-    assert_eq!(end.kind, EndKind::NotStarted);
+    assert_eq!(end.kind, TerminationKind::NotStarted);
     assert!(end.message.contains("is not below a directory that this node allows"), "{end:?}");
     for it in [&reader, &maker] {
         let end = scheduler.ended(it.instance).await;
-        assert_eq!(end.kind, EndKind::Finished, "{end:?}");
+        assert_eq!(end.kind, TerminationKind::Finished, "{end:?}");
     }
     assert_eq!(std::fs::read_to_string(node.join("allowed/new/one/h")).unwrap(), "new\n");
-    wait_for("the staging directories to be removed", || places(dir.path()).is_empty()).await;
+    wait_for("the staging directories to be removed", || staging_dirs(dir.path()).is_empty()).await;
 
     // A running container keeps its mount, even if the host path is swapped or the agent restarts.
     std::fs::rename(node.join("allowed/data"), node.join("allowed/moved")).unwrap();
@@ -84,11 +84,11 @@ async fn mounts_validated_host_volumes_and_cleans_up() {
     std::fs::create_dir_all(&left).unwrap();
     let bind = |it: &[&str]| assert!(std::process::Command::new("mount").args(it).status().unwrap().success());
     bind(&["--bind", &node.join("allowed/moved").display().to_string(), &left.display().to_string()]);
-    let _agent = Running::new(args);
-    wait_for("the staging directories to be removed", || places(dir.path()).is_empty()).await;
+    let _agent = RunningAgent::new(args);
+    wait_for("the staging directories to be removed", || staging_dirs(dir.path()).is_empty()).await;
     assert!(node.join("allowed/moved/f").exists(), "the mounted data is intact");
     assert_eq!(docker(&["exec", &name, "cat", "/data/f"]).1, "data");
-    gone(&scheduler, &writer).await;
+    stop_and_remove(&scheduler, &writer).await;
 }
 
 /// Captures the log output of this process's agents.
@@ -113,31 +113,31 @@ impl Write for Log {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn persistent_volume_survives_until_destroyed() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let log = Log::default();
     let lines = log.clone();
     set_global_default(tracing_subscriber::fmt().with_writer(move || lines.clone()).finish()).unwrap();
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let agent = Running::new(scheduler.args(dir.path()));
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
     let write = "echo one > data/f; echo two > /var/lib/db/f; exec sleep 1000";
     let mut spec = resident(&format!("cd $MESOS_SANDBOX && {write}"), &["data", "/var/lib/db"]);
     // Any user may write to the volume.
     spec.run.user = Some("4711".into());
-    let first = on(None, scheduler.launch(spec));
+    let first = with_reservation(None, scheduler.launch(spec));
     scheduler.assign(std::slice::from_ref(&first));
     wait_for("the first instance", || scheduler.is_running(first.instance)).await;
     let name = container_of(first.instance);
     wait_for("the files", || docker(&["exec", &name, "cat", "/var/lib/db/f"]).1 == "two").await;
     agent.kill().await;
-    let agent = Running::new(scheduler.args(dir.path()));
-    gone(&scheduler, &first).await;
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
+    stop_and_remove(&scheduler, &first).await;
 
     let reservation = first.instance;
     let check = "test \"$(cat data/f)\" = one && test \"$(cat /var/lib/db/f)\" = two && touch data/seen || exit 9";
     let spec = resident(&format!("cd $MESOS_SANDBOX && {check}; exec sleep 1000"), &["data", "/var/lib/db"]);
-    let second = on(Some(reservation), scheduler.launch(spec.clone()));
+    let second = with_reservation(Some(reservation), scheduler.launch(spec.clone()));
     scheduler.assign(std::slice::from_ref(&second));
     wait_for("the second instance", || scheduler.is_running(second.instance)).await;
     let volumes = dir.path().join("volumes").join(reservation.to_string());
@@ -145,57 +145,58 @@ async fn persistent_volume_survives_until_destroyed() {
 
     // The agent's core protects volumes that it knows are in use. Without its saved assignments, only Docker knows
     // about the second instance.
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
     std::fs::remove_file(dir.path().join("assignments")).unwrap();
     let order = scheduler.forget(second.instance);
-    let agent = Running::new(scheduler.args(dir.path()));
-    wait_for("a connection", || scheduler.book.lock().unwrap().connections == 3).await;
+    let agent = RunningAgent::new(scheduler.args(dir.path()));
+    wait_for("a connection", || scheduler.reports.lock().unwrap().connections == 3).await;
     scheduler.destroy(reservation);
     let refusal = format!("the containers of {} still have them", second.instance);
     wait_for("the destroy request to be refused", || log.has(&refusal)).await;
     assert!(volumes.join("data/f").exists(), "a container still uses the volume");
     scheduler.assign(&[order]);
-    gone(&scheduler, &second).await;
-    wait_for("the volume to be destroyed", || scheduler.book.lock().unwrap().destroyed.contains(&reservation)).await;
+    stop_and_remove(&scheduler, &second).await;
+    wait_for("the volume to be destroyed", || scheduler.reports.lock().unwrap().destroyed.contains(&reservation)).await;
     assert!(!volumes.exists());
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn refuses_to_start_on_lost_volume() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
-    let _agent = Running::new(scheduler.args(dir.path()));
+    let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let spec = resident("exec sleep 1000", &["/data"]);
-    let first = on(None, scheduler.launch(spec.clone()));
+    let first = with_reservation(None, scheduler.launch(spec.clone()));
     scheduler.assign(std::slice::from_ref(&first));
     wait_for("the first instance", || scheduler.is_running(first.instance)).await;
-    gone(&scheduler, &first).await;
+    stop_and_remove(&scheduler, &first).await;
     std::fs::remove_dir_all(dir.path().join("volumes")).unwrap();
-    let second = on(Some(first.instance), scheduler.launch(spec.clone()));
+    let second = with_reservation(Some(first.instance), scheduler.launch(spec.clone()));
     scheduler.assign(std::slice::from_ref(&second));
     let end = scheduler.ended(second.instance).await;
-    assert_eq!(end.kind, EndKind::NotStarted);
+    assert_eq!(end.kind, TerminationKind::NotStarted);
     assert!(end.message.contains("was on this node and is gone") && end.message.contains("wipe=true"), "{end:?}");
     scheduler.destroy(first.instance);
-    gone(&scheduler, &second).await;
-    wait_for("the volume to be destroyed", || scheduler.book.lock().unwrap().destroyed.contains(&first.instance)).await;
-    let third = on(None, scheduler.launch(spec));
+    stop_and_remove(&scheduler, &second).await;
+    wait_for("the volume to be destroyed", || scheduler.reports.lock().unwrap().destroyed.contains(&first.instance))
+        .await;
+    let third = with_reservation(None, scheduler.launch(spec));
     scheduler.assign(std::slice::from_ref(&third));
     wait_for("an instance on a new volume", || scheduler.is_running(third.instance)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn external_volume_uses_allowed_driver() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let mut args = scheduler.args(dir.path());
     args.volume_drivers = vec!["local".into()];
-    let _agent = Running::new(args);
+    let _agent = RunningAgent::new(args);
     let volume = format!("ekiden-test-{}", scheduler.cluster);
     let with = |driver: &str, cmd: &str| {
         let mut spec = app(cmd);
@@ -211,23 +212,23 @@ async fn external_volume_uses_allowed_driver() {
     };
     let first = with("local", "echo kept > /data/f; exit 0");
     scheduler.assign(std::slice::from_ref(&first));
-    assert_eq!(scheduler.ended(first.instance).await.kind, EndKind::Finished);
-    gone(&scheduler, &first).await;
+    assert_eq!(scheduler.ended(first.instance).await.kind, TerminationKind::Finished);
+    stop_and_remove(&scheduler, &first).await;
     let second = with("local", "test \"$(cat /data/f)\" = kept");
     scheduler.assign(std::slice::from_ref(&second));
     let end = scheduler.ended(second.instance).await;
-    assert_eq!(end.kind, EndKind::Finished, "the volume outlives the container: {end:?}");
+    assert_eq!(end.kind, TerminationKind::Finished, "the volume outlives the container: {end:?}");
     let other = with("rexray", "true");
     scheduler.assign(std::slice::from_ref(&other));
     let end = scheduler.ended(other.instance).await;
     assert!(end.message.contains("volume driver 'rexray' is not allowed") && end.message.contains("local"), "{end:?}");
-    gone(&scheduler, &second).await;
+    stop_and_remove(&scheduler, &second).await;
     assert!(docker(&["volume", "rm", &volume]).0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn fetches_into_sandbox_before_start_and_cleans_up() {
-    if !docker_is_here() {
+    if !docker_is_available() {
         return;
     }
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
@@ -241,7 +242,7 @@ async fn fetches_into_sandbox_before_start_and_cleans_up() {
     let mut args = scheduler.args(dir.path());
     args.fetch.enabled = true;
     args.fetch.files = vec![files.path().to_owned()];
-    let agent = Running::new(args.clone());
+    let agent = RunningAgent::new(args.clone());
     let fetch = |name: &str, executable| Fetch {
         uri: format!("file://{}/{name}", files.path().display()),
         extract: true,
@@ -258,11 +259,13 @@ async fn fetches_into_sandbox_before_start_and_cleans_up() {
     let written = dir.path().join(format!("sandboxes/{}/sandbox/written", it.instance));
     wait_for("the file it writes", || written.exists()).await;
     let staging = |text: &str| {
-        let book = scheduler.book.lock().unwrap();
-        book.history.iter().any(|(_, it)| matches!(&it.seen, Seen::Staging { message } if message.starts_with(text)))
+        let book = scheduler.reports.lock().unwrap();
+        book.history
+            .iter()
+            .any(|(_, it)| matches!(&it.seen, ObservedState::Staging { message } if message.starts_with(text)))
     };
     assert!(staging("fetching file://") || staging("unpacking file://"), "progress is reported");
-    gone(&scheduler, &it).await;
+    stop_and_remove(&scheduler, &it).await;
     wait_for("its sandbox to be removed", || !written.exists()).await;
 
     let mut missing = spec.clone();
@@ -270,11 +273,11 @@ async fn fetches_into_sandbox_before_start_and_cleans_up() {
     let refused = scheduler.launch(missing);
     scheduler.assign(std::slice::from_ref(&refused));
     let end = scheduler.ended(refused.instance).await;
-    assert_eq!(end.kind, EndKind::NotStarted);
+    assert_eq!(end.kind, TerminationKind::NotStarted);
     assert!(end.message.contains("none.tgz: No such file"), "{end:?}");
-    agent.end().await.unwrap();
+    agent.shut_down().await.unwrap();
     args.fetch.enabled = false;
-    let _agent = Running::new(args);
+    let _agent = RunningAgent::new(args);
     let off = scheduler.launch(spec);
     scheduler.assign(std::slice::from_ref(&off));
     assert!(scheduler.ended(off.instance).await.message.contains("[fetch] enabled is not set"));

@@ -2,19 +2,18 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::DeploymentId;
-use control::ControlPlane;
-use wire::to_wire;
+use wire::render;
 
 /// `GET /v3/apps/{id}/explain`, which also works for pods. Suggestions are tested in a dry run, which may be slow.
 pub(crate) async fn app(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let (state, now) = (api.state().await?, api.control.moment());
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
-    ok(&to_wire::explanation(&state, app, now))
+    ok(&render::explanation(&state, app, now))
 }
 
 /// `GET /v3/deployments/{deployment}/explain`
@@ -24,15 +23,15 @@ pub(crate) async fn deployment(api: &Api, request: &Request) -> Result<Response,
     let found = name.parse().ok().and_then(|it: DeploymentId| state.deployment(it));
     let found =
         found.ok_or_else(|| Error::NotFound(Missing::Deployment, format!("DeploymentPlan {name} does not exist")))?;
-    ok(&to_wire::deployment_account(&state, found, api.control.moment()))
+    ok(&render::explain_deployment(&state, found, api.control.moment()))
 }
 
 /// `GET /v3/instances/{instance}/explain`
 pub(crate) async fn instance(api: &Api, request: &Request) -> Result<Response, Error> {
     let name = &request.params.name;
     let state = api.state().await?;
-    let id = name.parse().ok().or_else(|| to_wire::parse_task_id(name).ok().map(|it| it.1));
-    let account = id.and_then(|it| to_wire::instance_account(&state, it, api.control.moment()));
+    let id = name.parse().ok().or_else(|| render::parse_task_id(name).ok().map(|it| it.1));
+    let account = id.and_then(|it| render::explain_instance(&state, it, api.control.moment()));
     ok(&account.ok_or_else(|| Error::no_task(name))?)
 }
 
@@ -41,5 +40,5 @@ pub(crate) async fn node(api: &Api, request: &Request) -> Result<Response, Error
     let id = request.node()?;
     let state = api.state().await?;
     let node = state.node(&id).ok_or_else(|| Error::NotFound(Missing::Node, format!("Node '{id}' does not exist")))?;
-    ok(&to_wire::node_account(&state, api.control.held().as_ref(), node, api.control.moment()))
+    ok(&render::explain_node(&state, api.control.held().as_ref(), node, api.control.moment()))
 }

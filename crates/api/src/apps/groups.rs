@@ -1,46 +1,45 @@
 //! `/v2/groups`: groups and their contents.
 
-use super::apps::{apps_below, embed_of, list_of};
+use super::queries::{apps_below, embed_of, list_of};
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
-use crate::transport::handlers::{
-    add_location_of, add_warnings, deployment_result, ok, parse_version, path_of, with_shared_services,
-};
 use crate::transport::request::{Query, Request};
+use crate::transport::response::{
+    add_location_of, add_warnings, deployment_result, ok, parse_version, path_of, with_applied_warnings,
+};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{Applied, Command, Entry, Event, GroupUpdate, PathId, State, Version};
-use control::ControlPlane;
 use http::StatusCode;
 use std::sync::Arc;
-use wire::from_wire::{self, GroupChange, Problems, Warning};
-use wire::to_wire::{Embed, GroupEmbed, Tree};
-use wire::{time, to_wire, v2};
+use wire::parse::{self, GroupChange, Problems, Warning};
+use wire::render::{Embed, GroupEmbed, Tree};
+use wire::{render, time, v2};
 
 /// `GET /v2/groups/{id}?embed=`
 pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let state = api.state().await?;
-    check_there(&state, &path)?;
-    let tree = Tree::now(&state, &path);
-    Ok(answer(api, request, tree, state).await)
+    check_exists(&state, &path)?;
+    let tree = Tree::current(&state, &path);
+    Ok(group_response(api, request, tree, state).await)
 }
 
 /// `GET /v2/groups/{id}/apps?embed=`: the group's apps, at any depth.
 pub(crate) async fn apps(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let state = api.state().await?;
-    check_there(&state, &path)?;
+    check_exists(&state, &path)?;
     let pieces = list_of("[", apps_below(&state, &request.params.path), "]");
     let embed = embed(&request.query).app;
-    Ok(api.definitions.answer(pieces, state, embed, api.control.moment()).await)
+    Ok(api.definitions.respond(pieces, state, embed, api.control.moment()).await)
 }
 
 /// `GET /v2/groups/{id}/versions`: the tree versions in which the group existed, newest first.
 pub(crate) async fn versions(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
     let state = api.state().await?;
-    check_there(&state, &path)?;
+    check_exists(&state, &path)?;
     let versions = state.tree_versions().rev().filter(|it| state.had_group(&path, *it));
     ok(&versions.map(time::print).collect::<Vec<_>>())
 }
@@ -56,14 +55,14 @@ pub(crate) async fn version(api: &Api, request: &Request) -> Result<Response, Er
             format!("Group '{path}' does not exist in version {}", time::print(version)),
         ));
     }
-    let tree = Tree::then(&state, &path, version);
-    Ok(answer(api, request, tree, state).await)
+    let tree = Tree::at_version(&state, &path, version);
+    Ok(group_response(api, request, tree, state).await)
 }
 
 /// `POST /v2/groups/{id}?force=`
 pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
-    let Asked { state, path, change, warnings, .. } = asked(api, request).await?;
+    let ParsedGroupRequest { state, path, change, warnings, .. } = parse_request(api, request).await?;
     drop(state);
     let GroupChange::Put(update) = change else {
         return Err(Error::Argument("scaling a group or restoring a version requires PUT".to_owned()));
@@ -71,7 +70,7 @@ pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Err
     let applied = api.submit(request, Command::PutGroup { update, absent: true, force }).await?;
     let mut response = deployment_result(StatusCode::CREATED, &applied);
     add_location_of(&mut response, request, &format!("/v2/groups{path}"));
-    add_warnings(&mut response, &with_shared_services(warnings, &applied));
+    add_warnings(&mut response, &with_applied_warnings(warnings, &applied));
     Ok(response)
 }
 
@@ -79,18 +78,18 @@ pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Err
 pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let dry = request.query.flag("dryRun", false)?;
-    let Asked { state, path, current, change, warnings } = asked(api, request).await?;
+    let ParsedGroupRequest { state, path, current, change, warnings } = parse_request(api, request).await?;
     let command = match change {
         GroupChange::Put(update) => Command::PutGroup { update, absent: false, force },
         GroupChange::Restore(version) => Command::RestoreGroup { group: path, version, force },
         GroupChange::Scale(factor_ppm) => {
             let apps = state.apps_in(&path).filter(|it| !it.removing);
-            from_wire::check_scaled(apps.map(|it| &it.current.spec), factor_ppm)?;
+            parse::check_scaled(apps.map(|it| &it.current.spec), factor_ppm)?;
             Command::ScaleGroup { group: path, factor_ppm, force }
         }
     };
     let (mut response, applied) = if dry {
-        let (steps, applied) = rehearse(api, request, &state, command)?;
+        let (steps, applied) = dry_run(api, request, &state, command)?;
         (ok(&steps)?, applied)
     } else {
         drop(state);
@@ -98,7 +97,7 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
         let applied = with_version_of(applied, current);
         (deployment_result(StatusCode::OK, &applied), applied)
     };
-    add_warnings(&mut response, &with_shared_services(warnings, &applied));
+    add_warnings(&mut response, &with_applied_warnings(warnings, &applied));
     Ok(response)
 }
 
@@ -106,7 +105,7 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
 pub(crate) async fn restore(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let (path, version) = (path_of(request)?, parse_version(&request.params.name)?);
-    let current = Tree::now(&*api.state().await?, &path).version();
+    let current = Tree::current(&*api.state().await?, &path).version();
     let applied = api.submit(request, Command::RestoreGroup { group: path, version, force }).await?;
     Ok(deployment_result(StatusCode::OK, &with_version_of(applied, current)))
 }
@@ -123,9 +122,9 @@ fn with_version_of(applied: Applied, current: Version) -> Applied {
 /// `PATCH /v2/groups/{id}`, which Marathon only uses for `enforceRole`.
 pub(crate) async fn patch(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
-    let warnings = from_wire::group_patch(&path, &request.object()?)?;
+    let warnings = parse::group_patch(&path, &request.object()?)?;
     request.check_strict(&warnings)?;
-    check_there(&*api.state().await?, &path)?;
+    check_exists(&*api.state().await?, &path)?;
     let mut response = Response::new(Body::empty());
     add_warnings(&mut response, &warnings);
     Ok(response)
@@ -138,7 +137,7 @@ pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Err
     Ok(deployment_result(StatusCode::OK, &applied))
 }
 
-fn check_there(state: &State, path: &PathId) -> Result<(), Error> {
+fn check_exists(state: &State, path: &PathId) -> Result<(), Error> {
     if state.has_group(path) {
         Ok(())
     } else {
@@ -147,7 +146,7 @@ fn check_there(state: &State, path: &PathId) -> Result<(), Error> {
 }
 
 /// A parsed group request and the state it was parsed against.
-struct Asked {
+struct ParsedGroupRequest {
     state: Arc<State>,
     path: PathId,
     /// The group's version in that state.
@@ -156,38 +155,38 @@ struct Asked {
     warnings: Vec<Warning>,
 }
 
-async fn asked(api: &Api, request: &Request) -> Result<Asked, Error> {
+async fn parse_request(api: &Api, request: &Request) -> Result<ParsedGroupRequest, Error> {
     let base = path_of(request)?;
     let body = request.object()?;
-    let path = from_wire::group_path(&base, &body)?;
+    let path = parse::group_path(&base, &body)?;
     let state = api.state().await?;
-    let current = Tree::now(&state, &path).version();
-    let (change, warnings) = from_wire::group(&path, &body, state.settings(), current)?;
+    let current = Tree::current(&state, &path).version();
+    let (change, warnings) = parse::group(&path, &body, state.settings(), current)?;
     if let GroupChange::Put(update) = &change {
         check_granted("", update, &state)?;
     }
     request.check_strict(&warnings)?;
-    Ok(Asked { state, path, current, change, warnings })
+    Ok(ParsedGroupRequest { state, path, current, change, warnings })
 }
 
 /// Checks that nodes allow the Docker options of a group's apps. `place` is the group's path in the input.
 fn check_granted(place: &str, group: &GroupUpdate, state: &State) -> Result<(), Problems> {
     let mut problems = Problems::default();
     for (n, app) in group.apps.iter().flatten().enumerate() {
-        if let Err(part) = from_wire::check_granted(&format!("{place}/apps({n})"), app, state) {
-            problems.absorb("", part);
+        if let Err(part) = parse::check_granted(&format!("{place}/apps({n})"), app, state) {
+            problems.merge_nested("", part);
         }
     }
     for (n, inner) in group.groups.iter().flatten().enumerate() {
         if let Err(part) = check_granted(&format!("{place}/groups({n})"), inner, state) {
-            problems.absorb("", part);
+            problems.merge_nested("", part);
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
 
 /// Applies `command` to a copy of the state and returns the deployment steps.
-fn rehearse(
+fn dry_run(
     api: &Api,
     request: &Request,
     state: &State,
@@ -198,13 +197,13 @@ fn rehearse(
     let entry = Entry { index: copy.index() + 1, time, moment, principal: request.principal(), command };
     let applied = copy.apply(entry)?;
     let deployment = applied.deployment.and_then(|it| copy.deployment(it));
-    let steps = deployment.map(|it| to_wire::steps(it)).unwrap_or_default();
+    let steps = deployment.map(|it| render::steps(it)).unwrap_or_default();
     Ok((v2::DeploymentSteps { steps }, applied))
 }
 
-async fn answer(api: &Api, request: &Request, tree: Tree, state: Arc<State>) -> Response {
+async fn group_response(api: &Api, request: &Request, tree: Tree, state: Arc<State>) -> Response {
     let embed = embed(&request.query);
-    api.definitions.answer(tree.pieces(embed), state, embed.app, api.control.moment()).await
+    api.definitions.respond(tree.pieces(embed), state, embed.app, api.control.moment()).await
 }
 
 /// Parses `embed`. If it names no part of a group, all parts are included.

@@ -2,18 +2,18 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
-use crate::transport::handlers::{
-    add_deployment, add_location_of, add_warnings, deployment_of, ok, parse_version, with_shared_services,
-};
 use crate::transport::request::Request;
+use crate::transport::response::{
+    add_deployment, add_location_of, add_warnings, deployment_of, ok, parse_version, with_applied_warnings,
+};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{App, AppId, AppSpec, Applied, Command, Event, Expect, Instance, Rejected, State};
-use control::{ControlPlane, SubmitError};
+use control::SubmitError;
 use http::StatusCode;
 use serde_json::{Map, Value};
-use wire::from_wire::{self, Problems, Warning};
-use wire::to_wire::{self, is_listed, parse_task_id};
+use wire::parse::{self, Problems, Warning};
+use wire::render::{self, is_listed, parse_task_id};
 use wire::{time, v2};
 
 /// Maximum attempts for an update that conflicts with concurrent changes.
@@ -23,31 +23,31 @@ const ATTEMPTS: usize = 5;
 pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     let pods = state.apps().filter(|it| is_pod(it) && !it.removing);
-    ok(&pods.map(|it| to_wire::pod(&it.current)).collect::<Vec<_>>())
+    ok(&pods.map(|it| render::pod(&it.current)).collect::<Vec<_>>())
 }
 
 /// `GET /v2/pods/{id}`
 pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
-    ok(&to_wire::pod(&pod_of(&state, &id)?.current))
+    ok(&render::pod(&pod_of(&state, &id)?.current))
 }
 
 /// `POST /v2/pods?force=`
 pub(crate) async fn create(api: &Api, request: &Request) -> Result<Response, Error> {
     let force = request.query.flag("force", false)?;
     let definition = request.object()?;
-    let id = from_wire::app_id(&definition)?;
-    let state = api.recent().await?;
-    let (spec, warnings) = read(&state, request, &id, &definition)?;
+    let id = parse::app_id(&definition)?;
+    let state = api.local_state().await?;
+    let (spec, warnings) = parse_pod(&state, request, &id, &definition)?;
     drop(state);
     let command = Command::PutApps { apps: vec![(spec, Expect::Absent)], force };
     let applied = match api.submit(request, command).await {
-        Err(SubmitError::Rejected(Rejected::Exists { app })) => return Err(exists(api, app).await?),
+        Err(SubmitError::Rejected(Rejected::Exists { app })) => return Err(conflict_error(api, app).await?),
         outcome => outcome?,
     };
     let stored = stored(&applied, &id).unwrap_or_else(|| v2::Pod { id: id.to_string(), ..v2::Pod::default() });
-    let mut response = answer(StatusCode::CREATED, &stored, &applied, &warnings);
+    let mut response = pod_response(StatusCode::CREATED, &stored, &applied, &warnings);
     add_location_of(&mut response, request, &format!("/v2/pods{id}"));
     Ok(response)
 }
@@ -57,7 +57,7 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
     let force = request.query.flag("force", false)?;
     let id = request.app()?;
     let definition = request.object()?;
-    let given = from_wire::app_id(&definition)?;
+    let given = parse::app_id(&definition)?;
     if given != id {
         return Err(Error::Bad(format!("'{id}' does not match definition's id ('{given}')")));
     }
@@ -66,7 +66,7 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
         attempt += 1;
         let state = api.state().await?;
         let current = pod_of(&state, &id)?.current.clone();
-        let (spec, warnings) = read(&state, request, &id, &definition)?;
+        let (spec, warnings) = parse_pod(&state, request, &id, &definition)?;
         drop(state);
         let command = Command::PutApps { apps: vec![(spec, Expect::Version(current.version))], force };
         match api.submit(request, command).await {
@@ -74,8 +74,8 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
             outcome => {
                 let applied = outcome?;
                 // If nothing changed, return the current pod.
-                let pod = stored(&applied, &id).unwrap_or_else(|| to_wire::pod(&current));
-                return Ok(answer(StatusCode::OK, &pod, &applied, &warnings));
+                let pod = stored(&applied, &id).unwrap_or_else(|| render::pod(&current));
+                return Ok(pod_response(StatusCode::OK, &pod, &applied, &warnings));
             }
         }
     }
@@ -100,7 +100,7 @@ pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Err
 pub(crate) async fn list_status(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
     let pods = state.apps().filter(|it| is_pod(it));
-    ok(&pods.map(|it| to_wire::pod_status(&state, it)).collect::<Vec<_>>())
+    ok(&pods.map(|it| render::pod_status(&state, it)).collect::<Vec<_>>())
 }
 
 /// `GET /v2/pods/{id}::status`: also works for a deleted pod until its instances have stopped.
@@ -108,7 +108,7 @@ pub(crate) async fn status(api: &Api, request: &Request) -> Result<Response, Err
     let id = request.app()?;
     let state = api.state().await?;
     let pod = state.app(&id).filter(|it| is_pod(it)).ok_or_else(|| no_pod(&id))?;
-    ok(&to_wire::pod_status(&state, pod))
+    ok(&render::pod_status(&state, pod))
 }
 
 /// `GET /v2/pods/{id}::versions`: newest first.
@@ -128,13 +128,13 @@ pub(crate) async fn version(api: &Api, request: &Request) -> Result<Response, Er
     let stored = pod_of(&state, &id)?.versions.get(&version).filter(|it| it.spec.run.pod.is_some());
     let unknown =
         || Error::NotFound(Missing::Version, format!("Pod '{id}' does not exist in version {}", time::print(version)));
-    ok(&to_wire::pod(stored.ok_or_else(unknown)?))
+    ok(&render::pod(stored.ok_or_else(unknown)?))
 }
 
 /// `DELETE /v2/pods/{id}::instances?wipe=`: kills the instances listed in the body. Ignores unknown ones.
 pub(crate) async fn kill(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
-    let ids = from_wire::pod_instance_ids(&request.array()?)?;
+    let ids = parse::pod_instance_ids(&request.array()?)?;
     let state = api.state().await?;
     pod_of(&state, &id)?;
     let mut problems = Problems::default();
@@ -182,19 +182,19 @@ fn pod_exists(id: &AppId) -> Error {
 }
 
 /// Returns the conflict error for an existing pod or app.
-async fn exists(api: &Api, id: AppId) -> Result<Error, Error> {
+async fn conflict_error(api: &Api, id: AppId) -> Result<Error, Error> {
     let state = api.state().await?;
     Ok(if pod_of(&state, &id).is_ok() { pod_exists(&id) } else { Rejected::Exists { app: id }.into() })
 }
 
-fn read(
+fn parse_pod(
     state: &State,
     request: &Request,
     id: &AppId,
     definition: &Map<String, Value>,
 ) -> Result<(AppSpec, Vec<Warning>), Error> {
-    let (spec, warnings) = from_wire::pod(id, definition, state.settings())?;
-    from_wire::check_granted("", &spec, state)?;
+    let (spec, warnings) = parse::pod(id, definition, state.settings())?;
+    parse::check_granted("", &spec, state)?;
     request.check_strict(&warnings)?;
     Ok((spec, warnings))
 }
@@ -202,15 +202,15 @@ fn read(
 /// Returns the pod after the change, or `None` if nothing changed.
 fn stored(applied: &Applied, id: &AppId) -> Option<v2::Pod> {
     applied.events.iter().find_map(|it| match it {
-        Event::AppPut { version, .. } if version.spec.id == *id => Some(to_wire::pod(version)),
+        Event::AppPut { version, .. } if version.spec.id == *id => Some(render::pod(version)),
         _ => None,
     })
 }
 
-fn answer(status: StatusCode, pod: &v2::Pod, applied: &Applied, warnings: &[Warning]) -> Response {
+fn pod_response(status: StatusCode, pod: &v2::Pod, applied: &Applied, warnings: &[Warning]) -> Response {
     let mut response = json(status, pod);
     add_deployment(&mut response, &deployment_of(applied).to_string());
-    add_warnings(&mut response, &with_shared_services(warnings.to_vec(), applied));
+    add_warnings(&mut response, &with_applied_warnings(warnings.to_vec(), applied));
     response
 }
 
@@ -234,7 +234,7 @@ async fn submit_kill(
     if !instances.is_empty() {
         let command = Command::Kill { instances, scale: false, force: false, wipe };
         match api.submit(request, command).await {
-            Err(SubmitError::Rejected(Rejected::Nothing)) => {}
+            Err(SubmitError::Rejected(Rejected::NoChange)) => {}
             outcome => events = outcome?.events,
         }
     }
@@ -245,8 +245,8 @@ async fn submit_kill(
         })
     };
     let killed = chosen.iter().map(|it| match after(it) {
-        Some(now) => to_wire::pod_instance(state, &now),
-        None => to_wire::pod_instance(state, it),
+        Some(now) => render::pod_instance(state, &now),
+        None => render::pod_instance(state, it),
     });
     Ok(killed.collect())
 }

@@ -2,15 +2,15 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::body::Body;
 use axum::response::Response;
 use cluster::scheduling::explain;
 use cluster::{Command, Rejected};
-use control::{ControlPlane, SubmitError};
+use control::SubmitError;
 use http::StatusCode;
-use wire::{to_wire, v2};
+use wire::{render, v2};
 
 /// `GET /v2/queue?embed=lastUnusedOffers`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
@@ -18,7 +18,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let state = api.state().await?;
     let now @ (_, moment) = (api.control.now(), api.control.moment());
     let waiting = explain::waiting(&state, moment);
-    let queue = waiting.iter().filter_map(|it| to_wire::queue_item(&state, it, embed, now)).collect();
+    let queue = waiting.iter().filter_map(|it| render::queue_item(&state, it, embed, now)).collect();
     ok(&v2::Queue { queue })
 }
 
@@ -32,7 +32,7 @@ pub(crate) async fn delete_delay(api: &Api, request: &Request) -> Result<Respons
     }
     match api.submit(request, Command::ResetBackoff { app: id }).await {
         // There was no delay.
-        Ok(_) | Err(SubmitError::Rejected(Rejected::Nothing)) => {}
+        Ok(_) | Err(SubmitError::Rejected(Rejected::NoChange)) => {}
         Err(error) => return Err(error.into()),
     }
     let mut response = Response::new(Body::empty());

@@ -1,7 +1,7 @@
 //! The routes for apps, pods, groups and tasks.
 
-use super::{apps, explain, groups, pods, queue, summaries, tasks, updates, versions};
-use crate::route::operation::{FORCE, JSON, Parameter, STRICT, does, flag, text, texts, words};
+use super::{explain, groups, pods, queries, queue, summaries, tasks, updates, versions};
+use crate::route::operation::{FORCE, JSON, Parameter, STRICT, endpoint_spec, enum_param, flag, text, texts};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
 use wire::schemas::Schema;
@@ -72,12 +72,12 @@ pub(crate) const ROUTES: &[Route] = &[
 const PARTIAL: Parameter = flag("partialUpdate", "Keep the current values of omitted fields. Default: true.");
 const SCALE: Parameter = flag("scale", "Reduce the app's instance count instead of replacing the killed instances.");
 const WIPE: Parameter = flag("wipe", "Destroy the instances' persistent volumes. Cannot be combined with `scale`.");
-const EMBED: Parameter = words(
+const EMBED: Parameter = enum_param(
     "embed",
     "Data to include in addition to the definition.",
     &["apps.tasks", "apps.lastTaskFailure", "apps.failures", "apps.readiness", "apps.taskStats"],
 );
-const GROUP_EMBED: Parameter = words(
+const GROUP_EMBED: Parameter = enum_param(
     "embed",
     "Data to include for the group and its apps. Default: groups, apps and pods.",
     &[
@@ -96,67 +96,67 @@ const KILLED: &str = "The killed tasks, or with `scale`, the deployment that sca
 
 const APP_LIST: Action = Action {
     endpoint: Endpoint::AppList,
-    access: Access::Of(Role::Viewer),
-    handler: |api, request| Box::pin(apps::list(api, request)),
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(queries::list(api, request)),
     describe: || {
-        does("Lists apps")
+        endpoint_spec("Lists apps")
             .query(&[
                 text("id", "Substring of the ID."),
                 text("cmd", "Substring of the command, ignoring case."),
                 text("label", "A label selector, such as `team==pay,tier in (a,b)`."),
                 EMBED,
             ])
-            .answers(200, "The apps, sorted by ID.", Schema::of::<v2::AppList>())
-            .fails(&[422])
+            .responses(200, "The apps, sorted by ID.", Schema::of::<v2::AppList>())
+            .errors(&[422])
     },
 };
 
 const APP_CREATE: Action = Action {
     endpoint: Endpoint::AppCreate,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(updates::create(api, request)),
     describe: || {
-        does("Creates an app")
+        endpoint_spec("Creates an app")
             .query(&[FORCE, STRICT])
-            .reads(Schema::Definition)
+            .request_body(Schema::Definition)
             .creates(Schema::of::<v2::AppInfo>())
-            .fails(&[409, 422])
+            .errors(&[409, 422])
     },
 };
 
 const APP_PUT_MANY: Action = Action {
     endpoint: Endpoint::AppPutMany,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(updates::put_many(api, request)),
     describe: || {
-        does("Updates or creates several apps in one deployment")
+        endpoint_spec("Updates or creates several apps in one deployment")
             .query(&[FORCE, PARTIAL, STRICT])
-            .reads(Schema::Updates)
+            .request_body(Schema::Updates)
             .deploys()
             .creates(Schema::of::<v2::DeploymentResult>())
-            .fails(&[404, 409])
+            .errors(&[404, 409])
     },
 };
 
 const APP_PATCH_MANY: Action = Action {
     endpoint: Endpoint::AppPatchMany,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(updates::patch_many(api, request)),
     describe: || {
-        does("Updates fields of several apps in one deployment")
+        endpoint_spec("Updates fields of several apps in one deployment")
             .query(&[FORCE, STRICT])
-            .patches(Schema::Updates)
+            .patch_body(Schema::Updates)
             .deploys()
-            .fails(&[404, 409])
+            .errors(&[404, 409])
     },
 };
 
 const APP_LIST_BELOW: Action = Action {
     endpoint: Endpoint::AppListBelow,
-    access: Access::Of(Role::Viewer),
-    handler: |api, request| Box::pin(apps::list_below(api, request)),
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(queries::list_below(api, request)),
     describe: || {
-        does("Lists the apps in a group and its subgroups").query(&[EMBED]).answers(
+        endpoint_spec("Lists the apps in a group and its subgroups").query(&[EMBED]).responses(
             200,
             "The apps, sorted by ID.",
             Schema::of::<v2::AppStar>(),
@@ -166,280 +166,299 @@ const APP_LIST_BELOW: Action = Action {
 
 const APP_TASK_LIST_BELOW: Action = Action {
     endpoint: Endpoint::AppTaskListBelow,
-    access: Access::Of(Role::Viewer),
-    handler: |api, request| Box::pin(tasks::list_below(api, request)),
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(tasks::list_for_group(api, request)),
     describe: || {
-        does("Lists the instances of all apps in a group and its subgroups")
-            .answers_in(200, "The instances.", &[(JSON, Schema::of::<v2::TaskList>()), ("text/plain", Schema::Text)])
-            .fails(&[406])
+        endpoint_spec("Lists the instances of all apps in a group and its subgroups")
+            .response_with_content(
+                200,
+                "The instances.",
+                &[(JSON, Schema::of::<v2::TaskList>()), ("text/plain", Schema::Text)],
+            )
+            .errors(&[406])
     },
 };
 
 const APP_RESTART: Action = Action {
     endpoint: Endpoint::AppRestart,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(updates::restart(api, request)),
-    describe: || does("Replaces all instances of an app").query(&[FORCE]).deploys().fails(&[404, 409, 422]),
+    describe: || endpoint_spec("Replaces all instances of an app").query(&[FORCE]).deploys().errors(&[404, 409, 422]),
 };
 
 const APP_VERSION_LIST: Action = Action {
     endpoint: Endpoint::AppVersionList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(versions::list(api, request)),
     describe: || {
-        does("Lists an app's stored versions, newest first")
-            .answers(200, "The versions.", Schema::of::<v2::VersionList>())
-            .fails(&[404])
+        endpoint_spec("Lists an app's stored versions, newest first")
+            .responses(200, "The versions.", Schema::of::<v2::VersionList>())
+            .errors(&[404])
     },
 };
 
 const APP_VERSION_GET: Action = Action {
     endpoint: Endpoint::AppVersionGet,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(versions::get(api, request)),
     describe: || {
-        does("Shows a stored version of an app").answers(200, "The version.", Schema::of::<v2::App>()).fails(&[404])
+        endpoint_spec("Shows a stored version of an app")
+            .responses(200, "The version.", Schema::of::<v2::App>())
+            .errors(&[404])
     },
 };
 
 const APP_TASK_LIST: Action = Action {
     endpoint: Endpoint::AppTaskList,
-    access: Access::Of(Role::Viewer),
-    handler: |api, request| Box::pin(tasks::list_of_app(api, request)),
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(tasks::list_for_app(api, request)),
     describe: || {
-        does("Lists an app's instances")
-            .answers_in(200, "The instances.", &[(JSON, Schema::of::<v2::TaskList>()), ("text/plain", Schema::Text)])
-            .fails(&[404, 406])
+        endpoint_spec("Lists an app's instances")
+            .response_with_content(
+                200,
+                "The instances.",
+                &[(JSON, Schema::of::<v2::TaskList>()), ("text/plain", Schema::Text)],
+            )
+            .errors(&[404, 406])
     },
 };
 
 const APP_TASKS_DELETE: Action = Action {
     endpoint: Endpoint::AppTasksDelete,
-    access: Access::Of(Role::Deployer),
-    handler: |api, request| Box::pin(tasks::delete_of_app(api, request)),
+    access: Access::InScope(Role::Deployer),
+    handler: |api, request| Box::pin(tasks::delete_for_app(api, request)),
     describe: || {
-        does("Kills an app's instances")
+        endpoint_spec("Kills an app's instances")
             .query(&[text("host", "Only instances on this host."), SCALE, FORCE, WIPE])
-            .answers(200, KILLED, Schema::either::<v2::TaskList, v2::DeploymentResult>())
-            .fails(&[404, 409, 422])
+            .responses(200, KILLED, Schema::either::<v2::TaskList, v2::DeploymentResult>())
+            .errors(&[404, 409, 422])
     },
 };
 
 const APP_TASK_DELETE: Action = Action {
     endpoint: Endpoint::AppTaskDelete,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(tasks::delete_one(api, request)),
     describe: || {
-        does("Kills one instance of an app")
+        endpoint_spec("Kills one instance of an app")
             .query(&[SCALE, FORCE, WIPE])
-            .answers(200, KILLED, Schema::either::<v2::TaskSingle, v2::DeploymentResult>())
-            .fails(&[404, 409, 422])
+            .responses(200, KILLED, Schema::either::<v2::TaskSingle, v2::DeploymentResult>())
+            .errors(&[404, 409, 422])
     },
 };
 
 const APP_GET: Action = Action {
     endpoint: Endpoint::AppGet,
-    access: Access::Of(Role::Viewer),
-    handler: |api, request| Box::pin(apps::get(api, request)),
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(queries::get(api, request)),
     describe: || {
-        does("Shows an app with its instances")
+        endpoint_spec("Shows an app with its instances")
             .query(&[EMBED])
-            .answers(200, "The app.", Schema::of::<v2::AppSingle>())
-            .fails(&[404])
+            .responses(200, "The app.", Schema::of::<v2::AppSingle>())
+            .errors(&[404])
     },
 };
 
 const APP_PUT: Action = Action {
     endpoint: Endpoint::AppPut,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(updates::put(api, request)),
     describe: || {
-        does("Updates or creates an app, or rolls it back to a version")
+        endpoint_spec("Updates or creates an app, or rolls it back to a version")
             .query(&[FORCE, PARTIAL, STRICT])
-            .reads(Schema::Update)
+            .request_body(Schema::Update)
             .deploys()
             .creates(Schema::of::<v2::DeploymentResult>())
-            .fails(&[404, 409])
+            .errors(&[404, 409])
     },
 };
 
 const APP_PATCH: Action = Action {
     endpoint: Endpoint::AppPatch,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(updates::patch(api, request)),
     describe: || {
-        does("Updates fields of an app; in a merge patch, null unsets a field")
+        endpoint_spec("Updates fields of an app; in a merge patch, null unsets a field")
             .query(&[FORCE, STRICT])
-            .patches(Schema::Update)
+            .patch_body(Schema::Update)
             .deploys()
-            .fails(&[404, 409])
+            .errors(&[404, 409])
     },
 };
 
 const APP_DELETE: Action = Action {
     endpoint: Endpoint::AppDelete,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(updates::delete(api, request)),
     describe: || {
-        does("Deletes an app and its instances (force defaults to true)")
+        endpoint_spec("Deletes an app and its instances (force defaults to true)")
             .query(&[FORCE])
             .deploys()
-            .fails(&[404, 409, 422])
+            .errors(&[404, 409, 422])
     },
 };
 
 const GROUP_GET: Action = Action {
     endpoint: Endpoint::GroupGet,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(groups::get(api, request)),
     describe: || {
-        does("Shows a group and its contents")
+        endpoint_spec("Shows a group and its contents")
             .query(&[GROUP_EMBED])
-            .answers(200, "The group.", Schema::of::<v2::GroupInfo>())
-            .fails(&[404])
+            .responses(200, "The group.", Schema::of::<v2::GroupInfo>())
+            .errors(&[404])
     },
 };
 
 const GROUP_CREATE: Action = Action {
     endpoint: Endpoint::GroupCreate,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(groups::create(api, request)),
     describe: || {
-        does("Creates a group and its contents")
+        endpoint_spec("Creates a group and its contents")
             .query(&[FORCE, STRICT])
-            .reads(Schema::Group)
+            .request_body(Schema::Group)
             .creates(Schema::of::<v2::DeploymentResult>())
-            .fails(&[404, 403, 409])
+            .errors(&[404, 403, 409])
     },
 };
 
 const GROUP_PUT: Action = Action {
     endpoint: Endpoint::GroupPut,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(groups::put(api, request)),
     describe: || {
-        does("Updates, creates, scales or rolls back a group")
+        endpoint_spec("Updates, creates, scales or rolls back a group")
             .query(&[FORCE, STRICT, flag("dryRun", "Return the deployment steps without changing anything.")])
-            .reads(Schema::Group)
+            .request_body(Schema::Group)
             .deploys_or::<v2::DeploymentSteps>()
-            .fails(&[403, 404, 409])
+            .errors(&[403, 404, 409])
     },
 };
 
 const GROUP_PATCH: Action = Action {
     endpoint: Endpoint::GroupPatch,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(groups::patch(api, request)),
     describe: || {
-        does("Accepts Marathon's group role setting, which has no effect")
-            .reads(Schema::Object)
-            .answers_empty(200, "Nothing changes.")
-            .fails(&[404])
+        endpoint_spec("Accepts Marathon's group role setting, which has no effect")
+            .request_body(Schema::Object)
+            .empty_response(200, "Nothing changes.")
+            .errors(&[404])
     },
 };
 
 const GROUP_DELETE: Action = Action {
     endpoint: Endpoint::GroupDelete,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(groups::delete(api, request)),
-    describe: || does("Deletes a group and its contents").query(&[FORCE]).deploys().fails(&[404, 409, 422]),
+    describe: || endpoint_spec("Deletes a group and its contents").query(&[FORCE]).deploys().errors(&[404, 409, 422]),
 };
 
 const GROUP_APPS: Action = Action {
     endpoint: Endpoint::GroupApps,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(groups::apps(api, request)),
     describe: || {
-        does("Lists the apps in a group and its subgroups")
+        endpoint_spec("Lists the apps in a group and its subgroups")
             .query(&[GROUP_EMBED])
-            .answers(200, "The apps, sorted by ID.", Schema::of::<Vec<v2::App>>())
-            .fails(&[404])
+            .responses(200, "The apps, sorted by ID.", Schema::of::<Vec<v2::App>>())
+            .errors(&[404])
     },
 };
 
 const GROUP_VERSION_LIST: Action = Action {
     endpoint: Endpoint::GroupVersionList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(groups::versions(api, request)),
     describe: || {
-        does("Lists the stored versions of the group tree, newest first")
-            .answers(200, "The versions.", Schema::of::<Vec<String>>())
-            .fails(&[404])
+        endpoint_spec("Lists the stored versions of the group tree, newest first")
+            .responses(200, "The versions.", Schema::of::<Vec<String>>())
+            .errors(&[404])
     },
 };
 
 const GROUP_VERSION_GET: Action = Action {
     endpoint: Endpoint::GroupVersionGet,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(groups::version(api, request)),
     describe: || {
-        does("Shows a group at a version of the group tree")
+        endpoint_spec("Shows a group at a version of the group tree")
             .query(&[GROUP_EMBED])
-            .answers(200, "The group.", Schema::of::<v2::GroupInfo>())
-            .fails(&[404, 422])
+            .responses(200, "The group.", Schema::of::<v2::GroupInfo>())
+            .errors(&[404, 422])
     },
 };
 
 const GROUP_RESTORE: Action = Action {
     endpoint: Endpoint::GroupRestore,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(groups::restore(api, request)),
     describe: || {
-        does("Rolls a group back to a version of the group tree").query(&[FORCE]).deploys().fails(&[403, 404, 409, 422])
+        endpoint_spec("Rolls a group back to a version of the group tree")
+            .query(&[FORCE])
+            .deploys()
+            .errors(&[403, 404, 409, 422])
     },
 };
 
 const TASK_LIST: Action = Action {
     endpoint: Endpoint::TaskList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(tasks::list(api, request)),
     describe: || {
-        does("Lists the instances of all apps")
-            .query(&[words("status", "Only instances in this state.", &["running", "staging"])])
-            .answers_in(200, "The instances.", &[(JSON, Schema::of::<v2::TaskList>()), ("text/plain", Schema::Text)])
-            .fails(&[406, 422])
+        endpoint_spec("Lists the instances of all apps")
+            .query(&[enum_param("status", "Only instances in this state.", &["running", "staging"])])
+            .response_with_content(
+                200,
+                "The instances.",
+                &[(JSON, Schema::of::<v2::TaskList>()), ("text/plain", Schema::Text)],
+            )
+            .errors(&[406, 422])
     },
 };
 
 const TASKS_DELETE: Action = Action {
     endpoint: Endpoint::TasksDelete,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(tasks::delete(api, request)),
     describe: || {
-        does("Kills instances of any apps")
+        endpoint_spec("Kills instances of any apps")
             .query(&[SCALE, FORCE, WIPE])
-            .reads(Schema::of::<v2::DeleteTasks>())
-            .answers(200, KILLED, Schema::either::<v2::TaskList, v2::DeploymentResult>())
-            .fails(&[409])
+            .request_body(Schema::of::<v2::DeleteTasks>())
+            .responses(200, KILLED, Schema::either::<v2::TaskList, v2::DeploymentResult>())
+            .errors(&[409])
     },
 };
 
 const POD_LIST: Action = Action {
     endpoint: Endpoint::PodList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, _| Box::pin(pods::list(api)),
-    describe: || does("Lists pod definitions").answers(200, "The pods, sorted by ID.", Schema::of::<Vec<v2::Pod>>()),
+    describe: || {
+        endpoint_spec("Lists pod definitions").responses(200, "The pods, sorted by ID.", Schema::of::<Vec<v2::Pod>>())
+    },
 };
 
 const POD_CREATE: Action = Action {
     endpoint: Endpoint::PodCreate,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(pods::create(api, request)),
     describe: || {
-        does("Creates a pod")
+        endpoint_spec("Creates a pod")
             .query(&[FORCE, STRICT])
-            .reads(Schema::Pod)
+            .request_body(Schema::Pod)
             .creates(Schema::of::<v2::Pod>())
-            .fails(&[403, 409])
+            .errors(&[403, 409])
     },
 };
 
 const POD_STATUS_LIST: Action = Action {
     endpoint: Endpoint::PodStatusList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, _| Box::pin(pods::list_status(api)),
     describe: || {
-        does("Lists pods with their instances").answers(
+        endpoint_spec("Lists pods with their instances").responses(
             200,
             "The pods, sorted by ID.",
             Schema::of::<Vec<v2::PodStatus>>(),
@@ -449,156 +468,162 @@ const POD_STATUS_LIST: Action = Action {
 
 const POD_STATUS: Action = Action {
     endpoint: Endpoint::PodStatus,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(pods::status(api, request)),
     describe: || {
-        does("Shows a pod with its instances").answers(200, "The pod.", Schema::of::<v2::PodStatus>()).fails(&[404])
+        endpoint_spec("Shows a pod with its instances")
+            .responses(200, "The pod.", Schema::of::<v2::PodStatus>())
+            .errors(&[404])
     },
 };
 
 const POD_VERSION_LIST: Action = Action {
     endpoint: Endpoint::PodVersionList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(pods::versions(api, request)),
     describe: || {
-        does("Lists a pod's stored versions, newest first")
-            .answers(200, "The versions.", Schema::of::<Vec<String>>())
-            .fails(&[404])
+        endpoint_spec("Lists a pod's stored versions, newest first")
+            .responses(200, "The versions.", Schema::of::<Vec<String>>())
+            .errors(&[404])
     },
 };
 
 const POD_VERSION_GET: Action = Action {
     endpoint: Endpoint::PodVersionGet,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(pods::version(api, request)),
     describe: || {
-        does("Shows a stored version of a pod").answers(200, "The version.", Schema::of::<v2::Pod>()).fails(&[404])
+        endpoint_spec("Shows a stored version of a pod")
+            .responses(200, "The version.", Schema::of::<v2::Pod>())
+            .errors(&[404])
     },
 };
 
 const POD_INSTANCES_DELETE: Action = Action {
     endpoint: Endpoint::PodInstancesDelete,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(pods::kill(api, request)),
     describe: || {
-        does("Kills instances of a pod")
+        endpoint_spec("Kills instances of a pod")
             .query(&[WIPE])
-            .reads(Schema::of::<Vec<String>>())
-            .answers(200, "The killed instances.", Schema::of::<Vec<v2::PodInstance>>())
-            .fails(&[404])
+            .request_body(Schema::of::<Vec<String>>())
+            .responses(200, "The killed instances.", Schema::of::<Vec<v2::PodInstance>>())
+            .errors(&[404])
     },
 };
 
 const POD_INSTANCE_DELETE: Action = Action {
     endpoint: Endpoint::PodInstanceDelete,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(pods::kill_one(api, request)),
     describe: || {
-        does("Kills one instance of a pod")
+        endpoint_spec("Kills one instance of a pod")
             .query(&[WIPE])
-            .answers(200, "The killed instance.", Schema::of::<v2::PodInstance>())
-            .fails(&[404, 422])
+            .responses(200, "The killed instance.", Schema::of::<v2::PodInstance>())
+            .errors(&[404, 422])
     },
 };
 
 const POD_GET: Action = Action {
     endpoint: Endpoint::PodGet,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(pods::get(api, request)),
-    describe: || does("Shows a pod's definition").answers(200, "The pod.", Schema::of::<v2::Pod>()).fails(&[404]),
+    describe: || {
+        endpoint_spec("Shows a pod's definition").responses(200, "The pod.", Schema::of::<v2::Pod>()).errors(&[404])
+    },
 };
 
 const POD_PUT: Action = Action {
     endpoint: Endpoint::PodPut,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(pods::put(api, request)),
     describe: || {
-        does("Updates or creates a pod")
+        endpoint_spec("Updates or creates a pod")
             .query(&[FORCE, STRICT])
-            .reads(Schema::Pod)
-            .answers(200, "The change is accepted.", Schema::of::<v2::Pod>())
+            .request_body(Schema::Pod)
+            .responses(200, "The change is accepted.", Schema::of::<v2::Pod>())
             .creates(Schema::of::<v2::Pod>())
-            .fails(&[403, 404, 409])
+            .errors(&[403, 404, 409])
     },
 };
 
 const POD_DELETE: Action = Action {
     endpoint: Endpoint::PodDelete,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(pods::delete(api, request)),
     describe: || {
-        does("Deletes a pod and its instances")
+        endpoint_spec("Deletes a pod and its instances")
             .query(&[FORCE])
-            .answers_empty(202, "Accepted. The `Marathon-Deployment-Id` header identifies the deployment.")
-            .fails(&[404, 409, 422])
+            .empty_response(202, "Accepted. The `Marathon-Deployment-Id` header identifies the deployment.")
+            .errors(&[404, 409, 422])
     },
 };
 
 const QUEUE_LIST: Action = Action {
     endpoint: Endpoint::QueueList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(queue::list(api, request)),
     describe: || {
-        does("Lists apps that are missing instances, and why")
-            .query(&[words(
+        endpoint_spec("Lists apps that are missing instances, and why")
+            .query(&[enum_param(
                 "embed",
                 "Accepted for compatibility with Marathon; Ekiden has no offers.",
                 &["lastUnusedOffers"],
             )])
-            .answers(200, "The queue.", Schema::of::<v2::Queue>())
+            .responses(200, "The queue.", Schema::of::<v2::Queue>())
     },
 };
 
 const QUEUE_DELAY_DELETE: Action = Action {
     endpoint: Endpoint::QueueDelayDelete,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(queue::delete_delay(api, request)),
     describe: || {
-        does("Resets the launch backoff of a failing app")
-            .answers_empty(204, "The next launch is not delayed.")
-            .fails(&[404])
+        endpoint_spec("Resets the launch backoff of a failing app")
+            .empty_response(204, "The next launch is not delayed.")
+            .errors(&[404])
     },
 };
 
 const DEPLOYMENT_EXPLAIN: Action = Action {
     endpoint: Endpoint::DeploymentExplain,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(explain::deployment(api, request)),
     describe: || {
-        does("Explains why a deployment is waiting or has failed")
-            .answers(200, "The explanation.", Schema::of::<v3::Account>())
-            .fails(&[404])
+        endpoint_spec("Explains why a deployment is waiting or has failed")
+            .responses(200, "The explanation.", Schema::of::<v3::StatusExplanation>())
+            .errors(&[404])
     },
 };
 
 const INSTANCE_EXPLAIN: Action = Action {
     endpoint: Endpoint::InstanceExplain,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(explain::instance(api, request)),
     describe: || {
-        does("Explains an instance's status, or why it terminated")
-            .answers(200, "The explanation.", Schema::of::<v3::Account>())
-            .fails(&[404])
+        endpoint_spec("Explains an instance's status, or why it terminated")
+            .responses(200, "The explanation.", Schema::of::<v3::StatusExplanation>())
+            .errors(&[404])
     },
 };
 
 const NODE_EXPLAIN: Action = Action {
     endpoint: Endpoint::NodeExplain,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(explain::node(api, request)),
     describe: || {
-        does("Explains why a node accepts no new instances and how to fix it")
-            .answers(200, "The explanation.", Schema::of::<v3::Account>())
-            .fails(&[404])
+        endpoint_spec("Explains why a node accepts no new instances and how to fix it")
+            .responses(200, "The explanation.", Schema::of::<v3::StatusExplanation>())
+            .errors(&[404])
     },
 };
 
 const APP_SUMMARY_LIST: Action = Action {
     endpoint: Endpoint::AppSummaryList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(summaries::list(api, request)),
     describe: || {
-        does("Lists summaries and statuses of apps and pods")
+        endpoint_spec("Lists summaries and statuses of apps and pods")
             .query(&[
                 text("kind", "Only this kind: `app` or `pod`."),
                 text("group", "Only apps in this group or its subgroups."),
@@ -606,40 +631,40 @@ const APP_SUMMARY_LIST: Action = Action {
                 text("label", "A label selector, such as `team==pay,tier in (a,b)`."),
                 text("text", "Substring of the ID, image or command, ignoring case."),
             ])
-            .answers(200, "The apps, sorted by ID.", Schema::of::<v3::AppSummaryList>())
-            .fails(&[422])
+            .responses(200, "The apps, sorted by ID.", Schema::of::<v3::AppSummaryList>())
+            .errors(&[422])
     },
 };
 
 const APP_VERSION_HISTORY: Action = Action {
     endpoint: Endpoint::AppVersionHistory,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(versions::history(api, request)),
     describe: || {
-        does("Lists the stored versions of an app or pod with their requester, commit, build and outcome")
-            .answers(200, "The versions, newest first.", Schema::of::<v3::VersionList>())
-            .fails(&[404])
+        endpoint_spec("Lists the stored versions of an app or pod with their requester, commit, build and outcome")
+            .responses(200, "The versions, newest first.", Schema::of::<v3::VersionList>())
+            .errors(&[404])
     },
 };
 
 const APP_EXPLAIN: Action = Action {
     endpoint: Endpoint::AppExplain,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(explain::app(api, request)),
     describe: || {
-        does("Explains an app's status per node and suggests changes that would place its missing instances")
-            .answers(200, "The explanation.", Schema::of::<v3::Explanation>())
-            .fails(&[404])
+        endpoint_spec("Explains an app's status per node and suggests changes that would place its missing instances")
+            .responses(200, "The explanation.", Schema::of::<v3::Explanation>())
+            .errors(&[404])
     },
 };
 
 const APP_SUMMARY: Action = Action {
     endpoint: Endpoint::AppSummary,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(summaries::get(api, request)),
     describe: || {
-        does("Shows the summary and status of an app or pod")
-            .answers(200, "The app.", Schema::of::<v3::AppSummary>())
-            .fails(&[404])
+        endpoint_spec("Shows the summary and status of an app or pod")
+            .responses(200, "The app.", Schema::of::<v3::AppSummary>())
+            .errors(&[404])
     },
 };

@@ -37,7 +37,7 @@ impl Selector {
     }
 
     /// Returns whether all conditions hold.
-    pub(crate) fn takes(&self, labels: &BTreeMap<String, String>) -> bool {
+    pub(crate) fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         self.0.iter().all(|term| match term {
             Term::Exists(key) => labels.contains_key(key),
             Term::In(key, values) => labels.get(key).is_some_and(|it| values.contains(it)),
@@ -50,7 +50,7 @@ impl Selector {
 enum Token {
     Word(String),
     Equal,
-    Differs,
+    NotEqual,
     Comma,
     Open,
     Close,
@@ -71,7 +71,7 @@ fn tokens(text: &str) -> Option<Vec<Token>> {
             }
             '!' => {
                 chars.next_if_eq(&'=')?;
-                Token::Differs
+                Token::NotEqual
             }
             first => {
                 let mut word = String::new();
@@ -95,7 +95,7 @@ fn term(tokens: &mut std::iter::Peekable<impl Iterator<Item = Token>>) -> Option
     }
     match tokens.next()? {
         Token::Equal => Some(Term::In(key, vec![word(tokens)?])),
-        Token::Differs => Some(Term::NotIn(key, vec![word(tokens)?])),
+        Token::NotEqual => Some(Term::NotIn(key, vec![word(tokens)?])),
         Token::Word(it) if it == "in" => Some(Term::In(key, set(tokens)?)),
         Token::Word(it) if it == "notin" => Some(Term::NotIn(key, set(tokens)?)),
         _ => None,
@@ -151,7 +151,7 @@ mod tests {
             ("==x", None),
             (r"a\", None),
         ] {
-            let found = Selector::parse(text).ok().map(|it| it.takes(&labels));
+            let found = Selector::parse(text).ok().map(|it| it.matches(&labels));
             assert_eq!(found, expect, "{text}");
         }
     }

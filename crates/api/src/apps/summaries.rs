@@ -3,22 +3,21 @@
 use super::selector::Selector;
 use crate::context::Api;
 use crate::transport::error::Error;
-use crate::transport::handlers::ok;
 use crate::transport::request::{Query, Request};
+use crate::transport::response::ok;
 use crate::transport::stream;
 use axum::response::Response;
-use cluster::scheduling::status::Word;
+use cluster::scheduling::status::StatusKind;
 use cluster::{App, PathId};
-use control::ControlPlane;
 use std::sync::Arc;
-use wire::to_wire;
+use wire::render;
 
 /// `GET /v3/apps?kind=&group=&status=&label=&text=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
-    let filter = Filter::read(&request.query)?;
+    let filter = Filter::parse(&request.query)?;
     let state = api.state().await?;
     let now = api.control.moment();
-    let apps: Vec<Arc<App>> = state.apps_in(&filter.group).filter(|it| filter.takes(it)).map(Arc::clone).collect();
+    let apps: Vec<Arc<App>> = state.apps_in(&filter.group).filter(|it| filter.matches(it)).map(Arc::clone).collect();
     let parts = [Part::Fixed("{\"apps\":[")].into_iter().chain(apps.into_iter().map(Part::App));
     let mut is_first = true;
     let print = move |part, text: &mut Vec<u8>| match part {
@@ -27,8 +26,8 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
             Ok(())
         }
         Part::App(app) => {
-            let summary = to_wire::summary(&state, &app, now, true);
-            if !filter.takes_status(&summary.how.status) {
+            let summary = render::summary(&state, &app, now, true);
+            if !filter.matches_status(&summary.how.status) {
                 return Ok(());
             }
             if !std::mem::take(&mut is_first) {
@@ -37,7 +36,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
             serde_json::to_writer(text, &summary)
         }
     };
-    Ok(stream::json_of(parts.chain([Part::Fixed("]}")]), print).await)
+    Ok(stream::stream_json(parts.chain([Part::Fixed("]}")]), print).await)
 }
 
 /// `GET /v3/apps/{id}`
@@ -45,7 +44,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     let id = request.app()?;
     let state = api.state().await?;
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
-    ok(&to_wire::summary(&state, app, api.control.moment(), false))
+    ok(&render::summary(&state, app, api.control.moment(), false))
 }
 
 /// A chunk of the streamed list.
@@ -65,7 +64,7 @@ struct Filter {
 }
 
 impl Filter {
-    fn read(query: &Query) -> Result<Self, Error> {
+    fn parse(query: &Query) -> Result<Self, Error> {
         let non_empty = |name| query.first(name).filter(|it| !it.is_empty());
         let pods = match non_empty("kind") {
             None => None,
@@ -79,8 +78,8 @@ impl Filter {
         let group = group.map_err(|error| Error::Argument(format!("parameter 'group' {error}")))?;
         let statuses = query.all("status").flat_map(|it| it.split(',')).filter(|it| !it.is_empty());
         let statuses: Vec<String> = statuses.map(str::to_lowercase).collect();
-        if let Some(other) = statuses.iter().find(|it| Word::ALL.iter().all(|word| word.name() != it.as_str())) {
-            let words = Word::ALL.map(Word::name).join(", ");
+        if let Some(other) = statuses.iter().find(|it| StatusKind::ALL.iter().all(|word| word.name() != it.as_str())) {
+            let words = StatusKind::ALL.map(StatusKind::name).join(", ");
             return Err(Error::Argument(format!("parameter 'status' must be one of {words}, got '{other}'")));
         }
         Ok(Self {
@@ -93,19 +92,19 @@ impl Filter {
     }
 
     /// Applies every filter except the status.
-    fn takes(&self, app: &App) -> bool {
+    fn matches(&self, app: &App) -> bool {
         let spec = &app.current.spec;
         let has_text = |it: &str| it.to_lowercase().contains(&self.text);
         !app.removing
             && self.pods.is_none_or(|it| it == spec.run.pod.is_some())
-            && self.labels.takes(&spec.policy.labels)
+            && self.labels.matches(&spec.policy.labels)
             && (self.text.is_empty()
                 || has_text(app.id.as_str())
-                || to_wire::image(&spec.run).is_some_and(has_text)
+                || render::image(&spec.run).is_some_and(has_text)
                 || spec.run.cmd.as_deref().is_some_and(has_text))
     }
 
-    fn takes_status(&self, word: &str) -> bool {
+    fn matches_status(&self, word: &str) -> bool {
         self.statuses.is_empty() || self.statuses.iter().any(|it| it == word)
     }
 }

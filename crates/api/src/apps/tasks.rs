@@ -1,19 +1,19 @@
 //! Lists and kills tasks.
 
-use super::apps::{apps_below, live_apps};
+use super::queries::{apps_below, live_apps};
 use crate::context::Api;
 use crate::transport::error::Error;
-use crate::transport::handlers::{app_of, deployment_result, ok};
 use crate::transport::request::Request;
+use crate::transport::response::{app_of, deployment_result, ok};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{App, Command, Instance, InstanceId, Rejected, State};
-use control::{ControlPlane, SubmitError};
+use control::SubmitError;
 use http::{HeaderValue, StatusCode, header};
 use std::fmt::Write;
 use std::sync::Arc;
-use wire::to_wire::{Embed, is_listed, parse_task_id, task, task_state};
-use wire::to_wire::{Piece, separated};
+use wire::render::{Embed, is_listed, parse_task_id, task, task_state};
+use wire::render::{Piece, separated};
 use wire::v2;
 
 /// `GET /v2/tasks?status=`
@@ -29,42 +29,47 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         });
     }
     let state = api.state().await?;
-    let chosen = choose(&state, live_apps(&state).map(AsRef::as_ref), |it| {
+    let chosen = select(&state, live_apps(&state).map(AsRef::as_ref), |it| {
         states.is_empty() || states.contains(&task_state(&state, it))
     });
-    print(api, request, &state, chosen).await
+    render(api, request, &state, chosen).await
 }
 
 /// `GET /v2/apps/{id}/tasks`
-pub(crate) async fn list_of_app(api: &Api, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list_for_app(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
     let state = api.state().await?;
-    let chosen = choose(&state, [app_of(&state, &id)?].into_iter(), |_| true);
-    print(api, request, &state, chosen).await
+    let chosen = select(&state, [app_of(&state, &id)?].into_iter(), |_| true);
+    render(api, request, &state, chosen).await
 }
 
 /// `GET /v2/apps/{group}/*/tasks`
-pub(crate) async fn list_below(api: &Api, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn list_for_group(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let apps = apps_below(&state, &request.params.path).map(AsRef::as_ref);
-    let chosen = choose(&state, apps, |_| true);
-    print(api, request, &state, chosen).await
+    let chosen = select(&state, apps, |_| true);
+    render(api, request, &state, chosen).await
 }
 
 /// An app and its selected instances.
-type Chosen<'a> = (&'a App, Vec<&'a Arc<Instance>>);
+type Selection<'a> = (&'a App, Vec<&'a Arc<Instance>>);
 
-fn choose<'a>(
+fn select<'a>(
     state: &'a State,
     apps: impl Iterator<Item = &'a App>,
     takes: impl Fn(&Instance) -> bool,
-) -> Vec<Chosen<'a>> {
+) -> Vec<Selection<'a>> {
     let of = |app: &'a App| state.instances_of(app).filter(|it| is_listed(it) && takes(it)).collect();
     apps.map(|it| (it, of(it))).collect()
 }
 
 /// Renders JSON, or the plain text that legacy load balancer scripts read.
-async fn print(api: &Api, request: &Request, state: &Arc<State>, chosen: Vec<Chosen<'_>>) -> Result<Response, Error> {
+async fn render(
+    api: &Api,
+    request: &Request,
+    state: &Arc<State>,
+    chosen: Vec<Selection<'_>>,
+) -> Result<Response, Error> {
     if request.prefers_text() {
         let mut text = String::new();
         for (app, instances) in &chosen {
@@ -78,8 +83,8 @@ async fn print(api: &Api, request: &Request, state: &Arc<State>, chosen: Vec<Cho
         return Err(Error::NotAcceptable);
     }
     let tasks = chosen.into_iter().flat_map(|(_, instances)| instances).map(|it| Piece::Task(Arc::clone(it)));
-    let pieces = [Piece::fixed("{\"tasks\":[")].into_iter().chain(separated(tasks)).chain([Piece::fixed("]}")]);
-    Ok(api.definitions.answer(pieces.collect(), Arc::clone(state), Embed::default(), api.control.moment()).await)
+    let pieces = [Piece::literal("{\"tasks\":[")].into_iter().chain(separated(tasks)).chain([Piece::literal("]}")]);
+    Ok(api.definitions.respond(pieces.collect(), Arc::clone(state), Embed::default(), api.control.moment()).await)
 }
 
 /// Writes one `app_id<TAB>service port<TAB>host:port…` line per port. An app without ports gets one line with its
@@ -107,9 +112,9 @@ fn write_lines(text: &mut String, state: &State, app: &App, instances: &[&Arc<In
 }
 
 /// `DELETE /v2/apps/{id}/tasks?host=&scale=&force=&wipe=`
-pub(crate) async fn delete_of_app(api: &Api, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn delete_for_app(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
-    let kill = Kill::read(request)?;
+    let kill = KillOptions::parse(request)?;
     let host = request.query.first("host").filter(|it| !matches!(*it, "" | "*"));
     let state = api.state().await?;
     let app = app_of(&state, &id)?;
@@ -118,15 +123,15 @@ pub(crate) async fn delete_of_app(api: &Api, request: &Request) -> Result<Respon
             it.node.as_str() == host || state.node(&it.node).is_some_and(|it| it.description.address == host)
         })
     };
-    let chosen = state.instances_of(app).filter(|it| it.is_wanted() && there(it));
+    let chosen = state.instances_of(app).filter(|it| it.is_desired() && there(it));
     let chosen: Vec<&Instance> = chosen.map(AsRef::as_ref).collect();
-    kill.carry_out(api, request, &state, &chosen).await
+    kill.execute(api, request, &state, &chosen).await
 }
 
 /// `DELETE /v2/apps/{id}/tasks/{task}?scale=&force=&wipe=`
 pub(crate) async fn delete_one(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.app()?;
-    let kill = Kill::read(request)?;
+    let kill = KillOptions::parse(request)?;
     let name = &request.params.name;
     let (_, instance) = parse_task_id(name).map_err(Error::Bad)?;
     let state = api.state().await?;
@@ -134,7 +139,7 @@ pub(crate) async fn delete_one(api: &Api, request: &Request) -> Result<Response,
     let instance = state.instance(instance).filter(|it| it.app == id && is_listed(it));
     let instance = instance.ok_or_else(|| Error::no_task(name))?;
     if kill.scale {
-        return kill.carry_out(api, request, &state, &[instance]).await;
+        return kill.execute(api, request, &state, &[instance]).await;
     }
     kill.submit(api, request, vec![instance.id]).await?;
     ok(&v2::TaskSingle { task: task(&state, instance) })
@@ -142,9 +147,9 @@ pub(crate) async fn delete_one(api: &Api, request: &Request) -> Result<Response,
 
 /// `POST /v2/tasks/delete?scale=&force=&wipe=`
 pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Error> {
-    let kill = Kill::read(request)?;
+    let kill = KillOptions::parse(request)?;
     let body = request.object()?;
-    let ids = wire::from_wire::task_ids(&body)?;
+    let ids = wire::parse::task_ids(&body)?;
     let mut instances = Vec::new();
     for id in &ids {
         let (path, instance) = parse_task_id(id).map_err(Error::Bad)?;
@@ -152,27 +157,27 @@ pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Err
     }
     let state = api.state().await?;
     let chosen = instances.iter().filter_map(|(path, id)| {
-        let found = state.instance(*id).filter(|it| !is_of_pod(&state, it))?;
+        let found = state.instance(*id).filter(|it| !belongs_to_pod(&state, it))?;
         (found.app.joined("_") == *path && is_listed(found)).then_some(found.as_ref())
     });
     let chosen: Vec<&Instance> = chosen.collect();
-    kill.carry_out(api, request, &state, &chosen).await
+    kill.execute(api, request, &state, &chosen).await
 }
 
 /// Returns whether the instance belongs to a pod. Those are not tasks and are killed through `/v2/pods`.
-fn is_of_pod(state: &State, instance: &Instance) -> bool {
+fn belongs_to_pod(state: &State, instance: &Instance) -> bool {
     state.app(&instance.app).is_some_and(|it| it.current.spec.run.pod.is_some())
 }
 
-struct Kill {
+struct KillOptions {
     scale: bool,
     force: bool,
     wipe: bool,
 }
 
-impl Kill {
+impl KillOptions {
     /// Parses the query. `wipe` also destroys the volumes of resident instances.
-    fn read(request: &Request) -> Result<Self, Error> {
+    fn parse(request: &Request) -> Result<Self, Error> {
         let scale = request.query.flag("scale", false)?;
         let force = request.query.flag("force", false)?;
         let wipe = request.query.flag("wipe", false)?;
@@ -183,7 +188,7 @@ impl Kill {
     }
 
     /// Kills the instances. Returns them, or with `scale`, the deployment that scales the apps down.
-    async fn carry_out(
+    async fn execute(
         &self,
         api: &Api,
         request: &Request,
@@ -210,7 +215,7 @@ impl Kill {
         }
         let command = Command::Kill { instances, scale: self.scale, force: self.force, wipe: self.wipe };
         match api.submit(request, command).await {
-            Err(SubmitError::Rejected(Rejected::Nothing)) => Ok(None),
+            Err(SubmitError::Rejected(Rejected::NoChange)) => Ok(None),
             outcome => Ok(Some(outcome?)),
         }
     }

@@ -2,10 +2,10 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
-use crate::transport::handlers::{app_of, ok, parse_version};
 use crate::transport::request::Request;
+use crate::transport::response::{app_of, ok, parse_version};
 use axum::response::Response;
-use wire::{time, to_wire, v2};
+use wire::{render, time, v2};
 
 /// `GET /v2/apps/{id}/versions`: newest first. Clients expect this order, although Marathon does not guarantee it.
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
@@ -24,7 +24,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     let stored = stored.ok_or_else(|| {
         Error::NotFound(Missing::Version, format!("App '{id}' does not exist in version {}", time::print(version)))
     })?;
-    ok(&to_wire::app(stored))
+    ok(&render::app(stored))
 }
 
 /// `GET /v3/apps/{id}/versions`, which also works for pods.
@@ -33,6 +33,6 @@ pub(crate) async fn history(api: &Api, request: &Request) -> Result<Response, Er
     let state = api.state().await?;
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
     ok(&wire::v3::VersionList {
-        versions: app.versions.values().rev().map(|it| to_wire::version_info(&state, app, it)).collect(),
+        versions: app.versions.values().rev().map(|it| render::version_info(&state, app, it)).collect(),
     })
 }

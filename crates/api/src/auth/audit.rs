@@ -1,13 +1,12 @@
 //! `GET /v3/audit`: the merged audit logs of all servers.
 
 use crate::context::Api;
-use crate::observability::logs::moment_ns;
+use crate::observability::logs::parse_time_ns;
 use crate::transport::error::Error;
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::Timestamp;
-use control::ControlPlane;
 use futures::future::join_all;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::fmt::Write as _;
@@ -28,7 +27,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         TAIL_MAX
     });
     let since = given.first("since").map(|text| {
-        let at = moment_ns(text, api.control.now().0.saturating_mul(1_000_000));
+        let at = parse_time_ns(text, api.control.now().0.saturating_mul(1_000_000));
         at.map_or_else(
             || {
                 wrong.push(format!(
@@ -55,18 +54,18 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
             && (!denied || matches!(it.status, 401 | 403))
             && since.as_ref().is_none_or(|since| it.at >= *since)
     };
-    let mut all = own(api, tail, is_wanted).await;
+    let mut all = local_entries(api, tail, is_wanted).await;
     if !is_own {
         let ask = async |member: &String| {
-            let text = api.proxy.ask(member, &target, &request.headers).await?;
+            let text = api.proxy.query(member, &target, &request.headers).await?;
             serde_json::from_slice::<v3::Audit>(&text).map_err(|it| it.to_string())
         };
         let others = join_all(api.control.others().into_iter().map(|it| async { (ask(&it).await, it) })).await;
-        for (told, member) in others {
-            match told {
-                Ok(told) => {
-                    all.entries.extend(told.entries);
-                    all.problems.extend(told.problems);
+        for (reported, member) in others {
+            match reported {
+                Ok(reported) => {
+                    all.entries.extend(reported.entries);
+                    all.problems.extend(reported.problems);
                 }
                 Err(reason) => all.problems.push(format!("cannot read the audit log of {member}: {reason}")),
             }
@@ -78,7 +77,11 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
 }
 
 /// Reads this server's audit log.
-async fn own(api: &Api, tail: usize, is_wanted: impl Fn(&v3::AuditEntry) -> bool + Send + 'static) -> v3::Audit {
+async fn local_entries(
+    api: &Api,
+    tail: usize,
+    is_wanted: impl Fn(&v3::AuditEntry) -> bool + Send + 'static,
+) -> v3::Audit {
     let Some(audit) = api.audit.clone() else { return v3::Audit::default() };
     let member = api.control.leadership().this_http;
     let read = tokio::task::spawn_blocking(move || audit.last(tail, is_wanted)).await;

@@ -1,7 +1,7 @@
 //! The routes for tokens, sessions and the audit log.
 
 use super::{audit, logins, tokens};
-use crate::route::operation::{LOCATION, does, flag, text};
+use crate::route::operation::{LOCATION, endpoint_spec, flag, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
 use wire::schemas::Schema;
@@ -23,107 +23,111 @@ pub(crate) const ROUTES: &[Route] = &[
 
 const SESSION_GET: Action = Action {
     endpoint: Endpoint::SessionGet,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |api, request| Box::pin(tokens::session(api, request)),
     describe: || {
-        does("Shows the caller's identity and permissions")
-            .answers(200, "The session.", Schema::of::<v3::Session>())
-            .fails(&[])
+        endpoint_spec("Shows the caller's identity and permissions")
+            .responses(200, "The session.", Schema::of::<v3::Session>())
+            .errors(&[])
     },
 };
 
 const SESSION_BEGIN: Action = Action {
     endpoint: Endpoint::SessionBegin,
-    access: Access::Everybody,
-    handler: |api, request| Box::pin(tokens::begin(api, request)),
+    access: Access::Public,
+    handler: |api, request| Box::pin(tokens::start_session(api, request)),
     describe: || {
-        does("Starts a browser session by storing a token in an HttpOnly cookie")
-            .reads(Schema::of::<v3::SessionRequest>())
-            .answers_with(
+        endpoint_spec("Starts a browser session by storing a token in an HttpOnly cookie")
+            .request_body(Schema::of::<v3::SessionRequest>())
+            .response_with_headers(
                 200,
                 "The token's owner and permissions.",
                 Schema::of::<v3::Session>(),
                 &[("Set-Cookie", "The session cookie.")],
             )
-            .fails(&[401])
+            .errors(&[401])
     },
 };
 
 const SESSION_END: Action = Action {
     endpoint: Endpoint::SessionEnd,
-    access: Access::Everybody,
-    handler: |api, request| Box::pin(tokens::end(api, request)),
+    access: Access::Public,
+    handler: |api, request| Box::pin(tokens::end_session(api, request)),
     describe: || {
-        does("Ends a browser session and revokes its token if it came from single sign-on")
+        endpoint_spec("Ends a browser session and revokes its token if it came from single sign-on")
             .query(&[flag("everywhere", "Also end the user's other single sign-on sessions.")])
-            .answers_empty(204, "The session has ended.")
-            .fails(&[422])
+            .empty_response(204, "The session has ended.")
+            .errors(&[422])
     },
 };
 
 const LOGIN_BEGIN: Action = Action {
     endpoint: Endpoint::LoginBegin,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |api, request| Box::pin(logins::begin(api, request)),
     describe: || {
-        does("Starts a single sign-on login in a browser")
-            .answers_with(
+        endpoint_spec("Starts a single sign-on login in a browser")
+            .response_with_headers(
                 200,
                 "The provider's authorization URL.",
-                Schema::of::<v3::LoginBegun>(),
+                Schema::of::<v3::LoginRedirect>(),
                 &[("Set-Cookie", "A cookie that identifies the login when the browser returns.")],
             )
-            .fails(&[404, 500])
+            .errors(&[404, 500])
     },
 };
 
 const LOGIN_FINISH: Action = Action {
     endpoint: Endpoint::LoginFinish,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |api, request| Box::pin(logins::finish(api, request)),
     describe: || {
-        does("Completes a browser login with the provider's authorization code")
-            .reads(Schema::of::<v3::LoginRequest>())
-            .answers_with(
+        endpoint_spec("Completes a browser login with the provider's authorization code")
+            .request_body(Schema::of::<v3::LoginRequest>())
+            .response_with_headers(
                 200,
                 "The user's identity and permissions.",
                 Schema::of::<v3::Session>(),
                 &[("Set-Cookie", "The session cookie.")],
             )
-            .fails(&[403, 404, 500])
+            .errors(&[403, 404, 500])
     },
 };
 
 const LOGIN_OF_DEVICE: Action = Action {
     endpoint: Endpoint::LoginOfDevice,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |api, _| Box::pin(logins::begin_device(api)),
     describe: || {
-        does("Starts a device login, in which the user enters a code at the identity provider")
-            .answers(200, "The verification URL and user code.", Schema::of::<v3::DeviceLogin>())
-            .fails(&[404, 500])
+        endpoint_spec("Starts a device login, in which the user enters a code at the identity provider")
+            .responses(200, "The verification URL and user code.", Schema::of::<v3::DeviceLogin>())
+            .errors(&[404, 500])
     },
 };
 
 const LOGIN_LOOK: Action = Action {
     endpoint: Endpoint::LoginLook,
-    access: Access::Everybody,
-    handler: |api, request| Box::pin(logins::look_at_device(api, request)),
+    access: Access::Public,
+    handler: |api, request| Box::pin(logins::poll_device(api, request)),
     describe: || {
-        does("Polls a device login")
-            .reads(Schema::of::<v3::DeviceRequest>())
-            .answers(200, "The login is complete; the response contains the token.", Schema::of::<v3::DeviceAnswer>())
-            .answers(202, "The login is pending.", Schema::of::<v3::DeviceAnswer>())
-            .fails(&[403, 404, 500])
+        endpoint_spec("Polls a device login")
+            .request_body(Schema::of::<v3::DeviceRequest>())
+            .responses(
+                200,
+                "The login is complete; the response contains the token.",
+                Schema::of::<v3::DevicePollResponse>(),
+            )
+            .responses(202, "The login is pending.", Schema::of::<v3::DevicePollResponse>())
+            .errors(&[403, 404, 500])
     },
 };
 
 const AUDIT: Action = Action {
     endpoint: Endpoint::Audit,
-    access: Access::OfAll(Role::Admin),
+    access: Access::ClusterWide(Role::Admin),
     handler: |api, request| Box::pin(audit::list(api, request)),
     describe: || {
-        does("Lists audit log entries for changes and denied requests")
+        endpoint_spec("Lists audit log entries for changes and denied requests")
             .query(&[
                 text("user", "Only requests by this user."),
                 flag("denied", "Only denied requests."),
@@ -135,17 +139,17 @@ const AUDIT: Action = Action {
                 text("tail", "Number of most recent entries to return. Default and maximum: 1000."),
                 flag("own", "Only entries recorded by the server that receives this request."),
             ])
-            .answers(200, "The entries, oldest first.", Schema::of::<v3::Audit>())
-            .fails(&[422])
+            .responses(200, "The entries, oldest first.", Schema::of::<v3::Audit>())
+            .errors(&[422])
     },
 };
 
 const TOKEN_LIST: Action = Action {
     endpoint: Endpoint::TokenList,
-    access: Access::Of(Role::Admin),
+    access: Access::InScope(Role::Admin),
     handler: |api, _| Box::pin(tokens::list(api)),
     describe: || {
-        does("Lists tokens without their secrets").answers(
+        endpoint_spec("Lists tokens without their secrets").responses(
             200,
             "The tokens, sorted by name.",
             Schema::of::<v3::TokenList>(),
@@ -155,19 +159,24 @@ const TOKEN_LIST: Action = Action {
 
 const TOKEN_ADD: Action = Action {
     endpoint: Endpoint::TokenAdd,
-    access: Access::Of(Role::Admin),
+    access: Access::InScope(Role::Admin),
     handler: |api, request| Box::pin(tokens::add(api, request)),
     describe: || {
-        does("Creates an API token")
-            .reads(Schema::of::<v3::TokenRequest>())
-            .answers_with(201, "The token. Its secret is returned only once.", Schema::of::<v3::Token>(), &[LOCATION])
-            .fails(&[409])
+        endpoint_spec("Creates an API token")
+            .request_body(Schema::of::<v3::TokenRequest>())
+            .response_with_headers(
+                201,
+                "The token. Its secret is returned only once.",
+                Schema::of::<v3::Token>(),
+                &[LOCATION],
+            )
+            .errors(&[409])
     },
 };
 
 const TOKEN_REVOKE: Action = Action {
     endpoint: Endpoint::TokenRevoke,
-    access: Access::Of(Role::Admin),
+    access: Access::InScope(Role::Admin),
     handler: |api, request| Box::pin(tokens::revoke(api, request)),
-    describe: || does("Revokes a token").answers_empty(204, "The token is revoked.").fails(&[404, 409]),
+    describe: || endpoint_spec("Revokes a token").empty_response(204, "The token is revoked.").errors(&[404, 409]),
 };

@@ -2,38 +2,37 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, json};
-use crate::transport::handlers::{add_location_of, ok};
 use crate::transport::request::Request;
-use crate::transport::user::{COOKIE, Known, Visitor, new_token};
+use crate::transport::response::{add_location_of, ok};
+use crate::transport::user::{ApiCaller, COOKIE, LoggedInUser, new_token};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{Command, Event, Principal, Rejected, Token};
-use control::ControlPlane;
-use control::sum_of;
+use control::truncated_sha256;
 use http::{HeaderValue, StatusCode, header};
 use std::sync::Arc;
-use wire::{from_wire, time, v3};
+use wire::{parse, time, v3};
 
 /// Lifetime of the session cookie. Long enough that regular users need not re-enter their token.
-const KEPT_S: u64 = 30 * 24 * 60 * 60;
+const COOKIE_MAX_AGE_S: u64 = 30 * 24 * 60 * 60;
 
 /// `GET /v3/tokens`
 pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
-    let mut tokens: Vec<_> = state.tokens().map(|it| print(it)).collect();
+    let mut tokens: Vec<_> = state.tokens().map(|it| render(it)).collect();
     tokens.sort_by(|a, b| a.name.cmp(&b.name));
     ok(&v3::TokenList { tokens })
 }
 
 /// `POST /v3/tokens`
 pub(crate) async fn add(api: &Api, request: &Request) -> Result<Response, Error> {
-    let mut terms = from_wire::token(&request.object()?)?;
+    let mut terms = parse::token(&request.object()?)?;
     let token = new_token().map_err(|_| Error::Busy { what: "requests" })?;
-    terms.sum = sum_of(&token);
+    terms.sum = truncated_sha256(&token);
     let applied = api.submit(request, Command::AddToken { terms }).await?;
     let added =
         applied.events.iter().find_map(|it| if let Event::TokenAdded { token } = it { Some(token) } else { None });
-    let made = v3::Token { token: Some(token), ..print(added.ok_or(Error::Panicked)?) };
+    let made = v3::Token { token: Some(token), ..render(added.ok_or(Error::Panicked)?) };
     let mut response = json(StatusCode::CREATED, &made);
     let name = percent_encoding::utf8_percent_encode(&made.name, percent_encoding::NON_ALPHANUMERIC);
     add_location_of(&mut response, request, &format!("/v3/tokens/{name}"));
@@ -43,48 +42,56 @@ pub(crate) async fn add(api: &Api, request: &Request) -> Result<Response, Error>
 /// `DELETE /v3/tokens/{name}`
 pub(crate) async fn revoke(api: &Api, request: &Request) -> Result<Response, Error> {
     api.submit(request, Command::RevokeToken { name: request.params.name.clone() }).await?;
-    Ok(empty())
+    Ok(no_content())
 }
 
 /// `GET /v3/session`: the caller's identity and permissions.
 pub(crate) async fn session(api: &Api, request: &Request) -> Result<Response, Error> {
-    let state = api.recent().await?;
-    let needs_token = state.has_users() || api.config.first_token.is_some();
+    let state = api.local_state().await?;
+    let needs_token = state.has_tokens() || api.config.first_token.is_some();
     let provider = api.config.login.as_ref().map(|it| it.name.clone());
-    ok(&v3::Session { provider, ..describe(&request.visitor, needs_token) })
+    ok(&v3::Session { provider, ..describe(&request.caller, needs_token) })
 }
 
 /// `POST /v3/session`: stores a token in an `HttpOnly` cookie.
-pub(crate) async fn begin(api: &Api, request: &Request) -> Result<Response, Error> {
-    let token = from_wire::session(&request.object()?)?;
+pub(crate) async fn start_session(api: &Api, request: &Request) -> Result<Response, Error> {
+    let token = parse::session(&request.object()?)?;
     let state = api.state().await?;
-    let found = state.token(sum_of(&token)).filter(|it| it.holds(api.control.now())).ok_or(Rejected::NoToken)?;
-    greet(found, &token, KEPT_S, request)
+    let found = state
+        .token(truncated_sha256(&token))
+        .filter(|it| it.is_valid_at(api.control.now()))
+        .ok_or(Rejected::NoToken)?;
+    session_response(found, &token, COOKIE_MAX_AGE_S, request)
 }
 
 /// Returns the session and sets its cookie, which lasts `for_s` seconds.
-pub(crate) fn greet(owned: &Arc<Token>, token: &str, for_s: u64, request: &Request) -> Result<Response, Error> {
-    let visitor = Visitor { principal: Principal::named("", owned.name.clone()), token: Some(Arc::clone(owned)) };
-    let mut response = ok(&describe(&visitor, true))?;
-    keep(&mut response, COOKIE, token, for_s, request);
-    response.extensions_mut().insert(Known(owned.name.clone()));
+pub(crate) fn session_response(
+    owned: &Arc<Token>,
+    token: &str,
+    for_s: u64,
+    request: &Request,
+) -> Result<Response, Error> {
+    let caller = ApiCaller { principal: Principal::named("", owned.name.clone()), token: Some(Arc::clone(owned)) };
+    let mut response = ok(&describe(&caller, true))?;
+    set_cookie(&mut response, COOKIE, token, for_s, request);
+    response.extensions_mut().insert(LoggedInUser(owned.name.clone()));
     Ok(response)
 }
 
 /// `DELETE /v3/session`: clears the cookie. Also revokes an OIDC session's token, or with `everywhere`, all the user's
 /// OIDC sessions.
-pub(crate) async fn end(api: &Api, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn end_session(api: &Api, request: &Request) -> Result<Response, Error> {
     let everywhere = request.query.flag("everywhere", false)?;
-    if request.visitor.has_logged_in() {
+    if request.caller.is_oidc_session() {
         api.submit(request, Command::LogOut { everywhere }).await?;
     }
-    let mut response = empty();
-    keep(&mut response, COOKIE, "", 0, request);
+    let mut response = no_content();
+    set_cookie(&mut response, COOKIE, "", 0, request);
     Ok(response)
 }
 
 /// Sets a cookie for `for_s` seconds. Scripts cannot read it, and cross-site requests do not include it.
-pub(crate) fn keep(response: &mut Response, name: &str, what: &str, for_s: u64, request: &Request) {
+pub(crate) fn set_cookie(response: &mut Response, name: &str, what: &str, for_s: u64, request: &Request) {
     let secure = if request.is_secure { "; Secure" } else { "" };
     let cookie = format!("{name}={what}; Path=/; HttpOnly; SameSite=Strict; Max-Age={for_s}{secure}");
     // A known token contains only characters that are valid in a header.
@@ -93,8 +100,8 @@ pub(crate) fn keep(response: &mut Response, name: &str, what: &str, for_s: u64, 
     }
 }
 
-fn describe(visitor: &Visitor, needs_token: bool) -> v3::Session {
-    let token = visitor.token.as_deref();
+fn describe(caller: &ApiCaller, needs_token: bool) -> v3::Session {
+    let token = caller.token.as_deref();
     v3::Session {
         needs_token,
         name: token.map(|it| it.name.clone()),
@@ -105,12 +112,12 @@ fn describe(visitor: &Visitor, needs_token: bool) -> v3::Session {
         },
         scope: token.map(|it| it.scope.to_string()),
         until: token.and_then(|it| it.until).map(time::print),
-        of_login: visitor.has_logged_in(),
+        of_login: caller.is_oidc_session(),
         provider: None,
     }
 }
 
-pub(crate) fn print(it: &Token) -> v3::Token {
+pub(crate) fn render(it: &Token) -> v3::Token {
     v3::Token {
         name: it.name.clone(),
         role: it.role.name().to_owned(),
@@ -123,7 +130,7 @@ pub(crate) fn print(it: &Token) -> v3::Token {
     }
 }
 
-fn empty() -> Response {
+fn no_content() -> Response {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::NO_CONTENT;
     response

@@ -1,40 +1,39 @@
 //! Creates, lists and removes preview environments, which consist of copies of a base group's apps.
 
 use crate::context::Api;
-use crate::deployments::deploy::{Deployed, answer};
+use crate::deployments::deploy::{Deployed, deploy_response};
 use crate::transport::error::Error;
-use crate::transport::handlers::{ok, path_of, with_shared_services};
 use crate::transport::request::Request;
+use crate::transport::response::{ok, path_of, with_applied_warnings};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::copies::copies;
-use cluster::{AppSpec, Applied, Command, Expect, Order, PathId, Rejected, State, Terms};
-use control::ControlPlane;
+use cluster::{AppSpec, Applied, Command, DeployCommand, DeploymentOptions, Expect, PathId, Rejected, State};
 use http::StatusCode;
-use wire::from_wire::{self, ChangeSize, EnvironmentWish, Problems};
-use wire::{to_wire, v3};
+use wire::parse::{self, ChangeSize, EnvironmentRequest, Problems};
+use wire::{render, v3};
 
 /// `GET /v3/environments`
 pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let (state, now) = (api.state().await?, (api.control.now(), api.control.moment()));
-    let environments = state.environments().map(|it| to_wire::environment(&state, it, now)).collect();
+    let environments = state.environments().map(|it| render::environment(&state, it, now)).collect();
     ok(&v3::EnvironmentList { environments })
 }
 
 /// `GET /v3/environments/{id}`
 pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
-    print(api, path_of(request)?).await
+    environment_response(api, path_of(request)?).await
 }
 
 /// `PUT /v3/environments/{id}`
 pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
-    let (path, wish) = (path_of(request)?, from_wire::environment(&request.object()?)?);
-    let apps = copy(&*api.state().await?, &path, &wish)?;
-    let EnvironmentWish { terms, force, .. } = wish;
+    let (path, requested) = (path_of(request)?, parse::environment(&request.object()?)?);
+    let apps = copy(&*api.state().await?, &path, &requested)?;
+    let EnvironmentRequest { options, force, .. } = requested;
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    let order = Box::new(Order { apps, force, once: None, terms: Terms::default() });
-    let applied = api.submit(request, Command::PutEnvironment { path: path.clone(), terms, order }).await?;
-    follow(api, request, path, &applied).await
+    let order = Box::new(DeployCommand { apps, force, once: None, terms: DeploymentOptions::default() });
+    let applied = api.submit(request, Command::PutEnvironment { path: path.clone(), terms: options, order }).await?;
+    change_response(api, request, path, &applied).await
 }
 
 /// `DELETE /v3/environments/{id}`
@@ -46,32 +45,33 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
         *response.status_mut() = StatusCode::NO_CONTENT;
         return Ok(response);
     }
-    follow(api, request, path, &applied).await
+    change_response(api, request, path, &applied).await
 }
 
 /// Builds the requested app copies.
-fn copy(state: &State, path: &PathId, wish: &EnvironmentWish) -> Result<Vec<AppSpec>, Error> {
-    if wish.apps.is_empty() && !wish.full {
+fn copy(state: &State, path: &PathId, requested: &EnvironmentRequest) -> Result<Vec<AppSpec>, Error> {
+    if requested.apps.is_empty() && !requested.full {
         return Ok(Vec::new());
     }
     let mut problems = Problems::default();
     let there = state.environment(path).and_then(|it| it.base.as_ref());
-    let Some(base) = wish.terms.base.as_ref().or(there) else {
+    let Some(base) = requested.options.base.as_ref().or(there) else {
         problems.invalid("/base", "must name the group whose apps are copied");
         return Err(problems.into());
     };
     if !state.has_group(base) {
         return Err(Rejected::NoGroup { group: base.clone() }.into());
     }
-    let copies = copies(state, base, path, &wish.apps, wish.full, wish.release).unwrap_or_else(|wrong| {
-        for it in wrong {
-            problems.invalid(&format!("/apps{}", it.app), it.why);
-        }
-        Vec::new()
-    });
+    let copies =
+        copies(state, base, path, &requested.apps, requested.full, requested.release).unwrap_or_else(|wrong| {
+            for it in wrong {
+                problems.invalid(&format!("/apps{}", it.app), it.why);
+            }
+            Vec::new()
+        });
     let mut size = ChangeSize::default();
     for copy in &copies {
-        from_wire::check_copy(&mut problems, &format!("/apps{}", &copy.id.as_str()[path.as_str().len()..]), copy);
+        parse::check_copy(&mut problems, &format!("/apps{}", &copy.id.as_str()[path.as_str().len()..]), copy);
         if !size.add(&mut problems, copy) {
             break;
         }
@@ -80,17 +80,17 @@ fn copy(state: &State, path: &PathId, wish: &EnvironmentWish) -> Result<Vec<AppS
 }
 
 /// Responds with the deployment, or with the environment if nothing is deployed.
-async fn follow(api: &Api, request: &Request, path: PathId, applied: &Applied) -> Result<Response, Error> {
-    let Some(deployment) = applied.deployment else { return print(api, path).await };
-    let warnings = with_shared_services(Vec::new(), applied);
-    let deployed = Deployed { deployment, asked: &[], warnings, is_repeated: false };
-    answer(api, request, &*api.state().await?, &deployed)
+async fn change_response(api: &Api, request: &Request, path: PathId, applied: &Applied) -> Result<Response, Error> {
+    let Some(deployment) = applied.deployment else { return environment_response(api, path).await };
+    let warnings = with_applied_warnings(Vec::new(), applied);
+    let deployed = Deployed { deployment, apps: &[], warnings, is_repeated: false };
+    deploy_response(api, request, &*api.state().await?, &deployed)
 }
 
-async fn print(api: &Api, path: PathId) -> Result<Response, Error> {
+async fn environment_response(api: &Api, path: PathId) -> Result<Response, Error> {
     let (state, now) = (api.state().await?, (api.control.now(), api.control.moment()));
     match state.environment(&path) {
-        Some(it) => ok(&to_wire::environment(&state, it, now)),
+        Some(it) => ok(&render::environment(&state, it, now)),
         None => Err(Rejected::NoEnvironment { path }.into()),
     }
 }

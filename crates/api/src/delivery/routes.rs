@@ -1,7 +1,7 @@
 //! The routes for releases, environments and performance reports.
 
 use super::{environments, perf, releases};
-use crate::route::operation::{LOCATION, Parameter, does, text};
+use crate::route::operation::{LOCATION, Parameter, endpoint_spec, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
 use wire::schemas::Schema;
@@ -26,10 +26,10 @@ const TO: Parameter = text("to", "Only deployments to this environment, such as 
 
 const ENVIRONMENT_LIST: Action = Action {
     endpoint: Endpoint::EnvironmentList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, _| Box::pin(environments::list(api)),
     describe: || {
-        does("Lists environments, such as previews: groups that are removed as a unit").answers(
+        endpoint_spec("Lists environments, such as previews: groups that are removed as a unit").responses(
             200,
             "The environments, sorted by path.",
             Schema::of::<v3::EnvironmentList>(),
@@ -39,108 +39,107 @@ const ENVIRONMENT_LIST: Action = Action {
 
 const ENVIRONMENT_GET: Action = Action {
     endpoint: Endpoint::EnvironmentGet,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(environments::get(api, request)),
     describe: || {
-        does("Shows an environment with its apps and their addresses")
-            .answers(200, "The environment.", Schema::of::<v3::Environment>())
-            .fails(&[404])
+        endpoint_spec("Shows an environment with its apps and their addresses")
+            .responses(200, "The environment.", Schema::of::<v3::Environment>())
+            .errors(&[404])
     },
 };
 
 const ENVIRONMENT_PUT: Action = Action {
     endpoint: Endpoint::EnvironmentPut,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(environments::put(api, request)),
     describe: || {
-        does("Creates an environment from copies of a group's apps, updates it, or extends its lifetime")
-            .reads(Schema::of::<v3::EnvironmentRequest>())
-            .answers(200, "The environment is updated; no deployment was needed.", Schema::of::<v3::Environment>())
-            .accepts_order()
-            .fails(&[403, 404, 409])
+        endpoint_spec("Creates an environment from copies of a group's apps, updates it, or extends its lifetime")
+            .request_body(Schema::of::<v3::EnvironmentRequest>())
+            .responses(200, "The environment is updated; no deployment was needed.", Schema::of::<v3::Environment>())
+            .accepts_deploy()
+            .errors(&[403, 404, 409])
     },
 };
 
 const ENVIRONMENT_REMOVE: Action = Action {
     endpoint: Endpoint::EnvironmentRemove,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(environments::remove(api, request)),
     describe: || {
-        does("Removes an environment and everything in it")
-            .accepts_order()
-            .answers_empty(204, "The environment was empty.")
-            .fails(&[404, 409])
+        endpoint_spec("Removes an environment and everything in it")
+            .accepts_deploy()
+            .empty_response(204, "The environment was empty.")
+            .errors(&[404, 409])
     },
 };
 
 const PERF_REPORT_LIST: Action = Action {
     endpoint: Endpoint::PerfReportList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(perf::list(api, request)),
     describe: || {
-        does("Lists performance comparison reports, newest first")
+        endpoint_spec("Lists performance comparison reports, newest first")
             .query(&[text("app", "Only reports for this app, such as `/pay/api`.")])
-            .answers(200, "The reports.", Schema::of::<v3::PerfReportList>())
-            .fails(&[422])
+            .responses(200, "The reports.", Schema::of::<v3::PerfReportList>())
+            .errors(&[422])
     },
 };
 
-const PERF_REPORT_ADD: Action =
-    Action {
-        endpoint: Endpoint::PerfReportAdd,
-        access: Access::Of(Role::Deployer),
-        handler: |api, request| Box::pin(perf::add(api, request)),
-        describe: || {
-            does("Stores a performance comparison report for an app")
-                .reads(Schema::of::<v3::PerfReportRequest>())
-                .answers(201, "The report is stored.", Schema::of::<v3::PerfReport>())
-        },
-    };
+const PERF_REPORT_ADD: Action = Action {
+    endpoint: Endpoint::PerfReportAdd,
+    access: Access::InScope(Role::Deployer),
+    handler: |api, request| Box::pin(perf::add(api, request)),
+    describe: || {
+        endpoint_spec("Stores a performance comparison report for an app")
+            .request_body(Schema::of::<v3::PerfReportRequest>())
+            .responses(201, "The report is stored.", Schema::of::<v3::PerfReport>())
+    },
+};
 
 const RELEASE_LIST: Action = Action {
     endpoint: Endpoint::ReleaseList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(releases::list(api, request)),
     describe: || {
-        does("Lists releases, newest first")
+        endpoint_spec("Lists releases, newest first")
             .query(&[PROJECT])
-            .answers(200, "The releases, without their contents.", Schema::of::<v3::ReleaseList>())
-            .fails(&[422])
+            .responses(200, "The releases, without their contents.", Schema::of::<v3::ReleaseList>())
+            .errors(&[422])
     },
 };
 
 const RELEASE_GET: Action = Action {
     endpoint: Endpoint::ReleaseGet,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(releases::get(api, request)),
     describe: || {
-        does("Shows a release with its notes, app file and images")
-            .answers(200, "The release.", Schema::of::<v3::Release>())
-            .fails(&[404])
+        endpoint_spec("Shows a release with its notes, app file and images")
+            .responses(200, "The release.", Schema::of::<v3::Release>())
+            .errors(&[404])
     },
 };
 
 const RELEASE_PUT: Action = Action {
     endpoint: Endpoint::ReleasePut,
-    access: Access::Of(Role::Deployer),
+    access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(releases::put(api, request)),
     describe: || {
-        does("Creates a release; each commit has at most one")
-            .reads(Schema::of::<v3::ReleaseRequest>())
-            .answers_with(201, "The release was created.", Schema::of::<v3::Release>(), &[LOCATION])
-            .answers_with(200, "The commit's existing release.", Schema::of::<v3::Release>(), &[LOCATION])
-            .fails(&[409])
+        endpoint_spec("Creates a release; each commit has at most one")
+            .request_body(Schema::of::<v3::ReleaseRequest>())
+            .response_with_headers(201, "The release was created.", Schema::of::<v3::Release>(), &[LOCATION])
+            .response_with_headers(200, "The commit's existing release.", Schema::of::<v3::Release>(), &[LOCATION])
+            .errors(&[409])
     },
 };
 
 const FLOW: Action = Action {
     endpoint: Endpoint::Flow,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(releases::flow(api, request)),
     describe: || {
-        does("Shows release lead times, broken down by stage")
+        endpoint_spec("Shows release lead times, broken down by stage")
             .query(&[DAYS, TO])
-            .answers(200, "Statistics over the retained history.", Schema::of::<v3::Flow>())
-            .fails(&[422])
+            .responses(200, "Statistics over the retained history.", Schema::of::<v3::ReleaseStats>())
+            .errors(&[422])
     },
 };

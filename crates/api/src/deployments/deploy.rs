@@ -1,18 +1,20 @@
 //! `POST /v3/deploy`: creates, replaces or patches apps in one idempotent deployment, as a CI pipeline needs.
 
-use crate::apps::updates::{Asked, Kind, define_all};
+use crate::apps::updates::{UpdateKind, UpdateRequest, resolve_all};
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
-use crate::transport::handlers::{add_deployment, add_location_of, add_warnings, with_shared_services};
 use crate::transport::request::Request;
+use crate::transport::response::{add_deployment, add_location_of, add_warnings, with_applied_warnings};
 use axum::response::Response;
-use cluster::{AppId, Command, DeploymentId, Once, Order, Rejected, State, Sum, Terms, Version};
-use control::{ControlPlane, SubmitError};
+use cluster::{
+    AppId, Command, DeployCommand, DeploymentId, DeploymentOptions, Hash128, IdempotencyKey, Rejected, State, Version,
+};
+use control::SubmitError;
 use http::{HeaderValue, StatusCode, header};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
-use wire::from_wire::{self, Merge, Warning, Wish, Wishes};
-use wire::{time, to_wire, v3};
+use wire::parse::{self, DeployRequest, Merge, RequestedApp, Warning};
+use wire::{render, time, v3};
 
 /// The idempotency key header (draft-ietf-httpapi-idempotency-key-header).
 const KEY: &str = "idempotency-key";
@@ -27,35 +29,35 @@ const ATTEMPTS: usize = 5;
 /// `POST /v3/deploy?strict=`
 pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Error> {
     let body = request.object()?;
-    let wanted = Wanted::read(&body)?;
-    let asked = &wanted.asked[..];
-    let expected = expected(request, asked.len())?;
-    let once = once(request, &body)?;
+    let wanted = ParsedDeploy::read(&body)?;
+    let apps = &wanted.apps[..];
+    let expected = expected(request, apps.len())?;
+    let once = idempotency_key(request, &body)?;
     let mut attempt = 0;
     loop {
         attempt += 1;
         let state = api.state().await?;
-        if let Some(before) = once.and_then(|it| state.answered(it)) {
+        if let Some(before) = once.and_then(|it| state.completed_request(it)) {
             // Replay the earlier result, even if the apps have changed since.
             if once.is_some_and(|it| it.body != before.once.body) {
                 return Err(Rejected::KeyTaken { deployment: before.deployment }.into());
             }
-            return answer(api, request, &state, &Deployed::again(before.deployment, asked));
+            return deploy_response(api, request, &state, &Deployed::replayed(before.deployment, apps));
         }
-        if let (Some(expected), [one]) = (expected, asked) {
+        if let (Some(expected), [one]) = (expected, apps) {
             check(&state, &one.id, expected)?;
         }
-        let (mut order, warnings) = wanted.order(&state)?;
+        let (mut order, warnings) = wanted.resolve(&state)?;
         drop(state);
-        wanted.look_up(api, request, &mut order).await;
+        wanted.resolve_images(api, request, &mut order).await;
         request.check_strict(&warnings)?;
-        if wanted.plan.as_ref().is_some_and(|it| *it != token(&order)) {
+        if wanted.plan.as_ref().is_some_and(|it| *it != plan_id(&order)) {
             return Err(Error::StalePlan);
         }
         if request.query.first("waitForLock").is_some() {
-            order.terms.provenance.waited_ms = request.begun.elapsed().as_millis() as u64;
+            order.terms.provenance.waited_ms = request.received_at.elapsed().as_millis() as u64;
         }
-        let order = Order { once, ..order };
+        let order = DeployCommand { once, ..order };
         let applied =
             match api.submit(request, Command::Deploy { order: Box::new(order) }).await {
                 // A concurrent change won, so apply the patch to the new definition.
@@ -64,18 +66,18 @@ pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Err
                 )) if attempt < ATTEMPTS => continue,
                 outcome => outcome?,
             };
-        let deployment = applied.deployment.ok_or(Rejected::Nothing)?;
-        let warnings = with_shared_services([warnings, request.unpinned.take_warnings()].concat(), &applied);
-        let deployed = Deployed { deployment, asked, warnings, is_repeated: applied.repeated };
-        return answer(api, request, &*api.state().await?, &deployed);
+        let deployment = applied.deployment.ok_or(Rejected::NoChange)?;
+        let warnings = with_applied_warnings([warnings, request.unpinned.take_warnings()].concat(), &applied);
+        let deployed = Deployed { deployment, apps, warnings, is_repeated: applied.repeated };
+        return deploy_response(api, request, &*api.state().await?, &deployed);
     }
 }
 
 /// A parsed deploy or plan request.
-pub(crate) struct Wanted {
-    asked: Vec<Asked>,
+pub(crate) struct ParsedDeploy {
+    apps: Vec<UpdateRequest>,
     force: bool,
-    terms: Terms,
+    terms: DeploymentOptions,
     /// Whether to resolve image names to digests again.
     refresh: bool,
     /// If set, the deploy must match the plan with this ID.
@@ -83,64 +85,69 @@ pub(crate) struct Wanted {
     warnings: Vec<Warning>,
 }
 
-impl Wanted {
+impl ParsedDeploy {
     pub(crate) fn read(body: &Map<String, Value>) -> Result<Self, Error> {
-        let (Wishes { apps, force, terms, refresh, plan }, warnings) = from_wire::order(body)?;
-        let asked = apps.into_iter().enumerate().map(|(n, (id, wish))| asked(n, id, wish)).collect();
-        Ok(Self { asked, force, terms, refresh, plan, warnings })
+        let (DeployRequest { apps, force, options, refresh, plan }, warnings) = parse::deploy_request(body)?;
+        let asked = apps.into_iter().enumerate().map(|(n, (id, requested))| app_update(n, id, requested)).collect();
+        Ok(Self { apps: asked, force, terms: options, refresh, plan, warnings })
     }
 
     /// Resolves the request against `state` and returns the command with its warnings.
-    pub(crate) fn order(&self, state: &State) -> Result<(Order, Vec<Warning>), Error> {
-        let (defined, warned) = define_all(state, &self.asked)?;
+    pub(crate) fn resolve(&self, state: &State) -> Result<(DeployCommand, Vec<Warning>), Error> {
+        let (defined, warned) = resolve_all(state, &self.apps)?;
         let apps = defined.into_iter().map(|it| (it.spec, it.expect)).collect();
         let warnings = self.warnings.iter().cloned().chain(warned).collect();
-        Ok((Order { apps, force: self.force, once: None, terms: self.terms.clone() }, warnings))
+        Ok((DeployCommand { apps, force: self.force, once: None, terms: self.terms.clone() }, warnings))
     }
 }
 
-impl Wanted {
+impl ParsedDeploy {
     /// Resolves the digests of new images, or of all with `refresh`. They are part of both the plan and the deploy.
-    pub(crate) async fn look_up(&self, api: &Api, request: &Request, order: &mut Order) {
+    pub(crate) async fn resolve_images(&self, api: &Api, request: &Request, order: &mut DeployCommand) {
         let mut specs: Vec<_> = order.apps.iter_mut().map(|it| &mut it.0).collect();
         api.images.look_up(&api.control, &mut specs, self.refresh, &request.unpinned).await;
     }
 }
 
 /// Returns the plan ID: a hash of the resulting definitions and the versions they are based on.
-pub(crate) fn token(order: &Order) -> String {
+pub(crate) fn plan_id(order: &DeployCommand) -> String {
     // The log stores these types in the same encoding.
     let content = rmp_serde::to_vec(&order.apps).unwrap_or_default();
-    let Sum(first, last) = sum(Sha256::new().chain_update(content));
+    let Hash128(first, last) = truncated_hash(Sha256::new().chain_update(content));
     format!("{first:016x}{last:016x}")
 }
 
 /// An accepted deploy request.
 pub(crate) struct Deployed<'a> {
     pub(crate) deployment: DeploymentId,
-    pub(crate) asked: &'a [Asked],
+    pub(crate) apps: &'a [UpdateRequest],
     pub(crate) warnings: Vec<Warning>,
     /// Whether this is a replay of an earlier request.
     pub(crate) is_repeated: bool,
 }
 
 impl<'a> Deployed<'a> {
-    fn again(deployment: DeploymentId, asked: &'a [Asked]) -> Self {
-        Self { deployment, asked, warnings: Vec::new(), is_repeated: true }
+    fn replayed(deployment: DeploymentId, apps: &'a [UpdateRequest]) -> Self {
+        Self { deployment, apps, warnings: Vec::new(), is_repeated: true }
     }
 }
 
 /// Responds with the request's deployment.
-pub(crate) fn answer(api: &Api, request: &Request, state: &State, deployed: &Deployed<'_>) -> Result<Response, Error> {
+pub(crate) fn deploy_response(
+    api: &Api,
+    request: &Request,
+    state: &State,
+    deployed: &Deployed<'_>,
+) -> Result<Response, Error> {
     let id = deployed.deployment;
     let Some(deployment) = state.deployment(id) else {
         let message = format!("this request was handled by deployment {id}, which is no longer in the history");
         return Err(Error::NotFound(Missing::Deployment, message));
     };
-    let unchanged = deployed.asked.iter().filter(|it| !deployment.changes.contains_key(&it.id));
+    let unchanged = deployed.apps.iter().filter(|it| !deployment.changes.contains_key(&it.id));
     let warnings = deployed.warnings.iter();
-    let body = v3::Deployed {
-        deployment: to_wire::deployment_report(state, deployment, api.control.moment()),
+    let body = v3::DeployResponse {
+        deployment: render::deployment_report(state, deployment, api.control.moment()),
         unchanged: unchanged.map(|it| it.id.to_string()).collect(),
         warnings: warnings.map(|it| v3::Violation { path: it.path.clone(), message: it.message.clone() }).collect(),
     };
@@ -154,12 +161,14 @@ pub(crate) fn answer(api: &Api, request: &Request, state: &State, deployed: &Dep
     Ok(response)
 }
 
-/// Converts a requested app for [`define_all`].
-fn asked(n: usize, id: AppId, wish: Wish) -> Asked {
-    let place = format!("/apps({n})");
-    match wish {
-        Wish::Whole(update) => Asked { id, update, kind: Kind::Replace, place },
-        Wish::Patch(update) => Asked { id, update, kind: Kind::Patch(Merge::NullUnsets), place },
+/// Converts a requested app for [`resolve_all`].
+fn app_update(n: usize, id: AppId, requested: RequestedApp) -> UpdateRequest {
+    let body_path = format!("/apps({n})");
+    match requested {
+        RequestedApp::Full(update) => UpdateRequest { id, update, kind: UpdateKind::Replace, body_path },
+        RequestedApp::Patch(update) => {
+            UpdateRequest { id, update, kind: UpdateKind::Patch(Merge::NullUnsets), body_path }
+        }
     }
 }
 
@@ -202,7 +211,7 @@ fn check(state: &State, id: &AppId, expected: Expected) -> Result<(), Error> {
 }
 
 /// Returns the hashes of the idempotency key and the body, if the client sent a key.
-fn once(request: &Request, body: &Map<String, Value>) -> Result<Option<Once>, Error> {
+fn idempotency_key(request: &Request, body: &Map<String, Value>) -> Result<Option<IdempotencyKey>, Error> {
     let Some(value) = request.headers.get(KEY) else { return Ok(None) };
     let text = value.to_str().unwrap_or_default().trim();
     let key = text.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(text);
@@ -212,13 +221,13 @@ fn once(request: &Request, body: &Map<String, Value>) -> Result<Option<Once>, Er
     }
     let mut content = Sha256::new();
     digest(&mut content, body);
-    Ok(Some(Once { key: sum(Sha256::new().chain_update(key)), body: sum(content) }))
+    Ok(Some(IdempotencyKey { key: truncated_hash(Sha256::new().chain_update(key)), body: truncated_hash(content) }))
 }
 
-fn sum(of: Sha256) -> Sum {
+fn truncated_hash(of: Sha256) -> Hash128 {
     let sum = of.finalize();
     let half = |at: usize| sum[at..at + 8].iter().fold(0, |number, it| number << 8 | u64::from(*it));
-    Sum(half(0), half(8))
+    Hash128(half(0), half(8))
 }
 
 /// Hashes an object canonically, independent of key order and whitespace.

@@ -2,16 +2,15 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
-use crate::transport::handlers::{add_deployment, add_location_of, deployment_of, ok};
 use crate::transport::request::Request;
+use crate::transport::response::{add_deployment, add_location_of, deployment_of, ok};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::state::rollback::GroupRollback;
 use cluster::{AppId, Applied, Command, LockId, PathId, Version};
-use control::ControlPlane;
 use http::StatusCode;
-use wire::from_wire;
-use wire::{time, to_wire, v3};
+use wire::parse;
+use wire::{render, time, v3};
 
 /// `GET /v3/locks?path=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
@@ -23,7 +22,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let concerns = |lock: &PathId| {
         path.as_ref().is_none_or(|it| it == lock || lock.contains(it.as_str()) || it.contains(lock.as_str()))
     };
-    let locks = state.locks().filter(|it| concerns(&it.path)).map(|it| to_wire::lock(it, now)).collect();
+    let locks = state.locks().filter(|it| concerns(&it.path)).map(|it| render::lock(it, now)).collect();
     ok(&v3::LockList { locks })
 }
 
@@ -32,32 +31,33 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     let id = id(request)?;
     let state = api.state().await?;
     let lock = state.lock(id).ok_or_else(|| unknown(request))?;
-    ok(&to_wire::lock(lock, (api.control.now(), api.control.moment())))
+    ok(&render::lock(lock, (api.control.now(), api.control.moment())))
 }
 
 /// `POST /v3/locks`
 pub(crate) async fn add(api: &Api, request: &Request) -> Result<Response, Error> {
-    let from_wire::Locking { path, pins, terms } = from_wire::lock(&request.object()?)?;
+    let parse::LockRequest { path, is_pin, options } = parse::lock(&request.object()?)?;
     let state = api.state().await?;
     let who = request.principal();
-    let own = state.locks_over(&path).find(|it| it.pinned.is_none() && it.path == path && it.owner == who.who());
-    let is_new = pins || own.is_none();
-    if is_new && !pins && terms.reason.is_empty() {
-        let mut problems = from_wire::Problems::default();
+    let own =
+        state.locks_over(&path).find(|it| it.pinned.is_none() && it.path == path && it.owner == who.display_name());
+    let is_new = is_pin || own.is_none();
+    if is_new && !is_pin && options.reason.is_empty() {
+        let mut problems = parse::Problems::default();
         problems.invalid("/reason", "must not be empty: it is shown to users who are blocked by the lock");
         return Err(problems.into());
     }
-    let command = if pins {
+    let command = if is_pin {
         let app = state.apps_in(&path.parent()).find(|it| !it.removing && PathId::from(&it.id) == path);
         let app =
             app.ok_or_else(|| Error::NotFound(Missing::Other, format!("There is no app or pod '{path}'")))?.id.clone();
-        Command::Pin { app, terms }
+        Command::Pin { app, terms: options }
     } else {
-        Command::Lock { path, terms }
+        Command::Lock { path, terms: options }
     };
     drop(state);
     let applied = api.submit(request, command).await?;
-    let lock = taken(api, &applied).ok_or(Error::Panicked)?;
+    let lock = acquired_lock(api, &applied).ok_or(Error::Panicked)?;
     let mut response = json(if is_new { StatusCode::CREATED } else { StatusCode::OK }, &lock);
     add_location_of(&mut response, request, &format!("/v3/locks/{}", lock.id));
     Ok(response)
@@ -80,7 +80,7 @@ pub(crate) async fn delete(api: &Api, request: &Request) -> Result<Response, Err
 pub(crate) async fn roll_back(api: &Api, request: &Request) -> Result<Response, Error> {
     let (app, force) = (request.app()?, request.query.flag("force", false)?);
     let body = if request.body.trim_ascii().is_empty() { serde_json::Map::new() } else { request.object()? };
-    let from_wire::GoingBack { to, pin } = from_wire::going_back(&body)?;
+    let parse::RollbackRequest { to, pin } = parse::rollback_request(&body)?;
     let (state, path) = (api.state().await?, PathId::from(&app));
     if state.live_app(&app).is_none() && state.has_group(&path) {
         let GroupRollback { restored, newer } = state.group_rollback(&path, to);
@@ -124,7 +124,7 @@ fn rollback(api: &Api, applied: &Applied, to: Version) -> v3::Rollback {
     v3::Rollback {
         to: time::print(to),
         version: time::print(applied.version.unwrap_or(to)),
-        lock: taken(api, applied),
+        lock: acquired_lock(api, applied),
         deployment_id: deployment_of(applied).to_string(),
         apps: Vec::new(),
         kept: Vec::new(),
@@ -139,8 +139,8 @@ fn accepted(request: &Request, body: &v3::Rollback) -> Response {
 }
 
 /// Returns the lock that a command acquired.
-fn taken(api: &Api, applied: &Applied) -> Option<v3::Lock> {
-    applied.lock.as_ref().map(|it| to_wire::lock(it, (api.control.now(), api.control.moment())))
+fn acquired_lock(api: &Api, applied: &Applied) -> Option<v3::Lock> {
+    applied.lock.as_ref().map(|it| render::lock(it, (api.control.now(), api.control.moment())))
 }
 
 /// A malformed ID is reported as not found.

@@ -1,50 +1,49 @@
 //! `POST /v3/plan`: a dry run of `POST /v3/deploy`.
 
-use super::deploy::Wanted;
+use super::deploy::ParsedDeploy;
 use crate::context::Api;
 use crate::transport::error::Error;
-use crate::transport::handlers::ok;
 use crate::transport::problem;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::Response;
-use cluster::dry_run::foresight::foresee;
-use cluster::{AppId, Command, Order, Principal, Rejected, State};
-use control::ControlPlane;
-use wire::{to_wire, v3};
+use cluster::dry_run::prediction::predict;
+use cluster::{AppId, Command, DeployCommand, Principal, Rejected, State};
+use wire::{render, v3};
 
 /// `POST /v3/plan?strict=`: changes nothing. Can be slow for a large change.
 pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {
-    let wanted = Wanted::read(&request.object()?)?;
+    let wanted = ParsedDeploy::read(&request.object()?)?;
     let state = api.state().await?;
-    let (mut order, mut warnings) = wanted.order(&state)?;
-    wanted.look_up(api, request, &mut order).await;
+    let (mut order, mut warnings) = wanted.resolve(&state)?;
+    wanted.resolve_images(api, request, &mut order).await;
     warnings.extend(request.unpinned.take_warnings());
     request.check_strict(&warnings)?;
-    let token = super::deploy::token(&order);
+    let token = super::deploy::plan_id(&order);
     let asked: Vec<String> = order.apps.iter().map(|(spec, _)| spec.id.to_string()).collect();
     let now = api.control.moment();
-    let ask = |principal, order| foresee(&state, principal, Command::Deploy { order: Box::new(order) }, now);
+    let ask = |principal, order| predict(&state, principal, Command::Deploy { order: Box::new(order) }, now);
     let (seen, refused) = match ask(request.principal(), order.clone()) {
         // A dry run interferes with nothing, so plan as if unblocked and report the rejection.
-        Err(why @ (Rejected::Locked { .. } | Rejected::Guarded(_) | Rejected::TooManyDeployments { .. })) => {
-            (ask(Principal::Leader, Order { force: true, ..order })?, Some(problem::problem(&why.into())))
+        Err(why @ (Rejected::Locked { .. } | Rejected::LockConflict(_) | Rejected::TooManyDeployments { .. })) => {
+            (ask(Principal::Leader, DeployCommand { force: true, ..order })?, Some(problem::problem(&why.into())))
         }
         seen => (seen?, None),
     };
-    let plan = to_wire::foresight(&seen);
+    let plan = render::dry_run_plan(&seen);
     let unchanged: Vec<String> = asked.into_iter().filter(|id| plan.apps.iter().all(|it| it.id != *id)).collect();
     let warnings = warnings.iter().map(|it| v3::Violation { path: it.path.clone(), message: it.message.clone() });
-    let warnings = warnings.chain(unchanged.iter().flat_map(|it| outdated(&state, it))).collect();
+    let warnings = warnings.chain(unchanged.iter().flat_map(|it| outdated_secret_warnings(&state, it))).collect();
     ok(&v3::Plan { token, unchanged, refused, warnings, ..plan })
 }
 
 /// Returns a warning for each secret of which the app still uses an old value.
-fn outdated(state: &State, id: &str) -> Vec<v3::Violation> {
+fn outdated_secret_warnings(state: &State, id: &str) -> Vec<v3::Violation> {
     let Some(app) = AppId::parse(id).ok().and_then(|it| state.live_app(&it)) else { return Vec::new() };
     let secrets = app.current.spec.run.secrets.values().filter(|it| state.outdated(app, it).is_some());
-    let told = secrets.map(|it| v3::Violation {
+    let reported = secrets.map(|it| v3::Violation {
         path: id.to_owned(),
         message: format!("still uses an old value of the secret '{it}'; run `ekiden app restart {id}` to update it"),
     });
-    told.collect()
+    reported.collect()
 }

@@ -4,8 +4,8 @@
 //! for the client, and some reject a request that has both an `Authorization` header and a `client_id`. The server
 //! therefore tries the next method when the provider rejects one.
 
-use super::Login;
-use super::web::Silence;
+use super::OidcConfig;
+use super::http_client::TransportError;
 use openidconnect::{ErrorResponseType, RequestTokenError, StandardErrorResponse};
 use std::fmt::Display;
 
@@ -35,7 +35,7 @@ pub(super) struct Supported {
 }
 
 /// The methods to try, in order.
-pub(super) fn methods(login: &Login, supported: Supported) -> &'static [Method] {
+pub(super) fn methods(login: &OidcConfig, supported: Supported) -> &'static [Method] {
     let secret = login.device_client.as_ref().map_or(&login.client_secret, |it| &it.secret);
     match login.device_client {
         _ if secret.is_none() || !supported.basic => &[Method::Body],
@@ -47,7 +47,7 @@ pub(super) fn methods(login: &Login, supported: Supported) -> &'static [Method] 
 }
 
 /// Whether the provider rejected the client or the way it authenticated.
-pub(super) fn is_rejection<T>(error: &RequestTokenError<Silence, StandardErrorResponse<T>>) -> bool
+pub(super) fn is_rejection<T>(error: &RequestTokenError<TransportError, StandardErrorResponse<T>>) -> bool
 where
     T: ErrorResponseType + Display + 'static,
 {

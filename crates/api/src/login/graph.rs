@@ -2,8 +2,8 @@
 //!
 //! Entra ID omits the groups from the ID token of a user who is in more than 200, and sends an overage claim instead.
 
-use super::web::Web;
-use super::{Fault, Login, claim, claims};
+use super::http_client::OidcHttpClient;
+use super::{LoginError, OidcConfig, claim, claims};
 use http::{Request, StatusCode, header};
 use openidconnect::AccessToken;
 use serde::Deserialize;
@@ -26,13 +26,13 @@ pub(super) fn has_overage(token: &Map<String, Value>, groups_claim: &str) -> boo
 /// `host` comes from the discovery document. The URL in the token is not used, because it can name the retired Azure AD
 /// Graph API.
 pub(super) async fn groups(
-    web: &Web,
-    login: &Login,
+    web: &OidcHttpClient,
+    login: &OidcConfig,
     host: Option<&str>,
     token: &AccessToken,
-) -> Result<Vec<String>, Fault> {
+) -> Result<Vec<String>, LoginError> {
     let describe = |why: &str| format!("{} left your groups out of the ID token, and {why}", login.name);
-    let unfit = |why: &str| Fault::Unfit(describe(why));
+    let unfit = |why: &str| LoginError::Misconfigured(describe(why));
     let host =
         host.ok_or_else(|| unfit("they cannot be looked up; configure it to send only the groups that have a role"))?;
     // Only an issuer on loopback can use plain HTTP.
@@ -42,8 +42,9 @@ pub(super) async fn groups(
         .header(header::CONTENT_TYPE, "application/json")
         .body(json!({ "securityEnabledOnly": false }).to_string().into_bytes())
         .map_err(|it| unfit(&format!("the request to Microsoft Graph is invalid: {it}")))?;
-    let unavailable = |why: String| Fault::Away(describe(&format!("Microsoft Graph at {host} is unavailable: {why}")));
-    let response = web.ask(request).await.map_err(|it| unavailable(it.0))?;
+    let unavailable =
+        |why: String| LoginError::Unavailable(describe(&format!("Microsoft Graph at {host} is unavailable: {why}")));
+    let response = web.send(request).await.map_err(|it| unavailable(it.0))?;
     match response.status() {
         StatusCode::OK => match serde_json::from_slice::<Memberships>(response.body()) {
             Ok(memberships) => Ok(memberships.value),

@@ -4,8 +4,8 @@
 //! 8628). The client holds all state between requests, so any server can handle the next step.
 
 use super::client_auth::{self, Credentials, Method};
-use super::web::{Silence, Web};
-use super::{Fault, Login, Person, claims, graph};
+use super::http_client::{OidcHttpClient, TransportError};
+use super::{LoginError, OidcConfig, OidcUser, claims, graph};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use openidconnect::core::{
@@ -30,21 +30,21 @@ use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 /// Cache lifetime of the discovery document. Waiting devices poll every few seconds.
-const KNOWN_FOR: Duration = Duration::from_mins(1);
+const METADATA_TTL: Duration = Duration::from_mins(1);
 /// Maximum concurrent logins. Unauthenticated clients can start them and must not overload the provider.
-const AT_ONCE_MAX: usize = 32;
+const CONCURRENT_LOGINS_MAX: usize = 32;
 
 /// Client for the identity provider. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Provider {
-    pub(crate) login: Arc<Login>,
-    known: Arc<Mutex<Option<(Instant, Metadata)>>>,
-    turns: Arc<Semaphore>,
+    pub(crate) login: Arc<OidcConfig>,
+    cached_metadata: Arc<Mutex<Option<(Instant, Metadata)>>>,
+    permits: Arc<Semaphore>,
 }
 
 /// A browser login in progress.
 #[derive(Clone, Debug)]
-pub(crate) struct Begun {
+pub(crate) struct PendingLogin {
     /// The authorization URL.
     pub(crate) url: String,
     /// The PKCE verifier, which only the browser stores.
@@ -53,15 +53,15 @@ pub(crate) struct Begun {
 
 /// The result of polling a device login.
 #[derive(Clone, Debug)]
-pub(crate) enum Progress {
+pub(crate) enum DevicePoll {
     /// The user has not approved yet. Poll again after this interval.
-    Waits(Duration),
+    Pending(Duration),
     /// The user has logged in.
-    Done(Person),
+    Done(OidcUser),
 }
 
 type Metadata = ProviderMetadata<
-    Beside,
+    ExtraMetadata,
     CoreAuthDisplay,
     CoreClientAuthMethod,
     CoreClaimName,
@@ -80,71 +80,83 @@ type Client =
 
 /// Discovery fields that the library does not parse.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Beside {
+struct ExtraMetadata {
     device_authorization_endpoint: Option<DeviceAuthorizationUrl>,
     /// The Microsoft Graph host of an Entra ID tenant.
     msgraph_host: Option<String>,
 }
 
-impl AdditionalProviderMetadata for Beside {}
+impl AdditionalProviderMetadata for ExtraMetadata {}
 
 /// Non-standard claims.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Others(Map<String, Value>);
+struct ExtraClaims(Map<String, Value>);
 
-impl AdditionalClaims for Others {}
+impl AdditionalClaims for ExtraClaims {}
 
 impl Provider {
-    pub(crate) fn new(login: Login) -> Self {
+    pub(crate) fn new(login: OidcConfig) -> Self {
         if login.admits_any_google_account() {
             tracing::warn!(
                 "any Google account can log in: add `domains` to the [[oidc.groups]] entry with group = \"*\""
             );
         }
-        Self { login: Arc::new(login), known: Arc::default(), turns: Arc::new(Semaphore::new(AT_ONCE_MAX)) }
+        Self {
+            login: Arc::new(login),
+            cached_metadata: Arc::default(),
+            permits: Arc::new(Semaphore::new(CONCURRENT_LOGINS_MAX)),
+        }
     }
 
     /// Returns a permit to call the provider, or `None` if too many logins are in progress.
-    pub(crate) fn turn(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.turns).try_acquire_owned().ok()
+    pub(crate) fn try_acquire(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.permits).try_acquire_owned().ok()
     }
 
     /// Starts a browser login that redirects back to `page`.
-    pub(crate) async fn begin(&self, page: String) -> Result<Begun, Fault> {
-        let metadata = self.known(&self.web()?).await?;
-        let client = client(metadata, self.web_credentials()).set_redirect_uri(address(page)?);
+    pub(crate) async fn begin(&self, page: String) -> Result<PendingLogin, LoginError> {
+        let metadata = self.cached_metadata(&self.http_client()?).await?;
+        let client = client(metadata, self.web_credentials()).set_redirect_uri(redirect_url(page)?);
         let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let secret = verifier.into_secret();
-        let (state, nonce) = (CsrfToken::new(derived("state", &secret)), Nonce::new(derived("nonce", &secret)));
+        let (state, nonce) =
+            (CsrfToken::new(derive_param("state", &secret)), Nonce::new(derive_param("nonce", &secret)));
         let request = client.authorize_url(CoreAuthenticationFlow::AuthorizationCode, move || state, move || nonce);
         let (url, ..) = request.add_scopes(self.scopes()).set_pkce_challenge(challenge).url();
-        Ok(Begun { url: url.into(), secret })
+        Ok(PendingLogin { url: url.into(), secret })
     }
 
     /// Completes a browser login from the authorization code and the browser's secret.
-    pub(crate) async fn finish(&self, page: String, secret: &str, state: &str, code: &str) -> Result<Person, Fault> {
+    pub(crate) async fn finish(
+        &self,
+        page: String,
+        secret: &str,
+        state: &str,
+        code: &str,
+    ) -> Result<OidcUser, LoginError> {
         // The state derived from an empty secret is predictable.
-        if secret.is_empty() || derived("state", secret) != state {
+        if secret.is_empty() || derive_param("state", secret) != state {
             let why = "this login was started in another browser or superseded by a newer one; log in again";
-            return Err(Fault::Unfinished(why.to_owned()));
+            return Err(LoginError::Incomplete(why.to_owned()));
         }
-        let web = self.web()?;
-        let metadata = self.ask(&web).await?;
-        let client = client(metadata.clone(), self.web_credentials()).set_redirect_uri(address(page)?);
-        let request = client.exchange_code(AuthorizationCode::new(code.to_owned())).map_err(|it| self.unfit(&it))?;
+        let web = self.http_client()?;
+        let metadata = self.fetch_metadata(&web).await?;
+        let client = client(metadata.clone(), self.web_credentials()).set_redirect_uri(redirect_url(page)?);
+        let request =
+            client.exchange_code(AuthorizationCode::new(code.to_owned())).map_err(|it| self.misconfigured(&it))?;
         let request = request.set_pkce_verifier(PkceCodeVerifier::new(secret.to_owned()));
-        let answer = request.request_async(&web).await.map_err(|it| self.refused(it))?;
-        let nonce = Nonce::new(derived("nonce", secret));
-        self.person(&web, metadata, self.web_credentials(), &answer, Some(nonce)).await
+        let response = request.request_async(&web).await.map_err(|it| self.token_error(it))?;
+        let nonce = Nonce::new(derive_param("nonce", secret));
+        self.verify_user(&web, metadata, self.web_credentials(), &response, Some(nonce)).await
     }
 
     /// Starts a device login, in which the user enters a code at the provider.
-    pub(crate) async fn begin_device(&self) -> Result<CoreDeviceAuthorizationResponse, Fault> {
-        let web = self.web()?;
-        let metadata = self.known(&web).await?;
+    pub(crate) async fn begin_device(&self) -> Result<CoreDeviceAuthorizationResponse, LoginError> {
+        let web = self.http_client()?;
+        let metadata = self.cached_metadata(&web).await?;
         let Some(url) = metadata.additional_metadata().device_authorization_endpoint.clone() else {
             let why = format!("{} does not support command-line login; ask an admin for a token", self.login.name);
-            return Err(Fault::Unfit(why));
+            return Err(LoginError::Misconfigured(why));
         };
         let (credentials, mut rejection) = (self.device_credentials(), None);
         for method in self.device_methods(&metadata) {
@@ -156,29 +168,30 @@ impl Provider {
             match request.request_async(&web).await {
                 Ok(response) => return Ok(response),
                 Err(error) if client_auth::is_rejection(&error) => rejection = Some(error.to_string()),
-                Err(error) => return Err(self.refused(error)),
+                Err(error) => return Err(self.token_error(error)),
             }
         }
         Err(self.device_client_rejected(rejection))
     }
 
     /// Polls a device login once. `interval_s` is the client's current polling interval.
-    pub(crate) async fn look_at_device(&self, code: &str, interval_s: u64) -> Result<Progress, Fault> {
-        let web = self.web()?;
-        let metadata = self.known(&web).await?;
+    pub(crate) async fn poll_device(&self, code: &str, interval_s: u64) -> Result<DevicePoll, LoginError> {
+        let web = self.http_client()?;
+        let metadata = self.cached_metadata(&web).await?;
         // The library requires a complete device authorization response, but only the code and the interval matter.
         let device = json!({
             "device_code": code, "interval": interval_s,
-            "user_code": "", "verification_uri": self.login.issuer, "expires_in": KNOWN_FOR.as_secs(),
+            "user_code": "", "verification_uri": self.login.issuer, "expires_in": METADATA_TTL.as_secs(),
         });
-        let device: CoreDeviceAuthorizationResponse = serde_json::from_value(device).map_err(|it| self.unfit(&it))?;
+        let device: CoreDeviceAuthorizationResponse =
+            serde_json::from_value(device).map_err(|it| self.misconfigured(&it))?;
         // The library would sleep and poll again. Intercept the sleep, when no request is in flight, and let the client
         // poll instead.
-        let (tell, mut told) = mpsc::unbounded_channel();
+        let (tell, mut reported) = mpsc::unbounded_channel();
         let (credentials, mut rejection) = (self.device_credentials(), None);
         for method in self.device_methods(&metadata) {
             let client = device_client(&metadata, credentials, *method);
-            let mut request = client.exchange_device_access_token(&device).map_err(|it| self.unfit(&it))?;
+            let mut request = client.exchange_device_access_token(&device).map_err(|it| self.misconfigured(&it))?;
             if *method == Method::BasicWithClientId {
                 request = request.add_extra_param("client_id", credentials.id);
             }
@@ -188,15 +201,15 @@ impl Provider {
             };
             let response = tokio::select! {
                 response = request.request_async(&web, wait, None) => response,
-                Some(wait) = told.recv() => return Ok(Progress::Waits(wait)),
+                Some(wait) = reported.recv() => return Ok(DevicePoll::Pending(wait)),
             };
             match response {
                 Ok(response) => {
-                    let metadata = self.ask(&web).await?;
-                    return self.person(&web, metadata, credentials, &response, None).await.map(Progress::Done);
+                    let metadata = self.fetch_metadata(&web).await?;
+                    return self.verify_user(&web, metadata, credentials, &response, None).await.map(DevicePoll::Done);
                 }
                 Err(error) if client_auth::is_rejection(&error) => rejection = Some(error.to_string()),
-                Err(error) => return Err(self.refused(error)),
+                Err(error) => return Err(self.token_error(error)),
             }
         }
         Err(self.device_client_rejected(rejection))
@@ -204,16 +217,16 @@ impl Provider {
 
     /// Verifies the ID token and returns its user. `metadata` was fetched after the login started, so it includes any
     /// new signing keys.
-    async fn person(
+    async fn verify_user(
         &self,
-        web: &Web,
+        web: &OidcHttpClient,
         metadata: Metadata,
         credentials: Credentials<'_>,
-        answer: &CoreTokenResponse,
+        response: &CoreTokenResponse,
         nonce: Option<Nonce>,
-    ) -> Result<Person, Fault> {
-        let missing = || Fault::Unfit(format!("{} did not send an ID token", self.login.name));
-        let token = answer.id_token().ok_or_else(missing)?;
+    ) -> Result<OidcUser, LoginError> {
+        let missing = || LoginError::Misconfigured(format!("{} did not send an ID token", self.login.name));
+        let token = response.id_token().ok_or_else(missing)?;
         let graph_host = metadata.additional_metadata().msgraph_host.clone();
         let client = client(metadata, credentials);
         // `check_authorized_party` decides about additional audiences.
@@ -222,24 +235,24 @@ impl Provider {
             Some(nonce) => token.claims(&verifier, nonce),
             None => token.claims(&verifier, |_: Option<&Nonce>| Ok(())),
         };
-        let subject = claims.map_err(|it| self.not_believed(&it))?.subject().clone();
+        let subject = claims.map_err(|it| self.verification_error(&it))?.subject().clone();
         let mut claims = payload(&token.to_string());
-        claims::check_authorized_party(&claims, credentials.id).map_err(|it| self.unfit(&it))?;
+        claims::check_authorized_party(&claims, credentials.id).map_err(|it| self.misconfigured(&it))?;
         if self.login.needs_group_lookup(&claims) {
-            let groups = graph::groups(web, &self.login, graph_host.as_deref(), answer.access_token()).await?;
+            let groups = graph::groups(web, &self.login, graph_host.as_deref(), response.access_token()).await?;
             claims.insert(self.login.groups_claim.clone(), groups.into());
         }
         // Many providers keep the token small and serve the other claims from the user info endpoint.
-        if !self.login.is_enough(&claims)
-            && let Ok(request) = client.user_info(answer.access_token().clone(), Some(subject))
+        if !self.login.has_required_claims(&claims)
+            && let Ok(request) = client.user_info(response.access_token().clone(), Some(subject))
         {
-            let more = request.request_async::<Others, _, CoreGenderClaim>(web).await;
-            let more: UserInfoClaims<_, _> = more.map_err(|it| self.unfit(&it))?;
+            let more = request.request_async::<ExtraClaims, _, CoreGenderClaim>(web).await;
+            let more: UserInfoClaims<_, _> = more.map_err(|it| self.misconfigured(&it))?;
             if let Ok(Value::Object(more)) = serde_json::to_value(more) {
                 claims.extend(more);
             }
         }
-        self.login.person(&claims)
+        self.login.user_from_claims(&claims)
     }
 
     fn web_credentials(&self) -> Credentials<'_> {
@@ -257,95 +270,97 @@ impl Provider {
         client_auth::methods(&self.login, client_auth::Supported { basic, post })
     }
 
-    fn device_client_rejected(&self, rejection: Option<String>) -> Fault {
+    fn device_client_rejected(&self, rejection: Option<String>) -> LoginError {
         let fix = if self.login.device_client.is_some() {
             "check `device_client_id` and `device_client_secret_file`, and that the client may use the device flow"
         } else {
             "many providers need a separate client for the device flow: create one and set `device_client_id`"
         };
         let (id, rejection) = (self.device_credentials().id, rejection.unwrap_or_default());
-        self.unfit(&format!("it rejected the device flow for the client '{id}' ({rejection}); {fix}"))
+        self.misconfigured(&format!("it rejected the device flow for the client '{id}' ({rejection}); {fix}"))
     }
 
     fn scopes(&self) -> Vec<Scope> {
         self.login.scopes.iter().cloned().map(Scope::new).collect()
     }
 
-    fn web(&self) -> Result<Web, Fault> {
-        Web::new(&self.login).map_err(|it| self.away(&it))
+    fn http_client(&self) -> Result<OidcHttpClient, LoginError> {
+        OidcHttpClient::new(&self.login).map_err(|it| self.unavailable(&it))
     }
 
     /// Returns the discovery document, from the cache if it is recent.
-    async fn known(&self, web: &Web) -> Result<Metadata, Fault> {
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        match known.filter(|it| it.0.elapsed() < KNOWN_FOR) {
+    async fn cached_metadata(&self, web: &OidcHttpClient) -> Result<Metadata, LoginError> {
+        let known = self.cached_metadata.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        match known.filter(|it| it.0.elapsed() < METADATA_TTL) {
             Some((_, metadata)) => Ok(metadata),
-            None => self.ask(web).await,
+            None => self.fetch_metadata(web).await,
         }
     }
 
     /// Fetches the discovery document and the signing keys.
-    async fn ask(&self, web: &Web) -> Result<Metadata, Fault> {
-        let issuer = IssuerUrl::new(self.login.issuer.clone()).map_err(|it| self.unfit(&it))?;
+    async fn fetch_metadata(&self, web: &OidcHttpClient) -> Result<Metadata, LoginError> {
+        let issuer = IssuerUrl::new(self.login.issuer.clone()).map_err(|it| self.misconfigured(&it))?;
         let metadata = Metadata::discover_async(issuer, web).await.map_err(|error| match error {
-            DiscoveryError::Request(silence) => self.away(&silence),
+            DiscoveryError::Request(silence) => self.unavailable(&silence),
             DiscoveryError::Response(status, ..) if status.is_server_error() => {
-                self.away(&format!("it responded with {status}"))
+                self.unavailable(&format!("it responded with {status}"))
             }
             DiscoveryError::Validation(why) => {
-                self.unfit(&format!("`issuer` does not match its discovery document: {why}"))
+                self.misconfigured(&format!("`issuer` does not match its discovery document: {why}"))
             }
-            other => self.unfit(&other),
+            other => self.misconfigured(&other),
         })?;
-        *self.known.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), metadata.clone()));
+        *self.cached_metadata.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), metadata.clone()));
         Ok(metadata)
     }
 
-    fn away(&self, why: &dyn Display) -> Fault {
-        let Login { name, issuer, .. } = &*self.login;
-        Fault::Away(format!("cannot reach {name} at {issuer}: {why}"))
+    fn unavailable(&self, why: &dyn Display) -> LoginError {
+        let OidcConfig { name, issuer, .. } = &*self.login;
+        LoginError::Unavailable(format!("cannot reach {name} at {issuer}: {why}"))
     }
 
-    fn unfit(&self, why: &dyn Display) -> Fault {
-        let Login { name, issuer, .. } = &*self.login;
-        Fault::Unfit(format!("{name} at {issuer} does not match the OIDC configuration: {why}"))
+    fn misconfigured(&self, why: &dyn Display) -> LoginError {
+        let OidcConfig { name, issuer, .. } = &*self.login;
+        LoginError::Misconfigured(format!("{name} at {issuer} does not match the OIDC configuration: {why}"))
     }
 
     /// Converts a token endpoint error.
-    fn refused<T>(&self, error: RequestTokenError<Silence, StandardErrorResponse<T>>) -> Fault
+    fn token_error<T>(&self, error: RequestTokenError<TransportError, StandardErrorResponse<T>>) -> LoginError
     where
         T: ErrorResponseType + Display + 'static,
     {
-        let answer = match error {
-            RequestTokenError::Request(silence) => return self.away(&silence),
-            RequestTokenError::ServerResponse(answer) => answer,
-            other => return self.unfit(&other),
+        let response = match error {
+            RequestTokenError::Request(silence) => return self.unavailable(&silence),
+            RequestTokenError::ServerResponse(response) => response,
+            other => return self.misconfigured(&other),
         };
         let name = &self.login.name;
-        match answer.error().to_string().as_str() {
+        match response.error().to_string().as_str() {
             "invalid_client" | "unauthorized_client" => {
-                self.unfit(&format!("it rejected `client_id` or the client secret: {answer}"))
+                self.misconfigured(&format!("it rejected `client_id` or the client secret: {response}"))
             }
-            "access_denied" | "authorization_declined" => Fault::Unfinished(format!("{name} denied access: {answer}")),
-            "expired_token" | "invalid_grant" | "bad_verification_code" => {
-                Fault::Unfinished(format!("the login has expired or is unknown to {name}; log in again ({answer})"))
+            "access_denied" | "authorization_declined" => {
+                LoginError::Incomplete(format!("{name} denied access: {response}"))
             }
-            _ => self.unfit(&answer),
+            "expired_token" | "invalid_grant" | "bad_verification_code" => LoginError::Incomplete(format!(
+                "the login has expired or is unknown to {name}; log in again ({response})"
+            )),
+            _ => self.misconfigured(&response),
         }
     }
 
-    fn not_believed(&self, error: &ClaimsVerificationError) -> Fault {
+    fn verification_error(&self, error: &ClaimsVerificationError) -> LoginError {
         match error {
             // The token was just issued, so the clocks must differ.
             ClaimsVerificationError::Expired(why) => {
-                self.unfit(&format!("its clock differs from this server's: {why}"))
+                self.misconfigured(&format!("its clock differs from this server's: {why}"))
             }
             ClaimsVerificationError::InvalidNonce(_) => {
-                Fault::Unfinished("the provider's response belongs to another login; log in again".to_owned())
+                LoginError::Incomplete("the provider's response belongs to another login; log in again".to_owned())
             }
             other => {
                 let cause = other.source().map(|it| format!(": {it}")).unwrap_or_default();
-                self.unfit(&format!("the ID token failed verification: {other}{cause}"))
+                self.misconfigured(&format!("the ID token failed verification: {other}{cause}"))
             }
         }
     }
@@ -370,12 +385,12 @@ fn device_client(metadata: &Metadata, credentials: Credentials<'_>, method: Meth
 }
 
 /// Derives the `state` or `nonce` parameter from the secret with a one-way hash.
-fn derived(what: &str, secret: &str) -> String {
+fn derive_param(what: &str, secret: &str) -> String {
     URL_SAFE_NO_PAD.encode(Sha256::digest(format!("{what} {secret}")))
 }
 
-fn address(page: String) -> Result<RedirectUrl, Fault> {
-    let unusable = |_| Fault::Unfinished("the address of this page is not a valid redirect URL".to_owned());
+fn redirect_url(page: String) -> Result<RedirectUrl, LoginError> {
+    let unusable = |_| LoginError::Incomplete("the address of this page is not a valid redirect URL".to_owned());
     RedirectUrl::new(page).map_err(unusable)
 }
 

@@ -2,17 +2,17 @@
 
 use crate::context::Api;
 use crate::transport::error::Error;
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::{Command, NodeId, Rejected};
-use control::{ControlPlane, SubmitError};
+use control::SubmitError;
 use wire::v3;
 
 /// `POST /v3/breaker/force?node=`: marks the named unresponsive nodes, or all of them, as lost. The breaker still
 /// protects the others.
 pub(crate) async fn force(api: &Api, request: &Request) -> Result<Response, Error> {
-    let silent = api.control.held().map(|it| it.silent).unwrap_or_default();
+    let silent = api.control.held().map(|it| it.unresponsive).unwrap_or_default();
     let named: Vec<NodeId> = request.query.all("node").map(NodeId::new).collect();
     if let Some(other) = named.iter().find(|it| !silent.contains(it)) {
         return Err(Error::NotHeld(format!(
@@ -29,12 +29,12 @@ pub(crate) async fn force(api: &Api, request: &Request) -> Result<Response, Erro
     for node in meant {
         match api.submit(request, Command::Lose { node: node.clone() }).await {
             // The leader may already have marked it lost once the others were.
-            Ok(_) | Err(SubmitError::Rejected(Rejected::Nothing)) => nodes.push(node.to_string()),
+            Ok(_) | Err(SubmitError::Rejected(Rejected::NoChange)) => nodes.push(node.to_string()),
             // The node was removed.
             Err(SubmitError::Rejected(Rejected::NoNode { .. })) => {}
             Err(error) => return Err(error.into()),
         }
     }
     tracing::warn!(nodes = nodes.join(", "), by = request.peer, "marked unresponsive nodes as lost on request");
-    ok(&v3::GivenUp { nodes })
+    ok(&v3::BreakerForceResponse { nodes })
 }

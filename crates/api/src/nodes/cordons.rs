@@ -2,27 +2,26 @@
 
 use crate::context::Api;
 use crate::transport::error::Error;
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::{IntoResponse as _, Response};
-use cluster::dry_run::evacuation::evacuate;
+use cluster::dry_run::evacuation::preview_drain;
 use cluster::{Command, Rejected};
-use control::ControlPlane;
 use http::StatusCode;
-use wire::{from_wire, to_wire};
+use wire::{parse, render};
 
 /// `PUT /v3/nodes/{node}/cordon`
-pub(crate) async fn close(api: &Api, request: &Request) -> Result<Response, Error> {
-    let terms = from_wire::cordon(&request.object()?)?;
+pub(crate) async fn cordon(api: &Api, request: &Request) -> Result<Response, Error> {
+    let terms = parse::cordon(&request.object()?)?;
     let id = request.node()?;
     api.submit(request, Command::Cordon { node: id.clone(), terms: Some(terms) }).await?;
     let state = api.state().await?;
     let node = state.node(&id).ok_or(Rejected::NoNode { node: id })?;
-    ok(&to_wire::node(&state, api.control.held().as_ref(), node, false))
+    ok(&render::node(&state, api.control.held().as_ref(), node, false))
 }
 
 /// `DELETE /v3/nodes/{node}/cordon`
-pub(crate) async fn open(api: &Api, request: &Request) -> Result<Response, Error> {
+pub(crate) async fn uncordon(api: &Api, request: &Request) -> Result<Response, Error> {
     let id = request.node()?;
     let state = api.state().await?;
     let node = state.node(&id).ok_or_else(|| Rejected::NoNode { node: id.clone() })?;
@@ -36,6 +35,6 @@ pub(crate) async fn open(api: &Api, request: &Request) -> Result<Response, Error
 pub(crate) async fn drain(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let node = request.node()?;
-    let found = evacuate(&state, &node, api.control.moment())?;
-    ok(&to_wire::drain(&state, &node, &found))
+    let found = preview_drain(&state, &node, api.control.moment())?;
+    ok(&render::drain(&state, &node, &found))
 }

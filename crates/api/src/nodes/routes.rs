@@ -1,7 +1,7 @@
 //! The routes for nodes, rebalancing and orphaned containers.
 
 use super::{breaker, cordons, inventory, orphans, rebalance};
-use crate::route::operation::{does, text};
+use crate::route::operation::{endpoint_spec, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
 use wire::schemas::Schema;
@@ -26,10 +26,10 @@ pub(crate) const ROUTES: &[Route] = &[
 
 const NODE_LIST: Action = Action {
     endpoint: Endpoint::NodeList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, _| Box::pin(inventory::nodes(api)),
     describe: || {
-        does("Lists nodes with their status, capacity and usage").answers(
+        endpoint_spec("Lists nodes with their status, capacity and usage").responses(
             200,
             "The nodes, sorted by name.",
             Schema::of::<v3::NodeList>(),
@@ -39,60 +39,62 @@ const NODE_LIST: Action = Action {
 
 const NODE_GET: Action = Action {
     endpoint: Endpoint::NodeGet,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(inventory::node(api, request)),
     describe: || {
-        does("Shows a node with its instances").answers(200, "The node.", Schema::of::<v3::Node>()).fails(&[404])
+        endpoint_spec("Shows a node with its instances")
+            .responses(200, "The node.", Schema::of::<v3::Node>())
+            .errors(&[404])
     },
 };
 
 const NODE_DELETE: Action = Action {
     endpoint: Endpoint::NodeDelete,
-    access: Access::OfAll(Role::Operator),
+    access: Access::ClusterWide(Role::Operator),
     handler: |api, request| Box::pin(inventory::delete_node(api, request)),
     describe: || {
-        does("Removes a lost node and the records of everything on it")
-            .answers_empty(204, "The node is removed.")
-            .fails(&[404, 409])
+        endpoint_spec("Removes a lost node and the records of everything on it")
+            .empty_response(204, "The node is removed.")
+            .errors(&[404, 409])
     },
 };
 
 const NODE_CLOSE: Action = Action {
     endpoint: Endpoint::NodeClose,
-    access: Access::OfAll(Role::Operator),
-    handler: |api, request| Box::pin(cordons::close(api, request)),
+    access: Access::ClusterWide(Role::Operator),
+    handler: |api, request| Box::pin(cordons::cordon(api, request)),
     describe: || {
-        does("Cordons a node and optionally drains it")
-            .reads(Schema::of::<v3::CordonRequest>())
-            .answers(200, "The node.", Schema::of::<v3::Node>())
-            .fails(&[404])
+        endpoint_spec("Cordons a node and optionally drains it")
+            .request_body(Schema::of::<v3::CordonRequest>())
+            .responses(200, "The node.", Schema::of::<v3::Node>())
+            .errors(&[404])
     },
 };
 
 const NODE_OPEN: Action = Action {
     endpoint: Endpoint::NodeOpen,
-    access: Access::OfAll(Role::Operator),
-    handler: |api, request| Box::pin(cordons::open(api, request)),
-    describe: || does("Uncordons a node").answers_empty(204, "The node is uncordoned.").fails(&[404]),
+    access: Access::ClusterWide(Role::Operator),
+    handler: |api, request| Box::pin(cordons::uncordon(api, request)),
+    describe: || endpoint_spec("Uncordons a node").empty_response(204, "The node is uncordoned.").errors(&[404]),
 };
 
 const NODE_DRAIN: Action = Action {
     endpoint: Endpoint::NodeDrain,
-    access: Access::OfAll(Role::Viewer),
+    access: Access::ClusterWide(Role::Viewer),
     handler: |api, request| Box::pin(cordons::drain(api, request)),
     describe: || {
-        does("Shows where a drain would move a node's instances, and why any cannot move")
-            .answers(200, "The planned or remaining moves.", Schema::of::<v3::Drain>())
-            .fails(&[404])
+        endpoint_spec("Shows where a drain would move a node's instances, and why any cannot move")
+            .responses(200, "The planned or remaining moves.", Schema::of::<v3::Drain>())
+            .errors(&[404])
     },
 };
 
 const REBALANCE_PLAN: Action = Action {
     endpoint: Endpoint::RebalancePlan,
-    access: Access::OfAll(Role::Viewer),
-    handler: |api, _| Box::pin(rebalance::foresee(api)),
+    access: Access::ClusterWide(Role::Viewer),
+    handler: |api, _| Box::pin(rebalance::dry_run(api)),
     describe: || {
-        does("Shows which instances should move to other nodes, and why any cannot").answers(
+        endpoint_spec("Shows which instances should move to other nodes, and why any cannot").responses(
             200,
             "The suggested moves.",
             Schema::of::<v3::Rebalance>(),
@@ -102,48 +104,48 @@ const REBALANCE_PLAN: Action = Action {
 
 const REBALANCE_BEGIN: Action = Action {
     endpoint: Endpoint::RebalanceBegin,
-    access: Access::OfAll(Role::Operator),
-    handler: |api, request| Box::pin(rebalance::begin(api, request)),
+    access: Access::ClusterWide(Role::Operator),
+    handler: |api, request| Box::pin(rebalance::start(api, request)),
     describe: || {
-        does("Moves instances to better nodes, stopping each once its replacement is healthy")
-            .reads(Schema::of::<v3::RebalanceRequest>())
-            .answers(200, "The number of instances being moved.", Schema::of::<v3::Rebalance>())
-            .fails(&[404])
+        endpoint_spec("Moves instances to better nodes, stopping each once its replacement is healthy")
+            .request_body(Schema::of::<v3::RebalanceRequest>())
+            .responses(200, "The number of instances being moved.", Schema::of::<v3::Rebalance>())
+            .errors(&[404])
     },
 };
 
 const REBALANCE_END: Action = Action {
     endpoint: Endpoint::RebalanceEnd,
-    access: Access::OfAll(Role::Operator),
-    handler: |api, request| Box::pin(rebalance::end(api, request)),
+    access: Access::ClusterWide(Role::Operator),
+    handler: |api, request| Box::pin(rebalance::cancel(api, request)),
     describe: || {
-        does("Cancels the moves of instances that have no replacement yet")
-            .answers_empty(204, "The remaining moves are cancelled.")
+        endpoint_spec("Cancels the moves of instances that have no replacement yet")
+            .empty_response(204, "The remaining moves are cancelled.")
     },
 };
 
 const BREAKER_FORCE: Action = Action {
     endpoint: Endpoint::BreakerForce,
-    access: Access::OfAll(Role::Admin),
+    access: Access::ClusterWide(Role::Admin),
     handler: |api, request| Box::pin(breaker::force(api, request)),
     describe: || {
-        does("Overrides the node-loss circuit breaker and marks unresponsive nodes as lost")
+        endpoint_spec("Overrides the node-loss circuit breaker and marks unresponsive nodes as lost")
             .query(&[text("node", "A node to mark as lost; repeatable. Default: all unresponsive nodes.")])
-            .answers(
+            .responses(
                 200,
                 "The nodes are marked as lost and their instances will be replaced.",
-                Schema::of::<v3::GivenUp>(),
+                Schema::of::<v3::BreakerForceResponse>(),
             )
-            .fails(&[409])
+            .errors(&[409])
     },
 };
 
 const ORPHAN_LIST: Action = Action {
     endpoint: Endpoint::OrphanList,
-    access: Access::OfAll(Role::Viewer),
+    access: Access::ClusterWide(Role::Viewer),
     handler: |api, _| Box::pin(orphans::list(api)),
     describe: || {
-        does("Lists orphaned containers and why they have no assignment").answers(
+        endpoint_spec("Lists orphaned containers and why they have no assignment").responses(
             200,
             "The orphans, sorted by node.",
             Schema::of::<v3::OrphanList>(),
@@ -153,35 +155,35 @@ const ORPHAN_LIST: Action = Action {
 
 const ORPHAN_ADOPT_PLAN: Action = Action {
     endpoint: Endpoint::OrphanAdoptPlan,
-    access: Access::OfAll(Role::Viewer),
-    handler: |api, request| Box::pin(orphans::foresee_adoption(api, request)),
+    access: Access::ClusterWide(Role::Viewer),
+    handler: |api, request| Box::pin(orphans::dry_run_adoption(api, request)),
     describe: || {
-        does("Performs a dry run of adopting orphans")
+        endpoint_spec("Performs a dry run of adopting orphans")
             .query(&[text("id", "An orphan's ID; repeatable. Default: all orphans.")])
-            .answers(200, "The predicted result for each orphan.", Schema::of::<v3::Adoption>())
-            .fails(&[404])
+            .responses(200, "The predicted result for each orphan.", Schema::of::<v3::Adoption>())
+            .errors(&[404])
     },
 };
 
 const ORPHAN_ADOPT: Action = Action {
     endpoint: Endpoint::OrphanAdopt,
-    access: Access::OfAll(Role::Operator),
+    access: Access::ClusterWide(Role::Operator),
     handler: |api, request| Box::pin(orphans::adopt(api, request)),
     describe: || {
-        does("Adopts orphaned containers as instances of their apps, without restarting them")
+        endpoint_spec("Adopts orphaned containers as instances of their apps, without restarting them")
             .query(&[text("id", "An orphan's ID; repeatable. Default: all orphans.")])
-            .answers(200, "The result for each orphan.", Schema::of::<v3::Adoption>())
-            .fails(&[404, 409])
+            .responses(200, "The result for each orphan.", Schema::of::<v3::Adoption>())
+            .errors(&[404, 409])
     },
 };
 
 const ORPHAN_DELETE: Action = Action {
     endpoint: Endpoint::OrphanDelete,
-    access: Access::OfAll(Role::Operator),
+    access: Access::ClusterWide(Role::Operator),
     handler: |api, request| Box::pin(orphans::remove(api, request)),
     describe: || {
-        does("Stops and removes an orphaned container")
-            .answers_empty(204, "The node's agent will stop and remove the container.")
-            .fails(&[404])
+        endpoint_spec("Stops and removes an orphaned container")
+            .empty_response(204, "The node's agent will stop and remove the container.")
+            .errors(&[404])
     },
 };

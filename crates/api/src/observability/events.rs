@@ -5,15 +5,15 @@
 //! subscribers are disconnected.
 
 use crate::context::Api;
-use crate::shared::metrics::Counted;
-use crate::shared::told::{Frame, Position};
+use crate::shared::event_cache::{Frame, Position};
+use crate::shared::metrics::GaugeGuard;
 use crate::transport::error::Error;
-use crate::transport::handlers::streamed;
-use crate::transport::readers::Seated;
 use crate::transport::request::Request;
+use crate::transport::response::streamed;
+use crate::transport::subscribers::Subscription;
 use axum::response::Response;
 use bytes::Bytes;
-use control::{ControlPlane, EventItem, Freshness, Happened};
+use control::{EventBatch, EventItem, Freshness};
 use futures::stream::{self, BoxStream, StreamExt};
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -29,27 +29,30 @@ pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Err
     if !request.accepts("text/event-stream") {
         return Err(Error::NotAcceptable);
     }
-    let resume =
-        request.headers.get("last-event-id").map(|it| Position::asked(it.to_str().unwrap_or_default())).transpose()?;
-    let unheard_of = api.newest_before(resume).await;
-    let resume = unheard_of.map(Position::behind).or(resume);
-    let seated = api.readers.sit(request.address, request.connection.clone())?;
+    let resume = request
+        .headers
+        .get("last-event-id")
+        .map(|it| Position::from_last_event_id(it.to_str().unwrap_or_default()))
+        .transpose()?;
+    let unheard_of = api.latest_index_if_ahead(resume).await;
+    let resume = unheard_of.map(Position::after).or(resume);
+    let slot = api.readers.subscribe(request.address, request.connection.clone())?;
     let attached = api.notify(EventBody::EventStreamAttached { remote_address: request.peer.clone() });
-    let mut reader = Reader {
+    let mut reader = Subscriber {
         api: api.clone(),
         // An entry can hold several events, so request the last entry again.
         items: api.control.events(unheard_of.or(resume.map(|it| it.index.saturating_sub(1)))),
         notices: api.notices.subscribe(),
         ready: VecDeque::new(),
-        wanted: request.query.all("event_type").map(str::to_owned).collect(),
+        event_types: request.query.all("event_type").map(str::to_owned).collect(),
         light: request.query.all("plan-format").any(|it| it == "light"),
         resume,
         heartbeat: tokio::time::interval(api.config.heartbeat),
         remote_address: request.peer.clone(),
-        seated,
+        slot,
         last: resume.map_or(u64::MAX, |it| it.index),
         done: false,
-        _counted: api.metrics.begin_reading(),
+        _counted: api.metrics.track_subscriber(),
     };
     reader.heartbeat.reset();
     // A subscriber's first event is its own attachment.
@@ -61,41 +64,41 @@ pub(crate) async fn stream(api: &Api, request: &Request) -> Result<Response, Err
     }
 
     let frames = stream::unfold(reader, |mut reader| async move {
-        reader.seated.waits();
+        reader.slot.mark_caught_up();
         let frame = reader.next().await?;
-        reader.seated.is_sent(reader.last);
+        reader.slot.mark_sent(reader.last);
         Some((Ok::<_, Infallible>(frame), reader))
     });
     Ok(streamed("text/event-stream;charset=UTF-8", frames))
 }
 
 /// One client's stream.
-struct Reader {
+struct Subscriber {
     api: Api,
     items: BoxStream<'static, EventItem>,
     notices: broadcast::Receiver<Frame>,
     ready: VecDeque<Bytes>,
-    wanted: Vec<String>,
+    event_types: Vec<String>,
     light: bool,
     resume: Option<Position>,
     heartbeat: tokio::time::Interval,
     remote_address: String,
-    seated: Seated,
+    slot: Subscription,
     /// The index of the last entry sent.
     last: u64,
     done: bool,
-    _counted: Counted,
+    _counted: GaugeGuard,
 }
 
 /// Notifies the other subscribers of the detachment.
-impl Drop for Reader {
+impl Drop for Subscriber {
     fn drop(&mut self) {
         let remote_address = std::mem::take(&mut self.remote_address);
         self.api.notify(EventBody::EventStreamDetached { remote_address });
     }
 }
 
-impl Reader {
+impl Subscriber {
     /// Returns the next bytes to send, or `None` at the end.
     async fn next(&mut self) -> Option<Bytes> {
         loop {
@@ -107,24 +110,24 @@ impl Reader {
             }
             tokio::select! {
                 () = self.api.shutdown.cancelled() => return None,
-                () = self.seated.gone() => return None,
+                () = self.slot.evicted() => return None,
                 notice = self.notices.recv() => match notice {
                     Ok(notice) => self.push(&notice),
                     // The oldest notices were dropped. Loop to deliver the rest immediately.
                     Err(RecvError::Lagged(_)) => {}
                     Err(RecvError::Closed) => return None,
                 },
-                item = self.items.next() => self.take(item?).await,
+                item = self.items.next() => self.on_item(item?).await,
                 _ = self.heartbeat.tick() => return Some(Bytes::from_static(HEARTBEAT)),
             }
         }
     }
 
-    async fn take(&mut self, item: EventItem) {
+    async fn on_item(&mut self, item: EventItem) {
         match item {
-            EventItem::Happened(happened) => {
-                self.last = happened.index;
-                self.tell(&happened).await;
+            EventItem::Batch(batch) => {
+                self.last = batch.index;
+                self.push_batch(&batch).await;
             }
             EventItem::Gap { through } => self.push_reset(through),
             EventItem::Lagged => {
@@ -136,14 +139,14 @@ impl Reader {
         }
     }
 
-    async fn tell(&mut self, happened: &Happened) {
+    async fn push_batch(&mut self, batch: &EventBatch) {
         let Ok(state) = self.api.control.view(Freshness::Local).await else {
             // The client reconnects and resumes from here.
             self.done = true;
             return;
         };
-        let printed = self.api.told.entry(&state, happened, self.light);
-        if self.wanted.is_empty() && self.resume.is_none_or(|it| it.index < happened.index) {
+        let printed = self.api.rendered.entry(&state, batch, self.light);
+        if self.event_types.is_empty() && self.resume.is_none_or(|it| it.index < batch.index) {
             // Without a filter, send the shared rendering of the whole entry.
             self.ready.extend((!printed.text.is_empty()).then(|| printed.text.clone()));
             return;
@@ -155,7 +158,7 @@ impl Reader {
     }
 
     fn push(&mut self, frame: &Frame) {
-        if self.wanted.is_empty() || self.wanted.iter().any(|it| it == frame.name) {
+        if self.event_types.is_empty() || self.event_types.iter().any(|it| it == frame.name) {
             self.ready.push_back(frame.text.clone());
         }
     }
@@ -168,7 +171,7 @@ impl Reader {
             "message": "some events are no longer available: reload any state that you cache",
             "missingThrough": through,
         });
-        let id = Position::behind(through);
+        let id = Position::after(through);
         self.ready.push_back(format!("event: reset\r\nid: {id}\r\ndata: {data}\r\n\r\n").into());
     }
 }

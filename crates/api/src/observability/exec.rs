@@ -1,24 +1,24 @@
 //! `GET /v3/instances/{instance}/exec`: runs a command in a container over a WebSocket.
 //!
 //! Messages are binary, and the first byte selects the channel, as in Kubernetes' `channel.k8s.io`: 0 is stdin, 1
-//! stdout, 2 stderr, 3 the exit status ([`v3::ExecEnd`] as JSON) and 4 a terminal resize ([`v3::TerminalSize`] as
+//! stdout, 2 stderr, 3 the exit status ([`v3::ExecResult`] as JSON) and 4 a terminal resize ([`v3::TerminalSize`] as
 //! JSON). 255 followed by 0 closes stdin.
 
 use crate::context::Api;
 use crate::transport::connection::watch::Watch;
 use crate::transport::error::Error;
-use crate::transport::readers::Seated;
 use crate::transport::request::Request;
+use crate::transport::subscribers::Subscription;
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{Command, Condition, InstanceId, Principal, Stream};
-use control::{ControlPlane, Conversation};
+use control::ExecSession;
 use futures::stream::SplitStream;
 use futures::{SinkExt, StreamExt};
 use http::{HeaderValue, StatusCode, header};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
-use model::protocol::bound_text;
+use model::protocol::limit_text;
 use model::protocol::{ExecQuery, FromExec, TerminalSize, ToExec, is_container_name};
 use std::time::Duration;
 use tokio::time::{interval, timeout};
@@ -26,21 +26,21 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
-use wire::words::word;
-use wire::{to_wire, v3};
+use wire::shell::shell_quote;
+use wire::{render, v3};
 
 /// The default command: bash if the image has it, otherwise sh.
 const SHELL: [&str; 3] = ["/bin/sh", "-c", "command -v bash >/dev/null 2>&1 && exec bash || exec sh"];
 
 /// Limits on the command line's arguments and total size.
-const WORDS_MAX: usize = 256;
+const ARGS_MAX: usize = 256;
 const COMMAND_BYTES_MAX: usize = 16 << 10;
 
 /// Ping interval. Dead clients are detected by TCP alone, because a live one may read nothing for an hour while the
 /// user views a page of output.
-const PING_EVERY: Duration = Duration::from_secs(20);
+const PING_INTERVAL: Duration = Duration::from_secs(20);
 /// How long a client may take to read the rest of the output and disconnect. Closing earlier would discard that output.
-const HANGS_UP_WITHIN: Duration = Duration::from_hours(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Message size limit. Input arrives as keystrokes or pipe-sized chunks.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
@@ -51,7 +51,7 @@ type Socket = WebSocketStream<TokioIo<Upgraded>>;
 pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error> {
     let state = api.state().await?;
     let name = &request.params.name;
-    let id = name.parse::<InstanceId>().ok().or_else(|| to_wire::parse_task_id(name).ok().map(|it| it.1));
+    let id = name.parse::<InstanceId>().ok().or_else(|| render::parse_task_id(name).ok().map(|it| it.1));
     let instance = id.and_then(|it| state.instance(it)).ok_or_else(|| Error::no_task(name))?;
     let node = &instance.node;
     if state.node(node).is_none_or(|it| !it.description.grants.allow_exec()) {
@@ -62,14 +62,14 @@ pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error>
         return Err(cluster::Rejected::NotRunning { instance: instance.id }.into());
     }
     let (accept, upgrade) = handshake(request).ok_or(Error::NoWebSocket)?;
-    let seated = api.readers.sit(request.address, None::<Watch>)?;
+    let seated = api.readers.subscribe(request.address, None::<Watch>)?;
     // Record the attempt in the log first, whatever its outcome.
-    let words: Vec<_> = query.command.iter().map(|it| word(it)).collect();
-    let command = bound_text(words.join(" "));
+    let words: Vec<_> = query.command.iter().map(|it| shell_quote(it)).collect();
+    let command = limit_text(words.join(" "));
     api.control.submit(principal(request)?, Command::Enter { instance: instance.id, command }).await?;
     let mut conversation = api.control.exec(node, query).await.map_err(Error::NotRun)?;
     let first = loop {
-        match conversation.hear.next().await {
+        match conversation.output.next().await {
             // Docker is still starting the command.
             Some(FromExec::Alive) => {}
             first => break first,
@@ -84,7 +84,7 @@ pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error>
             )));
         }
     }
-    let (shutdown, unknown) = (api.shutdown.clone(), api.until_unknown(&request.visitor));
+    let (shutdown, unknown) = (api.shutdown.clone(), api.until_unauthenticated(&request.caller));
     tokio::spawn(async move {
         let Ok(upgraded) = upgrade.await else { return };
         let config = WebSocketConfig::default()
@@ -92,7 +92,7 @@ pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error>
             .max_frame_size(Some(MESSAGE_BYTES_MAX));
         let socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
         tokio::select! {
-            () = converse(socket, conversation, &seated) => {}
+            () = relay(socket, conversation, &seated) => {}
             () = shutdown.cancelled() => {}
             () = unknown => {}
         }
@@ -136,11 +136,11 @@ fn handshake(request: &Request) -> Option<(HeaderValue, OnUpgrade)> {
 fn query(request: &Request, instance: InstanceId) -> Result<ExecQuery, Error> {
     let mut wrong = Vec::new();
     let given = &request.query;
-    let mut command: Vec<String> = given.all("command").take(WORDS_MAX + 1).map(str::to_owned).collect();
+    let mut command: Vec<String> = given.all("command").take(ARGS_MAX + 1).map(str::to_owned).collect();
     let n_bytes: usize = command.iter().map(String::len).sum();
-    if command.len() > WORDS_MAX || n_bytes > COMMAND_BYTES_MAX || command.iter().any(|it| it.contains('\0')) {
+    if command.len() > ARGS_MAX || n_bytes > COMMAND_BYTES_MAX || command.iter().any(|it| it.contains('\0')) {
         wrong.push(format!(
-            "parameter 'command' takes one argument each time, up to {WORDS_MAX} arguments and {COMMAND_BYTES_MAX} \
+            "parameter 'command' takes one argument each time, up to {ARGS_MAX} arguments and {COMMAND_BYTES_MAX} \
              bytes in total, without NUL characters"
         ));
     }
@@ -171,29 +171,29 @@ fn query(request: &Request, instance: InstanceId) -> Result<ExecQuery, Error> {
 }
 
 /// Relays messages in both directions until either side closes.
-async fn converse(socket: Socket, conversation: Conversation, seated: &Seated) {
+async fn relay(socket: Socket, conversation: ExecSession, seated: &Subscription) {
     let (mut to_client, mut from_client) = socket.split();
-    let Conversation { say, mut hear } = conversation;
+    let ExecSession { input, mut output } = conversation;
     let up = async {
-        while let Some(word) = next_word(&mut from_client).await {
+        while let Some(word) = next_input(&mut from_client).await {
             // A command that has closed its stdin may still produce output.
             if let Some(word) = word {
-                let _ = say.send(word).await;
+                let _ = input.send(word).await;
             }
         }
     };
     let down = async {
-        let mut ping = interval(PING_EVERY);
+        let mut ping = interval(PING_INTERVAL);
         let end = loop {
             let message = tokio::select! {
-                said = hear.next() => match said {
+                said = output.next() => match said {
                     Some(FromExec::Output(stream, bytes)) => on_channel(if stream == Stream::Stderr { 2 } else { 1 }, &bytes),
                     Some(FromExec::Started | FromExec::Alive) => continue,
-                    Some(FromExec::Ended { code }) => break v3::ExecEnd { exit_code: Some(code), message: None },
-                    Some(FromExec::Failed { reason }) => break v3::ExecEnd { exit_code: None, message: Some(reason) },
+                    Some(FromExec::Ended { code }) => break v3::ExecResult { exit_code: Some(code), message: None },
+                    Some(FromExec::Failed { reason }) => break v3::ExecResult { exit_code: None, message: Some(reason) },
                     None => {
                         let reason = "the connection to the node's agent was lost".to_owned();
-                        break v3::ExecEnd { exit_code: None, message: Some(reason) };
+                        break v3::ExecResult { exit_code: None, message: Some(reason) };
                     }
                 },
                 _ = ping.tick() => Message::Ping(bytes::Bytes::new()),
@@ -211,12 +211,12 @@ async fn converse(socket: Socket, conversation: Conversation, seated: &Seated) {
     tokio::select! {
         () = down => {}
         () = &mut up => return,
-        () = seated.gone() => return,
+        () = seated.evicted() => return,
     }
     // Wait for the client to close. Closing while it still sends would discard the output it has not read.
     tokio::select! {
-        _ = timeout(HANGS_UP_WITHIN, up) => {}
-        () = seated.gone() => {}
+        _ = timeout(CLOSE_TIMEOUT, up) => {}
+        () = seated.evicted() => {}
     }
 }
 
@@ -226,7 +226,7 @@ fn on_channel(channel: u8, bytes: &[u8]) -> Message {
 
 /// Reads the client's next message. The outer `None` means that it closed, and the inner one that the message is
 /// ignored.
-async fn next_word(from_client: &mut SplitStream<Socket>) -> Option<Option<ToExec>> {
+async fn next_input(from_client: &mut SplitStream<Socket>) -> Option<Option<ToExec>> {
     let message = from_client.next().await?.ok()?;
     let bytes = match message {
         Message::Binary(bytes) => bytes,

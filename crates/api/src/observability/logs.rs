@@ -3,17 +3,16 @@
 //! The format is plain text, NDJSON or server-sent events. Clients can read the whole log, its tail, or follow it.
 
 use crate::context::Api;
-use crate::observability::log_merge::{Line, Merged, Places, Told};
+use crate::observability::log_merge::{Line, LogBatch, LogCursors, MergedLogs};
 use crate::transport::error::{Error, Missing};
-use crate::transport::handlers::streamed;
-use crate::transport::readers::Seated;
 use crate::transport::request::Request;
+use crate::transport::response::streamed;
+use crate::transport::subscribers::Subscription;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use cluster::{AppId, DeploymentId, InstanceId, PathId, Stream};
-use control::ControlPlane;
 use futures::stream;
 use http::{HeaderValue, header};
 use model::pattern;
@@ -22,20 +21,20 @@ use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::time::Duration;
-use wire::{time, to_wire, v3};
+use wire::{render, time, v3};
 
 /// Maximum value of `tail`.
 const TAIL_MAX: u64 = 10_000;
 /// Longer cursors are not sent, because clients return them in a size-limited header.
-const PLACE_BYTES_MAX: usize = 8 << 10;
+const CURSOR_BYTES_MAX: usize = 8 << 10;
 /// Heartbeat interval while following.
 const HEARTBEAT: Duration = Duration::from_secs(5);
 /// Maximum number of apps, and of instances, in one query.
-const NAMED_MAX: usize = 1_000;
+const FILTERS_MAX: usize = 1_000;
 
 /// Output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum LogFormat {
     /// Plain lines, optionally prefixed with the timestamp or instance.
     Text { times: bool, names: bool },
     /// One JSON object per line.
@@ -46,9 +45,9 @@ enum Form {
 
 /// `GET /v3/logs`
 pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
-    let (form, kind) = form(request)?;
+    let (form, kind) = negotiate_format(request)?;
     let query = query(api, request).await?;
-    if query.exact && matches!(form, Form::Text { .. }) {
+    if query.exact && matches!(form, LogFormat::Text { .. }) {
         let problem = "parameter 'exact' requires the header 'Accept: application/x-ndjson' or 'text/event-stream'";
         return Err(Error::Argument(problem.to_owned()));
     }
@@ -64,9 +63,15 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
         return Err(Error::Argument("parameter 'download=gz' cannot be combined with 'follow'".to_owned()));
     }
     // Followers count toward the event subscriber limit.
-    let seated = query.follow.then(|| api.readers.sit(request.address, request.connection.clone())).transpose()?;
+    let subscription =
+        query.follow.then(|| api.readers.subscribe(request.address, request.connection.clone())).transpose()?;
     let name = download.map(|_| file_name(&query, form, gzip));
-    let teller = Teller { lines: Merged::new(api.control.clone(), query), form, seated, api: api.clone() };
+    let teller = LogStream {
+        lines: MergedLogs::new(api.control.clone(), query),
+        negotiate_format: form,
+        subscription,
+        api: api.clone(),
+    };
     let encoder = gzip.then(|| flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default()));
     let body = stream::unfold(Some((teller, encoder)), |rest| async move {
         let (mut teller, mut encoder) = rest?;
@@ -97,26 +102,26 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     Ok(response)
 }
 
-fn form(request: &Request) -> Result<(Form, &'static str), Error> {
-    let named = |kind| request.named(&[kind]);
+fn negotiate_format(request: &Request) -> Result<(LogFormat, &'static str), Error> {
+    let named = |kind| request.preference(&[kind]);
     if named("text/event-stream").is_some() {
-        return Ok((Form::Events, "text/event-stream;charset=UTF-8"));
+        return Ok((LogFormat::Events, "text/event-stream;charset=UTF-8"));
     }
     if named("application/x-ndjson").is_some() || named("application/json").is_some() {
-        return Ok((Form::Json, "application/x-ndjson"));
+        return Ok((LogFormat::Json, "application/x-ndjson"));
     }
     if !request.accepts("text/plain") {
         return Err(Error::NotAcceptable);
     }
     let (times, names) = (request.query.flag("times", false)?, request.query.flag("names", false)?);
-    Ok((Form::Text { times, names }, "text/plain;charset=UTF-8"))
+    Ok((LogFormat::Text { times, names }, "text/plain;charset=UTF-8"))
 }
 
-fn file_name(query: &LogQuery, form: Form, gzip: bool) -> String {
+fn file_name(query: &LogQuery, form: LogFormat, gzip: bool) -> String {
     let app = query.apps.first().map(|it| it.joined("_"));
     let group = query.group.as_ref().map(|it| it.to_string().trim_start_matches('/').replace('/', "_"));
     let name = app.or(group).filter(|it| !it.is_empty()).unwrap_or_else(|| "all".to_owned());
-    format!("{name}.{}{}", if form == Form::Json { "ndjson" } else { "log" }, if gzip { ".gz" } else { "" })
+    format!("{name}.{}{}", if form == LogFormat::Json { "ndjson" } else { "log" }, if gzip { ".gz" } else { "" })
 }
 
 /// Parses the query and reports all errors together.
@@ -124,7 +129,7 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
     let mut wrong = Vec::new();
     let given = &request.query;
     let mut query = LogQuery { container: given.first("container").map(str::to_owned), ..LogQuery::default() };
-    for text in given.all("app").take(NAMED_MAX) {
+    for text in given.all("app").take(FILTERS_MAX) {
         match AppId::parse(text) {
             Ok(id) => query.apps.push(id),
             Err(error) => wrong.push(format!("parameter 'app': {error}")),
@@ -136,15 +141,15 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
             Err(error) => wrong.push(format!("parameter 'group': {error}")),
         }
     }
-    for text in given.all("instance").take(NAMED_MAX) {
-        match text.parse::<InstanceId>().or_else(|_| to_wire::parse_task_id(text).map(|it| it.1)) {
+    for text in given.all("instance").take(FILTERS_MAX) {
+        match text.parse::<InstanceId>().or_else(|_| render::parse_task_id(text).map(|it| it.1)) {
             Ok(id) => query.instances.push(id),
             Err(_) => wrong.push(format!("parameter 'instance' must be a task ID or an instance ID, got '{text}'")),
         }
     }
     let now_ns = api.control.now().0.saturating_mul(1_000_000);
     for (name, at) in [("since", &mut query.since_ns), ("until", &mut query.until_ns)] {
-        match given.first(name).map(|it| moment_ns(it, now_ns)) {
+        match given.first(name).map(|it| parse_time_ns(it, now_ns)) {
             Some(None) => wrong.push(format!(
                 "parameter '{name}' must be a timestamp such as 2026-11-28T12:00:00Z or a duration such as 10m, got \
                  '{}'",
@@ -169,7 +174,7 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
         }
     };
     if let Some(text) = given.first("grep") {
-        match pattern::Search::new(text) {
+        match pattern::LogSearch::new(text) {
             Ok(_) => query.pattern = Some(text.to_owned()),
             Err(unusable) => wrong.push(format!("parameter 'grep': {unusable}")),
         }
@@ -184,7 +189,7 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
     }
     let place = request.headers.get("last-event-id").and_then(|it| it.to_str().ok()).or_else(|| given.first("after"));
     if let Some(text) = place {
-        match read_place(text) {
+        match parse_cursor(text) {
             Some(places) => query.after = places,
             None => {
                 wrong.push("Last-Event-ID or parameter 'after' must be an event ID from this stream".to_owned());
@@ -211,7 +216,7 @@ async fn query(api: &Api, request: &Request) -> Result<LogQuery, Error> {
 }
 
 /// Parses a timestamp, or a duration before `now_ns`.
-pub(crate) fn moment_ns(text: &str, now_ns: u64) -> Option<u64> {
+pub(crate) fn parse_time_ns(text: &str, now_ns: u64) -> Option<u64> {
     let number = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());
     let unit_s = match &text[number.len()..] {
         "s" => 1,
@@ -224,30 +229,30 @@ pub(crate) fn moment_ns(text: &str, now_ns: u64) -> Option<u64> {
     Some(now_ns.saturating_sub(ago))
 }
 
-fn read_place(text: &str) -> Option<Places> {
+fn parse_cursor(text: &str) -> Option<LogCursors> {
     rmp_serde::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()
 }
 
-fn print_place(places: &Places) -> Option<String> {
+fn render_cursor(places: &LogCursors) -> Option<String> {
     let text = URL_SAFE_NO_PAD.encode(rmp_serde::to_vec(places).ok()?);
-    (text.len() <= PLACE_BYTES_MAX).then_some(text)
+    (text.len() <= CURSOR_BYTES_MAX).then_some(text)
 }
 
 /// The log stream of one client.
-struct Teller {
-    lines: Merged,
-    form: Form,
-    seated: Option<Seated>,
+struct LogStream {
+    lines: MergedLogs,
+    negotiate_format: LogFormat,
+    subscription: Option<Subscription>,
     api: Api,
 }
 
-impl Teller {
+impl LogStream {
     /// Returns the next chunk, or `None` at the end.
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             let gone = async {
-                match &self.seated {
-                    Some(it) => it.gone().await,
+                match &self.subscription {
+                    Some(it) => it.evicted().await,
                     None => std::future::pending().await,
                 }
             };
@@ -256,37 +261,37 @@ impl Teller {
                 () = gone => return None,
                 told = self.lines.next() => told?,
                 // An SSE comment keeps the connection alive.
-                () = tokio::time::sleep(HEARTBEAT), if self.form == Form::Events => {
+                () = tokio::time::sleep(HEARTBEAT), if self.negotiate_format == LogFormat::Events => {
                     return Some(Bytes::from_static(b": \r\n\r\n"));
                 }
             };
-            let text = self.print(&told);
+            let text = self.render(&told);
             if !text.is_empty() {
                 return Some(text.into());
             }
         }
     }
 
-    fn print(&self, told: &Told) -> Vec<u8> {
-        match self.form {
-            Form::Text { times, names } => text(told, times, names).into_bytes(),
-            Form::Json => {
+    fn render(&self, reported: &LogBatch) -> Vec<u8> {
+        match self.negotiate_format {
+            LogFormat::Text { times, names } => text(reported, times, names).into_bytes(),
+            LogFormat::Json => {
                 let mut out = Vec::new();
-                for it in &told.lines {
+                for it in &reported.lines {
                     serde_json::to_writer(&mut out, &line(it)).expect("wire types serialize");
                     out.push(b'\n');
                 }
-                for notice in notices(told) {
+                for notice in notices(reported) {
                     serde_json::to_writer(&mut out, &v3::LogNoticeLine { notice }).expect("wire types serialize");
                     out.push(b'\n');
                 }
                 out
             }
-            Form::Events => {
-                let lines = told.lines.iter().map(line).collect();
-                let data = v3::LogLines { lines, notices: notices(told) };
+            LogFormat::Events => {
+                let lines = reported.lines.iter().map(line).collect();
+                let data = v3::LogLines { lines, notices: notices(reported) };
                 let data = serde_json::to_string(&data).expect("wire types serialize");
-                let id = print_place(self.lines.places()).map(|it| format!("id: {it}\r\n")).unwrap_or_default();
+                let id = render_cursor(self.lines.cursors()).map(|it| format!("id: {it}\r\n")).unwrap_or_default();
                 format!("event: lines\r\n{id}data: {data}\r\n\r\n").into_bytes()
             }
         }
@@ -296,40 +301,40 @@ impl Teller {
 fn line(it: &Line) -> v3::LoggedLine {
     let source = &it.from.source;
     v3::LoggedLine {
-        time: time::print_nanos(it.said.time_ns),
+        time: time::print_nanos(it.entry.time_ns),
         app: it.from.app.to_string(),
-        instance: to_wire::task_id(&it.from.app, source.instance),
+        instance: render::task_id(&it.from.app, source.instance),
         container: (!source.container.is_empty()).then(|| source.container.clone()),
         node: it.node.to_string(),
-        stream: it.said.stream.name().to_owned(),
-        text: it.said.text.clone(),
-        data: it.said.data.as_ref().map(|it| STANDARD.encode(it)),
-        last: it.said.last,
+        stream: it.entry.stream.name().to_owned(),
+        text: it.entry.text.clone(),
+        data: it.entry.data.as_ref().map(|it| STANDARD.encode(it)),
+        last: it.entry.last,
     }
 }
 
-fn text(told: &Told, times: bool, names: bool) -> String {
+fn text(reported: &LogBatch, times: bool, names: bool) -> String {
     let mut out = String::new();
-    for it in &told.lines {
+    for it in &reported.lines {
         if times {
-            let _ = write!(out, "{} ", time::print_nanos(it.said.time_ns));
+            let _ = write!(out, "{} ", time::print_nanos(it.entry.time_ns));
         }
         if names {
             let source = &it.from.source;
             let container = if source.container.is_empty() { "" } else { "/" };
-            let _ = write!(out, "{}{container}{} ", to_wire::task_id(&it.from.app, source.instance), source.container);
+            let _ = write!(out, "{}{container}{} ", render::task_id(&it.from.app, source.instance), source.container);
         }
-        out.push_str(&it.said.text);
+        out.push_str(&it.entry.text);
         out.push('\n');
     }
-    for it in notices(told) {
+    for it in notices(reported) {
         let _ = writeln!(out, "[ekiden] {}", it.message);
     }
     out
 }
 
-fn notices(told: &Told) -> Vec<v3::LogNotice> {
-    let skipped = told.skipped.iter().map(|it| {
+fn notices(reported: &LogBatch) -> Vec<v3::LogNotice> {
+    let skipped = reported.skipped.iter().map(|it| {
         let lines = it.lines.map_or_else(|| "some lines".to_owned(), |n| format!("{n} lines"));
         v3::LogNotice {
             message: format!("skipped {lines} of {}: {}", it.source.instance, it.reason),
@@ -338,7 +343,7 @@ fn notices(told: &Told) -> Vec<v3::LogNotice> {
             lines: it.lines,
         }
     });
-    let failed = told.failed.iter().map(|(node, reason)| v3::LogNotice {
+    let failed = reported.failed.iter().map(|(node, reason)| v3::LogNotice {
         message: format!("lines from node {node} may be missing: {reason}"),
         instance: None,
         node: Some(node.to_string()),

@@ -1,11 +1,11 @@
 //! The routes for events, logs, usage and exec sessions.
 
-use super::{events, exec, happenings, live, logs, stats, subscriptions};
-use crate::route::operation::{Parameter, does, flag, required, text, texts, words};
+use super::{event_feed, events, exec, live, logs, stats, subscriptions};
+use crate::route::operation::{Parameter, endpoint_spec, enum_param, flag, required, text, texts};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
+use wire::render;
 use wire::schemas::Schema;
-use wire::to_wire;
 use wire::v2;
 use wire::v3;
 
@@ -26,15 +26,15 @@ const CALLBACK: Parameter = required("callbackUrl", "The `http` URL to post even
 
 const EVENTS: Action = Action {
     endpoint: Endpoint::Events,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(events::stream(api, request)),
     describe: || {
-        does("Streams Marathon-compatible events as server-sent events")
+        endpoint_spec("Streams Marathon-compatible events as server-sent events")
             .query(&[
                 texts("event_type", "Only events of this type."),
-                words("plan-format", "`light` omits groups from plans.", &["light"]),
+                enum_param("plan-format", "`light` omits groups from plans.", &["light"]),
             ])
-            .answers_in(
+            .response_with_content(
                 200,
                 "A stream of `Event` objects, until either side disconnects.",
                 &[("text/event-stream", Schema::of::<v2::Event>())],
@@ -45,45 +45,47 @@ const EVENTS: Action = Action {
 
 const SUBSCRIPTION_LIST: Action = Action {
     endpoint: Endpoint::SubscriptionList,
-    access: Access::OfAll(Role::Operator),
+    access: Access::ClusterWide(Role::Operator),
     handler: |api, _| Box::pin(async move { subscriptions::list(api) }),
-    describe: || does("Lists the event callback URLs").answers(200, "The URLs.", Schema::of::<v2::CallbackUrls>()),
+    describe: || {
+        endpoint_spec("Lists the event callback URLs").responses(200, "The URLs.", Schema::of::<v2::CallbackUrls>())
+    },
 };
 
 const SUBSCRIPTION_ADD: Action = Action {
     endpoint: Endpoint::SubscriptionAdd,
-    access: Access::OfAll(Role::Operator),
+    access: Access::ClusterWide(Role::Operator),
     handler: |api, request| Box::pin(async move { subscriptions::add(api, request) }),
     describe: || {
-        does("Subscribes a callback URL to events until the leader changes")
+        endpoint_spec("Subscribes a callback URL to events until the leader changes")
             .query(&[CALLBACK])
-            .answers(200, "The event published for this change.", Schema::of::<v2::Event>())
-            .fails(&[403, 422])
+            .responses(200, "The event published for this change.", Schema::of::<v2::Event>())
+            .errors(&[403, 422])
     },
 };
 
 const SUBSCRIPTION_REMOVE: Action = Action {
     endpoint: Endpoint::SubscriptionRemove,
-    access: Access::OfAll(Role::Operator),
+    access: Access::ClusterWide(Role::Operator),
     handler: |api, request| Box::pin(async move { subscriptions::remove(api, request) }),
     describe: || {
-        does("Unsubscribes a callback URL")
+        endpoint_spec("Unsubscribes a callback URL")
             .query(&[CALLBACK])
-            .answers(200, "The event published for this change.", Schema::of::<v2::Event>())
-            .fails(&[422])
+            .responses(200, "The event published for this change.", Schema::of::<v2::Event>())
+            .errors(&[422])
     },
 };
 
 const HAPPENINGS: Action = Action {
     endpoint: Endpoint::Happenings,
-    access: Access::Of(Role::Viewer),
-    handler: |api, request| Box::pin(happenings::of_cluster(api, request)),
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(event_feed::cluster_events(api, request)),
     describe: || {
-        does("Lists or streams cluster events with readable messages, oldest first")
+        endpoint_spec("Lists or streams cluster events with readable messages, oldest first")
             .query(&[
                 text("app", "Only events about this app, or this group and its contents."),
                 text("node", "Only events on this node."),
-                words("type", "Only events of this type.", &to_wire::TYPES),
+                enum_param("type", "Only events of this type.", &render::EVENT_TYPES),
                 text(
                     "since",
                     "Only events at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration \
@@ -93,7 +95,7 @@ const HAPPENINGS: Action = Action {
                 text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
                 flag("follow", "Keep streaming new events until either side disconnects."),
             ])
-            .answers_in(
+            .response_with_content(
                 200,
                 "Events as NDJSON or server-sent events.",
                 &[
@@ -101,32 +103,32 @@ const HAPPENINGS: Action = Action {
                     ("text/event-stream", Schema::of::<v3::ClusterEvent>()),
                 ],
             )
-            .fails(&[406, 422])
+            .errors(&[406, 422])
     },
 };
 
 const STREAM: Action = Action {
     endpoint: Endpoint::Stream,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(live::stream(api, request)),
     describe: || {
-        does("Streams the state of apps, deployments, nodes and locks, followed by changes")
+        endpoint_spec("Streams the state of apps, deployments, nodes and locks, followed by changes")
             .local()
-            .answers_in(
+            .response_with_content(
                 200,
                 "Server-sent events: a `snapshot` at the start or after a gap, then `changes`.",
-                &[("text/event-stream", Schema::of::<v3::StreamPart>())],
+                &[("text/event-stream", Schema::of::<v3::StreamUpdate>())],
             )
-            .fails(&[406])
+            .errors(&[406])
     },
 };
 
 const INSTANCE_EXEC: Action = Action {
     endpoint: Endpoint::InstanceExec,
-    access: Access::Of(Role::Operator),
+    access: Access::InScope(Role::Operator),
     handler: |api, request| Box::pin(exec::run(api, request)),
     describe: || {
-        does("Runs a command in a container over a WebSocket, if the node allows it")
+        endpoint_spec("Runs a command in a container over a WebSocket, if the node allows it")
             .query(&[
                 texts("command", "One argument of the command; repeat for each. Default: a shell."),
                 flag("tty", "Allocate a terminal."),
@@ -136,76 +138,78 @@ const INSTANCE_EXEC: Action = Action {
                 text("user", "The user to run as: a name, a UID, or `uid:group`."),
                 text("as", "Alternative to the `Ekiden-User` header for clients that cannot set headers."),
             ])
-            .answers_empty(101, "The session starts. docs/how-to/monitoring.md describes its messages.")
-            .fails(&[403, 404, 409, 422, 426])
+            .empty_response(101, "The session starts. docs/how-to/monitoring.md describes its messages.")
+            .errors(&[403, 404, 409, 422, 426])
     },
 };
 
 const DEPLOYMENT_EVENTS: Action = Action {
     endpoint: Endpoint::DeploymentEvents,
-    access: Access::Of(Role::Viewer),
-    handler: |api, request| Box::pin(happenings::of_deployment(api, request)),
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(event_feed::deployment_events(api, request)),
     describe: || {
-        does("Streams a deployment's progress as server-sent events until it finishes")
-            .answers_in(
+        endpoint_spec("Streams a deployment's progress as server-sent events until it finishes")
+            .response_with_content(
                 200,
                 "Events. The last is `result`, which contains the deployment.",
                 &[("text/event-stream", Schema::of::<v3::ClusterEvent>())],
             )
-            .answers_empty(204, "The client has already received all events.")
-            .fails(&[404, 503])
+            .empty_response(204, "The client has already received all events.")
+            .errors(&[404, 503])
     },
 };
 
 const LOGS: Action = Action {
     endpoint: Endpoint::Logs,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(logs::get(api, request)),
     describe: || {
-        does("Returns container logs, merged across instances and nodes, including those of removed containers")
-            .query(&[
-                texts("app", "Logs of this app or pod."),
-                text("group", "Logs of all apps and pods in this group and its subgroups."),
-                text("deployment", "Logs of this deployment's apps since it started."),
-                texts("instance", "Only this instance, by instance ID or task ID."),
-                text("container", "Only this container of a pod."),
-                text(
-                    "since",
-                    "Only lines at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration such \
+        endpoint_spec(
+            "Returns container logs, merged across instances and nodes, including those of removed containers",
+        )
+        .query(&[
+            texts("app", "Logs of this app or pod."),
+            text("group", "Logs of all apps and pods in this group and its subgroups."),
+            text("deployment", "Logs of this deployment's apps since it started."),
+            texts("instance", "Only this instance, by instance ID or task ID."),
+            text("container", "Only this container of a pod."),
+            text(
+                "since",
+                "Only lines at or after this time: a timestamp such as `2026-11-28T12:00:00Z` or a duration such \
                      as `10m`.",
-                ),
-                text("until", "Only lines before this time, in the same format as `since`."),
-                text("tail", "Number of past lines to return, up to 10,000. Default: `all`."),
-                flag("follow", "Keep streaming new lines until either side disconnects."),
-                text("stream", "Only this stream: `stdout` or `stderr`."),
-                text("grep", "Only lines that match this regular expression."),
-                flag("invert", "Only lines that do not match `grep`."),
-                flag("exact", "Return a job's exact output as Base64 chunks, where its node has captured it."),
-                flag("times", "Prefix each text line with its timestamp."),
-                flag("names", "Prefix each text line with its instance."),
-                text("download", "Return a file attachment: `plain` or `gz`."),
-                text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
-            ])
-            .answers_in(
-                200,
-                "Log lines as text, NDJSON, or resumable server-sent events.",
-                &[
-                    ("text/plain", Schema::Text),
-                    ("application/x-ndjson", Schema::of::<v3::LoggedLine>()),
-                    ("text/event-stream", Schema::of::<v3::LogLines>()),
-                    ("application/gzip", Schema::Text),
-                ],
-            )
-            .fails(&[404, 406, 422])
+            ),
+            text("until", "Only lines before this time, in the same format as `since`."),
+            text("tail", "Number of past lines to return, up to 10,000. Default: `all`."),
+            flag("follow", "Keep streaming new lines until either side disconnects."),
+            text("stream", "Only this stream: `stdout` or `stderr`."),
+            text("grep", "Only lines that match this regular expression."),
+            flag("invert", "Only lines that do not match `grep`."),
+            flag("exact", "Return a job's exact output as Base64 chunks, where its node has captured it."),
+            flag("times", "Prefix each text line with its timestamp."),
+            flag("names", "Prefix each text line with its instance."),
+            text("download", "Return a file attachment: `plain` or `gz`."),
+            text("after", "Resume after this event ID, like the `Last-Event-ID` header."),
+        ])
+        .response_with_content(
+            200,
+            "Log lines as text, NDJSON, or resumable server-sent events.",
+            &[
+                ("text/plain", Schema::Text),
+                ("application/x-ndjson", Schema::of::<v3::LoggedLine>()),
+                ("text/event-stream", Schema::of::<v3::LogLines>()),
+                ("application/gzip", Schema::Text),
+            ],
+        )
+        .errors(&[404, 406, 422])
     },
 };
 
 const STATS: Action = Action {
     endpoint: Endpoint::Stats,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(stats::get(api, request)),
     describe: || {
-        does("Returns the CPU, memory, network and disk usage of instances for up to the last hour")
+        endpoint_spec("Returns the CPU, memory, network and disk usage of instances for up to the last hour")
             .query(&[
                 texts("app", "Only this app or pod."),
                 texts("instance", "Only this instance, by instance ID or task ID."),
@@ -221,7 +225,7 @@ const STATS: Action = Action {
                      points.",
                 ),
             ])
-            .answers(200, "The resource usage.", Schema::of::<v3::Usage>())
-            .fails(&[404, 422])
+            .responses(200, "The resource usage.", Schema::of::<v3::Usage>())
+            .errors(&[404, 422])
     },
 };

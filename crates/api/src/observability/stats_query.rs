@@ -4,50 +4,49 @@
 
 use crate::scoped::Scoped;
 use cluster::NodeId;
-use control::ControlPlane;
 use futures::{StreamExt, stream};
-use model::protocol::{InstanceUse, MEASURED_EVERY_MS, StatsAnswer, StatsQuery, Usage};
+use model::protocol::{InstanceUsage, SAMPLE_INTERVAL_MS, StatsQuery, StatsResponse, Usage};
 use std::time::Duration;
 use tokio::time::timeout;
 
 /// Number of agents queried concurrently.
-const ASKED_AT_ONCE: usize = 64;
+const QUERY_CONCURRENCY: usize = 64;
 
 /// Timeout per agent. Agents that exceed it are reported as failed.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The responses of all nodes.
 #[derive(Debug, Default)]
-pub(crate) struct Gathered {
+pub(crate) struct GatheredUsage {
     /// Sorted by node, then by instance.
-    pub(crate) used: Vec<(NodeId, InstanceUse)>,
+    pub(crate) used: Vec<(NodeId, InstanceUsage)>,
     /// Nodes with missing or incomplete responses, and the reason.
     pub(crate) failed: Vec<(NodeId, String)>,
 }
 
 /// Queries these nodes.
-pub(crate) async fn gather(control: &Scoped, nodes: Vec<NodeId>, query: &StatsQuery) -> Gathered {
+pub(crate) async fn gather(control: &Scoped, nodes: Vec<NodeId>, query: &StatsQuery) -> GatheredUsage {
     let ask = |node: NodeId| async move {
-        let mut answers = control.stats(&node, query.clone());
+        let mut responses = control.stats(&node, query.clone());
         let (mut used, mut failed) = (Vec::new(), None);
-        let told = timeout(ANSWERED_WITHIN, async {
-            while let Some(answer) = answers.next().await {
-                match answer {
-                    StatsAnswer::Used(some) => used.extend(some),
-                    StatsAnswer::End => return,
-                    StatsAnswer::Failed { reason } => failed = Some(reason),
+        let reported = timeout(QUERY_TIMEOUT, async {
+            while let Some(response) = responses.next().await {
+                match response {
+                    StatsResponse::Used(some) => used.extend(some),
+                    StatsResponse::End => return,
+                    StatsResponse::Failed { reason } => failed = Some(reason),
                 }
             }
         });
-        if told.await.is_err() {
-            failed = Some(format!("no response within {} s", ANSWERED_WITHIN.as_secs()));
+        if reported.await.is_err() {
+            failed = Some(format!("no response within {} s", QUERY_TIMEOUT.as_secs()));
         }
         (node, used, failed)
     };
-    let mut answers: Vec<_> = stream::iter(nodes).map(ask).buffer_unordered(ASKED_AT_ONCE).collect().await;
-    answers.sort_by(|a, b| a.0.cmp(&b.0));
-    let mut gathered = Gathered::default();
-    for (node, used, failed) in answers {
+    let mut responses: Vec<_> = stream::iter(nodes).map(ask).buffer_unordered(QUERY_CONCURRENCY).collect().await;
+    responses.sort_by(|a, b| a.0.cmp(&b.0));
+    let mut gathered = GatheredUsage::default();
+    for (node, used, failed) in responses {
         gathered.used.extend(used.into_iter().map(|it| (node.clone(), it)));
         gathered.failed.extend(failed.map(|it| (node, it)));
     }
@@ -56,7 +55,7 @@ pub(crate) async fn gather(control: &Scoped, nodes: Vec<NodeId>, query: &StatsQu
 
 /// The total usage of several instances at one point in time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Together {
+pub(crate) struct TotalUsage {
     /// Number of instances sampled.
     pub(crate) instances: u32,
     /// Number of instances that exited unexpectedly.
@@ -70,15 +69,15 @@ pub(crate) struct Together {
 }
 
 /// Sums the usage of all instances for each data point.
-pub(crate) fn together(all: &[(NodeId, InstanceUse)], query: &StatsQuery) -> Vec<Together> {
-    let mut values = vec![Together::default(); query.count as usize];
+pub(crate) fn aggregate(all: &[(NodeId, InstanceUsage)], query: &StatsQuery) -> Vec<TotalUsage> {
+    let mut values = vec![TotalUsage::default(); query.count as usize];
     for (_, it) in all {
-        let ended = it.ended_ms.filter(|_| it.failed).and_then(|ms| value_at(ms / MEASURED_EVERY_MS, query));
+        let ended = it.ended_ms.filter(|_| it.failed).and_then(|ms| point_index(ms / SAMPLE_INTERVAL_MS, query));
         if let Some(value) = ended.and_then(|at| values.get_mut(at)) {
             value.failures += 1;
         }
         for (at, value) in values.iter_mut().enumerate() {
-            let used = value_of(&it.used, at);
+            let used = usage_at(&it.used, at);
             if used == Usage::default() {
                 continue;
             }
@@ -101,12 +100,12 @@ pub(crate) fn together(all: &[(NodeId, InstanceUse)], query: &StatsQuery) -> Vec
 }
 
 /// Returns the index of the data point that contains a sample.
-fn value_at(measurement: u64, query: &StatsQuery) -> Option<usize> {
+fn point_index(measurement: u64, query: &StatsQuery) -> Option<usize> {
     Some((measurement.checked_sub(query.first)? / u64::from(query.step)) as usize)
 }
 
 /// Returns the value of each series at this index.
-pub(crate) fn value_of(used: &Usage<Vec<Option<u64>>>, at: usize) -> Usage<Option<u64>> {
+pub(crate) fn usage_at(used: &Usage<Vec<Option<u64>>>, at: usize) -> Usage<Option<u64>> {
     let value = |row: &Vec<Option<u64>>| row.get(at).copied().flatten();
     Usage {
         cpu_micro: value(&used.cpu_micro),

@@ -1,12 +1,11 @@
 //! `/v2/eventSubscriptions`: HTTP event callbacks.
 
 use crate::context::Api;
-use crate::shared::callbacks::Refused;
+use crate::shared::callbacks::SubscribeError;
 use crate::transport::error::Error;
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::Response;
-use control::ControlPlane;
 use wire::time;
 use wire::v2::{CallbackUrls, Event, EventBody};
 
@@ -19,11 +18,11 @@ pub(crate) fn list(api: &Api) -> Result<Response, Error> {
 pub(crate) fn add(api: &Api, request: &Request) -> Result<Response, Error> {
     let url = url(request)?;
     api.callbacks.add(api.source(), &api.config.event_callbacks, url).map_err(|refused| match refused {
-        Refused::NoUrl(_) => Error::Argument(refused.to_string()),
-        Refused::NotAllowed(_) | Refused::TooMany => Error::Forbidden(refused.to_string()),
+        SubscribeError::InvalidUrl(_) => Error::Argument(refused.to_string()),
+        SubscribeError::NotAllowed(_) | SubscribeError::TooMany => Error::Forbidden(refused.to_string()),
     })?;
     let body = EventBody::SubscribeEvent { client_ip: request.peer.clone(), callback_url: url.to_owned() };
-    tell(api, body)
+    publish(api, body)
 }
 
 /// `DELETE /v2/eventSubscriptions?callbackUrl=`. As in Marathon, an unknown URL is not an error.
@@ -31,7 +30,7 @@ pub(crate) fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
     let url = url(request)?;
     api.callbacks.remove(url);
     let body = EventBody::UnsubscribeEvent { client_ip: request.peer.clone(), callback_url: url.to_owned() };
-    tell(api, body)
+    publish(api, body)
 }
 
 fn url(request: &Request) -> Result<&str, Error> {
@@ -41,7 +40,7 @@ fn url(request: &Request) -> Result<&str, Error> {
 }
 
 /// Publishes the event and returns it as the response.
-fn tell(api: &Api, body: EventBody) -> Result<Response, Error> {
+fn publish(api: &Api, body: EventBody) -> Result<Response, Error> {
     // There may be no subscribers.
     api.notify(body.clone());
     ok(&Event { timestamp: time::print(api.control.now()), body })

@@ -10,8 +10,8 @@ pub(crate) struct Operation {
     pub(crate) summary: &'static str,
     pub(crate) query: Vec<Parameter>,
     pub(crate) body: Option<Body>,
-    pub(crate) answers: Vec<Answer>,
-    fails: &'static [u16],
+    pub(crate) responses: Vec<ResponseSpec>,
+    errors: &'static [u16],
     is_local: bool,
 }
 
@@ -19,31 +19,31 @@ pub(crate) struct Operation {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Parameter {
     name: &'static str,
-    what: &'static str,
-    form: Form,
+    description: &'static str,
+    kind: ParameterKind,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Form {
+enum ParameterKind {
     Flag,
     Text,
     Required,
     /// A repeatable string.
     Texts,
     /// A repeatable enum value.
-    Words(&'static [&'static str]),
+    Enum(&'static [&'static str]),
 }
 
 /// A request body.
 pub(crate) struct Body {
-    pub(crate) kinds: &'static [&'static str],
+    pub(crate) media_types: &'static [&'static str],
     pub(crate) schema: Schema,
 }
 
 /// A successful response.
-pub(crate) struct Answer {
+pub(crate) struct ResponseSpec {
     pub(crate) status: u16,
-    pub(crate) what: &'static str,
+    pub(crate) description: &'static str,
     /// By media type.
     pub(crate) content: Vec<(&'static str, Schema)>,
     pub(crate) headers: &'static [(&'static str, &'static str)],
@@ -65,45 +65,49 @@ const WAIT: [Parameter; 3] = [
     text("place", "The queue ticket from the `Ekiden-Place` header of the last 409 response."),
 ];
 
-pub(crate) const fn does(summary: &'static str) -> Operation {
-    Operation { summary, query: Vec::new(), body: None, answers: Vec::new(), fails: &[], is_local: false }
+pub(crate) const fn endpoint_spec(summary: &'static str) -> Operation {
+    Operation { summary, query: Vec::new(), body: None, responses: Vec::new(), errors: &[], is_local: false }
 }
 
-pub(crate) const fn flag(name: &'static str, what: &'static str) -> Parameter {
-    Parameter { name, what, form: Form::Flag }
+pub(crate) const fn flag(name: &'static str, description: &'static str) -> Parameter {
+    Parameter { name, description, kind: ParameterKind::Flag }
 }
 
-pub(crate) const fn text(name: &'static str, what: &'static str) -> Parameter {
-    Parameter { name, what, form: Form::Text }
+pub(crate) const fn text(name: &'static str, description: &'static str) -> Parameter {
+    Parameter { name, description, kind: ParameterKind::Text }
 }
 
-pub(crate) const fn required(name: &'static str, what: &'static str) -> Parameter {
-    Parameter { name, what, form: Form::Required }
+pub(crate) const fn required(name: &'static str, description: &'static str) -> Parameter {
+    Parameter { name, description, kind: ParameterKind::Required }
 }
 
 /// A repeatable string parameter.
-pub(crate) const fn texts(name: &'static str, what: &'static str) -> Parameter {
-    Parameter { name, what, form: Form::Texts }
+pub(crate) const fn texts(name: &'static str, description: &'static str) -> Parameter {
+    Parameter { name, description, kind: ParameterKind::Texts }
 }
 
 /// A repeatable enum parameter.
-pub(crate) const fn words(name: &'static str, what: &'static str, of: &'static [&'static str]) -> Parameter {
-    Parameter { name, what, form: Form::Words(of) }
+pub(crate) const fn enum_param(
+    name: &'static str,
+    description: &'static str,
+    of: &'static [&'static str],
+) -> Parameter {
+    Parameter { name, description, kind: ParameterKind::Enum(of) }
 }
 
 impl Parameter {
     pub(crate) fn to_json(self) -> Value {
-        let schema = match self.form {
-            Form::Flag => json!({ "type": "boolean" }),
-            Form::Text | Form::Required => json!({ "type": "string" }),
-            Form::Texts => json!({ "type": "array", "items": { "type": "string" } }),
-            Form::Words(words) => json!({ "type": "array", "items": { "type": "string", "enum": words } }),
+        let schema = match self.kind {
+            ParameterKind::Flag => json!({ "type": "boolean" }),
+            ParameterKind::Text | ParameterKind::Required => json!({ "type": "string" }),
+            ParameterKind::Texts => json!({ "type": "array", "items": { "type": "string" } }),
+            ParameterKind::Enum(words) => json!({ "type": "array", "items": { "type": "string", "enum": words } }),
         };
         json!({
             "name": self.name,
             "in": "query",
-            "required": matches!(self.form, Form::Required),
-            "description": self.what,
+            "required": matches!(self.kind, ParameterKind::Required),
+            "description": self.description,
             "schema": schema,
         })
     }
@@ -114,7 +118,7 @@ impl Operation {
     pub(crate) fn failures(&self, path: &str) -> Vec<u16> {
         // Malformed path or query; body too slow or too large.
         let mut failures = vec![400, 408, 413];
-        failures.extend(self.fails);
+        failures.extend(self.errors);
         if !self.is_local {
             // The leader is unknown, unreachable or temporarily unavailable.
             failures.extend([502, 503]);
@@ -127,8 +131,8 @@ impl Operation {
             // methods.
             failures.extend([405, 422]);
         }
-        let is_json_alone = self.answers.iter().all(|it| matches!(it.content.as_slice(), [] | [(JSON, _)]));
-        if is_json_alone || self.answers.iter().any(|it| it.content.iter().any(|it| it.0 == "text/event-stream")) {
+        let is_json_alone = self.responses.iter().all(|it| matches!(it.content.as_slice(), [] | [(JSON, _)]));
+        if is_json_alone || self.responses.iter().any(|it| it.content.iter().any(|it| it.0 == "text/event-stream")) {
             failures.push(406);
         }
         failures.sort_unstable();
@@ -145,74 +149,84 @@ impl Operation {
         self
     }
 
-    pub(crate) fn reads(mut self, schema: Schema) -> Self {
-        self.body = Some(Body { kinds: &[JSON], schema });
+    pub(crate) fn request_body(mut self, schema: Schema) -> Self {
+        self.body = Some(Body { media_types: &[JSON], schema });
         self
     }
 
     /// Accepts JSON and JSON merge patches.
-    pub(crate) fn patches(mut self, schema: Schema) -> Self {
-        self.body = Some(Body { kinds: &[JSON, "application/merge-patch+json"], schema });
+    pub(crate) fn patch_body(mut self, schema: Schema) -> Self {
+        self.body = Some(Body { media_types: &[JSON, "application/merge-patch+json"], schema });
         self
     }
 
-    pub(crate) fn answers(mut self, status: u16, what: &'static str, schema: Schema) -> Self {
-        self.answers.push(Answer { status, what, content: vec![(JSON, schema)], headers: &[] });
+    pub(crate) fn responses(mut self, status: u16, description: &'static str, schema: Schema) -> Self {
+        self.responses.push(ResponseSpec { status, description, content: vec![(JSON, schema)], headers: &[] });
         self
     }
 
     /// Adds a response with headers.
-    pub(crate) fn answers_with(
+    pub(crate) fn response_with_headers(
         mut self,
         status: u16,
-        what: &'static str,
+        description: &'static str,
         schema: Schema,
         headers: &'static [(&'static str, &'static str)],
     ) -> Self {
-        self.answers.push(Answer { status, what, content: vec![(JSON, schema)], headers });
+        self.responses.push(ResponseSpec { status, description, content: vec![(JSON, schema)], headers });
         self
     }
 
     /// Adds a response with several media types.
-    pub(crate) fn answers_in(mut self, status: u16, what: &'static str, content: &[(&'static str, Schema)]) -> Self {
-        self.answers.push(Answer { status, what, content: content.to_vec(), headers: &[] });
+    pub(crate) fn response_with_content(
+        mut self,
+        status: u16,
+        description: &'static str,
+        content: &[(&'static str, Schema)],
+    ) -> Self {
+        self.responses.push(ResponseSpec { status, description, content: content.to_vec(), headers: &[] });
         self
     }
 
     /// Adds a response without a body.
-    pub(crate) fn answers_empty(mut self, status: u16, what: &'static str) -> Self {
-        self.answers.push(Answer { status, what, content: Vec::new(), headers: &[] });
+    pub(crate) fn empty_response(mut self, status: u16, description: &'static str) -> Self {
+        self.responses.push(ResponseSpec { status, description, content: Vec::new(), headers: &[] });
         self
     }
 
     /// Adds a redirect.
-    pub(crate) fn redirects(mut self, what: &'static str) -> Self {
+    pub(crate) fn redirects(mut self, description: &'static str) -> Self {
         let headers = &[("Location", "The redirect target.")];
-        self.answers.push(Answer { status: 302, what, content: Vec::new(), headers });
+        self.responses.push(ResponseSpec { status: 302, description, content: Vec::new(), headers });
         self
     }
 
     /// Adds a response with the deployment that applies the change.
     pub(crate) fn deploys(mut self) -> Self {
         let content = vec![(JSON, Schema::of::<v2::DeploymentResult>())];
-        let what = "The change is accepted.";
-        self.answers.push(Answer { status: 200, what, content, headers: &[DEPLOYMENT] });
+        let description = "The change is accepted.";
+        self.responses.push(ResponseSpec { status: 200, description, content, headers: &[DEPLOYMENT] });
         self
     }
 
     /// Adds a response with the deployment or, on request, a `T`.
     pub(crate) fn deploys_or<T: schemars::JsonSchema>(mut self) -> Self {
         let content = vec![(JSON, Schema::either::<v2::DeploymentResult, T>())];
-        self.answers.push(Answer { status: 200, what: "The change is accepted.", content, headers: &[] });
+        self.responses.push(ResponseSpec {
+            status: 200,
+            description: "The change is accepted.",
+            content,
+            headers: &[],
+        });
         self
     }
 
     /// Adds a 201 response.
     pub(crate) fn creates(mut self, schema: Schema) -> Self {
-        let what = "The resource is created.";
-        self.answers.push(Answer {
+        let description = "The resource is created.";
+        self.responses.push(ResponseSpec {
             status: 201,
-            what,
+            description,
             content: vec![(JSON, schema)],
             headers: &[DEPLOYMENT, LOCATION],
         });
@@ -220,17 +234,22 @@ impl Operation {
     }
 
     /// Adds the 202 response to a deploy request.
-    pub(crate) fn accepts_order(mut self) -> Self {
+    pub(crate) fn accepts_deploy(mut self) -> Self {
         const REPEATED: (&str, &str) =
             ("Idempotency-Replayed", "`true` if a request with this `Idempotency-Key` was already executed.");
-        let what = "The request is accepted, or was accepted earlier.";
-        let content = vec![(JSON, Schema::of::<v3::Deployed>())];
-        self.answers.push(Answer { status: 202, what, content, headers: &[DEPLOYMENT, LOCATION, REPEATED] });
+        let description = "The request is accepted, or was accepted earlier.";
+        let content = vec![(JSON, Schema::of::<v3::DeployResponse>())];
+        self.responses.push(ResponseSpec {
+            status: 202,
+            description,
+            content,
+            headers: &[DEPLOYMENT, LOCATION, REPEATED],
+        });
         self
     }
 
-    pub(crate) fn fails(mut self, statuses: &'static [u16]) -> Self {
-        self.fails = statuses;
+    pub(crate) fn errors(mut self, statuses: &'static [u16]) -> Self {
+        self.errors = statuses;
         self
     }
 

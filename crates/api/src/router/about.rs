@@ -47,7 +47,7 @@ pub(crate) fn group_schema() -> Response {
 
 /// `GET /`: serves the web UI to browsers and redirects other clients to it.
 pub(crate) fn root(api: &Api, request: &Request) -> Response {
-    if request.named(&["text/html", "application/xhtml+xml"]).is_some() {
+    if request.preference(&["text/html", "application/xhtml+xml"]).is_some() {
         return ui::page(api.config.ui, &request.headers);
     }
     let mut response = Response::new(Body::empty());

@@ -1,7 +1,7 @@
 //! The routes for the web UI and the API's own documentation.
 
 use super::about;
-use crate::route::operation::{does, text};
+use crate::route::operation::{endpoint_spec, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use crate::transport::ui;
 use wire::schemas::Schema;
@@ -20,59 +20,65 @@ pub(crate) const ROUTES: &[Route] = &[
 
 const ROOT: Action = Action {
     endpoint: Endpoint::Root,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |api, request| Box::pin(async move { Ok(about::root(api, request)) }),
     describe: || {
-        does("Serves the web UI to browsers and redirects other clients to it")
+        endpoint_spec("Serves the web UI to browsers and redirects other clients to it")
             .local()
-            .answers_in(200, "The page.", &[("text/html", Schema::Text)])
-            .answers_empty(304, "Not modified.")
+            .response_with_content(200, "The page.", &[("text/html", Schema::Text)])
+            .empty_response(304, "Not modified.")
             .redirects("Redirect to `/ui/`.")
     },
 };
 
 const UI_PAGE: Action = Action {
     endpoint: Endpoint::UiPage,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |api, request| Box::pin(async move { Ok(ui::page(api.config.ui, &request.headers)) }),
     describe: || {
-        does("Serves the web UI's single-page application")
+        endpoint_spec("Serves the web UI's single-page application")
             .local()
-            .answers_in(200, "The page.", &[("text/html", Schema::Text)])
-            .answers_empty(304, "Not modified.")
+            .response_with_content(200, "The page.", &[("text/html", Schema::Text)])
+            .empty_response(304, "Not modified.")
     },
 };
 
 const UI_ASSET: Action = Action {
     endpoint: Endpoint::UiAsset,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |api, request| Box::pin(async move { ui::asset(api.config.ui, &request.params.name, &request.headers) }),
     describe: || {
-        does("Serves a file of the web UI")
+        endpoint_spec("Serves a file of the web UI")
             .local()
-            .answers_in(
+            .response_with_content(
                 200,
                 "The file.",
                 &[("text/javascript", Schema::Text), ("text/css", Schema::Text), ("image/svg+xml", Schema::Text)],
             )
-            .answers_empty(304, "Not modified.")
-            .fails(&[404])
+            .empty_response(304, "Not modified.")
+            .errors(&[404])
     },
 };
 
 const HELP: Action = Action {
     endpoint: Endpoint::Help,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |_, _| Box::pin(async { Ok(about::help()) }),
-    describe: || does("Shows this list").local().answers_in(200, "An HTML page.", &[("text/html", Schema::Text)]),
+    describe: || {
+        endpoint_spec("Shows this list").local().response_with_content(
+            200,
+            "An HTML page.",
+            &[("text/html", Schema::Text)],
+        )
+    },
 };
 
 const SCHEMA_APP: Action = Action {
     endpoint: Endpoint::SchemaApp,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |_, _| Box::pin(async { Ok(about::app_schema()) }),
     describe: || {
-        does("Returns the JSON Schema (draft 4) of an app definition").local().answers(
+        endpoint_spec("Returns the JSON Schema (draft 4) of an app definition").local().responses(
             200,
             "The schema.",
             Schema::Object,
@@ -82,33 +88,37 @@ const SCHEMA_APP: Action = Action {
 
 const SCHEMA_GROUP: Action = Action {
     endpoint: Endpoint::SchemaGroup,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |_, _| Box::pin(async { Ok(about::group_schema()) }),
     describe: || {
-        does("Returns the JSON Schema (draft 4) of a group").local().answers(200, "The schema.", Schema::Object)
+        endpoint_spec("Returns the JSON Schema (draft 4) of a group").local().responses(
+            200,
+            "The schema.",
+            Schema::Object,
+        )
     },
 };
 
 const OPEN_API: Action = Action {
     endpoint: Endpoint::OpenApi,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |_, _| Box::pin(async { Ok(about::openapi()) }),
-    describe: || does("Returns the OpenAPI document").local().answers(200, "OpenAPI 3.", Schema::Object),
+    describe: || endpoint_spec("Returns the OpenAPI document").local().responses(200, "OpenAPI 3.", Schema::Object),
 };
 
 const ERROR_PAGE: Action = Action {
     endpoint: Endpoint::ErrorPage,
-    access: Access::Everybody,
+    access: Access::Public,
     handler: |_, request| Box::pin(async move { about::error_page(request) }),
     describe: || {
-        does("Explains an error code and how to fix the error")
+        endpoint_spec("Explains an error code and how to fix the error")
             .query(&[
                 text("before", "Only deployments accepted before this time, including archived ones."),
                 text("limit", "With `before`: the number of most recent deployments to return. Default: 100."),
                 text("app", "Only deployments that change this app or pod."),
             ])
             .local()
-            .answers_in(200, "The page, as Markdown.", &[("text/markdown", Schema::Text)])
-            .fails(&[404])
+            .response_with_content(200, "The page, as Markdown.", &[("text/markdown", Schema::Text)])
+            .errors(&[404])
     },
 };

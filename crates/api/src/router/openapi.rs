@@ -7,11 +7,11 @@
 pub(crate) use wire::schemas::{app_schema, group_schema};
 
 use crate::route::Access;
-use crate::route::operation::{Answer, Operation};
+use crate::route::operation::{Operation, ResponseSpec};
 use crate::route::{Endpoint, Route};
 use crate::router::routes::ROUTES;
 use crate::transport::problem::PROBLEM;
-use crate::transport::request::is_own;
+use crate::transport::request::is_v3;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -98,13 +98,13 @@ fn operation_id(endpoint: Endpoint) -> String {
 }
 
 fn operation(route: &Route, id: &str, described: &Operation, schemas: &mut Schemas) -> Value {
-    let in_path = names_in(route.path).map(|name| {
-        let (what, example) = path_parameter(name);
+    let in_path = path_parameter_names(route.path).map(|name| {
+        let (description, example) = path_parameter(name);
         json!({
             "name": name,
             "in": "path",
             "required": true,
-            "description": what,
+            "description": description,
             "example": example,
             "schema": { "type": "string", "minLength": 1 },
         })
@@ -122,26 +122,29 @@ fn operation(route: &Route, id: &str, described: &Operation, schemas: &mut Schem
         })
     });
     let mut responses = Map::new();
-    for Answer { status, what, content, headers } in &described.answers {
-        let mut response = json!({ "description": what });
+    for ResponseSpec { status, description, content, headers } in &described.responses {
+        let mut response = json!({ "description": description });
         if !content.is_empty() {
             let content = content.iter().map(|(kind, schema)| {
                 let schema = schemas.add(*schema);
-                let schema = if *kind == "text/event-stream" { event_of(&schema) } else { schema };
+                let schema = if *kind == "text/event-stream" { sse_schema(&schema) } else { schema };
                 ((*kind).to_owned(), json!({ "schema": schema }))
             });
             response["content"] = content.collect::<Map<_, _>>().into();
         }
         if !headers.is_empty() {
-            let header = |what: &str| json!({ "description": what, "schema": { "type": "string" } });
-            response["headers"] =
-                headers.iter().map(|(name, what)| ((*name).to_owned(), header(what))).collect::<Map<_, _>>().into();
+            let header = |description: &str| json!({ "description": description, "schema": { "type": "string" } });
+            response["headers"] = headers
+                .iter()
+                .map(|(name, description)| ((*name).to_owned(), header(description)))
+                .collect::<Map<_, _>>()
+                .into();
         }
         responses.insert(status.to_string(), response);
     }
-    let form = if is_own(route.path) { "Problem" } else { "Error" };
-    let stranger: &[u16] = if route.action.access == Access::Everybody { &[] } else { &[401, 403] };
-    for status in described.failures(route.path).iter().chain(stranger) {
+    let form = if is_v3(route.path) { "Problem" } else { "Error" };
+    let unknown: &[u16] = if route.action.access == Access::Public { &[] } else { &[401, 403] };
+    for status in described.failures(route.path).iter().chain(unknown) {
         responses.insert(status.to_string(), json!({ "$ref": format!("#/components/responses/{form}") }));
     }
     let mut operation = json!({
@@ -153,14 +156,14 @@ fn operation(route: &Route, id: &str, described: &Operation, schemas: &mut Schem
     });
     if let Some(body) = &described.body {
         let schema = schemas.add(body.schema);
-        let content = body.kinds.iter().map(|kind| ((*kind).to_owned(), json!({ "schema": schema })));
+        let content = body.media_types.iter().map(|kind| ((*kind).to_owned(), json!({ "schema": schema })));
         operation["requestBody"] = json!({ "required": true, "content": content.collect::<Map<_, _>>() });
     }
     operation
 }
 
 /// Returns the schema of a server-sent event. OpenAPI 3.0 cannot describe the data, so an extension does.
-fn event_of(data: &Value) -> Value {
+fn sse_schema(data: &Value) -> Value {
     json!({
         "type": "object",
         "required": ["data"],
@@ -173,7 +176,7 @@ fn event_of(data: &Value) -> Value {
 }
 
 /// Returns the parameter names in a route's path.
-fn names_in(path: &str) -> impl Iterator<Item = &str> {
+fn path_parameter_names(path: &str) -> impl Iterator<Item = &str> {
     path.split('{').skip(1).filter_map(|it| Some(it.split_once('}')?.0))
 }
 
@@ -236,7 +239,7 @@ mod tests {
             assert!(!summary.is_empty() && !summary.ends_with('.'), "{summary}");
             let described = operation["parameters"].as_array().unwrap().iter().filter(|it| it["in"] == "path");
             let described: Vec<_> = described.map(|it| it["name"].as_str().unwrap()).collect();
-            assert_eq!(described, names_in(route.path).collect::<Vec<_>>());
+            assert_eq!(described, path_parameter_names(route.path).collect::<Vec<_>>());
             assert!(operation["responses"].as_object().unwrap().keys().any(|it| it.starts_with(['1', '2', '3'])));
             // Marathon has one DELETE route with a body.
             let reads = matches!(route.method, "POST" | "PUT" | "PATCH") || route.path.ends_with("::instances");

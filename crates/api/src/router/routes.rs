@@ -58,7 +58,7 @@ pub fn find(method: &Method, segments: &[String]) -> Result<(&'static Route, Par
 fn parts(segments: &[String]) -> Vec<&str> {
     let is_pods = |it: &String| it == "pods" || it.starts_with("pods::");
     if segments.get(1).is_some_and(is_pods) {
-        return segments.iter().flat_map(|it| part(it)).collect();
+        return segments.iter().flat_map(|it| split_subresource(it)).collect();
     }
     let mut parts = Vec::with_capacity(segments.len() + 1);
     for segment in segments {
@@ -70,13 +70,14 @@ fn parts(segments: &[String]) -> Vec<&str> {
     parts
 }
 
-fn part(segment: &str) -> impl Iterator<Item = &str> {
+fn split_subresource(segment: &str) -> impl Iterator<Item = &str> {
     let at = segment.find("::").unwrap_or(segment.len());
     [&segment[..at], &segment[at..]].into_iter().filter(|it| !it.is_empty())
 }
 
 /// The parsed paths of [`ROUTES`].
-static TEMPLATES: LazyLock<Vec<Template>> = LazyLock::new(|| ROUTES.iter().map(|it| Template::of(it.path)).collect());
+static TEMPLATES: LazyLock<Vec<Template>> =
+    LazyLock::new(|| ROUTES.iter().map(|it| Template::parse(it.path)).collect());
 
 /// A parsed path template.
 struct Template {
@@ -86,8 +87,8 @@ struct Template {
 }
 
 impl Template {
-    fn of(path: &'static str) -> Self {
-        let parts: Vec<_> = path.split('/').filter(|it| !it.is_empty()).flat_map(part).collect();
+    fn parse(path: &'static str) -> Self {
+        let parts: Vec<_> = path.split('/').filter(|it| !it.is_empty()).flat_map(split_subresource).collect();
         let greedy = parts.iter().position(|it| matches!(*it, "{id}" | "{group}" | "{page}"));
         Self { parts, greedy }
     }
@@ -96,17 +97,17 @@ impl Template {
     fn matches(&self, path: &[&str]) -> Option<Params> {
         let Some(greedy) = self.greedy else {
             let fits = self.parts.len() == path.len();
-            return Some(Params { path: String::new(), name: name_in(&self.parts, path).filter(|_| fits)? });
+            return Some(Params { path: String::new(), name: match_parts(&self.parts, path).filter(|_| fits)? });
         };
         let (before, after) = (&self.parts[..greedy], &self.parts[greedy + 1..]);
         let end = path.len().checked_sub(after.len()).filter(|it| *it > greedy)?;
-        let names = [name_in(before, &path[..greedy])?, name_in(after, &path[end..])?];
+        let names = [match_parts(before, &path[..greedy])?, match_parts(after, &path[end..])?];
         Some(Params { path: path[greedy..end].join("/"), name: names.concat() })
     }
 }
 
 /// Matches literal parts and returns the parameter's value (empty if there is none), or `None` on a mismatch.
-fn name_in(parts: &[&str], path: &[&str]) -> Option<String> {
+fn match_parts(parts: &[&str], path: &[&str]) -> Option<String> {
     let mut name = "";
     let fits = parts.iter().zip(path).all(|(part, it)| {
         if part.starts_with('{') {
@@ -127,7 +128,7 @@ mod tests {
         let segments = crate::transport::request::segments(path).unwrap();
         match find(&method.parse().unwrap(), &segments) {
             Ok((route, params)) => Ok((route.action.endpoint, params.path, params.name)),
-            Err(error) => Err(error.answer().0.as_u16()),
+            Err(error) => Err(error.status_and_body().0.as_u16()),
         }
     }
 

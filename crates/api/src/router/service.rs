@@ -1,34 +1,34 @@
 //! The request pipeline: parse, route, handle locally or forward to the leader, and add Marathon's response headers.
 
-mod turns;
+mod queued_dispatch;
 
 use crate::context::Api;
 use crate::images::Unpinned;
-use crate::login::Fault;
+use crate::login::LoginError;
 use crate::route::Action;
 use crate::route::Endpoint;
 use crate::router::routes;
-use crate::shared::line::Patience;
+use crate::shared::wait_queue::WaitOptions;
 use crate::transport::bodies::SHORT_BYTES_MAX;
 use crate::transport::compress;
 use crate::transport::connection::watch::Watch;
-use crate::transport::connection::{Peer, Speaks};
+use crate::transport::connection::{ClientTransport, Peer};
 use crate::transport::error::Error;
-use crate::transport::handlers::add_warnings;
 use crate::transport::origin;
-use crate::transport::panics::{Panicked, contain_all};
+use crate::transport::panics::{Panicked, contain_future};
 use crate::transport::problem;
-use crate::transport::proxy::{FORWARDED_FOR, FORWARDED_PROTO, Passed, redirection};
+use crate::transport::proxy::{FORWARDED_FOR, FORWARDED_PROTO, ForwardedRequest, redirection};
 use crate::transport::request::Params;
-use crate::transport::request::is_own;
-use crate::transport::request::{Query, Request, check_type, segments};
+use crate::transport::request::is_v3;
+use crate::transport::request::{Query, Request, check_content_type, segments};
+use crate::transport::response::add_warnings;
 use crate::transport::user;
-use crate::transport::user::Known;
+use crate::transport::user::LoggedInUser;
 use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use cluster::Rejected;
-use control::{ControlPlane, Freshness, Leadership, SubmitError};
+use control::{Freshness, Leadership, SubmitError};
 use futures::StreamExt;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use hyper::upgrade::OnUpgrade;
@@ -36,21 +36,21 @@ use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
-use wire::from_wire::Warning;
-use wire::words::clip;
-use wire::{time, to_wire, v3};
+use wire::parse::Warning;
+use wire::shell::clip;
+use wire::{render, time, v3};
 
 /// Attempts to wait for a leader election: 2.5 s in total, as in Marathon.
 const ELECTION_TRIES: u32 = 100;
 const ELECTION_WAIT: Duration = Duration::from_millis(25);
 
 /// How long a read is retried when the leader goes away.
-const LEADER_CHANGES_WITHIN: Duration = Duration::from_secs(5);
+const READ_RETRY_WINDOW: Duration = Duration::from_secs(5);
 
 /// How often to check that a forwarded request's target still leads. A former leader must respond to a ping within the
 /// timeout below.
-const LOOKS_EVERY: Duration = Duration::from_millis(100);
-const SPEAKS_WITHIN: Duration = Duration::from_millis(300);
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const PING_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Maximum length of a forwarded client address, enough for a few hops.
 const CLIENT_BYTES_MAX: usize = 256;
@@ -71,11 +71,11 @@ impl Api {
 
     pub(crate) async fn handle(&self, request: http::Request<Body>) -> Response {
         let started = Instant::now();
-        let _in_flight = self.metrics.begin();
+        let _in_flight = self.metrics.track_request();
         let (mut parts, body) = request.into_parts();
         let found = segments(parts.uri.path()).and_then(|it| routes::find(&parts.method, &it));
         let route = found.as_ref().map_or("unknown", |(route, _)| route.path);
-        let is_own = is_own(if found.is_ok() { route } else { parts.uri.path() });
+        let is_own = is_v3(if found.is_ok() { route } else { parts.uri.path() });
         let refuse = |error: Error| if is_own { problem::respond(error) } else { error.into_response() };
         let method = parts.method.clone();
         let takes_gzip = method != Method::HEAD && compress::is_accepted(&parts.headers);
@@ -95,7 +95,7 @@ impl Api {
                     upgrade: parts.extensions.remove::<OnUpgrade>(),
                     headers: parts.headers,
                 };
-                let answer = contain_all(self.answer(head, body)).await;
+                let answer = contain_future(self.handle_routed(head, body)).await;
                 answer.unwrap_or(Err(Error::Panicked)).unwrap_or_else(refuse)
             }
             Err(error) => refuse(error),
@@ -108,10 +108,10 @@ impl Api {
         response
     }
 
-    async fn answer(&self, head: Head, body: Body) -> Result<Response, Error> {
+    async fn handle_routed(&self, head: Head, body: Body) -> Result<Response, Error> {
         let Head { action, params, method, uri, headers, peer, address, is_secure, connection, upgrade } = head;
         let endpoint = action.endpoint;
-        self.config.hosts.check(
+        self.config.allowed_hosts.check(
             &method,
             &uri,
             &headers,
@@ -119,22 +119,25 @@ impl Api {
             || self.control.others(),
         )?;
         if !method.is_safe() {
-            check_type(&headers)?;
+            check_content_type(&headers)?;
         }
-        let visitor = match self.admit(action.access, &headers, &peer).await {
-            Ok(visitor) => visitor,
+        let caller = match self.authorize(action.access, &headers, &peer).await {
+            Ok(caller) => caller,
             Err(error) => {
                 let user = match &error {
                     Error::Submit(SubmitError::Rejected(Rejected::Forbidden(it))) => Some(&*it.name),
                     _ => None,
                 };
-                self.note(Asked { method: &method, uri: &uri, peer: &peer, user }, error.answer().0);
+                self.record_audit(
+                    AuditedRequest { method: &method, uri: &uri, peer: &peer, user },
+                    error.status_and_body().0,
+                );
                 return Err(error);
             }
         };
-        let part = self.seen_by(&visitor);
+        let part = self.scoped_to_caller(&caller);
         let api = part.as_ref().unwrap_or(self);
-        let bytes_max = self.config.body_bytes_max * if has_long_body(endpoint) { GROUP_FACTOR } else { 1 };
+        let bytes_max = self.config.body_bytes_max * if has_large_body(endpoint) { GROUP_FACTOR } else { 1 };
         let (body, drawn) = self.bodies.read(&headers, body, bytes_max).await?.into_parts();
         let drawn = Arc::new(drawn);
         let query = Query::parse(uri.query().unwrap_or_default())?;
@@ -142,20 +145,28 @@ impl Api {
         let is_local = match endpoint {
             Endpoint::DeploymentGet => query.first("wait").is_some(),
             // Ending an OIDC session revokes its token, which needs the leader.
-            Endpoint::SessionEnd => !visitor.has_logged_in(),
+            Endpoint::SessionEnd => !caller.is_oidc_session(),
             _ => is_local(endpoint),
         };
-        let mut patience = if method.is_safe() { None } else { Patience::read(&query)? };
-        let waits = |it: &Option<Patience>| it.as_ref().map_or(Duration::ZERO, Patience::left);
-        let begun = Instant::now();
-        while !is_local && !self.leads().await {
-            let (waits, body) = (waits(&patience), body.clone());
+        let mut timeout = if method.is_safe() { None } else { WaitOptions::parse(&query)? };
+        let lock_wait = |it: &Option<WaitOptions>| it.as_ref().map_or(Duration::ZERO, WaitOptions::remaining);
+        let received_at = Instant::now();
+        while !is_local && !self.is_leader().await {
+            let (lock_wait, body) = (lock_wait(&timeout), body.clone());
             let upgrade = upgrade.clone().filter(|_| endpoint == Endpoint::InstanceExec);
             // Reads are safe to retry on the next leader.
-            let repeats = method.is_safe() && upgrade.is_none() && begun.elapsed() < LEADER_CHANGES_WITHIN;
-            let passed =
-                Passed { method: &method, uri: &uri, headers: &headers, peer: &peer, is_secure, body, waits, upgrade };
-            match self.pass_on(endpoint, passed).await {
+            let repeats = method.is_safe() && upgrade.is_none() && received_at.elapsed() < READ_RETRY_WINDOW;
+            let passed = ForwardedRequest {
+                method: &method,
+                uri: &uri,
+                headers: &headers,
+                peer: &peer,
+                is_secure,
+                body,
+                lock_wait,
+                upgrade,
+            };
+            match self.forward(endpoint, passed).await {
                 Err(Error::LeaderGone(_)) if repeats => tokio::time::sleep(ELECTION_WAIT).await,
                 answer => return answer,
             }
@@ -167,44 +178,45 @@ impl Api {
             headers,
             body,
             peer,
-            visitor,
+            caller,
             address,
-            begun,
+            received_at,
             is_secure,
             connection,
             upgrade,
             unpinned,
         };
         let request = Arc::new(request);
-        if !has_own_type(endpoint) && !request.accepts("application/json") {
+        if !has_custom_media_type(endpoint) && !request.accepts("application/json") {
             return Err(Error::NotAcceptable);
         }
-        let mut answer = api.dispatch_in_turn(action, &request, &drawn, patience.as_mut()).await;
+        let mut answer = api.dispatch_queued(action, &request, &drawn, timeout.as_mut()).await;
         if let Ok(response) = &mut answer {
             append_warnings(response, &request.unpinned.take_warnings());
         }
         if is_audited(endpoint, &method) && !matches!(answer, Err(Error::Submit(SubmitError::NotLeader { .. }))) {
-            let status = answer.as_ref().map_or_else(|it| it.answer().0, Response::status);
-            let asker = request.visitor.principal.asker();
-            let user = known(&answer).or(Some(&*asker.name)).filter(|it| !it.is_empty());
+            let status = answer.as_ref().map_or_else(|it| it.status_and_body().0, Response::status);
+            let asker = request.caller.principal.requester();
+            let user = login_user(&answer).or(Some(&*asker.name)).filter(|it| !it.is_empty());
             // Do not audit the frequent polls of a pending device login.
             if endpoint != Endpoint::LoginLook || status != StatusCode::ACCEPTED {
-                self.note(Asked { method: &method, uri: &uri, peer: &request.peer, user }, status);
+                self.record_audit(AuditedRequest { method: &method, uri: &uri, peer: &request.peer, user }, status);
             }
         }
         match answer {
             // Leadership changed before anything was proposed, so forwarding is safe.
             Err(Error::Submit(SubmitError::NotLeader { .. })) if !self.control.leadership().leading => {
-                let uri = patience.as_ref().map_or(uri.clone(), |it| it.onward(&uri));
-                let (headers, peer, body, waits) =
-                    (&request.headers, &request.peer, request.body.clone(), waits(&patience));
+                let uri = timeout.as_ref().map_or(uri.clone(), |it| it.forwarded_uri(&uri));
+                let (headers, peer, body, lock_wait) =
+                    (&request.headers, &request.peer, request.body.clone(), lock_wait(&timeout));
                 let upgrade = request.upgrade.clone().filter(|_| endpoint == Endpoint::InstanceExec);
-                let passed = Passed { method: &method, uri: &uri, headers, peer, is_secure, body, waits, upgrade };
-                self.pass_on(endpoint, passed).await
+                let passed =
+                    ForwardedRequest { method: &method, uri: &uri, headers, peer, is_secure, body, lock_wait, upgrade };
+                self.forward(endpoint, passed).await
             }
-            Err(Error::Submit(SubmitError::Rejected(rejected))) => Err(self.explain(rejected).await),
+            Err(Error::Submit(SubmitError::Rejected(rejected))) => Err(self.explain_rejection(rejected).await),
             Ok(answer) if is_stream(endpoint) => {
-                let ends = self.until_unknown(&request.visitor);
+                let ends = self.until_unauthenticated(&request.caller);
                 Ok(answer.map(|it| Body::from_stream(it.into_data_stream().take_until(Box::pin(ends)))))
             }
             answer => answer,
@@ -235,26 +247,26 @@ impl Api {
         request: &Arc<Request>,
         drawn: &Arc<D>,
     ) -> Result<Response, Error> {
-        if request.body.len() <= SHORT_BYTES_MAX && !is_long_work(action.endpoint) {
+        if request.body.len() <= SHORT_BYTES_MAX && !is_expensive(action.endpoint) {
             return (action.handler)(self, request).await;
         }
         let permit = Arc::clone(&self.long_work).acquire_owned().await.map_err(|_| Error::Busy { what: "requests" })?;
         let (api, request, drawn) = (self.clone(), Arc::clone(request), Arc::clone(drawn));
         let runtime = Handle::current();
         let work = tokio::task::spawn_blocking(move || {
-            let answer = runtime.block_on(contain_all((action.handler)(&api, &request)));
+            let response = runtime.block_on(contain_future((action.handler)(&api, &request)));
             // Release the resources here, because the client may have disconnected.
             drop((request, drawn, permit));
-            answer
+            response
         });
         work.await.unwrap_or(Err(Panicked)).unwrap_or(Err(Error::Panicked))
     }
 
     /// Records a request and its status in the audit log.
-    fn note(&self, asked: Asked<'_>, status: StatusCode) {
+    fn record_audit(&self, asked: AuditedRequest<'_>, status: StatusCode) {
         let Some(audit) = &self.audit else { return };
-        let Asked { method, uri, peer, user } = asked;
-        audit.note(v3::AuditEntry {
+        let AuditedRequest { method, uri, peer, user } = asked;
+        audit.record(v3::AuditEntry {
             at: time::print(self.control.now()),
             user: user.map(str::to_owned),
             address: peer.to_owned(),
@@ -267,16 +279,16 @@ impl Api {
     }
 
     /// Adds what the blocking deployments are waiting for to a lock conflict.
-    async fn explain(&self, rejected: Rejected) -> Error {
+    async fn explain_rejection(&self, rejected: Rejected) -> Error {
         let Rejected::Locked { deployments } = &rejected else { return rejected.into() };
         let Ok(state) = self.control.view(Freshness::Local).await else { return rejected.into() };
         let now = self.control.moment();
-        let deployments = deployments.iter().map(|it| to_wire::locking_deployment(&state, *it, now)).collect();
+        let deployments = deployments.iter().map(|it| render::locking_deployment(&state, *it, now)).collect();
         Error::Locked { message: rejected.to_string(), deployments }
     }
 
     /// Returns whether this server is the leader, waiting briefly for an election in progress.
-    async fn leads(&self) -> bool {
+    async fn is_leader(&self) -> bool {
         for _ in 0..ELECTION_TRIES {
             let Leadership { leading, leader_http, this_http } = self.control.leadership();
             if leading {
@@ -290,11 +302,11 @@ impl Api {
         false
     }
 
-    async fn pass_on(&self, endpoint: Endpoint, request: Passed<'_>) -> Result<Response, Error> {
+    async fn forward(&self, endpoint: Endpoint, request: ForwardedRequest<'_>) -> Result<Response, Error> {
         // Redirect event streams to the leader, but proxy them for browsers, which read only their own origin, and for
         // authenticated clients, which drop tokens on redirects to another host.
         let is_known = user::credentials(request.headers).is_some();
-        let redirect = endpoint == Endpoint::Events && !is_known && !origin::is_of_page(request.headers);
+        let redirect = endpoint == Endpoint::Events && !is_known && !origin::is_from_browser(request.headers);
         let Leadership { leader_http, this_http, .. } = self.control.leadership();
         let leader = leader_http.filter(|it| *it != this_http).ok_or(Error::NoLeader)?;
         if redirect {
@@ -303,8 +315,8 @@ impl Api {
         }
         let shutdown = self.shutdown.clone();
         let answer = tokio::select! {
-            answer = Box::pin(self.proxy.pass_on(&this_http, &leader, request, shutdown)) => answer?,
-            () = self.until_fallen(&leader) => {
+            answer = Box::pin(self.proxy.forward(&this_http, &leader, request, shutdown)) => answer?,
+            () = self.wait_for_leader_failure(&leader) => {
                 return Err(Error::LeaderGone("The leader stopped responding. Check whether the change was applied before retrying."));
             }
         };
@@ -313,13 +325,13 @@ impl Api {
 
     /// Waits until `leader` has lost leadership and does not respond to pings. A leader that only stepped down still
     /// completes its requests; a frozen or partitioned one never does.
-    async fn until_fallen(&self, leader: &str) {
+    async fn wait_for_leader_failure(&self, leader: &str) {
         let nobody = HeaderMap::new();
         loop {
-            tokio::time::sleep(LOOKS_EVERY).await;
+            tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
             if self.control.leadership().leader_http.as_deref() != Some(leader) {
-                let said = tokio::time::timeout(SPEAKS_WITHIN, self.proxy.ask(leader, "/ping", &nobody)).await;
-                if !matches!(said, Ok(Ok(_))) {
+                let output = tokio::time::timeout(PING_TIMEOUT, self.proxy.query(leader, "/ping", &nobody)).await;
+                if !matches!(output, Ok(Ok(_))) {
                     return;
                 }
             }
@@ -333,22 +345,24 @@ impl Api {
 
     /// Adds the standard response headers, keeping any that the leader set.
     fn add_headers(&self, headers: &mut HeaderMap) {
-        headers.reserve(FIXED.len() + 1);
+        headers.reserve(DEFAULT_HEADERS.len() + 1);
         // Do not override a response's own cache policy.
         let keeps = headers.contains_key(header::CACHE_CONTROL);
-        for (name, value) in FIXED.iter().filter(|it| !keeps || !matches!(it.0.as_str(), "pragma" | "expires")) {
+        for (name, value) in
+            DEFAULT_HEADERS.iter().filter(|it| !keeps || !matches!(it.0.as_str(), "pragma" | "expires"))
+        {
             headers.entry(name).or_insert_with(|| value.clone());
         }
         if let Some(leader) = self.control.leadership().leader_http
             && let Ok(leader) = HeaderValue::from_str(&self.url_of(&leader))
         {
-            headers.entry(&*LEADER).or_insert(leader);
+            headers.entry(&*LEADER_HEADER).or_insert(leader);
         }
     }
 }
 
 /// Headers sent with every response.
-static FIXED: LazyLock<[(HeaderName, HeaderValue); 7]> = LazyLock::new(|| {
+static DEFAULT_HEADERS: LazyLock<[(HeaderName, HeaderValue); 7]> = LazyLock::new(|| {
     [
         // Prevent other sites from embedding responses.
         ("cross-origin-resource-policy", "same-origin"),
@@ -363,11 +377,11 @@ static FIXED: LazyLock<[(HeaderName, HeaderValue); 7]> = LazyLock::new(|| {
 });
 
 /// Header with the leader's URL.
-static LEADER: LazyLock<HeaderName> = LazyLock::new(|| HeaderName::from_static("x-marathon-leader"));
+static LEADER_HEADER: LazyLock<HeaderName> = LazyLock::new(|| HeaderName::from_static("x-marathon-leader"));
 
 /// The parts of a request that are audited.
 #[derive(Clone, Copy)]
-struct Asked<'a> {
+struct AuditedRequest<'a> {
     method: &'a Method,
     uri: &'a Uri,
     peer: &'a str,
@@ -396,19 +410,19 @@ fn is_audited(endpoint: Endpoint, method: &Method) -> bool {
 }
 
 /// Returns the user of a successful or denied login.
-fn known(answer: &Result<Response, Error>) -> Option<&str> {
-    match answer {
-        Ok(answer) => answer.extensions().get().map(|Known(name)| name.as_str()),
-        Err(Error::Login(Fault::NoRole { name, .. })) => Some(name),
+fn login_user(response: &Result<Response, Error>) -> Option<&str> {
+    match response {
+        Ok(response) => response.extensions().get().map(|LoggedInUser(name)| name.as_str()),
+        Err(Error::Login(LoginError::NoRole { name, .. })) => Some(name),
         Err(_) => None,
     }
 }
 
 /// Returns a description of the client and its address. `X-Forwarded-For` is trusted only from other servers.
 fn client(peer: Option<Peer>, headers: &HeaderMap) -> (String, Option<IpAddr>) {
-    let Some(Peer { address, speaks }) = peer else { return ("unknown".to_owned(), None) };
+    let Some(Peer { address, transport }) = peer else { return ("unknown".to_owned(), None) };
     let address = address.ip().to_canonical();
-    let Speaks::Member(member) = speaks else { return (address.to_string(), Some(address)) };
+    let ClientTransport::Member(member) = transport else { return (address.to_string(), Some(address)) };
     let client = headers.get(FORWARDED_FOR).and_then(|it| it.to_str().ok()).unwrap_or_default();
     let client = clip(client.split(',').next().unwrap_or_default().trim(), CLIENT_BYTES_MAX);
     // The request may have passed through several servers.
@@ -422,7 +436,9 @@ fn is_secure(peer: Option<Peer>, headers: &HeaderMap) -> bool {
     let says = |name: HeaderName, word: &str| {
         headers.get(name).is_some_and(|it| it.as_bytes().to_ascii_lowercase().starts_with(word.as_bytes()))
     };
-    peer.is_some_and(|it| it.speaks == Speaks::Tls) || says(FORWARDED_PROTO, "https") || says(header::ORIGIN, "https:")
+    peer.is_some_and(|it| it.transport == ClientTransport::Tls)
+        || says(FORWARDED_PROTO, "https")
+        || says(header::ORIGIN, "https:")
 }
 
 /// Returns whether any server handles the endpoint without forwarding it.
@@ -460,7 +476,7 @@ const fn is_stream(endpoint: Endpoint) -> bool {
 }
 
 /// Returns whether the endpoint is CPU-intensive, because it runs a dry run or scans history.
-fn is_long_work(endpoint: Endpoint) -> bool {
+fn is_expensive(endpoint: Endpoint) -> bool {
     matches!(
         endpoint,
         Endpoint::AppExplain
@@ -474,7 +490,7 @@ fn is_long_work(endpoint: Endpoint) -> bool {
 }
 
 /// Whether the body may hold the definitions of many apps.
-fn has_long_body(endpoint: Endpoint) -> bool {
+fn has_large_body(endpoint: Endpoint) -> bool {
     matches!(
         endpoint,
         Endpoint::AppPutMany
@@ -487,7 +503,7 @@ fn has_long_body(endpoint: Endpoint) -> bool {
 }
 
 /// Returns whether the response may be something other than JSON.
-fn has_own_type(endpoint: Endpoint) -> bool {
+fn has_custom_media_type(endpoint: Endpoint) -> bool {
     matches!(
         endpoint,
         Endpoint::Ping

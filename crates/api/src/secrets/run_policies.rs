@@ -2,34 +2,33 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, json};
-use crate::transport::handlers::{add_location_of, ok, path_of};
 use crate::transport::request::Request;
+use crate::transport::response::{add_location_of, ok, path_of};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::{Command, PathId, Rejected, State};
-use control::ControlPlane;
 use http::StatusCode;
-use wire::from_wire;
-use wire::{to_wire, v3};
+use wire::parse;
+use wire::{render, v3};
 
 /// `GET /v3/policies`
 pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
     let state = api.state().await?;
-    let policies = state.run_policies().map(|(path, it)| to_wire::run_policy(&state, path, it)).collect();
+    let policies = state.run_policies().map(|(path, it)| render::run_policy(&state, path, it)).collect();
     ok(&v3::RunPolicyList { policies })
 }
 
 /// `GET /v3/policies/{id}`
 pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
-    ok(&print(&*api.state().await?, path_of(request)?)?)
+    ok(&render(&*api.state().await?, path_of(request)?)?)
 }
 
 /// `PUT /v3/policies/{id}`
 pub(crate) async fn set(api: &Api, request: &Request) -> Result<Response, Error> {
     let path = path_of(request)?;
-    let policy = Some(Box::new(from_wire::run_policy(&request.object()?)?));
+    let policy = Some(Box::new(parse::run_policy(&request.object()?)?));
     api.submit(request, Command::SetRunPolicy { path: path.clone(), policy }).await?;
-    let mut response = json(StatusCode::OK, &print(&*api.state().await?, path.clone())?);
+    let mut response = json(StatusCode::OK, &render(&*api.state().await?, path.clone())?);
     add_location_of(&mut response, request, &format!("/v3/policies{path}"));
     Ok(response)
 }
@@ -42,9 +41,9 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
     Ok(response)
 }
 
-fn print(state: &State, path: PathId) -> Result<v3::RunPolicy, Error> {
+fn render(state: &State, path: PathId) -> Result<v3::RunPolicy, Error> {
     match state.run_policy(&path) {
-        Some(policy) => Ok(to_wire::run_policy(state, &path, policy)),
+        Some(policy) => Ok(render::run_policy(state, &path, policy)),
         None => Err(Rejected::NoRunPolicy { path }.into()),
     }
 }

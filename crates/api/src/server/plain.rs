@@ -2,14 +2,14 @@
 
 use crate::transport::error::Error;
 use crate::transport::problem;
-use crate::transport::request::is_own;
+use crate::transport::request::is_v3;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, Request, StatusCode, header};
 
 /// Redirects browsers to HTTPS. Other clients get an error, because with a redirect they would keep sending their
 /// tokens in plaintext.
-pub(super) fn refuse(request: &Request<Body>) -> Response {
+pub(super) fn reject(request: &Request<Body>) -> Response {
     let header = |name| request.headers().get(name).and_then(|it| it.to_str().ok()).unwrap_or_default();
     let target = request.uri().path_and_query().map_or("/", |it| it.as_str());
     let address = format!("https://{}{target}", header(header::HOST));
@@ -20,8 +20,8 @@ pub(super) fn refuse(request: &Request<Body>) -> Response {
             response.headers_mut().insert(header::LOCATION, location);
             response
         }
-        _ if is_own(request.uri().path()) => problem::respond(Error::Plain { address }),
-        _ => Error::Plain { address }.into_response(),
+        _ if is_v3(request.uri().path()) => problem::respond(Error::TlsRequired { address }),
+        _ => Error::TlsRequired { address }.into_response(),
     };
     response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     response

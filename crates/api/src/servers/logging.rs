@@ -3,13 +3,13 @@
 use crate::context::Api;
 use crate::shared::logging::{Level, Logging};
 use crate::transport::error::{Error, Missing};
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::Response;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
-use wire::from_wire::Problems;
+use wire::parse::Problems;
 use wire::v2;
 
 /// `GET /logging`
@@ -25,11 +25,11 @@ pub(crate) fn set(api: &Api, request: &Request) -> Result<Response, Error> {
     let logger = match body.get("logger") {
         Some(Value::String(logger)) => logger.clone(),
         None | Some(Value::Null) => {
-            problems.shape("/logger", "error.path.missing");
+            problems.wrong_type("/logger", "error.path.missing");
             String::new()
         }
         Some(_) => {
-            problems.shape("/logger", "error.expected.jsstring");
+            problems.wrong_type("/logger", "error.expected.jsstring");
             String::new()
         }
     };

@@ -4,21 +4,21 @@
 use crate::context::Api;
 use crate::shared::backups::Backups;
 use crate::transport::error::{Error, Missing};
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::{IntoResponse as _, Response};
 use cluster::Command;
-use control::{ControlPlane, Freshness};
+use control::Freshness;
 use futures::future::join_all;
 use http::{HeaderMap, StatusCode};
 use wire::{time, v3};
 
 /// `GET /v3/members?own=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
-    let mut members = vec![own(api).await];
+    let mut members = vec![local_status(api).await];
     if !request.query.flag("own", false)? {
         let others = api.control.others();
-        members.extend(join_all(others.iter().map(|it| other(api, it, &request.headers))).await);
+        members.extend(join_all(others.iter().map(|it| peer_status(api, it, &request.headers))).await);
     }
     // Look up the IDs of unreachable servers too: they are usually the ones to remove.
     if let Ok(state) = api.control.view(Freshness::Local).await {
@@ -28,7 +28,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         }
     }
     members.sort_by(|a, b| a.address.cmp(&b.address));
-    compare(&mut members);
+    set_lag(&mut members);
     ok(&v3::MemberList { members })
 }
 
@@ -41,7 +41,7 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-async fn own(api: &Api) -> v3::Member {
+async fn local_status(api: &Api) -> v3::Member {
     let leadership = api.control.leadership();
     let state = api.control.member().await;
     let mib = |bytes: u64| wire::v2::Number((bytes >> 20) as f64);
@@ -57,7 +57,7 @@ async fn own(api: &Api) -> v3::Member {
         reason: None,
         state: Some(v3::MemberState {
             id: state.id,
-            role: if state.votes { "voter" } else { "learner" }.to_owned(),
+            role: if state.is_voter { "voter" } else { "learner" }.to_owned(),
             version: api.config.version.clone(),
             time: time::print(api.control.now()),
             clock_ahead_ms: state.clock_ahead_ms,
@@ -73,11 +73,11 @@ async fn own(api: &Api) -> v3::Member {
     }
 }
 
-async fn other(api: &Api, address: &str, asker: &HeaderMap) -> v3::Member {
-    let asked = api.proxy.ask(address, "/v3/members?own=true", asker).await;
+async fn peer_status(api: &Api, address: &str, caller: &HeaderMap) -> v3::Member {
+    let asked = api.proxy.query(address, "/v3/members?own=true", caller).await;
     let read = asked.and_then(|text| serde_json::from_slice::<v3::MemberList>(&text).map_err(|it| it.to_string()));
-    let told = read.and_then(|mut it| it.members.pop().ok_or_else(|| "the server returned no status".to_owned()));
-    match told {
+    let reported = read.and_then(|mut it| it.members.pop().ok_or_else(|| "the server returned no status".to_owned()));
+    match reported {
         // Use the address by which the other servers know it.
         Ok(member) => v3::Member { address: address.to_owned(), ..member },
         Err(reason) => v3::Member {
@@ -91,7 +91,7 @@ async fn other(api: &Api, address: &str, asker: &HeaderMap) -> v3::Member {
 }
 
 /// Sets each server's replication lag.
-fn compare(members: &mut [v3::Member]) {
+fn set_lag(members: &mut [v3::Member]) {
     let states = || members.iter().filter_map(|it| it.state.as_ref());
     let most = states().map(|it| it.applied).max().unwrap_or_default();
     for it in members.iter_mut().filter_map(|it| it.state.as_mut()) {

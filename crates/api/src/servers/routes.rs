@@ -1,7 +1,7 @@
 //! The routes for the control plane servers.
 
-use super::{cluster, logging, members};
-use crate::route::operation::{JSON, does, flag, text};
+use super::{info, logging, members};
+use crate::route::operation::{JSON, endpoint_spec, flag, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
 use wire::schemas::Schema;
@@ -26,45 +26,53 @@ pub(crate) const ROUTES: &[Route] = &[
 
 const PING: Action = Action {
     endpoint: Endpoint::Ping,
-    access: Access::Everybody,
-    handler: |_, request| Box::pin(async move { Ok(cluster::ping(request)) }),
+    access: Access::Public,
+    handler: |_, request| Box::pin(async move { Ok(info::ping(request)) }),
     describe: || {
-        does("Responds with pong")
+        endpoint_spec("Responds with pong")
             .local()
-            .answers_in(200, "pong", &[("text/plain", Schema::Text), ("text/html", Schema::Text), (JSON, Schema::Text)])
-            .answers_empty(204, "The client accepts none of these media types.")
+            .response_with_content(
+                200,
+                "pong",
+                &[("text/plain", Schema::Text), ("text/html", Schema::Text), (JSON, Schema::Text)],
+            )
+            .empty_response(204, "The client accepts none of these media types.")
     },
 };
 
 const READY: Action = Action {
     endpoint: Endpoint::Ready,
-    access: Access::Everybody,
-    handler: |api, _| Box::pin(async move { cluster::ready(api) }),
+    access: Access::Public,
+    handler: |api, _| Box::pin(async move { info::ready(api) }),
     describe: || {
-        does("Checks whether this server is ready: it is the leader or knows one")
+        endpoint_spec("Checks whether this server is ready: it is the leader or knows one")
             .local()
-            .answers(200, "The server is ready.", Schema::of::<v2::LeaderInfo>())
-            .fails(&[503])
+            .responses(200, "The server is ready.", Schema::of::<v2::LeaderInfo>())
+            .errors(&[503])
     },
 };
 
 const METRICS: Action = Action {
     endpoint: Endpoint::Metrics,
-    access: Access::OfAll(Role::Viewer),
-    handler: |api, request| Box::pin(async move { Ok(cluster::metrics(api, request).await) }),
+    access: Access::ClusterWide(Role::Viewer),
+    handler: |api, request| Box::pin(async move { Ok(info::metrics(api, request).await) }),
     describe: || {
-        does("Returns this server's metrics in Marathon's JSON format or the Prometheus text format")
+        endpoint_spec("Returns this server's metrics in Marathon's JSON format or the Prometheus text format")
             .local()
-            .answers_in(200, "The metrics.", &[(JSON, Schema::of::<v2::Metrics>()), ("text/plain", Schema::Text)])
+            .response_with_content(
+                200,
+                "The metrics.",
+                &[(JSON, Schema::of::<v2::Metrics>()), ("text/plain", Schema::Text)],
+            )
     },
 };
 
 const METRICS_TEXT: Action = Action {
     endpoint: Endpoint::MetricsText,
-    access: Access::OfAll(Role::Viewer),
-    handler: |api, _| Box::pin(async move { Ok(cluster::metrics_as_text(api).await) }),
+    access: Access::ClusterWide(Role::Viewer),
+    handler: |api, _| Box::pin(async move { Ok(info::metrics_as_text(api).await) }),
     describe: || {
-        does("Returns this server's metrics in the Prometheus text format").local().answers_in(
+        endpoint_spec("Returns this server's metrics in the Prometheus text format").local().response_with_content(
             200,
             "The metrics.",
             &[("text/plain", Schema::Text)],
@@ -74,35 +82,35 @@ const METRICS_TEXT: Action = Action {
 
 const LOGGING_GET: Action = Action {
     endpoint: Endpoint::LoggingGet,
-    access: Access::OfAll(Role::Viewer),
+    access: Access::ClusterWide(Role::Viewer),
     handler: |api, _| Box::pin(async move { logging::levels(api) }),
     describe: || {
-        does("Shows this server's log levels")
+        endpoint_spec("Shows this server's log levels")
             .local()
-            .answers(200, "The level of each logger.", Schema::of::<std::collections::BTreeMap<String, String>>())
-            .fails(&[404])
+            .responses(200, "The level of each logger.", Schema::of::<std::collections::BTreeMap<String, String>>())
+            .errors(&[404])
     },
 };
 
 const LOGGING_SET: Action = Action {
     endpoint: Endpoint::LoggingSet,
-    access: Access::OfAll(Role::Operator),
+    access: Access::ClusterWide(Role::Operator),
     handler: |api, request| Box::pin(async move { logging::set(api, request) }),
     describe: || {
-        does("Sets a log level on this server")
+        endpoint_spec("Sets a log level on this server")
             .local()
-            .reads(Schema::of::<v2::LoggerChange>())
-            .answers(200, "The applied change.", Schema::of::<v2::LoggerChange>())
-            .fails(&[404])
+            .request_body(Schema::of::<v2::LoggerChange>())
+            .responses(200, "The applied change.", Schema::of::<v2::LoggerChange>())
+            .errors(&[404])
     },
 };
 
 const INFO: Action = Action {
     endpoint: Endpoint::Info,
-    access: Access::Of(Role::Viewer),
-    handler: |api, _| Box::pin(async move { Ok(cluster::info(api).await) }),
+    access: Access::InScope(Role::Viewer),
+    handler: |api, _| Box::pin(async move { Ok(info::info(api).await) }),
     describe: || {
-        does("Shows the server's version and configuration").answers(
+        endpoint_spec("Shows the server's version and configuration").responses(
             200,
             "Server information.",
             Schema::of::<v2::Info>(),
@@ -112,65 +120,71 @@ const INFO: Action = Action {
 
 const LEADER: Action = Action {
     endpoint: Endpoint::Leader,
-    access: Access::Of(Role::Viewer),
-    handler: |api, _| Box::pin(async move { cluster::leader(api) }),
+    access: Access::InScope(Role::Viewer),
+    handler: |api, _| Box::pin(async move { info::leader(api) }),
     describe: || {
-        does("Shows the current leader").answers(200, "The leader.", Schema::of::<v2::LeaderInfo>()).fails(&[404])
+        endpoint_spec("Shows the current leader")
+            .responses(200, "The leader.", Schema::of::<v2::LeaderInfo>())
+            .errors(&[404])
     },
 };
 
 const LEADER_ABDICATE: Action = Action {
     endpoint: Endpoint::LeaderAbdicate,
-    access: Access::OfAll(Role::Operator),
-    handler: |api, request| Box::pin(cluster::abdicate(api, request)),
+    access: Access::ClusterWide(Role::Operator),
+    handler: |api, request| Box::pin(info::step_down(api, request)),
     describe: || {
-        does("Transfers leadership to another server")
+        endpoint_spec("Transfers leadership to another server")
             .query(&[text("backup", "A URI. Ignored."), text("restore", "A URI. Ignored.")])
-            .answers(200, "Leadership was transferred.", Schema::of::<v2::Message>())
-            .fails(&[422])
+            .responses(200, "Leadership was transferred.", Schema::of::<v2::Message>())
+            .errors(&[422])
     },
 };
 
 const PLUGIN_LIST: Action = Action {
     endpoint: Endpoint::PluginList,
-    access: Access::Of(Role::Viewer),
-    handler: |_, _| Box::pin(async { Ok(cluster::plugins()) }),
+    access: Access::InScope(Role::Viewer),
+    handler: |_, _| Box::pin(async { Ok(info::plugins()) }),
     describe: || {
-        does("Lists plugins; the list is always empty").answers(200, "An empty list.", Schema::of::<v2::PluginList>())
+        endpoint_spec("Lists plugins; the list is always empty").responses(
+            200,
+            "An empty list.",
+            Schema::of::<v2::PluginList>(),
+        )
     },
 };
 
 const MEMBER_LIST: Action = Action {
     endpoint: Endpoint::MemberList,
-    access: Access::Of(Role::Viewer),
+    access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(members::list(api, request)),
     describe: || {
-        does("Lists the servers with their self-reported status; works without a leader")
+        endpoint_spec("Lists the servers with their self-reported status; works without a leader")
             .query(&[flag("own", "Return only the server that receives this request.")])
             .local()
-            .answers(200, "The servers, sorted by address.", Schema::of::<v3::MemberList>())
-            .fails(&[422])
+            .responses(200, "The servers, sorted by address.", Schema::of::<v3::MemberList>())
+            .errors(&[422])
     },
 };
 
 const MEMBER_REMOVE: Action = Action {
     endpoint: Endpoint::MemberRemove,
-    access: Access::OfAll(Role::Operator),
+    access: Access::ClusterWide(Role::Operator),
     handler: |api, request| Box::pin(members::remove(api, request)),
     describe: || {
-        does("Removes a server from the cluster permanently")
-            .answers_empty(204, "The server is removed.")
-            .fails(&[404, 409])
+        endpoint_spec("Removes a server from the cluster permanently")
+            .empty_response(204, "The server is removed.")
+            .errors(&[404, 409])
     },
 };
 
 const SNAPSHOT_GET: Action = Action {
     endpoint: Endpoint::SnapshotGet,
-    access: Access::OfAll(Role::Admin),
-    handler: |api, _| Box::pin(cluster::snapshot(api)),
+    access: Access::ClusterWide(Role::Admin),
+    handler: |api, _| Box::pin(info::snapshot(api)),
     describe: || {
-        does("Returns a snapshot of the cluster state for backup and restore")
-            .answers_in(200, "The snapshot.", &[("application/octet-stream", Schema::Text)])
-            .fails(&[503])
+        endpoint_spec("Returns a snapshot of the cluster state for backup and restore")
+            .response_with_content(200, "The snapshot.", &[("application/octet-stream", Schema::Text)])
+            .errors(&[503])
     },
 };

@@ -36,7 +36,7 @@ impl Archive {
     }
 
     /// Returns the IDs of all archived deployments.
-    pub(crate) fn known(&self) -> BTreeSet<DeploymentId> {
+    pub(crate) fn ids(&self) -> BTreeSet<DeploymentId> {
         let mut known = BTreeSet::new();
         self.journal.read(|line| known.extend(id_of(line)));
         known

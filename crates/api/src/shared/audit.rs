@@ -5,8 +5,8 @@
 //! elsewhere as they are written.
 
 use crate::shared::journal::Journal;
-use cluster::Sum;
-use control::sum_of;
+use cluster::Hash128;
+use control::truncated_sha256;
 use std::collections::VecDeque;
 use std::iter;
 use std::path::PathBuf;
@@ -19,18 +19,18 @@ use wire::v3::AuditEntry;
 /// Capacity of the write queue. Further entries are dropped and counted, so requests never wait for the log.
 const WAITING_MAX: usize = 4096;
 /// Limit on logged failures of unauthenticated requests, so that they cannot fill the disk.
-const STRANGERS_PER_MINUTE: u32 = 60;
+const ANONYMOUS_PER_MINUTE: u32 = 60;
 
 /// Precedes the hash in a line.
-const SUM: &str = ",\"sum\":\"";
+const HASH_PREFIX: &str = ",\"sum\":\"";
 
 /// The audit log writer. Clones write to the same files.
 #[derive(Clone, Debug)]
 pub(crate) struct Audit {
     journal: Journal,
     entries: SyncSender<AuditEntry>,
-    left_out: Arc<AtomicU64>,
-    strangers: Arc<Mutex<(Option<Instant>, u32)>>,
+    dropped: Arc<AtomicU64>,
+    anonymous_window: Arc<Mutex<(Option<Instant>, u32)>>,
 }
 
 impl Audit {
@@ -39,30 +39,30 @@ impl Audit {
         let (entries, received) = sync_channel(WAITING_MAX);
         let own = journal.clone();
         // The thread exits with the last sender. If it cannot be spawned, all entries are dropped and counted.
-        let _ = std::thread::Builder::new().name("audit".to_owned()).spawn(move || keep(&own, &received));
-        Self { journal, entries, left_out: Arc::default(), strangers: Arc::default() }
+        let _ = std::thread::Builder::new().name("audit".to_owned()).spawn(move || write_loop(&own, &received));
+        Self { journal, entries, dropped: Arc::default(), anonymous_window: Arc::default() }
     }
 
     /// Queues an entry.
-    pub(crate) fn note(&self, entry: AuditEntry) {
-        if entry.user.is_none() && matches!(entry.status, 401 | 403 | 500..) && !self.has_room_for_a_stranger() {
-            self.left_out.fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn record(&self, entry: AuditEntry) {
+        if entry.user.is_none() && matches!(entry.status, 401 | 403 | 500..) && !self.allow_anonymous() {
+            self.dropped.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        let n = self.left_out.swap(0, Ordering::Relaxed);
+        let n = self.dropped.swap(0, Ordering::Relaxed);
         let left_out = (n > 0).then_some(n);
         if self.entries.try_send(AuditEntry { left_out, ..entry }).is_err() {
-            self.left_out.fetch_add(n + 1, Ordering::Relaxed);
+            self.dropped.fetch_add(n + 1, Ordering::Relaxed);
         }
     }
 
-    fn has_room_for_a_stranger(&self) -> bool {
-        let mut minute = self.strangers.lock().unwrap_or_else(PoisonError::into_inner);
+    fn allow_anonymous(&self) -> bool {
+        let mut minute = self.anonymous_window.lock().unwrap_or_else(PoisonError::into_inner);
         if minute.0.is_none_or(|it| it.elapsed() >= Duration::from_mins(1)) {
             *minute = (Some(Instant::now()), 0);
         }
         minute.1 += 1;
-        minute.1 <= STRANGERS_PER_MINUTE
+        minute.1 <= ANONYMOUS_PER_MINUTE
     }
 
     /// Returns the last `n_max` matching entries, and the time of the last break in the hash chain, if any.
@@ -71,7 +71,7 @@ impl Audit {
         n_max: usize,
         is_wanted: impl Fn(&AuditEntry) -> bool,
     ) -> (VecDeque<AuditEntry>, Option<String>) {
-        let (mut last, mut broken, mut chain) = (VecDeque::new(), None, Chain::default());
+        let (mut last, mut broken, mut chain) = (VecDeque::new(), None, HashChain::default());
         self.journal.read(|line| {
             let Some((entry, follows)) = chain.read(line) else { return };
             if !follows {
@@ -89,13 +89,13 @@ impl Audit {
 }
 
 /// Writes entries until all senders are dropped.
-fn keep(journal: &Journal, entries: &Receiver<AuditEntry>) {
-    let (mut chain, mut fails) = (Chain::default(), false);
+fn write_loop(journal: &Journal, entries: &Receiver<AuditEntry>) {
+    let (mut chain, mut fails) = (HashChain::default(), false);
     journal.read(|line| drop(chain.read(line)));
     while let Ok(first) = entries.recv() {
         let mut next = chain.clone();
         let lines: String =
-            iter::once(first).chain(entries.try_iter().take(WAITING_MAX)).map(|it| next.print(&it)).collect();
+            iter::once(first).chain(entries.try_iter().take(WAITING_MAX)).map(|it| next.render(&it)).collect();
         match journal.append(&lines) {
             Ok(()) => (chain, fails) = (next, false),
             Err(error) if !fails => {
@@ -110,19 +110,19 @@ fn keep(journal: &Journal, entries: &Receiver<AuditEntry>) {
 
 /// The hash of the last line, if there is one.
 #[derive(Clone, Debug, Default)]
-struct Chain(Option<String>);
+struct HashChain(Option<String>);
 
-impl Chain {
-    fn sum(&self, text: &str) -> String {
-        let Sum(high, low) = sum_of(format!("{}{text}", self.0.as_deref().unwrap_or_default()));
+impl HashChain {
+    fn hash(&self, text: &str) -> String {
+        let Hash128(high, low) = truncated_sha256(format!("{}{text}", self.0.as_deref().unwrap_or_default()));
         format!("{high:016x}{low:016x}")
     }
 
     /// Renders the next line.
-    fn print(&mut self, entry: &AuditEntry) -> String {
+    fn render(&mut self, entry: &AuditEntry) -> String {
         let text = serde_json::to_string(entry).expect("audit entries always serialize");
-        let sum = self.sum(&text);
-        let line = format!("{}{SUM}{sum}\"}}\n", text.trim_end_matches('}'));
+        let sum = self.hash(&text);
+        let line = format!("{}{HASH_PREFIX}{sum}\"}}\n", text.trim_end_matches('}'));
         self.0 = Some(sum);
         line
     }
@@ -131,10 +131,10 @@ impl Chain {
     /// line truncated by a crash.
     fn read(&mut self, line: &[u8]) -> Option<(AuditEntry, bool)> {
         let line = std::str::from_utf8(line).ok()?.trim_end();
-        let (text, sum) = line.strip_suffix("\"}")?.rsplit_once(SUM)?;
+        let (text, sum) = line.strip_suffix("\"}")?.rsplit_once(HASH_PREFIX)?;
         let text = format!("{text}}}");
         let entry = serde_json::from_str(&text).ok()?;
-        let follows = self.0.is_none() || self.sum(&text) == sum;
+        let follows = self.0.is_none() || self.hash(&text) == sum;
         self.0 = Some(sum.to_owned());
         Some((entry, follows))
     }
@@ -150,10 +150,10 @@ mod tests {
 
     #[test]
     fn detects_edited_removed_and_inserted_lines() {
-        let mut chain = Chain::default();
-        let lines: Vec<String> = ["/a", "/b", "/c"].iter().map(|it| chain.print(&entry(it))).collect();
+        let mut chain = HashChain::default();
+        let lines: Vec<String> = ["/a", "/b", "/c"].iter().map(|it| chain.render(&entry(it))).collect();
         let follow = |lines: &[&str]| {
-            let mut chain = Chain::default();
+            let mut chain = HashChain::default();
             lines.iter().filter_map(|it| chain.read(it.as_bytes())).all(|it| it.1)
         };
         let [a, b, c] = [&*lines[0], &*lines[1], &*lines[2]];
@@ -170,10 +170,10 @@ mod tests {
     fn rate_limits_unauthenticated_entries() {
         let dir = std::env::temp_dir().join(format!("ekiden-audit-{}", std::process::id()));
         let audit = Audit::new(dir.clone());
-        for _ in 0..STRANGERS_PER_MINUTE + 7 {
-            audit.note(AuditEntry { status: 401, ..entry("/v2/apps") });
+        for _ in 0..ANONYMOUS_PER_MINUTE + 7 {
+            audit.record(AuditEntry { status: 401, ..entry("/v2/apps") });
         }
-        audit.note(entry("/last"));
+        audit.record(entry("/last"));
         let all = loop {
             let (all, broken) = audit.last(usize::MAX, |_| true);
             if all.back().is_some_and(|it| it.path == "/last") {
@@ -182,7 +182,7 @@ mod tests {
             }
             std::thread::yield_now();
         };
-        assert_eq!((all.len(), all[all.len() - 1].left_out), (STRANGERS_PER_MINUTE as usize + 1, Some(7)));
+        assert_eq!((all.len(), all[all.len() - 1].left_out), (ANONYMOUS_PER_MINUTE as usize + 1, Some(7)));
         std::fs::remove_dir_all(dir).unwrap();
     }
 }

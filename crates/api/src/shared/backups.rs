@@ -18,30 +18,30 @@ use tokio::process::Command;
 use wire::{time, v3};
 
 /// Retry delay after a failed backup.
-pub(crate) const AGAIN: Duration = Duration::from_mins(1);
+pub(crate) const RETRY_DELAY: Duration = Duration::from_mins(1);
 
 /// Timeout for the post-backup command.
-const THEN_MAX: Duration = Duration::from_mins(10);
+const POST_COMMAND_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Backup destinations, interval and retention.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
     /// The interval between backups.
-    pub every: Duration,
+    pub interval: Duration,
     /// An existing local directory.
     pub directory: Option<PathBuf>,
     /// An object storage bucket.
     pub bucket: Option<store::Config>,
     /// The number of backups to retain in each destination.
-    pub keep: usize,
+    pub retain: usize,
     /// A command and its arguments to run on each backup in the directory, for example to copy it elsewhere. `{file}`
     /// is replaced by the file's path. Empty if there is no command.
-    pub then: Vec<String>,
+    pub post_command: Vec<String>,
 }
 
 impl Schedule {
     /// Describes the destinations for display.
-    fn places(&self) -> String {
+    fn destinations(&self) -> String {
         let directory = self.directory.iter().map(|it| it.display().to_string());
         directory.chain(self.bucket.iter().map(|it| it.store.clone())).collect::<Vec<_>>().join(" and ")
     }
@@ -57,12 +57,12 @@ pub(crate) struct Backup {
     /// The file's content.
     bytes: Bytes,
     /// Destinations that do not have it yet.
-    left: Vec<Place>,
+    remaining: Vec<Destination>,
 }
 
 /// A backup destination, in processing order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum Destination {
     Directory,
     /// The post-backup command.
     Command,
@@ -76,11 +76,11 @@ pub(crate) struct Backups {
     /// The file name prefix for this cluster.
     prefix: String,
     /// This server's directory in the bucket. Each server prunes only its own.
-    folder: String,
+    bucket_dir: String,
     last: IntGauge,
     failures: IntCounter,
     /// Why the last attempt failed, if it did.
-    problem: Arc<Mutex<Option<String>>>,
+    last_error: Arc<Mutex<Option<String>>>,
 }
 
 impl Backups {
@@ -98,38 +98,45 @@ impl Backups {
         let help = "The configured interval between this server's backups.";
         let every = IntGauge::new("ekiden_backup_every_seconds", help)?;
         let failures = IntCounter::new("ekiden_backup_failures_total", "Backups that this server failed to write.")?;
-        every.set(schedule.every.as_secs() as i64);
+        every.set(schedule.interval.as_secs() as i64);
         registry.register(Box::new(every))?;
         registry.register(Box::new(last.clone()))?;
         registry.register(Box::new(failures.clone()))?;
-        Ok(Self { schedule, prefix: prefix(cluster), folder: String::new(), last, failures, problem: Arc::default() })
+        Ok(Self {
+            schedule,
+            prefix: prefix(cluster),
+            bucket_dir: String::new(),
+            last,
+            failures,
+            last_error: Arc::default(),
+        })
     }
 
     /// Returns the backup status for the API.
     pub(crate) fn state(&self) -> v3::BackupState {
         let last = self.last.get();
         v3::BackupState {
-            directory: self.schedule.places(),
-            every_seconds: self.schedule.every.as_secs(),
+            directory: self.schedule.destinations(),
+            every_seconds: self.schedule.interval.as_secs(),
             last: (last > 0).then(|| time::print(Timestamp(last as u64 * 1000))),
-            problem: self.problem.lock().unwrap_or_else(PoisonError::into_inner).clone(),
+            problem: self.last_error.lock().unwrap_or_else(PoisonError::into_inner).clone(),
         }
     }
 
     /// Sets the bucket directory for this server.
-    pub(crate) fn of(self, cluster: ClusterId, member: u64) -> Self {
-        Self { folder: format!("{cluster}-{member}"), ..self }
+    pub(crate) fn for_server(self, cluster: ClusterId, member: u64) -> Self {
+        Self { bucket_dir: format!("{cluster}-{member}"), ..self }
     }
 
     /// Returns the time of the newest stored backup, so that the schedule continues after a restart.
-    pub(crate) async fn look(&self) -> Timestamp {
+    pub(crate) async fn latest(&self) -> Timestamp {
         let here = self.schedule.directory.as_ref().and_then(|it| names_in(it).ok());
         let there = match self.bucket() {
             Some(Ok(it)) => it.names().await.ok(),
             _ => None,
         };
         // Take the older of the two, since both destinations must be current.
-        let newest = |names: Vec<String>| names.iter().filter_map(|it| made_at(&self.prefix, it)).max();
+        let newest = |names: Vec<String>| names.iter().filter_map(|it| parse_time(&self.prefix, it)).max();
         let last = here.into_iter().chain(there).map(|it| newest(it).unwrap_or_default()).min().unwrap_or_default();
         self.last.set((last.0 / 1000) as i64);
         last
@@ -137,59 +144,59 @@ impl Backups {
 
     /// Creates a backup that is not stored anywhere yet.
     pub(crate) fn make(&self, at: Timestamp, index: u64, bytes: Vec<u8>) -> Backup {
-        let Schedule { directory, bucket, then, .. } = &self.schedule;
+        let Schedule { directory, bucket, post_command, .. } = &self.schedule;
         let places = [
-            (Place::Directory, directory.is_some()),
-            (Place::Command, directory.is_some() && !then.is_empty()),
-            (Place::Bucket, bucket.is_some()),
+            (Destination::Directory, directory.is_some()),
+            (Destination::Command, directory.is_some() && !post_command.is_empty()),
+            (Destination::Bucket, bucket.is_some()),
         ];
-        let left = places.into_iter().filter(|it| it.1).map(|it| it.0).collect();
-        Backup { at, index, bytes: bytes.into(), left }
+        let remaining = places.into_iter().filter(|it| it.1).map(|it| it.0).collect();
+        Backup { at, index, bytes: bytes.into(), remaining }
     }
 
     fn bucket(&self) -> Option<Result<Bucket, String>> {
-        Some(Bucket::open(self.schedule.bucket.as_ref()?, &self.folder))
+        Some(Bucket::open(self.schedule.bucket.as_ref()?, &self.bucket_dir))
     }
 
     /// Returns whether the next backup after `last` is due. A clock that was set back does not delay it.
     pub(crate) fn is_due(&self, last: Timestamp, now: Timestamp) -> bool {
-        is_past(last, self.schedule.every, now)
+        has_elapsed(last, self.schedule.interval, now)
     }
 
     /// Stores a backup in its remaining destinations and prunes old ones. A failure in one destination does not affect
     /// the others.
-    pub(crate) async fn keep(&self, backup: &mut Backup) -> Result<(), String> {
+    pub(crate) async fn store(&self, backup: &mut Backup) -> Result<(), String> {
         let mut problems = Vec::new();
-        for place in std::mem::take(&mut backup.left) {
+        for place in std::mem::take(&mut backup.remaining) {
             // The command needs the local file.
-            let waits = place == Place::Command && backup.left.contains(&Place::Directory);
-            match if waits { Err(None) } else { self.take_to(place, backup).await.map_err(Some) } {
+            let waits = place == Destination::Command && backup.remaining.contains(&Destination::Directory);
+            match if waits { Err(None) } else { self.store_in(place, backup).await.map_err(Some) } {
                 Ok(()) => {}
                 Err(problem) => {
                     problems.extend(problem);
-                    backup.left.push(place);
+                    backup.remaining.push(place);
                 }
             }
         }
         if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }
     }
 
-    async fn take_to(&self, place: Place, backup: &Backup) -> Result<(), String> {
+    async fn store_in(&self, place: Destination, backup: &Backup) -> Result<(), String> {
         let name = name(&self.prefix, backup.at, backup.index);
         let directory = self.schedule.directory.clone().unwrap_or_default();
         match place {
-            Place::Directory => {
+            Destination::Directory => {
                 let (here, bytes, file) = (self.clone(), backup.bytes.clone(), directory.join(name));
                 let written = tokio::task::spawn_blocking(move || here.write(&file, &bytes)).await;
                 written.map_err(|it| it.to_string())?.map_err(|it| format!("{}: {it}", directory.display()))
             }
-            Place::Command => self.pass_on(&directory.join(name)).await,
-            Place::Bucket => {
+            Destination::Command => self.run_post_command(&directory.join(name)).await,
+            Destination::Bucket => {
                 let bucket = self.bucket().unwrap_or_else(|| Err("no bucket is configured".to_owned()));
                 let put = async {
                     let bucket = bucket?;
                     bucket.put(&name, &backup.bytes).await?;
-                    bucket.remove(&old(bucket.names().await?, &self.prefix, self.schedule.keep)).await
+                    bucket.remove(&expired(bucket.names().await?, &self.prefix, self.schedule.retain)).await
                 };
                 let place = self.schedule.bucket.as_ref().map(|it| it.store.as_str()).unwrap_or_default();
                 put.await.map_err(|it| format!("{place}: {it}"))
@@ -203,23 +210,24 @@ impl Backups {
         if !fs::metadata(directory)?.is_dir() {
             return Err(io::Error::other("not a directory"));
         }
-        snapshot::keep(file, bytes)?;
+        snapshot::write_atomically(file, bytes)?;
         tracing::info!(file = %file.display(), bytes = bytes.len(), "wrote a backup");
-        old(names_in(directory)?, &self.prefix, self.schedule.keep)
+        expired(names_in(directory)?, &self.prefix, self.schedule.retain)
             .iter()
             .try_for_each(|it| fs::remove_file(directory.join(it)))
     }
 
     /// Runs the post-backup command.
-    async fn pass_on(&self, file: &Path) -> Result<(), String> {
+    async fn run_post_command(&self, file: &Path) -> Result<(), String> {
         let file = file.display().to_string();
-        let mut words = self.schedule.then.iter().map(|it| it.replace("{file}", &file));
+        let mut words = self.schedule.post_command.iter().map(|it| it.replace("{file}", &file));
         let Some(program) = words.next() else { return Ok(()) };
         let mut command = Command::new(&program);
         let running = command.args(words).stdin(Stdio::null()).kill_on_drop(true).output();
-        let ended = tokio::time::timeout(THEN_MAX, running).await;
-        let output =
-            ended.map_err(|_| format!("`{program}` did not finish within {} minutes", THEN_MAX.as_secs() / 60))?;
+        let ended = tokio::time::timeout(POST_COMMAND_TIMEOUT, running).await;
+        let output = ended.map_err(|_| {
+            format!("`{program}` did not finish within {} minutes", POST_COMMAND_TIMEOUT.as_secs() / 60)
+        })?;
         let output = output.map_err(|error| format!("cannot run `{program}`: {error}"))?;
         if output.status.success() {
             return Ok(());
@@ -229,7 +237,7 @@ impl Backups {
     }
 
     /// Records the result of an attempt.
-    pub(crate) fn note(&self, written: Result<Timestamp, String>) {
+    pub(crate) fn record_result(&self, written: Result<Timestamp, String>) {
         let problem = match written {
             Ok(at) => {
                 self.last.set((at.0 / 1000) as i64);
@@ -241,12 +249,12 @@ impl Backups {
                 Some(why)
             }
         };
-        *self.problem.lock().unwrap_or_else(PoisonError::into_inner) = problem;
+        *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = problem;
     }
 }
 
 /// Returns whether `time` has elapsed since `then`, or the clock was set back before it.
-pub(crate) fn is_past(then: Timestamp, time: Duration, now: Timestamp) -> bool {
+pub(crate) fn has_elapsed(then: Timestamp, time: Duration, now: Timestamp) -> bool {
     now < then || u128::from(now.0 - then.0) >= time.as_millis()
 }
 
@@ -259,10 +267,10 @@ struct Bucket {
 
 impl Bucket {
     /// Opens the directory `folder` in the bucket.
-    fn open(config: &store::Config, folder: &str) -> Result<Self, String> {
+    fn open(config: &store::Config, directory: &str) -> Result<Self, String> {
         let (objects, prefix) = config.open()?;
         let (uploads, _) = config.open_for_uploads()?;
-        Ok(Self { objects, uploads, prefix: prefix.join(folder) })
+        Ok(Self { objects, uploads, prefix: prefix.join(directory) })
     }
 
     async fn put(&self, name: &str, bytes: &[u8]) -> Result<(), String> {
@@ -303,7 +311,7 @@ fn name(prefix: &str, now: Timestamp, index: u64) -> String {
 }
 
 /// Parses a backup's time from its name. Returns `None` for other files.
-fn made_at(prefix: &str, name: &str) -> Option<Timestamp> {
+fn parse_time(prefix: &str, name: &str) -> Option<Timestamp> {
     let (digits, index) = name.strip_prefix(prefix)?.strip_suffix(SUFFIX)?.split_once('-')?;
     index.parse::<u64>().ok()?;
     let (date, time) = digits.strip_suffix('Z')?.split_once('T')?;
@@ -319,8 +327,8 @@ fn names_in(directory: &Path) -> io::Result<Vec<String>> {
 }
 
 /// Returns this cluster's backups other than the newest `keep`. Never returns unrelated files.
-fn old(mut names: Vec<String>, prefix: &str, keep: usize) -> Vec<String> {
-    names.retain(|it| made_at(prefix, it).is_some());
+fn expired(mut names: Vec<String>, prefix: &str, keep: usize) -> Vec<String> {
+    names.retain(|it| parse_time(prefix, it).is_some());
     names.sort_unstable();
     names.truncate(names.len().saturating_sub(keep));
     names
@@ -336,9 +344,9 @@ mod tests {
     fn is_due_after_interval_or_clock_set_back() {
         let hour = Duration::from_hours(1);
         let after = |ms: u64| Timestamp(NOW.0 + ms);
-        assert!(is_past(Timestamp(0), hour, NOW));
-        assert!(!is_past(NOW, hour, after(3_599_000)) && is_past(NOW, hour, after(3_600_000)));
-        assert!(is_past(after(86_400_000), hour, NOW), "the clock was a day ahead");
+        assert!(has_elapsed(Timestamp(0), hour, NOW));
+        assert!(!has_elapsed(NOW, hour, after(3_599_000)) && has_elapsed(NOW, hour, after(3_600_000)));
+        assert!(has_elapsed(after(86_400_000), hour, NOW), "the clock was a day ahead");
     }
 
     #[test]
@@ -346,18 +354,18 @@ mod tests {
         let ours = prefix("prod/eu");
         let of = |n: u64| name(&ours, Timestamp(NOW.0 + n * 86_400_000), 9 + n);
         assert_eq!(of(0), "ekiden-prod_eu-20260623T184000Z-9.snapshot");
-        assert_eq!(made_at(&ours, &of(0)), Some(NOW));
+        assert_eq!(parse_time(&ours, &of(0)), Some(NOW));
         let others = ["notes", "ekiden-prod_eu-old.snapshot", "ekiden-test-20260623T184000Z-9.snapshot"];
         let all = || others.map(str::to_owned).into_iter().chain((0..5).rev().map(of)).collect();
-        assert_eq!(old(all(), &ours, 2), [of(0), of(1), of(2)]);
-        assert_eq!(old(all(), &ours, 5), [] as [&str; 0]);
+        assert_eq!(expired(all(), &ours, 2), [of(0), of(1), of(2)]);
+        assert_eq!(expired(all(), &ours, 5), [] as [&str; 0]);
     }
 
     /// Returns backups into `directory` with the post-backup command `then`.
-    fn backups(directory: &Path, then: &[&str]) -> Backups {
-        let then = then.iter().map(|it| (*it).to_owned()).collect();
+    fn backups(directory: &Path, post_command: &[&str]) -> Backups {
+        let post_command = post_command.iter().map(|it| (*it).to_owned()).collect();
         let directory = Some(directory.to_owned());
-        let schedule = Schedule { every: Duration::from_hours(1), directory, bucket: None, keep: 2, then };
+        let schedule = Schedule { interval: Duration::from_hours(1), directory, bucket: None, retain: 2, post_command };
         Backups::new(schedule, "prod", &prometheus::Registry::new()).unwrap()
     }
 
@@ -370,7 +378,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let says = async |then: &[&str]| {
             let all = backups(dir.path(), then);
-            all.keep(&mut backup(&all, 0)).await
+            all.store(&mut backup(&all, 0)).await
         };
         assert_eq!(says(&[]).await, Ok(()));
         let refused = says(&["sh", "-c", "echo no room for $0 >&2; exit 3", "here"]).await.unwrap_err();
@@ -388,40 +396,40 @@ mod tests {
         };
         let all = backups(dir.path(), &["false"]);
         for n in 0..2 {
-            all.keep(&mut backup(&all, n)).await.unwrap_err();
+            all.store(&mut backup(&all, n)).await.unwrap_err();
         }
         let both = names();
         let mut third = backup(&all, 2);
         for _ in 0..5 {
-            all.keep(&mut third).await.unwrap_err();
+            all.store(&mut third).await.unwrap_err();
         }
         assert_eq!(names(), [both[1].clone(), name(&all.prefix, third.at, 2)]);
-        assert_eq!(all.look().await, third.at);
+        assert_eq!(all.latest().await, third.at);
     }
 
     #[tokio::test]
     async fn destinations_fail_independently() {
         let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let mut both = backups(&here.path().join("missing"), &["true"]).of(ClusterId(1), 3);
+        let mut both = backups(&here.path().join("missing"), &["true"]).for_server(ClusterId(1), 3);
         let store = there.path().display().to_string();
         // A local store is enough, because `object_store` covers bucket-specific behavior.
         both.schedule.bucket = Some(store::Config { store, endpoint: None, region: None, key: None });
         let mut first = backup(&both, 0);
-        let refused = both.keep(&mut first).await.unwrap_err();
+        let refused = both.store(&mut first).await.unwrap_err();
         assert!(refused.contains("missing") && !refused.contains("; "), "{refused}");
-        assert_eq!(first.left, [Place::Directory, Place::Command], "the bucket has it");
+        assert_eq!(first.remaining, [Destination::Directory, Destination::Command], "the bucket has it");
         fs::create_dir(here.path().join("missing")).unwrap();
-        both.keep(&mut first).await.unwrap();
+        both.store(&mut first).await.unwrap();
 
         let own = there.path().join("000000000001-3");
         fs::write(own.join("notes"), "mine").unwrap();
         for n in 1..4 {
-            both.keep(&mut backup(&both, n)).await.unwrap();
+            both.store(&mut backup(&both, n)).await.unwrap();
         }
         let mut names = names_in(&own).unwrap();
         names.sort();
         let of = |n| name(&both.prefix, backup(&both, n).at, n);
         assert_eq!(names, [of(2), of(3), "notes".to_owned()]);
-        assert_eq!(both.look().await, backup(&both, 3).at);
+        assert_eq!(both.latest().await, backup(&both, 3).at);
     }
 }

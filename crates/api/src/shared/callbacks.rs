@@ -5,9 +5,9 @@
 //! and end when it loses leadership.
 
 use crate::scoped::Scoped;
-use crate::shared::told::{Frame, Told};
+use crate::shared::event_cache::{EventCache, Frame};
 use bytes::Bytes;
-use control::{ControlPlane, EventItem, Freshness};
+use control::{EventItem, Freshness};
 use futures::StreamExt;
 use http::{HeaderValue, Method, Uri, header};
 use http_body_util::Full;
@@ -29,10 +29,10 @@ const HTTP_PORT: u16 = 80;
 
 /// Why a subscription was rejected.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Refused {
+pub(crate) enum SubscribeError {
     /// The URL is invalid or unsupported.
     #[error("parameter 'callbackUrl' must be an http URL such as http://hooks.example:8080/events; got '{0}'")]
-    NoUrl(String),
+    InvalidUrl(String),
     /// The host is not in the allowlist.
     #[error(
         "callbacks to {0} are not allowed: they originate inside the cluster's network, so each host must be listed \
@@ -48,7 +48,7 @@ pub(crate) enum Refused {
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     pub(crate) control: Scoped,
-    pub(crate) told: Told,
+    pub(crate) rendered: EventCache,
     /// Events that do not come from the log.
     pub(crate) notices: broadcast::Sender<Frame>,
     /// Ends all subscriptions.
@@ -76,20 +76,20 @@ impl Callbacks {
     /// Subscribes `url` if its host is allowed. Does nothing if it is already subscribed.
     ///
     /// # Errors
-    /// On [`Refused`], no subscription is added.
-    pub(crate) fn add(&self, source: Source, allowed: &[String], url: &str) -> Result<(), Refused> {
+    /// On [`SubscribeError`], no subscription is added.
+    pub(crate) fn add(&self, source: Source, allowed: &[String], url: &str) -> Result<(), SubscribeError> {
         let target = check(url, allowed)?;
         let mut running = self.running();
         if running.contains_key(url) {
             return Ok(());
         }
         if running.len() >= SUBSCRIBERS_MAX {
-            return Err(Refused::TooMany);
+            return Err(SubscribeError::TooMany);
         }
         let stop = source.shutdown.child_token();
         running.insert(url.to_owned(), stop.clone());
         drop(running);
-        let caller = Caller { client: self.client.clone(), target, is_failing: false };
+        let caller = CallbackSender { client: self.client.clone(), target, is_failing: false };
         // Subscribe before responding, so that no later event is missed.
         let items = source.control.events(None);
         let notices = source.notices.subscribe();
@@ -116,8 +116,8 @@ impl Callbacks {
 }
 
 /// Parses `url` and checks it against `allowed`, whose entries are `host:port`, or a bare host for port 80.
-fn check(url: &str, allowed: &[String]) -> Result<Uri, Refused> {
-    let no_url = || Refused::NoUrl(url.escape_debug().to_string());
+fn check(url: &str, allowed: &[String]) -> Result<Uri, SubscribeError> {
+    let no_url = || SubscribeError::InvalidUrl(url.escape_debug().to_string());
     let uri: Uri = url.parse().map_err(|_| no_url())?;
     let authority = uri.authority().filter(|_| uri.scheme_str() == Some("http")).ok_or_else(no_url)?;
     if authority.as_str().contains('@') || authority.host().is_empty() {
@@ -129,17 +129,17 @@ fn check(url: &str, allowed: &[String]) -> Result<Uri, Refused> {
         Some((host, port)) if !port.ends_with(']') => port.parse().is_ok_and(|port| place(host, Some(port)) == wanted),
         _ => place(it, None) == wanted,
     });
-    if is_allowed { Ok(uri) } else { Err(Refused::NotAllowed(wanted)) }
+    if is_allowed { Ok(uri) } else { Err(SubscribeError::NotAllowed(wanted)) }
 }
 
 /// Delivers events to one subscriber.
-struct Caller {
+struct CallbackSender {
     client: Client,
     target: Uri,
     is_failing: bool,
 }
 
-impl Caller {
+impl CallbackSender {
     /// Posts events until stopped or until this server loses leadership.
     async fn run(
         mut self,
@@ -153,18 +153,18 @@ impl Caller {
                 () = stop.cancelled() => return,
                 item = items.next() => match item {
                     None => {
-                        tracing::info!(place = self.place(), "a subscription ended because this server is no longer the leader");
+                        tracing::info!(place = self.authority(), "a subscription ended because this server is no longer the leader");
                         return;
                     }
                     Some(EventItem::Gap { .. }) => continue,
                     Some(EventItem::Lagged) => {
-                        tracing::warn!(place = self.place(), "a callback is too slow: events were dropped");
+                        tracing::warn!(place = self.authority(), "a callback is too slow: events were dropped");
                         items = source.control.events(None);
                         continue;
                     }
-                    Some(EventItem::Happened(happened)) => {
+                    Some(EventItem::Batch(batch)) => {
                         let Ok(state) = source.control.view(Freshness::Local).await else { continue };
-                        source.told.entry(&state, &happened, false).frames.clone()
+                        source.rendered.entry(&state, &batch, false).frames.clone()
                     }
                 },
                 notice = notices.recv() => match notice {
@@ -183,7 +183,7 @@ impl Caller {
     }
 
     /// Returns the host and port for logging. The rest of the URL may contain secrets.
-    fn place(&self) -> &str {
+    fn authority(&self) -> &str {
         self.target.authority().map_or("", |it| it.as_str())
     }
 
@@ -195,22 +195,22 @@ impl Caller {
         request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         // The response body is not read, and redirects are not followed.
         let failure = match tokio::time::timeout(CALL_TIMEOUT, self.client.request(request)).await {
-            Ok(Ok(answer)) if answer.status().is_success() => None,
-            Ok(Ok(answer)) => Some(format!("it responded with {}", answer.status())),
+            Ok(Ok(response)) if response.status().is_success() => None,
+            Ok(Ok(response)) => Some(format!("it responded with {}", response.status())),
             Ok(Err(error)) => Some(with_causes(&error)),
             Err(_) => Some(format!("no response within {} s", CALL_TIMEOUT.as_secs())),
         };
         match failure {
             Some(why) if !self.is_failing => {
                 tracing::warn!(
-                    place = self.place(),
+                    place = self.authority(),
                     why,
                     "a callback failed; its events are dropped until it recovers"
                 );
                 self.is_failing = true;
             }
             None if self.is_failing => {
-                tracing::info!(place = self.place(), "a callback has recovered");
+                tracing::info!(place = self.authority(), "a callback has recovered");
                 self.is_failing = false;
             }
             _ => {}

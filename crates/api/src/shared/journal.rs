@@ -52,14 +52,14 @@ impl Journal {
         }
         let mut file = File::options().create(true).read(true).append(true).open(newest)?;
         // Terminate a line truncated by a crash, so that it does not corrupt the next one.
-        if !ends_well(&mut file)? {
+        if !ends_with_newline(&mut file)? {
             file.write_all(b"\n")?;
         }
         file.write_all(lines.as_bytes())
     }
 }
 
-fn ends_well(file: &mut File) -> io::Result<bool> {
+fn ends_with_newline(file: &mut File) -> io::Result<bool> {
     let mut last = [b'\n'];
     if file.seek(SeekFrom::End(0))? > 0 {
         file.seek(SeekFrom::End(-1))?;

@@ -2,8 +2,8 @@
 
 use crate::shared::backups::{Backups, Schedule};
 use cluster::scheduling::status;
-use cluster::{Condition, Goal, Health, Moment, NodeCondition, State, Timestamp};
-use control::Held;
+use cluster::{ClusterTime, Condition, Goal, Health, NodeCondition, State, Timestamp};
+use control::OpenBreaker;
 use http::{Method, StatusCode};
 use prometheus::core::Collector;
 use prometheus::proto::{LabelPair, MetricFamily, MetricType};
@@ -23,7 +23,7 @@ pub struct HttpMetrics {
     registry: Registry,
     latency: HistogramVec,
     in_flight: IntGauge,
-    event_readers: IntGauge,
+    event_subscribers: IntGauge,
     connections: IntGauge,
 }
 
@@ -40,18 +40,18 @@ impl HttpMetrics {
             registry: registry.clone(),
             latency: HistogramVec::new(latency, &["route", "method", "status"])?,
             in_flight: IntGauge::new("ekiden_http_requests_in_flight", "API requests in progress.")?,
-            event_readers: IntGauge::new("ekiden_http_event_readers", "Event stream subscribers.")?,
+            event_subscribers: IntGauge::new("ekiden_http_event_readers", "Event stream subscribers.")?,
             connections: IntGauge::new("ekiden_http_connections", "Open connections to the API.")?,
         };
         registry.register(Box::new(metrics.latency.clone()))?;
-        for gauge in [&metrics.in_flight, &metrics.event_readers, &metrics.connections] {
+        for gauge in [&metrics.in_flight, &metrics.event_subscribers, &metrics.connections] {
             registry.register(Box::new(gauge.clone()))?;
         }
         Ok(metrics)
     }
 
     /// Creates the backup scheduler and registers its metrics.
-    pub(crate) fn of_backups(&self, schedule: Schedule, cluster: &str) -> Option<Backups> {
+    pub(crate) fn register_backups(&self, schedule: Schedule, cluster: &str) -> Option<Backups> {
         let made = Backups::new(schedule, cluster, &self.registry);
         made.inspect_err(|error| tracing::error!(%error, "scheduled backups are disabled")).ok()
     }
@@ -62,18 +62,18 @@ impl HttpMetrics {
     }
 
     /// Counts a request until the returned value is dropped.
-    pub(crate) fn begin(&self) -> Counted {
-        Counted::new(&self.in_flight)
+    pub(crate) fn track_request(&self) -> GaugeGuard {
+        GaugeGuard::new(&self.in_flight)
     }
 
     /// Counts an event subscriber until the returned value is dropped.
-    pub(crate) fn begin_reading(&self) -> Counted {
-        Counted::new(&self.event_readers)
+    pub(crate) fn track_subscriber(&self) -> GaugeGuard {
+        GaugeGuard::new(&self.event_subscribers)
     }
 
     /// Counts a connection until the returned value is dropped.
-    pub(crate) fn begin_connection(&self) -> Counted {
-        Counted::new(&self.connections)
+    pub(crate) fn track_connection(&self) -> GaugeGuard {
+        GaugeGuard::new(&self.connections)
     }
 
     /// Records a request's latency.
@@ -90,23 +90,23 @@ impl HttpMetrics {
 
 /// Increments a gauge and decrements it on drop.
 #[derive(Debug)]
-pub(crate) struct Counted(IntGauge);
+pub(crate) struct GaugeGuard(IntGauge);
 
-impl Counted {
+impl GaugeGuard {
     fn new(gauge: &IntGauge) -> Self {
         gauge.inc();
         Self(gauge.clone())
     }
 }
 
-impl Drop for Counted {
+impl Drop for GaugeGuard {
     fn drop(&mut self) {
         self.0.dec();
     }
 }
 
 /// Computes the cluster state gauges as of `now`.
-pub(crate) fn of_state(state: &State, held: Option<&Held>, now: Moment) -> Vec<MetricFamily> {
+pub(crate) fn state_metrics(state: &State, held: Option<&OpenBreaker>, now: ClusterTime) -> Vec<MetricFamily> {
     let families = [
         apps(state, now),
         totals(state).map(|it| it.collect()),
@@ -144,7 +144,7 @@ fn totals(state: &State) -> prometheus::Result<Totals> {
 }
 
 /// Per-app metrics. The app name is the only unbounded label, so each app has few series.
-fn apps(state: &State, now: Moment) -> prometheus::Result<Vec<MetricFamily>> {
+fn apps(state: &State, now: ClusterTime) -> prometheus::Result<Vec<MetricFamily>> {
     let help = "Instances of an app by state: wanted (desired), running, serving, or missing (not yet placed).";
     let instances = IntGaugeVec::new(Opts::new("ekiden_app_instances", help), &["app", "state"])?;
     let help = "1 for the app's current status. Other statuses are absent.";
@@ -152,7 +152,7 @@ fn apps(state: &State, now: Moment) -> prometheus::Result<Vec<MetricFamily>> {
     let help = "Instances that failed and were replaced since the app's definition last changed.";
     let restarts = IntCounterVec::new(Opts::new("ekiden_app_restarts_total", help), &["app"])?;
     for app in state.apps() {
-        let (name, wanted, tally) = (app.id.as_str(), app.n_wanted(), state.tally(app));
+        let (name, wanted, tally) = (app.id.as_str(), app.desired_count(), state.tally(app));
         for (word, n) in [
             ("wanted", wanted),
             ("running", tally.new.running + tally.old.running),
@@ -195,9 +195,9 @@ fn flow(state: &State) -> prometheus::Result<Vec<GaugeVec>> {
     let help = "Time from a commit until its release reached an environment, over the retained releases.";
     let took = gauge("ekiden_release_seconds", help, &["to", "quantile"])?;
     let deployments = gauge("ekiden_flow_deployments", "Retained deployments by result.", &["result"])?;
-    let flow = cluster::flow::flow(state, Timestamp(0), None);
+    let flow = cluster::release_stats::compute(state, Timestamp(0), None);
     let mut all: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
-    for it in &flow.arrived {
+    for it in &flow.rollouts {
         all.entry(&it.to).or_default().push(it.total_ms());
     }
     for (to, mut totals) in all {
@@ -212,7 +212,7 @@ fn flow(state: &State) -> prometheus::Result<Vec<GaugeVec>> {
     Ok(vec![took, deployments])
 }
 
-fn nodes(state: &State, held: Option<&Held>) -> prometheus::Result<Vec<GaugeVec>> {
+fn nodes(state: &State, held: Option<&OpenBreaker>) -> prometheus::Result<Vec<GaugeVec>> {
     let gauge = |name: &str, help: &str, labels: &[&str]| GaugeVec::new(Opts::new(name, help), labels);
     let status = gauge("ekiden_node_status", "1 for the node's current status.", &["node", "status"])?;
     let help = "1 while the node has this condition.";
@@ -227,14 +227,14 @@ fn nodes(state: &State, held: Option<&Held>) -> prometheus::Result<Vec<GaugeVec>
         let name = node.id().as_str();
         let is = match node.degraded() {
             _ if node.is_lost() => "lost",
-            _ if held.is_some_and(|it| it.silent.contains(node.id())) => "silent",
+            _ if held.is_some_and(|it| it.unresponsive.contains(node.id())) => "silent",
             _ if node.drains() => "draining",
             _ if node.cordon.is_some() => "cordoned",
             Some(_) => "degraded",
             None => "ready",
         };
         for (cause, it) in node.trouble.iter().flat_map(|it| &it.failures) {
-            failures.with_label_values(&[name, cause.name()]).set(f64::from(it.remembered(state.moment())));
+            failures.with_label_values(&[name, cause.name()]).set(f64::from(it.decayed(state.moment())));
         }
         for word in ["ready", "cordoned", "draining", "degraded", "silent", "lost"] {
             status.with_label_values(&[name, word]).set(f64::from(u8::from(word == is)));
@@ -260,7 +260,7 @@ fn nodes(state: &State, held: Option<&Held>) -> prometheus::Result<Vec<GaugeVec>
 }
 
 /// Renders the Prometheus text format. Logs and omits metrics that cannot be encoded.
-pub(crate) fn print(families: &[MetricFamily]) -> String {
+pub(crate) fn render(families: &[MetricFamily]) -> String {
     let mut text = String::new();
     for family in families {
         if family.get_metric().is_empty() {
@@ -285,17 +285,17 @@ pub(crate) fn to_json(families: &[MetricFamily]) -> v2::Metrics {
             match family.get_field_type() {
                 MetricType::COUNTER => {
                     let count = metric.get_counter().get_value() as u64;
-                    metrics.counters.insert(name, v2::Counted { count });
+                    metrics.counters.insert(name, v2::CounterValue { count });
                 }
                 MetricType::HISTOGRAM => {
                     let (count, sum) =
                         (metric.get_histogram().get_sample_count(), metric.get_histogram().get_sample_sum());
                     let mean = v2::Number(if count == 0 { 0.0 } else { sum / count as f64 });
-                    metrics.histograms.insert(name, v2::Distribution { count, mean });
+                    metrics.histograms.insert(name, v2::HistogramValue { count, mean });
                 }
                 _ => {
                     let value = v2::Number(metric.get_gauge().get_value());
-                    metrics.gauges.insert(name, v2::Measured { value });
+                    metrics.gauges.insert(name, v2::GaugeValue { value });
                 }
             }
         }
@@ -308,13 +308,13 @@ fn dotted<'a>(name: &str, values: impl Iterator<Item = &'a str>) -> String {
     let mut dotted = name.replace('_', ".");
     for value in values {
         dotted.push('.');
-        dotted.push_str(&part(value));
+        dotted.push_str(&sanitize_label(value));
     }
     dotted
 }
 
 /// Removes separators and other characters that metric stores reject from a label value.
-fn part(value: &str) -> String {
+fn sanitize_label(value: &str) -> String {
     let value = value.replace('*', "all");
     let plain = |it: char| it.is_ascii_alphanumeric() || it == '_';
     let words: Vec<&str> = value.split(|it| !plain(it)).filter(|it| !it.is_empty()).collect();
@@ -338,7 +338,7 @@ mod tests {
             assert_eq!(dotted("ekiden_node_ports", values.iter().copied()), expect);
         }
         let routes: BTreeSet<&str> = ROUTES.iter().map(|it| it.path).collect();
-        let parts: BTreeSet<String> = routes.iter().map(|it| part(it)).collect();
+        let parts: BTreeSet<String> = routes.iter().map(|it| sanitize_label(it)).collect();
         assert_eq!(parts.len(), routes.len(), "two routes have the same name: {parts:?}");
     }
 }

@@ -2,28 +2,27 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, json};
-use crate::transport::handlers::{ok, path_of};
 use crate::transport::request::Request;
+use crate::transport::response::{ok, path_of};
 use axum::response::{IntoResponse as _, Response};
 use cluster::{
     App, Command, Condition, DUMP_LABEL, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName, State, Volume,
 };
-use control::ControlPlane;
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
-use model::protocol::{DataAnswer, DataQuery, DataState, TakeData};
+use model::protocol::{DataQuery, DataResponse, DataState, TakeSnapshotRequest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
-use wire::from_wire::{self, DataWish};
-use wire::{to_wire, v3};
+use wire::parse::{self, DataSnapshotRequest};
+use wire::{render, v3};
 
 /// Number of agents queried concurrently.
-const ASKED_AT_ONCE: usize = 16;
+const CONCURRENT_QUERIES: usize = 16;
 
 /// A store that does not respond within this time is reported as unreachable.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `GET /v3/data?name=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
@@ -31,9 +30,9 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let name = name.map_err(|err| Error::Argument(format!("parameter 'name' {err}")))?;
     let mut all: BTreeMap<_, (DataSnapshot, DataState, Vec<String>)> = BTreeMap::new();
     let (mut queried, mut unreachable) = (BTreeSet::new(), Vec::new());
-    for (node, answers) in everywhere(api, &DataQuery::List).await {
-        let snapshots = answers.unwrap_or_else(|reason| {
-            unreachable.push(v3::SilentStore { node: node.to_string(), reason });
+    for (node, responses) in query_all_agents(api, &DataQuery::List).await {
+        let snapshots = responses.unwrap_or_else(|reason| {
+            unreachable.push(v3::UnreachableStore { node: node.to_string(), reason });
             Vec::new()
         });
         for (it, state) in snapshots.into_iter().filter(|it| name.as_ref().is_none_or(|name| it.0.name == name.name)) {
@@ -48,12 +47,13 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     }
     // A disconnected node may have the snapshot in its own store, so "there is none" would be a guess.
     if all.is_empty() {
-        let state = api.recent().await?;
+        let state = api.local_state().await?;
         let disconnected = state.nodes().filter(|it| !queried.contains(it.id()));
         let reason = "its agent is not connected";
-        unreachable.extend(disconnected.map(|it| v3::SilentStore { node: it.id().to_string(), reason: reason.into() }));
+        unreachable
+            .extend(disconnected.map(|it| v3::UnreachableStore { node: it.id().to_string(), reason: reason.into() }));
     }
-    let snapshots = all.into_values().rev().map(|(it, state, nodes)| to_wire::data(&it, state, nodes)).collect();
+    let snapshots = all.into_values().rev().map(|(it, state, nodes)| render::data(&it, state, nodes)).collect();
     ok(&v3::DataList { snapshots, unreachable })
 }
 
@@ -69,13 +69,13 @@ const fn precedence(state: &DataState) -> u8 {
 
 /// `POST /v3/data`
 pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error> {
-    let wish = from_wire::data(&request.object()?)?;
+    let requested = parse::data(&request.object()?)?;
     let state = api.state().await?;
-    let app = state.live_app(&wish.app).ok_or_else(|| Error::no_app(&wish.app))?;
-    let place = place(&state, app, &wish)?;
+    let app = state.live_app(&requested.app).ok_or_else(|| Error::no_app(&requested.app))?;
+    let place = data_source(&state, app, &requested)?;
     if let Some(instance) = place.instance {
         // Record it in the log first, like a user's exec.
-        let command = format!("{}{} --name {}", cluster::SNAPSHOT_COMMAND, wish.app, wish.name);
+        let command = format!("{}{} --name {}", cluster::SNAPSHOT_COMMAND, requested.app, requested.name);
         api.submit(request, Command::Enter { instance, command }).await?;
     }
     let volumes = app.current.spec.run.volumes.iter().filter_map(|it| match it {
@@ -83,28 +83,28 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
         _ => None,
     });
     let at = api.control.now();
-    let order = TakeData {
-        name: wish.name.clone(),
+    let order = TakeSnapshotRequest {
+        name: requested.name.clone(),
         at,
-        app: wish.app.clone(),
+        app: requested.app.clone(),
         instance: place.instance,
         reservation: place.reservation,
         volumes: volumes.collect(),
         dump: app.current.spec.policy.labels.get(DUMP_LABEL).cloned(),
-        keep: wish.keep,
+        keep: requested.keep,
     };
     let snapshot = DataSnapshot {
-        name: wish.name,
+        name: requested.name,
         taken: at,
-        app: wish.app,
+        app: requested.app,
         volumes: if order.dump.is_some() { Vec::new() } else { order.volumes.clone() },
         bytes: 0,
         kept_bytes: 0,
     };
-    ask(api, &place.node, DataQuery::Take(Box::new(order))).await.map_err(Error::NoData)?;
+    query_agent(api, &place.node, DataQuery::Take(Box::new(order))).await.map_err(Error::NoData)?;
     tracing::info!(snapshot = %snapshot.id(), app = %snapshot.app, by = request.peer, "requested a data snapshot");
     let nodes = vec![place.node.to_string()];
-    Ok(json(StatusCode::ACCEPTED, &to_wire::data(&snapshot, DataState::Making, nodes)))
+    Ok(json(StatusCode::ACCEPTED, &render::data(&snapshot, DataState::Making, nodes)))
 }
 
 /// `DELETE /v3/data/{id}?taken=`: removes the snapshot from every store.
@@ -116,22 +116,22 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
         )
     })?;
     let name = SnapshotName { name: path_of(request)?, taken: Some(taken) };
-    for (node, answer) in everywhere(api, &DataQuery::Remove(name.clone())).await {
-        answer.map_err(|reason| Error::NoData(format!("the snapshot may still exist on node {node}: {reason}")))?;
+    for (node, response) in query_all_agents(api, &DataQuery::Remove(name.clone())).await {
+        response.map_err(|reason| Error::NoData(format!("the snapshot may still exist on node {node}: {reason}")))?;
     }
     tracing::info!(snapshot = %name, by = request.peer, "removed a data snapshot");
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// The source of a data snapshot.
-struct Place {
+struct DataSource {
     node: NodeId,
     instance: Option<InstanceId>,
     reservation: Option<InstanceId>,
 }
 
 /// Selects the source of a snapshot. Instances without their own volume are interchangeable.
-fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error> {
+fn data_source(state: &State, app: &Arc<App>, requested: &DataSnapshotRequest) -> Result<DataSource, Error> {
     if app.running_import().is_some() {
         let id = &app.id;
         return Err(Error::NoData(format!(
@@ -139,18 +139,18 @@ fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error>
         )));
     }
     let runs = |it: &&Arc<Instance>| it.condition == Condition::Running;
-    let named = wish.instance.as_deref().map(|it| find_instance(state, app, it)).transpose()?;
+    let named = requested.instance.as_deref().map(|it| find_instance(state, app, it)).transpose()?;
     let is_meant = |id: Option<InstanceId>| named.is_none_or(|it| Some(it) == id);
     let kept = state.active_volumes(app).filter(|it| !it.unused);
-    let kept = kept.filter(|it| is_meant(it.holder)).map(|it| Place {
+    let kept = kept.filter(|it| is_meant(it.holder)).map(|it| DataSource {
         node: it.node.clone(),
         instance: it.holder.and_then(|it| state.instance(it)).filter(runs).map(|it| it.id),
         reservation: Some(it.id),
     });
-    let mut places: Vec<Place> = kept.collect();
+    let mut places: Vec<DataSource> = kept.collect();
     if places.is_empty() {
         let running = state.instances_of(app).filter(runs).filter(|it| is_meant(Some(it.id)));
-        places.extend(running.last().map(|it| Place {
+        places.extend(running.last().map(|it| DataSource {
             node: it.node.clone(),
             instance: Some(it.id),
             reservation: None,
@@ -165,7 +165,7 @@ fn place(state: &State, app: &Arc<App>, wish: &DataWish) -> Result<Place, Error>
 
 /// Finds an instance of an app by its task ID, its instance ID, or the end of either, which `task list` prints.
 fn find_instance(state: &State, app: &App, text: &str) -> Result<InstanceId, Error> {
-    let end = to_wire::parse_task_id(text).map_or_else(|_| text.to_owned(), |it| it.1.to_string());
+    let end = render::parse_task_id(text).map_or_else(|_| text.to_owned(), |it| it.1.to_string());
     let ids = state.instances_of(app).map(|it| it.id);
     match ids.filter(|it| it.to_string().ends_with(&end)).collect::<Vec<_>>()[..] {
         [] => Err(Error::no_task(text)),
@@ -175,30 +175,30 @@ fn find_instance(state: &State, app: &App, text: &str) -> Result<InstanceId, Err
 }
 
 /// Sends `query` to all connected agents.
-pub(crate) async fn everywhere(
+pub(crate) async fn query_all_agents(
     api: &Api,
     query: &DataQuery,
 ) -> Vec<(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)> {
     let asked = stream::iter(api.control.answering()).map(async |node| {
-        let answer = ask(api, &node, query.clone()).await;
-        (node, answer)
+        let response = query_agent(api, &node, query.clone()).await;
+        (node, response)
     });
-    asked.buffered(ASKED_AT_ONCE).collect().await
+    asked.buffered(CONCURRENT_QUERIES).collect().await
 }
 
-async fn ask(api: &Api, node: &NodeId, query: DataQuery) -> Result<Vec<(DataSnapshot, DataState)>, String> {
-    let mut answers = api.control.data(node, query);
+async fn query_agent(api: &Api, node: &NodeId, query: DataQuery) -> Result<Vec<(DataSnapshot, DataState)>, String> {
+    let mut responses = api.control.data(node, query);
     let all = async {
         let mut all = Vec::new();
-        while let Some(answer) = answers.next().await {
-            match answer {
-                DataAnswer::Snapshot(it, state) => all.push((it, state)),
-                DataAnswer::End => break,
-                DataAnswer::Failed { reason } => return Err(reason),
+        while let Some(response) = responses.next().await {
+            match response {
+                DataResponse::Snapshot(it, state) => all.push((it, state)),
+                DataResponse::End => break,
+                DataResponse::Failed { reason } => return Err(reason),
             }
         }
         Ok(all)
     };
-    let silence = || format!("its agent did not respond within {} s", ANSWERED_WITHIN.as_secs());
-    timeout(ANSWERED_WITHIN, all).await.unwrap_or_else(|_| Err(silence()))
+    let silence = || format!("its agent did not respond within {} s", QUERY_TIMEOUT.as_secs());
+    timeout(QUERY_TIMEOUT, all).await.unwrap_or_else(|_| Err(silence()))
 }

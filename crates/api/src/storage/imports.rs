@@ -3,15 +3,14 @@
 use super::data;
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, NodeId, RESTORE_LABEL, SnapshotName, VolumeChange};
-use control::ControlPlane;
 use http::StatusCode;
 use model::protocol::{DataQuery, DataState};
-use wire::from_wire::{self, ImportRequest};
-use wire::{to_wire, v3};
+use wire::parse::{self, ImportRequest};
+use wire::{render, v3};
 
 /// What each node's store contains, or why it could not be listed.
 type Stores = [(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)];
@@ -23,7 +22,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 
 /// `POST /v3/imports/{id}`
 pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Error> {
-    let (id, requested) = (app_id(request)?, from_wire::import(&request.object()?)?);
+    let (id, requested) = (app_id(request)?, parse::import(&request.object()?)?);
     let state = api.state().await?;
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
     let spec = app.current.spec.clone();
@@ -35,7 +34,7 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
         ImportRequest::Reset => app.initial_snapshot(),
         ImportRequest::Empty => None,
     };
-    let nodes = state.active_volumes(app).filter_map(|it| state.node(&it.node)).filter(|it| it.is_open());
+    let nodes = state.active_volumes(app).filter_map(|it| state.node(&it.node)).filter(|it| it.is_schedulable());
     let nodes: Vec<NodeId> = nodes.map(|it| it.id().clone()).collect();
     let base_ids: Vec<_> = state.base_ids(&id).collect();
     drop(state);
@@ -46,7 +45,7 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
                 "snapshot {name} is for apps in {group}; take one with a name in a group that contains {id}"
             )));
         }
-        Some(name) => Some(validate(name, &spec, &nodes, &data::everywhere(api, &DataQuery::List).await)?),
+        Some(name) => Some(validate(name, &spec, &nodes, &data::query_all_agents(api, &DataQuery::List).await)?),
         None => None,
     };
     api.submit(request, Command::ChangeVolumes { change: VolumeChange::Import { app: id.clone(), source } }).await?;
@@ -69,7 +68,7 @@ async fn latest(api: &Api, id: &AppId) -> Result<v3::Import, Error> {
     let app = state.live_app(id).ok_or_else(|| Error::no_app(id))?;
     let import = app.import.as_ref();
     let import = import.ok_or_else(|| Error::NotFound(Missing::Other, format!("{id} has had no import")))?;
-    Ok(to_wire::import(&state, app, import))
+    Ok(render::import(&state, app, import))
 }
 
 /// Finds the snapshot and checks that the app can load it on each of `nodes`.

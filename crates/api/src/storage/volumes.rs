@@ -2,15 +2,14 @@
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
-use crate::transport::handlers::ok;
 use crate::transport::request::Request;
+use crate::transport::response::ok;
 use axum::response::{IntoResponse as _, Response};
 use cluster::{AppId, Command, Event, InstanceId, PathId, Rejected, State, VolumeChange};
-use control::ControlPlane;
 use http::StatusCode;
 use std::collections::BTreeSet;
-use wire::from_wire::{self, RestoreRequest};
-use wire::{to_wire, v3};
+use wire::parse::{self, RestoreRequest};
+use wire::{render, v3};
 
 /// `GET /v3/volumes?app=&node=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
@@ -20,7 +19,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let (state, now) = (api.state().await?, (api.control.now(), api.control.moment()));
     let in_path = state.reservations().filter(|it| path.covers(it.app.as_str()));
     let on_node = in_path.filter(|it| node.is_none_or(|node| it.node.as_str() == node));
-    let mut volumes: Vec<_> = on_node.map(|it| to_wire::volume(&state, it, now)).collect();
+    let mut volumes: Vec<_> = on_node.map(|it| render::volume(&state, it, now)).collect();
     volumes.sort_by(|a, b| a.app.cmp(&b.app));
     ok(&v3::VolumeList { volumes, retention_seconds: state.volume_retention_ms().div_ceil(1000) })
 }
@@ -36,7 +35,7 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
 
 /// `POST /v3/volumes/restore`
 pub(crate) async fn restore(api: &Api, request: &Request) -> Result<Response, Error> {
-    let RestoreRequest { volumes, app, replace } = from_wire::volume_restore(&request.object()?)?;
+    let RestoreRequest { volumes, app, replace } = parse::volume_restore(&request.object()?)?;
     let state = api.state().await?;
     let mut owners: BTreeSet<AppId> = volumes.iter().map(|it| owner(&state, *it)).collect::<Result<_, _>>()?;
     drop(state);

@@ -5,4 +5,4 @@ pub(crate) mod audit;
 pub(crate) mod login;
 pub(crate) mod run_policies;
 pub(crate) mod secrets;
-pub(crate) mod secure;
+pub(crate) mod tls;

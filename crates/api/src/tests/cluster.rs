@@ -1,17 +1,17 @@
 //! Cluster endpoints: nodes, leader, info, headers and metrics.
 
-use super::world::{World, app};
+use super::harness::{TestApi, app};
 use cluster::{Command, NodeId, Principal};
 use control::{ControlPlane as _, Leadership, SubmitError};
-use model::protocol::{Observation, Remembered, Seen};
+use model::protocol::{AdoptableOrphan, Observation, ObservedState};
 use serde_json::{Value, json};
 use std::io::Read;
 
 #[tokio::test]
 async fn responses_have_marathon_headers() {
-    let world = World::new();
+    let world = TestApi::new();
     for line in ["GET /v2/apps", "GET /v2/apps/none", "GET /nothing", "POST /v2/info", "GET /ping", "HEAD /v2/apps"] {
-        let answer = world.ask(line, Value::Null).await;
+        let response = world.call(line, Value::Null).await;
         for (name, value) in [
             ("x-marathon-leader", "http://leader:8080"),
             ("cache-control", "no-cache, no-store, must-revalidate"),
@@ -20,15 +20,15 @@ async fn responses_have_marathon_headers() {
             ("x-frame-options", "DENY"),
             ("x-xss-protection", "1; mode=block"),
         ] {
-            assert_eq!(answer.header(name), value, "{line} {name}");
+            assert_eq!(response.header(name), value, "{line} {name}");
         }
     }
 }
 
 #[tokio::test]
 async fn info_has_fields_that_clients_need() {
-    let world = World::new();
-    let info = world.ask("GET /v2/info", Value::Null).await.json();
+    let world = TestApi::new();
+    let info = world.call("GET /v2/info", Value::Null).await.json();
     assert_eq!(
         (&info["name"], &info["version"], &info["elected"]),
         (&json!("marathon"), &json!("1.11.24"), &json!(true))
@@ -38,30 +38,30 @@ async fn info_has_fields_that_clients_need() {
     assert_eq!(info["http_config"], json!({ "http_port": 8080, "https_port": 0 }));
     assert_eq!(info["marathon_config"]["local_port_min"], 10000);
     assert!(!info.to_string().contains("null"));
-    assert_eq!(world.ask("GET /v2/plugins", Value::Null).await.json(), json!({ "plugins": [] }));
+    assert_eq!(world.call("GET /v2/plugins", Value::Null).await.json(), json!({ "plugins": [] }));
 }
 
 #[tokio::test]
 async fn returns_leader_address() {
-    let world = World::new();
-    assert_eq!(world.ask("GET /v2/leader", Value::Null).await.json(), json!({ "leader": "leader:8080" }));
+    let world = TestApi::new();
+    assert_eq!(world.call("GET /v2/leader", Value::Null).await.json(), json!({ "leader": "leader:8080" }));
     world.fake.set_leadership(Leadership { leading: true, leader_http: None, this_http: "a:1".to_owned() });
-    let answer = world.ask("GET /v2/leader", Value::Null).await;
-    assert_eq!((answer.status, answer.json()), (404, json!({ "message": "There is no leader" })));
+    let response = world.call("GET /v2/leader", Value::Null).await;
+    assert_eq!((response.status, response.json()), (404, json!({ "message": "There is no leader" })));
 }
 
 #[tokio::test]
 async fn ping_negotiates_content_type() {
-    let world = World::new();
+    let world = TestApi::new();
     for (accept, status, kind, text) in [
         ("*/*", 200, "text/plain", "pong"),
         ("text/html", 200, "text/html", "pong"),
         ("application/json", 200, "application/json", "\"pong\""),
         ("image/png", 204, "", ""),
     ] {
-        let answer = world.send("GET /ping", &[("accept", accept)], "").await;
+        let response = world.send("GET /ping", &[("accept", accept)], "").await;
         assert_eq!(
-            (answer.status, answer.header("content-type"), answer.text.as_str()),
+            (response.status, response.header("content-type"), response.text.as_str()),
             (status, kind, text),
             "{accept}"
         );
@@ -73,9 +73,9 @@ async fn ping_negotiates_content_type() {
 
 #[tokio::test]
 async fn lists_nodes_and_removes_lost_ones() {
-    let world = World::new();
+    let world = TestApi::new();
     world.run(app("/a", 2)).await;
-    let nodes = world.ask("GET /v3/nodes", Value::Null).await.json()["nodes"].clone();
+    let nodes = world.call("GET /v3/nodes", Value::Null).await.json()["nodes"].clone();
     assert_eq!((&nodes[0]["name"], &nodes[1]["name"]), (&json!("n1"), &json!("n2")));
     assert_eq!(
         nodes[0],
@@ -86,26 +86,26 @@ async fn lists_nodes_and_removes_lost_ones() {
             "versions": { "docker": "20.10" }, "nInstances": 1,
         })
     );
-    let one = world.ask("GET /v3/nodes/n1", Value::Null).await.json();
+    let one = world.call("GET /v3/nodes/n1", Value::Null).await.json();
     assert_eq!(one["tasks"][0]["slaveId"], "n1");
 
-    assert_eq!(world.ask("DELETE /v3/nodes/n1", Value::Null).await.status, 409, "the node is not lost");
+    assert_eq!(world.call("DELETE /v3/nodes/n1", Value::Null).await.status, 409, "the node is not lost");
     let _ = world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n1") });
-    let lost = world.ask("GET /v3/nodes/n1", Value::Null).await.json();
+    let lost = world.call("GET /v3/nodes/n1", Value::Null).await.json();
     assert_eq!(lost["status"], "lost");
     assert!(lost["lostSince"].is_string());
     assert_eq!(lost["tasks"][0]["state"], "TASK_UNREACHABLE");
-    assert_eq!(world.ask("DELETE /v3/nodes/n1", Value::Null).await.status, 204);
-    assert_eq!(world.ask("GET /v3/nodes/n1", Value::Null).await.status, 404);
-    assert_eq!(world.ask("DELETE /v3/nodes/n1", Value::Null).await.status, 404);
+    assert_eq!(world.call("DELETE /v3/nodes/n1", Value::Null).await.status, 204);
+    assert_eq!(world.call("GET /v3/nodes/n1", Value::Null).await.status, 404);
+    assert_eq!(world.call("DELETE /v3/nodes/n1", Value::Null).await.status, 404);
 }
 
 #[tokio::test]
 async fn lists_and_removes_orphans() {
-    let world = World::new();
-    assert_eq!(world.ask("GET /v3/orphans", Value::Null).await.json(), json!({ "orphans": [] }));
+    let world = TestApi::new();
+    assert_eq!(world.call("GET /v3/orphans", Value::Null).await.json(), json!({ "orphans": [] }));
     let instance = cluster::InstanceId::derive(world.fake.state().cluster(), 900, 1);
-    let stranger = cluster::Stranger {
+    let stranger = cluster::UnassignedContainer {
         instance,
         app: "/a".into(),
         node: "before".into(),
@@ -115,7 +115,7 @@ async fn lists_and_removes_orphans() {
     };
     let found = Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![stranger] };
     world.fake.apply(Principal::Agent(NodeId::new("n1")), found).unwrap();
-    let list = world.ask("GET /v3/orphans", Value::Null).await.json();
+    let list = world.call("GET /v3/orphans", Value::Null).await.json();
     let mut orphan = list["orphans"][0].clone();
     assert!(orphan["since"].as_str().is_some_and(|it| it.ends_with('Z')));
     orphan.as_object_mut().unwrap().remove("since");
@@ -126,22 +126,22 @@ async fn lists_and_removes_orphans() {
             "reason": "the node whose agent made it is not one of the cluster's any more", "removing": false,
         })
     );
-    assert_eq!(world.ask("GET /v3/nodes/n1", Value::Null).await.json()["orphans"], list["orphans"]);
+    assert_eq!(world.call("GET /v3/nodes/n1", Value::Null).await.json()["orphans"], list["orphans"]);
     for unknown in ["nonsense", &cluster::InstanceId::derive(world.fake.state().cluster(), 900, 2).to_string()] {
-        assert_eq!(world.ask(&format!("DELETE /v3/orphans/{unknown}"), Value::Null).await.status, 404, "{unknown}");
+        assert_eq!(world.call(&format!("DELETE /v3/orphans/{unknown}"), Value::Null).await.status, 404, "{unknown}");
     }
-    assert_eq!(world.ask(&format!("DELETE /v3/orphans/{instance}"), Value::Null).await.status, 204);
-    let list = world.ask("GET /v3/orphans", Value::Null).await.json();
+    assert_eq!(world.call(&format!("DELETE /v3/orphans/{instance}"), Value::Null).await.status, 204);
+    let list = world.call("GET /v3/orphans", Value::Null).await.json();
     assert_eq!(list["orphans"][0]["removing"], true, "listed until the agent has removed it");
 }
 
 #[tokio::test]
 async fn adopts_orphans_that_agent_has_records_of() {
-    let world = World::new();
+    let world = TestApi::new();
     let (node, cluster) = (NodeId::new("n1"), world.fake.state().cluster());
     let agent = world.fake.state().node(&node).unwrap().description.agent;
     let ids = [1, 2, 3].map(|it| cluster::InstanceId::derive(cluster, 900, it));
-    let stranger = |instance, app: &str| cluster::Stranger {
+    let stranger = |instance, app: &str| cluster::UnassignedContainer {
         instance,
         app: app.to_owned(),
         node: "n1".to_owned(),
@@ -158,14 +158,14 @@ async fn adopts_orphans_that_agent_has_records_of() {
             spec.run.secrets = [("word".to_owned(), cluster::PathId::parse("/word").unwrap())].into();
         }
         let readiness = cluster::Readiness::default();
-        let seen = Seen::Running { ip: None, health: cluster::Health::Unknown, checks: Vec::new(), readiness };
+        let seen = ObservedState::Running { ip: None, health: cluster::Health::Unknown, checks: Vec::new(), readiness };
         let (judged_by, trial, evidence) = (cluster::Timestamp(1_000), None, None);
         let seen = Observation { instance, judged_by, trial, seen, evidence };
-        Remembered { assignment: cluster::testing::assignment(instance, spec), seen }
+        AdoptableOrphan { assignment: cluster::testing::assignment(instance, spec), seen }
     };
-    world.fake.set_remembered("n1", vec![remembered(ids[0], "/a", false), remembered(ids[1], "/b", true)]);
+    world.fake.set_orphan_records("n1", vec![remembered(ids[0], "/a", false), remembered(ids[1], "/b", true)]);
 
-    let plan = world.ask("GET /v3/orphans/adoption", Value::Null).await.json();
+    let plan = world.call("GET /v3/orphans/adoption", Value::Null).await.json();
     let app =
         |id: &str, orphan: cluster::InstanceId| json!({ "id": id, "orphans": [orphan.to_string()], "image": "web:1" });
     let mut a = app("/a", ids[0]);
@@ -175,26 +175,26 @@ async fn adopts_orphans_that_agent_has_records_of() {
     assert_eq!((&plan["apps"][1]["id"], plan["apps"][1]["refused"]["status"].as_u64()), (&json!("/b"), Some(422)));
     assert_eq!(plan["left"][0]["app"], "/c");
     assert!(plan["left"][0]["why"].as_str().unwrap().contains("does not remember"), "{plan}");
-    assert_eq!(world.ask("GET /v2/apps/a", Value::Null).await.status, 404, "a dry run changes nothing");
+    assert_eq!(world.call("GET /v2/apps/a", Value::Null).await.status, 404, "a dry run changes nothing");
 
-    assert_eq!(world.ask("POST /v3/orphans/adoption", Value::Null).await.json(), plan);
-    let tasks = world.ask("GET /v2/apps/a/tasks", Value::Null).await.json();
+    assert_eq!(world.call("POST /v3/orphans/adoption", Value::Null).await.json(), plan);
+    let tasks = world.call("GET /v2/apps/a/tasks", Value::Null).await.json();
     assert!(tasks["tasks"][0]["id"].as_str().unwrap().ends_with(&ids[0].to_string()), "{tasks}");
     assert_eq!(tasks["tasks"][0]["state"], "TASK_RUNNING");
-    let left = world.ask("GET /v3/orphans", Value::Null).await.json();
+    let left = world.call("GET /v3/orphans", Value::Null).await.json();
     assert_eq!(left["orphans"].as_array().unwrap().len(), 2);
-    let unknown = world.ask(&format!("POST /v3/orphans/adoption?id={}", ids[0]), Value::Null).await;
+    let unknown = world.call(&format!("POST /v3/orphans/adoption?id={}", ids[0]), Value::Null).await;
     assert_eq!((unknown.status, &unknown.json()["code"]), (404, &json!("E0207")));
 }
 
 #[tokio::test]
 async fn metrics_cover_api_and_cluster() {
-    let world = World::new();
+    let world = TestApi::new();
     world.run(app("/a", 2)).await;
-    world.ask("GET /v2/apps/a", Value::Null).await;
-    world.ask("GET /v2/apps/b", Value::Null).await;
-    let answer = world.send("GET /metrics/prometheus", &[], "").await;
-    assert_eq!((answer.status, answer.header("content-type")), (200, "text/plain; version=0.0.4"));
+    world.call("GET /v2/apps/a", Value::Null).await;
+    world.call("GET /v2/apps/b", Value::Null).await;
+    let response = world.send("GET /metrics/prometheus", &[], "").await;
+    assert_eq!((response.status, response.header("content-type")), (200, "text/plain; version=0.0.4"));
     for line in [
         "ekiden_http_request_duration_seconds_count{method=\"GET\",route=\"/v2/apps/{id}\",status=\"2xx\"} 1",
         "ekiden_http_request_duration_seconds_count{method=\"GET\",route=\"/v2/apps/{id}\",status=\"4xx\"} 1",
@@ -206,14 +206,14 @@ async fn metrics_cover_api_and_cluster() {
         "ekiden_node_memory_bytes{kind=\"capacity\",node=\"n2\"} 4294967296",
         "ekiden_node_status{node=\"n1\",status=\"ready\"} 1",
     ] {
-        assert!(answer.text.lines().any(|it| it == line), "{line}\n{}", answer.text);
+        assert!(response.text.lines().any(|it| it == line), "{line}\n{}", response.text);
     }
 }
 
 #[tokio::test]
 async fn metrics_default_to_marathon_json() {
     const PROMETHEUS: &str = "application/openmetrics-text;version=1.0.0;q=0.6,application/openmetrics-text;version=0.0.1;q=0.5,text/plain;version=0.0.4;q=0.4,*/*;q=0.1";
-    let world = World::new();
+    let world = TestApi::new();
     world.run(app("/a", 2)).await;
     for (accept, expect) in [
         (None, "application/json"),
@@ -229,10 +229,10 @@ async fn metrics_default_to_marathon_json() {
         (Some(PROMETHEUS), "text/plain; version=0.0.4"),
     ] {
         let headers: Vec<_> = accept.map(|it| ("accept", it)).into_iter().collect();
-        let answer = world.send("GET /metrics", &headers, "").await;
-        assert_eq!((answer.status, answer.header("content-type")), (200, expect), "{accept:?}");
+        let response = world.send("GET /metrics", &headers, "").await;
+        assert_eq!((response.status, response.header("content-type")), (200, expect), "{accept:?}");
     }
-    let metrics = world.ask("GET /metrics", Value::Null).await.json();
+    let metrics = world.call("GET /metrics", Value::Null).await.json();
     assert_eq!(metrics["gauges"]["ekiden.instances.running.healthy"], json!({ "value": 2 }));
     assert_eq!(metrics["gauges"]["ekiden.instances.wanted"], json!({ "value": 2 }));
     assert!(metrics["histograms"]["ekiden.http.request.duration.seconds.POST.v2-apps.2xx"]["count"].is_u64());
@@ -244,7 +244,7 @@ async fn metrics_default_to_marathon_json() {
 
 #[tokio::test]
 async fn control_plane_errors_return_503() {
-    let world = World::new();
+    let world = TestApi::new();
     for (failure, text) in [
         (SubmitError::Unavailable { why: "no quorum".to_owned() }, "the control plane cannot answer now: no quorum"),
         (SubmitError::Unknown { why: "no answer in 5 s".to_owned() }, "look before repeating it"),
@@ -253,45 +253,45 @@ async fn control_plane_errors_return_503() {
         world.fake.set_failure(Some(failure));
         for line in ["GET /v2/apps", "POST /v2/apps"] {
             let body = if line.starts_with("POST") { app("/a", 1) } else { Value::Null };
-            let answer = world.ask(line, body).await;
-            assert_eq!((answer.status, answer.header("retry-after")), (503, "1"), "{line}");
-            assert!(answer.json()["message"].as_str().unwrap().contains(text), "{}", answer.text);
+            let response = world.call(line, body).await;
+            assert_eq!((response.status, response.header("retry-after")), (503, "1"), "{line}");
+            assert!(response.json()["message"].as_str().unwrap().contains(text), "{}", response.text);
         }
-        assert_eq!(world.ask("GET /ping", Value::Null).await.status, 200);
-        assert_eq!(world.ask("GET /metrics", Value::Null).await.status, 200);
+        assert_eq!(world.call("GET /ping", Value::Null).await.status, 200);
+        assert_eq!(world.call("GET /metrics", Value::Null).await.status, 200);
     }
 }
 
 #[tokio::test]
 async fn leader_steps_down_on_request() {
-    let world = World::new();
-    let done = world.ask("DELETE /v2/leader", Value::Null).await;
+    let world = TestApi::new();
+    let done = world.call("DELETE /v2/leader", Value::Null).await;
     assert_eq!((done.status, done.json()), (200, json!({ "message": "Leadership abdicated" })));
-    assert_eq!(world.fake.n_abdications(), 1);
+    assert_eq!(world.fake.n_step_downs(), 1);
     let uris = "backup=file:///b&restore=s3://bucket/it";
-    assert_eq!(world.ask(&format!("DELETE /v2/leader?{uris}"), Value::Null).await.status, 200);
+    assert_eq!(world.call(&format!("DELETE /v2/leader?{uris}"), Value::Null).await.status, 200);
     for bad in ["backup=nowhere", "restore=", "restore=://x", "backup=file:a%20b"] {
-        let refused = world.ask(&format!("DELETE /v2/leader?{bad}"), Value::Null).await;
+        let refused = world.call(&format!("DELETE /v2/leader?{bad}"), Value::Null).await;
         assert_eq!(refused.status, 422, "{bad}: {}", refused.text);
     }
-    assert_eq!(world.fake.n_abdications(), 2, "an invalid parameter prevents the step-down");
+    assert_eq!(world.fake.n_step_downs(), 2, "an invalid parameter prevents the step-down");
 
     let why = "this is the only member".to_owned();
     world.fake.set_failure(Some(SubmitError::Unavailable { why }));
-    let alone = world.ask("DELETE /v2/leader", Value::Null).await;
+    let alone = world.call("DELETE /v2/leader", Value::Null).await;
     assert_eq!((alone.status, alone.header("retry-after")), (503, "1"));
     assert!(alone.text.contains("this is the only member"), "{}", alone.text);
 }
 
 #[tokio::test]
 async fn lock_conflict_reports_since_and_reason() {
-    let world = World::new();
+    let world = TestApi::new();
     let mut large = app("/a", 1);
     large["cpus"] = json!(3);
     large["instances"] = json!(5);
-    let posted = world.ask("POST /v2/apps", large).await;
+    let posted = world.call("POST /v2/apps", large).await;
     world.fake.plan();
-    let locked = world.ask("PUT /v2/apps/a", json!({ "instances": 1 })).await;
+    let locked = world.call("PUT /v2/apps/a", json!({ "instances": 1 })).await;
     assert_eq!(locked.status, 409, "{}", locked.text);
     let body = locked.json();
     let message = body["message"].as_str().unwrap();
@@ -305,16 +305,16 @@ async fn lock_conflict_reports_since_and_reason() {
 
 #[tokio::test]
 async fn compresses_large_responses_when_accepted() {
-    let world = World::new();
+    let world = TestApi::new();
     for n in 0..50 {
-        assert_eq!(world.ask("POST /v2/apps", app(&format!("/a{n}"), 0)).await.status, 201);
+        assert_eq!(world.call("POST /v2/apps", app(&format!("/a{n}"), 0)).await.status, 201);
     }
-    let plain = world.ask("GET /v2/apps", Value::Null).await;
+    let plain = world.call("GET /v2/apps", Value::Null).await;
     for n_apps in [50, 200] {
         for n in 50..n_apps {
-            assert_eq!(world.ask("POST /v2/apps", app(&format!("/a{n}"), 0)).await.status, 201);
+            assert_eq!(world.call("POST /v2/apps", app(&format!("/a{n}"), 0)).await.status, 201);
         }
-        let plain = world.ask("GET /v2/apps", Value::Null).await;
+        let plain = world.call("GET /v2/apps", Value::Null).await;
         let (headers, packed) = world.bytes("GET /v2/apps", &[("accept-encoding", "gzip, deflate")]).await;
         assert_eq!(headers["content-encoding"], "gzip");
         assert_eq!(headers["vary"], "accept-encoding");
@@ -334,12 +334,12 @@ async fn compresses_large_responses_when_accepted() {
 
 #[tokio::test]
 async fn leaderless_server_is_live_but_not_ready() {
-    let world = World::new();
-    assert_eq!(world.ask("GET /ready", Value::Null).await.status, 200);
+    let world = TestApi::new();
+    assert_eq!(world.call("GET /ready", Value::Null).await.status, 200);
     let leadership = world.fake.leadership();
     world.fake.set_leadership(Leadership { leading: false, leader_http: None, ..leadership });
-    assert_eq!(world.ask("GET /ping", Value::Null).await.status, 200);
-    let answer = world.ask("GET /ready", Value::Null).await;
-    assert_eq!(answer.status, 503);
-    assert!(answer.json()["message"].as_str().unwrap().contains("it knows no leader"), "{}", answer.text);
+    assert_eq!(world.call("GET /ping", Value::Null).await.status, 200);
+    let response = world.call("GET /ready", Value::Null).await;
+    assert_eq!(response.status, 503);
+    assert!(response.json()["message"].as_str().unwrap().contains("it knows no leader"), "{}", response.text);
 }

@@ -1,13 +1,13 @@
 //! Checks the API against `/v3/openapi.json` with Schemathesis, which generates valid and invalid requests from the
 //! document alone.
 
-use super::observability::logging::Levels;
-use super::transport::served::Served;
-use super::world::{World, app};
+use super::harness::{TestApi, app};
+use super::observability::logging::FakeLogging;
+use super::transport::server::TestServer;
 use crate::Config;
 use crate::router::routes::ROUTES;
 use crate::server::Limits;
-use crate::testing::Fake;
+use crate::testing::FakeControlPlane;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::process::Command;
 
 /// About three times the duration on a slow host.
-const PATIENCE: Duration = Duration::from_mins(6);
+const TIMEOUT: Duration = Duration::from_mins(6);
 /// Endpoints whose responses never end.
 const STREAMS: [&str; 3] = ["/v2/events", "/v3/events", "/v3/stream"];
 /// Statuses, content types and schemas must match the document, and there must be no 5xx.
@@ -35,13 +35,13 @@ fn schemathesis() -> Option<PathBuf> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn responses_match_openapi_document() {
     let Some(program) = schemathesis() else { return };
-    let fake = Fake::new();
+    let fake = FakeControlPlane::new();
     fake.add_node("n1", 4, 4096);
     fake.add_node("n2", 4, 4096);
-    let config = Config { logging: Some(Arc::new(Levels::default())), ..Config::default() };
+    let config = Config { logging: Some(Arc::new(FakeLogging::default())), ..Config::default() };
     let limits = Limits { connections_per_address_max: 1000, ..Limits::default() };
-    let served = Served::start(World::with(fake, config), limits).await;
-    served.leads();
+    let served = TestServer::start(TestApi::with(fake, config), limits).await;
+    served.become_leader();
 
     let url = format!("http://{}/v3/openapi.json", served.address);
     let mut tester = Command::new(program);
@@ -64,11 +64,11 @@ async fn responses_match_openapi_document() {
         loop {
             tokio::select! {
                 output = &mut running => return output.unwrap(),
-                () = tokio::time::sleep(Duration::from_millis(20)) => keep(&served.world).await,
+                () = tokio::time::sleep(Duration::from_millis(20)) => ensure_apps(&served.world).await,
             }
         }
     };
-    let output = tokio::time::timeout(PATIENCE, run).await.expect("schemathesis timed out");
+    let output = tokio::time::timeout(TIMEOUT, run).await.expect("schemathesis timed out");
     let _ = std::fs::remove_dir_all(&scratch);
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
@@ -77,19 +77,19 @@ async fn responses_match_openapi_document() {
 }
 
 /// Re-creates the test apps, which the generated requests may have deleted.
-async fn keep(world: &World) {
+async fn ensure_apps(world: &TestApi) {
     world.fake.settle();
-    let posted = world.ask("POST /v2/apps?force=true", app("/pay/api", 2)).await;
+    let posted = world.call("POST /v2/apps?force=true", app("/pay/api", 2)).await;
     assert!(matches!(posted.status, 201 | 409), "{}", posted.text);
     let large = json!({ "id": "/pay/large", "cpus": 100, "container": { "docker": { "image": "nginx" } } });
-    world.ask("POST /v2/apps?force=true", large).await;
+    world.call("POST /v2/apps?force=true", large).await;
     world.fake.settle();
 }
 
 #[tokio::test]
 async fn serves_schemas_and_route_list() {
-    let world = World::new();
-    let document = world.ask("GET /v3/openapi.json", Value::Null).await.json();
+    let world = TestApi::new();
+    let document = world.call("GET /v3/openapi.json", Value::Null).await.json();
     assert_eq!(document["openapi"], "3.0.3");
     let info = &document["components"]["schemas"]["AppInfo"];
     assert_eq!(info["properties"]["tasksStaged"]["type"], "integer", "{info}");
@@ -97,12 +97,12 @@ async fn serves_schemas_and_route_list() {
     let required = info["required"].as_array().unwrap();
     assert!(required.contains(&json!("tasksRunning")) && !required.contains(&json!("tasks")), "{required:?}");
 
-    let schema = world.ask("GET /v2/schemas/app", Value::Null).await.json();
+    let schema = world.call("GET /v2/schemas/app", Value::Null).await.json();
     assert_eq!(schema["$schema"], "http://json-schema.org/draft-04/schema#");
     assert_eq!(schema["required"], json!(["id"]));
     assert_eq!(schema["properties"]["container"]["properties"]["docker"]["properties"]["image"]["type"], "string");
     assert!(!schema.to_string().contains("\"$ref\"") && !schema.to_string().contains("nullable"), "{schema}");
-    let group = world.ask("GET /v2/schemas/group", Value::Null).await.json();
+    let group = world.call("GET /v2/schemas/group", Value::Null).await.json();
     assert_eq!(group["properties"]["groups"]["items"], json!({ "$ref": "#" }));
     assert_eq!(group["definitions"]["app"]["properties"]["id"]["type"], "string");
 
@@ -116,13 +116,13 @@ async fn serves_schemas_and_route_list() {
         assert_eq!((moved.status, moved.header("location")), (302, "/ui/"), "{line}");
     }
     for line in ["GET /v2/plugins/x", "GET /v2/plugins/x/y/z", "POST /v2/plugins/x/y"] {
-        assert_eq!(world.ask(line, Value::Null).await.status, 404, "{line}");
+        assert_eq!(world.call(line, Value::Null).await.status, 404, "{line}");
     }
 }
 
 #[tokio::test]
 async fn head_matches_get() {
-    let world = World::new();
+    let world = TestApi::new();
     world.run(app("/a", 1)).await;
     for route in ROUTES.iter().filter(|it| it.method == "GET" && !it.path.contains('{')) {
         let accept = [("accept", "*/*")];

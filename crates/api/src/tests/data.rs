@@ -1,6 +1,6 @@
 //! Creating, listing and removing data snapshots, with fake agents.
 
-use super::world::{World, app};
+use super::harness::{TestApi, app};
 use serde_json::{Value, json};
 
 /// An app with a persistent volume.
@@ -14,34 +14,34 @@ fn database(id: &str) -> Value {
 
 #[tokio::test]
 async fn snapshot_lifecycle() {
-    let world = World::new();
-    let silent = world.ask("GET /v3/data", Value::Null).await.json();
+    let world = TestApi::new();
+    let silent = world.call("GET /v3/data", Value::Null).await.json();
     assert_eq!(silent["unreachable"][1], json!({ "node": "n2", "reason": "its agent is not connected" }));
     world.fake.set_logs("n1", Vec::new());
     world.fake.set_logs("n2", Vec::new());
     world.run(database("/staging/db")).await;
-    let made = world.ask("POST /v3/data", json!({ "app": "/staging/db", "name": "/db" })).await;
+    let made = world.call("POST /v3/data", json!({ "app": "/staging/db", "name": "/db" })).await;
     assert_eq!(made.status, 202, "{:?}", made.json());
     let made = made.json();
     assert_eq!((&made["status"], &made["volumes"]), (&json!("making"), &json!(["data"])), "{made}");
 
-    let list = world.ask("GET /v3/data?name=/db", Value::Null).await.json();
+    let list = world.call("GET /v3/data?name=/db", Value::Null).await.json();
     assert_eq!((&list["snapshots"][0]["id"], &list["snapshots"][0]["status"]), (&made["id"], &json!("kept")), "{list}");
-    assert_eq!(world.ask("GET /v3/data?name=/other", Value::Null).await.json(), json!({ "snapshots": [] }));
+    assert_eq!(world.call("GET /v3/data?name=/other", Value::Null).await.json(), json!({ "snapshots": [] }));
 
-    let wish = json!({ "base": "/staging", "apps": { "db": { "data": "db" } } });
-    assert_eq!(world.ask("PUT /v3/environments/previews/pr-1", wish).await.status, 202);
-    let copy = world.ask("GET /v2/apps/previews/pr-1/db", Value::Null).await.json();
+    let requested = json!({ "base": "/staging", "apps": { "db": { "data": "db" } } });
+    assert_eq!(world.call("PUT /v3/environments/previews/pr-1", requested).await.status, 202);
+    let copy = world.call("GET /v2/apps/previews/pr-1/db", Value::Null).await.json();
     assert_eq!(copy["app"]["labels"]["EKIDEN_DATA"], "/db@latest");
 
     let taken = made["taken"].as_str().unwrap();
-    assert_eq!(world.ask(&format!("DELETE /v3/data/db?taken={taken}"), Value::Null).await.status, 204);
-    assert_eq!(world.ask("GET /v3/data", Value::Null).await.json(), json!({ "snapshots": [] }));
+    assert_eq!(world.call(&format!("DELETE /v3/data/db?taken={taken}"), Value::Null).await.status, 204);
+    assert_eq!(world.call("GET /v3/data", Value::Null).await.json(), json!({ "snapshots": [] }));
 }
 
 #[tokio::test]
 async fn rejects_impossible_snapshot_with_reason() {
-    let world = World::new();
+    let world = TestApi::new();
     let mut idle = app("/idle", 0);
     idle["labels"] = json!({});
     world.run(idle).await;
@@ -51,32 +51,32 @@ async fn rejects_impossible_snapshot_with_reason() {
         (json!({}), 422, "E0142", "/app"),
         (json!({ "app": "/idle", "name": "/", "keep": 0 }), 422, "E0142", "/keep"),
     ] {
-        let answer = world.ask("POST /v3/data", body).await;
-        let told = answer.json();
-        assert_eq!((answer.status, told["code"].as_str()), (status, Some(code)), "{told}");
-        assert!(told.to_string().contains(word), "{told}");
+        let response = world.call("POST /v3/data", body).await;
+        let reported = response.json();
+        assert_eq!((response.status, reported["code"].as_str()), (status, Some(code)), "{reported}");
+        assert!(reported.to_string().contains(word), "{reported}");
     }
     let mut spec = app("/cache", 1);
     spec["labels"] = json!({ "EKIDEN_DATA": "/db", "EKIDEN_DUMP": "" });
-    let told = world.ask("PUT /v2/apps/cache", spec).await.json().to_string();
-    assert!(told.contains("no persistent volume") && told.contains("must be a command line"), "{told}");
+    let reported = world.call("PUT /v2/apps/cache", spec).await.json().to_string();
+    assert!(reported.contains("no persistent volume") && reported.contains("must be a command line"), "{reported}");
 }
 
 #[tokio::test]
 async fn selects_instance_by_any_id_format() {
-    let world = World::new();
+    let world = TestApi::new();
     let mut two = database("/db");
     two["instances"] = json!(2);
     world.run(two).await;
     world.run(database("/other")).await;
-    let tasks = world.ask("GET /v2/apps/db/tasks", Value::Null).await.json();
+    let tasks = world.call("GET /v2/apps/db/tasks", Value::Null).await.json();
     for task in tasks["tasks"].as_array().unwrap() {
         let id = task["id"].as_str().unwrap();
         for typed in [id, id.rsplit_once('.').unwrap().1, id.rsplit_once('-').unwrap().1] {
-            let made = world.ask("POST /v3/data", json!({ "app": "/db", "instance": typed })).await.json();
+            let made = world.call("POST /v3/data", json!({ "app": "/db", "instance": typed })).await.json();
             assert_eq!(made["nodes"], json!([task["slaveId"]]), "{typed}: {made}");
-            assert_eq!(world.ask("POST /v3/data", json!({ "app": "/other", "instance": typed })).await.status, 404);
+            assert_eq!(world.call("POST /v3/data", json!({ "app": "/other", "instance": typed })).await.status, 404);
         }
     }
-    assert_eq!(world.ask("POST /v3/data", json!({ "app": "/db" })).await.status, 409);
+    assert_eq!(world.call("POST /v3/data", json!({ "app": "/db" })).await.status, 409);
 }

@@ -2,6 +2,6 @@
 
 pub(crate) mod bad_fields;
 pub(crate) mod bad_input;
-pub(crate) mod dialects;
-pub(crate) mod linear;
+pub(crate) mod input_formats;
+pub(crate) mod input_limits;
 pub(crate) mod problems;

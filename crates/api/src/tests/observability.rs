@@ -1,11 +1,11 @@
 //! Tests of events, logs and metrics.
 
+pub(crate) mod annotations;
+pub(crate) mod cluster_events;
 pub(crate) mod events;
 pub(crate) mod exec;
-pub(crate) mod happenings;
 pub(crate) mod live;
 pub(crate) mod logging;
 pub(crate) mod logs;
-pub(crate) mod marks;
 pub(crate) mod stats;
 pub(crate) mod subscriptions;

@@ -166,7 +166,7 @@ fn type_of(endpoint: Endpoint) -> Option<&'static str> {
 }
 
 /// Panics if a response body does not match its endpoint's type.
-pub(super) fn check_answer(line: &str, status: u16, body: &str) {
+pub(super) fn check_response(line: &str, status: u16, body: &str) {
     let (method, uri) = line.split_once(' ').unwrap();
     let path = uri.split('?').next().unwrap();
     let Ok(body) = serde_json::from_str::<Value>(body) else { return };

@@ -1,7 +1,7 @@
 //! Tests of the HTTP server.
 
-pub(crate) mod crowds;
+pub(crate) mod cross_origin;
 pub(crate) mod long_lists;
-pub(crate) mod pages;
-pub(crate) mod served;
+pub(crate) mod overload;
+pub(crate) mod server;
 pub(crate) mod ui;

@@ -1,14 +1,14 @@
 //! The routes for volumes and imports.
 
-use super::world::{World, app};
-use cluster::state::level::LEVEL;
+use super::harness::{TestApi, app};
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::{Command, Principal};
 use serde_json::{Value, json};
 
 /// A cluster that runs `/shop/db`, which has a volume.
-async fn world() -> World {
-    let world = World::new();
-    world.fake.apply(Principal::Leader, Command::Raise { level: LEVEL }).unwrap();
+async fn setup() -> TestApi {
+    let world = TestApi::new();
+    world.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
     for node in world.fake.state().nodes() {
         world.fake.set_logs(node.id().as_str(), Vec::new());
     }
@@ -20,48 +20,48 @@ async fn world() -> World {
     world
 }
 
-async fn volumes(world: &World) -> Vec<Value> {
-    let list = world.ask("GET /v3/volumes?app=/shop", Value::Null).await.json();
+async fn volumes(world: &TestApi) -> Vec<Value> {
+    let list = world.call("GET /v3/volumes?app=/shop", Value::Null).await.json();
     list["volumes"].as_array().unwrap().clone()
 }
 
-async fn statuses(world: &World) -> Vec<Value> {
+async fn statuses(world: &TestApi) -> Vec<Value> {
     volumes(world).await.iter().map(|it| it["status"].clone()).collect()
 }
 
 #[tokio::test]
 async fn scale_up_warns_and_scale_down_leaves_a_removable_volume() {
-    let world = world().await;
-    let scaled = world.ask("PUT /v2/apps/shop/db", json!({ "instances": 2 })).await;
+    let world = setup().await;
+    let scaled = world.call("PUT /v2/apps/shop/db", json!({ "instances": 2 })).await;
     assert!(scaled.header("x-ekiden-warnings").contains("the new instance starts empty"));
     world.fake.settle();
-    world.ask("PUT /v2/apps/shop/db", json!({ "instances": 1 })).await;
+    world.call("PUT /v2/apps/shop/db", json!({ "instances": 1 })).await;
     world.fake.settle();
     assert_eq!(statuses(&world).await, ["in-use", "unused"]);
     for (volume, status) in volumes(&world).await.iter().zip([409, 204]) {
-        let removed = world.ask(&format!("DELETE /v3/volumes/{}", volume["id"].as_str().unwrap()), Value::Null).await;
+        let removed = world.call(&format!("DELETE /v3/volumes/{}", volume["id"].as_str().unwrap()), Value::Null).await;
         assert_eq!(removed.status, status, "{}", removed.text);
     }
     assert_eq!(statuses(&world).await, ["in-use", "destroying"]);
-    assert_eq!(world.ask("DELETE /v3/volumes/nonsense", Value::Null).await.json()["code"], "E0221");
+    assert_eq!(world.call("DELETE /v3/volumes/nonsense", Value::Null).await.json()["code"], "E0221");
     for query in ["app=/other", "node=other"] {
-        let list = world.ask(&format!("GET /v3/volumes?{query}"), Value::Null).await.json();
+        let list = world.call(&format!("GET /v3/volumes?{query}"), Value::Null).await.json();
         assert_eq!(list, json!({ "volumes": [], "retentionSeconds": 604_800 }));
     }
 }
 
 #[tokio::test]
 async fn app_deleted_through_v2_is_restored_with_its_volume() {
-    let world = world().await;
-    world.ask("DELETE /v2/apps/shop/db", Value::Null).await;
+    let world = setup().await;
+    world.call("DELETE /v2/apps/shop/db", Value::Null).await;
     world.fake.settle();
     let volume = volumes(&world).await.remove(0);
     assert_eq!((&volume["reason"], &volume["paths"]), (&json!("app-removed"), &json!(["data"])), "{volume}");
     assert!(volume["expiresAt"].as_str() > volume["retainedAt"].as_str(), "{volume}");
     for body in [json!({}), json!({ "volumes": ["x"] }), json!({ "volumes": [volume["id"]], "app": "a b" })] {
-        assert_eq!(world.ask("POST /v3/volumes/restore", body).await.status, 422);
+        assert_eq!(world.call("POST /v3/volumes/restore", body).await.status, 422);
     }
-    let restored = world.ask("POST /v3/volumes/restore", json!({ "volumes": [volume["id"]] })).await.json();
+    let restored = world.call("POST /v3/volumes/restore", json!({ "volumes": [volume["id"]] })).await.json();
     assert!(restored["app"] == "/shop/db" && restored["deploymentId"].is_string(), "{restored}");
     world.fake.settle();
     let now = volumes(&world).await;
@@ -70,32 +70,32 @@ async fn app_deleted_through_v2_is_restored_with_its_volume() {
 
 #[tokio::test]
 async fn import_is_validated_tracked_and_cancelled() {
-    let world = world().await;
+    let world = setup().await;
     let route = |method: &str| format!("{method} /v3/imports/shop/db");
-    let taken = world.ask("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
-    world.ask("POST /v3/data", json!({ "app": "/shop/db", "name": "/private/db" })).await;
+    let taken = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
+    world.call("POST /v3/data", json!({ "app": "/shop/db", "name": "/private/db" })).await;
     for (body, status) in [
         (json!({}), 422),
         (json!({ "reset": true, "empty": true }), 422),
         (json!({ "snapshot": "/shop/none" }), 404),
         (json!({ "snapshot": "/private/db" }), 422),
     ] {
-        assert_eq!(world.ask(&route("POST"), body).await.status, status);
+        assert_eq!(world.call(&route("POST"), body).await.status, status);
     }
-    assert_eq!(world.ask(&route("GET"), Value::Null).await.status, 404);
+    assert_eq!(world.call(&route("GET"), Value::Null).await.status, 404);
 
-    let started = world.ask(&route("POST"), json!({ "snapshot": "/shop/db" })).await.json();
+    let started = world.call(&route("POST"), json!({ "snapshot": "/shop/db" })).await.json();
     assert_eq!((&started["status"], &started["snapshot"]), (&json!("running"), &taken["id"]), "{started}");
     assert_eq!(statuses(&world).await, ["fallback", "importing"]);
-    assert_eq!(world.ask(&route("POST"), json!({ "empty": true })).await.json()["code"], "E0222");
-    assert_eq!(world.ask("POST /v3/data", json!({ "app": "/shop/db" })).await.status, 409, "the data is incomplete");
+    assert_eq!(world.call(&route("POST"), json!({ "empty": true })).await.json()["code"], "E0222");
+    assert_eq!(world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.status, 409, "the data is incomplete");
     world.fake.settle();
-    assert_eq!(world.ask(&route("GET"), Value::Null).await.json()["status"], "succeeded");
+    assert_eq!(world.call(&route("GET"), Value::Null).await.json()["status"], "succeeded");
     assert_eq!(statuses(&world).await, ["retained", "in-use"]);
-    let later = world.ask("POST /v3/data", json!({ "app": "/shop/db", "name": "/shop/later" })).await;
+    let later = world.call("POST /v3/data", json!({ "app": "/shop/db", "name": "/shop/later" })).await;
     assert_eq!(later.status, 202, "a retained volume is not the app's data: {}", later.text);
 
-    assert_eq!(world.ask(&route("POST"), json!({ "reset": true })).await.json()["snapshot"], taken["id"]);
-    assert_eq!(world.ask(&route("DELETE"), Value::Null).await.json()["status"], "cancelled");
+    assert_eq!(world.call(&route("POST"), json!({ "reset": true })).await.json()["snapshot"], taken["id"]);
+    assert_eq!(world.call(&route("DELETE"), Value::Null).await.json()["status"], "cancelled");
     assert_eq!(statuses(&world).await[..2], ["retained", "in-use"]);
 }

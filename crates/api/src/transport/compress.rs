@@ -14,9 +14,9 @@ use http_body_util::BodyExt;
 use std::io::{self, Write};
 
 /// A smaller response already fits in one packet.
-const MIN: u64 = 1024;
+const MIN_BYTES: u64 = 1024;
 /// A larger response is compressed on a blocking thread so that it does not stall other tasks.
-const AT_ONCE_MAX: u64 = 64 * 1024;
+const INLINE_BYTES_MAX: u64 = 64 * 1024;
 
 /// Returns whether the client accepts gzip.
 pub(crate) fn is_accepted(headers: &HeaderMap) -> bool {
@@ -40,8 +40,8 @@ pub(crate) async fn gzip(response: Response) -> Response {
     if !is_compressible(response.headers()) {
         return response;
     }
-    let Some(length) = response.body().size_hint().exact() else { return in_chunks(response) };
-    if length < MIN {
+    let Some(length) = response.body().size_hint().exact() else { return gzip_streaming(response) };
+    if length < MIN_BYTES {
         return response;
     }
     let (mut parts, body) = response.into_parts();
@@ -53,11 +53,11 @@ pub(crate) async fn gzip(response: Response) -> Response {
             return StatusCode::INTERNAL_SERVER_ERROR.into_response();
         }
     };
-    let packed = if length > AT_ONCE_MAX {
+    let packed = if length > INLINE_BYTES_MAX {
         let text = text.clone();
-        tokio::task::spawn_blocking(move || pack(&text)).await.ok().flatten()
+        tokio::task::spawn_blocking(move || gzip_bytes(&text)).await.ok().flatten()
     } else {
-        pack(&text)
+        gzip_bytes(&text)
     };
     parts.headers.append(header::VARY, HeaderValue::from_static("accept-encoding"));
     let Some(packed) = packed else { return Response::from_parts(parts, Body::from(text)) };
@@ -67,7 +67,7 @@ pub(crate) async fn gzip(response: Response) -> Response {
 }
 
 /// Compresses a response of unknown length as it streams.
-fn in_chunks(response: Response) -> Response {
+fn gzip_streaming(response: Response) -> Response {
     let (mut parts, body) = response.into_parts();
     parts.headers.append(header::VARY, HeaderValue::from_static("accept-encoding"));
     parts.headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
@@ -98,7 +98,7 @@ fn is_compressible(headers: &HeaderMap) -> bool {
     !is_stream && !headers.contains_key(header::CONTENT_ENCODING) && !headers.contains_key("x-marathon-via")
 }
 
-fn pack(text: &[u8]) -> Option<Vec<u8>> {
+fn gzip_bytes(text: &[u8]) -> Option<Vec<u8>> {
     let mut encoder = GzEncoder::new(Vec::with_capacity(text.len() / 4), Compression::fast());
     encoder.write_all(text).ok()?;
     encoder.finish().ok()

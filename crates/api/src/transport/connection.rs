@@ -9,12 +9,12 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Peer {
     pub(crate) address: SocketAddr,
-    pub(crate) speaks: Speaks,
+    pub(crate) transport: ClientTransport,
 }
 
 /// How the client is connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Speaks {
+pub(crate) enum ClientTransport {
     /// Plain HTTP.
     Plain,
     /// Plain HTTP on a TLS port. The client only gets an error that explains this.
@@ -57,7 +57,7 @@ const FILES_SHARE: u64 = 2;
 
 impl Limits {
     /// Returns the limits for a process that may open `files_max` files.
-    pub fn within(files_max: u64) -> Self {
+    pub fn for_file_limit(files_max: u64) -> Self {
         let connections_max =
             usize::try_from(files_max / FILES_SHARE).map_or(CONNECTIONS_MAX, |it| it.min(CONNECTIONS_MAX));
         Self { connections_max, connections_per_address_max: (connections_max / 2).max(1), ..Self::default() }

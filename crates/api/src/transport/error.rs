@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use cluster::{AppId, DeploymentId, NodeId, Rejected};
 use control::SubmitError;
 use http::{HeaderValue, StatusCode, header};
-use wire::from_wire::Problems;
+use wire::parse::Problems;
 use wire::v2::{Details, ErrorBody, LockingDeployment};
 
 /// Why a request failed.
@@ -71,13 +71,13 @@ pub enum Error {
         "cross-origin changes from {origin} are not allowed: to allow them, add its host to 'allowed_hosts' on every \
          server"
     )]
-    Foreign {
+    CrossOrigin {
         /// The page's origin.
         origin: String,
     },
     /// A plain HTTP request was sent to a TLS port.
     #[error("this server requires TLS: use {address}, and replace any token that was sent with this request")]
-    Plain {
+    TlsRequired {
         /// The `https` URL to use.
         address: String,
     },
@@ -140,10 +140,10 @@ pub enum Error {
     NoData(String),
     /// A secret value cannot be encrypted.
     #[error("this server cannot encrypt secrets: {0}")]
-    Unsealed(String),
+    EncryptionFailed(String),
     /// An OIDC login failed.
     #[error(transparent)]
-    Login(#[from] login::Fault),
+    Login(#[from] login::LoginError),
     /// The endpoint requires a WebSocket.
     #[error("this endpoint requires a WebSocket upgrade")]
     NoWebSocket,
@@ -200,7 +200,7 @@ impl Error {
     }
 
     /// Returns the Marathon-compatible status and body.
-    pub fn answer(&self) -> (StatusCode, ErrorBody) {
+    pub fn status_and_body(&self) -> (StatusCode, ErrorBody) {
         let message = self.to_string();
         let plain = |status| (status, ErrorBody { message: message.clone(), ..ErrorBody::default() });
         match self {
@@ -210,11 +210,11 @@ impl Error {
                 detailed(StatusCode::BAD_REQUEST, &message, Details::Text(details))
             }
             Self::Invalid(problems) => {
-                let message = if problems.is_misshapen() { "Invalid JSON" } else { "Object is not valid" };
+                let message = if problems.has_type_error() { "Invalid JSON" } else { "Object is not valid" };
                 detailed(StatusCode::UNPROCESSABLE_ENTITY, message, Details::List(problems.details()))
             }
             Self::Argument(_) | Self::NotImportable(_) => plain(StatusCode::UNPROCESSABLE_ENTITY),
-            Self::Bad(_) | Self::Plain { .. } => plain(StatusCode::BAD_REQUEST),
+            Self::Bad(_) | Self::TlsRequired { .. } => plain(StatusCode::BAD_REQUEST),
             Self::NotFound(..) => plain(StatusCode::NOT_FOUND),
             Self::Conflict(_) | Self::Ended { .. } | Self::NotHeld(_) | Self::NotRun(_) | Self::NoData(_) => {
                 plain(StatusCode::CONFLICT)
@@ -229,7 +229,7 @@ impl Error {
             Self::Timeout => plain(StatusCode::REQUEST_TIMEOUT),
             Self::NoLeader | Self::Gateway(_) | Self::LeaderGone(_) => plain(StatusCode::BAD_GATEWAY),
             Self::NoWebSocket => plain(StatusCode::UPGRADE_REQUIRED),
-            Self::Forbidden(_) | Self::Foreign { .. } | Self::NoExec { .. } => plain(StatusCode::FORBIDDEN),
+            Self::Forbidden(_) | Self::CrossOrigin { .. } | Self::NoExec { .. } => plain(StatusCode::FORBIDDEN),
             Self::Locked { deployments, .. } => {
                 let body = ErrorBody { message, details: None, deployments: deployments.clone() };
                 (StatusCode::CONFLICT, body)
@@ -237,13 +237,13 @@ impl Error {
             Self::Submit(SubmitError::Rejected(rejected)) => rejection(rejected),
             Self::Misdirected { .. } => plain(StatusCode::MISDIRECTED_REQUEST),
             Self::Login(fault) => plain(match fault {
-                login::Fault::Unknown => StatusCode::NOT_FOUND,
-                login::Fault::Away(_) => StatusCode::SERVICE_UNAVAILABLE,
-                login::Fault::Unfit(_) => StatusCode::INTERNAL_SERVER_ERROR,
-                login::Fault::Unfinished(_) | login::Fault::NoRole { .. } => StatusCode::FORBIDDEN,
+                login::LoginError::NotConfigured => StatusCode::NOT_FOUND,
+                login::LoginError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
+                login::LoginError::Misconfigured(_) => StatusCode::INTERNAL_SERVER_ERROR,
+                login::LoginError::Incomplete(_) | login::LoginError::NoRole { .. } => StatusCode::FORBIDDEN,
             }),
             Self::Panicked => plain(StatusCode::INTERNAL_SERVER_ERROR),
-            Self::Submit(_) | Self::Busy { .. } | Self::Unsealed(_) => plain(StatusCode::SERVICE_UNAVAILABLE),
+            Self::Submit(_) | Self::Busy { .. } | Self::EncryptionFailed(_) => plain(StatusCode::SERVICE_UNAVAILABLE),
         }
     }
 }
@@ -269,7 +269,7 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::NoAppVersion { .. }
         | Rejected::NoLock { .. }
         | Rejected::NoPath { .. }
-        | Rejected::NobodysToken { .. }
+        | Rejected::UnknownTokenName { .. }
         | Rejected::NoSecret { .. }
         | Rejected::NoRunPolicy { .. }
         | Rejected::NoEnvironment { .. }
@@ -295,8 +295,8 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::SecretMissing { .. }
         | Rejected::SecretOutOfScope { .. }
         | Rejected::ReleaseCommand { .. }
-        | Rejected::Barred(_)
-        | Rejected::Misnamed(_)
+        | Rejected::PolicyViolations(_)
+        | Rejected::UnresolvedServices(_)
         | Rejected::VolumeTaken { .. } => StatusCode::UNPROCESSABLE_ENTITY,
         Rejected::Exists { .. }
         | Rejected::GroupExists { .. }
@@ -306,23 +306,23 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::Nested { .. }
         | Rejected::Changed { .. }
         | Rejected::Locked { .. }
-        | Rejected::Guarded(_)
+        | Rejected::LockConflict(_)
         | Rejected::NameTaken { .. }
         | Rejected::NodeAlive { .. }
         | Rejected::NameHasToken { .. }
-        | Rejected::NoMaster
+        | Rejected::NoRootAdmin
         | Rejected::SecretUsed { .. }
-        | Rejected::NoSuchEnvironment { .. }
-        | Rejected::NotYet
+        | Rejected::InvalidEnvironment { .. }
+        | Rejected::FormatNotEnabled
         | Rejected::FormerMember { .. }
         | Rejected::LastMember
         | Rejected::LostDisk { .. }
-        | Rejected::NoMajority { .. }
+        | Rejected::NoQuorum { .. }
         | Rejected::TooManyMembers
         | Rejected::NotRunning { .. }
         | Rejected::Unadoptable { .. }
         | Rejected::VolumeConflict(_)
-        | Rejected::Nothing => StatusCode::CONFLICT,
+        | Rejected::NoChange => StatusCode::CONFLICT,
     };
     let named = |it: &DeploymentId| LockingDeployment { id: it.to_string(), ..LockingDeployment::default() };
     let deployments = deployments.iter().map(named).collect();
@@ -343,7 +343,7 @@ impl From<Problems> for Error {
 
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
-        let (status, body) = self.answer();
+        let (status, body) = self.status_and_body();
         let mut response = json(status, &body);
         if let Self::Method { allow } = &self
             && let Ok(allow) = HeaderValue::from_str(allow)
@@ -371,7 +371,7 @@ const CHALLENGE: &str = "Bearer realm=\"ekiden\"";
 pub(crate) fn json(status: StatusCode, body: &impl serde::Serialize) -> Response {
     match serde_json::to_vec(body) {
         Ok(text) => json_text(status, text),
-        Err(error) => unprintable(&error),
+        Err(error) => serialization_failed(&error),
     }
 }
 
@@ -384,7 +384,7 @@ pub(crate) fn json_text(status: StatusCode, text: Vec<u8>) -> Response {
 }
 
 /// Returns a 500. Our own types should always serialize.
-fn unprintable(error: &serde_json::Error) -> Response {
+fn serialization_failed(error: &serde_json::Error) -> Response {
     tracing::error!(%error, "cannot serialize a response as JSON");
     StatusCode::INTERNAL_SERVER_ERROR.into_response()
 }

@@ -1,7 +1,7 @@
 //! Protection against cross-site requests and DNS rebinding.
 //!
 //! Any page open in a browser that can reach a server can send it simple requests, such as forms. With DNS rebinding,
-//! it can send any request. `Hosts::check` therefore rejects writes and event streams from other origins, and all
+//! it can send any request. `AllowedHosts::check` therefore rejects writes and event streams from other origins, and all
 //! requests for a host name that an attacker could control. Marathon clients send neither `Origin` nor
 //! `Sec-Fetch-Site`, so they pass the origin check.
 
@@ -11,10 +11,10 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// Header in which browsers report a request's relation to its origin.
-const SITE: &str = "sec-fetch-site";
+const SEC_FETCH_SITE: &str = "sec-fetch-site";
 
 /// Domain suffixes that resolve only on private networks and cannot be registered publicly.
-const PRIVATE: &[&str] = &[
+const PRIVATE_SUFFIXES: &[&str] = &[
     "consul",
     "corp",
     "home",
@@ -31,22 +31,22 @@ const PRIVATE: &[&str] = &[
 
 /// The host names that this API accepts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Hosts {
+pub struct AllowedHosts {
     /// The servers' own host names.
     own: BTreeSet<String>,
     /// Additional configured hosts, which are also allowed as origins.
-    allowed: Vec<Place>,
+    allowed: Vec<HostPort>,
 }
 
 /// A host with an optional port.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Place {
+struct HostPort {
     /// Lowercase, with IPv6 addresses in brackets. A `*.` prefix matches all subdomains.
     host: String,
     port: Option<u16>,
 }
 
-impl Place {
+impl HostPort {
     fn parse(text: &str) -> Option<Self> {
         let text = text.trim().to_ascii_lowercase();
         let (host, port) = match text.rsplit_once(':') {
@@ -60,7 +60,7 @@ impl Place {
         (!host.is_empty() && (is_name || is_address)).then(|| Self { host: host.to_owned(), port })
     }
 
-    fn is_host(&self, host: &str) -> bool {
+    fn matches(&self, host: &str) -> bool {
         match self.host.strip_prefix('*') {
             Some(suffix) => host.len() > suffix.len() && host.ends_with(suffix),
             None => self.host == host,
@@ -74,15 +74,15 @@ fn is_ip(text: &str) -> bool {
 
 /// Returns whether this is a valid allowed host: a name, a `*.` wildcard or an address, with an optional port.
 pub fn is_host(text: &str) -> bool {
-    Place::parse(text).is_some()
+    HostPort::parse(text).is_some()
 }
 
-impl Hosts {
+impl AllowedHosts {
     /// Creates the list from the servers' addresses (`own`) and the configured hosts (`allowed`), which must satisfy
     /// [`is_host`].
     pub fn new<'a>(own: impl IntoIterator<Item = &'a str>, allowed: &[String]) -> Self {
-        let own = own.into_iter().filter_map(Place::parse).map(|it| it.host).collect();
-        Self { own, allowed: allowed.iter().filter_map(|it| Place::parse(it)).collect() }
+        let own = own.into_iter().filter_map(HostPort::parse).map(|it| it.host).collect();
+        Self { own, allowed: allowed.iter().filter_map(|it| HostPort::parse(it)).collect() }
     }
 
     /// Rejects requests that a foreign page may have sent. Streams (`is_stream`) are treated like writes, because they
@@ -99,7 +99,7 @@ impl Hosts {
         is_stream: bool,
         others: impl Fn() -> Vec<String>,
     ) -> Result<(), Error> {
-        let is_member = |host: &str| others().iter().filter_map(|it| Place::parse(it)).any(|it| it.host == host);
+        let is_member = |host: &str| others().iter().filter_map(|it| HostPort::parse(it)).any(|it| it.host == host);
         let mut hosts = headers.get_all(header::HOST).iter();
         let host = hosts.next().map(|it| it.to_str().unwrap_or_default());
         if hosts.next().is_some() {
@@ -111,7 +111,7 @@ impl Hosts {
             // Browsers always send a host.
             None | Some("") => None,
             Some(host) => {
-                let place = Place::parse(host).filter(|it| self.is_known(&it.host) || is_member(&it.host));
+                let place = HostPort::parse(host).filter(|it| self.is_known(&it.host) || is_member(&it.host));
                 Some(place.ok_or_else(|| Error::Misdirected { host: host.to_owned() })?)
             }
         };
@@ -120,12 +120,12 @@ impl Hosts {
         }
         if let Some(origin) = headers.get(header::ORIGIN) {
             let origin = origin.to_str().unwrap_or("null");
-            return if self.is_ours(origin, place.as_ref()) { Ok(()) } else { Err(foreign(origin)) };
+            return if self.is_trusted_origin(origin, place.as_ref()) { Ok(()) } else { Err(foreign_origin(origin)) };
         }
-        match headers.get(SITE).map(|it| it.to_str().unwrap_or_default()) {
+        match headers.get(SEC_FETCH_SITE).map(|it| it.to_str().unwrap_or_default()) {
             // `none` means a typed or bookmarked URL.
             None | Some("same-origin" | "none") => Ok(()),
-            Some(site) => Err(foreign(site)),
+            Some(site) => Err(foreign_origin(site)),
         }
     }
 
@@ -135,33 +135,33 @@ impl Hosts {
         host.starts_with('[')
             || is_ip(host)
             || !host.contains('.')
-            || PRIVATE.iter().any(|it| is_private(it))
+            || PRIVATE_SUFFIXES.iter().any(|it| is_private(it))
             || self.own.contains(host)
-            || self.allowed.iter().any(|it| it.is_host(host))
+            || self.allowed.iter().any(|it| it.matches(host))
     }
 
     /// Returns whether the origin is this API or a configured host.
-    fn is_ours(&self, origin: &str, called: Option<&Place>) -> bool {
+    fn is_trusted_origin(&self, origin: &str, called: Option<&HostPort>) -> bool {
         let Some((scheme, rest)) = origin.split_once("://") else { return false };
         let default = match scheme {
             "http" => 80,
             "https" => 443,
             _ => return false,
         };
-        let Some(page) = Place::parse(rest) else { return false };
+        let Some(page) = HostPort::parse(rest) else { return false };
         let port = page.port.unwrap_or(default);
         let is_same = called.is_some_and(|it| it.host == page.host && it.port.unwrap_or(default) == port);
-        is_same || self.allowed.iter().any(|it| it.is_host(&page.host) && it.port.unwrap_or(default) == port)
+        is_same || self.allowed.iter().any(|it| it.matches(&page.host) && it.port.unwrap_or(default) == port)
     }
 }
 
-fn foreign(origin: &str) -> Error {
-    Error::Foreign { origin: origin.chars().take(256).collect() }
+fn foreign_origin(origin: &str) -> Error {
+    Error::CrossOrigin { origin: origin.chars().take(256).collect() }
 }
 
 /// Returns whether a browser sent the request on behalf of a page.
-pub(crate) fn is_of_page(headers: &HeaderMap) -> bool {
-    headers.contains_key(header::ORIGIN) || headers.contains_key(SITE)
+pub(crate) fn is_from_browser(headers: &HeaderMap) -> bool {
+    headers.contains_key(header::ORIGIN) || headers.contains_key(SEC_FETCH_SITE)
 }
 
 #[cfg(test)]
@@ -170,7 +170,7 @@ mod tests {
 
     fn status(host: &str, method: &str, headers: &[(&str, &str)]) -> u16 {
         let allowed = ["ekiden.example".to_owned(), "*.ops.example:8443".to_owned()];
-        let hosts = Hosts::new(["10.0.0.1:8080", "m1.pay.example:8080", "[2001:db8::1]:8080"], &allowed);
+        let hosts = AllowedHosts::new(["10.0.0.1:8080", "m1.pay.example:8080", "[2001:db8::1]:8080"], &allowed);
         let mut map = HeaderMap::new();
         for (name, value) in [("host", host)].iter().chain(headers).filter(|(_, it)| !it.is_empty()) {
             map.append(http::HeaderName::from_bytes(name.as_bytes()).unwrap(), value.parse().unwrap());
@@ -178,7 +178,7 @@ mod tests {
         let uri = Uri::from_static("/v2/apps");
         match hosts.check(&method.parse().unwrap(), &uri, &map, false, || vec!["m4.pay.example:8080".to_owned()]) {
             Ok(()) => 200,
-            Err(error) => error.answer().0.as_u16(),
+            Err(error) => error.status_and_body().0.as_u16(),
         }
     }
 

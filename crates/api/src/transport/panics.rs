@@ -33,22 +33,22 @@ pub fn contain<T>(part: impl FnOnce() -> T) -> Result<T, Panicked> {
     let outcome = catch_unwind(AssertUnwindSafe(part));
     CONTAINED.set(before);
     outcome.map_err(|panic| {
-        tracing::error!(why = said(&*panic), "request handler panicked; this is a bug");
+        tracing::error!(why = panic_message(&*panic), "request handler panicked; this is a bug");
         Panicked
     })
 }
 
 /// Runs a future and catches any panic. Only its polls are covered, so other tasks on the thread are unaffected.
-pub(crate) async fn contain_all<T>(answer: impl Future<Output = T>) -> Result<T, Panicked> {
-    let mut answer = std::pin::pin!(answer);
-    poll_fn(|cx| match contain(|| answer.as_mut().poll(cx)) {
+pub(crate) async fn contain_future<T>(response: impl Future<Output = T>) -> Result<T, Panicked> {
+    let mut response = std::pin::pin!(response);
+    poll_fn(|cx| match contain(|| response.as_mut().poll(cx)) {
         Ok(polled) => polled.map(Ok),
         Err(panicked) => std::task::Poll::Ready(Err(panicked)),
     })
     .await
 }
 
-fn said(panic: &(dyn Any + Send)) -> &str {
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<&str>().copied();
     text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("unknown panic payload")
 }
@@ -68,7 +68,7 @@ mod tests {
     #[tokio::test]
     async fn contains_future_only_while_polled() {
         let mut steps = 0;
-        let answer = contain_all(async {
+        let response = contain_future(async {
             assert!(is_contained());
             tokio::task::yield_now().await;
             steps += 1;
@@ -76,6 +76,6 @@ mod tests {
             assert_eq!(steps, 2, "planted");
         });
         let beside = async { assert!(!is_contained()) };
-        assert_eq!(tokio::join!(answer, beside).0, Err(Panicked));
+        assert_eq!(tokio::join!(response, beside).0, Err(Panicked));
     }
 }

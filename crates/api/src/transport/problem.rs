@@ -9,7 +9,7 @@ use cluster::Rejected;
 use control::SubmitError;
 use http::{HeaderValue, header};
 use wire::codes::Code;
-use wire::to_wire;
+use wire::render;
 use wire::v2::{Details, ErrorBody};
 use wire::v3::{Lock, Problem, Violation};
 
@@ -29,7 +29,7 @@ pub(crate) fn respond(error: Error) -> Response {
 /// Converts an error to problem details.
 pub(crate) fn problem(error: &Error) -> Problem {
     let code = code(error);
-    let (status, ErrorBody { details, deployments, .. }) = error.answer();
+    let (status, ErrorBody { details, deployments, .. }) = error.status_and_body();
     let mut violations = Vec::new();
     if let Some(Details::List(list)) = details {
         let all = list.into_iter().flat_map(|it| it.errors.into_iter().map(move |message| (it.path.clone(), message)));
@@ -51,7 +51,9 @@ pub(crate) fn problem(error: &Error) -> Problem {
 /// Returns the lock that caused the error, if any.
 fn lock(error: &Error) -> Option<Lock> {
     match error {
-        Error::Submit(SubmitError::Rejected(Rejected::Guarded(it))) => Some(to_wire::lock_until(&it.lock, it.until)),
+        Error::Submit(SubmitError::Rejected(Rejected::LockConflict(it))) => {
+            Some(render::lock_until(&it.lock, it.until))
+        }
         _ => None,
     }
 }
@@ -96,8 +98,8 @@ fn code(error: &Error) -> Code {
         Error::NotJson { .. } => Code::NotJson,
         Error::Argument(_) => Code::Parameter,
         Error::Misdirected { .. } => Code::Misdirected,
-        Error::Foreign { .. } => Code::Foreign,
-        Error::Plain { .. } => Code::Plain,
+        Error::CrossOrigin { .. } => Code::Foreign,
+        Error::TlsRequired { .. } => Code::Plain,
         Error::Forbidden(_) => Code::Forbidden,
         Error::NoExec { .. } => Code::NoExec,
         Error::NotRun(_) => Code::NotRun,
@@ -128,21 +130,21 @@ fn code(error: &Error) -> Code {
         Error::Gateway(_) | Error::LeaderGone(_) => Code::LeaderSilent,
         Error::Busy { .. } => Code::Busy,
         Error::Panicked => Code::Fault,
-        Error::Unsealed(_) => Code::Unsealed,
+        Error::EncryptionFailed(_) => Code::Unsealed,
         Error::Login(fault) => match fault {
-            login::Fault::Unknown => Code::NoLogin,
-            login::Fault::Away(_) => Code::ProviderSilent,
-            login::Fault::Unfit(_) => Code::ProviderUnfit,
-            login::Fault::Unfinished(_) => Code::LoginUnfinished,
-            login::Fault::NoRole { .. } => Code::NoGroupsRole,
+            login::LoginError::NotConfigured => Code::NoLogin,
+            login::LoginError::Unavailable(_) => Code::ProviderSilent,
+            login::LoginError::Misconfigured(_) => Code::ProviderUnfit,
+            login::LoginError::Incomplete(_) => Code::LoginUnfinished,
+            login::LoginError::NoRole { .. } => Code::NoGroupsRole,
         },
-        Error::Submit(SubmitError::Rejected(rejected)) => code_of_refusal(rejected),
+        Error::Submit(SubmitError::Rejected(rejected)) => rejection_code(rejected),
         Error::Submit(SubmitError::Unavailable { .. }) => Code::Unavailable,
         Error::Submit(SubmitError::Unknown { .. }) => Code::OutcomeUnknown,
     }
 }
 
-fn code_of_refusal(rejected: &Rejected) -> Code {
+fn rejection_code(rejected: &Rejected) -> Code {
     match rejected {
         Rejected::NoApp { .. } => Code::NoApp,
         Rejected::NoDeployment { .. } => Code::NoDeployment,
@@ -151,32 +153,32 @@ fn code_of_refusal(rejected: &Rejected) -> Code {
         Rejected::NoGroupVersion { .. } | Rejected::NoAppVersion { .. } => Code::NoVersion,
         Rejected::NoToken => Code::Unknown,
         Rejected::Forbidden(_) => Code::NotAllowed,
-        Rejected::NoMaster => Code::NoMaster,
+        Rejected::NoRootAdmin => Code::NoMaster,
         Rejected::TooManyTokens | Rejected::TooManyLogins => Code::TooManyTokens,
         Rejected::NoSecret { .. } => Code::NoSecret,
-        Rejected::Barred(_) => Code::Barred,
+        Rejected::PolicyViolations(_) => Code::Barred,
         Rejected::ReleaseExists { .. } => Code::ReleaseExists,
         Rejected::NoRunPolicy { .. } => Code::NoRunPolicy,
         Rejected::TooManyRunPolicies => Code::TooManyRunPolicies,
-        Rejected::Misnamed(_) => Code::Misnamed,
+        Rejected::UnresolvedServices(_) => Code::Misnamed,
         Rejected::NoEnvironment { .. } => Code::NoEnvironment,
-        Rejected::NoSuchEnvironment { .. } => Code::NoSuchEnvironment,
+        Rejected::InvalidEnvironment { .. } => Code::NoSuchEnvironment,
         Rejected::TooManyEnvironments => Code::TooManyEnvironments,
         Rejected::SecretMissing { .. } => Code::SecretMissing,
         Rejected::SecretOutOfScope { .. } => Code::SecretOutOfScope,
         Rejected::ReleaseCommand { .. } => Code::ReleaseCommand,
         Rejected::SecretUsed { .. } => Code::SecretUsed,
         Rejected::TooManySecrets => Code::TooManySecrets,
-        Rejected::NotYet => Code::NotYet,
+        Rejected::FormatNotEnabled => Code::NotYet,
         Rejected::FormerMember { .. }
         | Rejected::LastMember
         | Rejected::LostDisk { .. }
-        | Rejected::NoMajority { .. }
+        | Rejected::NoQuorum { .. }
         | Rejected::TooManyMembers => Code::NoSuchGroup,
         Rejected::NoOrphan { .. } => Code::NoOrphan,
         Rejected::Unadoptable { .. } => Code::Unadoptable,
         Rejected::NoLock { .. } => Code::NoLock,
-        Rejected::NoPath { .. } | Rejected::NobodysToken { .. } | Rejected::NoMember { .. } => Code::Nothing,
+        Rejected::NoPath { .. } | Rejected::UnknownTokenName { .. } | Rejected::NoMember { .. } => Code::Nothing,
         Rejected::Exists { .. } | Rejected::GroupExists { .. } | Rejected::NameHasToken { .. } => Code::Exists,
         Rejected::Nested { .. }
         | Rejected::PathIsApp { .. }
@@ -193,13 +195,13 @@ fn code_of_refusal(rejected: &Rejected) -> Code {
         Rejected::ServiceTaken(_) => Code::ServiceTaken,
         Rejected::TooManyDeployments { .. } => Code::TooManyDeployments,
         Rejected::Locked { .. } => Code::Locked,
-        Rejected::Guarded(it) if it.lock.pinned.is_some() => Code::Pinned,
-        Rejected::Guarded(_) => Code::Guarded,
+        Rejected::LockConflict(it) if it.lock.pinned.is_some() => Code::Pinned,
+        Rejected::LockConflict(_) => Code::Guarded,
         Rejected::TooManyLocks { .. } => Code::TooManyLocks,
         Rejected::NoServicePort => Code::NoServicePort,
         Rejected::NameTaken { .. } => Code::NameTaken,
         Rejected::NodeAlive { .. } => Code::NodeAlive,
         Rejected::NotRunning { .. } => Code::NotRunning,
-        Rejected::Nothing => Code::NothingToDo,
+        Rejected::NoChange => Code::NothingToDo,
     }
 }

@@ -5,7 +5,7 @@ use crate::transport::error::Error;
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
-use control::{Channel, ControlPlane};
+use control::Channel;
 use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Limited};
@@ -22,12 +22,12 @@ use tower_service::Service;
 /// Timeout for connecting to the leader.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the leader's response headers.
-pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_mins(1);
 /// Timeout for status queries to other servers.
-const SHORT_ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-const SHORT_ANSWER_BYTES_MAX: usize = 1024 * 1024;
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
+const QUERY_RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 /// How long an upgraded connection stays open after one side has closed.
-const ENDS_WITHIN: Duration = Duration::from_secs(10);
+const HALF_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Lists the servers that forwarded a request.
 const VIA: HeaderName = HeaderName::from_static("x-marathon-via");
 /// The client's address.
@@ -51,14 +51,14 @@ const HOP_BY_HOP: [HeaderName; 6] = [
 /// Forwards requests to other servers.
 #[derive(Clone, Debug)]
 pub(crate) struct Proxy {
-    client: Client<Way, Body>,
+    client: Client<PeerConnector, Body>,
 }
 
 /// Connects to other servers over cluster RPC instead of their public port.
 #[derive(Clone, Debug)]
-struct Way(Scoped);
+struct PeerConnector(Scoped);
 
-impl Service<Uri> for Way {
+impl Service<Uri> for PeerConnector {
     type Response = TokioIo<Box<dyn Channel>>;
     type Error = io::Error;
     type Future = BoxFuture<'static, io::Result<Self::Response>>;
@@ -79,7 +79,7 @@ impl Service<Uri> for Way {
 
 /// A request to forward.
 #[derive(Debug)]
-pub(crate) struct Passed<'a> {
+pub(crate) struct ForwardedRequest<'a> {
     pub(crate) method: &'a Method,
     pub(crate) uri: &'a Uri,
     pub(crate) headers: &'a HeaderMap,
@@ -88,7 +88,7 @@ pub(crate) struct Passed<'a> {
     pub(crate) is_secure: bool,
     pub(crate) body: Bytes,
     /// How long the client is willing to wait for locks.
-    pub(crate) waits: Duration,
+    pub(crate) lock_wait: Duration,
     /// The client's connection, if it requested a protocol upgrade.
     pub(crate) upgrade: Option<OnUpgrade>,
 }
@@ -98,29 +98,29 @@ impl Proxy {
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(hyper_util::rt::TokioTimer::new())
             .pool_idle_timeout(Duration::from_secs(30))
-            .build(Way(control));
+            .build(PeerConnector(control));
         Self { client }
     }
 
     /// Forwards a request to the leader.
-    pub(crate) async fn pass_on(
+    pub(crate) async fn forward(
         &self,
         this: &str,
         leader: &str,
-        request: Passed<'_>,
+        request: ForwardedRequest<'_>,
         shutdown: CancellationToken,
     ) -> Result<Response, Error> {
         let target = request.uri.path_and_query().map_or("/", |it| it.as_str());
         let target = format!("http://{leader}{target}");
         let via = format!("1.1 {this}");
-        if passed_through(request.headers, &via) {
+        if is_loop(request.headers, &via) {
             return Err(Error::Gateway("Detected proxying loop.".to_owned()));
         }
         let mut onward = http::Request::new(Body::from(request.body));
         *onward.method_mut() = request.method.clone();
         *onward.uri_mut() =
             target.parse().map_err(|_| Error::Gateway(format!("The leader's address '{leader}' is invalid.")))?;
-        *onward.headers_mut() = onward_headers(request.headers);
+        *onward.headers_mut() = forwarded_headers(request.headers);
         if request.upgrade.is_some() {
             for name in [header::CONNECTION, header::UPGRADE] {
                 request.headers.get(&name).map(|it| onward.headers_mut().insert(name, it.clone()));
@@ -132,9 +132,9 @@ impl Proxy {
         let scheme = if request.is_secure { "https" } else { "http" };
         onward.headers_mut().insert(FORWARDED_PROTO, HeaderValue::from_static(scheme));
         append(onward.headers_mut(), VIA, &via);
-        let answer = tokio::time::timeout(ANSWER_TIMEOUT + request.waits, self.client.request(onward)).await;
-        let answer = answer.map_err(|_| Error::Gateway("The leader did not respond in time.".to_owned()))?;
-        let mut answer = answer.map_err(|error| {
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT + request.lock_wait, self.client.request(onward)).await;
+        let response = response.map_err(|_| Error::Gateway("The leader did not respond in time.".to_owned()))?;
+        let mut response = response.map_err(|error| {
             if error.is_connect() {
                 Error::LeaderGone("Connection to leader refused.")
             } else {
@@ -144,42 +144,42 @@ impl Proxy {
                 )
             }
         })?;
-        if let (Some(client), StatusCode::SWITCHING_PROTOCOLS) = (request.upgrade, answer.status()) {
-            tokio::spawn(between(client, hyper::upgrade::on(&mut answer), shutdown));
-            return Ok(answer.map(Body::new));
+        if let (Some(client), StatusCode::SWITCHING_PROTOCOLS) = (request.upgrade, response.status()) {
+            tokio::spawn(relay(client, hyper::upgrade::on(&mut response), shutdown));
+            return Ok(response.map(Body::new));
         }
         for name in HOP_BY_HOP {
-            answer.headers_mut().remove(name);
+            response.headers_mut().remove(name);
         }
-        append(answer.headers_mut(), VIA, &via);
-        Ok(answer.map(Body::new))
+        append(response.headers_mut(), VIA, &via);
+        Ok(response.map(Body::new))
     }
 }
 
 impl Proxy {
     /// Sends a small GET request to another server with the caller's credentials. Returns the body or an error message.
-    pub(crate) async fn ask(&self, member: &str, target: &str, asker: &HeaderMap) -> Result<Bytes, String> {
+    pub(crate) async fn query(&self, member: &str, target: &str, caller: &HeaderMap) -> Result<Bytes, String> {
         let mut request =
             http::Request::get(format!("http://{member}{target}")).header(header::ACCEPT, "application/json");
         for name in [header::AUTHORIZATION, header::COOKIE] {
-            request = asker.get_all(&name).iter().fold(request, |request, it| request.header(&name, it));
+            request = caller.get_all(&name).iter().fold(request, |request, it| request.header(&name, it));
         }
         let request = request.body(Body::empty()).map_err(|_| format!("invalid address '{member}'"))?;
         let exchange = async {
-            let answer = self.client.request(request).await.map_err(|it| cause(&it))?;
-            let status = answer.status();
-            let body = Limited::new(answer.into_body(), SHORT_ANSWER_BYTES_MAX).collect().await;
+            let response = self.client.request(request).await.map_err(|it| root_cause(&it))?;
+            let status = response.status();
+            let body = Limited::new(response.into_body(), QUERY_RESPONSE_BYTES_MAX).collect().await;
             let body = body.map_err(|it| it.to_string())?.to_bytes();
             if status.is_success() { Ok(body) } else { Err(format!("it responded with {status}")) }
         };
-        let answer = tokio::time::timeout(SHORT_ANSWER_TIMEOUT, exchange).await;
-        answer.unwrap_or_else(|_| Err(format!("no response within {} s", SHORT_ANSWER_TIMEOUT.as_secs())))
+        let response = tokio::time::timeout(QUERY_TIMEOUT, exchange).await;
+        response.unwrap_or_else(|_| Err(format!("no response within {} s", QUERY_TIMEOUT.as_secs())))
     }
 }
 
 /// Relays an upgraded connection in both directions. When one side closes, the other gets the remaining data and a
 /// grace period.
-async fn between(client: OnUpgrade, leader: OnUpgrade, shutdown: CancellationToken) {
+async fn relay(client: OnUpgrade, leader: OnUpgrade, shutdown: CancellationToken) {
     let Ok((client, leader)) = tokio::try_join!(client, leader) else { return };
     let (mut from_client, mut to_client) = tokio::io::split(TokioIo::new(client));
     let (mut from_leader, mut to_leader) = tokio::io::split(TokioIo::new(leader));
@@ -193,22 +193,22 @@ async fn between(client: OnUpgrade, leader: OnUpgrade, shutdown: CancellationTok
     };
     tokio::pin!(up, down);
     tokio::select! {
-        () = &mut up => drop(tokio::time::timeout(ENDS_WITHIN, down).await),
-        () = &mut down => drop(tokio::time::timeout(ENDS_WITHIN, up).await),
+        () = &mut up => drop(tokio::time::timeout(HALF_CLOSE_TIMEOUT, down).await),
+        () = &mut down => drop(tokio::time::timeout(HALF_CLOSE_TIMEOUT, up).await),
         () = shutdown.cancelled() => {}
     }
 }
 
-fn cause(error: &dyn std::error::Error) -> String {
-    error.source().map_or_else(|| error.to_string(), cause)
+fn root_cause(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
 }
 
-fn passed_through(headers: &HeaderMap, via: &str) -> bool {
+fn is_loop(headers: &HeaderMap, via: &str) -> bool {
     let values = headers.get_all(VIA).iter().filter_map(|it| it.to_str().ok());
     values.flat_map(|it| it.split(',')).filter(|it| it.trim() == via).count() >= LOOPS_MAX
 }
 
-fn onward_headers(headers: &HeaderMap) -> HeaderMap {
+fn forwarded_headers(headers: &HeaderMap) -> HeaderMap {
     let mut headers = headers.clone();
     for name in HOP_BY_HOP {
         headers.remove(name);

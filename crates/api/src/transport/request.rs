@@ -5,7 +5,7 @@ use crate::images::Unpinned;
 use crate::transport::connection::watch::Watch;
 use crate::transport::error::{Error, Missing};
 use crate::transport::origin;
-use crate::transport::user::Visitor;
+use crate::transport::user::ApiCaller;
 use bytes::Bytes;
 use cluster::{AppId, NodeId, Principal};
 use http::{HeaderMap, header};
@@ -16,10 +16,10 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::net::IpAddr;
 use std::time::Instant;
-use wire::from_wire::{Problems, Warning};
 use wire::json;
+use wire::parse::{Problems, Warning};
 
-const JSON_IS_TAKEN: &str = "send JSON, with Content-Type: application/json";
+const JSON_REQUIRED: &str = "send JSON, with Content-Type: application/json";
 
 /// A request as handlers see it.
 #[derive(Debug)]
@@ -35,11 +35,11 @@ pub(crate) struct Request {
     /// The client's address, for display.
     pub(crate) peer: String,
     /// The caller.
-    pub(crate) visitor: Visitor,
+    pub(crate) caller: ApiCaller,
     /// The connection's remote address, if any.
     pub(crate) address: Option<IpAddr>,
     /// When the request arrived.
-    pub(crate) begun: Instant,
+    pub(crate) received_at: Instant,
     /// Whether the request arrived over a secure connection.
     pub(crate) is_secure: bool,
     /// The connection, if any.
@@ -53,7 +53,7 @@ pub(crate) struct Request {
 impl Request {
     /// Returns the caller's identity.
     pub(crate) fn principal(&self) -> Principal {
-        self.visitor.principal.clone()
+        self.caller.principal.clone()
     }
 
     /// Returns the app ID in the path.
@@ -87,7 +87,7 @@ impl Request {
     /// Fails if the body is missing, has another content type or is invalid.
     pub(crate) fn json(&self) -> Result<Value, Error> {
         if !self.is_json() {
-            return Err(Error::MediaType { details: JSON_IS_TAKEN });
+            return Err(Error::MediaType { details: JSON_REQUIRED });
         }
         if self.is_encoded() {
             return Err(Error::MediaType { details: "send the body without Content-Encoding" });
@@ -106,7 +106,7 @@ impl Request {
     pub(crate) fn object(&self) -> Result<Map<String, Value>, Error> {
         match self.json()? {
             Value::Object(fields) => Ok(fields),
-            _ => Err(misshapen("error.expected.jsobject")),
+            _ => Err(type_error("error.expected.jsobject")),
         }
     }
 
@@ -118,13 +118,13 @@ impl Request {
     pub(crate) fn array(&self) -> Result<Vec<Value>, Error> {
         match self.json()? {
             Value::Array(items) => Ok(items),
-            _ => Err(misshapen("error.expected.jsarray")),
+            _ => Err(type_error("error.expected.jsarray")),
         }
     }
 
     /// Returns whether the content type is JSON. A missing type counts as JSON, except from browsers.
     fn is_json(&self) -> bool {
-        let Some(essence) = essence(&self.headers) else { return !origin::is_of_page(&self.headers) };
+        let Some(essence) = essence(&self.headers) else { return !origin::is_from_browser(&self.headers) };
         essence == "application/json" || essence.ends_with("+json") && essence.starts_with("application/")
     }
 
@@ -158,7 +158,7 @@ impl Request {
 
     /// Returns the client's preference for the best of these exact types: higher is better, and `None` means that none
     /// is listed. Order breaks ties in quality.
-    pub(crate) fn named(&self, kinds: &[&str]) -> Option<(u32, Reverse<usize>)> {
+    pub(crate) fn preference(&self, kinds: &[&str]) -> Option<(u32, Reverse<usize>)> {
         let given = self.headers.get_all(header::ACCEPT).iter().filter_map(|it| it.to_str().ok());
         let ranges = given.flat_map(|it| it.split(',')).enumerate();
         let wanted = ranges.filter_map(|(n, range)| {
@@ -184,7 +184,7 @@ impl Request {
     /// Returns those warnings as validation errors.
     pub(crate) fn check_strict(&self, warnings: &[Warning]) -> Result<(), Error> {
         if self.query.flag("strict", false)? {
-            let problems = Problems::of_void(warnings);
+            let problems = Problems::from_no_effect_warnings(warnings);
             if !problems.is_empty() {
                 return Err(problems.into());
             }
@@ -205,18 +205,18 @@ fn essence(headers: &HeaderMap) -> Option<String> {
 /// # Errors
 ///
 /// Fails for a rejected content type.
-pub(crate) fn check_type(headers: &HeaderMap) -> Result<(), Error> {
+pub(crate) fn check_content_type(headers: &HeaderMap) -> Result<(), Error> {
     let is_refused = match essence(headers).as_deref() {
         Some("text/plain" | "multipart/form-data") => true,
-        Some("application/x-www-form-urlencoded") => origin::is_of_page(headers),
+        Some("application/x-www-form-urlencoded") => origin::is_from_browser(headers),
         _ => false,
     };
-    if is_refused { Err(Error::MediaType { details: JSON_IS_TAKEN }) } else { Ok(()) }
+    if is_refused { Err(Error::MediaType { details: JSON_REQUIRED }) } else { Ok(()) }
 }
 
-fn misshapen(error: &str) -> Error {
+fn type_error(error: &str) -> Error {
     let mut problems = Problems::default();
-    problems.shape("/", error);
+    problems.wrong_type("/", error);
     problems.into()
 }
 
@@ -338,7 +338,7 @@ pub struct Params {
 }
 
 /// Returns whether a path belongs to the native `/v3` API.
-pub(crate) fn is_own(path: &str) -> bool {
+pub(crate) fn is_v3(path: &str) -> bool {
     path.trim_start_matches('/').split('/').next() == Some("v3")
 }
 
@@ -383,7 +383,7 @@ mod tests {
             ("/v2/apps/%", Err(400)),
             ("/v2/apps/%+1", Err(400)),
         ] {
-            let found = segments(path).map(|it| it.join("|")).map_err(|it| it.answer().0.as_u16());
+            let found = segments(path).map(|it| it.join("|")).map_err(|it| it.status_and_body().0.as_u16());
             assert_eq!(found, expect.map(str::to_owned), "{path}");
         }
     }

@@ -13,15 +13,15 @@ use std::io;
 const CHUNK_BYTES: usize = 64 * 1024;
 
 /// The remaining items and their serializer.
-struct Printer<I, P> {
+struct ChunkWriter<I, P> {
     items: I,
-    print: P,
+    write: P,
 }
 
 /// A chunk, and the writer for the rest.
-type Chunk<I, P> = (Vec<u8>, Option<Printer<I, P>>);
+type Chunk<I, P> = (Vec<u8>, Option<ChunkWriter<I, P>>);
 
-impl<T, I, P> Printer<I, P>
+impl<T, I, P> ChunkWriter<I, P>
 where
     I: Iterator<Item = T> + Send + 'static,
     P: FnMut(T, &mut Vec<u8>) -> Result<(), serde_json::Error> + Send + 'static,
@@ -36,18 +36,18 @@ where
         let mut text = Vec::with_capacity(CHUNK_BYTES);
         while text.len() < CHUNK_BYTES {
             let Some(item) = self.items.next() else { return Ok((text, None)) };
-            (self.print)(item, &mut text)?;
+            (self.write)(item, &mut text)?;
         }
         Ok((text, Some(self)))
     }
 }
 
 /// Streams the items as one JSON document. A response that fits in one chunk is sent whole.
-pub(crate) async fn json_of<T>(
+pub(crate) async fn stream_json<T>(
     items: impl Iterator<Item = T> + Send + 'static,
-    print: impl FnMut(T, &mut Vec<u8>) -> Result<(), serde_json::Error> + Send + 'static,
+    write: impl FnMut(T, &mut Vec<u8>) -> Result<(), serde_json::Error> + Send + 'static,
 ) -> Response {
-    let (first, rest) = match (Printer { items, print }).next().await {
+    let (first, rest) = match (ChunkWriter { items, write }).next().await {
         Ok((whole, None)) => return json_text(StatusCode::OK, whole),
         Ok((first, Some(rest))) => (first, rest),
         Err(error) => {

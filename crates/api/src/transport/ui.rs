@@ -23,7 +23,7 @@ pub struct Asset {
 }
 
 /// The name of the entry page.
-pub const PAGE: &str = "index.html";
+pub const INDEX_PAGE: &str = "index.html";
 
 /// The page shown by a binary built without the web UI.
 const NOT_BUILT: &str = "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>Ekiden</title>\n<p>This binary was built \
@@ -31,13 +31,13 @@ const NOT_BUILT: &str = "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-
          API</a>).</p></html>\n";
 
 /// Content security policy: only same-origin resources, no inline scripts or styles, and no framing.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+const CSP: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
     manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
     require-trusted-types-for 'script'; trusted-types 'none'";
 
 /// Serves the entry page for any UI path. Routing happens in the browser.
 pub(crate) fn page(assets: &[Asset], headers: &HeaderMap) -> Response {
-    let mut response = match assets.iter().find(|it| it.name == PAGE) {
+    let mut response = match assets.iter().find(|it| it.name == INDEX_PAGE) {
         Some(page) => file(page, headers),
         None => Response::new(Body::from(NOT_BUILT)),
     };
@@ -46,7 +46,7 @@ pub(crate) fn page(assets: &[Asset], headers: &HeaderMap) -> Response {
     sent.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     // `/` serves the page only to browsers.
     sent.append(header::VARY, HeaderValue::from_static("accept"));
-    protect(sent);
+    add_security_headers(sent);
     response
 }
 
@@ -56,13 +56,13 @@ pub(crate) fn page(assets: &[Asset], headers: &HeaderMap) -> Response {
 ///
 /// Fails if there is no asset with this name.
 pub(crate) fn asset(assets: &[Asset], name: &str, headers: &HeaderMap) -> Result<Response, Error> {
-    let found = assets.iter().find(|it| it.name == name && it.name != PAGE);
+    let found = assets.iter().find(|it| it.name == name && it.name != INDEX_PAGE);
     let found = found.ok_or_else(|| Error::NotFound(Missing::Other, format!("The web UI has no file '{name}'")))?;
     let mut response = file(found, headers);
     let sent = response.headers_mut();
-    sent.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind(found.name)));
+    sent.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type(found.name)));
     sent.insert(header::CACHE_CONTROL, HeaderValue::from_static("public, max-age=31536000, immutable"));
-    protect(sent);
+    add_security_headers(sent);
     Ok(response)
 }
 
@@ -94,13 +94,13 @@ fn file(asset: &Asset, headers: &HeaderMap) -> Response {
     response
 }
 
-fn protect(headers: &mut HeaderMap) {
-    headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+fn add_security_headers(headers: &mut HeaderMap) {
+    headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(CSP));
     headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
     headers.insert("cross-origin-opener-policy", HeaderValue::from_static("same-origin"));
 }
 
-fn kind(name: &str) -> &'static str {
+fn content_type(name: &str) -> &'static str {
     match name.rsplit_once('.').map_or("", |it| it.1) {
         "js" => "text/javascript; charset=utf-8",
         "css" => "text/css; charset=utf-8",

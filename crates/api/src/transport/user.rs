@@ -10,7 +10,6 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use cluster::{PathId, Principal, Token};
 use http::{HeaderMap, HeaderName, header};
 use percent_encoding::percent_decode;
-use sha2::Digest;
 use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, Read};
@@ -22,7 +21,7 @@ use wire::user::{CHARS_MAX, HEADER, is_name};
 /// # Errors
 ///
 /// Fails if the name is invalid.
-pub(crate) fn claimed(headers: &HeaderMap) -> Result<String, Error> {
+pub(crate) fn claimed_name(headers: &HeaderMap) -> Result<String, Error> {
     let Some(claim) = headers.get(&HEADER).map(|it| it.as_bytes().trim_ascii()).filter(|it| !it.is_empty()) else {
         return Ok(String::new());
     };
@@ -37,21 +36,21 @@ pub(crate) const COOKIE: &str = "ekiden-token";
 
 /// The caller of a request.
 #[derive(Clone, Debug)]
-pub(crate) struct Visitor {
+pub(crate) struct ApiCaller {
     /// The identity that the cluster records.
     pub(crate) principal: Principal,
     /// `None` if authentication is disabled or the endpoint is public.
     pub(crate) token: Option<Arc<Token>>,
 }
 
-impl Visitor {
+impl ApiCaller {
     /// Returns the caller's scope, or `None` if it is the whole cluster.
-    pub(crate) fn part(&self) -> Option<&PathId> {
+    pub(crate) fn scope(&self) -> Option<&PathId> {
         self.token.as_ref().map(|it| &it.scope).filter(|it| !it.is_root())
     }
 
     /// Returns whether the token belongs to an OIDC session.
-    pub(crate) fn has_logged_in(&self) -> bool {
+    pub(crate) fn is_oidc_session(&self) -> bool {
         self.token.as_ref().is_some_and(|it| it.of_login)
     }
 }
@@ -104,22 +103,22 @@ pub(crate) fn cookie(headers: &HeaderMap, name: &str) -> Option<String> {
 
 /// Response extension with the name of the user who logged in.
 #[derive(Clone, Debug)]
-pub(crate) struct Known(pub(crate) String);
+pub(crate) struct LoggedInUser(pub(crate) String);
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::Sum;
-    use control::sum_of;
+    use cluster::Hash128;
+    use control::truncated_sha256;
     use http::{HeaderValue, StatusCode};
 
     #[test]
     fn reads_user_header_as_utf8_or_percent_encoded() {
         let read = |claim: &[u8]| {
             let headers = HeaderMap::from_iter([(HEADER, HeaderValue::from_bytes(claim).unwrap())]);
-            claimed(&headers).map_err(|it| it.answer().0)
+            claimed_name(&headers).map_err(|it| it.status_and_body().0)
         };
-        assert_eq!(claimed(&HeaderMap::new()).unwrap(), "");
+        assert_eq!(claimed_name(&HeaderMap::new()).unwrap(), "");
         assert_eq!(read(b" ").unwrap(), "");
         assert_eq!(read(b" anna ").unwrap(), "anna");
         assert_eq!(read("J\u{f6}rg M\u{fc}ller".as_bytes()).unwrap(), "J\u{f6}rg M\u{fc}ller");
@@ -155,6 +154,6 @@ mod tests {
         assert!(is_token(&one) && is_token(&other) && one != other);
         assert!(!is_token("ekiden_") && !is_token(&one[1..]));
         // The first 128 bits of SHA-256("abc"), FIPS 180-2.
-        assert_eq!(sum_of("abc"), Sum(0xba78_16bf_8f01_cfea, 0x4141_40de_5dae_2223));
+        assert_eq!(truncated_sha256("abc"), Hash128(0xba78_16bf_8f01_cfea, 0x4141_40de_5dae_2223));
     }
 }

@@ -1,30 +1,30 @@
 //! Creates, suspends and removes environments, and resolves the service addresses that definitions reference.
 
-use super::Changing;
+use super::Applier;
 use super::deployments::deploy::{Target, Targets};
-use crate::command::{Order, Rejected};
+use crate::command::{DeployCommand, Rejected};
 use crate::event::Event;
 use crate::state::environments::Changed;
-use crate::state::level::{ADDRESSES, PROJECT_PREVIEWS, RESTS};
+use crate::state::format_version::{ADDRESSES, PROJECT_PREVIEWS, SUSPENSIONS};
 use model::{
-    AppId, ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentTerms, GroupSpec,
-    LockEnd, Moment, PathId, PortRange, PortSpec, Rest, WantedHostPort,
+    AppId, ClusterTime, ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions,
+    GroupSpec, HostPortSpec, LockEnd, PathId, PortRange, PortSpec, Suspension,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(super) fn put_environment(
         &mut self,
         path: PathId,
-        terms: EnvironmentTerms,
-        mut order: Order,
+        terms: EnvironmentOptions,
+        mut order: DeployCommand,
     ) -> Result<(), Rejected> {
         self.check_lock(&path)?;
         self.check_environment(&path, &terms)?;
         if let Some((stray, _)) = order.apps.iter().find(|(it, _)| !path.contains(it.id.as_str())) {
             let why = format!("app '{}' is outside it", stray.id);
-            return Err(Rejected::NoSuchEnvironment { path, why });
+            return Err(Rejected::InvalidEnvironment { path, why });
         }
         let next_port = self.choose_ports(&mut order)?;
         let before = self.state.environments.clone();
@@ -35,10 +35,10 @@ impl Changing<'_> {
         let mut done = Ok(());
         if !is_made || !order.apps.is_empty() {
             let groups = if is_made { Vec::new() } else { vec![(path.clone(), Some(GroupSpec::default()))] };
-            done = self.carry_out(order, groups);
+            done = self.apply_deploy_request(order, groups);
         }
         if let Some(asleep) = asleep.filter(|_| is_alone && done.is_ok()) {
-            done = if asleep { self.put_to_sleep(&path, force) } else { self.wake(&path, force) };
+            done = if asleep { self.suspend_environment(&path, force) } else { self.resume_environment(&path, force) };
         }
         if done.is_err() || self.applied.repeated {
             self.state.environments = before;
@@ -52,21 +52,21 @@ impl Changing<'_> {
     }
 
     /// Scales all apps of an environment to zero until it is resumed.
-    fn put_to_sleep(&mut self, path: &PathId, force: bool) -> Result<(), Rejected> {
+    fn suspend_environment(&mut self, path: &PathId, force: bool) -> Result<(), Rejected> {
         let running = self.state.apps_in(path).filter(|it| !it.removing && it.current.spec.instances > 0);
         let running: Vec<(AppId, u32)> = running.map(|it| (it.id.clone(), it.current.spec.instances)).collect();
         if !running.is_empty() {
             self.deploy(Targets::of(running.iter().map(|(app, _)| Target::Scaled(app.clone(), 0)).collect()), force)?;
         }
-        self.change_rest(path, |mut rest| {
+        self.change_suspension(path, |mut rest| {
             rest.awake.extend(running);
-            Rest { due: None, ..rest }
+            Suspension { due: None, ..rest }
         });
         Ok(())
     }
 
     /// Restores the instance counts of suspended apps, except those scaled or removed since.
-    fn wake(&mut self, path: &PathId, force: bool) -> Result<(), Rejected> {
+    fn resume_environment(&mut self, path: &PathId, force: bool) -> Result<(), Rejected> {
         let asleep = self.state.environment(path).map(|it| it.rest.awake.clone()).unwrap_or_default();
         let sleeps = |app: &AppId| self.state.live_app(app).is_some_and(|it| it.current.spec.instances == 0);
         let apps = asleep.into_iter().filter(|(app, _)| sleeps(app));
@@ -74,11 +74,11 @@ impl Changing<'_> {
         if !apps.is_empty() {
             self.deploy(Targets::of(apps), force)?;
         }
-        self.change_rest(path, |rest| Rest { awake: BTreeMap::new(), ..rest });
+        self.change_suspension(path, |rest| Suspension { awake: BTreeMap::new(), ..rest });
         Ok(())
     }
 
-    fn change_rest(&mut self, path: &PathId, change: impl FnOnce(Rest) -> Rest) {
+    fn change_suspension(&mut self, path: &PathId, change: impl FnOnce(Suspension) -> Suspension) {
         if let Some(it) = self.state.environment(path).map(|it| Environment::clone(it)) {
             let rest = change(it.rest);
             self.state.environments.insert(path.clone(), Arc::new(Environment { rest, ..it }));
@@ -86,7 +86,7 @@ impl Changing<'_> {
     }
 
     /// Resets the idle timers of the environments that contain these apps.
-    pub(super) fn put_off_sleep(&mut self, apps: &BTreeSet<AppId>) {
+    pub(super) fn postpone_suspension(&mut self, apps: &BTreeSet<AppId>) {
         if self.state.environments.is_empty() {
             return;
         }
@@ -95,12 +95,12 @@ impl Changing<'_> {
             around.filter(|it| it.rest.after_ms.is_some()).map(|it| it.path.clone()).collect();
         let now = self.now();
         for path in around {
-            self.change_rest(&path, |rest| rest.put_off(now));
+            self.change_suspension(&path, |rest| rest.postpone(now));
         }
     }
 
-    fn check_environment(&self, path: &PathId, terms: &EnvironmentTerms) -> Result<(), Rejected> {
-        let no = |why: String| Err(Rejected::NoSuchEnvironment { path: path.clone(), why });
+    fn check_environment(&self, path: &PathId, terms: &EnvironmentOptions) -> Result<(), Rejected> {
+        let no = |why: String| Err(Rejected::InvalidEnvironment { path: path.clone(), why });
         if terms.asleep.is_some() && self.state.environment(path).is_none() {
             return Err(Rejected::NoEnvironment { path: path.clone() });
         }
@@ -135,7 +135,7 @@ impl Changing<'_> {
                 return no(format!("it is inside its own base '{base}'"));
             }
         }
-        let owner = self.principal.who();
+        let owner = self.principal.display_name();
         for group in path.ancestors() {
             let Some(limit) = self.state.run_policy(&group).and_then(|it| it.quota.environments_each) else { continue };
             let all = self.state.environments.values().filter(|it| it.owner == owner && group.covers(it.path.as_str()));
@@ -155,47 +155,48 @@ impl Changing<'_> {
     }
 
     /// Returns the new or updated environment. An expired one starts afresh.
-    fn environment(&self, path: &PathId, terms: EnvironmentTerms) -> Environment {
-        let EnvironmentTerms { base, link, for_ms, sleep_after_ms, asleep: _ } = terms;
-        let (now, link) = (self.now(), super::locks::bounded(link));
-        let before = self.state.environment(path).filter(|it| it.holds(now));
+    fn environment(&self, path: &PathId, terms: EnvironmentOptions) -> Environment {
+        let EnvironmentOptions { base, link, for_ms, sleep_after_ms, asleep: _ } = terms;
+        let (now, link) = (self.now(), super::locks::truncate_text(link));
+        let before = self.state.environment(path).filter(|it| it.is_live(now));
         let (until, notice) = match for_ms {
-            Some(it) => self.term(it.min(ENVIRONMENT_MS_MAX)),
+            Some(it) => self.expiry_times(it.min(ENVIRONMENT_MS_MAX)),
             None => before.map_or((None, None), |it| (it.until, it.notice)),
         };
         let rest = before.map(|it| it.rest.clone()).unwrap_or_default();
         let after_ms = sleep_after_ms.map_or(rest.after_ms, |it| Some(it).filter(|it| *it > 0));
-        let rest = Rest { after_ms, ..rest }.put_off(now);
+        let rest = Suspension { after_ms, ..rest }.postpone(now);
         if let Some(before) = before {
             let link = if link.is_empty() { before.link.clone() } else { link };
             return Environment { link, until, notice, rest, ..Environment::clone(before) };
         }
         let base = base.or_else(|| self.state.environment(path)?.base.clone());
-        let owner = self.principal.who().to_owned();
+        let owner = self.principal.display_name().to_owned();
         Environment { path: path.clone(), base, owner, link, since: self.time(), until, notice, rest }
     }
 
     /// Returns the expiry time for a TTL, and the time of the expiry notice.
-    fn term(&self, for_ms: u64) -> (Option<Moment>, Option<Moment>) {
+    fn expiry_times(&self, for_ms: u64) -> (Option<ClusterTime>, Option<ClusterTime>) {
         let at = |ms| Some(self.now().plus_ms(ms));
-        let notice = for_ms.checked_sub(ENVIRONMENT_NOTICE_MS).filter(|it| *it > 0 && self.state.level() >= RESTS);
+        let notice =
+            for_ms.checked_sub(ENVIRONMENT_NOTICE_MS).filter(|it| *it > 0 && self.state.level() >= SUSPENSIONS);
         (at(for_ms), notice.and_then(at))
     }
 
     /// Assigns each copied app its previous ports or free ones. This runs first because other apps in the request may
     /// reference them. Returns where the next search starts, so that freed ports are not reused immediately.
-    fn choose_ports(&self, order: &mut Order) -> Result<u16, Rejected> {
+    fn choose_ports(&self, order: &mut DeployCommand) -> Result<u16, Rejected> {
         let PortRange { first, last } = self.state.settings.service_ports;
         let mut next = self.state.next_service_port;
         let given = order.apps.iter().flat_map(|(it, _)| &it.run.ports).map(|it| it.service_port);
         let mut taken: BTreeSet<u16> = given.filter(|it| *it != 0).collect();
-        let is_open = |it: &PortSpec| it.service_port == 0 || it.host_port == WantedHostPort::AS_SERVICE;
+        let is_open = |it: &PortSpec| it.service_port == 0 || it.host_port == HostPortSpec::AS_SERVICE;
         for (spec, _) in order.apps.iter_mut().filter(|(it, _)| it.run.ports.iter().any(is_open)) {
             let before = self.state.apps.get(&spec.id).map(|it| it.current.spec.run.clone());
             // A pod's endpoint has a service port only if that is its host port.
             let is_pod = spec.run.pod.is_some();
             for (n, port) in spec.run.ports.iter_mut().enumerate().filter(|it| is_open(it.1)) {
-                let is_fixed = port.host_port == WantedHostPort::AS_SERVICE;
+                let is_fixed = port.host_port == HostPortSpec::AS_SERVICE;
                 if is_pod && !is_fixed {
                     continue;
                 }
@@ -213,7 +214,7 @@ impl Changing<'_> {
                 taken.insert(number);
                 port.service_port = number;
                 if is_fixed {
-                    port.host_port = WantedHostPort::Fixed(number);
+                    port.host_port = HostPortSpec::Fixed(number);
                 }
             }
         }
@@ -226,7 +227,7 @@ impl Changing<'_> {
         }
         self.check_lock(path)?;
         // A pin prevents changes, not the removal of the environment.
-        let targets = Targets { repins: true, ..self.without(path) };
+        let targets = Targets { repins: true, ..self.removal_targets(path) };
         if targets.apps.is_empty() && targets.groups.is_empty() {
             self.applied.deployment = self.state.apps_in(path).find_map(|it| it.deployment);
         } else {
@@ -241,9 +242,9 @@ impl Changing<'_> {
     pub(super) fn expire_environment(&mut self, path: &PathId) -> bool {
         let Some(environment) = self.state.environment(path).map(Arc::clone) else { return false };
         let now = self.now();
-        let has_come = |it: Option<Moment>| it.is_some_and(|it| it <= now);
-        if !environment.holds(now) {
-            return !self.state.is_leaving(&environment) && self.end_environment(path).is_ok();
+        let has_come = |it: Option<ClusterTime>| it.is_some_and(|it| it <= now);
+        if !environment.is_live(now) {
+            return !self.state.is_being_removed(&environment) && self.end_environment(path).is_ok();
         }
         if has_come(environment.notice) {
             let environment = Arc::new(Environment { notice: None, ..Environment::clone(&environment) });
@@ -257,8 +258,8 @@ impl Changing<'_> {
         // A locked environment counts as in use.
         let locks = self.state.lookups.locks_in(path).filter_map(|it| self.state.lock(it));
         let is_used = locks.chain(self.state.locks_over(path)).any(|it| it.pinned.is_none());
-        if is_used || self.put_to_sleep(path, false).is_err() {
-            self.change_rest(path, |rest| rest.put_off(now));
+        if is_used || self.suspend_environment(path, false).is_err() {
+            self.change_suspension(path, |rest| rest.postpone(now));
         }
         true
     }
@@ -276,7 +277,7 @@ impl Changing<'_> {
 
     /// Deletes the contents of an expired environment once its last app is gone.
     pub(super) fn clear_environment(&mut self, of: &PathId) {
-        let over = self.state.environment_of(of).filter(|it| !it.holds(self.now())).map(Arc::clone);
+        let over = self.state.environment_of(of).filter(|it| !it.is_live(self.now())).map(Arc::clone);
         let Some(environment) = over.filter(|it| self.state.apps_in(&it.path).next().is_none()) else { return };
         let path = &environment.path;
         let locks = self.state.lookups.locks_in(path).chain(self.state.lookups.locks_at(path));
@@ -291,7 +292,7 @@ impl Changing<'_> {
         }
         for policy in inside(path, self.state.run_policies.keys()) {
             self.state.run_policies.remove(&policy);
-            self.event(Event::RunPolicyChanged { path: policy, there: false });
+            self.event(Event::RunPolicyChanged { path: policy, exists: false });
         }
         for group in inside(path, self.state.groups.keys()) {
             let was_there = self.state.groups.remove(&group).is_some_and(|it| it.current().is_some());
@@ -308,13 +309,13 @@ impl Changing<'_> {
         }
         self.state.lookups.forget(path);
         self.state.environments.remove(path);
-        self.remember_removal(path, self.state.newest_version);
+        self.record_removal(path, self.state.newest_version);
         self.event(Event::EnvironmentEnded { environment });
     }
 
     /// Resolves the services that definitions reference. Also redeploys apps in an environment whose service addresses
     /// change as a result.
-    pub(super) fn keep_addresses(&self, targets: &mut Targets) -> Result<(), Rejected> {
+    pub(super) fn resolve_addresses(&self, targets: &mut Targets) -> Result<(), Rejected> {
         let names = |it: &Target| matches!(it, Target::Spec(spec, _) if !spec.run.named_services().is_empty());
         if self.state.level() < ADDRESSES || (self.state.environments.is_empty() && !targets.apps.iter().any(names)) {
             return Ok(());
@@ -334,7 +335,7 @@ impl Changing<'_> {
             }
         }
         if !wrong.is_empty() {
-            return Err(Rejected::Misnamed(wrong));
+            return Err(Rejected::UnresolvedServices(wrong));
         }
         let asked: BTreeSet<&AppId> = targets.apps.iter().map(Target::app).collect();
         let around = changed.keys().filter_map(|it| self.state.environment_of(&PathId::from(*it)));

@@ -3,21 +3,21 @@
 //! The state can change between planning and applying. These checks enforce the guarantees (no overcommit, no update
 //! below the minimum health capacity) regardless of the planner.
 
-use super::Changing;
+use super::Applier;
 use crate::command::{Rejected, Step};
 use crate::event::Event;
-use crate::scheduling::rollout::{self, Moves, Proof};
+use crate::scheduling::rollout::{self, HealthGate, MigrationLimits};
 use model::{
-    App, AppId, AppVersion, Change, Closeness, Condition, Deployment, DeploymentId, FAILURES_KEPT, Goal, Grave, Health,
-    Instance, InstanceId, Moment, Node, NodeId, Outcome, Pace, PathId, Protocol, Readiness, Reservation, Since,
-    StopReason, Trust, Version, VolumeRole, WantedHostPort,
+    App, AppId, AppVersion, Change, ChangeProgress, ClusterTime, Condition, Deployment, DeploymentId, FAILURES_KEPT,
+    Goal, Health, HostPortSpec, Instance, InstanceId, Node, NodeId, Outcome, PathId, PhaseTimings, Protocol, Readiness,
+    Reservation, Since, StopReason, Tombstone, Trust, Version, VolumeRole,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// An app's instance counts while a plan is applied.
 struct Counts {
-    proof: Proof,
+    proof: HealthGate,
     /// Instances verified as healthy.
     serving: u32,
     /// Healthy instances, including those not verified yet.
@@ -32,18 +32,18 @@ struct Counts {
     moving: u32,
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(super) fn execute(&mut self, steps: Vec<Step>) -> Result<(), Rejected> {
         let mut counts = BTreeMap::new();
         let mut taken = false;
         for step in steps {
             taken |= match step {
                 Step::Launch { app, version, node, ports, reservation } => {
-                    let place = Place { node, ports, reservation };
+                    let place = LaunchTarget { node, ports, reservation };
                     self.launch(&app, version, place, &mut counts)
                 }
-                Step::Stop { instance, reason } => self.stop_if_still_right(instance, reason, &mut counts),
-                Step::Follow { instance, version } => self.follow(instance, version, &mut counts),
+                Step::Stop { instance, reason } => self.stop_if_still_valid(instance, reason, &mut counts),
+                Step::Follow { instance, version } => self.switch_health_checks(instance, version, &mut counts),
                 Step::Settle { deployment, app } => self.settle(deployment, &app),
                 Step::Progress { deployment, app, closeness } => self.progress(deployment, &app, closeness),
                 Step::Expire { deployment, reason } => self.expire(deployment, reason),
@@ -53,17 +53,23 @@ impl Changing<'_> {
                 Step::EndEnvironment { path } => self.expire_environment(&path),
                 Step::Tick { app, at } => self.tick(&app, at),
                 Step::Stay { instance } => self.set_moves(instance, false),
-                Step::Decline { app, version, reason } => self.decline(&app, version, reason),
+                Step::Decline { app, version, reason } => self.record_placement_failure(&app, version, reason),
             };
         }
-        if taken { Ok(()) } else { Err(Rejected::Nothing) }
+        if taken { Ok(()) } else { Err(Rejected::NoChange) }
     }
 
-    fn launch(&mut self, app: &AppId, version: Version, place: Place, counts: &mut BTreeMap<AppId, Counts>) -> bool {
+    fn launch(
+        &mut self,
+        app: &AppId,
+        version: Version,
+        place: LaunchTarget,
+        counts: &mut BTreeMap<AppId, Counts>,
+    ) -> bool {
         let Some(app) = self.state.live_app(app).map(Arc::clone) else { return false };
-        let Some(aim) = app.aim().filter(|it| it.version == version).map(Arc::clone) else { return false };
-        let Place { node, ports, reservation } = place;
-        let Some(extra_bytes) = self.reserved(&app, &aim, &node, reservation) else { return false };
+        let Some(aim) = app.target_version().filter(|it| it.version == version).map(Arc::clone) else { return false };
+        let LaunchTarget { node, ports, reservation } = place;
+        let Some(extra_bytes) = self.extra_disk_bytes(&app, &aim, &node, reservation) else { return false };
         let Some(node) = self.state.nodes.get(&node).filter(|it| fits(it, &aim, &ports, extra_bytes, self.now()))
         else {
             return false;
@@ -81,19 +87,25 @@ impl Changing<'_> {
         if let Some(trouble) = node.trouble.as_mut().filter(|it| it.rests > 0) {
             Arc::make_mut(trouble).trial = Some(id);
         }
-        self.seat(App::clone(&app), &aim, node, Seat { id, ports, reservation, extra_bytes });
+        self.allocate(App::clone(&app), &aim, node, Allocation { id, ports, reservation, extra_bytes });
         true
     }
 
     /// Creates an instance on a node and allocates its resources.
-    pub(super) fn seat(&mut self, mut app: App, aim: &AppVersion, mut node: Node, seat: Seat) -> Arc<Instance> {
-        let Seat { id, ports, reservation, extra_bytes } = seat;
+    pub(super) fn allocate(
+        &mut self,
+        mut app: App,
+        aim: &AppVersion,
+        mut node: Node,
+        seat: Allocation,
+    ) -> Arc<Instance> {
+        let Allocation { id, ports, reservation, extra_bytes } = seat;
         let resources = aim.spec.run.resources;
         node.used = node.used.plus(&resources);
         node.instances.insert(id);
         for (port, (_, protocol)) in ports.iter().zip(aim.spec.run.host_ports()) {
             node.hold_port(*port, protocol, id);
-            if drawn(&node, *port) {
+            if is_dynamic_port(&node, *port) {
                 node.next_port = port.checked_add(1).unwrap_or(node.description.ports.first);
             }
         }
@@ -160,7 +172,13 @@ impl Changing<'_> {
 
     /// Returns the additional disk space that the instance's volumes need: 0 if it is not resident or reuses a
     /// reservation. Returns `None` if it may not use or create the reservation.
-    fn reserved(&self, app: &App, aim: &AppVersion, node: &NodeId, reservation: Option<InstanceId>) -> Option<u64> {
+    fn extra_disk_bytes(
+        &self,
+        app: &App,
+        aim: &AppVersion,
+        node: &NodeId,
+        reservation: Option<InstanceId>,
+    ) -> Option<u64> {
         match reservation {
             Some(id) => {
                 let it = self.state.reservations.get(&id)?;
@@ -174,7 +192,7 @@ impl Changing<'_> {
         }
     }
 
-    fn stop_if_still_right(
+    fn stop_if_still_valid(
         &mut self,
         id: InstanceId,
         reason: StopReason,
@@ -186,24 +204,24 @@ impl Changing<'_> {
         let app = self.state.apps.get(&instance.app).map(Arc::clone);
         if let Some(app) = app {
             let counts = counts.entry(app.id.clone()).or_insert_with(|| self.counts(&app));
-            let serves = self.serves(&app, &instance, &counts.proof);
+            let serves = self.is_verified(&app, &instance, &counts.proof);
             let is_up = self.is_up(&app, &instance);
             let right = match reason {
                 StopReason::Replaced => {
-                    app.is_turning() && !app.is_current(&instance) && (!serves || counts.can_spare_one(&app))
+                    app.is_rolling_out() && !app.is_current(&instance) && (!serves || counts.can_spare_one(&app))
                 }
                 StopReason::Surplus => {
-                    (!app.is_turning() || app.is_current(&instance))
-                        && counts.new > app.n_wanted()
+                    (!app.is_rolling_out() || app.is_current(&instance))
+                        && counts.new > app.desired_count()
                         && (!serves || counts.can_spare_one(&app))
                         && (!is_up || counts.can_lose_one(&app))
                 }
                 StopReason::Removed => app.removing && !app.is_paused(),
                 StopReason::Ended => instance.has_ended(),
-                StopReason::Lost => rollout::is_given_up(self.state, &app, &instance, self.now()),
+                StopReason::Lost => rollout::is_due_for_replacement(self.state, &app, &instance, self.now()),
                 StopReason::Unhealthy => instance.health == Health::Failed,
                 StopReason::Stuck => rollout::stuck_at(self.state, &instance).is_some_and(|it| it <= self.now()),
-                StopReason::Drained => self.state.is_to_move(&instance) && counts.can_move_one(&app, serves),
+                StopReason::Drained => self.state.must_move(&instance) && counts.can_move_one(&app, serves),
                 StopReason::Overdue => app.overdue_at(&instance).is_some_and(|it| it <= self.now()),
                 StopReason::Killed => false,
             };
@@ -212,10 +230,10 @@ impl Changing<'_> {
             }
             counts.serving -= u32::from(serves);
             counts.up -= u32::from(is_up);
-            if instance.is_wanted() {
-                counts.moving -= u32::from(self.state.is_to_move(&instance));
+            if instance.is_desired() {
+                counts.moving -= u32::from(self.state.must_move(&instance));
                 let out_of_date = !app.is_current(&instance);
-                counts.new -= u32::from(!app.is_turning() || !out_of_date);
+                counts.new -= u32::from(!app.is_rolling_out() || !out_of_date);
                 if self.state.is_unreachable(&instance) && self.may_run(&app, &instance) {
                     counts.existing -= 1;
                     counts.old -= u32::from(out_of_date);
@@ -227,15 +245,15 @@ impl Changing<'_> {
     }
 
     fn counts(&self, app: &App) -> Counts {
-        let proof = Proof::of(self.state, app, self.now());
+        let proof = HealthGate::of(self.state, app, self.now());
         let mut counts = Counts { proof, serving: 0, up: 0, new: 0, existing: 0, old: 0, moving: 0 };
         for (_, members, one) in self.state.kinds(&app.id).filter(|(.., one)| !one.has_ended()) {
             let n = members.ids().len() as u32;
-            let (wanted, out_of_date) = (one.is_wanted(), !app.is_current(one));
-            counts.serving += if wanted { proof.n_counting(self.state, app, members, one) as u32 } else { 0 };
+            let (wanted, out_of_date) = (one.is_desired(), !app.is_current(one));
+            counts.serving += if wanted { proof.healthy_count(self.state, app, members, one) as u32 } else { 0 };
             counts.up += if self.is_up(app, one) { n } else { 0 };
-            counts.new += if wanted && (!app.is_turning() || !out_of_date) { n } else { 0 };
-            counts.moving += if wanted && self.state.is_to_move(one) { n } else { 0 };
+            counts.new += if wanted && (!app.is_rolling_out() || !out_of_date) { n } else { 0 };
+            counts.moving += if wanted && self.state.must_move(one) { n } else { 0 };
             if self.may_run(app, one) {
                 counts.existing += n;
                 counts.old += if out_of_date { n } else { 0 };
@@ -244,29 +262,29 @@ impl Changing<'_> {
         counts
     }
 
-    fn serves(&self, app: &App, instance: &Instance, proof: &Proof) -> bool {
-        instance.is_wanted() && proof.counts(self.state, app, instance)
+    fn is_verified(&self, app: &App, instance: &Instance, proof: &HealthGate) -> bool {
+        instance.is_desired() && proof.counts(self.state, app, instance)
     }
 
     fn is_up(&self, app: &App, instance: &Instance) -> bool {
-        instance.is_wanted() && app.is_served_by(instance) && !self.state.is_unreachable(instance)
+        instance.is_desired() && app.is_instance_healthy(instance) && !self.state.is_unreachable(instance)
     }
 
     /// Switches an instance to new health checks, if allowed.
-    fn follow(&mut self, id: InstanceId, version: Version, counts: &mut BTreeMap<AppId, Counts>) -> bool {
-        let Some(instance) = self.state.instances.get(&id).filter(|it| it.is_wanted()).map(Arc::clone) else {
+    fn switch_health_checks(&mut self, id: InstanceId, version: Version, counts: &mut BTreeMap<AppId, Counts>) -> bool {
+        let Some(instance) = self.state.instances.get(&id).filter(|it| it.is_desired()).map(Arc::clone) else {
             return false;
         };
         let Some(app) = self.state.live_app(&instance.app).map(Arc::clone) else { return false };
-        let Some(aim) = app.aim().filter(|it| it.version == version) else { return false };
+        let Some(aim) = app.target_version().filter(|it| it.version == version) else { return false };
         let counts = counts.entry(app.id.clone()).or_insert_with(|| self.counts(&app));
-        let right = app.is_turning() && app.is_current(&instance) && app.is_behind(&instance);
-        if !right || !counts.proof.may_follow(&app, &instance) {
+        let right = app.is_rolling_out() && app.is_current(&instance) && app.has_outdated_checks(&instance);
+        if !right || !counts.proof.may_switch_checks(&app, &instance) {
             return false;
         }
         counts.proof.on_trial = true;
         let instance = self.put_instance(Instance { follows: aim.configured, ..Instance::clone(&instance) });
-        self.event(Event::InstanceTold { instance });
+        self.event(Event::InstanceReassigned { instance });
         true
     }
 
@@ -274,14 +292,14 @@ impl Changing<'_> {
     /// stopping or lost.
     fn may_run(&self, app: &App, instance: &Instance) -> bool {
         !self.state.is_unreachable(instance)
-            || (instance.is_wanted() && !rollout::is_given_up(self.state, app, instance, self.now()))
+            || (instance.is_desired() && !rollout::is_due_for_replacement(self.state, app, instance, self.now()))
     }
 
     fn settle(&mut self, id: DeploymentId, app: &AppId) -> bool {
-        let Some(deployment) = self.under_way(id) else { return false };
+        let Some(deployment) = self.running_deployment(id) else { return false };
         let Some(change) = deployment.changes.get(app).filter(|it| !it.settled) else { return false };
         let Some(record) = self.state.apps.get(app).filter(|it| it.deployment == Some(id)) else { return false };
-        if !deployment.is_turn_of(app) || !rollout::is_settled(self.state, record) {
+        if !deployment.is_in_current_step(app) || !rollout::is_settled(self.state, record) {
             return false;
         }
         // A change that came from a superseded deployment stays blocked without failing the one that took over.
@@ -290,10 +308,10 @@ impl Changing<'_> {
             self.fail(id, format!("job {job} did not succeed, so the new version of {app} was not started"));
             return true;
         }
-        let change = Change { settled: true, pace: self.pace(record, change), ..change.clone() };
+        let change = Change { settled: true, pace: self.phase_timings(record, change), ..change.clone() };
         let (record, mut deployment) = (App::clone(record), Deployment::clone(deployment));
         if record.removing {
-            self.bury(record, deployment.version);
+            self.remove_with_tombstone(record, deployment.version);
         } else {
             self.put_app(App { deployment: None, ..record });
         }
@@ -315,33 +333,33 @@ impl Changing<'_> {
     }
 
     /// Measures how long a completed change spent in each phase, from one instance of each kind.
-    fn pace(&self, app: &App, change: &Change) -> Option<Pace> {
+    fn phase_timings(&self, app: &App, change: &Change) -> Option<PhaseTimings> {
         let began = change.began?;
         let new = self.state.kinds(&app.id).filter(|it| it.2.launched >= began && it.2.is_running());
         let mut first = None;
-        let pace = new.fold(Pace::default(), |pace, (_, _, it)| {
-            first = Some(first.map_or(it.launched, |first: Moment| first.min(it.launched)));
+        let pace = new.fold(PhaseTimings::default(), |pace, (_, _, it)| {
+            first = Some(first.map_or(it.launched, |first: ClusterTime| first.min(it.launched)));
             let started = it.started.unwrap_or(it.launched);
-            let good = app.good_since(it).unwrap_or(started);
-            Pace {
+            let good = app.healthy_since(it).unwrap_or(started);
+            PhaseTimings {
                 start_ms: pace.start_ms.max(started.since_ms(it.launched)),
                 health_ms: pace.health_ms.max(good.since_ms(started)),
                 ..pace
             }
         });
-        first.map(|it| Pace { place_ms: it.since_ms(began), ..pace })
+        first.map(|it| PhaseTimings { place_ms: it.since_ms(began), ..pace })
     }
 
     /// Removes a deleted app, leaving a tombstone with its versions for the group history.
-    fn bury(&mut self, app: App, removed: Version) {
+    fn remove_with_tombstone(&mut self, app: App, removed: Version) {
         self.count_service_ports(Some(&app), None);
         self.release_volumes(&app);
-        self.state.note_wanted(app.wanted(), None);
+        self.state.index_definition(app.desired(), None);
         self.state.apps.remove(&app.id);
-        self.state.lookups.rosters.dismiss(&app.id);
+        self.state.lookups.instance_indexes.remove_app(&app.id);
         self.end_pin(&app.id);
-        let grave = Grave { removed, versions: app.versions };
-        self.state.lookups.buried(removed, app.id.clone());
+        let grave = Tombstone { removed, versions: app.versions };
+        self.state.lookups.record_deleted_app(removed, app.id.clone());
         self.state.graves.entry(app.id.clone()).or_default().insert(removed, Arc::new(grave));
         let path = PathId::from(&app.id);
         self.event(Event::AppRemoved { app: app.id });
@@ -349,14 +367,14 @@ impl Changing<'_> {
     }
 
     /// Returns the deployment if it is active and not paused.
-    fn under_way(&self, id: DeploymentId) -> Option<&Arc<Deployment>> {
+    fn running_deployment(&self, id: DeploymentId) -> Option<&Arc<Deployment>> {
         self.state.deployments.get(&id).filter(|it| it.is_active() && it.paused.is_none())
     }
 
-    fn progress(&mut self, id: DeploymentId, app: &AppId, closeness: Closeness) -> bool {
-        let Some(deployment) = self.under_way(id) else { return false };
+    fn progress(&mut self, id: DeploymentId, app: &AppId, closeness: ChangeProgress) -> bool {
+        let Some(deployment) = self.running_deployment(id) else { return false };
         let Some(change) = deployment.changes.get(app).filter(|it| closeness.beats(it.closeness)) else { return false };
-        let change = Change { closeness: change.closeness.and(closeness), ..change.clone() };
+        let change = Change { closeness: change.closeness.best_of(closeness), ..change.clone() };
         let mut deployment = Deployment::clone(deployment);
         deployment.changes.insert(app.clone(), change);
         deployment.progress_at = self.now();
@@ -365,8 +383,9 @@ impl Changing<'_> {
     }
 
     /// Reports a placement failure once, until the app is fully healthy or changes.
-    fn decline(&mut self, id: &AppId, version: Version, reason: String) -> bool {
-        let is_news = |it: &Arc<App>| !it.standing.declined && it.aim().is_some_and(|it| it.version == version);
+    fn record_placement_failure(&mut self, id: &AppId, version: Version, reason: String) -> bool {
+        let is_news =
+            |it: &Arc<App>| !it.standing.declined && it.target_version().is_some_and(|it| it.version == version);
         if !self.state.live_app(id).is_some_and(is_news) {
             return false;
         }
@@ -392,14 +411,14 @@ impl Changing<'_> {
     pub(super) fn fail(&mut self, id: DeploymentId, reason: String) {
         let Some(deployment) = self.state.deployments.get(&id).map(Arc::clone) else { return };
         let deployment = self.with_failures(&deployment);
-        match deployment.rolls_back.then(|| self.undoing(&deployment)) {
+        match deployment.rolls_back.then(|| self.rollback_targets(&deployment)) {
             None => self.end_deployment(id, Outcome::Failed { reason, rolled_back_by: None }),
             Some(Ok(targets)) => {
                 let by = self.next_deployment();
-                let undone = self.undone(&deployment, &targets);
+                let undone = self.rolled_back_versions(&deployment, &targets);
                 let outcome = Outcome::Failed { reason: reason.clone(), rolled_back_by: Some(by) };
                 self.revert(&deployment, targets, by, outcome);
-                self.pin_undone(&deployment, undone, &reason);
+                self.pin_rolled_back(&deployment, undone, &reason);
             }
             Some(Err(conflict)) => {
                 let reason = format!("{reason}; not rolled back: {conflict}");
@@ -409,7 +428,7 @@ impl Changing<'_> {
     }
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Attaches the last failure of each unfinished app to a failed deployment.
     fn with_failures(&mut self, deployment: &Deployment) -> Arc<Deployment> {
         let failures = deployment.changes.iter().filter(|(_, it)| !it.settled).filter_map(|(app, change)| {
@@ -424,14 +443,14 @@ impl Changing<'_> {
 }
 
 /// The placement for a new instance.
-struct Place {
+struct LaunchTarget {
     node: NodeId,
     ports: Vec<u16>,
     reservation: Option<InstanceId>,
 }
 
 /// An instance's allocation on its node.
-pub(super) struct Seat {
+pub(super) struct Allocation {
     pub(super) id: InstanceId,
     /// Its host ports.
     pub(super) ports: Vec<u16>,
@@ -444,51 +463,53 @@ pub(super) struct Seat {
 impl Counts {
     /// Returns whether enough verified instances remain if one stops.
     fn can_spare_one(&self, app: &App) -> bool {
-        self.serving > app.aim().map_or(0, |it| it.limits().0)
+        self.serving > app.target_version().map_or(0, |it| it.limits().0)
     }
 
     /// Returns whether enough healthy instances remain if one stops, verified or not.
     fn can_lose_one(&self, app: &App) -> bool {
-        self.up > app.aim().map_or(0, |it| it.limits().0)
+        self.up > app.target_version().map_or(0, |it| it.limits().0)
     }
 
     /// Returns whether an instance on a draining node may stop.
     fn can_move_one(&self, app: &App, serves: bool) -> bool {
-        let wanted = app.n_wanted();
-        let Some(moves) = app.aim().map(|it| Moves::of(it, wanted)) else { return false };
-        !app.is_turning() && (!moves.first_launches || self.new > wanted) && (!serves || self.serving > moves.floor)
+        let wanted = app.desired_count();
+        let Some(moves) = app.target_version().map(|it| MigrationLimits::of(it, wanted)) else { return false };
+        !app.is_rolling_out()
+            && (!moves.launch_first || self.new > wanted)
+            && (!serves || self.serving > moves.min_healthy)
     }
 
     /// Returns whether an instance is missing and the update limits allow another. A migrating instance allows one
     /// replacement.
     fn allow_one_more(&self, app: &App, aim: &AppVersion) -> bool {
-        let (wanted, max_running) = (app.n_wanted(), aim.limits().1);
-        let replacing = app.is_turning() && self.old > 0;
+        let (wanted, max_running) = (app.desired_count(), aim.limits().1);
+        let replacing = app.is_rolling_out() && self.old > 0;
         if app.is_job() {
             return self.new < wanted && self.existing == 0;
         }
         if self.new < wanted {
             return !replacing || self.existing < max_running;
         }
-        !app.is_turning() && self.new - self.moving < wanted && self.existing < max_running
+        !app.is_rolling_out() && self.new - self.moving < wanted && self.existing < max_running
     }
 }
 
 /// Returns whether the node can accept an instance of this version with these host ports and extra disk space.
-fn fits(node: &Node, aim: &AppVersion, ports: &[u16], extra_bytes: u64, now: Moment) -> bool {
+fn fits(node: &Node, aim: &AppVersion, ports: &[u16], extra_bytes: u64, now: ClusterTime) -> bool {
     let spec = &aim.spec;
     let mut needed = spec.run.resources;
     needed.disk_bytes = needed.disk_bytes.saturating_add(extra_bytes);
     let wanted: Vec<_> = spec.run.host_ports().collect();
-    let as_wanted = |(port, (wanted, _)): (&u16, &(WantedHostPort, Protocol))| match wanted {
-        WantedHostPort::Fixed(fixed) => fixed == port,
-        _ => drawn(node, *port),
+    let as_wanted = |(port, (wanted, _)): (&u16, &(HostPortSpec, Protocol))| match wanted {
+        HostPortSpec::Fixed(fixed) => fixed == port,
+        _ => is_dynamic_port(node, *port),
     };
     let meets_none_before = |n: usize| {
         let before = ports[..n].iter().zip(&wanted);
-        before.filter(|(port, _)| **port == ports[n]).all(|(_, (_, protocol))| !protocol.meets(wanted[n].1))
+        before.filter(|(port, _)| **port == ports[n]).all(|(_, (_, protocol))| !protocol.overlaps(wanted[n].1))
     };
-    node.is_open()
+    node.is_schedulable()
         && matches!(node.trust(now), Trust::Full | Trust::Trial { taken: false })
         && node.free().covers(&needed)
         && ports.len() == wanted.len()
@@ -498,6 +519,6 @@ fn fits(node: &Node, aim: &AppVersion, ports: &[u16], extra_bytes: u64, now: Mom
 }
 
 /// Returns whether the port is in the node's dynamic range.
-fn drawn(node: &Node, port: u16) -> bool {
+fn is_dynamic_port(node: &Node, port: u16) -> bool {
     (node.description.ports.first..=node.description.ports.last).contains(&port)
 }

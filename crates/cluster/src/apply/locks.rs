@@ -3,25 +3,25 @@
 //! Locks block only user commands. Plans, agent reports and automatic rollbacks ignore them, so a locked app still
 //! recovers from failures. `docs/how-to/locks.md` lists the effect on each command.
 
-use super::Changing;
+use super::Applier;
 use super::deployments::deploy::{Target, Targets};
-use crate::command::{Guard, Principal, Rejected};
+use crate::command::{LockConflict, Principal, Rejected};
 use crate::event::Event;
 use model::{
     AppId, Deployment, GroupSpec, LOCK_MS, LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LOCKS_MAX, Lock, LockEnd, LockId,
-    LockTerms, PathId, Version,
+    LockOptions, PathId, Version,
 };
 use std::sync::Arc;
 
-impl Changing<'_> {
-    pub(super) fn lock(&mut self, path: PathId, terms: LockTerms) -> Result<(), Rejected> {
+impl Applier<'_> {
+    pub(super) fn lock(&mut self, path: PathId, terms: LockOptions) -> Result<(), Rejected> {
         if self.state.live_app(&path.as_app()).is_none() && !self.state.has_group(&path) {
             return Err(Rejected::NoPath { path });
         }
         // Locking a group would also cover other users' locks inside it, so those block it.
         let inside = self.state.lookups.locks_in(&path).filter_map(|it| self.state.lock(it));
-        if let Some(lock) = inside.chain(self.state.locks_over(&path)).find(|it| self.keeps_out(it)) {
-            return Err(self.guarded(&lock.path, lock));
+        if let Some(lock) = inside.chain(self.state.locks_over(&path)).find(|it| self.blocks_caller(it)) {
+            return Err(self.lock_rejection(&lock.path, lock));
         }
         let there = self.state.lookups.locks_at(&path).filter_map(|it| self.state.lock(it));
         let own = there.filter(|it| it.pinned.is_none()).map(Arc::clone).next();
@@ -29,7 +29,7 @@ impl Changing<'_> {
         if own.is_none() && n_locks() >= LOCKS_MAX {
             return Err(Rejected::TooManyLocks { max: LOCKS_MAX });
         }
-        let terms = LockTerms { for_ms: terms.for_ms.or(Some(LOCK_MS)), ..terms };
+        let terms = LockOptions { for_ms: terms.for_ms.or(Some(LOCK_MS)), ..terms };
         let lock = match own {
             Some(own) => self.extended(&own, terms),
             None => self.new_lock(path, None, terms),
@@ -38,7 +38,7 @@ impl Changing<'_> {
         Ok(())
     }
 
-    pub(super) fn pin(&mut self, app: &AppId, terms: LockTerms) -> Result<(), Rejected> {
+    pub(super) fn pin(&mut self, app: &AppId, terms: LockOptions) -> Result<(), Rejected> {
         let version = self.live_app(app)?.current.version;
         self.check_lock(&PathId::from(app))?;
         self.pin_at(app, version, terms);
@@ -48,7 +48,7 @@ impl Changing<'_> {
     pub(super) fn restore_apps(
         &mut self,
         apps: &[(AppId, Version)],
-        pin: Option<&LockTerms>,
+        pin: Option<&LockOptions>,
         force: bool,
     ) -> Result<(), Rejected> {
         let mut targets = Targets { repins: pin.is_some(), is_rollback: true, ..Targets::default() };
@@ -74,11 +74,11 @@ impl Changing<'_> {
 
     pub(super) fn unlock(&mut self, id: LockId, broken: Option<String>) -> Result<(), Rejected> {
         let lock = self.state.lock(id).map(Arc::clone).ok_or(Rejected::NoLock { lock: id })?;
-        let by = self.principal.who().to_owned();
+        let by = self.principal.display_name().to_owned();
         let how = match broken {
-            _ if !self.keeps_out(&lock) => LockEnd::Released { by },
-            Some(reason) => LockEnd::Broken { by, reason: bounded(reason) },
-            None => return Err(self.guarded(&lock.path, &lock)),
+            _ if !self.blocks_caller(&lock) => LockEnd::Released { by },
+            Some(reason) => LockEnd::Broken { by, reason: truncate_text(reason) },
+            None => return Err(self.lock_rejection(&lock.path, &lock)),
         };
         self.end_lock(&lock, how);
         Ok(())
@@ -86,7 +86,7 @@ impl Changing<'_> {
 
     /// Releases a lock if it has expired. Returns whether it had.
     pub(super) fn expire_lock(&mut self, id: LockId) -> bool {
-        let over = self.state.locks.get(&id).filter(|it| !it.holds(self.now())).map(Arc::clone);
+        let over = self.state.locks.get(&id).filter(|it| !it.is_live(self.now())).map(Arc::clone);
         if let Some(lock) = &over {
             self.end_lock(lock, LockEnd::Expired);
         }
@@ -104,18 +104,18 @@ impl Changing<'_> {
 
     /// Pins automatically rolled-back apps, if configured, so that redeploying the failed version is rejected with the
     /// reason.
-    pub(super) fn pin_undone(&mut self, failed: &Deployment, undone: Vec<(AppId, Version)>, reason: &str) {
+    pub(super) fn pin_rolled_back(&mut self, failed: &Deployment, undone: Vec<(AppId, Version)>, reason: &str) {
         if !self.state.settings.deployment_pin {
             return;
         }
         for (app, version) in undone {
             let reason = format!("deployment {} to version {} failed: {reason}", failed.id, failed.version);
-            self.pin_at(&app, version, LockTerms { reason, ..LockTerms::default() });
+            self.pin_at(&app, version, LockOptions { reason, ..LockOptions::default() });
         }
     }
 
     /// Returns the apps whose definition a rollback changes, with the versions restored.
-    pub(super) fn undone(&self, failed: &Deployment, targets: &Targets) -> Vec<(AppId, Version)> {
+    pub(super) fn rolled_back_versions(&self, failed: &Deployment, targets: &Targets) -> Vec<(AppId, Version)> {
         let redefined = targets.apps.iter().filter(|it| self.redefines(it));
         redefined.filter_map(|it| Some((it.app().clone(), failed.changes.get(it.app())?.from?))).collect()
     }
@@ -128,14 +128,14 @@ impl Changing<'_> {
         for target in &targets.apps {
             let path = PathId::from(target.app());
             let stands_in_the_way = |it: &&Arc<Lock>| match it.pinned {
-                Some(_) => self.is_users() && !targets.repins && self.redefines(target),
-                None => self.keeps_out(it) && self.is_change(target),
+                Some(_) => self.is_user_command() && !targets.repins && self.redefines(target),
+                None => self.blocks_caller(it) && self.is_change(target),
             };
             if let Some(lock) = self.state.locks_over(&path).find(stands_in_the_way) {
-                return Err(self.guarded(&path, lock));
+                return Err(self.lock_rejection(&path, lock));
             }
         }
-        for (path, _) in targets.groups.iter().filter(|(path, spec)| self.regroups(path, spec.as_ref())) {
+        for (path, _) in targets.groups.iter().filter(|(path, spec)| self.changes_group(path, spec.as_ref())) {
             self.check_lock(path)?;
         }
         Ok(())
@@ -143,8 +143,8 @@ impl Changing<'_> {
 
     /// Rejects changes to a path locked by another user.
     pub(super) fn check_lock(&self, path: &PathId) -> Result<(), Rejected> {
-        let lock = self.state.locks_over(path).find(|it| self.keeps_out(it));
-        lock.map_or(Ok(()), |it| Err(self.guarded(path, it)))
+        let lock = self.state.locks_over(path).find(|it| self.blocks_caller(it));
+        lock.map_or(Ok(()), |it| Err(self.lock_rejection(path, it)))
     }
 
     /// Returns whether the target does more than scale or restart.
@@ -160,48 +160,48 @@ impl Changing<'_> {
     }
 
     /// Returns whether a group's definition changes. Naming an existing implicit group is not a change.
-    fn regroups(&self, path: &PathId, spec: Option<&GroupSpec>) -> bool {
+    fn changes_group(&self, path: &PathId, spec: Option<&GroupSpec>) -> bool {
         let there = self.state.group(path).and_then(|it| it.current());
         let names = there.is_none() && spec == Some(&GroupSpec::default()) && self.state.has_group(path);
         there != spec && !names
     }
 
-    const fn is_users(&self) -> bool {
+    const fn is_user_command(&self) -> bool {
         matches!(self.principal, Principal::User { .. })
     }
 
     /// Returns whether the lock belongs to a user other than the caller.
-    fn keeps_out(&self, lock: &Lock) -> bool {
-        self.is_users() && lock.pinned.is_none() && lock.owner != self.principal.who()
+    fn blocks_caller(&self, lock: &Lock) -> bool {
+        self.is_user_command() && lock.pinned.is_none() && lock.owner != self.principal.display_name()
     }
 
-    fn guarded(&self, path: &PathId, lock: &Arc<Lock>) -> Rejected {
+    fn lock_rejection(&self, path: &PathId, lock: &Arc<Lock>) -> Rejected {
         let until = lock.until_time(self.time(), self.now());
-        Rejected::Guarded(Guard { path: path.clone(), lock: Arc::clone(lock), until })
+        Rejected::LockConflict(LockConflict { path: path.clone(), lock: Arc::clone(lock), until })
     }
 
-    fn pin_at(&mut self, app: &AppId, version: Version, terms: LockTerms) {
+    fn pin_at(&mut self, app: &AppId, version: Version, terms: LockOptions) {
         self.end_pin(app);
         let lock = self.new_lock(PathId::from(app), Some(version), terms);
         self.take_lock(lock);
     }
 
-    fn new_lock(&mut self, path: PathId, pinned: Option<Version>, terms: LockTerms) -> Lock {
+    fn new_lock(&mut self, path: PathId, pinned: Option<Version>, terms: LockOptions) -> Lock {
         let ordinal = self.next_ordinal();
         Lock {
             id: LockId::derive(self.state.cluster, self.state.index, ordinal),
             path,
             pinned,
-            owner: self.principal.who().to_owned(),
-            reason: bounded(terms.reason),
-            link: bounded(terms.link),
+            owner: self.principal.display_name().to_owned(),
+            reason: truncate_text(terms.reason),
+            link: truncate_text(terms.link),
             since: self.time(),
             until: terms.for_ms.map(|it| self.now().plus_ms(it.min(LOCK_MS_MAX))),
         }
     }
 
     /// Returns the lock with a new expiry. Omitted fields keep their values.
-    fn extended(&mut self, lock: &Lock, terms: LockTerms) -> Lock {
+    fn extended(&mut self, lock: &Lock, terms: LockOptions) -> Lock {
         let Lock { reason, link, until, .. } = self.new_lock(lock.path.clone(), lock.pinned, terms);
         let or = |text: String, before: &String| if text.is_empty() { before.clone() } else { text };
         Lock { reason: or(reason, &lock.reason), link: or(link, &lock.link), until, ..lock.clone() }
@@ -223,7 +223,7 @@ impl Changing<'_> {
 }
 
 /// Truncates lock text. The API already rejects longer text, but everything in the log must be bounded.
-pub(super) fn bounded(mut text: String) -> String {
+pub(super) fn truncate_text(mut text: String) -> String {
     text.truncate(text.floor_char_boundary(LOCK_TEXT_BYTES_MAX));
     text
 }

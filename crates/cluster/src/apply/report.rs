@@ -1,18 +1,18 @@
 //! Applies agent reports. Only they change an instance's condition, and it never moves backward.
 
-use super::Changing;
+use super::Applier;
 use super::job_runs::jobs;
 use crate::command::Rejected;
 use crate::event::Event;
 use crate::state::State;
-use model::protocol::{Observation, Seen};
+use model::protocol::{Observation, ObservedState};
 use model::{
-    App, Cause, Condition, Deployment, DeploymentId, End, EndKind, Evidence, Failure, Goal, Health, Instance,
-    InstanceId, Moment, NodeId, Reservation, Since, StopReason,
+    App, ClusterTime, Condition, Deployment, DeploymentId, Diagnostics, Failure, Goal, Health, Instance, InstanceId,
+    NodeId, Reservation, Since, StartFailureCause, StopReason, Termination, TerminationKind,
 };
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Applies an agent's observations. Those about other nodes' instances are ignored.
     pub(super) fn report(
         &mut self,
@@ -30,42 +30,42 @@ impl Changing<'_> {
             let own = self.state.instances.get(&observation.instance).filter(|it| it.node == *node);
             if let Some(instance) = own.map(Arc::clone) {
                 changed |= self.observe(&instance, observation);
-            } else if observation.seen == Seen::Removed {
+            } else if observation.seen == ObservedState::Removed {
                 changed |= self.forget_orphan(node, observation.instance);
             }
         }
         for id in destroyed {
-            let told = |it: &&Arc<Reservation>| it.node == *node && it.doomed && it.holder.is_none();
-            if self.state.reservations.get(id).as_ref().is_some_and(told) {
+            let reported = |it: &&Arc<Reservation>| it.node == *node && it.doomed && it.holder.is_none();
+            if self.state.reservations.get(id).as_ref().is_some_and(reported) {
                 self.forget_reservation(*id);
                 changed = true;
             }
         }
-        if changed { Ok(()) } else { Err(Rejected::Nothing) }
+        if changed { Ok(()) } else { Err(Rejected::NoChange) }
     }
 
     /// Applies one observation. Returns whether it changed anything.
     pub(super) fn observe(&mut self, instance: &Arc<Instance>, observation: Observation) -> bool {
-        let (told, seen) = (observation.evidence.clone(), is_news(instance, &observation));
+        let (reported, seen) = (observation.evidence.clone(), changes_state(instance, &observation));
         if seen {
-            self.observe_news(instance, observation);
+            self.apply_observation(instance, observation);
         }
-        let kept = told.is_some_and(|it| self.keep_evidence(instance, &it));
+        let kept = reported.is_some_and(|it| self.store_diagnostics(instance, &it));
         seen || kept
     }
 
-    fn observe_news(&mut self, instance: &Arc<Instance>, observation: Observation) {
+    fn apply_observation(&mut self, instance: &Arc<Instance>, observation: Observation) {
         let Observation { judged_by, trial, seen, .. } = observation;
         match seen {
-            Seen::Staging { message } => self.observe_staging(instance, message),
-            Seen::Running { ip, health, checks, readiness } => {
+            ObservedState::Staging { message } => self.observe_staging(instance, message),
+            ObservedState::Running { ip, health, checks, readiness } => {
                 let after = Instance { health, checks, judged_by, trial, readiness, ip, ..Instance::clone(instance) };
                 self.observe_running(instance, after);
             }
-            Seen::Ended(end) => drop(self.observe_end(instance, end)),
-            Seen::Removed => {
+            ObservedState::Ended(end) => drop(self.observe_end(instance, end)),
+            ObservedState::Removed => {
                 let gone = "the container was removed outside Ekiden".to_owned();
-                let end = End { kind: EndKind::Vanished, exit_code: None, message: gone };
+                let end = Termination { kind: TerminationKind::Vanished, exit_code: None, message: gone };
                 let last = self.observe_end(instance, end).unwrap_or_else(|| Arc::clone(instance));
                 self.remove_instance(&last);
             }
@@ -81,7 +81,7 @@ impl Changing<'_> {
         after.readiness.ready |= before.readiness.ready;
         // Track since when each state has held without interruption.
         let now = self.now();
-        let since = |is_so: bool, before: Option<Moment>| is_so.then(|| before.unwrap_or(now));
+        let since = |is_so: bool, before: Option<ClusterTime>| is_so.then(|| before.unwrap_or(now));
         after.since = Since {
             running: since(true, before.since.running),
             healthy: since(after.health == Health::Healthy, before.since.healthy),
@@ -98,64 +98,64 @@ impl Changing<'_> {
         }
         let instance = self.put_instance(after);
         if started {
-            self.learn_of_start(&instance);
+            self.record_start(&instance);
             self.event(Event::InstanceChanged { instance: Arc::clone(&instance) });
         }
         if became_ready || passed_others {
             self.event(Event::InstanceReady { instance: Arc::clone(&instance) });
         }
         if before.health != instance.health {
-            if instance.health == Health::Failed && instance.is_wanted() {
-                self.learn_of_ill_health(&instance);
+            if instance.health == Health::Failed && instance.is_desired() {
+                self.record_unhealthy(&instance);
             }
             self.event(Event::HealthChanged { instance, before: before.health });
         }
     }
 
     /// Records an exit and returns the updated instance, or `None` if the exit was known.
-    fn observe_end(&mut self, instance: &Instance, mut end: End) -> Option<Arc<Instance>> {
+    fn observe_end(&mut self, instance: &Instance, mut end: Termination) -> Option<Arc<Instance>> {
         if instance.has_ended() {
             return None;
         }
-        if end.kind != EndKind::NotStarted {
-            self.use_place(instance);
+        if end.kind != TerminationKind::NotStarted {
+            self.mark_volume_used(instance);
         }
         match instance.goal {
             // A requested stop is classified by its reason, not by the exit code.
-            Goal::Stop(StopReason::Unhealthy) => end.kind = EndKind::Unhealthy,
-            Goal::Stop(_) => end.kind = EndKind::Killed,
-            Goal::Run if end.kind.is_failure() && !self.has_done(instance, end.kind) => {
-                let answer =
+            Goal::Stop(StopReason::Unhealthy) => end.kind = TerminationKind::Unhealthy,
+            Goal::Stop(_) => end.kind = TerminationKind::Killed,
+            Goal::Run if end.kind.is_failure() && !self.is_job_completion(instance, end.kind) => {
+                let response =
                     instance.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.as_ref());
-                let answer = answer.map(|it| format!("; last health check: {it}")).unwrap_or_default();
-                self.count_failure(instance, end.kind, end.exit_code, format!("{}{answer}", end.message));
-                if end.kind == EndKind::NotStarted {
-                    self.learn_of_failure(instance, Cause::of(&end.message), &end.message);
+                let response = response.map(|it| format!("; last health check: {it}")).unwrap_or_default();
+                self.count_failure(instance, end.kind, end.exit_code, format!("{}{response}", end.message));
+                if end.kind == TerminationKind::NotStarted {
+                    self.record_start_failure(instance, StartFailureCause::of(&end.message), &end.message);
                 }
             }
             Goal::Run => {}
         }
         let app = self.state.apps.get(&instance.app);
-        let tried = app.and_then(|it| jobs::tried(it, instance, &end, self.state.level()));
+        let tried = app.and_then(|it| jobs::attempt_result(it, instance, &end, self.state.level()));
         let message = end.message.clone();
         let ended = Instance { condition: Condition::Ended(end), message, ..instance.clone() };
         let ended = self.put_instance(ended);
         self.event(Event::InstanceChanged { instance: Arc::clone(&ended) });
         if let Some(tried) = tried {
-            self.end_try(&ended, tried);
+            self.finish_attempt(&ended, tried);
         }
         Some(ended)
     }
 
     /// Returns whether this exit is the successful completion of a job.
-    fn has_done(&self, instance: &Instance, kind: EndKind) -> bool {
-        kind == EndKind::Finished && self.state.apps.get(&instance.app).is_some_and(|it| it.is_job())
+    fn is_job_completion(&self, instance: &Instance, kind: TerminationKind) -> bool {
+        kind == TerminationKind::Finished && self.state.apps.get(&instance.app).is_some_and(|it| it.is_job())
     }
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Attaches an instance's diagnostics to the failure records that lack them. Returns whether there were any.
-    fn keep_evidence(&mut self, instance: &Instance, evidence: &Arc<Evidence>) -> bool {
+    fn store_diagnostics(&mut self, instance: &Instance, evidence: &Arc<Diagnostics>) -> bool {
         let mut kept = false;
         if let Some(app) = self.state.apps.get(&instance.app)
             && let Some(failure) = app.last_failure.as_ref().filter(|it| it.instance == instance.id)
@@ -166,7 +166,7 @@ impl Changing<'_> {
             self.put_app(app);
             kept = true;
         }
-        for id in self.state.in_want_of_evidence(instance).collect::<Vec<_>>() {
+        for id in self.state.deployments_needing_diagnostics(instance).collect::<Vec<_>>() {
             let mut deployment = Deployment::clone(&self.state.deployments[&id]);
             let known = deployment.failures.get(&instance.app).map(|it| Failure::clone(it));
             let failure = known.unwrap_or_else(|| self.failure_of(instance, evidence));
@@ -179,7 +179,7 @@ impl Changing<'_> {
     }
 
     /// Builds the failure record for an instance that ran but never became healthy for its deployment.
-    fn failure_of(&self, instance: &Instance, evidence: &Evidence) -> Failure {
+    fn failure_of(&self, instance: &Instance, evidence: &Diagnostics) -> Failure {
         let cause = evidence.health.as_ref().map(|it| it.cause.as_str());
         let message = match cause {
             Some(cause) => format!("it was running but unhealthy: {cause}"),
@@ -188,7 +188,7 @@ impl Changing<'_> {
         Failure {
             instance: instance.id,
             node: instance.node.clone(),
-            kind: EndKind::Killed,
+            kind: TerminationKind::Killed,
             exit_code: evidence.exit_code,
             message,
             at: self.time(),
@@ -200,51 +200,51 @@ impl Changing<'_> {
 
 impl State {
     /// Returns the failed deployments that lack this instance's diagnostics.
-    fn in_want_of_evidence(&self, instance: &Instance) -> impl Iterator<Item = DeploymentId> {
-        self.deployments.values().filter(|it| it.lacks_evidence_of(instance)).map(|it| it.id)
+    fn deployments_needing_diagnostics(&self, instance: &Instance) -> impl Iterator<Item = DeploymentId> {
+        self.deployments.values().filter(|it| it.needs_diagnostics_of(instance)).map(|it| it.id)
     }
 
     /// Returns whether the cluster should store an instance's diagnostics, because it or its deployment failed. Other
     /// diagnostics stay on the node.
-    pub fn wants_evidence(&self, id: InstanceId) -> bool {
+    pub fn needs_diagnostics(&self, id: InstanceId) -> bool {
         let Some(instance) = self.instances.get(&id) else { return false };
         let lacks = |it: &Failure| it.instance == id && it.evidence.is_none();
         let app = self.apps.get(&instance.app);
         let fails = instance.goal == Goal::Run && !instance.has_ended();
         fails
             || app.and_then(|it| it.last_failure.as_ref()).is_some_and(|it| lacks(it))
-            || self.in_want_of_evidence(instance).next().is_some()
+            || self.deployments_needing_diagnostics(instance).next().is_some()
     }
 
     /// Returns whether an observation would change the state. Agents report everything on each connection, and only
     /// changes are worth a log entry.
-    pub fn is_news(&self, node: &NodeId, observation: &Observation) -> bool {
+    pub fn changes_state(&self, node: &NodeId, observation: &Observation) -> bool {
         let Observation { instance: id, seen, .. } = observation;
         let Some(instance) = self.instances.get(id) else {
             let orphans = self.nodes.get(node).map(|it| &it.orphans);
-            return *seen == Seen::Removed && orphans.is_some_and(|it| it.contains_key(id));
+            return *seen == ObservedState::Removed && orphans.is_some_and(|it| it.contains_key(id));
         };
-        let is_wanted = || observation.evidence.is_some() && self.wants_evidence(*id);
-        instance.node == *node && (is_news(instance, observation) || is_wanted())
+        let is_wanted = || observation.evidence.is_some() && self.needs_diagnostics(*id);
+        instance.node == *node && (changes_state(instance, observation) || is_wanted())
     }
 }
 
-fn is_news(instance: &Instance, Observation { judged_by: by, trial: failing, seen, .. }: &Observation) -> bool {
+fn changes_state(instance: &Instance, Observation { judged_by: by, trial: failing, seen, .. }: &Observation) -> bool {
     let staging = instance.condition == Condition::Staging;
     match seen {
-        Seen::Staging { message: told } => staging && instance.message != *told,
-        Seen::Running { .. } if instance.has_ended() => false,
-        Seen::Running { .. } if staging => true,
-        Seen::Running { ip: at, health: now, checks: results, readiness: told } => {
+        ObservedState::Staging { message: reported } => staging && instance.message != *reported,
+        ObservedState::Running { .. } if instance.has_ended() => false,
+        ObservedState::Running { .. } if staging => true,
+        ObservedState::Running { ip: at, health: now, checks: results, readiness: reported } => {
             let Instance { ip, health, checks, judged_by, trial, readiness, since, .. } = instance;
-            let is_ready = told.ready || readiness.ready;
+            let is_ready = reported.ready || readiness.ready;
             (ip, health, checks, judged_by, trial) != (at, now, results, by, failing)
-                || (is_ready, &told.response) != (readiness.ready, &readiness.response)
+                || (is_ready, &reported.response) != (readiness.ready, &readiness.response)
                 || since.running.is_none()
                 || since.healthy.is_some() != (*health == Health::Healthy)
                 || since.ready.is_some() != readiness.ready
         }
-        Seen::Ended(_) => !instance.has_ended(),
-        Seen::Removed => true,
+        ObservedState::Ended(_) => !instance.has_ended(),
+        ObservedState::Removed => true,
     }
 }

@@ -1,20 +1,20 @@
 //! Sets run policies and enforces them on deployments.
 
-use super::Changing;
+use super::Applier;
 use super::deployments::deploy::{Target, Targets};
-use crate::command::{Barred, Rejected};
+use crate::command::{PolicyViolation, Rejected};
 use crate::event::Event;
-use model::{AppId, PathId, RUN_POLICIES_MAX, RunPolicy, Share};
+use model::{AppId, PathId, QuotaUsage, RUN_POLICIES_MAX, RunPolicy};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Number of top consumers listed when a quota is exceeded.
-const LARGEST_NAMED: usize = 3;
+const LARGEST_LISTED: usize = 3;
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(super) fn set_run_policy(&mut self, path: PathId, policy: Option<Box<RunPolicy>>) -> Result<(), Rejected> {
         let before = self.state.run_policies.get(&path);
-        let there = policy.is_some();
+        let exists = policy.is_some();
         match policy {
             None if before.is_none() => return Err(Rejected::NoRunPolicy { path }),
             None => {
@@ -28,7 +28,7 @@ impl Changing<'_> {
                 self.state.run_policies.insert(path.clone(), Arc::from(policy));
             }
         }
-        self.event(Event::RunPolicyChanged { path, there });
+        self.event(Event::RunPolicyChanged { path, exists });
         Ok(())
     }
 
@@ -45,8 +45,8 @@ impl Changing<'_> {
                 continue;
             }
             for (path, policy) in self.state.run_policies_over(&spec.id) {
-                let breaches = policy.breaches(&spec.run).into_iter();
-                all.extend(breaches.map(|(rule, why)| Barred {
+                let breaches = policy.violations(&spec.run).into_iter();
+                all.extend(breaches.map(|(rule, why)| PolicyViolation {
                     path: path.clone(),
                     rule,
                     why: format!("app '{}': {why}", spec.id),
@@ -54,24 +54,25 @@ impl Changing<'_> {
             }
         }
         self.check_quotas(targets, &mut all);
-        if all.is_empty() { Ok(()) } else { Err(Rejected::Barred(all)) }
+        if all.is_empty() { Ok(()) } else { Err(Rejected::PolicyViolations(all)) }
     }
 
-    fn check_quotas(&self, targets: &Targets, all: &mut Vec<Barred>) {
+    fn check_quotas(&self, targets: &Targets, all: &mut Vec<PolicyViolation>) {
         let changed: BTreeMap<&AppId, &Target> = targets.apps.iter().map(|it| (it.app(), it)).collect();
         let limited = self.state.run_policies.iter().filter(|(_, it)| !it.quota.is_none());
         for (path, policy) in limited.filter(|(path, _)| changed.keys().any(|it| path.covers(it.as_str()))) {
-            let mut shares: BTreeMap<&AppId, Share> = self.state.shares_in(path).collect();
-            let total = |it: &BTreeMap<&AppId, Share>| it.values().fold(Share::default(), |sum, it| sum.plus(it));
+            let mut shares: BTreeMap<&AppId, QuotaUsage> = self.state.shares_in(path).collect();
+            let total =
+                |it: &BTreeMap<&AppId, QuotaUsage>| it.values().fold(QuotaUsage::default(), |sum, it| sum.plus(it));
             let before = total(&shares);
             for (app, target) in changed.iter().filter(|(app, _)| path.covers(app.as_str())) {
                 match target {
                     Target::Spec(spec, _) => {
-                        shares.insert(app, Share::of(spec.instances, &spec.run.resources));
+                        shares.insert(app, QuotaUsage::of(spec.instances, &spec.run.resources));
                     }
                     Target::Scaled(_, instances) => {
                         if let Some(there) = self.state.live_app(app) {
-                            shares.insert(app, Share::of(*instances, &there.current.spec.run.resources));
+                            shares.insert(app, QuotaUsage::of(*instances, &there.current.spec.run.resources));
                         }
                     }
                     Target::Restart(_) => {}
@@ -84,21 +85,22 @@ impl Changing<'_> {
             for (rule, limit, amount) in policy.quota.exceeded(&before, &after) {
                 let mut largest: Vec<_> = shares.iter().map(|(app, it)| (amount(it), *app)).collect();
                 largest.sort_by(|one, other| other.cmp(one));
-                let largest = largest.iter().take(LARGEST_NAMED).map(|(n, app)| format!("{app} {}", shown(rule, *n)));
+                let largest =
+                    largest.iter().take(LARGEST_LISTED).map(|(n, app)| format!("{app} {}", format_amount(rule, *n)));
                 let why = format!(
                     "its apps would use {} in total, and the quota is {}; largest: {}",
-                    shown(rule, amount(&after)),
-                    shown(rule, limit),
+                    format_amount(rule, amount(&after)),
+                    format_amount(rule, limit),
                     largest.collect::<Vec<_>>().join(", ")
                 );
-                all.push(Barred { path: path.clone(), rule, why });
+                all.push(PolicyViolation { path: path.clone(), rule, why });
             }
         }
     }
 }
 
 /// Formats an amount in the unit used in definitions.
-fn shown(rule: &str, amount: u64) -> String {
+fn format_amount(rule: &str, amount: u64) -> String {
     match rule {
         "cpus" => format!("{}.{:03} cpus", amount / 1000, amount % 1000).replace(".000", ""),
         "mem" | "disk" => format!("{} MiB", amount.div_ceil(1 << 20)),

@@ -1,34 +1,39 @@
 //! Sets and removes secrets.
 
-use super::Changing;
+use super::Applier;
 use super::deployments::deploy::{Target, Targets};
 use crate::command::{Principal, Rejected};
 use crate::event::Event;
-use crate::state::level::PROJECT_PREVIEWS;
-use model::{AppId, PathId, SEALED_BYTES_MAX, SECRET_VERSIONS_KEPT, SECRETS_MAX, Sealed, Secret, SecretValue, Version};
+use crate::state::format_version::PROJECT_PREVIEWS;
+use model::{
+    AppId, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRET_VERSIONS_KEPT, SECRETS_MAX, Secret, SecretValue, Version,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(super) fn set_secret(
         &mut self,
         path: PathId,
-        sealed: Sealed,
+        sealed: Ciphertext,
         restart: bool,
         force: bool,
     ) -> Result<(), Rejected> {
         if path.is_root() {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         self.check_lock(&path)?;
         let before = self.state.secrets.get(&path).map(Arc::clone);
         let bytes: usize = self.state.secrets.values().map(|it| it.bytes()).sum();
         let is_one_more = before.is_none() && self.state.secrets.len() >= SECRETS_MAX;
-        if is_one_more || bytes + sealed.as_bytes().len() > SEALED_BYTES_MAX {
+        if is_one_more || bytes + sealed.as_bytes().len() > CIPHERTEXT_BYTES_MAX {
             return Err(Rejected::TooManySecrets);
         }
-        let users =
-            self.state.restarted_for(&path).into_iter().filter(|it| restart && !it.removing && it.current.has(&path));
+        let users = self
+            .state
+            .restarted_for(&path)
+            .into_iter()
+            .filter(|it| restart && !it.removing && it.current.uses_secret(&path));
         let users: Vec<AppId> = users.map(|it| it.id.clone()).collect();
         let version = if users.is_empty() {
             self.new_version()
@@ -41,12 +46,12 @@ impl Changing<'_> {
             // Use the deployment's version, so that its instances get this value.
             self.state.newest_version
         };
-        let value = Arc::new(SecretValue { sealed, by: self.principal.who().to_owned() });
+        let value = Arc::new(SecretValue { sealed, by: self.principal.display_name().to_owned() });
         let mut secret =
             before.map_or_else(|| Secret { path: path.clone(), values: imbl::OrdMap::new() }, |it| Secret::clone(&it));
         let created = secret.values.is_empty();
         secret.values.insert(version, value);
-        self.forget_old_values(&mut secret);
+        self.prune_secret_values(&mut secret);
         self.state.secrets.insert(path.clone(), Arc::new(secret));
         if self.applied.version.is_none() {
             self.applied.version = Some(version);
@@ -56,13 +61,13 @@ impl Changing<'_> {
     }
 
     /// Prunes the oldest values, except those that an app still uses.
-    fn forget_old_values(&self, secret: &mut Secret) {
+    fn prune_secret_values(&self, secret: &mut Secret) {
         let surplus = secret.values.len().saturating_sub(SECRET_VERSIONS_KEPT);
         if surplus == 0 {
             return;
         }
         let runs =
-            self.state.users_of(&secret.path).into_iter().flat_map(|it| self.state.lives_of(it)).map(|it| it.run);
+            self.state.users_of(&secret.path).into_iter().flat_map(|it| self.state.live_versions(it)).map(|it| it.run);
         let used: BTreeSet<Version> = runs.filter_map(|it| Some(secret.at(it)?.0)).collect();
         let old: Vec<Version> = secret.values.keys().take(surplus).filter(|it| !used.contains(it)).copied().collect();
         for it in old {

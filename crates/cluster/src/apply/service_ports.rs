@@ -1,6 +1,6 @@
 //! Allocates and reference-counts service ports.
 
-use super::Changing;
+use super::Applier;
 use super::deployments::deploy::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::State;
@@ -30,7 +30,7 @@ impl State {
     }
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Keeps apps' previous service ports where the definition leaves them unspecified. Pod endpoints have none.
     pub(super) fn keep_service_ports(&self, targets: &mut Targets) {
         for target in &mut targets.apps {
@@ -38,7 +38,7 @@ impl Changing<'_> {
                 && spec.run.pod.is_none()
                 && let Some(app) = self.state.apps.get(&spec.id)
             {
-                keep(spec, app, self.state.settings.service_ports);
+                reuse_service_ports(spec, app, self.state.settings.service_ports);
             }
         }
     }
@@ -103,7 +103,7 @@ fn first_free(held: &OrdMap<u16, u32>, from: u16, to: u16) -> Option<u16> {
 }
 
 /// Gives each unspecified port the service port that it had at the same index, unless another port now uses it.
-fn keep(spec: &mut AppSpec, before: &App, range: PortRange) {
+fn reuse_service_ports(spec: &mut AppSpec, before: &App, range: PortRange) {
     for n in 0..spec.run.ports.len() {
         let Some(had) = before.current.spec.run.ports.get(n).map(|it| it.service_port) else { return };
         let is_given = || spec.run.ports.iter().any(|it| it.service_port == had);

@@ -1,13 +1,13 @@
 //! Detects apps that share a Consul service name, which would mix their traffic.
 
-use super::Changing;
+use super::Applier;
 use super::deployments::deploy::{Target, Targets};
 use crate::command::{Rejected, SharedService};
 use model::AppId;
 use model::catalog::service_names;
 use std::collections::{BTreeMap, BTreeSet};
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Reports service name conflicts, or rejects them if configured. An app that already has the name is not rejected,
     /// or it could never be changed again.
     pub(super) fn check_services(&mut self, targets: &Targets) -> Result<(), Rejected> {

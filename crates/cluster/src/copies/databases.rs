@@ -2,10 +2,10 @@
 //!
 //! Ekiden does not know what a release command connects to, so this errs on the side of refusing.
 
-use super::CopyWish;
+use super::CopyOptions;
 use super::hostnames::dns_names;
 use model::catalog::service_names;
-use model::{AppId, AppSpec, Volume, WantedHostPort};
+use model::{AppId, AppSpec, HostPortSpec, Volume};
 
 /// Images of caches. They may have a volume, but no schema.
 const CACHES: [&str; 4] = ["redis", "valkey", "memcached", "keydb"];
@@ -40,8 +40,12 @@ pub(super) fn is_database(spec: &AppSpec) -> bool {
 }
 
 /// Returns the database that a copy of `original` would share with the base.
-pub(super) fn shared_database(original: &AppSpec, wish: &CopyWish, databases: &[Database<'_>]) -> Option<Shared> {
-    let is_inherited = |name: &&String| !wish.env.contains_key(*name);
+pub(super) fn shared_database(
+    original: &AppSpec,
+    requested: &CopyOptions,
+    databases: &[Database<'_>],
+) -> Option<Shared> {
+    let is_inherited = |name: &&String| !requested.env.contains_key(*name);
     let values: Vec<&str> = original.run.env.iter().filter(|it| is_inherited(&it.0)).map(|it| it.1.as_str()).collect();
     let others = || databases.iter().filter(|it| it.spec.id != original.id);
     if let Some(database) = others().find(|it| values.iter().any(|value| has_fixed_address(value, it.spec))) {
@@ -49,7 +53,7 @@ pub(super) fn shared_database(original: &AppSpec, wish: &CopyWish, databases: &[
     }
     let mut variables = original.run.env.keys().chain(original.run.secret_env.keys());
     // The user has pointed the copy at another database.
-    if variables.any(|it| wish.env.contains_key(it) && suggests_database(it)) {
+    if variables.any(|it| requested.env.contains_key(it) && suggests_database(it)) {
         return None;
     }
     let mut used: Vec<_> = others().filter(|it| refers_to(original, &values, it.spec)).collect();
@@ -80,7 +84,7 @@ fn has_fixed_address(value: &str, database: &AppSpec) -> bool {
         value.contains("${service.") || words(value).any(|it| dns_names(&database.run).any(|name| name == it));
     let is_port = |word: &str| {
         let mut ports = database.run.host_ports();
-        ports.any(|(port, _)| word.parse().is_ok_and(|it| port == WantedHostPort::Fixed(it)))
+        ports.any(|(port, _)| word.parse().is_ok_and(|it| port == HostPortSpec::Fixed(it)))
     };
     let has_port = !is_resolved && value.split(':').skip(1).filter_map(|it| words(it).next()).any(is_port);
     has_port

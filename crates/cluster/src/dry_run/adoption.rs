@@ -1,10 +1,10 @@
 //! Dry runs of orphan adoption, using the real command and planner on a copy of the state.
 
-use crate::command::{Adopted, Adoption, Command, Principal, Rejected};
-use crate::dry_run::rehearsal::Rehearsal;
+use crate::command::{Adoption, Command, OrphanToAdopt, Principal, Rejected};
+use crate::dry_run::simulator::DryRun;
 use crate::state::State;
-use model::protocol::Remembered;
-use model::{AppId, Moment, NodeId};
+use model::protocol::AdoptableOrphan;
+use model::{AppId, ClusterTime, NodeId};
 use std::collections::BTreeMap;
 
 /// Maximum number of plans in a dry run.
@@ -12,9 +12,9 @@ const PLANS_MAX: usize = 200;
 
 /// The predicted effect of adopting an app's orphans.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Outlook {
+pub struct AdoptionPreview {
     /// The app no longer exists and adoption would recreate it.
-    pub returns: bool,
+    pub recreates_app: bool,
     /// Desired instance count after adoption.
     pub instances: u32,
     /// Number of instances that would start.
@@ -24,12 +24,12 @@ pub struct Outlook {
 }
 
 /// Groups orphans by app and run spec.
-pub fn adoptions(remembered: impl IntoIterator<Item = (NodeId, Remembered)>) -> BTreeMap<AppId, Vec<Adoption>> {
+pub fn adoptions(remembered: impl IntoIterator<Item = (NodeId, AdoptableOrphan)>) -> BTreeMap<AppId, Vec<Adoption>> {
     let mut all: BTreeMap<AppId, Vec<Adoption>> = BTreeMap::new();
-    for (node, Remembered { assignment, seen }) in remembered {
+    for (node, AdoptableOrphan { assignment, seen }) in remembered {
         let Some(spec) = assignment.spec else { continue };
         let version = assignment.version.max(assignment.policy);
-        let orphan = Adopted { node, ports: assignment.ports, reservation: assignment.reservation, seen };
+        let orphan = OrphanToAdopt { node, ports: assignment.ports, reservation: assignment.reservation, seen };
         let of_app = all.entry(assignment.app).or_default();
         match of_app.iter_mut().find(|it| it.spec.run == spec.run) {
             Some(same) => {
@@ -49,16 +49,21 @@ pub fn adoptions(remembered: impl IntoIterator<Item = (NodeId, Remembered)>) -> 
 /// # Errors
 ///
 /// Fails if the cluster would reject the adoption.
-pub fn foresee(state: &State, app: &AppId, adoptions: Vec<Adoption>, now: Moment) -> Result<Outlook, Rejected> {
+pub fn dry_run(
+    state: &State,
+    app: &AppId,
+    adoptions: Vec<Adoption>,
+    now: ClusterTime,
+) -> Result<AdoptionPreview, Rejected> {
     let n: usize = adoptions.iter().map(|it| it.orphans.len()).sum();
-    let mut rehearsal = Rehearsal::of(state, now);
-    rehearsal.follow(app.clone());
-    rehearsal.ask(Principal::Leader, Command::AdoptOrphans { app: app.clone(), adoptions })?;
-    rehearsal.run(PLANS_MAX);
-    let tally = rehearsal.tally(app);
-    Ok(Outlook {
-        returns: state.live_app(app).is_none(),
-        instances: rehearsal.state.live_app(app).map_or(0, |it| it.n_wanted()),
+    let mut dry_run = DryRun::of(state, now);
+    dry_run.track(app.clone());
+    dry_run.submit(Principal::Leader, Command::AdoptOrphans { app: app.clone(), adoptions })?;
+    dry_run.run(PLANS_MAX);
+    let tally = dry_run.tally(app);
+    Ok(AdoptionPreview {
+        recreates_app: state.live_app(app).is_none(),
+        instances: dry_run.state.live_app(app).map_or(0, |it| it.desired_count()),
         started: tally.launched.values().sum::<u32>().saturating_sub(n as u32),
         stopped: tally.stopped.len() as u32,
     })

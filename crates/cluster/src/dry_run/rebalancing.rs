@@ -3,14 +3,14 @@
 //! A node that rejoins empty stays empty until something is launched. To fill it sooner, a user reviews this proposal
 //! and applies it with [`Command::Move`].
 
-use crate::apply::Bond;
+use crate::apply::MoveBlocker;
 use crate::command::{Command, Principal};
-use crate::dry_run::rehearsal::Rehearsal;
-use crate::scheduling::gain::{Gain, MARGIN, Spot, n_on};
-use crate::scheduling::place::Rules;
+use crate::dry_run::simulator::DryRun;
+use crate::scheduling::gain::{Gain, MARGIN, NodeUsage, count_on_node};
+use crate::scheduling::place::PlacementRules;
 use crate::state::State;
 use crate::state::capacity::{self, Load};
-use model::{App, AppId, Instance, InstanceId, Moment, Node, NodeId};
+use model::{App, AppId, ClusterTime, Instance, InstanceId, Node, NodeId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,7 +33,7 @@ pub struct Rebalancing {
     /// The moves, most beneficial first.
     pub moves: Vec<Relocation>,
     /// The apps that would benefit from moving but cannot.
-    pub stays: BTreeMap<AppId, Why>,
+    pub stays: BTreeMap<AppId, StayReason>,
 }
 
 /// A proposed move.
@@ -53,37 +53,37 @@ pub struct Relocation {
 
 /// Why an app's instances stay on a full node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum StayReason {
     /// The app cannot move.
-    Bound(Bond),
+    Blocked(MoveBlocker),
     /// The least loaded node rejects them for this reason.
-    Refused(NodeId, String),
+    Rejected(NodeId, String),
 }
 
 /// Proposes the moves that would balance the cluster.
-pub fn rebalance(state: &State, now: Moment) -> Rebalancing {
-    let mut trial = Trial { state, rehearsal: Rehearsal::of(state, now), n_tries: 0, found: Rebalancing::default() };
+pub fn rebalance(state: &State, now: ClusterTime) -> Rebalancing {
+    let mut trial = Simulation { state, dry_run: DryRun::of(state, now), n_tries: 0, found: Rebalancing::default() };
     // Clear earlier move requests.
-    let _ = trial.rehearsal.ask(Principal::Leader, Command::Move { instances: Vec::new() });
+    let _ = trial.dry_run.submit(Principal::Leader, Command::Move { instances: Vec::new() });
     // Each pass may free capacity for further moves.
-    while trial.look_through() {}
+    while trial.run_pass() {}
     let Rebalancing { moves, mut stays } = trial.found;
     stays.retain(|app, _| moves.iter().all(|it| it.app != *app));
     Rebalancing { moves, stays }
 }
 
 /// Simulates moves one at a time on a copy of the cluster.
-struct Trial<'a> {
+struct Simulation<'a> {
     /// The real state.
     state: &'a State,
-    rehearsal: Rehearsal,
+    dry_run: DryRun,
     n_tries: usize,
     found: Rebalancing,
 }
 
-impl Trial<'_> {
+impl Simulation<'_> {
     /// Makes one pass, always moving from the most loaded node. Returns whether anything moved.
-    fn look_through(&mut self) -> bool {
+    fn run_pass(&mut self) -> bool {
         let n_before = self.found.moves.len();
         // Nodes with nothing left to move, and apps with no better node.
         let (mut done, mut content) = (BTreeSet::new(), BTreeSet::new());
@@ -95,7 +95,7 @@ impl Trial<'_> {
                 let moved = self.relocate(&it);
                 if moved.is_none() {
                     content.insert(it.app.clone());
-                    self.note_refusal(&it);
+                    self.record_rejection(&it);
                 }
                 moved
             });
@@ -108,18 +108,18 @@ impl Trial<'_> {
     }
 
     fn fullest(&self, done: &BTreeSet<NodeId>) -> Option<Arc<Node>> {
-        let state = &self.rehearsal.state;
+        let state = &self.dry_run.state;
         let (_, id) = state.capacity.order().iter().rev().find(|(_, id)| !done.contains(id))?;
         state.node(id).map(Arc::clone)
     }
 
     /// Returns one candidate per app on a node: colocated apps first, then the largest.
     fn candidates(&mut self, node: &Node, content: &BTreeSet<AppId>) -> Vec<Arc<Instance>> {
-        let state = &self.rehearsal.state;
+        let state = &self.dry_run.state;
         let order = state.capacity.order();
         let is_full = is_full(state, node);
         let mut by_app: BTreeMap<&AppId, (u32, Option<&Arc<Instance>>)> = BTreeMap::new();
-        for it in state.instances_on(node).filter(|it| it.is_wanted()) {
+        for it in state.instances_on(node).filter(|it| it.is_desired()) {
             let (n, last) = by_app.entry(&it.app).or_default();
             *n += 1;
             // Consider only real instances, so that none moves twice.
@@ -132,51 +132,51 @@ impl Trial<'_> {
             if !is_together && (!is_full || content.contains(id)) {
                 continue;
             }
-            match Bond::of(state, app) {
-                Some(bond) => bound.push((id.clone(), Why::Bound(bond))),
+            match MoveBlocker::of(state, app) {
+                Some(bond) => bound.push((id.clone(), StayReason::Blocked(bond))),
                 None => candidates.push((Reverse((is_together, share(last, node))), Arc::clone(last))),
             }
         }
         candidates.sort_by_key(|(worth, it)| (*worth, it.id));
         for (app, why) in bound {
-            self.note(app, why);
+            self.record_stay(app, why);
         }
         candidates.into_iter().map(|it| it.1).collect()
     }
 
-    fn note(&mut self, app: AppId, why: Why) {
+    fn record_stay(&mut self, app: AppId, why: StayReason) {
         if self.found.stays.len() < STAYS_MAX {
             self.found.stays.entry(app).or_insert(why);
         }
     }
 
     /// Records why the least loaded node rejects an instance from a full one.
-    fn note_refusal(&mut self, it: &Instance) {
-        let state = &self.rehearsal.state;
+    fn record_rejection(&mut self, it: &Instance) {
+        let state = &self.dry_run.state;
         let full = state.node(&it.node).filter(|it| is_full(state, it));
         let target = state.capacity.order().get_min().and_then(|(_, id)| state.node(id));
         let Some(((app, _), target)) = state.live_app(&it.app).zip(full).zip(target) else { return };
-        let rules = Rules::of(state, app, self.rehearsal.now());
-        if let Some(reason) = rules.refusal(target) {
-            let why = Why::Refused(target.id().clone(), rules.detail(target, reason));
-            self.note(it.app.clone(), why);
+        let rules = PlacementRules::of(state, app, self.dry_run.now());
+        if let Some(reason) = rules.rejection(target) {
+            let why = StayReason::Rejected(target.id().clone(), rules.detail(target, reason));
+            self.record_stay(it.app.clone(), why);
         }
     }
 
     /// Simulates moving an instance.
     fn relocate(&mut self, it: &Instance) -> Option<Relocation> {
         self.n_tries += 1;
-        let before = spot(&self.rehearsal.state, it)?;
-        self.rehearsal.follow(it.app.clone());
-        self.rehearsal.ask(Principal::Leader, Command::Move { instances: vec![it.id] }).ok()?;
-        self.rehearsal.run(PLANS_MAX);
-        let state = &self.rehearsal.state;
-        if state.instance(it.id).is_some_and(|it| it.is_wanted()) {
+        let before = node_usage(&self.dry_run.state, it)?;
+        self.dry_run.track(it.app.clone());
+        self.dry_run.submit(Principal::Leader, Command::Move { instances: vec![it.id] }).ok()?;
+        self.dry_run.run(PLANS_MAX);
+        let state = &self.dry_run.state;
+        if state.instance(it.id).is_some_and(|it| it.is_desired()) {
             return None;
         }
         // The newest instance is its replacement.
         let successor = state.instance(*state.app(&it.app)?.instances.get_max()?)?;
-        let gain = Gain::of(before, spot(state, successor)?)?;
+        let gain = Gain::of(before, node_usage(state, successor)?)?;
         let (app, from, to) = (it.app.clone(), it.node.clone(), successor.node.clone());
         Some(Relocation { instance: it.id, app, from, to, gain })
     }
@@ -184,13 +184,13 @@ impl Trial<'_> {
 
 /// Returns the number of nodes that run an app.
 fn n_nodes(state: &State, app: &App) -> usize {
-    let kinds = state.kinds(&app.id).filter(|it| it.2.is_wanted());
-    kinds.flat_map(|it| it.1.places().keys()).collect::<BTreeSet<_>>().len()
+    let kinds = state.kinds(&app.id).filter(|it| it.2.is_desired());
+    kinds.flat_map(|it| it.1.per_node().keys()).collect::<BTreeSet<_>>().len()
 }
 
-fn spot(state: &State, instance: &Instance) -> Option<Spot> {
+fn node_usage(state: &State, instance: &Instance) -> Option<NodeUsage> {
     let (app, node) = (state.app(&instance.app)?, state.node(&instance.node)?);
-    Some(Spot { load: capacity::load(node), others: n_on(state, app, node.id()).saturating_sub(1) })
+    Some(NodeUsage { load: capacity::load(node), others: count_on_node(state, app, node.id()).saturating_sub(1) })
 }
 
 /// Returns an instance's share of its node's capacity.

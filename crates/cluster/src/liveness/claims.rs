@@ -17,7 +17,7 @@ use std::fmt::Display;
 const RETURN_WITHIN_MS: u64 = 2_500;
 
 /// How long before an inactive process counts as dead. A rejected agent retries within two seconds.
-const OVER_AFTER_MS: u64 = 15_000;
+const EXPIRE_AFTER_MS: u64 = 15_000;
 
 /// How long a new leader waits for the process that its predecessor had accepted. An agent needs five seconds to notice
 /// an unresponsive leader, and must then find the new one.
@@ -25,21 +25,21 @@ const FIND_LEADER_MS: u64 = 7_000;
 
 /// The leader's record of the agent processes of each identity.
 #[derive(Clone, Debug, Default)]
-pub struct Claims {
+pub struct IdentityClaims {
     leading_since: Timestamp,
     find_leader_ms: u64,
-    tidied: Timestamp,
-    identities: BTreeMap<u64, Lives>,
+    pruned_at: Timestamp,
+    identities: BTreeMap<u64, Processes>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Lives {
+struct Processes {
     /// Activity by process ID.
-    heard: BTreeMap<u64, Heard>,
+    activity: BTreeMap<u64, Activity>,
 }
 
 #[derive(Clone, Debug)]
-struct Heard {
+struct Activity {
     first: Timestamp,
     /// The latest activity.
     at: Timestamp,
@@ -50,9 +50,9 @@ struct Heard {
 
 /// Whether an agent may register.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ClaimVerdict {
     /// Its identity has no conflict.
-    Welcome,
+    Accept,
     /// Another process with its identity was recently active and may have exited. Retry later.
     Wait {
         /// The delay in milliseconds.
@@ -67,24 +67,24 @@ pub enum Verdict {
     },
 }
 
-impl Claims {
+impl IdentityClaims {
     /// Creates the record for a new leader. If it is the `only` server, agents need no time to find it.
     pub fn new(only: bool, now: Timestamp) -> Self {
         let find_leader_ms = if only { RETURN_WITHIN_MS } else { FIND_LEADER_MS };
-        Self { leading_since: now, find_leader_ms, tidied: now, identities: BTreeMap::new() }
+        Self { leading_since: now, find_leader_ms, pruned_at: now, identities: BTreeMap::new() }
     }
 
     /// Records a heartbeat from an accepted process, even one that had already expired.
-    pub fn hear(&mut self, identity: u64, life: u64, from: &impl Display, now: Timestamp) {
+    pub fn record_heartbeat(&mut self, identity: u64, life: u64, from: &impl Display, now: Timestamp) {
         let lives = self.identities.entry(identity).or_default();
-        let heard = lives.heard.entry(life).or_insert_with(|| Heard::now(from, now));
+        let heard = lives.activity.entry(life).or_insert_with(|| Activity::now(from, now));
         heard.at = now;
         heard.hung_up = false;
     }
 
     /// Records that a process closed its connection.
-    pub fn hung_up(&mut self, identity: u64, life: u64, now: Timestamp) {
-        if let Some(heard) = self.identities.get_mut(&identity).and_then(|it| it.heard.get_mut(&life)) {
+    pub fn record_disconnect(&mut self, identity: u64, life: u64, now: Timestamp) {
+        if let Some(heard) = self.identities.get_mut(&identity).and_then(|it| it.activity.get_mut(&life)) {
             heard.at = now;
             heard.hung_up = true;
         }
@@ -92,14 +92,15 @@ impl Claims {
 
     /// Decides whether a process may register. `fresh` means that no leader has accepted it yet although its node
     /// exists and is not lost, so an earlier process may still be running.
-    pub fn claim(&mut self, identity: u64, life: u64, from: &str, fresh: bool, now: Timestamp) -> Verdict {
+    pub fn claim(&mut self, identity: u64, life: u64, from: &str, fresh: bool, now: Timestamp) -> ClaimVerdict {
         let lives = self.identities.entry(identity).or_default();
-        lives.heard.retain(|_, it| now.since_ms(it.at) < OVER_AFTER_MS);
-        let first = lives.heard.get(&life).map_or(now, |it| it.first);
-        lives.heard.insert(life, Heard { first, ..Heard::now(&from, now) });
-        let others = lives.heard.iter().filter(|it| *it.0 != life);
-        let speaks = |it: &Heard| !it.hung_up && it.at > first;
-        let speaking: Vec<(u64, &Heard)> = others.clone().filter(|it| speaks(it.1)).map(|it| (*it.0, it.1)).collect();
+        lives.activity.retain(|_, it| now.since_ms(it.at) < EXPIRE_AFTER_MS);
+        let first = lives.activity.get(&life).map_or(now, |it| it.first);
+        lives.activity.insert(life, Activity { first, ..Activity::now(&from, now) });
+        let others = lives.activity.iter().filter(|it| *it.0 != life);
+        let speaks = |it: &Activity| !it.hung_up && it.at > first;
+        let speaking: Vec<(u64, &Activity)> =
+            others.clone().filter(|it| speaks(it.1)).map(|it| (*it.0, it.1)).collect();
         if !speaking.is_empty() {
             let places: Vec<&str> = std::iter::once(from).chain(speaking.iter().map(|it| it.1.from.as_str())).collect();
             let reason = format!(
@@ -107,33 +108,33 @@ impl Claims {
                  are rejected while both run. Stop the copy and give it an empty data directory",
                 places.join(" and ")
             );
-            return Verdict::Copied { reason, others: speaking.into_iter().map(|it| it.0).collect() };
+            return ClaimVerdict::Copied { reason, others: speaking.into_iter().map(|it| it.0).collect() };
         }
         let left = |since: Timestamp, ms: u64| ms.saturating_sub(now.since_ms(since));
-        let back_within = |it: &Heard| if it.hung_up { RETURN_WITHIN_MS } else { OVER_AFTER_MS };
+        let back_within = |it: &Activity| if it.hung_up { RETURN_WITHIN_MS } else { EXPIRE_AFTER_MS };
         let returning = others.map(|it| left(it.1.at, back_within(it.1))).max().unwrap_or(0);
         // An earlier process may still be looking for this leader.
         let finding = if fresh { left(self.leading_since, self.find_leader_ms) } else { 0 };
         match returning.max(finding) {
-            0 => Verdict::Welcome,
-            ms => Verdict::Wait { ms },
+            0 => ClaimVerdict::Accept,
+            ms => ClaimVerdict::Wait { ms },
         }
     }
 
     /// Drops expired records. Cheap to call often, since it scans only periodically.
-    pub fn tidy(&mut self, now: Timestamp) {
-        if now.since_ms(self.tidied) < OVER_AFTER_MS {
+    pub fn prune(&mut self, now: Timestamp) {
+        if now.since_ms(self.pruned_at) < EXPIRE_AFTER_MS {
             return;
         }
-        self.tidied = now;
+        self.pruned_at = now;
         self.identities.retain(|_, it| {
-            it.heard.retain(|_, it| now.since_ms(it.at) < OVER_AFTER_MS);
-            !it.heard.is_empty()
+            it.activity.retain(|_, it| now.since_ms(it.at) < EXPIRE_AFTER_MS);
+            !it.activity.is_empty()
         });
     }
 }
 
-impl Heard {
+impl Activity {
     fn now(from: &impl Display, now: Timestamp) -> Self {
         Self { first: now, at: now, from: from.to_string(), hung_up: false }
     }
@@ -148,33 +149,33 @@ mod tests {
     const THIRD: u64 = 12;
 
     /// A long-running leader and an agent with identity 7.
-    struct Desk(Claims, Timestamp);
+    struct Fixture(IdentityClaims, Timestamp);
 
-    impl Desk {
+    impl Fixture {
         fn new() -> Self {
-            Self(Claims::new(false, Timestamp(0)), Timestamp(1_000_000))
+            Self(IdentityClaims::new(false, Timestamp(0)), Timestamp(1_000_000))
         }
 
         /// A newly elected leader.
-        fn newly(only: bool) -> Self {
-            Self(Claims::new(only, Timestamp(1_000_000)), Timestamp(1_000_000))
+        fn new_leader(only: bool) -> Self {
+            Self(IdentityClaims::new(only, Timestamp(1_000_000)), Timestamp(1_000_000))
         }
 
-        fn pass(&mut self, ms: u64) {
+        fn advance(&mut self, ms: u64) {
             self.1 = self.1.plus_ms(ms);
         }
 
-        fn hear(&mut self, life: u64) {
-            self.0.hear(7, life, &"its node", self.1);
+        fn heartbeat(&mut self, life: u64) {
+            self.0.record_heartbeat(7, life, &"its node", self.1);
         }
 
-        fn claim(&mut self, life: u64, fresh: bool) -> Verdict {
+        fn claim(&mut self, life: u64, fresh: bool) -> ClaimVerdict {
             self.0.claim(7, life, &format!("10.0.0.{life}"), fresh, self.1)
         }
 
-        fn is_copied(&mut self, life: u64, other: u64) {
+        fn assert_copied(&mut self, life: u64, other: u64) {
             let verdict = self.claim(life, true);
-            let Verdict::Copied { reason, others } = &verdict else { panic!("{verdict:?}") };
+            let ClaimVerdict::Copied { reason, others } = &verdict else { panic!("{verdict:?}") };
             assert!(reason.contains("10.0.0.10") && reason.contains("10.0.0.11"), "{reason}");
             assert_eq!(others, &[other]);
         }
@@ -182,112 +183,112 @@ mod tests {
 
     #[test]
     fn single_process_reconnects_freely() {
-        let mut desk = Desk::new();
+        let mut desk = Fixture::new();
         for fresh in [true, false, false] {
-            assert_eq!(desk.claim(FIRST, fresh), Verdict::Welcome);
-            desk.pass(100);
-            desk.hear(FIRST);
-            desk.0.hung_up(7, FIRST, desk.1);
+            assert_eq!(desk.claim(FIRST, fresh), ClaimVerdict::Accept);
+            desk.advance(100);
+            desk.heartbeat(FIRST);
+            desk.0.record_disconnect(7, FIRST, desk.1);
         }
-        let mut desk = Desk::newly(false);
-        assert_eq!(desk.claim(FIRST, false), Verdict::Welcome, "also at a new leader");
+        let mut desk = Fixture::new_leader(false);
+        assert_eq!(desk.claim(FIRST, false), ClaimVerdict::Accept, "also at a new leader");
     }
 
     #[test]
     fn admits_restarted_agent_after_old_process_expires() {
-        let mut desk = Desk::new();
+        let mut desk = Fixture::new();
         desk.claim(FIRST, false);
-        desk.0.hung_up(7, FIRST, desk.1);
-        desk.pass(500);
-        assert_eq!(desk.claim(SECOND, true), Verdict::Wait { ms: 2_000 });
-        desk.pass(2_000);
-        assert_eq!(desk.claim(SECOND, true), Verdict::Welcome);
+        desk.0.record_disconnect(7, FIRST, desk.1);
+        desk.advance(500);
+        assert_eq!(desk.claim(SECOND, true), ClaimVerdict::Wait { ms: 2_000 });
+        desk.advance(2_000);
+        assert_eq!(desk.claim(SECOND, true), ClaimVerdict::Accept);
     }
 
     #[test]
     fn waits_for_crashed_process_without_reporting_clone() {
         // A host that loses power does not close its connections.
-        let mut desk = Desk::new();
+        let mut desk = Fixture::new();
         desk.claim(FIRST, false);
-        desk.pass(5_000);
-        assert_eq!(desk.claim(SECOND, true), Verdict::Wait { ms: OVER_AFTER_MS - 5_000 });
-        desk.pass(2_000);
-        assert_eq!(desk.claim(SECOND, false), Verdict::Wait { ms: OVER_AFTER_MS - 7_000 });
-        desk.pass(OVER_AFTER_MS - 7_000);
-        assert_eq!(desk.claim(SECOND, true), Verdict::Welcome);
+        desk.advance(5_000);
+        assert_eq!(desk.claim(SECOND, true), ClaimVerdict::Wait { ms: EXPIRE_AFTER_MS - 5_000 });
+        desk.advance(2_000);
+        assert_eq!(desk.claim(SECOND, false), ClaimVerdict::Wait { ms: EXPIRE_AFTER_MS - 7_000 });
+        desk.advance(EXPIRE_AFTER_MS - 7_000);
+        assert_eq!(desk.claim(SECOND, true), ClaimVerdict::Accept);
         // Neither does a waiting process that is restarted.
-        let mut desk = Desk::new();
+        let mut desk = Fixture::new();
         desk.claim(FIRST, false);
-        desk.0.hung_up(7, FIRST, desk.1);
-        desk.pass(500);
-        assert!(matches!(desk.claim(SECOND, true), Verdict::Wait { .. }));
-        desk.pass(500);
-        assert_eq!(desk.claim(THIRD, true), Verdict::Wait { ms: OVER_AFTER_MS - 500 });
+        desk.0.record_disconnect(7, FIRST, desk.1);
+        desk.advance(500);
+        assert!(matches!(desk.claim(SECOND, true), ClaimVerdict::Wait { .. }));
+        desk.advance(500);
+        assert_eq!(desk.claim(THIRD, true), ClaimVerdict::Wait { ms: EXPIRE_AFTER_MS - 500 });
     }
 
     #[test]
     fn expired_process_counts_again_after_heartbeat() {
-        let mut desk = Desk::new();
+        let mut desk = Fixture::new();
         desk.claim(FIRST, false);
-        desk.pass(OVER_AFTER_MS);
-        desk.0.tidy(desk.1);
-        desk.hear(FIRST);
-        desk.pass(500);
-        assert!(matches!(desk.claim(SECOND, true), Verdict::Wait { .. }));
-        desk.pass(500);
-        desk.hear(FIRST);
+        desk.advance(EXPIRE_AFTER_MS);
+        desk.0.prune(desk.1);
+        desk.heartbeat(FIRST);
+        desk.advance(500);
+        assert!(matches!(desk.claim(SECOND, true), ClaimVerdict::Wait { .. }));
+        desk.advance(500);
+        desk.heartbeat(FIRST);
         let verdict = desk.claim(SECOND, true);
-        assert!(matches!(verdict, Verdict::Copied { .. }), "{verdict:?}");
+        assert!(matches!(verdict, ClaimVerdict::Copied { .. }), "{verdict:?}");
     }
 
     #[test]
     fn rejects_both_clones_until_one_stops() {
-        let mut desk = Desk::new();
-        assert_eq!(desk.claim(FIRST, false), Verdict::Welcome);
-        desk.pass(2_500);
-        assert!(matches!(desk.claim(SECOND, true), Verdict::Wait { .. }), "the first may have exited");
-        desk.pass(1_000);
-        desk.hear(FIRST);
+        let mut desk = Fixture::new();
+        assert_eq!(desk.claim(FIRST, false), ClaimVerdict::Accept);
+        desk.advance(2_500);
+        assert!(matches!(desk.claim(SECOND, true), ClaimVerdict::Wait { .. }), "the first may have exited");
+        desk.advance(1_000);
+        desk.heartbeat(FIRST);
         for _ in 0..20 {
-            desk.pass(2_500);
-            desk.is_copied(SECOND, FIRST);
-            desk.pass(2_500);
-            desk.is_copied(FIRST, SECOND);
+            desk.advance(2_500);
+            desk.assert_copied(SECOND, FIRST);
+            desk.advance(2_500);
+            desk.assert_copied(FIRST, SECOND);
         }
         // The copy is stopped.
         for _ in 0..2 {
-            desk.pass(4_000);
+            desk.advance(4_000);
             let verdict = desk.claim(FIRST, false);
-            assert!(matches!(verdict, Verdict::Copied { .. }), "{verdict:?}");
+            assert!(matches!(verdict, ClaimVerdict::Copied { .. }), "{verdict:?}");
         }
-        desk.pass(5_000);
-        assert_eq!(desk.claim(FIRST, false), Verdict::Welcome);
+        desk.advance(5_000);
+        assert_eq!(desk.claim(FIRST, false), ClaimVerdict::Accept);
     }
 
     #[test]
     fn rejects_clone_during_reconnect_and_leader_change() {
-        let mut desk = Desk::new();
+        let mut desk = Fixture::new();
         desk.claim(FIRST, false);
-        desk.0.hung_up(7, FIRST, desk.1);
-        desk.pass(100);
-        assert!(matches!(desk.claim(SECOND, true), Verdict::Wait { .. }));
-        desk.pass(1_000);
-        desk.is_copied(FIRST, SECOND);
+        desk.0.record_disconnect(7, FIRST, desk.1);
+        desk.advance(100);
+        assert!(matches!(desk.claim(SECOND, true), ClaimVerdict::Wait { .. }));
+        desk.advance(1_000);
+        desk.assert_copied(FIRST, SECOND);
 
-        let mut desk = Desk::newly(false);
-        desk.pass(1_000);
-        assert_eq!(desk.claim(SECOND, true), Verdict::Wait { ms: 6_000 });
-        desk.pass(1_000);
-        assert!(matches!(desk.claim(FIRST, false), Verdict::Wait { .. }));
-        desk.pass(1_000);
-        desk.is_copied(SECOND, FIRST);
-        desk.is_copied(FIRST, SECOND);
+        let mut desk = Fixture::new_leader(false);
+        desk.advance(1_000);
+        assert_eq!(desk.claim(SECOND, true), ClaimVerdict::Wait { ms: 6_000 });
+        desk.advance(1_000);
+        assert!(matches!(desk.claim(FIRST, false), ClaimVerdict::Wait { .. }));
+        desk.advance(1_000);
+        desk.assert_copied(SECOND, FIRST);
+        desk.assert_copied(FIRST, SECOND);
         // Without a rival, the wait is bounded.
         for (only, ms) in [(false, 7_000), (true, 2_500)] {
-            let mut desk = Desk::newly(only);
-            assert_eq!(desk.claim(SECOND, true), Verdict::Wait { ms });
-            desk.pass(ms);
-            assert_eq!(desk.claim(SECOND, true), Verdict::Welcome);
+            let mut desk = Fixture::new_leader(only);
+            assert_eq!(desk.claim(SECOND, true), ClaimVerdict::Wait { ms });
+            desk.advance(ms);
+            assert_eq!(desk.claim(SECOND, true), ClaimVerdict::Accept);
         }
     }
 }

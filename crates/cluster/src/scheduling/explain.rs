@@ -1,11 +1,11 @@
 //! Explains to users why an app or deployment is waiting. Computed on demand.
 
-use crate::scheduling::place::{Reason, Rules};
-use crate::scheduling::relief;
+use crate::scheduling::place::{PlacementRules, Reason};
+use crate::scheduling::replacement_throttle;
 use crate::scheduling::rollout;
 use crate::scheduling::status;
 use crate::state::State;
-use model::{App, AppId, Deployment, Goal, Health, Instance, Moment, NodeId, Pause, Timestamp};
+use model::{App, AppId, ClusterTime, Deployment, Goal, Health, Instance, NodeId, Pause, Timestamp};
 use std::collections::BTreeMap;
 
 /// An app with missing instances, and the reasons.
@@ -18,7 +18,7 @@ pub struct Waiting {
     /// When its current status began.
     pub since: Timestamp,
     /// The end of the launch backoff.
-    pub backoff_until: Option<Moment>,
+    pub backoff_until: Option<ClusterTime>,
     /// For each placement filter in order: the nodes that it rejected and the nodes that reached it.
     pub reasons: Vec<(Reason, u32, u32)>,
     /// The number of nodes that reject the instance.
@@ -28,7 +28,7 @@ pub struct Waiting {
 }
 
 /// Maximum nodes listed per reason. Without a limit, every waiting app would list every node.
-pub const NODES_NAMED: usize = 20;
+pub const NODES_LISTED: usize = 20;
 
 /// Maximum number of sentences in a deployment's explanation.
 pub const SENTENCES: usize = 20;
@@ -40,26 +40,26 @@ const QUOTE_BYTES: usize = 512;
 const REASON_BYTES: usize = 4096;
 
 /// Returns the apps with missing instances.
-pub fn waiting(state: &State, now: Moment) -> Vec<Waiting> {
+pub fn waiting(state: &State, now: ClusterTime) -> Vec<Waiting> {
     state.apps().filter_map(|it| app(state, it, now)).collect()
 }
 
 /// Explains why an app is missing instances, if it is.
-pub fn app(state: &State, app: &App, now: Moment) -> Option<Waiting> {
+pub fn app(state: &State, app: &App, now: ClusterTime) -> Option<Waiting> {
     let count = rollout::missing(state, app, now);
-    (count > 0).then(|| refused(state, app, count, now))
+    (count > 0).then(|| rejections(state, app, count, now))
 }
 
 /// Explains why nodes would reject `count` more instances of an app.
-pub fn refused(state: &State, app: &App, count: u32, now: Moment) -> Waiting {
-    let rules = Rules::of(state, app, now);
+pub fn rejections(state: &State, app: &App, count: u32, now: ClusterTime) -> Waiting {
+    let rules = PlacementRules::of(state, app, now);
     let (mut nodes, mut declined) = (Vec::new(), BTreeMap::<Reason, u32>::new());
     for node in state.nodes() {
-        let Some(reason) = rules.refusal(node) else { continue };
+        let Some(reason) = rules.rejection(node) else { continue };
         let n = declined.entry(reason).or_default();
         *n += 1;
-        if *n as usize <= NODES_NAMED {
-            nodes.push((node.id().clone(), reason, clipped(&rules.detail(node, reason))));
+        if *n as usize <= NODES_LISTED {
+            nodes.push((node.id().clone(), reason, truncate_quote(&rules.detail(node, reason))));
         }
     }
     let mut asked = state.n_nodes() as u32;
@@ -76,7 +76,7 @@ pub fn refused(state: &State, app: &App, count: u32, now: Moment) -> Waiting {
 }
 
 /// Explains what a deployment is waiting for. Empty once it has ended.
-pub fn deployment(state: &State, deployment: &Deployment, now: Moment) -> Vec<String> {
+pub fn deployment(state: &State, deployment: &Deployment, now: ClusterTime) -> Vec<String> {
     let open = deployment.changes.iter().filter(|(_, it)| !it.settled && deployment.is_active());
     if deployment.observes_until.is_some() && deployment.is_active() {
         return vec!["a later change has taken over; checking that the new instances stay healthy".to_owned()];
@@ -98,33 +98,33 @@ pub fn deployment(state: &State, deployment: &Deployment, now: Moment) -> Vec<St
         sentences.extend(state.app(app.0).into_iter().flat_map(|it| self::sentences(state, it, now)));
     }
     if !later.is_empty() {
-        let mut apps: Vec<String> = later.iter().take(NODES_NAMED).map(|(app, _)| app.to_string()).collect();
-        apps.extend(later.len().checked_sub(NODES_NAMED + 1).map(|it| format!("{} more", it + 1)));
+        let mut apps: Vec<String> = later.iter().take(NODES_LISTED).map(|(app, _)| app.to_string()).collect();
+        apps.extend(later.len().checked_sub(NODES_LISTED + 1).map(|it| format!("{} more", it + 1)));
         sentences.push(format!("waiting for their dependencies: {}", apps.join(", ")));
     }
     sentences
 }
 
 /// Explains why no node accepts a missing instance. Returns `None` if one would.
-pub fn declined(state: &State, app: &App, now: Moment) -> Option<String> {
+pub fn placement_failure(state: &State, app: &App, now: ClusterTime) -> Option<String> {
     let waiting = self::app(state, app, now)?;
     let nobody = waiting.n_declining as usize == state.n_nodes() && waiting.backoff_until.is_none();
-    nobody.then(|| cut(&sentence(state, app, &waiting, now), REASON_BYTES))
+    nobody.then(|| truncate(&sentence(state, app, &waiting, now), REASON_BYTES))
 }
 
 /// Returns the failure reason for a deployment that exceeded its progress deadline.
-pub fn overdue(state: &State, deployment: &Deployment, now: Moment) -> String {
+pub fn overdue(state: &State, deployment: &Deployment, now: ClusterTime) -> String {
     let seconds = deployment.deadline_ms / 1000;
     let sentences = self::deployment(state, deployment, now);
-    cut(&format!("no progress for {seconds} s; {}", sentences.join("; ")), REASON_BYTES)
+    truncate(&format!("no progress for {seconds} s; {}", sentences.join("; ")), REASON_BYTES)
 }
 
 /// Truncates quoted text.
-fn clipped(text: &str) -> String {
-    cut(text, QUOTE_BYTES)
+fn truncate_quote(text: &str) -> String {
+    truncate(text, QUOTE_BYTES)
 }
 
-fn cut(text: &str, bytes: usize) -> String {
+fn truncate(text: &str, bytes: usize) -> String {
     if text.len() <= bytes {
         return text.to_owned();
     }
@@ -132,7 +132,7 @@ fn cut(text: &str, bytes: usize) -> String {
 }
 
 /// Explains what an app is waiting for.
-pub fn sentences(state: &State, app: &App, now: Moment) -> Vec<String> {
+pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
     let id = &app.id;
     let mut sentences = Vec::new();
     for job in app.awaited_jobs().into_iter().flatten().filter(|_| app.deployment.is_none()) {
@@ -156,12 +156,12 @@ pub fn sentences(state: &State, app: &App, now: Moment) -> Vec<String> {
     if let Some(failure) = &app.last_failure
         && failure.at.max(failure.version) >= app.current.version
     {
-        sentences.push(format!("{id}: last failure on {}: {}", failure.node, clipped(&failure.message)));
+        sentences.push(format!("{id}: last failure on {}: {}", failure.node, truncate_quote(&failure.message)));
     }
     sentences
 }
 
-fn sentence(state: &State, app: &App, waiting: &Waiting, now: Moment) -> String {
+fn sentence(state: &State, app: &App, waiting: &Waiting, now: ClusterTime) -> String {
     let Waiting { app: id, count, backoff_until, reasons, n_declining, nodes, .. } = waiting;
     if let Some(until) = backoff_until {
         let seconds = until.since_ms(now).div_ceil(1000);
@@ -195,7 +195,7 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: Moment) -> String 
 }
 
 /// Explains why an instance is delaying its deployment, if it is.
-pub fn instance(state: &State, app: &App, instance: &Instance, now: Moment) -> Option<String> {
+pub fn instance(state: &State, app: &App, instance: &Instance, now: ClusterTime) -> Option<String> {
     if instance.has_ended() {
         return None;
     }
@@ -205,34 +205,36 @@ pub fn instance(state: &State, app: &App, instance: &Instance, now: Moment) -> O
     if instance.goal != Goal::Run {
         return Some("are stopping".to_owned());
     }
-    if app.is_turning() && !app.is_current(instance) {
+    if app.is_rolling_out() && !app.is_current(instance) {
         return Some("are waiting to be replaced".to_owned());
     }
     if !instance.is_running() {
         let message = if instance.message.is_empty() { "are starting" } else { &instance.message };
-        return Some(format!("on {}: {}", instance.node, clipped(message)));
+        return Some(format!("on {}: {}", instance.node, truncate_quote(message)));
     }
-    if app.is_served_by(instance) {
-        return if app.is_turning() { wait_of_serving(state, app, instance, now) } else { None };
+    if app.is_instance_healthy(instance) {
+        return if app.is_rolling_out() { healthy_instance_wait(state, app, instance, now) } else { None };
     }
     let cause = instance.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.clone());
     Some(match (cause, instance.health) {
         (None, _) => "have not passed their health checks yet".to_owned(),
-        (Some(cause), Health::Unknown) => format!("have not passed their health checks yet: {}", clipped(&cause)),
-        (Some(cause), _) => match relief::why_left(state, app, instance) {
-            Some(why) => format!("fail their health checks; {why}: {}", clipped(&cause)),
-            None => format!("fail their health checks: {}", clipped(&cause)),
+        (Some(cause), Health::Unknown) => {
+            format!("have not passed their health checks yet: {}", truncate_quote(&cause))
+        }
+        (Some(cause), _) => match replacement_throttle::throttle_reason(state, app, instance) {
+            Some(why) => format!("fail their health checks; {why}: {}", truncate_quote(&cause)),
+            None => format!("fail their health checks: {}", truncate_quote(&cause)),
         },
     })
 }
 
 /// Explains why a healthy instance is delaying its deployment, if it is.
-fn wait_of_serving(state: &State, app: &App, instance: &Instance, now: Moment) -> Option<String> {
-    let trial = instance.trial.as_ref().map(|it| format!(": {}", clipped(it))).unwrap_or_default();
-    if app.is_behind(instance) {
+fn healthy_instance_wait(state: &State, app: &App, instance: &Instance, now: ClusterTime) -> Option<String> {
+    let trial = instance.trial.as_ref().map(|it| format!(": {}", truncate_quote(it))).unwrap_or_default();
+    if app.has_outdated_checks(instance) {
         return Some("are waiting for another instance to pass the new health checks first".to_owned());
     }
-    if !app.is_judged(instance) {
+    if !app.has_current_health(instance) {
         return Some(format!("have not passed their new health checks yet{trial}"));
     }
     if !app.is_ready(instance) {
@@ -241,12 +243,12 @@ fn wait_of_serving(state: &State, app: &App, instance: &Instance, now: Moment) -
             Some(response) => format!("are not ready: their readiness check returns {}", response.status),
         });
     }
-    if let Some(reason) = state.hidden_by(app, instance) {
+    if let Some(reason) = state.discovery_error(app, instance) {
         let node = &instance.node;
-        return Some(format!("are healthy on {node}, but not registered in Consul yet: {}", clipped(reason)));
+        return Some(format!("are healthy on {node}, but not registered in Consul yet: {}", truncate_quote(reason)));
     }
-    let live_ms = app.followed_by(instance).map_or(0, |it| state.min_live_ms(&it.spec.policy));
-    let has_lived = app.good_since(instance).is_some_and(|it| it.plus_ms(live_ms) <= now.max(state.moment()));
+    let live_ms = app.policy_version(instance).map_or(0, |it| state.min_healthy_time_ms(&it.spec.policy));
+    let has_lived = app.healthy_since(instance).is_some_and(|it| it.plus_ms(live_ms) <= now.max(state.moment()));
     (!has_lived).then(|| format!("are healthy, and must stay healthy for {}", seconds(live_ms)))
 }
 

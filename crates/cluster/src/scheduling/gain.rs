@@ -3,11 +3,11 @@
 //! Instances never move just because capacity has become free. A rebalance moves only those with a significant gain.
 //! The gain is evaluated again when the replacement is placed, so a move that is no longer useful is dropped.
 
-use crate::scheduling::place::{self, Room};
+use crate::scheduling::place::{self, PlannedCapacity};
 use crate::scheduling::rollout::Decision;
 use crate::state::State;
 use crate::state::capacity::Load;
-use model::{App, InstanceId, Moment, NodeId};
+use model::{App, ClusterTime, InstanceId, NodeId};
 
 /// The minimum difference in load that justifies a move, in parts per million.
 pub const MARGIN: Load = 100_000;
@@ -16,14 +16,14 @@ pub const MARGIN: Load = 100_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Gain {
     /// This many instances of its app share its node, and the destination has none. A node failure then affects fewer.
-    Apart(u32),
+    Spread(u32),
     /// The source and destination loads, each including the instance.
-    Room(Load, Load),
+    Balance(Load, Load),
 }
 
 /// A node as seen by one instance on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Spot {
+pub struct NodeUsage {
     /// The node's load, including the instance.
     pub load: Load,
     /// The number of other instances of its app there.
@@ -32,11 +32,11 @@ pub struct Spot {
 
 impl Gain {
     /// Returns the gain of a move, or `None` if it is too small.
-    pub const fn of(from: Spot, to: Spot) -> Option<Self> {
+    pub const fn of(from: NodeUsage, to: NodeUsage) -> Option<Self> {
         if from.others > 0 && to.others == 0 && to.load <= from.load.saturating_add(MARGIN) {
-            Some(Self::Apart(from.others + 1))
+            Some(Self::Spread(from.others + 1))
         } else if to.others <= from.others && to.load.saturating_add(MARGIN) <= from.load {
-            Some(Self::Room(from.load, to.load))
+            Some(Self::Balance(from.load, to.load))
         } else {
             None
         }
@@ -44,28 +44,35 @@ impl Gain {
 }
 
 /// Returns the number of an app's desired instances on a node.
-pub(crate) fn n_on(state: &State, app: &App, node: &NodeId) -> u32 {
-    state.kinds(&app.id).filter(|it| it.2.is_wanted()).filter_map(|it| it.1.places().get(node)).sum()
+pub(crate) fn count_on_node(state: &State, app: &App, node: &NodeId) -> u32 {
+    state.kinds(&app.id).filter(|it| it.2.is_desired()).filter_map(|it| it.1.per_node().get(node)).sum()
 }
 
 /// Evaluates requested moves that have no replacement yet. Returns the total number of instances to launch and the
 /// instances that should stay.
-pub(crate) fn weigh(state: &State, room: &Room, app: &App, decision: &Decision, now: Moment) -> (u32, Vec<InstanceId>) {
-    let Decision { launch, missing, told, .. } = decision;
-    if app.is_turning() {
-        return (*launch, told.clone());
+pub(crate) fn evaluate_moves(
+    state: &State,
+    room: &PlannedCapacity,
+    app: &App,
+    decision: &Decision,
+    now: ClusterTime,
+) -> (u32, Vec<InstanceId>) {
+    let Decision { launch, missing, marked_to_move, .. } = decision;
+    if app.is_rolling_out() {
+        return (*launch, marked_to_move.clone());
     }
     // Instances missing for other reasons come first.
-    let others = missing.saturating_sub(told.len() as u32).min(*launch);
+    let others = missing.saturating_sub(marked_to_move.len() as u32).min(*launch);
     let mut room = room.clone();
     let places = place::place(state, &mut room, app, *launch, now);
     let (mut n_launched, mut stay) = (others, Vec::new());
-    for (n, id) in (others as usize..*launch as usize).zip(told) {
+    for (n, id) in (others as usize..*launch as usize).zip(marked_to_move) {
         let gain = places.get(n).zip(state.instance(*id)).and_then(|(place, instance)| {
             let came = places.iter().take(n).filter(|it| it.node == place.node).count() as u32;
             let (from, to) = (&instance.node, &place.node);
-            let before = Spot { load: room.load(from)?, others: n_on(state, app, from).saturating_sub(1) };
-            let after = Spot { load: room.load(to)?, others: n_on(state, app, to) + came };
+            let before =
+                NodeUsage { load: room.load(from)?, others: count_on_node(state, app, from).saturating_sub(1) };
+            let after = NodeUsage { load: room.load(to)?, others: count_on_node(state, app, to) + came };
             Gain::of(before, after)
         });
         match gain {
@@ -85,20 +92,20 @@ mod tests {
         // Each node is (load in percent, other instances of the app).
         for (from, to, gain) in [
             // A node that rejoined empty.
-            ((60, 0), (5, 0), Some(Gain::Room(600_000, 50_000))),
-            ((30, 0), (20, 0), Some(Gain::Room(300_000, 200_000))),
+            ((60, 0), (5, 0), Some(Gain::Balance(600_000, 50_000))),
+            ((30, 0), (20, 0), Some(Gain::Balance(300_000, 200_000))),
             ((30, 0), (21, 0), None),
             ((30, 0), (30, 0), None),
             // Instances of an app share a node, and the destination has none.
-            ((5, 1), (5, 0), Some(Gain::Apart(2))),
-            ((5, 2), (15, 0), Some(Gain::Apart(3))),
+            ((5, 1), (5, 0), Some(Gain::Spread(2))),
+            ((5, 2), (15, 0), Some(Gain::Spread(3))),
             ((5, 2), (16, 0), None),
             // Never move to a node with more instances of the app.
             ((60, 0), (5, 1), None),
-            ((60, 3), (5, 3), Some(Gain::Room(600_000, 50_000))),
+            ((60, 3), (5, 3), Some(Gain::Balance(600_000, 50_000))),
             ((60, 3), (55, 1), None),
         ] {
-            let spot = |(percent, others): (u32, u32)| Spot { load: percent * 10_000, others };
+            let spot = |(percent, others): (u32, u32)| NodeUsage { load: percent * 10_000, others };
             assert_eq!(Gain::of(spot(from), spot(to)), gain, "{from:?} {to:?}");
         }
     }

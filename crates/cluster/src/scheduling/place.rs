@@ -1,23 +1,23 @@
 //! Placement: chooses nodes for new instances.
 //!
-//! [`Rules::refusal`] filters nodes and `Rules::rank` scores them. [`place`] visits the least loaded nodes first, keeps
+//! [`PlacementRules::rejection`] filters nodes and `PlacementRules::rank` scores them. [`place`] visits the least loaded nodes first, keeps
 //! candidates in a heap by rank, and takes the best until all instances are placed. It visits only as many nodes as it
 //! needs, unless few nodes meet the app's requirements.
 
-mod hurdle;
-mod room;
+mod filter;
+mod planned_capacity;
 mod rule;
 mod rules;
 mod search;
 
 use crate::state::State;
-use model::{App, InstanceId, Moment, NodeId};
+use model::{App, ClusterTime, InstanceId, NodeId};
 use search::Search;
 use std::cmp::Reverse;
 
-pub use hurdle::Hurdle;
-pub use room::Room;
-pub use rules::Rules;
+pub use filter::PlacementFilter;
+pub use planned_capacity::PlannedCapacity;
+pub use rules::PlacementRules;
 
 /// Why a node rejects an instance, in evaluation order. The names match Marathon's launch queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -68,7 +68,7 @@ impl Reason {
     }
 
     /// Returns a short label for display.
-    pub const fn word(self) -> &'static str {
+    pub const fn label(self) -> &'static str {
         match self {
             Self::UnfulfilledRole => "role",
             Self::UnfulfilledConstraint => "constraint",
@@ -84,7 +84,7 @@ impl Reason {
 
 /// The placement of one instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Placed {
+pub struct Placement {
     /// The node.
     pub node: NodeId,
     /// A host port for each of the app's ports that needs one.
@@ -95,17 +95,17 @@ pub struct Placed {
 
 /// Places up to `n` instances of the app's desired version and allocates their resources in `room`. Returns the
 /// placements, best first. There are fewer than `n` if no node accepts more.
-pub fn place(state: &State, room: &mut Room, app: &App, n: u32, now: Moment) -> Vec<Placed> {
-    let mut rules = Rules::of(state, app, now);
-    let mut placed = come_home(room, &mut rules, n as usize);
-    let n = match rules.fresh {
+pub fn place(state: &State, room: &mut PlannedCapacity, app: &App, n: u32, now: ClusterTime) -> Vec<Placement> {
+    let mut rules = PlacementRules::of(state, app, now);
+    let mut placed = place_on_reservations(room, &mut rules, n as usize);
+    let n = match rules.n_new_reservations {
         Some(fresh) => (n as usize).min(placed.len() + fresh),
         None => n as usize,
     };
     if placed.len() >= n {
         return placed;
     }
-    room.book();
+    room.flush();
     let mut search = Search::new(room, &rules, n - placed.len());
     // Candidates whose group was not the smallest. They are retried after each placement.
     let mut parked = Vec::new();
@@ -118,7 +118,7 @@ pub fn place(state: &State, room: &mut Room, app: &App, n: u32, now: Moment) -> 
             break;
         };
         let Some(node) = room.nodes.get(&id) else { continue };
-        match rules.refusal(node) {
+        match rules.rejection(node) {
             Some(Reason::UnfulfilledConstraint) => {
                 parked.push(id);
                 continue;
@@ -131,14 +131,14 @@ pub fn place(state: &State, room: &mut Room, app: &App, n: u32, now: Moment) -> 
             search.heap.push(Reverse((now, id)));
             continue;
         }
-        let ports = rules.draw_ports(node);
+        let ports = rules.choose_ports(node);
         rules.count(node);
-        room.take(&id, rules.wanted, rules.with_protocols(&ports));
-        placed.push(Placed { node: id.clone(), ports, reservation: None });
+        room.allocate(&id, rules.needed, rules.with_protocols(&ports));
+        placed.push(Placement { node: id.clone(), ports, reservation: None });
         if placed.len() >= n {
             break;
         }
-        room.book();
+        room.flush();
         for id in parked.drain(..).chain([id]) {
             if let Some(node) = room.nodes.get(&id) {
                 search.heap.push(Reverse((rules.rank(node), id)));
@@ -149,19 +149,19 @@ pub fn place(state: &State, room: &mut Room, app: &App, n: u32, now: Moment) -> 
 }
 
 /// Places up to `n` instances on the app's free reservations.
-fn come_home(room: &mut Room, rules: &mut Rules<'_>, n: usize) -> Vec<Placed> {
+fn place_on_reservations(room: &mut PlannedCapacity, rules: &mut PlacementRules<'_>, n: usize) -> Vec<Placement> {
     let mut placed = Vec::new();
-    for (id, reservations) in std::mem::take(&mut rules.homes) {
+    for (id, reservations) in std::mem::take(&mut rules.free_reservations) {
         for reservation in reservations {
-            room.book();
+            room.flush();
             let Some(node) = room.nodes.get(&id) else { break };
-            if placed.len() >= n || rules.lacks(node, &rules.wanted_at_home).is_some() {
+            if placed.len() >= n || rules.lacks(node, &rules.needed_on_reservation).is_some() {
                 break;
             }
-            let ports = rules.draw_ports(node);
+            let ports = rules.choose_ports(node);
             rules.count(node);
-            room.take(&id, rules.wanted_at_home, rules.with_protocols(&ports));
-            placed.push(Placed { node: id.clone(), ports, reservation: Some(reservation) });
+            room.allocate(&id, rules.needed_on_reservation, rules.with_protocols(&ports));
+            placed.push(Placement { node: id.clone(), ports, reservation: Some(reservation) });
         }
     }
     placed

@@ -1,6 +1,6 @@
 //! The planner: compares desired with observed state and produces the next steps.
 //!
-//! The leader keeps an [`Agenda`] of changed apps, and [`plan`] processes them one by one. [`rollout::decide`] chooses
+//! The leader keeps an [`WorkQueue`] of changed apps, and [`plan`] processes them one by one. [`rollout::decide`] chooses
 //! what to launch and stop, and [`place`](crate::scheduling::place::place) chooses where. Unchanged apps are not visited, so
 //! planning cost does not grow with the cluster. The queue is soft state: a new leader simply starts with every app in
 //! it.
@@ -9,13 +9,13 @@ use crate::command::Step;
 use crate::event::Event;
 use crate::scheduling::explain;
 use crate::scheduling::gain;
-use crate::scheduling::place::{self, Placed, Room};
-use crate::scheduling::relief::{PAUSE_MS, Relief, Wards};
+use crate::scheduling::place::{self, Placement, PlannedCapacity};
+use crate::scheduling::replacement_throttle::{HealthTallies, PAUSE_MS, ReplacementThrottle};
 use crate::scheduling::rollout::{self, Decision};
 use crate::state::State;
-use crate::state::level::DECLINES;
+use crate::state::format_version::PLACEMENT_FAILURES;
 use model::{
-    App, AppId, Deployment, DeploymentId, Environment, InstanceId, LockId, Moment, NodeId, PathId, StopReason,
+    App, AppId, ClusterTime, Deployment, DeploymentId, Environment, InstanceId, LockId, NodeId, PathId, StopReason,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,14 +29,14 @@ pub const MAX_BYTES: usize = 768 * 1024;
 const NODE_NAME_BYTES: usize = 253;
 
 /// Maximum placement failures explained per plan, since each one evaluates every node.
-const DECLINES_MAX: usize = 20;
+const PLACEMENT_FAILURES_MAX: usize = 20;
 
 /// Delay before checking that a planned expiry took effect.
-const EXPIRE_AGAIN_MS: u64 = 1_000;
+const EXPIRE_RETRY_MS: u64 = 1_000;
 
 /// The apps to plan, and the timers that trigger planning.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Agenda {
+pub struct WorkQueue {
     due: BTreeSet<AppId>,
     /// When to revisit each app. The earliest time suffices, because a visit covers the whole app.
     timers: Timers<AppId>,
@@ -53,14 +53,14 @@ pub struct Agenda {
     /// Retained volume expiries.
     volumes: Timers<InstanceId>,
     /// Throttles replacements when many instances fail at once.
-    relief: Relief,
+    throttle: ReplacementThrottle,
 }
 
 /// The earliest deadline for each key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Timers<T: Ord> {
-    queue: BTreeSet<(Moment, T)>,
-    times: BTreeMap<T, Moment>,
+    queue: BTreeSet<(ClusterTime, T)>,
+    times: BTreeMap<T, ClusterTime>,
 }
 
 /// The next steps to execute. Empty if there is no work.
@@ -68,7 +68,7 @@ struct Timers<T: Ord> {
 pub struct Plan {
     /// The steps, in order.
     pub steps: Vec<Step>,
-    /// The apps with steps. Pass them to [`Agenda::look_again`] whether or not the steps succeed.
+    /// The apps with steps. Pass them to [`WorkQueue::requeue_at`] whether or not the steps succeed.
     pub apps: Vec<AppId>,
 }
 
@@ -79,7 +79,7 @@ impl<T: Ord> Default for Timers<T> {
 }
 
 impl<T: Ord + Clone> Timers<T> {
-    fn set(&mut self, at: Moment, what: T) {
+    fn set(&mut self, at: ClusterTime, what: T) {
         if self.times.get(&what).is_none_or(|it| at < *it) {
             self.drop(&what);
             self.times.insert(what.clone(), at);
@@ -93,12 +93,12 @@ impl<T: Ord + Clone> Timers<T> {
         }
     }
 
-    fn next(&self) -> Option<Moment> {
+    fn next(&self) -> Option<ClusterTime> {
         self.queue.first().map(|(at, _)| *at)
     }
 
     /// Removes and returns a key that is due.
-    fn take(&mut self, now: Moment) -> Option<T> {
+    fn take(&mut self, now: ClusterTime) -> Option<T> {
         self.next().filter(|it| *it <= now)?;
         let (_, what) = self.queue.pop_first()?;
         self.times.remove(&what);
@@ -106,8 +106,8 @@ impl<T: Ord + Clone> Timers<T> {
     }
 }
 
-impl<T: Ord + Clone> FromIterator<(Moment, T)> for Timers<T> {
-    fn from_iter<I: IntoIterator<Item = (Moment, T)>>(all: I) -> Self {
+impl<T: Ord + Clone> FromIterator<(ClusterTime, T)> for Timers<T> {
+    fn from_iter<I: IntoIterator<Item = (ClusterTime, T)>>(all: I) -> Self {
         let mut timers = Self::default();
         for (at, what) in all {
             timers.set(at, what);
@@ -116,7 +116,7 @@ impl<T: Ord + Clone> FromIterator<(Moment, T)> for Timers<T> {
     }
 }
 
-impl Agenda {
+impl WorkQueue {
     /// Returns a queue with every app and timer, for a new leader.
     pub fn everything(state: &State) -> Self {
         let deadlines = state.active_deployments().filter_map(|it| Some((it.due()?, it.id)));
@@ -146,7 +146,7 @@ impl Agenda {
     }
 
     /// Queues an app for time `at`.
-    pub fn look_again(&mut self, app: AppId, at: Moment) {
+    pub fn requeue_at(&mut self, app: AppId, at: ClusterTime) {
         self.timers.set(at, app);
     }
 
@@ -158,7 +158,7 @@ impl Agenda {
     }
 
     /// Queues the work that these events cause. `state` is the state after them.
-    pub fn note(&mut self, state: &State, events: &[Event]) {
+    pub fn on_events(&mut self, state: &State, events: &[Event]) {
         for event in events {
             match event {
                 Event::AppPut { version, .. } => self.add(version.spec.id.clone()),
@@ -170,7 +170,7 @@ impl Agenda {
                     }
                     // A change resumes an environment and restarts its idle timer.
                     for app in deployment.changes.keys() {
-                        self.look_at_environment(state.environment_of(&PathId::from(app)));
+                        self.schedule_environment(state.environment_of(&PathId::from(app)));
                     }
                 }
                 Event::DeploymentEnded { deployment } => {
@@ -178,13 +178,13 @@ impl Agenda {
                     // Apps that were being removed with an environment may have been restored.
                     for app in deployment.changes.keys() {
                         let environment = state.environment_of(&PathId::from(app));
-                        self.look_at_environment(environment.filter(|it| !it.holds(state.moment())));
+                        self.schedule_environment(environment.filter(|it| !it.is_live(state.moment())));
                     }
                     self.due.extend(deployment.changes.keys().cloned());
                 }
                 Event::DeploymentStepped { deployment }
                 | Event::DeploymentPaused { deployment }
-                | Event::DeploymentContinued { deployment } => {
+                | Event::DeploymentResumed { deployment } => {
                     self.set_deadline(deployment);
                     let turn = deployment.changes.iter().filter(|(_, it)| it.step == deployment.step);
                     self.due.extend(turn.map(|(app, _)| app.clone()));
@@ -193,7 +193,7 @@ impl Agenda {
                 | Event::InstanceStopping { instance }
                 | Event::InstanceChanged { instance }
                 | Event::InstanceReady { instance }
-                | Event::InstanceTold { instance }
+                | Event::InstanceReassigned { instance }
                 | Event::HealthChanged { instance, .. } => self.add(instance.app.clone()),
                 Event::InstanceRemoved { instance } => {
                     self.add(instance.app.clone());
@@ -202,7 +202,7 @@ impl Agenda {
                 Event::BackoffReset { app } | Event::RunChanged { app, .. } | Event::DeploymentSettled { app, .. } => {
                     self.add(app.clone());
                 }
-                Event::NodeChanged { node } => self.note_node(state, node.id()),
+                Event::NodeChanged { node } => self.on_node_changed(state, node.id()),
                 Event::ReservationChanged { reservation } => {
                     match reservation.retention() {
                         Some(retention) => self.volumes.set(retention.until, reservation.id),
@@ -211,7 +211,7 @@ impl Agenda {
                     self.add(reservation.app.clone());
                     self.due.append(&mut self.waiting);
                 }
-                Event::NodeRemoved { .. } | Event::NodeJudged { .. } | Event::OrphansChanged { .. } => {
+                Event::NodeRemoved { .. } | Event::NodeTrustChanged { .. } | Event::OrphansChanged { .. } => {
                     self.due.append(&mut self.waiting);
                 }
                 Event::LockTaken { lock } => {
@@ -221,7 +221,7 @@ impl Agenda {
                 }
                 Event::LockEnded { lock, .. } => self.locks.drop(&lock.id),
                 Event::EnvironmentPut { environment } | Event::EnvironmentEnding { environment } => {
-                    self.look_at_environment(Some(environment));
+                    self.schedule_environment(Some(environment));
                 }
                 Event::EnvironmentEnded { environment } => self.environments.drop(&environment.path),
                 Event::AppRemoved { .. }
@@ -236,24 +236,24 @@ impl Agenda {
                 | Event::ReleaseAdded { .. }
                 | Event::PerfReportAdded { .. }
                 | Event::GroupChanged { .. }
-                | Event::InstanceEntered { .. } => {}
+                | Event::InstanceExec { .. } => {}
             }
         }
     }
 
     /// Whether there is something to plan at `now`.
-    pub fn is_due(&self, now: Moment) -> bool {
+    pub fn is_due(&self, now: ClusterTime) -> bool {
         !self.due.is_empty() || self.next_wake().is_some_and(|it| it <= now)
     }
 
     /// Returns the time of the next timer.
-    pub fn next_wake(&self) -> Option<Moment> {
+    pub fn next_wake(&self) -> Option<ClusterTime> {
         let all = [self.timers.next(), self.deadlines.next(), self.locks.next(), self.cordons.next()];
         all.into_iter().chain([self.environments.next(), self.volumes.next()]).flatten().min()
     }
 
     /// Returns whether any timer or deployment deadline is pending.
-    pub fn awaits_time(&self, state: &State) -> bool {
+    pub fn has_timers(&self, state: &State) -> bool {
         self.timers.next().is_some()
             || self.locks.next().is_some()
             || self.cordons.next().is_some()
@@ -263,8 +263,8 @@ impl Agenda {
     }
 
     /// Plans the failure of deployments past their progress deadline.
-    fn expired(&mut self, state: &State, now: Moment, steps: &mut Steps) {
-        while steps.have_room()
+    fn expire_deployments(&mut self, state: &State, now: ClusterTime, steps: &mut Steps) {
+        while steps.has_capacity()
             && let Some(id) = self.deadlines.take(now)
         {
             let Some(deployment) = state.deployment(id) else { continue };
@@ -275,13 +275,13 @@ impl Agenda {
             }
             steps.push(Step::Expire { deployment: id, reason: explain::overdue(state, deployment, now) });
             // Check again in case the step is lost.
-            self.deadlines.set(now.plus_ms(EXPIRE_AGAIN_MS), id);
+            self.deadlines.set(now.plus_ms(EXPIRE_RETRY_MS), id);
         }
     }
 
     /// Plans the release of expired locks.
-    fn unlocked(&mut self, state: &State, now: Moment, steps: &mut Steps) {
-        while steps.have_room()
+    fn expire_locks(&mut self, state: &State, now: ClusterTime, steps: &mut Steps) {
+        while steps.has_capacity()
             && let Some(id) = self.locks.take(now)
         {
             let Some(until) = state.locks.get(&id).and_then(|it| it.until) else { continue };
@@ -289,38 +289,38 @@ impl Agenda {
                 steps.push(Step::Unlock { lock: id });
             }
             // Check again in case the lock was extended or the step is lost.
-            self.locks.set(until.max(now.plus_ms(EXPIRE_AGAIN_MS)), id);
+            self.locks.set(until.max(now.plus_ms(EXPIRE_RETRY_MS)), id);
         }
     }
 
     /// Plans the expiries, notices and suspensions of environments that are due.
-    fn over(&mut self, state: &State, now: Moment, steps: &mut Steps) {
-        while steps.have_room()
+    fn expire_environments(&mut self, state: &State, now: ClusterTime, steps: &mut Steps) {
+        while steps.has_capacity()
             && let Some(path) = self.environments.take(now)
         {
             let Some(environment) = state.environment(&path) else { continue };
             let Some(due) = environment.due() else { continue };
             if due <= now {
                 // Removing its last app cleans up the rest.
-                if !environment.holds(now) && state.is_leaving(environment) {
+                if !environment.is_live(now) && state.is_being_removed(environment) {
                     continue;
                 }
                 steps.push(Step::EndEnvironment { path: path.clone() });
             }
             // Check again in case it was postponed or the step is lost.
-            self.environments.set(due.max(now.plus_ms(EXPIRE_AGAIN_MS)), path);
+            self.environments.set(due.max(now.plus_ms(EXPIRE_RETRY_MS)), path);
         }
     }
 
-    fn look_at_environment(&mut self, environment: Option<&Arc<Environment>>) {
+    fn schedule_environment(&mut self, environment: Option<&Arc<Environment>>) {
         if let Some((environment, due)) = environment.and_then(|it| Some((it, it.due()?))) {
             self.environments.set(due, environment.path.clone());
         }
     }
 
     /// Plans the destruction of retained volumes that have expired.
-    fn expire_volumes(&mut self, state: &State, now: Moment, steps: &mut Steps) {
-        while steps.have_room()
+    fn expire_volumes(&mut self, state: &State, now: ClusterTime, steps: &mut Steps) {
+        while steps.has_capacity()
             && let Some(volume) = self.volumes.take(now)
         {
             let Some(retention) = state.reservation(volume).and_then(|it| it.retention()) else { continue };
@@ -328,13 +328,13 @@ impl Agenda {
                 steps.push(Step::ExpireVolume { volume });
             }
             // Check again in case the step is lost.
-            self.volumes.set(retention.until.max(now.plus_ms(EXPIRE_AGAIN_MS)), volume);
+            self.volumes.set(retention.until.max(now.plus_ms(EXPIRE_RETRY_MS)), volume);
         }
     }
 
     /// Plans the removal of expired cordons.
-    fn uncordoned(&mut self, state: &State, now: Moment, steps: &mut Steps) {
-        while steps.have_room()
+    fn expire_cordons(&mut self, state: &State, now: ClusterTime, steps: &mut Steps) {
+        while steps.has_capacity()
             && let Some(node) = self.cordons.take(now)
         {
             let Some(until) = state.node(&node).and_then(|it| it.cordon.as_ref()?.until) else { continue };
@@ -342,7 +342,7 @@ impl Agenda {
                 steps.push(Step::Uncordon { node: node.clone() });
             }
             // Check again in case the cordon was extended or the step is lost.
-            self.cordons.set(until.max(now.plus_ms(EXPIRE_AGAIN_MS)), node);
+            self.cordons.set(until.max(now.plus_ms(EXPIRE_RETRY_MS)), node);
         }
     }
 
@@ -352,7 +352,7 @@ impl Agenda {
         }
     }
 
-    fn note_node(&mut self, state: &State, node: &NodeId) {
+    fn on_node_changed(&mut self, state: &State, node: &NodeId) {
         self.due.append(&mut self.waiting);
         if let Some(node) = state.node(node) {
             if let Some(until) = node.cordon.as_ref().and_then(|it| it.until) {
@@ -362,7 +362,7 @@ impl Agenda {
         }
     }
 
-    fn next(&mut self, now: Moment) -> Option<AppId> {
+    fn next(&mut self, now: ClusterTime) -> Option<AppId> {
         while let Some(app) = self.timers.take(now) {
             self.due.insert(app);
         }
@@ -383,13 +383,13 @@ impl Steps {
         self.all.push(step);
     }
 
-    fn have_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         self.all.len() < MAX_STEPS && self.bytes < MAX_BYTES
     }
 
     /// Returns how many launches still fit, each with a matching stop. Always at least one.
     fn launches_left(&self, app: &App) -> u32 {
-        let n_ports = app.aim().map_or(0, |it| it.n_host_ports());
+        let n_ports = app.target_version().map_or(0, |it| it.n_host_ports());
         let texts = NODE_NAME_BYTES + app.id.as_str().len() + n_ports * Step::PORT_BYTES;
         let each = Step::FRAME_BYTES + Step::STOP_BYTES + texts;
         let left = (MAX_STEPS.saturating_sub(self.all.len())).min(MAX_BYTES.saturating_sub(self.bytes) / each);
@@ -398,34 +398,34 @@ impl Steps {
 }
 
 /// Plans the next steps for the queued apps.
-pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
+pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
     let (mut steps, mut apps) = (Steps::default(), Vec::new());
-    agenda.expired(state, now, &mut steps);
-    agenda.unlocked(state, now, &mut steps);
-    agenda.uncordoned(state, now, &mut steps);
-    agenda.over(state, now, &mut steps);
+    agenda.expire_deployments(state, now, &mut steps);
+    agenda.expire_locks(state, now, &mut steps);
+    agenda.expire_cordons(state, now, &mut steps);
+    agenda.expire_environments(state, now, &mut steps);
     agenda.expire_volumes(state, now, &mut steps);
     let (mut has_placed, mut n_declined) = (false, 0);
-    let (mut room, mut wards) = (Room::of(state), Wards::default());
-    while steps.have_room()
+    let (mut room, mut wards) = (PlannedCapacity::of(state), HealthTallies::default());
+    while steps.has_capacity()
         && let Some(id) = agenda.next(now)
     {
         let Some(app) = state.app(&id) else { continue };
         let mut decision = rollout::decide(state, app, now);
         // A rolling update has its own limits.
-        if !app.is_turning() {
-            let held = agenda.relief.hold(state, &mut wards, &decision.stop, now);
+        if !app.is_rolling_out() {
+            let held = agenda.throttle.throttle(state, &mut wards, &decision.stop, now);
             if !held.is_empty() {
                 decision.stop.retain(|it| !held.contains(&it.0));
                 decision.launch = decision.launch.saturating_sub(held.len() as u32);
-                agenda.look_again(id.clone(), now.plus_ms(PAUSE_MS));
+                agenda.requeue_at(id.clone(), now.plus_ms(PAUSE_MS));
             }
         }
-        let Decision { launch, settle, closeness, wake, .. } = decision;
-        let (n_steps, version) = (steps.all.len(), app.aim().unwrap_or(&app.current).version);
+        let Decision { launch, settle, closeness, wake_at, .. } = decision;
+        let (n_steps, version) = (steps.all.len(), app.target_version().unwrap_or(&app.current).version);
         let mut stops =
             decision.stop.iter().map(|(instance, reason)| Step::Stop { instance: *instance, reason: *reason });
-        while steps.have_room()
+        while steps.has_capacity()
             && let Some(stop) = stops.next()
         {
             steps.push(stop);
@@ -436,10 +436,10 @@ pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
             break;
         }
         let budget = steps.launches_left(app);
-        let (launch, stay) = if decision.told.is_empty() {
+        let (launch, stay) = if decision.marked_to_move.is_empty() {
             (launch, Vec::new())
         } else {
-            gain::weigh(state, &room, app, &decision, now)
+            gain::evaluate_moves(state, &room, app, &decision, now)
         };
         for instance in stay {
             steps.push(Step::Stay { instance });
@@ -461,14 +461,14 @@ pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
         }
         if placed.len() < launch.min(budget) as usize {
             agenda.waiting.insert(id.clone());
-            if let Some(at) = state.next_trial(now) {
-                agenda.look_again(id.clone(), at);
+            if let Some(at) = state.next_cooldown_end(now) {
+                agenda.requeue_at(id.clone(), at);
             }
-            if placed.is_empty() && !app.standing.declined && state.level() >= DECLINES {
+            if placed.is_empty() && !app.standing.declined && state.level() >= PLACEMENT_FAILURES {
                 // This plan's own placements may be the cause, so let the next plan explain it.
-                if has_placed || n_declined >= DECLINES_MAX {
+                if has_placed || n_declined >= PLACEMENT_FAILURES_MAX {
                     apps.push(id.clone());
-                } else if let Some(reason) = explain::declined(state, app, now) {
+                } else if let Some(reason) = explain::placement_failure(state, app, now) {
                     n_declined += 1;
                     steps.push(Step::Decline { app: id.clone(), version, reason });
                 }
@@ -477,14 +477,14 @@ pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
             agenda.due.insert(id.clone());
         }
         has_placed |= !placed.is_empty();
-        for Placed { node, ports, reservation } in placed {
+        for Placement { node, ports, reservation } in placed {
             steps.push(Step::Launch { app: id.clone(), version, node, ports, reservation });
         }
         if let Some(at) = decision.tick {
             steps.push(Step::Tick { app: id.clone(), at });
         }
-        for instance in decision.follow {
-            if !steps.have_room() {
+        for instance in decision.switch_checks {
+            if !steps.has_capacity() {
                 agenda.due.insert(id.clone());
                 break;
             }
@@ -497,12 +497,12 @@ pub fn plan(state: &State, agenda: &mut Agenda, now: Moment) -> Plan {
                 steps.push(Step::Progress { deployment: deployment.id, app: id.clone(), closeness });
             }
             // An inherited change may finish before its step in this deployment begins.
-            if settle && deployment.is_turn_of(&id) {
+            if settle && deployment.is_in_current_step(&id) {
                 steps.push(Step::Settle { deployment: deployment.id, app: id.clone() });
             }
         }
-        if let Some(wake) = wake {
-            agenda.look_again(id.clone(), wake);
+        if let Some(wake_at) = wake_at {
+            agenda.requeue_at(id.clone(), wake_at);
         }
         if steps.all.len() > n_steps {
             apps.push(id);

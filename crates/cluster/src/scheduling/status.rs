@@ -2,10 +2,10 @@
 //!
 //! [`RULES`] is ordered from most to least severe, and the first match wins.
 
-use crate::scheduling::place::{Reason, Rules};
+use crate::scheduling::place::{PlacementRules, Reason};
 use crate::scheduling::rollout;
 use crate::state::{State, Tally};
-use model::{App, Cause, EndKind, Failure, Instance, Moment, Streak, Timestamp};
+use model::{App, ClusterTime, Failure, Instance, StartFailureCause, Streak, TerminationKind, Timestamp};
 use std::collections::BTreeMap;
 
 #[cfg(test)]
@@ -13,7 +13,7 @@ mod tests;
 
 /// An app's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Word {
+pub enum StatusKind {
     /// Instances are missing because their nodes are lost.
     Lost,
     /// Instances keep exiting.
@@ -36,7 +36,7 @@ pub enum Word {
     Running,
 }
 
-impl Word {
+impl StatusKind {
     /// All statuses, most severe first.
     pub const ALL: [Self; 10] = [
         Self::Lost,
@@ -52,7 +52,7 @@ impl Word {
     ];
 
     /// Returns whether the app is in the launch queue, waiting for a node or a retry.
-    pub const fn waits(self) -> bool {
+    pub const fn is_queued(self) -> bool {
         matches!(self, Self::Lost | Self::CrashLooping | Self::Delayed | Self::Waiting)
     }
 
@@ -76,68 +76,69 @@ impl Word {
 /// The condition for one status.
 pub struct Rule {
     /// The resulting status.
-    pub word: Word,
+    pub word: StatusKind,
     /// A description of the condition. `docs/reference/events-and-statuses.md` has the same sentence.
-    pub holds_while: &'static str,
-    holds: fn(&Facts<'_>) -> bool,
+    pub description: &'static str,
+    matches: fn(&Facts<'_>) -> bool,
 }
 
 /// The status rules. The first match wins, and the last rule always matches.
 pub const RULES: [Rule; 10] = [
     Rule {
-        word: Word::Lost,
-        holds_while: "fewer instances are healthy than desired, and some are on lost nodes",
-        holds: |it| it.serving < it.wanted && it.n_lost > 0,
+        word: StatusKind::Lost,
+        description: "fewer instances are healthy than desired, and some are on lost nodes",
+        matches: |it| it.serving < it.wanted && it.n_lost > 0,
     },
     Rule {
-        word: Word::CrashLooping,
-        holds_while: "an instance ran and failed, a later one also ran and failed, and the app has not been healthy for \
+        word: StatusKind::CrashLooping,
+        description: "an instance ran and failed, a later one also ran and failed, and the app has not been healthy for \
                  long enough since",
-        holds: |it| it.failing.is_some_and(|it| it.again && it.ran),
+        matches: |it| it.failing.is_some_and(|it| it.again && it.ran),
     },
     Rule {
-        word: Word::Delayed,
-        holds_while: "its instances cannot start, or the next launch is delayed after a failure",
-        holds: |it| it.delayed_until.is_some() || it.failing.is_some_and(|it| !it.ran),
+        word: StatusKind::Delayed,
+        description: "its instances cannot start, or the next launch is delayed after a failure",
+        matches: |it| it.delayed_until.is_some() || it.failing.is_some_and(|it| !it.ran),
     },
     Rule {
-        word: Word::Waiting,
-        holds_while: "an instance is ready to launch, but no node fits it",
-        holds: |it| it.declined().is_some(),
+        word: StatusKind::Waiting,
+        description: "an instance is ready to launch, but no node fits it",
+        matches: |it| it.declined().is_some(),
     },
     Rule {
-        word: Word::Deploying,
-        holds_while: "a deployment is changing it",
-        holds: |it| it.app.deployment.is_some() || it.app.removing,
+        word: StatusKind::Deploying,
+        description: "a deployment is changing it",
+        matches: |it| it.app.deployment.is_some() || it.app.removing,
     },
     Rule {
-        word: Word::Suspended,
-        holds_while: "it is scaled to zero instances",
-        holds: |it| it.app.aim().unwrap_or(&it.app.current).spec.instances == 0,
+        word: StatusKind::Suspended,
+        description: "it is scaled to zero instances",
+        matches: |it| it.app.target_version().unwrap_or(&it.app.current).spec.instances == 0,
     },
     Rule {
-        word: Word::Failed,
-        holds_while: "it is a job whose last run failed and no run is in progress, or an app that never started because its \
+        word: StatusKind::Failed,
+        description: "it is a job whose last run failed and no run is in progress, or an app that never started because its \
                       release command failed",
-        holds: |it| {
-            it.wanted == 0 && (it.app.aim().is_none() || it.app.runs.as_ref().is_some_and(|it| it.has_failed()))
+        matches: |it| {
+            it.wanted == 0
+                && (it.app.target_version().is_none() || it.app.runs.as_ref().is_some_and(|it| it.has_failed()))
         },
     },
-    Rule { word: Word::Idle, holds_while: "it is a job with no run in progress", holds: |it| it.wanted == 0 },
+    Rule { word: StatusKind::Idle, description: "it is a job with no run in progress", matches: |it| it.wanted == 0 },
     Rule {
-        word: Word::Degraded,
-        holds_while: "fewer instances are healthy than desired",
+        word: StatusKind::Degraded,
+        description: "fewer instances are healthy than desired",
         // A job is not degraded while its instance starts.
-        holds: |it| it.serving < it.wanted && !it.app.is_job(),
+        matches: |it| it.serving < it.wanted && !it.app.is_job(),
     },
-    Rule { word: Word::Running, holds_while: "no other status applies", holds: |_| true },
+    Rule { word: StatusKind::Running, description: "no other status applies", matches: |_| true },
 ];
 
 /// An app's status with its reason and start time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// The one-word status.
-    pub word: Word,
+    pub word: StatusKind,
     /// A short reason shown after the status, such as `memory` or `2 of 3`. Usually empty for a healthy app.
     pub reason: String,
     /// When the status began. Consecutive failures do not reset it.
@@ -149,24 +150,24 @@ pub struct Status {
 }
 
 /// Returns an app's status as of `now`.
-pub fn of(state: &State, app: &App, now: Moment) -> Status {
+pub fn of(state: &State, app: &App, now: ClusterTime) -> Status {
     let facts = Facts::of(state, app, now);
-    let word = RULES.iter().find(|it| (it.holds)(&facts)).map_or(Word::Running, |it| it.word);
-    let next_retry = facts.delayed_until.map(|it| on_calendar(state, it));
+    let word = RULES.iter().find(|it| (it.matches)(&facts)).map_or(StatusKind::Running, |it| it.word);
+    let next_retry = facts.delayed_until.map(|it| to_wall_clock(state, it));
     let since = Some(facts.since(word)).filter(|it| *it > Timestamp(0)).unwrap_or(app.current.version);
     Status { word, reason: facts.reason(word), since, next_retry, restarts: app.standing.restarts }
 }
 
 /// Converts a future cluster time to wall-clock time. Rounds up to whole seconds, so that small clock differences do
 /// not change the result.
-pub fn on_calendar(state: &State, moment: Moment) -> Timestamp {
+pub fn to_wall_clock(state: &State, moment: ClusterTime) -> Timestamp {
     let at = state.clock(moment);
     Timestamp(at.0.div_ceil(1000).saturating_mul(1000))
 }
 
 /// Returns the recorded wall-clock time of a past event. If a fast clock put it in the future, derives it from cluster
 /// time instead.
-fn as_noted(state: &State, at: Timestamp, moment: Moment) -> Timestamp {
+fn recorded_time(state: &State, at: Timestamp, moment: ClusterTime) -> Timestamp {
     if at <= state.time() {
         return at;
     }
@@ -177,19 +178,19 @@ fn as_noted(state: &State, at: Timestamp, moment: Moment) -> Timestamp {
 struct Facts<'a> {
     state: &'a State,
     app: &'a App,
-    now: Moment,
+    now: ClusterTime,
     wanted: u32,
     serving: u32,
     n_lost: u32,
     /// The current streak of failures.
     failing: Option<Streak>,
     /// When the launch backoff ends.
-    delayed_until: Option<Moment>,
+    delayed_until: Option<ClusterTime>,
 }
 
 impl<'a> Facts<'a> {
-    fn of(state: &'a State, app: &'a App, now: Moment) -> Self {
-        let (wanted, Tally { new, old, .. }) = (app.n_wanted(), state.tally(app));
+    fn of(state: &'a State, app: &'a App, now: ClusterTime) -> Self {
+        let (wanted, Tally { new, old, .. }) = (app.desired_count(), state.tally(app));
         let is_delayed = wanted > 0 && app.backoff.until > now && rollout::missing(state, app, now) > 0;
         Self {
             state,
@@ -209,65 +210,67 @@ impl<'a> Facts<'a> {
         if rollout::missing(state, app, now) == 0 || rollout::decide(state, app, now).launch == 0 {
             return None;
         }
-        let rules = Rules::of(state, app, now);
+        let rules = PlacementRules::of(state, app, now);
         let mut declined = BTreeMap::new();
         for node in state.nodes() {
-            *declined.entry(rules.refusal(node)?).or_default() += 1;
+            *declined.entry(rules.rejection(node)?).or_default() += 1;
         }
         Some(declined)
     }
 
-    fn since(&self, word: Word) -> Timestamp {
+    fn since(&self, word: StatusKind) -> Timestamp {
         let Self { state, app, .. } = self;
-        let standing = as_noted(state, app.standing.since, app.standing.moment);
+        let standing = recorded_time(state, app.standing.since, app.standing.moment);
         match word {
-            Word::Lost => self.lost_nodes().first().map_or(standing, |it| it.0),
-            Word::CrashLooping | Word::Delayed => {
-                self.failing.map_or(standing, |it| as_noted(state, it.since, it.moment))
+            StatusKind::Lost => self.lost_nodes().first().map_or(standing, |it| it.0),
+            StatusKind::CrashLooping | StatusKind::Delayed => {
+                self.failing.map_or(standing, |it| recorded_time(state, it.since, it.moment))
             }
-            Word::Deploying => app.deployment.and_then(|it| state.deployment(it)).map_or(standing, |it| it.version),
-            Word::Suspended => app.current.scaled,
-            Word::Failed | Word::Idle => {
+            StatusKind::Deploying => {
+                app.deployment.and_then(|it| state.deployment(it)).map_or(standing, |it| it.version)
+            }
+            StatusKind::Suspended => app.current.scaled,
+            StatusKind::Failed | StatusKind::Idle => {
                 let end = app.runs.as_ref().and_then(|it| it.last()).and_then(|it| it.end.as_ref());
                 end.map_or(app.current.configured, |it| it.at)
             }
-            Word::Waiting | Word::Degraded | Word::Running => standing,
+            StatusKind::Waiting | StatusKind::Degraded | StatusKind::Running => standing,
         }
     }
 
-    fn reason(&self, word: Word) -> String {
+    fn reason(&self, word: StatusKind) -> String {
         let Self { app, serving, wanted, .. } = self;
         let blocked_by = app.awaited_jobs().and_then(|it| it.first());
         match word {
-            Word::Failed if let Some(job) = blocked_by => format!("job {job} has not succeeded"),
-            Word::Running | Word::Idle if let Some(job) = blocked_by => {
+            StatusKind::Failed if let Some(job) = blocked_by => format!("job {job} has not succeeded"),
+            StatusKind::Running | StatusKind::Idle if let Some(job) = blocked_by => {
                 format!("previous version; job {job} has not succeeded")
             }
-            Word::Lost => match &self.lost_nodes()[..] {
+            StatusKind::Lost => match &self.lost_nodes()[..] {
                 [(_, node)] => format!("node {node}"),
                 nodes => format!("{} nodes", nodes.len()),
             },
-            Word::CrashLooping | Word::Delayed | Word::Failed => {
+            StatusKind::CrashLooping | StatusKind::Delayed | StatusKind::Failed => {
                 app.last_failure.as_deref().map(cause).unwrap_or_default()
             }
-            Word::Waiting => self.declined().map(|it| scarcest(&it).to_owned()).unwrap_or_default(),
-            Word::Deploying if app.is_paused() => "paused".to_owned(),
-            Word::Deploying if app.removing => "removing".to_owned(),
-            Word::Deploying if *wanted == 0 && app.held.is_none() => "stopping".to_owned(),
-            Word::Deploying if app.held.is_some() => "waiting for its turn".to_owned(),
-            Word::Deploying => format!("{} of {wanted}", self.state.tally(app).new.serving.min(*wanted)),
-            Word::Degraded => format!("{serving} of {wanted}"),
-            Word::Suspended | Word::Idle | Word::Running => String::new(),
+            StatusKind::Waiting => self.declined().map(|it| top_rejection_reason(&it).to_owned()).unwrap_or_default(),
+            StatusKind::Deploying if app.is_paused() => "paused".to_owned(),
+            StatusKind::Deploying if app.removing => "removing".to_owned(),
+            StatusKind::Deploying if *wanted == 0 && app.held.is_none() => "stopping".to_owned(),
+            StatusKind::Deploying if app.held.is_some() => "waiting for its turn".to_owned(),
+            StatusKind::Deploying => format!("{} of {wanted}", self.state.tally(app).new.serving.min(*wanted)),
+            StatusKind::Degraded => format!("{serving} of {wanted}"),
+            StatusKind::Suspended | StatusKind::Idle | StatusKind::Running => String::new(),
         }
     }
 
     /// Returns the lost nodes that have desired instances, earliest loss first.
     fn lost_nodes(&self) -> Vec<(Timestamp, String)> {
-        let there = |it: &Instance| it.is_wanted() && self.state.is_unreachable(it);
+        let there = |it: &Instance| it.is_desired() && self.state.is_unreachable(it);
         let kinds = self.state.kinds(&self.app.id).filter(|it| there(it.2));
-        let nodes = kinds.flat_map(|it| it.1.places().keys()).filter_map(|it| self.state.node(it));
+        let nodes = kinds.flat_map(|it| it.1.per_node().keys()).filter_map(|it| self.state.node(it));
         let mut lost: Vec<_> = nodes
-            .filter_map(|it| Some((as_noted(self.state, it.lost_since()?, it.lost_at()?), it.id().to_string())))
+            .filter_map(|it| Some((recorded_time(self.state, it.lost_since()?, it.lost_at()?), it.id().to_string())))
             .collect();
         lost.sort_unstable();
         lost.dedup();
@@ -276,19 +279,21 @@ impl<'a> Facts<'a> {
 }
 
 /// Returns the most common rejection reason. Ties go to the later placement filter.
-pub fn scarcest(declined: &BTreeMap<Reason, u32>) -> &'static str {
-    declined.iter().max_by_key(|it| *it.1).map_or("no node", |it| it.0.word())
+pub fn top_rejection_reason(declined: &BTreeMap<Reason, u32>) -> &'static str {
+    declined.iter().max_by_key(|it| *it.1).map_or("no node", |it| it.0.label())
 }
 
 /// Returns a short description of a failure.
 fn cause(it: &Failure) -> String {
     match (it.kind, it.exit_code) {
-        (EndKind::NotStarted, _) => Cause::of(&it.message).name().to_owned(),
-        (EndKind::OutOfMemory, _) => "out of memory".to_owned(),
-        (EndKind::Unhealthy, _) => "health check".to_owned(),
-        (EndKind::Vanished, None) => "container gone".to_owned(),
-        (EndKind::Vanished, Some(_)) => "node stopped".to_owned(),
-        (EndKind::Finished | EndKind::Failed | EndKind::Killed, Some(code)) => format!("exit code {code}"),
-        (EndKind::Finished | EndKind::Failed | EndKind::Killed, None) => "exited".to_owned(),
+        (TerminationKind::NotStarted, _) => StartFailureCause::of(&it.message).name().to_owned(),
+        (TerminationKind::OutOfMemory, _) => "out of memory".to_owned(),
+        (TerminationKind::Unhealthy, _) => "health check".to_owned(),
+        (TerminationKind::Vanished, None) => "container gone".to_owned(),
+        (TerminationKind::Vanished, Some(_)) => "node stopped".to_owned(),
+        (TerminationKind::Finished | TerminationKind::Failed | TerminationKind::Killed, Some(code)) => {
+            format!("exit code {code}")
+        }
+        (TerminationKind::Finished | TerminationKind::Failed | TerminationKind::Killed, None) => "exited".to_owned(),
     }
 }

@@ -4,15 +4,15 @@
 //! misses and tokens revoked while a request is in flight. Reads are restricted by giving the caller a copy of the
 //! state that contains only its scope.
 
-use crate::command::{Command, Principal, Refusal, Rejected};
+use crate::command::{AccessDenied, Command, Principal, Rejected};
 use crate::event::Event;
-use crate::state::external::External;
-use crate::state::level::PROJECT_PREVIEWS;
+use crate::state::external_volumes::ExternalVolumeIndex;
+use crate::state::format_version::PROJECT_PREVIEWS;
 use crate::state::services::Services;
 use crate::state::{Lookups, State};
 use imbl::OrdMap;
 use model::{
-    App, AppId, Deployment, DeploymentId, GroupUpdate, InstanceId, PathId, Role, SNAPSHOT_COMMAND, Sum, Token,
+    App, AppId, Deployment, DeploymentId, GroupUpdate, Hash128, InstanceId, PathId, Role, SNAPSHOT_COMMAND, Token,
     VolumeChange,
 };
 use std::sync::Arc;
@@ -24,12 +24,12 @@ impl State {
     }
 
     /// Returns whether authentication is enabled, which it is once a token exists.
-    pub fn has_users(&self) -> bool {
+    pub fn has_tokens(&self) -> bool {
         !self.tokens.is_empty()
     }
 
     /// Returns the unrevoked token with this hash.
-    pub fn token(&self, sum: Sum) -> Option<&Arc<Token>> {
+    pub fn token(&self, sum: Hash128) -> Option<&Arc<Token>> {
         self.tokens.get(&sum)
     }
 
@@ -47,7 +47,7 @@ impl State {
             own.chain(self.apps_in(scope)).map(|it| (it.id.clone(), Arc::clone(it))).collect();
         let instances = apps.values().flat_map(|app| self.instances_of(app)).map(|it| (it.id, Arc::clone(it)));
         let is_in = |it: &AppId| scope.covers(it.as_str());
-        let seen = |it: &Arc<Deployment>| Some((it.id, part_of(it, scope)?));
+        let seen = |it: &Arc<Deployment>| Some((it.id, deployment_in_scope(it, scope)?));
         let deployments: OrdMap<DeploymentId, Arc<Deployment>> = self.deployments.values().filter_map(seen).collect();
         let answered = self.answered.iter().filter(|(_, it)| deployments.contains_key(&it.deployment));
         let answered = answered.map(|(index, it)| (*index, *it)).collect();
@@ -59,7 +59,7 @@ impl State {
             active: self.active.iter().filter(|it| deployments.contains_key(*it)).copied().collect(),
             deployments,
             groups: groups.map(|(path, it)| (path.clone(), Arc::clone(it))).collect(),
-            graves: those_in(scope, &self.graves),
+            graves: filter_by_scope(scope, &self.graves),
             reservations: self
                 .reservations
                 .iter()
@@ -76,7 +76,7 @@ impl State {
             secrets: self
                 .secrets
                 .iter()
-                .filter(|(path, _)| is_seen(path, scope))
+                .filter(|(path, _)| is_secret_visible(path, scope))
                 .map(|(path, it)| (path.clone(), Arc::clone(it)))
                 .collect(),
             environments: self
@@ -95,7 +95,7 @@ impl State {
             apps,
             ..self.clone()
         };
-        seen.external = External::of(seen.apps.values().map(AsRef::as_ref));
+        seen.external = ExternalVolumeIndex::of(seen.apps.values().map(AsRef::as_ref));
         seen.services = Services::of(seen.apps.values().map(AsRef::as_ref));
         seen.lookups = Lookups::of(&seen);
         seen
@@ -104,18 +104,19 @@ impl State {
     /// Rejects commands that the caller's token does not allow. Everything is allowed while no token exists.
     pub(crate) fn check_access(&self, principal: &Principal, command: &Command) -> Result<(), Rejected> {
         let Principal::User { token, .. } = principal else { return Ok(()) };
-        if !self.has_users() {
+        if !self.has_tokens() {
             return Ok(());
         }
-        let token = token.and_then(|it| self.token(it)).filter(|it| it.holds(self.time));
+        let token = token.and_then(|it| self.token(it)).filter(|it| it.is_valid_at(self.time));
         let token = token.ok_or(Rejected::NoToken)?;
         let forbidden = |needs: Role, path: Option<PathId>| {
             let (name, role, scope) = (token.name.clone(), token.role, token.scope.clone());
-            Err(Rejected::Forbidden(Box::new(Refusal { name, role, scope, needs, path })))
+            Err(Rejected::Forbidden(Box::new(AccessDenied { name, role, scope, needs, path })))
         };
         // Taking a snapshot is logged like a command in the container. The API admits only operators to real commands.
         let is_snapshot = matches!(command, Command::Enter { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
-        let role = if is_snapshot && self.level() >= PROJECT_PREVIEWS { Role::Deployer } else { command.needs() };
+        let role =
+            if is_snapshot && self.level() >= PROJECT_PREVIEWS { Role::Deployer } else { command.required_role() };
         if token.role < role {
             return forbidden(role, None);
         }
@@ -221,24 +222,24 @@ impl State {
     }
 }
 
-fn those_in<V: Clone>(scope: &PathId, all: &OrdMap<AppId, V>) -> OrdMap<AppId, V> {
+fn filter_by_scope<V: Clone>(scope: &PathId, all: &OrdMap<AppId, V>) -> OrdMap<AppId, V> {
     all.iter().filter(|(app, _)| scope.covers(app.as_str())).map(|(app, it)| (app.clone(), it.clone())).collect()
 }
 
 /// Returns whether a secret is in `scope` or usable by apps in it.
-fn is_seen(secret: &PathId, scope: &PathId) -> bool {
+fn is_secret_visible(secret: &PathId, scope: &PathId) -> bool {
     scope.covers(secret.as_str()) || secret.parent().covers(scope.as_str())
 }
 
 /// Trims a deployment to `scope`. Returns `None` if it changes nothing there.
-fn part_of(deployment: &Arc<Deployment>, scope: &PathId) -> Option<Arc<Deployment>> {
+fn deployment_in_scope(deployment: &Arc<Deployment>, scope: &PathId) -> Option<Arc<Deployment>> {
     let n = deployment.changes.keys().filter(|it| scope.covers(it.as_str())).count();
     if n == deployment.changes.len() {
         return Some(Arc::clone(deployment));
     }
     let mut part = (n > 0).then(|| Deployment::clone(deployment))?;
-    part.changes = those_in(scope, &part.changes);
-    part.failures = those_in(scope, &part.failures);
+    part.changes = filter_by_scope(scope, &part.changes);
+    part.failures = filter_by_scope(scope, &part.failures);
     Some(Arc::new(part))
 }
 
@@ -248,7 +249,7 @@ impl Event {
     pub fn within(&self, scope: &PathId) -> Option<Self> {
         let of_app = |it: &AppId| scope.covers(it.as_str()).then(|| self.clone());
         let of_path = |it: &PathId| (scope.covers(it.as_str()) || it.covers(scope.as_str())).then(|| self.clone());
-        let of_deployment = |it: &Arc<Deployment>| part_of(it, scope);
+        let of_deployment = |it: &Arc<Deployment>| deployment_in_scope(it, scope);
         match self {
             Self::AppPut { version, .. } => of_app(&version.spec.id),
             Self::AppRemoved { app }
@@ -264,8 +265,8 @@ impl Event {
             Self::DeploymentPaused { deployment } => {
                 Some(Self::DeploymentPaused { deployment: of_deployment(deployment)? })
             }
-            Self::DeploymentContinued { deployment } => {
-                Some(Self::DeploymentContinued { deployment: of_deployment(deployment)? })
+            Self::DeploymentResumed { deployment } => {
+                Some(Self::DeploymentResumed { deployment: of_deployment(deployment)? })
             }
             Self::DeploymentSettled { deployment, app } => {
                 of_app(app)?;
@@ -280,8 +281,8 @@ impl Event {
             | Self::InstanceChanged { instance }
             | Self::HealthChanged { instance, .. }
             | Self::InstanceReady { instance }
-            | Self::InstanceTold { instance }
-            | Self::InstanceEntered { instance, .. }
+            | Self::InstanceReassigned { instance }
+            | Self::InstanceExec { instance, .. }
             | Self::InstanceRemoved { instance } => of_app(&instance.app),
             Self::GroupChanged { group, .. } => scope.covers(group.as_str()).then(|| self.clone()),
             Self::LockTaken { lock } | Self::LockEnded { lock, .. } => of_path(&lock.path),
@@ -293,9 +294,11 @@ impl Event {
             Self::TokenAdded { token } | Self::TokenRevoked { token } => {
                 scope.covers(token.scope.as_str()).then(|| self.clone())
             }
-            Self::SecretSet { path, .. } | Self::SecretRemoved { path } => is_seen(path, scope).then(|| self.clone()),
+            Self::SecretSet { path, .. } | Self::SecretRemoved { path } => {
+                is_secret_visible(path, scope).then(|| self.clone())
+            }
             Self::NodeChanged { .. }
-            | Self::NodeJudged { .. }
+            | Self::NodeTrustChanged { .. }
             | Self::NodeRemoved { .. }
             | Self::MemberAdded { .. }
             | Self::MemberRemoved { .. } => Some(self.clone()),
@@ -306,7 +309,7 @@ impl Event {
 
 impl Command {
     /// Returns the role that a user needs to submit this command.
-    const fn needs(&self) -> Role {
+    const fn required_role(&self) -> Role {
         match self {
             Self::LogOut { .. } => Role::Viewer,
             Self::PutApps { .. }

@@ -11,13 +11,13 @@ use std::sync::Arc;
 
 /// The schedulable nodes, least loaded first.
 #[derive(Clone, Debug, Default)]
-pub struct Capacity {
-    order: Order,
-    classes: OrdMap<BTreeMap<String, String>, Order>,
+pub struct CapacityIndex {
+    order: NodesByLoad,
+    classes: OrdMap<BTreeMap<String, String>, NodesByLoad>,
 }
 
 /// Nodes sorted by increasing load.
-pub type Order = OrdSet<(Load, NodeId)>;
+pub type NodesByLoad = OrdSet<(Load, NodeId)>;
 
 /// The utilization of a node's scarcer resource, in parts per million.
 pub type Load = u32;
@@ -37,7 +37,7 @@ pub fn share(used: &Resources, capacity: &Resources) -> Load {
     share(used.cpu_milli, capacity.cpu_milli).max(share(used.memory_bytes, capacity.memory_bytes))
 }
 
-impl Capacity {
+impl CapacityIndex {
     /// Builds the index from nodes.
     pub fn of<'a>(nodes: impl Iterator<Item = &'a Node>) -> Self {
         let mut capacity = Self::default();
@@ -51,9 +51,10 @@ impl Capacity {
     pub fn replace(&mut self, before: Option<&Node>, after: Option<&Node>) {
         match (before, after) {
             (Some(before), Some(after))
-                if Arc::ptr_eq(&before.description, &after.description) && before.is_open() == after.is_open() =>
+                if Arc::ptr_eq(&before.description, &after.description)
+                    && before.is_schedulable() == after.is_schedulable() =>
             {
-                self.reload(after, load(before));
+                self.update_load(after, load(before));
             }
             _ => {
                 if let Some(before) = before {
@@ -67,9 +68,9 @@ impl Capacity {
     }
 
     /// Repositions a node of which only the load changed.
-    pub fn reload(&mut self, node: &Node, before: Load) {
+    pub fn update_load(&mut self, node: &Node, before: Load) {
         let after = load(node);
-        if before == after || !node.is_open() {
+        if before == after || !node.is_schedulable() {
             return;
         }
         let class = self.classes.get_mut(&node.description.attributes);
@@ -80,12 +81,12 @@ impl Capacity {
     }
 
     /// Returns all nodes, least loaded first.
-    pub const fn order(&self) -> &Order {
+    pub const fn order(&self) -> &NodesByLoad {
         &self.order
     }
 
     /// Returns each class's attributes and its nodes, least loaded first.
-    pub fn classes(&self) -> impl Iterator<Item = (&BTreeMap<String, String>, &Order)> {
+    pub fn classes(&self) -> impl Iterator<Item = (&BTreeMap<String, String>, &NodesByLoad)> {
         self.classes.iter()
     }
 
@@ -95,7 +96,7 @@ impl Capacity {
     }
 
     fn insert(&mut self, node: &Node) {
-        if node.is_open() {
+        if node.is_schedulable() {
             let key = (load(node), node.id().clone());
             self.classes.entry(node.description.attributes.clone()).or_default().insert(key.clone());
             self.order.insert(key);

@@ -5,13 +5,13 @@
 //! entry. A server that disagrees with the majority stops.
 
 use crate::state::State;
-use model::{Comparison, Moment, Sum};
+use model::{ClusterTime, Comparison, Hash128};
 
 /// Minimum interval between comparisons. Each one makes every server encode its whole state.
-const EVERY_MS: u64 = 60_000;
+const MIN_INTERVAL_MS: u64 = 60_000;
 
 /// Minimum number of entries between comparisons, so that an idle cluster runs none.
-const WORTH_ENTRIES: u64 = 100;
+const MIN_ENTRIES: u64 = 100;
 
 impl State {
     /// Returns the latest comparison.
@@ -20,21 +20,21 @@ impl State {
     }
 
     /// Returns whether the next comparison is due.
-    pub fn is_to_be_compared(&self, now: Moment) -> bool {
+    pub fn is_comparison_due(&self, now: ClusterTime) -> bool {
         let last = &self.comparison;
-        self.level() >= crate::state::level::COMPARISONS
+        self.level() >= crate::state::format_version::COMPARISONS
             && self.members.len() > 1
-            && self.index >= last.index + WORTH_ENTRIES
-            && (last.is_none() || now.since_ms(last.asked) >= EVERY_MS)
+            && self.index >= last.index + MIN_ENTRIES
+            && (last.is_none() || now.since_ms(last.asked) >= MIN_INTERVAL_MS)
     }
 
     /// Returns whether a majority of servers agree on a checksum that differs from this server's. Servers on another
     /// format version are ignored, because they may encode the state differently.
-    pub fn has_strayed(&self, member: u64) -> bool {
+    pub fn has_diverged(&self, member: u64) -> bool {
         let Some(own) = self.comparison.sums.get(&member) else { return false };
         let level = |it: &u64| self.readers.get(it);
         let others = self.comparison.sums.iter().filter(|(it, _)| level(it) == level(&member));
-        let others: Vec<&Sum> = others.map(|it| it.1).filter(|it| *it != own).collect();
+        let others: Vec<&Hash128> = others.map(|it| it.1).filter(|it| *it != own).collect();
         others.iter().any(|sum| others.iter().filter(|it| *it == sum).count() * 2 > self.members.len())
     }
 }

@@ -1,9 +1,9 @@
 //! Environment lookups and service address resolution.
 
-use crate::command::Misnamed;
+use crate::command::UnresolvedService;
 use crate::state::State;
 use model::catalog;
-use model::{AppId, AppSpec, Environment, PathId, WantedHostPort};
+use model::{AppId, AppSpec, Environment, HostPortSpec, PathId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -11,13 +11,13 @@ use std::sync::Arc;
 const GROUPS_MAX: usize = 64;
 
 /// Number of existing app names listed when an app is not found.
-const NAMES_TOLD: usize = 10;
+const NAMES_LISTED: usize = 10;
 
 /// The new definitions in a change. `None` removes the app.
 pub(crate) type Changed<'a> = BTreeMap<&'a AppId, Option<&'a AppSpec>>;
 
 /// Rebases `path` from one group onto another. Returns `None` if it is outside `from` or would be too long.
-pub(crate) fn moved(path: &PathId, from: &PathId, to: &PathId) -> Option<PathId> {
+pub(crate) fn rebase_path(path: &PathId, from: &PathId, to: &PathId) -> Option<PathId> {
     let inside = path.as_str().strip_prefix(from.as_str()).filter(|_| from.covers(path.as_str()))?;
     PathId::parse(&format!("{to}/{inside}")).ok()
 }
@@ -43,24 +43,24 @@ impl State {
     pub fn base_ids(&self, app: &AppId) -> impl Iterator<Item = AppId> + use<'_> {
         let in_base = |path: &PathId| {
             let environment = self.environment_of(path)?;
-            moved(path, &environment.path, environment.base.as_ref()?)
+            rebase_path(path, &environment.path, environment.base.as_ref()?)
         };
         std::iter::successors(in_base(&PathId::from(app)), in_base).take(GROUPS_MAX).map(|it| it.as_app())
     }
 
     /// Returns whether an environment is suspended and none of its apps has been scaled up since.
-    pub fn is_asleep(&self, environment: &Environment) -> bool {
+    pub fn is_suspended(&self, environment: &Environment) -> bool {
         let mut apps = self.apps_in(&environment.path).filter(|it| !it.removing);
         !environment.rest.awake.is_empty() && apps.all(|it| it.current.spec.instances == 0)
     }
 
     /// Returns whether `path` is in an environment nested in `group`. Operations on the group skip such paths.
-    pub(crate) fn is_apart(&self, group: &PathId, path: &PathId) -> bool {
+    pub(crate) fn is_in_nested_environment(&self, group: &PathId, path: &PathId) -> bool {
         self.environment_of(path).is_some_and(|it| group.contains(it.path.as_str()))
     }
 
     /// Returns whether all remaining apps of an environment are being removed.
-    pub(crate) fn is_leaving(&self, environment: &Environment) -> bool {
+    pub(crate) fn is_being_removed(&self, environment: &Environment) -> bool {
         let mut apps = self.apps_in(&environment.path).peekable();
         apps.peek().is_some() && apps.all(|it| it.removing && it.deployment.is_some())
     }
@@ -74,13 +74,13 @@ impl State {
         &self,
         spec: &AppSpec,
         changed: &Changed<'_>,
-    ) -> Result<BTreeMap<String, String>, Vec<Misnamed>> {
+    ) -> Result<BTreeMap<String, String>, Vec<UnresolvedService>> {
         let (mut found, mut wrong) = (BTreeMap::new(), Vec::new());
-        let groups = self.groups_around(&spec.id);
+        let groups = self.search_groups(&spec.id);
         for name in spec.run.named_services() {
             match self.address(spec, name, &groups, changed) {
                 Ok(address) => drop(found.insert(name.to_owned(), address)),
-                Err(why) => wrong.push(Misnamed { app: spec.id.clone(), name: name.to_owned(), why }),
+                Err(why) => wrong.push(UnresolvedService { app: spec.id.clone(), name: name.to_owned(), why }),
             }
         }
         if wrong.is_empty() { Ok(found) } else { Err(wrong) }
@@ -99,7 +99,7 @@ impl State {
         let candidates = groups.iter().filter_map(|it| PathId::parse_in(it, path).ok());
         // An absolute path names the same app everywhere, except that an environment prefers its own copy.
         let own = self.environment_of(&PathId::from(&of.id)).filter(|_| path.starts_with('/'));
-        let own = own.and_then(|it| moved(&PathId::parse(path).ok()?, it.base.as_ref()?, &it.path));
+        let own = own.and_then(|it| rebase_path(&PathId::parse(path).ok()?, it.base.as_ref()?, &it.path));
         let Some(app) = own.into_iter().chain(candidates).find_map(|it| there(&it)) else {
             return Err(format!("no such app; {}", self.names_in(groups, of, changed)));
         };
@@ -112,8 +112,8 @@ impl State {
         let host = format!("{service}.service.consul");
         match (part, port) {
             ("host", _) => Ok(host),
-            ("port", WantedHostPort::Fixed(port)) => Ok(port.to_string()),
-            (_, WantedHostPort::Fixed(port)) => Ok(format!("{host}:{port}")),
+            ("port", HostPortSpec::Fixed(port)) => Ok(port.to_string()),
+            (_, HostPortSpec::Fixed(port)) => Ok(format!("{host}:{port}")),
             _ => Err(format!(
                 "app '{}' has a different port for each instance: set a 'hostPort', or use \
                  '${{service.{path}.host}}' and look up its SRV record",
@@ -129,9 +129,9 @@ impl State {
             let inside = group.first_inside();
             let there = self.apps_in(group).filter(|it| !it.removing).map(|it| &it.id);
             let new = changed.iter().filter(|(id, it)| it.is_some() && group.contains(id.as_str())).map(|it| *it.0);
-            for app in new.chain(there).filter(|it| **it != of.id).take(2 * NAMES_TOLD) {
+            for app in new.chain(there).filter(|it| **it != of.id).take(2 * NAMES_LISTED) {
                 let name = app.as_str()[inside.as_str().len()..].to_owned();
-                if !names.contains(&name) && names.len() < NAMES_TOLD {
+                if !names.contains(&name) && names.len() < NAMES_LISTED {
                     names.push(name);
                 }
             }
@@ -145,20 +145,21 @@ impl State {
 
     /// Returns the groups to search for an app's services: its own and its ancestors, each followed by its counterpart
     /// in the base. Above the environment, the search continues with the base's ancestors.
-    fn groups_around(&self, app: &AppId) -> Vec<PathId> {
+    fn search_groups(&self, app: &AppId) -> Vec<PathId> {
         let (mut groups, mut next) = (Vec::new(), Some(app.group()));
         while let Some(here) = next.filter(|_| groups.len() < GROUPS_MAX) {
             let mut twin = Some(here.clone());
             while let Some(it) = twin.filter(|it| !groups.contains(it)) {
-                twin = self.environment_of(&it).and_then(|around| moved(&it, &around.path, around.base.as_ref()?));
+                twin =
+                    self.environment_of(&it).and_then(|around| rebase_path(&it, &around.path, around.base.as_ref()?));
                 groups.push(it);
             }
-            next = self.outwards(here);
+            next = self.next_search_group(here);
         }
         groups
     }
 
-    fn outwards(&self, mut here: PathId) -> Option<PathId> {
+    fn next_search_group(&self, mut here: PathId) -> Option<PathId> {
         for _ in 0..GROUPS_MAX {
             match self.environments.get(&here) {
                 None => return (!here.is_root()).then(|| here.parent()),

@@ -43,14 +43,14 @@ pub struct Depths {
 pub fn depths(state: &State, overlay: &Overlay<'_>) -> Result<Depths, Cycle> {
     let mut walk = Walk { state, overlay, depths: BTreeMap::new() };
     for group in overlay.groups.keys() {
-        walk.depth(Spot::Group(group.clone()))?;
+        walk.depth(Vertex::Group(group.clone()))?;
     }
     let there = overlay.apps.iter().filter(|(_, it)| it.is_some());
-    let apps = there.map(|(app, _)| Ok((app.clone(), walk.depth(Spot::App(app.clone()))?.unwrap_or(0))));
+    let apps = there.map(|(app, _)| Ok((app.clone(), walk.depth(Vertex::App(app.clone()))?.unwrap_or(0))));
     let apps = apps.collect::<Result<BTreeMap<AppId, u32>, Cycle>>()?;
-    let chain = |(spot, depth): (&Spot, &Option<Depth>)| match spot {
-        Spot::App(app) => Some((app.clone(), (*depth)??.saturating_add(1))),
-        Spot::Group(_) => None,
+    let chain = |(spot, depth): (&Vertex, &Option<Depth>)| match spot {
+        Vertex::App(app) => Some((app.clone(), (*depth)??.saturating_add(1))),
+        Vertex::Group(_) => None,
     };
     let longest = walk.depths.iter().filter_map(chain).max_by_key(|it| it.1);
     Ok(Depths { apps, longest })
@@ -59,13 +59,13 @@ pub fn depths(state: &State, overlay: &Overlay<'_>) -> Result<Depths, Cycle> {
 /// Returns the apps that `app` depends on, directly or through others. A cycle cuts the result short; [`depths`] reports it.
 pub fn prerequisites(state: &State, overlay: &Overlay<'_>, app: &AppId) -> BTreeSet<AppId> {
     let mut walk = Walk { state, overlay, depths: BTreeMap::new() };
-    let _ = walk.depth(Spot::App(app.clone()));
-    walk.depths.into_keys().filter_map(|it| if let Spot::App(app) = it { Some(app) } else { None }).collect()
+    let _ = walk.depth(Vertex::App(app.clone()));
+    walk.depths.into_keys().filter_map(|it| if let Vertex::App(app) = it { Some(app) } else { None }).collect()
 }
 
 /// A vertex of the dependency graph.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Spot {
+enum Vertex {
     App(AppId),
     Group(PathId),
 }
@@ -78,28 +78,28 @@ struct Walk<'a> {
     state: &'a State,
     overlay: &'a Overlay<'a>,
     /// Computed depths. `None` while the vertex is on the stack.
-    depths: BTreeMap<Spot, Option<Depth>>,
+    depths: BTreeMap<Vertex, Option<Depth>>,
 }
 
 /// A stack frame of the traversal.
-struct Above {
-    spot: Spot,
+struct Frame {
+    vertex: Vertex,
     /// The edges left to visit.
-    next: std::vec::IntoIter<Spot>,
+    next: std::vec::IntoIter<Vertex>,
     /// The greatest depth so far.
     depth: Depth,
 }
 
-impl Above {
+impl Frame {
     /// Records the depth of a direct dependency.
     fn note(&mut self, below: Depth) {
-        let step = u32::from(matches!(self.spot, Spot::App(_)));
+        let step = u32::from(matches!(self.vertex, Vertex::App(_)));
         self.depth = self.depth.max(below.map(|it| it.saturating_add(step)));
     }
 }
 
 impl Walk<'_> {
-    fn depth(&mut self, start: Spot) -> Result<Depth, Cycle> {
+    fn depth(&mut self, start: Vertex) -> Result<Depth, Cycle> {
         if let Some(known) = self.depths.get(&start) {
             return known.ok_or(Cycle);
         }
@@ -107,7 +107,7 @@ impl Walk<'_> {
         while let Some(above) = stack.last_mut() {
             let Some(next) = above.next.next() else {
                 let depth = above.depth;
-                self.depths.extend(stack.pop().map(|it| (it.spot, Some(depth))));
+                self.depths.extend(stack.pop().map(|it| (it.vertex, Some(depth))));
                 match stack.last_mut() {
                     Some(above) => above.note(depth),
                     None => return Ok(depth),
@@ -122,34 +122,34 @@ impl Walk<'_> {
         Ok(None)
     }
 
-    fn enter(&mut self, spot: Spot) -> Above {
-        self.depths.insert(spot.clone(), None);
-        let (next, depth) = match &spot {
-            Spot::App(app) => (self.dependencies(app), Some(0)),
-            Spot::Group(group) => (self.members(group), None),
+    fn enter(&mut self, vertex: Vertex) -> Frame {
+        self.depths.insert(vertex.clone(), None);
+        let (next, depth) = match &vertex {
+            Vertex::App(app) => (self.dependencies(app), Some(0)),
+            Vertex::Group(group) => (self.members(group), None),
         };
-        Above { spot, next: next.into_iter(), depth }
+        Frame { vertex, next: next.into_iter(), depth }
     }
 
     /// Resolves a path to an app or a possibly empty group.
-    fn spot(&self, path: &PathId) -> Spot {
+    fn vertex(&self, path: &PathId) -> Vertex {
         let app = path.as_app();
-        if self.exists(&app) { Spot::App(app) } else { Spot::Group(path.clone()) }
+        if self.exists(&app) { Vertex::App(app) } else { Vertex::Group(path.clone()) }
     }
 
-    fn members(&self, group: &PathId) -> Vec<Spot> {
+    fn members(&self, group: &PathId) -> Vec<Vertex> {
         let new = self.overlay.apps.range(group.first_inside()..).take_while(|(it, _)| group.contains(it.as_str()));
         let new = new.filter(|(_, it)| it.is_some()).map(|(it, _)| it.clone());
         let old = self.state.apps_in(group).map(|it| it.id.clone()).filter(|it| self.exists(it));
         let members: BTreeSet<AppId> = new.chain(old).collect();
-        members.into_iter().map(Spot::App).collect()
+        members.into_iter().map(Vertex::App).collect()
     }
 
     fn exists(&self, app: &AppId) -> bool {
         self.overlay.apps.get(app).map_or_else(|| self.state.live_app(app).is_some(), Option::is_some)
     }
 
-    fn dependencies(&self, app: &AppId) -> Vec<Spot> {
+    fn dependencies(&self, app: &AppId) -> Vec<Vertex> {
         let own = match self.overlay.apps.get(app) {
             Some(new) => new.unwrap_or_default(),
             None => self.state.live_app(app).map_or(&[][..], |it| &it.current.spec.policy.dependencies),
@@ -163,7 +163,7 @@ impl Walk<'_> {
                 .unwrap_or_default(),
         });
         let awaited = self.overlay.awaited.get(app).into_iter().copied().flatten();
-        let awaited = awaited.filter(|it| self.exists(it)).cloned().map(Spot::App);
-        own.iter().map(|it| self.spot(it)).chain(around.map(|it| self.spot(&it))).chain(awaited).collect()
+        let awaited = awaited.filter(|it| self.exists(it)).cloned().map(Vertex::App);
+        own.iter().map(|it| self.vertex(it)).chain(around.map(|it| self.vertex(&it))).chain(awaited).collect()
     }
 }

@@ -1,10 +1,10 @@
 //! Secondary indexes over the replicated state, which avoid full scans.
 
 use super::State;
-use crate::state::roster::{Kind, Members, Rosters};
+use crate::state::instance_index::{InstanceIndexes, Kind, KindInstances};
 use crate::work;
 use imbl::{OrdMap, OrdSet};
-use model::{AppId, DeploymentId, Instance, Lock, LockId, Moment, Node, NodeId, PathId, Sum, Version};
+use model::{AppId, ClusterTime, DeploymentId, Hash128, Instance, Lock, LockId, Node, NodeId, PathId, Version};
 use std::sync::Arc;
 
 /// The indexes, each ordered as its queries need.
@@ -13,23 +13,23 @@ pub(crate) struct Lookups {
     /// Lost nodes.
     pub(crate) lost: OrdSet<NodeId>,
     /// Nodes whose agents cannot update Consul.
-    pub(crate) mute: OrdSet<NodeId>,
+    pub(crate) consul_unavailable: OrdSet<NodeId>,
     /// Draining nodes.
     pub(crate) draining: OrdSet<NodeId>,
     /// Nodes in a cooldown, or on trial after one.
-    pub(crate) resting: OrdSet<NodeId>,
+    pub(crate) in_cooldown: OrdSet<NodeId>,
     /// Finished deployments that are still retained.
     pub(crate) ended: OrdSet<DeploymentId>,
     /// Deleted apps, by the tree version that removed them.
-    graves: OrdSet<(Version, AppId)>,
+    deleted_apps: OrdSet<(Version, AppId)>,
     /// Removed groups, by tree version. A group may have been recreated since.
     gone: OrdSet<(Version, PathId)>,
     /// Locks and pins, by path.
     locked: OrdSet<(PathId, LockId)>,
     /// Each app's instances, by kind.
-    pub(crate) rosters: Rosters,
+    pub(crate) instance_indexes: InstanceIndexes,
     /// Log indexes of idempotent requests, by key.
-    pub(crate) answered: OrdMap<Sum, u64>,
+    pub(crate) idempotency_keys: OrdMap<Hash128, u64>,
 }
 
 impl Lookups {
@@ -40,15 +40,15 @@ impl Lookups {
         let gone = state.groups.values().filter(|it| it.current().is_none());
         Self {
             lost: state.nodes.values().filter(|it| it.is_lost()).map(|it| it.id().clone()).collect(),
-            mute: state.nodes.values().filter(|it| it.mute.is_some()).map(|it| it.id().clone()).collect(),
+            consul_unavailable: state.nodes.values().filter(|it| it.mute.is_some()).map(|it| it.id().clone()).collect(),
             draining: state.nodes.values().filter(|it| it.drains()).map(|it| it.id().clone()).collect(),
-            resting: state.nodes.values().filter(|it| rests(it)).map(|it| it.id().clone()).collect(),
+            in_cooldown: state.nodes.values().filter(|it| has_cooldown(it)).map(|it| it.id().clone()).collect(),
             ended: ended.collect(),
-            graves: graves.collect(),
+            deleted_apps: graves.collect(),
             locked: state.locks.values().map(|it| (it.path.clone(), it.id)).collect(),
             gone: gone.filter_map(|it| Some((it.versions.get_max()?.0, it.id.clone()))).collect(),
-            rosters: Rosters::of(&state.apps, &state.instances, &state.nodes),
-            answered: state.answered.iter().map(|(index, it)| (it.once.key, *index)).collect(),
+            instance_indexes: InstanceIndexes::of(&state.apps, &state.instances, &state.nodes),
+            idempotency_keys: state.answered.iter().map(|(index, it)| (it.once.key, *index)).collect(),
         }
     }
 
@@ -56,9 +56,9 @@ impl Lookups {
     pub(crate) fn put_node(&mut self, node: &Node) {
         let sets = [
             (&mut self.lost, node.is_lost()),
-            (&mut self.mute, node.mute.is_some()),
+            (&mut self.consul_unavailable, node.mute.is_some()),
             (&mut self.draining, node.drains()),
-            (&mut self.resting, rests(node)),
+            (&mut self.in_cooldown, has_cooldown(node)),
         ];
         for (nodes, is_in) in sets {
             if is_in {
@@ -95,14 +95,14 @@ impl Lookups {
 
     pub(crate) fn remove_node(&mut self, node: &NodeId) {
         self.lost.remove(node);
-        self.mute.remove(node);
+        self.consul_unavailable.remove(node);
         self.draining.remove(node);
-        self.resting.remove(node);
+        self.in_cooldown.remove(node);
     }
 
     /// Records that an app was deleted in this tree version.
-    pub(crate) fn buried(&mut self, removed: Version, app: AppId) {
-        self.graves.insert((removed, app));
+    pub(crate) fn record_deleted_app(&mut self, removed: Version, app: AppId) {
+        self.deleted_apps.insert((removed, app));
     }
 
     /// Records that a group was removed in this tree version.
@@ -112,10 +112,10 @@ impl Lookups {
 
     /// Drops the removal records of a group and everything in it.
     pub(crate) fn forget(&mut self, group: &PathId) {
-        let graves: Vec<_> = self.graves.iter().filter(|it| group.covers(it.1.as_str())).cloned().collect();
+        let graves: Vec<_> = self.deleted_apps.iter().filter(|it| group.covers(it.1.as_str())).cloned().collect();
         let gone: Vec<_> = self.gone.iter().filter(|it| group.covers(it.1.as_str())).cloned().collect();
         for it in &graves {
-            self.graves.remove(it);
+            self.deleted_apps.remove(it);
         }
         for it in &gone {
             self.gone.remove(it);
@@ -123,12 +123,12 @@ impl Lookups {
     }
 
     /// Removes and returns the apps deleted up to version `oldest`.
-    pub(crate) fn take_graves(&mut self, oldest: Version) -> Vec<AppId> {
-        take(&mut self.graves, oldest)
+    pub(crate) fn take_deleted_apps(&mut self, oldest: Version) -> Vec<AppId> {
+        take(&mut self.deleted_apps, oldest)
     }
 
     /// Removes and returns the groups removed up to version `oldest`.
-    pub(crate) fn take_gone(&mut self, oldest: Version) -> Vec<PathId> {
+    pub(crate) fn take_removed_groups(&mut self, oldest: Version) -> Vec<PathId> {
         take(&mut self.gone, oldest)
     }
 }
@@ -138,30 +138,30 @@ impl State {
     pub(crate) fn kinds<'a>(
         &'a self,
         app: &AppId,
-    ) -> impl Iterator<Item = (&'a Kind, &'a Members, &'a Arc<Instance>)> + use<'a> {
-        let kinds = self.lookups.rosters.kinds(app).inspect(|_| work::did(1));
+    ) -> impl Iterator<Item = (&'a Kind, &'a KindInstances, &'a Arc<Instance>)> + use<'a> {
+        let kinds = self.lookups.instance_indexes.kinds(app).inspect(|_| work::record(1));
         kinds.filter_map(|(kind, members)| Some((kind, members, self.instances.get(members.ids().get_min()?)?)))
     }
 
     /// Indexes an added, changed or removed instance. Its app must still list it.
-    pub(crate) fn enrol(&mut self, before: Option<&Instance>, after: Option<&Instance>) {
+    pub(crate) fn index_instance(&mut self, before: Option<&Instance>, after: Option<&Instance>) {
         let Some(one) = after.or(before) else { return };
         let Some(app) = self.apps.get(&one.app).filter(|it| it.instances.contains(&one.id)) else { return };
         // Skip the node lookup if no node is lost, draining or cut off from Consul and no attribute is counted.
-        let odd = [&self.lookups.lost, &self.lookups.mute, &self.lookups.draining];
+        let odd = [&self.lookups.lost, &self.lookups.consul_unavailable, &self.lookups.draining];
         let is_any_odd = odd.into_iter().any(|it| !it.is_empty());
         let needs_nodes = is_any_odd || app.counted_fields().next().is_some();
         let on = |it: &Instance| self.nodes.get(&it.node).filter(|_| needs_nodes).map(AsRef::as_ref);
         let (before, after) = (before.map(|it| (it, on(it))), after.map(|it| (it, on(it))));
-        self.lookups.rosters.change(app, before, after, &self.instances);
-        let live_ms = app.aim().map_or(0, |it| self.min_live_ms(&it.spec.policy));
+        self.lookups.instance_indexes.change(app, before, after, &self.instances);
+        let live_ms = app.target_version().map_or(0, |it| self.min_healthy_time_ms(&it.spec.policy));
         if let Some(limit) = self.moment.0.checked_sub(live_ms) {
-            self.lookups.rosters.forget(&app.id, Moment(limit));
+            self.lookups.instance_indexes.prune(&app.id, ClusterTime(limit));
         }
     }
 
     /// Reindexes a node's instances if its attributes or its lost, draining or Consul state changed.
-    pub(crate) fn enrol_all_on(&mut self, before: Option<&Node>, after: &Node) {
+    pub(crate) fn reindex_node(&mut self, before: Option<&Node>, after: &Node) {
         let is_same = |it: &Node| {
             (it.lost_at(), it.mute.is_some(), it.drains()) == (after.lost_at(), after.mute.is_some(), after.drains())
                 && (Arc::ptr_eq(&it.description, &after.description)
@@ -170,17 +170,17 @@ impl State {
         if before.is_some_and(is_same) {
             return;
         }
-        work::did(after.instances.len());
+        work::record(after.instances.len());
         for instance in after.instances.iter().filter_map(|it| self.instances.get(it)) {
             if let Some(app) = self.apps.get(&instance.app).filter(|it| it.instances.contains(&instance.id)) {
                 let (before, after) = ((&**instance, before), (&**instance, Some(after)));
-                self.lookups.rosters.change(app, Some(before), Some(after), &self.instances);
+                self.lookups.instance_indexes.change(app, Some(before), Some(after), &self.instances);
             }
         }
     }
 }
 
-fn rests(node: &Node) -> bool {
+fn has_cooldown(node: &Node) -> bool {
     node.trouble.as_ref().is_some_and(|it| it.rests > 0)
 }
 

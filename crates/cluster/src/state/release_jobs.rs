@@ -35,7 +35,7 @@ impl State {
             let fallback = app.held.map_or(newest_running, |it| it.at).filter(|it| *it != app.current.version);
             let gate = JobGate { blocked: imbl::OrdMap::unit(app.current.version, [job.id.clone()].into()), fallback };
             let app = Arc::new(App { gate, ..App::clone(app) });
-            self.lookups.rosters.define(&app, &self.instances, &self.nodes);
+            self.lookups.instance_indexes.update_definition(&app, &self.instances, &self.nodes);
             self.apps.insert(app.id.clone(), app);
         }
     }

@@ -1,7 +1,7 @@
 //! Chooses the versions that an app, or all apps of a group, roll back to.
 
 use crate::state::State;
-use model::{App, AppId, AppVersion, Deployment, Failing, Outcome, PathId, Version};
+use model::{App, AppId, AppVersion, Deployment, Outcome, PathId, Version, VersionFailure};
 use std::sync::Arc;
 
 /// The effect of rolling back a group.
@@ -28,7 +28,9 @@ impl State {
     /// group goes back further, so that apps that were deployed together stay together.
     pub fn group_rollback(&self, group: &PathId, to: Option<Version>) -> GroupRollback {
         let is_member = |it: &&Arc<App>| {
-            !it.removing && !self.is_apart(group, &PathId::from(&it.id)) && self.release_owner(&it.id).is_none()
+            !it.removing
+                && !self.is_in_nested_environment(group, &PathId::from(&it.id))
+                && self.release_owner(&it.id).is_none()
         };
         let apps: Vec<&Arc<App>> = self.apps_in(group).filter(is_member).collect();
         let Some(limit) = to.map(|it| it.plus_ms(1)).or_else(|| self.start_of_last_change(&apps)) else {
@@ -49,7 +51,8 @@ impl State {
     /// Returns whether an app runs its desired version healthily although its deployment failed, as when another app
     /// caused the failure.
     pub fn has_recovered(&self, app: &App) -> bool {
-        let is_failed = app.arrivals.get(&app.current.version).is_some_and(|it| it.failed == Some(Failing::Failed));
+        let is_failed =
+            app.arrivals.get(&app.current.version).is_some_and(|it| it.failed == Some(VersionFailure::Failed));
         if !is_failed || app.deployment.is_some() || app.is_blocked() {
             return false;
         }
@@ -58,7 +61,7 @@ impl State {
         }
         let tally = self.tally(app);
         let has_crashed = app.last_failure.as_ref().is_some_and(|it| it.version >= app.current.run);
-        tally.old.is_empty() && tally.new.serving >= app.n_wanted() && (!has_crashed || self.runs_as_wanted(app))
+        tally.old.is_empty() && tally.new.serving >= app.desired_count() && (!has_crashed || self.is_converged(app))
     }
 
     /// Returns the version of the most recent change to any of `apps`, or of the failed changes directly before it.
@@ -95,7 +98,7 @@ impl State {
     fn has_failed(&self, app: &App, version: &AppVersion) -> bool {
         let gave_up = |it: &Deployment| matches!(it.outcome, Some(Outcome::Failed { .. } | Outcome::RolledBack { .. }));
         let failed = |name: Version| match app.arrivals.get(&name) {
-            Some(arrival) => matches!(arrival.failed, Some(Failing::Failed | Failing::RolledBack)),
+            Some(arrival) => matches!(arrival.failed, Some(VersionFailure::Failed | VersionFailure::RolledBack)),
             None => self
                 .deployments()
                 .any(|it| gave_up(it) && it.changes.get(&app.id).is_some_and(|it| it.to == Some(name))),

@@ -1,7 +1,7 @@
 //! Queries for run policies and quota usage.
 
 use crate::state::State;
-use model::{AppId, PathId, RunPolicy, Share};
+use model::{AppId, PathId, QuotaUsage, RunPolicy};
 use std::sync::Arc;
 
 impl State {
@@ -23,9 +23,9 @@ impl State {
     }
 
     /// Returns the quota usage of each app in a group, by definition. Visits every app in it.
-    pub fn shares_in(&self, path: &PathId) -> impl Iterator<Item = (&AppId, Share)> {
+    pub fn shares_in(&self, path: &PathId) -> impl Iterator<Item = (&AppId, QuotaUsage)> {
         let own = self.apps.get(&path.as_app()).filter(|_| !path.is_root()).into_iter();
         let there = own.chain(self.apps_in(path)).filter(|it| !it.removing);
-        there.map(|it| (&it.id, Share::of(it.current.spec.instances, &it.current.spec.run.resources)))
+        there.map(|it| (&it.id, QuotaUsage::of(it.current.spec.instances, &it.current.spec.run.resources)))
     }
 }

@@ -3,7 +3,7 @@
 use crate::state::State;
 use model::LOGIN_NAME;
 use model::protocol::Assignment;
-use model::{App, AppSpec, AppVersion, PathId, Sealed, Secret, Version};
+use model::{App, AppSpec, AppVersion, Ciphertext, PathId, Secret, Version};
 use std::sync::Arc;
 
 /// The last path segment of the default registry credentials secret, used by apps that may read it and name no other.
@@ -12,13 +12,13 @@ pub const REGISTRY_LOGIN: &str = "docker-config";
 
 /// A secret to deliver to an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Due<'a> {
+pub struct SecretDelivery<'a> {
     /// The secret's name in the app definition.
     pub name: &'a str,
     /// The secret's path.
     pub path: &'a PathId,
     /// The encrypted value, or `None` if it no longer exists.
-    pub sealed: Option<&'a Sealed>,
+    pub sealed: Option<&'a Ciphertext>,
 }
 
 impl State {
@@ -40,7 +40,7 @@ impl State {
         let previews = self.environments().filter(|it| it.base.is_some() && !group.covers(it.path.as_str()));
         let in_previews = previews.flat_map(|it| self.apps_in(&it.path)).filter(|it| !group.covers(it.id.as_str()));
         let candidates = own.chain(self.apps_in(&group)).chain(in_previews);
-        candidates.filter(|it| self.lives_of(it).any(|it| it.has(secret))).collect()
+        candidates.filter(|it| self.live_versions(it).any(|it| it.uses_secret(secret))).collect()
     }
 
     /// Returns the apps to restart when a secret is set with `restart`. Excludes previews that only inherit it from
@@ -52,12 +52,12 @@ impl State {
 
     /// Returns the version of a secret that an app's instances use, if it is not the newest.
     pub fn outdated(&self, app: &App, secret: &PathId) -> Option<Version> {
-        let known = self.secret(secret).filter(|_| app.current.has(secret))?;
+        let known = self.secret(secret).filter(|_| app.current.uses_secret(secret))?;
         known.at(app.current.run).map(|it| it.0).filter(|it| *it != known.newest())
     }
 
     /// Returns the secrets to send with an assignment. Empty if the instance has started or must stop.
-    pub fn due<'a>(&'a self, order: &'a Assignment) -> impl Iterator<Item = Due<'a>> {
+    pub fn secrets_to_deliver<'a>(&'a self, order: &'a Assignment) -> impl Iterator<Item = SecretDelivery<'a>> {
         let run = self.instance(order.instance).map(|it| it.run).filter(|_| !order.stop && !order.started);
         run.zip(order.spec.as_deref()).into_iter().flat_map(move |(run, spec)| {
             spec.run
@@ -65,7 +65,7 @@ impl State {
                 .iter()
                 .map(move |(name, path)| {
                     let value = self.secret(path).and_then(|it| it.at(run));
-                    Due { name, path, sealed: value.map(|it| &it.1.sealed) }
+                    SecretDelivery { name, path, sealed: value.map(|it| &it.1.sealed) }
                 })
                 .chain(self.registry_login(spec))
         })
@@ -73,7 +73,7 @@ impl State {
 
     /// Returns an app's registry credentials: the secret that it names, or the nearest [`REGISTRY_LOGIN`]. Always uses
     /// the newest value, even for old versions, because registries accept no other.
-    pub fn registry_login(&self, spec: &AppSpec) -> Option<Due<'_>> {
+    pub fn registry_login(&self, spec: &AppSpec) -> Option<SecretDelivery<'_>> {
         let named = spec.run.pull_secret.as_ref().and_then(|it| spec.run.secrets.get(it));
         let own = PathId::from(&spec.id);
         let paths = std::iter::once(own).chain(self.base_ids(&spec.id).map(|it| PathId::from(&it)));
@@ -85,11 +85,11 @@ impl State {
         } else {
             around.find_map(|it| self.secrets.get_key_value(&it.child(REGISTRY_LOGIN)))?
         };
-        Some(Due { name: LOGIN_NAME, path, sealed: secret.values.get_max().map(|it| &it.1.sealed) })
+        Some(SecretDelivery { name: LOGIN_NAME, path, sealed: secret.values.get_max().map(|it| &it.1.sealed) })
     }
 
     /// Returns an app's desired, running and rollback versions.
-    pub(crate) fn lives_of<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<AppVersion>> {
+    pub(crate) fn live_versions<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<AppVersion>> {
         let runs = self.kinds(&app.id).map(|(kind, ..)| kind.run);
         let before = self.change_of(app).and_then(|it| it.from);
         let held = app.held.and_then(|it| it.at).or(app.gate.fallback);

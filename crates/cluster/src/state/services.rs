@@ -12,7 +12,7 @@ impl Services {
     /// Builds the index for `apps`.
     pub(crate) fn of<'a>(apps: impl Iterator<Item = &'a App>) -> Self {
         let mut services = Self::default();
-        apps.for_each(|it| services.replace(None, it.wanted()));
+        apps.for_each(|it| services.replace(None, it.desired()));
         services
     }
 

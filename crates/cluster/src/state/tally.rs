@@ -7,16 +7,16 @@ use model::{App, Goal, Health};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Instances of the target version that should run.
-    pub new: Part,
+    pub new: InstanceCounts,
     /// Instances of other versions that should run.
-    pub old: Part,
+    pub old: InstanceCounts,
     /// Instances that should stop.
-    pub ending: Part,
+    pub stopping: InstanceCounts,
 }
 
 /// Counts by state for a subset of an app's instances.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Part {
+pub struct InstanceCounts {
     /// Containers that are not running yet.
     pub staged: u32,
     /// Running containers.
@@ -29,7 +29,7 @@ pub struct Part {
     pub lost: u32,
 }
 
-impl Part {
+impl InstanceCounts {
     /// Returns the total.
     pub const fn len(&self) -> u32 {
         self.staged + self.running + self.lost
@@ -49,7 +49,7 @@ impl State {
             let part = match (one.goal, app.is_current(one)) {
                 (Goal::Run, true) => &mut tally.new,
                 (Goal::Run, false) => &mut tally.old,
-                (Goal::Stop(_), _) => &mut tally.ending,
+                (Goal::Stop(_), _) => &mut tally.stopping,
             };
             let n = members.ids().len() as u32;
             if self.is_unreachable(one) {
@@ -58,7 +58,7 @@ impl State {
                 part.staged += n;
             } else {
                 part.running += n;
-                if app.is_served_by(one) {
+                if app.is_instance_healthy(one) {
                     part.serving += n;
                 } else if matches!(one.health, Health::Unhealthy | Health::Failed) {
                     part.unhealthy += n;
@@ -69,8 +69,8 @@ impl State {
     }
 
     /// Returns whether the desired number of instances are healthy. During a rollout only new ones count.
-    pub(crate) fn is_whole(&self, app: &App) -> bool {
+    pub(crate) fn is_fully_healthy(&self, app: &App) -> bool {
         let Tally { new, old, .. } = self.tally(app);
-        new.serving + if app.is_turning() { 0 } else { old.serving } >= app.n_wanted()
+        new.serving + if app.is_rolling_out() { 0 } else { old.serving } >= app.desired_count()
     }
 }

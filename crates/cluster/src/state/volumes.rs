@@ -1,7 +1,7 @@
 //! Queries about persistent volumes: which ones an app uses, and what an importing instance loads.
 
 use crate::state::State;
-use crate::state::level::VOLUMES;
+use crate::state::format_version::VOLUMES;
 use model::{App, AppSpec, DATA_LABEL, Instance, Reservation, VolumeRole};
 use std::sync::Arc;
 
@@ -18,14 +18,15 @@ impl State {
 
     /// Whether the app runs an instance on this volume, or is about to launch one.
     pub fn is_volume_needed(&self, volume: &Reservation) -> bool {
-        let has_instances = |app: &Arc<App>| app.n_wanted() > 0 && app.aim().unwrap_or(&app.current).spec.is_resident();
+        let has_instances =
+            |app: &Arc<App>| app.desired_count() > 0 && app.target_version().unwrap_or(&app.current).spec.is_resident();
         let Some(app) = self.live_app(&volume.app).filter(|_| volume.is_active()) else { return false };
         has_instances(app) || self.volume_user(volume).is_some()
     }
 
     /// The instance that holds a volume, unless it has ended or is stopping.
     pub fn volume_user(&self, volume: &Reservation) -> Option<&Arc<Instance>> {
-        self.instances.get(&volume.holder?).filter(|it| it.is_wanted())
+        self.instances.get(&volume.holder?).filter(|it| it.is_desired())
     }
 
     /// The definition that has a volume's paths and sizes.

@@ -1,19 +1,19 @@
 //! Generates random command sequences for a small cluster.
 
 use crate::{
-    AppId, AppSpec, CheckPort, CheckResult, Command, Constraint, CordonTerms, DeploymentId, End, EndKind, Expect, Goal,
-    Grants, Health, HealthCheck, HealthKind, InstanceId, JOB_LABEL, KillSelection, MIN_LIVE_LABEL, NodeDescription,
+    AppId, AppSpec, CheckPort, CheckResult, Command, Constraint, CordonOptions, DeploymentId, Expect, Goal, Grants,
+    Health, HealthCheck, HealthKind, InstanceId, JOB_LABEL, KillSelection, MIN_HEALTHY_TIME_LABEL, NodeDescription,
     NodeId, Operator, PathId, PortRange, Readiness, ReadinessCheck, Resources, SCHEDULE_LABEL, Settings, State,
-    Unreachable, UpgradeStrategy, testing,
+    Termination, TerminationKind, Unreachable, UpgradeStrategy, testing,
 };
-use model::protocol::{Observation, Seen};
+use model::protocol::{Observation, ObservedState};
 use std::collections::BTreeMap;
 
 /// A small linear congruential generator (modulus 2^64), so that a seed reproduces a history.
 #[derive(Clone, Copy, Debug)]
-pub struct Dice(pub u64);
+pub struct SeededRng(pub u64);
 
-impl Dice {
+impl SeededRng {
     /// Returns a number below `n`, which must not be 0.
     pub fn roll(&mut self, n: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -27,7 +27,7 @@ impl Dice {
 }
 
 /// Returns the next random command.
-pub fn next(state: &State, dice: &mut Dice) -> Command {
+pub fn next(state: &State, dice: &mut SeededRng) -> Command {
     match dice.roll(40) {
         0..=5 => put(state, dice),
         6 => Command::RestartApp { app: name(dice), force: true },
@@ -52,7 +52,7 @@ pub fn next(state: &State, dice: &mut Dice) -> Command {
             Command::ScaleGroup { group: PathId::root(), factor_ppm: [500_000, 2_000_000][dice.roll(2)], force: true }
         }
         18 => {
-            let terms = CordonTerms { drains: dice.roll(4) > 0, reason: String::new(), for_ms: None };
+            let terms = CordonOptions { drains: dice.roll(4) > 0, reason: String::new(), for_ms: None };
             Command::Cordon { node: node_name(dice), terms: (dice.roll(2) == 0).then_some(terms) }
         }
         19 => {
@@ -63,16 +63,16 @@ pub fn next(state: &State, dice: &mut Dice) -> Command {
     }
 }
 
-fn name(dice: &mut Dice) -> AppId {
+fn name(dice: &mut SeededRng) -> AppId {
     AppId::parse(["/a", "/b", "/g/c"][dice.roll(3)]).expect("a valid id")
 }
 
-fn node_name(dice: &mut Dice) -> NodeId {
+fn node_name(dice: &mut SeededRng) -> NodeId {
     NodeId::new(["n0", "n1", "n2", "n3", "n4", "n5", "other"][dice.roll(7)])
 }
 
 /// Returns a node description, occasionally with a different rack or name.
-fn node(dice: &mut Dice) -> NodeDescription {
+fn node(dice: &mut SeededRng) -> NodeDescription {
     let agent = dice.roll(6);
     let moved = dice.roll(8) == 0;
     let rack = ["x", "y", "z"][(agent + usize::from(moved)) % 3];
@@ -90,7 +90,7 @@ fn node(dice: &mut Dice) -> NodeDescription {
 }
 
 /// Returns a command that creates or changes an app.
-fn put(state: &State, dice: &mut Dice) -> Command {
+fn put(state: &State, dice: &mut SeededRng) -> Command {
     let id = name(dice);
     let there = state.live_app(&id).map(|it| it.current.spec.clone());
     let mut spec = there.unwrap_or_else(|| fresh(&id));
@@ -103,8 +103,8 @@ fn put(state: &State, dice: &mut Dice) -> Command {
         7 => policy.readiness_checks = (0..dice.roll(2)).map(|_| readiness_check()).collect(),
         8 => {
             let (name, value) = [
-                (MIN_LIVE_LABEL, "1"),
-                (MIN_LIVE_LABEL, "4"),
+                (MIN_HEALTHY_TIME_LABEL, "1"),
+                (MIN_HEALTHY_TIME_LABEL, "4"),
                 (JOB_LABEL, "false"),
                 (JOB_LABEL, "true"),
                 (SCHEDULE_LABEL, "*/5 * * * * *"),
@@ -124,7 +124,7 @@ fn put(state: &State, dice: &mut Dice) -> Command {
     Command::PutApps { apps: vec![(spec, Expect::Any)], force: dice.roll(4) > 0 }
 }
 
-fn constraints(dice: &mut Dice) -> Vec<Constraint> {
+fn constraints(dice: &mut SeededRng) -> Vec<Constraint> {
     let all = [
         ("rack", Operator::GroupBy, None),
         ("rack", Operator::MaxPer, Some("2")),
@@ -174,14 +174,14 @@ pub fn fresh(id: &AppId) -> AppSpec {
     spec
 }
 
-fn kill(state: &State, dice: &mut Dice) -> Command {
+fn kill(state: &State, dice: &mut SeededRng) -> Command {
     let all: Vec<InstanceId> = state.instances().map(|it| it.id).collect();
     let instances = (0..2).filter_map(|_| dice.pick(&all).copied()).collect();
     Command::Kill { instances, scale: dice.roll(2) == 0, force: true, wipe: false }
 }
 
 /// Returns a plausible agent report, usually of the desired state.
-fn report(state: &State, dice: &mut Dice) -> Command {
+fn report(state: &State, dice: &mut SeededRng) -> Command {
     let all: Vec<_> = state.instances().collect();
     let Some(one) = dice.pick(&all) else { return put(state, dice) };
     let observations = state.node(&one.node).map(|node| state.instances_on(node).collect::<Vec<_>>());
@@ -189,13 +189,14 @@ fn report(state: &State, dice: &mut Dice) -> Command {
         let judged_by = if dice.roll(6) == 0 { it.judged_by } else { state.assignment(it).policy };
         let seen = match (it.goal, dice.roll(10)) {
             (_, 0 | 1) => return None,
-            (Goal::Stop(_), 2..=5) => Seen::Removed,
-            (_, 2) => Seen::Staging { message: format!("pulling {}", dice.roll(3)) },
+            (Goal::Stop(_), 2..=5) => ObservedState::Removed,
+            (_, 2) => ObservedState::Staging { message: format!("pulling {}", dice.roll(3)) },
             (_, 3) if dice.roll(3) == 0 => {
-                let kind = [EndKind::Failed, EndKind::NotStarted, EndKind::Finished][dice.roll(3)];
-                Seen::Ended(End { kind, exit_code: None, message: "over".to_owned() })
+                let kind =
+                    [TerminationKind::Failed, TerminationKind::NotStarted, TerminationKind::Finished][dice.roll(3)];
+                ObservedState::Ended(Termination { kind, exit_code: None, message: "over".to_owned() })
             }
-            (_, 4) if dice.roll(4) == 0 => Seen::Removed,
+            (_, 4) if dice.roll(4) == 0 => ObservedState::Removed,
             _ => running(dice),
         };
         Some(Observation { instance: it.id, judged_by, trial: None, seen, evidence: None })
@@ -203,7 +204,7 @@ fn report(state: &State, dice: &mut Dice) -> Command {
     Command::Report { node: one.node.clone(), observations: observations.collect(), destroyed: Vec::new() }
 }
 
-fn running(dice: &mut Dice) -> Seen {
+fn running(dice: &mut SeededRng) -> ObservedState {
     let health = match dice.roll(12) {
         0 | 1 => Health::Unknown,
         2 | 3 => Health::Unhealthy,
@@ -213,5 +214,5 @@ fn running(dice: &mut Dice) -> Seen {
     let result =
         CheckResult { alive: health == Health::Healthy, forgiven: dice.roll(2) == 0, ..CheckResult::default() };
     let readiness = Readiness { ready: dice.roll(3) > 0, ..Readiness::default() };
-    Seen::Running { ip: None, health, checks: vec![result], readiness }
+    ObservedState::Running { ip: None, health, checks: vec![result], readiness }
 }

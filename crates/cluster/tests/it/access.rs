@@ -3,10 +3,10 @@
 use crate::support::{Cluster, app, id};
 use cluster::*;
 
-fn terms(name: &str, role: Role, scope: &str) -> TokenTerms {
-    let sum = Sum(name.bytes().map(u64::from).sum(), name.len() as u64);
+fn terms(name: &str, role: Role, scope: &str) -> TokenOptions {
+    let sum = Hash128(name.bytes().map(u64::from).sum(), name.len() as u64);
     let scope = PathId::parse(scope).unwrap();
-    TokenTerms { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, of_login: false }
+    TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, of_login: false }
 }
 
 /// Returns a cluster with two teams' apps and tokens of several roles and scopes.
@@ -24,7 +24,7 @@ fn cluster() -> Cluster {
         terms("ops", Role::Operator, "/"),
         terms("lead", Role::Admin, "/pay"),
     ] {
-        cluster.ask(Command::AddToken { terms: it }).unwrap();
+        cluster.submit(Command::AddToken { terms: it }).unwrap();
     }
     cluster
 }
@@ -44,8 +44,9 @@ fn token_allows_its_role_within_its_scope() {
     };
     let group = |path: &str| PathId::parse(path).unwrap();
     let preview = |base: Option<&str>| {
-        let order = Box::new(Order { apps: vec![], force: false, once: None, terms: Terms::default() });
-        let terms = EnvironmentTerms { base: base.map(group), ..EnvironmentTerms::default() };
+        let order =
+            Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
+        let terms = EnvironmentOptions { base: base.map(group), ..EnvironmentOptions::default() };
         Command::PutEnvironment { path: group("/pay/preview"), terms, order }
     };
     let all = [
@@ -84,7 +85,7 @@ fn token_allows_its_role_within_its_scope() {
     for (what, command, expect) in all {
         let allowed = ["root", "see", "ci", "web", "ops", "lead", "nobody"].into_iter().filter(|name| {
             let mut state = cluster.state.clone();
-            let (index, time, moment) = (state.index() + 1, Timestamp(cluster.now), Moment(cluster.now));
+            let (index, time, moment) = (state.index() + 1, Timestamp(cluster.now), ClusterTime(cluster.now));
             let entry = Entry { index, time, moment, principal: user(name), command: command.clone() };
             match state.apply(entry) {
                 Err(Rejected::NoToken) => *name != "nobody" && panic!("{name} has a token"),
@@ -98,7 +99,7 @@ fn token_allows_its_role_within_its_scope() {
         assert_eq!(allowed.collect::<Vec<_>>().join(" "), expect, "{what}");
     }
     // The control plane itself needs no token.
-    cluster.ask(scaled("/payroll/api")).unwrap();
+    cluster.submit(scaled("/payroll/api")).unwrap();
 }
 
 #[test]
@@ -106,41 +107,41 @@ fn revoked_or_expired_token_is_rejected() {
     let mut cluster = cluster();
     let restart = || Command::RestartApp { app: id("/pay/api"), force: true };
     let ask = |cluster: &mut Cluster, name: &str| {
-        let (index, time, moment) = (cluster.state.index() + 1, Timestamp(cluster.now), Moment(cluster.now));
+        let (index, time, moment) = (cluster.state.index() + 1, Timestamp(cluster.now), ClusterTime(cluster.now));
         cluster.state.clone().apply(Entry { index, time, moment, principal: user(name), command: restart() })
     };
     ask(&mut cluster, "ci").unwrap();
-    cluster.ask(Command::RevokeToken { name: "ci".to_owned() }).unwrap();
+    cluster.submit(Command::RevokeToken { name: "ci".to_owned() }).unwrap();
     assert_eq!(ask(&mut cluster, "ci").unwrap_err(), Rejected::NoToken);
 
-    let short = TokenTerms { for_ms: Some(1_000), ..terms("short", Role::Deployer, "/pay") };
-    cluster.ask(Command::AddToken { terms: short.clone() }).unwrap();
+    let short = TokenOptions { for_ms: Some(1_000), ..terms("short", Role::Deployer, "/pay") };
+    cluster.submit(Command::AddToken { terms: short.clone() }).unwrap();
     ask(&mut cluster, "short").unwrap();
     cluster.wait(1_000);
     assert_eq!(ask(&mut cluster, "short").unwrap_err(), Rejected::NoToken);
     // Its name can be reused.
-    cluster.ask(Command::AddToken { terms: short }).unwrap();
+    cluster.submit(Command::AddToken { terms: short }).unwrap();
 }
 
 #[test]
 fn last_admin_token_cannot_be_removed() {
     let mut cluster = Cluster::with_nodes(1);
-    let add = |terms: TokenTerms| Command::AddToken { terms };
+    let add = |terms: TokenOptions| Command::AddToken { terms };
     for first in [
         terms("ci", Role::Deployer, "/"),
         terms("lead", Role::Admin, "/pay"),
-        TokenTerms { for_ms: Some(1_000), ..terms("root", Role::Admin, "/") },
+        TokenOptions { for_ms: Some(1_000), ..terms("root", Role::Admin, "/") },
     ] {
-        assert_eq!(cluster.ask(add(first)).unwrap_err(), Rejected::NoMaster);
+        assert_eq!(cluster.submit(add(first)).unwrap_err(), Rejected::NoRootAdmin);
     }
-    cluster.ask(add(terms("root", Role::Admin, "/"))).unwrap();
-    assert_eq!(cluster.ask(Command::RevokeToken { name: "root".to_owned() }).unwrap_err(), Rejected::NoMaster);
-    let lesser = TokenTerms { sum: Sum(7, 7), replaces: true, ..terms("root", Role::Viewer, "/") };
-    assert_eq!(cluster.ask(add(lesser.clone())).unwrap_err(), Rejected::NoMaster);
-    cluster.ask(add(terms("anna", Role::Admin, "/"))).unwrap();
-    let taken = add(TokenTerms { replaces: false, ..lesser.clone() });
-    assert_eq!(cluster.ask(taken).unwrap_err(), Rejected::NameHasToken { name: "root".to_owned() });
-    cluster.ask(add(lesser)).unwrap();
+    cluster.submit(add(terms("root", Role::Admin, "/"))).unwrap();
+    assert_eq!(cluster.submit(Command::RevokeToken { name: "root".to_owned() }).unwrap_err(), Rejected::NoRootAdmin);
+    let lesser = TokenOptions { sum: Hash128(7, 7), replaces: true, ..terms("root", Role::Viewer, "/") };
+    assert_eq!(cluster.submit(add(lesser.clone())).unwrap_err(), Rejected::NoRootAdmin);
+    cluster.submit(add(terms("anna", Role::Admin, "/"))).unwrap();
+    let taken = add(TokenOptions { replaces: false, ..lesser.clone() });
+    assert_eq!(cluster.submit(taken).unwrap_err(), Rejected::NameHasToken { name: "root".to_owned() });
+    cluster.submit(add(lesser)).unwrap();
     assert_eq!(cluster.state.tokens().count(), 2);
     assert!(cluster.state.token(terms("root", Role::Admin, "/").sum).is_none(), "the replaced token is invalid");
 }
@@ -149,7 +150,7 @@ fn last_admin_token_cannot_be_removed() {
 fn scoped_view_hides_other_groups() {
     let mut cluster = cluster();
     let apps = vec![(app("/pay/api", 3), Expect::Any), (app("/payroll/api", 3), Expect::Any)];
-    cluster.ask(Command::PutApps { apps, force: false }).unwrap();
+    cluster.submit(Command::PutApps { apps, force: false }).unwrap();
     let seen = cluster.state.within(&PathId::parse("/pay").unwrap());
     let apps: Vec<_> = seen.apps().map(|it| it.id.to_string()).collect();
     assert_eq!(apps, ["/pay/api", "/pay/web"]);
@@ -174,8 +175,8 @@ fn scoped_view_hides_other_groups() {
 #[test]
 fn each_login_has_its_own_session_and_can_log_out() {
     let mut cluster = cluster();
-    let login = |n: u64| TokenTerms {
-        sum: Sum(99, n),
+    let login = |n: u64| TokenOptions {
+        sum: Hash128(99, n),
         for_ms: Some(60_000),
         of_login: true,
         ..terms("anna@pay.example", Role::Viewer, "/pay")
@@ -184,11 +185,11 @@ fn each_login_has_its_own_session_and_can_log_out() {
         cluster.state.tokens().filter(|it| it.of_login).map(|it| it.sum.1).collect()
     };
     let log_out = |cluster: &mut Cluster, n: u64, everywhere: bool| {
-        let principal = Principal::User { address: String::new(), name: String::new(), token: Some(Sum(99, n)) };
+        let principal = Principal::User { address: String::new(), name: String::new(), token: Some(Hash128(99, n)) };
         cluster.apply_as(principal, Command::LogOut { everywhere })
     };
-    for n in 0..LOGINS_OF_ONE_MAX as u64 + 2 {
-        cluster.ask(Command::AddToken { terms: login(n) }).unwrap();
+    for n in 0..LOGINS_PER_USER_MAX as u64 + 2 {
+        cluster.submit(Command::AddToken { terms: login(n) }).unwrap();
         cluster.wait(1_000);
     }
     assert_eq!(own(&cluster), (2..12).collect::<Vec<_>>(), "the oldest sessions were evicted");
@@ -201,28 +202,28 @@ fn each_login_has_its_own_session_and_can_log_out() {
 
     // Revoking a name ends all its sessions. Expired sessions are pruned at the next login.
     for n in 20..22 {
-        cluster.ask(Command::AddToken { terms: login(n) }).unwrap();
+        cluster.submit(Command::AddToken { terms: login(n) }).unwrap();
     }
-    cluster.ask(Command::RevokeToken { name: "anna@pay.example".to_owned() }).unwrap();
+    cluster.submit(Command::RevokeToken { name: "anna@pay.example".to_owned() }).unwrap();
     assert_eq!(own(&cluster), [0; 0]);
-    cluster.ask(Command::AddToken { terms: login(30) }).unwrap();
+    cluster.submit(Command::AddToken { terms: login(30) }).unwrap();
     cluster.wait(60_000);
-    cluster.ask(Command::AddToken { terms: login(31) }).unwrap();
+    cluster.submit(Command::AddToken { terms: login(31) }).unwrap();
     assert_eq!(own(&cluster), [31]);
 }
 
 #[test]
 fn login_cannot_take_a_token_name() {
     let mut cluster = cluster();
-    let login = |name: &str| TokenTerms { sum: Sum(99, 1), of_login: true, ..terms(name, Role::Viewer, "/") };
+    let login = |name: &str| TokenOptions { sum: Hash128(99, 1), of_login: true, ..terms(name, Role::Viewer, "/") };
     let taken = |name: &str| Rejected::NameHasToken { name: name.to_owned() };
-    assert_eq!(cluster.ask(Command::AddToken { terms: login("ci") }).unwrap_err(), taken("ci"));
-    cluster.ask(Command::AddToken { terms: login("ben") }).unwrap();
+    assert_eq!(cluster.submit(Command::AddToken { terms: login("ci") }).unwrap_err(), taken("ci"));
+    cluster.submit(Command::AddToken { terms: login("ben") }).unwrap();
     let made = terms("ben", Role::Viewer, "/");
-    assert_eq!(cluster.ask(Command::AddToken { terms: made.clone() }).unwrap_err(), taken("ben"));
-    cluster.ask(Command::AddToken { terms: TokenTerms { replaces: true, ..made } }).unwrap();
-    assert!(cluster.state.token(Sum(99, 1)).is_none());
+    assert_eq!(cluster.submit(Command::AddToken { terms: made.clone() }).unwrap_err(), taken("ben"));
+    cluster.submit(Command::AddToken { terms: TokenOptions { replaces: true, ..made } }).unwrap();
+    assert!(cluster.state.token(Hash128(99, 1)).is_none());
 
     // Logging out does not revoke a regular token.
-    assert_eq!(cluster.apply_as(user("ci"), Command::LogOut { everywhere: true }).unwrap_err(), Rejected::Nothing);
+    assert_eq!(cluster.apply_as(user("ci"), Command::LogOut { everywhere: true }).unwrap_err(), Rejected::NoChange);
 }

@@ -1,12 +1,12 @@
 //! Tests of deployments.
 
+pub(crate) mod deploy_requests;
 pub(crate) mod deploying;
 pub(crate) mod groups;
 pub(crate) mod handovers;
-pub(crate) mod living;
 pub(crate) mod locks;
+pub(crate) mod min_healthy_time;
 pub(crate) mod ordering;
-pub(crate) mod orders;
 pub(crate) mod pausing;
 pub(crate) mod rollbacks;
 pub(crate) mod versions;

@@ -1,9 +1,9 @@
 //! Environments: copies of a base, service address resolution, and cleanup.
 
 use crate::support::{Cluster, app, id, image};
-use cluster::copies::{CopyWish, ReleaseMode, copies};
-use cluster::dry_run::rehearsal;
-use cluster::state::level::LEVEL;
+use cluster::copies::{CopyOptions, ReleaseMode, copies};
+use cluster::dry_run::simulator;
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::*;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ fn path(text: &str) -> PathId {
 /// Returns an app with a fixed port and environment variables.
 fn fixed(name: &str, port: u16, env: &[(&str, &str)]) -> AppSpec {
     let mut spec = app(name, 1);
-    spec.run.ports[0].host_port = WantedHostPort::Fixed(port);
+    spec.run.ports[0].host_port = HostPortSpec::Fixed(port);
     spec.run.env = env.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
     spec
 }
@@ -25,37 +25,37 @@ fn fixed(name: &str, port: u16, env: &[(&str, &str)]) -> AppSpec {
 /// Returns a cluster whose `/staging` has an `api` and a `worker` that call each other.
 fn staging() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.ask(Command::Raise { level: LEVEL }).unwrap();
+    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
     let apps = vec![
         fixed("/staging/pay/api", 9001, &[("WORKER", "http://${service.worker}/run")]),
         fixed("/staging/pay/worker", 9002, &[("API", "${service.pay/api.host}")]),
     ];
     cluster
-        .ask(Command::PutApps { apps: apps.into_iter().map(|it| (it, Expect::Any)).collect(), force: false })
+        .submit(Command::PutApps { apps: apps.into_iter().map(|it| (it, Expect::Any)).collect(), force: false })
         .unwrap();
     cluster.settle();
     cluster
 }
 
 fn up(cluster: &mut Cluster, to: &str, apps: &[(&str, &str)]) -> Result<Applied, Rejected> {
-    let wish = |image: &str| CopyWish { image: Some(image.to_owned()), ..CopyWish::default() };
-    let wishes = apps.iter().map(|(app, image)| (id(app), wish(image))).collect();
-    let apps = copies(&cluster.state, &path("/staging"), &path(to), &wishes, false, ReleaseMode::default()).unwrap();
+    let requested = |image: &str| CopyOptions { image: Some(image.to_owned()), ..CopyOptions::default() };
+    let requests = apps.iter().map(|(app, image)| (id(app), requested(image))).collect();
+    let apps = copies(&cluster.state, &path("/staging"), &path(to), &requests, false, ReleaseMode::default()).unwrap();
     put(cluster, to, apps)
 }
 
 fn put(cluster: &mut Cluster, to: &str, apps: Vec<AppSpec>) -> Result<Applied, Rejected> {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    let order = Box::new(Order { apps, force: false, once: None, terms: Terms::default() });
+    let order = Box::new(DeployCommand { apps, force: false, once: None, terms: DeploymentOptions::default() });
     let base = Some(path("/staging"));
-    let terms = EnvironmentTerms { base, for_ms: Some(HOUR_MS), ..EnvironmentTerms::default() };
-    let applied = cluster.ask_as("ada", Command::PutEnvironment { path: path(to), terms, order });
+    let terms = EnvironmentOptions { base, for_ms: Some(HOUR_MS), ..EnvironmentOptions::default() };
+    let applied = cluster.submit_as("ada", Command::PutEnvironment { path: path(to), terms, order });
     cluster.settle();
     applied
 }
 
 /// Returns the value of a variable in an app's first instance.
-fn told(cluster: &Cluster, app: &str, name: &str) -> String {
+fn env_var(cluster: &Cluster, app: &str, name: &str) -> String {
     let instance = cluster.state.instance(cluster.wanted(app)[0]).unwrap();
     let run = &cluster.state.assignment(instance).spec.unwrap().run;
     assert!(run.addresses.is_empty(), "older agents do not know this field");
@@ -63,7 +63,7 @@ fn told(cluster: &Cluster, app: &str, name: &str) -> String {
 }
 
 /// Returns the state without counters and deployment history.
-fn whole(cluster: &Cluster) -> Value {
+fn comparable_state(cluster: &Cluster) -> Value {
     let mut state = serde_json::to_value(&cluster.state).unwrap();
     let counters = ["index", "time", "moment", "newest_version", "next_service_port", "deployments"];
     state.as_object_mut().unwrap().retain(|name, _| !counters.contains(&name.as_str()));
@@ -73,10 +73,10 @@ fn whole(cluster: &Cluster) -> Value {
 /// Confirms all pending volume deletions, as agents would.
 fn destroy(cluster: &mut Cluster) {
     for node in cluster.state.nodes().cloned().collect::<Vec<_>>() {
-        let destroyed: Vec<_> = cluster.state.doomed_on(&node).collect();
+        let destroyed: Vec<_> = cluster.state.pending_volume_deletes(&node).collect();
         if !destroyed.is_empty() {
             let report = Command::Report { node: node.id().clone(), observations: Vec::new(), destroyed };
-            cluster.ask(report).unwrap();
+            cluster.submit(report).unwrap();
         }
     }
 }
@@ -84,14 +84,17 @@ fn destroy(cluster: &mut Cluster) {
 #[test]
 fn service_names_resolve_in_environment_then_base() {
     let mut cluster = staging();
-    let before = whole(&cluster);
-    assert_eq!(told(&cluster, "/staging/pay/api", "WORKER"), "http://worker-pay-staging.service.consul:9002/run");
-    assert_eq!(told(&cluster, "/staging/pay/worker", "API"), "api-pay-staging.service.consul");
+    let before = comparable_state(&cluster);
+    assert_eq!(env_var(&cluster, "/staging/pay/api", "WORKER"), "http://worker-pay-staging.service.consul:9002/run");
+    assert_eq!(env_var(&cluster, "/staging/pay/worker", "API"), "api-pay-staging.service.consul");
 
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:pr-1")]).unwrap();
     up(&mut cluster, "/previews/pr-2", &[("pay/worker", "worker:pr-2")]).unwrap();
-    assert_eq!(told(&cluster, "/previews/pr-1/pay/api", "WORKER"), "http://worker-pay-staging.service.consul:9002/run");
-    assert_eq!(told(&cluster, "/previews/pr-2/pay/worker", "API"), "api-pay-staging.service.consul");
+    assert_eq!(
+        env_var(&cluster, "/previews/pr-1/pay/api", "WORKER"),
+        "http://worker-pay-staging.service.consul:9002/run"
+    );
+    assert_eq!(env_var(&cluster, "/previews/pr-2/pay/worker", "API"), "api-pay-staging.service.consul");
 
     // Adding a worker redeploys the apps that refer to it, with their own images, in the same deployment.
     let swapped = up(&mut cluster, "/previews/pr-1", &[("pay/worker", "worker:pr-1")]).unwrap();
@@ -101,12 +104,12 @@ fn service_names_resolve_in_environment_then_base() {
         ["/previews/pr-1/pay/api", "/previews/pr-1/pay/worker"]
     );
     let port = |app: &str| cluster.app(app).current.spec.run.ports[0].host_port;
-    let WantedHostPort::Fixed(number) = port("/previews/pr-1/pay/worker") else { panic!("expected a fixed port") };
+    let HostPortSpec::Fixed(number) = port("/previews/pr-1/pay/worker") else { panic!("expected a fixed port") };
     assert_eq!(
-        told(&cluster, "/previews/pr-1/pay/api", "WORKER"),
+        env_var(&cluster, "/previews/pr-1/pay/api", "WORKER"),
         format!("http://worker-pay-pr-1-previews.service.consul:{number}/run")
     );
-    assert_eq!(told(&cluster, "/previews/pr-1/pay/worker", "API"), "api-pay-pr-1-previews.service.consul");
+    assert_eq!(env_var(&cluster, "/previews/pr-1/pay/worker", "API"), "api-pay-pr-1-previews.service.consul");
     assert_eq!(cluster.app("/previews/pr-1/pay/api").current.spec.run.image, "api:pr-1");
     assert_ne!(port("/previews/pr-1/pay/api"), port("/previews/pr-1/pay/worker"));
 
@@ -116,22 +119,25 @@ fn service_names_resolve_in_environment_then_base() {
     assert_eq!(cluster.app("/previews/pr-1/pay/worker").current.version, version);
 
     // After its removal, the base's worker is used again.
-    cluster.ask(Command::RemoveApp { app: id("/previews/pr-1/pay/worker"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/previews/pr-1/pay/worker"), force: false }).unwrap();
     cluster.settle();
-    assert_eq!(told(&cluster, "/previews/pr-1/pay/api", "WORKER"), "http://worker-pay-staging.service.consul:9002/run");
+    assert_eq!(
+        env_var(&cluster, "/previews/pr-1/pay/api", "WORKER"),
+        "http://worker-pay-staging.service.consul:9002/run"
+    );
 
     for it in ["/previews/pr-1", "/previews/pr-2"] {
-        cluster.ask_as("ada", Command::EndEnvironment { path: path(it) }).unwrap();
+        cluster.submit_as("ada", Command::EndEnvironment { path: path(it) }).unwrap();
         assert!(cluster.state.environment(&path(it)).is_some(), "its containers are still running");
         cluster.settle();
     }
-    assert_eq!(whole(&cluster), before);
+    assert_eq!(comparable_state(&cluster), before);
 }
 
 #[test]
 fn expired_environment_leaves_nothing_behind() {
     let mut cluster = staging();
-    let before = whole(&cluster);
+    let before = comparable_state(&cluster);
     let mut db = fixed("/previews/pr-1/db", 9003, &[]);
     db.run.volumes = vec![Volume::Persistent(PersistentVolume {
         container_path: "data".to_owned(),
@@ -140,33 +146,33 @@ fn expired_environment_leaves_nothing_behind() {
     })];
     put(&mut cluster, "/previews/pr-1", vec![db]).unwrap();
     let inside = |it: &str| path(&format!("/previews/pr-1/{it}"));
-    let sealed = Sealed::new(vec![1]);
-    cluster.ask(Command::SetSecret { path: inside("s"), sealed, restart: false, force: false }).unwrap();
+    let sealed = Ciphertext::new(vec![1]);
+    cluster.submit(Command::SetSecret { path: inside("s"), sealed, restart: false, force: false }).unwrap();
     let policy = Some(Box::new(RunPolicy { digests: true, ..RunPolicy::default() }));
-    cluster.ask(Command::SetRunPolicy { path: inside("x"), policy }).unwrap();
-    cluster.ask_as("ada", Command::Lock { path: path("/previews/pr-1"), terms: LockTerms::default() }).unwrap();
-    cluster.ask(Command::Pin { app: id("/previews/pr-1/db"), terms: LockTerms::default() }).unwrap();
+    cluster.submit(Command::SetRunPolicy { path: inside("x"), policy }).unwrap();
+    cluster.submit_as("ada", Command::Lock { path: path("/previews/pr-1"), terms: LockOptions::default() }).unwrap();
+    cluster.submit(Command::Pin { app: id("/previews/pr-1/db"), terms: LockOptions::default() }).unwrap();
     let update = GroupUpdate { id: inside("g"), apps: None, groups: None, dependencies: None };
-    cluster.ask(Command::PutGroup { update, absent: true, force: false }).unwrap();
-    let refused = cluster.ask_as("bob", Command::EndEnvironment { path: path("/previews/pr-1") }).unwrap_err();
-    assert!(matches!(refused, Rejected::Guarded(_)), "{refused}");
+    cluster.submit(Command::PutGroup { update, absent: true, force: false }).unwrap();
+    let refused = cluster.submit_as("bob", Command::EndEnvironment { path: path("/previews/pr-1") }).unwrap_err();
+    assert!(matches!(refused, Rejected::LockConflict(_)), "{refused}");
 
     // It is extended by an hour and then removed, despite its locks.
     cluster.wait(HOUR_MS / 2);
     put(&mut cluster, "/previews/pr-1", Vec::new()).unwrap();
     cluster.wait(HOUR_MS * 3 / 4);
-    assert_eq!(cluster.picture("/previews/pr-1/db"), "1 new healthy");
+    assert_eq!(cluster.summary("/previews/pr-1/db"), "1 new healthy");
     cluster.wait(HOUR_MS / 2);
-    assert_eq!(cluster.picture("/previews/pr-1/db"), "1 new stopping");
+    assert_eq!(cluster.summary("/previews/pr-1/db"), "1 new stopping");
     // Cancelling the removal only delays it.
     let deployment = cluster.state.active_deployments().next().unwrap().id;
-    cluster.ask(Command::Cancel { deployment }).unwrap();
+    cluster.submit(Command::Cancel { deployment }).unwrap();
     cluster.wait(2_000);
     cluster.settle();
     destroy(&mut cluster);
-    assert_eq!(whole(&cluster), before);
-    assert!(!cluster.agenda.awaits_time(&cluster.state));
-    let gone = cluster.ask(Command::EndEnvironment { path: path("/previews/pr-1") }).unwrap_err();
+    assert_eq!(comparable_state(&cluster), before);
+    assert!(!cluster.work_queue.has_timers(&cluster.state));
+    let gone = cluster.submit(Command::EndEnvironment { path: path("/previews/pr-1") }).unwrap_err();
     assert_eq!(gone, Rejected::NoEnvironment { path: path("/previews/pr-1") });
 }
 
@@ -177,25 +183,26 @@ fn idle_environment_suspends_and_resumes() {
     db.instances = 2;
     put(&mut cluster, "/previews/pr-1", vec![db, fixed("/previews/pr-1/api", 9004, &[])]).unwrap();
     let at = path("/previews/pr-1");
-    let say = |cluster: &mut Cluster, terms: EnvironmentTerms| {
-        let order = Box::new(Order { apps: vec![], force: false, once: None, terms: Terms::default() });
-        let done = cluster.ask_as("ada", Command::PutEnvironment { path: at.clone(), terms, order });
+    let say = |cluster: &mut Cluster, terms: EnvironmentOptions| {
+        let order =
+            Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
+        let done = cluster.submit_as("ada", Command::PutEnvironment { path: at.clone(), terms, order });
         cluster.settle();
         done.map(|it| it.deployment.is_some())
     };
     let run = |cluster: &Cluster| ["db", "api"].map(|it| cluster.wanted(&format!("/previews/pr-1/{it}")).len());
-    let sleeps = |cluster: &Cluster| cluster.state.is_asleep(cluster.state.environment(&at).unwrap());
+    let sleeps = |cluster: &Cluster| cluster.state.is_suspended(cluster.state.environment(&at).unwrap());
     let for_ms = Some(100 * HOUR_MS);
-    let terms = EnvironmentTerms { sleep_after_ms: Some(8 * HOUR_MS), for_ms, ..EnvironmentTerms::default() };
+    let terms = EnvironmentOptions { sleep_after_ms: Some(8 * HOUR_MS), for_ms, ..EnvironmentOptions::default() };
     assert_eq!(say(&mut cluster, terms), Ok(false));
 
     // Each change postpones suspension, and so does a lock.
     cluster.wait(7 * HOUR_MS);
-    cluster.ask(Command::RestartApp { app: id("/previews/pr-1/api"), force: false }).unwrap();
+    cluster.submit(Command::RestartApp { app: id("/previews/pr-1/api"), force: false }).unwrap();
     cluster.settle();
     cluster.wait(7 * HOUR_MS);
-    let terms = LockTerms { for_ms: Some(2 * HOUR_MS), ..LockTerms::default() };
-    cluster.ask_as("ada", Command::Lock { path: path("/previews"), terms }).unwrap();
+    let terms = LockOptions { for_ms: Some(2 * HOUR_MS), ..LockOptions::default() };
+    cluster.submit_as("ada", Command::Lock { path: path("/previews"), terms }).unwrap();
     cluster.wait(HOUR_MS + 1_000);
     assert_eq!(run(&cluster), [2, 1]);
     cluster.wait(8 * HOUR_MS);
@@ -210,7 +217,7 @@ fn idle_environment_suspends_and_resumes() {
     cluster.settle();
     assert_eq!((run(&cluster), sleeps(&cluster)), ([0, 0], true));
 
-    let rest = |asleep| EnvironmentTerms { asleep: Some(asleep), ..EnvironmentTerms::default() };
+    let rest = |asleep| EnvironmentOptions { asleep: Some(asleep), ..EnvironmentOptions::default() };
     assert_eq!(say(&mut cluster, rest(true)), Ok(false), "already suspended");
     assert_eq!((say(&mut cluster, rest(false)), run(&cluster), sleeps(&cluster)), (Ok(true), [2, 1], false));
     assert_eq!(say(&mut cluster, rest(false)), Ok(false), "already running");
@@ -219,17 +226,17 @@ fn idle_environment_suspends_and_resumes() {
 
     // A deploy can interrupt a suspension, but must wait for a deployment that resumes the app.
     say(&mut cluster, rest(false)).unwrap();
-    let order = Box::new(Order { apps: vec![], force: false, once: None, terms: Terms::default() });
-    cluster.ask_as("ada", Command::PutEnvironment { path: at.clone(), terms: rest(true), order }).unwrap();
+    let order = Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
+    cluster.submit_as("ada", Command::PutEnvironment { path: at.clone(), terms: rest(true), order }).unwrap();
     let api = |tag: &str| image(fixed("/previews/pr-1/api", 9004, &[]), tag);
     cluster.put(api("api:3")).unwrap();
     assert!(matches!(cluster.put(api("api:4")), Err(Rejected::Locked { .. })));
     cluster.settle();
     assert_eq!((run(&cluster), sleeps(&cluster)), ([0, 1], false));
     say(&mut cluster, rest(true)).unwrap();
-    let order = Box::new(Order { apps: vec![], force: false, once: None, terms: Terms::default() });
+    let order = Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
     let nowhere = Command::PutEnvironment { path: path("/previews/pr-2"), terms: rest(true), order };
-    assert_eq!(cluster.ask(nowhere).unwrap_err(), Rejected::NoEnvironment { path: path("/previews/pr-2") });
+    assert_eq!(cluster.submit(nowhere).unwrap_err(), Rejected::NoEnvironment { path: path("/previews/pr-2") });
 }
 
 #[test]
@@ -237,9 +244,10 @@ fn expiry_is_announced_once_an_hour_before() {
     let mut cluster = staging();
     let at = path("/previews/pr-1");
     let say = |cluster: &mut Cluster, hours: u64| {
-        let order = Box::new(Order { apps: vec![], force: false, once: None, terms: Terms::default() });
-        let terms = EnvironmentTerms { for_ms: Some(hours * HOUR_MS), ..EnvironmentTerms::default() };
-        cluster.ask(Command::PutEnvironment { path: at.clone(), terms, order }).unwrap();
+        let order =
+            Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
+        let terms = EnvironmentOptions { for_ms: Some(hours * HOUR_MS), ..EnvironmentOptions::default() };
+        cluster.submit(Command::PutEnvironment { path: at.clone(), terms, order }).unwrap();
     };
     let announced = |cluster: &mut Cluster| {
         let steps = vec![Step::EndEnvironment { path: at.clone() }];
@@ -271,17 +279,17 @@ fn group_updates_and_restores_skip_environments() {
         "it adds no version to the group tree's history"
     );
     let preview = "/previews/pr-1/pay/api";
-    cluster.ask(Command::RestoreGroup { group: PathId::root(), version, force: true }).unwrap();
+    cluster.submit(Command::RestoreGroup { group: PathId::root(), version, force: true }).unwrap();
     let empty = |it: &str| GroupUpdate { id: path(it), apps: Some(vec![]), groups: Some(vec![]), dependencies: None };
-    cluster.ask(Command::PutGroup { update: empty("/"), absent: false, force: true }).unwrap();
+    cluster.submit(Command::PutGroup { update: empty("/"), absent: false, force: true }).unwrap();
     cluster.settle();
     assert_eq!(
-        (cluster.picture(preview).as_str(), cluster.picture("/staging/pay/api").as_str()),
+        (cluster.summary(preview).as_str(), cluster.summary("/staging/pay/api").as_str()),
         ("1 new healthy", "gone")
     );
-    cluster.ask(Command::RemoveGroup { group: path("/previews"), force: true }).unwrap();
+    cluster.submit(Command::RemoveGroup { group: path("/previews"), force: true }).unwrap();
     cluster.settle();
-    assert_eq!((cluster.picture(preview).as_str(), cluster.state.environments().count()), ("gone", 0));
+    assert_eq!((cluster.summary(preview).as_str(), cluster.state.environments().count()), ("gone", 0));
 }
 
 #[test]
@@ -289,7 +297,7 @@ fn enforces_environments_per_user_quota() {
     let mut cluster = staging();
     let quota = Quota { environments_each: Some(1), ..Quota::default() };
     let policy = Some(Box::new(RunPolicy { quota, ..RunPolicy::default() }));
-    cluster.ask(Command::SetRunPolicy { path: path("/previews"), policy }).unwrap();
+    cluster.submit(Command::SetRunPolicy { path: path("/previews"), policy }).unwrap();
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:1")]).unwrap();
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:2")]).unwrap();
     let refused = up(&mut cluster, "/previews/pr-2", &[("pay/api", "api:1")]).unwrap_err().to_string();
@@ -312,7 +320,7 @@ fn environment_cannot_overlap_groups_apps_or_environments() {
         assert!(refused.contains(why), "{at}: {refused}");
     }
     let stray = put(&mut cluster, "/previews/pr-2", vec![app("/staging/x", 1)]).unwrap_err();
-    assert!(matches!(stray, Rejected::NoSuchEnvironment { .. }), "{stray}");
+    assert!(matches!(stray, Rejected::InvalidEnvironment { .. }), "{stray}");
     assert_eq!(cluster.state.environments().count(), 1, "rejected requests leave nothing behind");
 }
 
@@ -342,9 +350,9 @@ fn unknown_service_name_is_rejected_with_candidates() {
         match (cluster.put(spec), expect) {
             (Ok(_), Ok(address)) => {
                 cluster.settle();
-                assert_eq!(told(&cluster, "/staging/pay/caller", "A"), format!("<{address}>"), "{name}");
+                assert_eq!(env_var(&cluster, "/staging/pay/caller", "A"), format!("<{address}>"), "{name}");
                 assert_eq!(
-                    told(&cluster, "/staging/pay/caller", "B"),
+                    env_var(&cluster, "/staging/pay/caller", "B"),
                     "${service.x",
                     "an unterminated reference is literal text"
                 );
@@ -361,11 +369,11 @@ fn dry_run_does_not_simulate_environment_expiry() {
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:pr-1")]).unwrap();
     let mut spec = cluster.app("/previews/pr-1/pay/api").current.spec.clone();
     spec.run.image = "api:2".to_owned();
-    let mut rehearsal = rehearsal::Rehearsal::of(&cluster.state, Moment(cluster.now));
-    rehearsal.ask(Principal::Leader, Command::PutApps { apps: vec![(spec, Expect::Any)], force: false }).unwrap();
-    assert!(!rehearsal.run(1_000), "the dry run finishes");
-    assert!(rehearsal.now() < Moment(cluster.now + HOUR_MS), "it does not wait for the expiry");
-    assert_eq!(rehearsal.state.apps_in(&path("/previews")).filter(|it| !it.removing).count(), 1);
+    let mut dry_run = simulator::DryRun::of(&cluster.state, ClusterTime(cluster.now));
+    dry_run.submit(Principal::Leader, Command::PutApps { apps: vec![(spec, Expect::Any)], force: false }).unwrap();
+    assert!(!dry_run.run(1_000), "the dry run finishes");
+    assert!(dry_run.now() < ClusterTime(cluster.now + HOUR_MS), "it does not wait for the expiry");
+    assert_eq!(dry_run.state.apps_in(&path("/previews")).filter(|it| !it.removing).count(), 1);
 }
 
 #[test]
@@ -374,9 +382,9 @@ fn service_references_are_literal_at_older_format_versions() {
     let spec = fixed("/a", 9001, &[("A", "${service.b}")]);
     let command = Command::PutApps { apps: vec![(spec, Expect::Any)], force: false };
     assert_eq!(command.level(), 5);
-    cluster.ask(command).unwrap();
+    cluster.submit(command).unwrap();
     cluster.settle();
-    assert_eq!(told(&cluster, "/a", "A"), "${service.b}", "older log entries must replay unchanged");
+    assert_eq!(env_var(&cluster, "/a", "A"), "${service.b}", "older log entries must replay unchanged");
 }
 
 #[test]
@@ -410,9 +418,9 @@ fn copy_does_not_conflict_with_its_original() {
 
     let (base, to) = (path("/staging"), path("/previews/pr-1"));
     let env = [("B", "3"), ("C", "4")].map(text).into();
-    let wish = CopyWish { env, ..CopyWish::default() };
-    let wishes = BTreeMap::from([(id("shop"), wish), (id("pay/api"), CopyWish::default())]);
-    let all = copies(&cluster.state, &base, &to, &wishes, false, ReleaseMode::default()).unwrap();
+    let requested = CopyOptions { env, ..CopyOptions::default() };
+    let requests = BTreeMap::from([(id("shop"), requested), (id("pay/api"), CopyOptions::default())]);
+    let all = copies(&cluster.state, &base, &to, &requests, false, ReleaseMode::default()).unwrap();
     let copy = all.iter().find(|it| it.id == id("/previews/pr-1/shop")).unwrap();
     let labels = [("consul", "shop-pr-1-previews"), ("team", "pay")].map(text);
     assert_eq!(copy.policy.labels, labels.into());
@@ -422,12 +430,12 @@ fn copy_does_not_conflict_with_its_original() {
         ["/previews/pr-1/pay", "/db"].map(path),
         "the base's worker is already running"
     );
-    assert_eq!((copy.instances, copy.run.ports[0].host_port), (1, WantedHostPort::AS_SERVICE));
+    assert_eq!((copy.instances, copy.run.ports[0].host_port), (1, HostPortSpec::AS_SERVICE));
     assert_eq!(copy.run.volumes, [external("shop-pr-1-previews"), host(VolumeMode::Ro)]);
     let env = [("CONSUL_SERVICE_NAME", "shop-pr-1-previews"), ("A", "1"), ("B", "3"), ("C", "4")];
     assert_eq!(copy.run.env, env.map(text).into());
     put(&mut cluster, "/previews/pr-1", all.clone()).unwrap();
-    assert_eq!(cluster.picture("/previews/pr-1/shop"), "1 new healthy");
+    assert_eq!(cluster.summary("/previews/pr-1/shop"), "1 new healthy");
 
     let full =
         copies(&cluster.state, &base, &path("/previews/pr-2"), &BTreeMap::new(), true, ReleaseMode::default()).unwrap();
@@ -437,14 +445,14 @@ fn copy_does_not_conflict_with_its_original() {
     original.run.volumes = vec![host(VolumeMode::Rw)];
     original.run.parameters = vec![text(("publish", "80:80"))];
     cluster.put(original).unwrap();
-    let wishes = ["shop", "nothing"].map(|it| (id(it), CopyWish::default())).into();
+    let requests = ["shop", "nothing"].map(|it| (id(it), CopyOptions::default())).into();
     let wrong =
-        copies(&cluster.state, &base, &path("/previews/pr-2"), &wishes, false, ReleaseMode::default()).unwrap_err();
+        copies(&cluster.state, &base, &path("/previews/pr-2"), &requests, false, ReleaseMode::default()).unwrap_err();
     let wrong: Vec<String> = wrong.iter().map(|it| format!("{} {}", it.app, it.why)).collect();
-    for (told, expect) in
+    for (reported, expect) in
         wrong.iter().zip(["/nothing is no app of the base", "/shop writes to '/srv/shop'", "/shop takes a port"])
     {
-        assert!(told.starts_with(expect), "{told}");
+        assert!(reported.starts_with(expect), "{reported}");
     }
     assert_eq!(wrong.len(), 3);
 }

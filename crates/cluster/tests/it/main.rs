@@ -1,15 +1,15 @@
 //! Integration tests of the cluster state machine, from commands to instances.
 
 mod access;
-mod comparing;
+mod consistency_check;
 mod deployments;
+mod diagnostics;
 mod environments;
-mod evidence;
-mod flow;
+mod format_versions;
 mod job_runs;
-mod levels;
 mod nodes;
 mod previews;
+mod release_stats;
 mod restoring;
 mod run_policies;
 mod scheduling;

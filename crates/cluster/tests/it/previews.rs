@@ -2,7 +2,7 @@
 
 use crate::job_runs::release_commands::{JOB, cluster, deploy, exit, images, order, web};
 use crate::support::{Cluster, app, id, image};
-use cluster::copies::{CopyWish, ReleaseMode, copies};
+use cluster::copies::{CopyOptions, ReleaseMode, copies};
 use cluster::*;
 use std::collections::BTreeMap;
 
@@ -30,7 +30,12 @@ fn shop(url: &str, others: Vec<AppSpec>) -> Cluster {
     let mut cluster = cluster();
     let secret = path("/shop/password");
     cluster
-        .ask(Command::SetSecret { path: secret.clone(), sealed: Sealed::new(vec![1]), restart: false, force: false })
+        .submit(Command::SetSecret {
+            path: secret.clone(),
+            sealed: Ciphertext::new(vec![1]),
+            restart: false,
+            force: false,
+        })
         .unwrap();
     let mut web = on_network(web("shop:1"), "web");
     web.run.env = [("DATABASE_URL", url), ("CACHE", "redis://cache")].map(|(a, b)| (a.to_owned(), b.to_owned())).into();
@@ -45,13 +50,14 @@ fn usual_shop() -> Cluster {
 }
 
 fn copy(cluster: &Cluster, to: &str, apps: &[&str], mode: ReleaseMode) -> Result<Vec<AppSpec>, String> {
-    let wish = |app: &str| CopyWish { image: (app == "web").then(|| "shop:pr".to_owned()), ..CopyWish::default() };
-    let wishes = apps.iter().map(|it| (id(it), wish(it))).collect();
-    copies(&cluster.state, &path("/shop"), &path(to), &wishes, false, mode).map_err(|it| it[0].why.clone())
+    let requested =
+        |app: &str| CopyOptions { image: (app == "web").then(|| "shop:pr".to_owned()), ..CopyOptions::default() };
+    let requests = apps.iter().map(|it| (id(it), requested(it))).collect();
+    copies(&cluster.state, &path("/shop"), &path(to), &requests, false, mode).map_err(|it| it[0].why.clone())
 }
 
 fn put(to: &str, apps: Vec<AppSpec>) -> Command {
-    let terms = EnvironmentTerms { base: Some(path("/shop")), ..EnvironmentTerms::default() };
+    let terms = EnvironmentOptions { base: Some(path("/shop")), ..EnvironmentOptions::default() };
     Command::PutEnvironment { path: path(to), terms, order: order(apps) }
 }
 
@@ -64,14 +70,14 @@ fn parameters(cluster: &Cluster, app: &str) -> Vec<String> {
 fn copies_get_their_own_hostnames_and_find_each_other() {
     let mut cluster = usual_shop();
     let apps = copy(&cluster, PREVIEW, &["web"], ReleaseMode::Skip).unwrap();
-    cluster.ask(put(PREVIEW, apps)).unwrap();
+    cluster.submit(put(PREVIEW, apps)).unwrap();
     cluster.settle();
     let web = ["hostname=web-pr-7-previews", "dns-alias=web:web-pr-7-previews", "dns-alias=db:db-pr-7-previews"];
     assert_eq!(parameters(&cluster, "web"), web[..2]);
 
     // The web app is redeployed, so that it stops using the base's database.
     let apps = copy(&cluster, PREVIEW, &["db"], ReleaseMode::default()).unwrap();
-    cluster.ask(put(PREVIEW, apps)).unwrap();
+    cluster.submit(put(PREVIEW, apps)).unwrap();
     assert_eq!(parameters(&cluster, "web"), web);
     assert_eq!(parameters(&cluster, "db")[0], "hostname=db-pr-7-previews");
 }
@@ -80,7 +86,7 @@ fn copies_get_their_own_hostnames_and_find_each_other() {
 fn release_command_runs_with_the_image_and_database_of_the_preview() {
     let mut cluster = usual_shop();
     let apps = copy(&cluster, PREVIEW, &["web", "db"], ReleaseMode::default()).unwrap();
-    cluster.ask(put(PREVIEW, apps)).unwrap();
+    cluster.submit(put(PREVIEW, apps)).unwrap();
     cluster.settle();
     assert_eq!(images(&cluster, "/previews/pr-7/web-release"), ["shop:pr"]);
     assert_eq!(images(&cluster, "/previews/pr-7/web").len(), 0);
@@ -94,7 +100,7 @@ fn release_command_runs_with_the_image_and_database_of_the_preview() {
 fn rejects_release_command_that_could_migrate_the_base() {
     let db = || vec![stateful("db", "postgres:17")];
     let mut published = db();
-    published[0].run.ports[0].host_port = WantedHostPort::Fixed(5432);
+    published[0].run.ports[0].host_port = HostPortSpec::Fixed(5432);
     for (url, base, apps) in [
         ("postgres://db/app", db(), &["web"][..]),
         ("postgres://db/app", db(), &["web-release"]),
@@ -113,8 +119,8 @@ fn rejects_release_command_that_could_migrate_the_base() {
 fn preview_uses_base_secrets_only_for_authorized_callers() {
     let mut cluster = usual_shop();
     let mut user = |name: &str, role, scope: &str| {
-        let sum = Sum(name.len() as u64, 0);
-        let terms = TokenTerms {
+        let sum = Hash128(name.len() as u64, 0);
+        let terms = TokenOptions {
             name: name.to_owned(),
             sum,
             role,
@@ -123,7 +129,7 @@ fn preview_uses_base_secrets_only_for_authorized_callers() {
             replaces: false,
             of_login: false,
         };
-        cluster.ask(Command::AddToken { terms }).unwrap();
+        cluster.submit(Command::AddToken { terms }).unwrap();
         Principal::User { address: String::new(), name: name.to_owned(), token: Some(sum) }
     };
     let (admin, ci, guest) = (
@@ -137,8 +143,12 @@ fn preview_uses_base_secrets_only_for_authorized_callers() {
     }
     assert_eq!(cluster.state.users_of(&path("/shop/password")).len(), 4, "the base's app and job, and both previews");
 
-    let rotate =
-        Command::SetSecret { path: path("/shop/password"), sealed: Sealed::new(vec![2]), restart: true, force: true };
+    let rotate = Command::SetSecret {
+        path: path("/shop/password"),
+        sealed: Ciphertext::new(vec![2]),
+        restart: true,
+        force: true,
+    };
     let rotation = cluster.apply_as(ci.clone(), rotate).unwrap().deployment.unwrap();
     assert!(!cluster.state.deployment(rotation).unwrap().changes.contains_key(&id("/previews/pr-7/web")));
 

@@ -1,11 +1,14 @@
 //! Restoring from a backup: how agents react, and how the cluster treats their containers.
 
 use crate::support::*;
-use agent_core::{Agent, Container, Done, Input, Listed, Listing, Maker, Output, Saved, Settings};
-use cluster::dry_run::adoption::{Outlook, adoptions, foresee};
+use agent_core::{
+    Agent, Container, ContainerOrigin, Input, ListedContainer, ListedState, OperationResult, Output, SavedState,
+    Settings,
+};
+use cluster::dry_run::adoption::{AdoptionPreview, adoptions, dry_run};
 use cluster::restored::first_entry;
 use cluster::*;
-use model::protocol::{Assignment, Seen};
+use model::protocol::{Assignment, ObservedState};
 use std::collections::BTreeSet;
 
 /// The wall-clock time of the restore: 2 January 2026.
@@ -18,50 +21,57 @@ struct Node {
     /// Instances that it stopped or removed.
     ended: BTreeSet<InstanceId>,
     /// Apps that are registered in Consul.
-    found: BTreeSet<AppId>,
-    strangers: Vec<Stranger>,
+    registered: BTreeSet<AppId>,
+    strangers: Vec<UnassignedContainer>,
 }
 
 impl Node {
     fn new() -> Self {
         let agent = node("n1", &[]).agent;
         let settings = Settings { node: NodeId::new("n1"), agent, address: "n1".to_owned(), consul: true, drain_ms: 0 };
-        let agent = Agent::new(settings, Saved::default());
-        let (running, ended, found, strangers) = Default::default();
-        let mut node = Self { agent, running, ended, found, strangers };
-        node.give(Input::Connected { cluster: ClusterId(1) });
+        let agent = Agent::new(settings, SavedState::default());
+        let (running, ended, registered, strangers) = Default::default();
+        let mut node = Self { agent, running, ended, registered, strangers };
+        node.feed(Input::Connected { cluster: ClusterId(1) });
         node
     }
 
-    fn give(&mut self, input: Input) {
+    fn feed(&mut self, input: Input) {
         let mut inputs = vec![input];
         while let Some(input) = inputs.pop() {
             self.agent.handle(input, NOW);
             for output in self.agent.drain() {
                 let (instance, container) = match output {
                     Output::List { epoch } => {
-                        let maker = Maker { app: "/x".to_owned(), node: "n1".to_owned(), ..Maker::default() };
-                        let listing = Listing::Running { ip: None, ipv6: None };
-                        let listed =
-                            |it: &InstanceId| Listed { instance: *it, listing: listing.clone(), maker: maker.clone() };
+                        let maker = ContainerOrigin {
+                            app: "/x".to_owned(),
+                            node: "n1".to_owned(),
+                            ..ContainerOrigin::default()
+                        };
+                        let listing = ListedState::Running { ip: None, ipv6: None };
+                        let listed = |it: &InstanceId| ListedContainer {
+                            instance: *it,
+                            listing: listing.clone(),
+                            origin: maker.clone(),
+                        };
                         let containers = self.running.iter().map(listed).collect();
-                        inputs.push(Input::Listed { epoch, containers });
+                        inputs.push(Input::ContainersListed { epoch, containers });
                         continue;
                     }
                     Output::Inspect { instance, epoch } => {
                         inputs.push(Input::Inspected { instance, epoch, container: Ok(self.container(instance)) });
                         continue;
                     }
-                    Output::Publish { wish, revision, .. } => {
+                    Output::Publish { desired, revision, .. } => {
                         let apps = self
                             .agent
                             .running()
-                            .filter(|it| wish.services.keys().any(|id| id.contains(&it.0.to_string())));
-                        self.found = apps.map(|it| it.1.app).collect();
+                            .filter(|it| desired.services.keys().any(|id| id.contains(&it.0.to_string())));
+                        self.registered = apps.map(|it| it.1.app).collect();
                         inputs.push(Input::Published { revision });
                         continue;
                     }
-                    Output::Strangers { strangers } => {
+                    Output::Orphans { strangers } => {
                         self.strangers = strangers;
                         continue;
                     }
@@ -76,7 +86,7 @@ impl Node {
                     }
                     _ => continue,
                 };
-                inputs.push(Input::Done { instance, result: Done::Now(container) });
+                inputs.push(Input::Completed { instance, result: OperationResult::Succeeded(container) });
             }
         }
     }
@@ -86,16 +96,16 @@ impl Node {
     }
 
     /// Connects to a leader that has this state.
-    fn meets(&mut self, state: &State) {
-        self.give(Input::Restored { gaps: state.gaps().to_vec() });
-        self.give(Input::Connected { cluster: state.cluster() });
-        self.is_told(state, true);
+    fn connect(&mut self, state: &State) {
+        self.feed(Input::Restored { gaps: state.gaps().to_vec() });
+        self.feed(Input::Connected { cluster: state.cluster() });
+        self.assign(state, true);
     }
 
-    fn is_told(&mut self, state: &State, complete: bool) {
+    fn assign(&mut self, state: &State, complete: bool) {
         let assignments: Vec<Assignment> = state.instances().map(|it| state.assignment(it)).collect();
         let (generation, forget, destroy) = (state.index(), Vec::new(), Vec::new());
-        self.give(Input::Assigned { generation, assignments, forget, destroy, complete });
+        self.feed(Input::Assigned { generation, assignments, forget, destroy, complete });
     }
 }
 
@@ -112,20 +122,20 @@ fn agent_follows_restored_cluster_and_keeps_unknown_containers() {
     cluster.put(plain("/a", 1)).unwrap();
     cluster.put(plain("/b", 1)).unwrap();
     let mut node = Node::new();
-    node.is_told(&cluster.state, true);
+    node.assign(&cluster.state, true);
     cluster.settle();
     let backup = cluster.state.clone();
 
     // After the backup, one app is added, one is scaled up, and one instance is replaced.
     cluster.put(plain("/c", 1)).unwrap();
     cluster.put(plain("/b", 2)).unwrap();
-    node.is_told(&cluster.state, false);
+    node.assign(&cluster.state, false);
     cluster.settle();
     let first = cluster.wanted("/a")[0];
-    cluster.ask(Command::Kill { instances: vec![first], scale: false, force: true, wipe: false }).unwrap();
+    cluster.submit(Command::Kill { instances: vec![first], scale: false, force: true, wipe: false }).unwrap();
     for _ in 0..3 {
-        node.is_told(&cluster.state, false);
-        cluster.obey(Health::Healthy);
+        node.assign(&cluster.state, false);
+        cluster.run_agents(Health::Healthy);
     }
     assert_eq!(std::mem::take(&mut node.ended), BTreeSet::from([first]));
     let runs = node.running.clone();
@@ -135,40 +145,40 @@ fn agent_follows_restored_cluster_and_keeps_unknown_containers() {
 
     let member = Member { link: "n1:4800".to_owned(), http: "n1:8080".to_owned(), disk: 7 };
     let restored = backup.clone().restored(first_entry(NOW), member);
-    node.meets(&restored);
+    node.connect(&restored);
     assert_eq!(node.agent.generation(), restored.index(), "it accepts the assignments");
     assert_eq!((&node.running, &node.ended), (&runs, &BTreeSet::new()), "it stops and starts nothing");
-    let told: BTreeSet<InstanceId> = node.strangers.iter().map(|it| it.instance).collect();
-    assert_eq!(told, unsaved);
-    assert_eq!(node.found, BTreeSet::from(["/a", "/b", "/c"].map(id)), "all apps stay registered");
+    let reported: BTreeSet<InstanceId> = node.strangers.iter().map(|it| it.instance).collect();
+    assert_eq!(reported, unsaved);
+    assert_eq!(node.registered, BTreeSet::from(["/a", "/b", "/c"].map(id)), "all apps stay registered");
 
     // The cluster records why each container is an orphan.
-    let mut cluster = Cluster::going_on(restored);
+    let mut cluster = Cluster::with_new_leader(restored);
     let strangers = std::mem::take(&mut node.strangers);
-    cluster.ask(Command::FindStrangers { node: NodeId::new("n1"), strangers }).unwrap();
+    cluster.submit(Command::FindStrangers { node: NodeId::new("n1"), strangers }).unwrap();
     let orphans = &cluster.state.node(&NodeId::new("n1")).unwrap().orphans;
     assert!(orphans.values().all(|it| it.reason == OrphanReason::Unsaved) && orphans.len() == 3, "{orphans:?}");
     // A missing instance is replaced, with an ID that was never used.
-    let end = End { kind: EndKind::Vanished, exit_code: None, message: String::new() };
-    cluster.see(first, Seen::Ended(end));
+    let end = Termination { kind: TerminationKind::Vanished, exit_code: None, message: String::new() };
+    cluster.report(first, ObservedState::Ended(end));
     cluster.wait(60_000);
     cluster.settle();
     let new = cluster.wanted("/a");
     assert!(new.len() == 1 && !runs.contains(&new[0]) && new[0] > *runs.last().unwrap(), "{new:?}");
-    node.is_told(&cluster.state, false);
+    node.assign(&cluster.state, false);
     assert_eq!(node.ended, BTreeSet::new());
 
     // An orphan stops only on an explicit request.
     let one = *unsaved.first().unwrap();
-    cluster.ask(Command::RemoveOrphans { instances: vec![one] }).unwrap();
+    cluster.submit(Command::RemoveOrphans { instances: vec![one] }).unwrap();
     let record = cluster.state.node(&NodeId::new("n1")).unwrap();
-    let assignments = cluster.state.removals_of_orphans(record).collect();
+    let assignments = cluster.state.orphan_removals(record).collect();
     let (generation, forget, destroy) = (cluster.state.index(), Vec::new(), Vec::new());
-    node.give(Input::Assigned { generation, assignments, forget, destroy, complete: false });
+    node.feed(Input::Assigned { generation, assignments, forget, destroy, complete: false });
     assert_eq!(node.ended, BTreeSet::from([one]));
 
     // A leftover server with the old state is ignored.
-    node.meets(&backup);
+    node.connect(&backup);
     assert!(node.agent.generation() > backup.index());
 }
 
@@ -178,7 +188,9 @@ fn restore_pauses_deployments_and_removes_old_servers() {
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
     cluster
-        .ask(Command::AddMembers { members: [1, 2, 3].map(|it| (it, Member { disk: it, ..Member::default() })).into() })
+        .submit(Command::AddMembers {
+            members: [1, 2, 3].map(|it| (it, Member { disk: it, ..Member::default() })).into(),
+        })
         .unwrap();
     let deployment = cluster.put(image(app("/web", 2), "web:2")).unwrap().deployment.unwrap();
     let before: Vec<InstanceId> =
@@ -188,11 +200,11 @@ fn restore_pauses_deployments_and_removes_old_servers() {
     let backup = cluster.state.clone();
     assert_eq!(backup.restoring_member(), 4);
     let again = |from: &State, now: u64| from.clone().restored(first_entry(Timestamp(now)), Member::default());
-    let mut restored = Cluster::going_on(again(&backup, NOW.0));
+    let mut restored = Cluster::with_new_leader(again(&backup, NOW.0));
     restored.wait(3_600_000);
     restored.settle();
     assert!(restored.state.deployment(deployment).unwrap().paused.is_some());
-    assert!(before.iter().all(|it| restored.state.instance(*it).is_some_and(|it| it.is_wanted())));
+    assert!(before.iter().all(|it| restored.state.instance(*it).is_some_and(|it| it.is_desired())));
     let state = &restored.state;
     assert_eq!(state.members().keys().copied().collect::<Vec<_>>(), [4]);
     assert!([1, 2, 3].iter().all(|it| state.is_former_member(*it)) && state.next_member() == Some(5));
@@ -204,44 +216,44 @@ fn restore_pauses_deployments_and_removes_old_servers() {
 }
 
 /// A restored cluster and its only node.
-struct After {
+struct RestoredCluster {
     cluster: Cluster,
     node: Node,
 }
 
-impl After {
+impl RestoredCluster {
     /// Restores `backup`. The node runs the newer containers and reports them.
     fn restoring(backup: State, node: Node) -> Self {
         let restored = backup.restored(first_entry(NOW), Member::default());
-        let mut after = Self { cluster: Cluster::going_on(restored), node };
-        after.node.meets(&after.cluster.state);
+        let mut after = Self { cluster: Cluster::with_new_leader(restored), node };
+        after.node.connect(&after.cluster.state);
         for gone in after.cluster.state.instances().map(|it| it.id).collect::<Vec<_>>() {
             if !after.node.running.contains(&gone) {
-                after.cluster.see(gone, Seen::Removed);
+                after.cluster.report(gone, ObservedState::Removed);
             }
         }
         // Missing instances are launched on ports that orphans already hold.
         after.cluster.wait(20_000);
-        after.tell();
+        after.report_orphans();
         after
     }
 
-    fn tell(&mut self) {
+    fn report_orphans(&mut self) {
         let (node, strangers) = (NodeId::new("n1"), std::mem::take(&mut self.node.strangers));
-        self.cluster.ask(Command::FindStrangers { node, strangers }).unwrap();
+        self.cluster.submit(Command::FindStrangers { node, strangers }).unwrap();
     }
 
     /// Runs a dry run, then adopts an app's orphans.
-    fn adopt(&mut self, app: &str) -> Result<Outlook, Rejected> {
+    fn adopt(&mut self, app: &str) -> Result<AdoptionPreview, Rejected> {
         self.adopt_those(app, |_| true)
     }
 
-    fn adopt_those(&mut self, app: &str, are: impl Fn(InstanceId) -> bool) -> Result<Outlook, Rejected> {
-        let remembered = self.node.agent.remembered().into_iter().filter(|it| are(it.seen.instance));
+    fn adopt_those(&mut self, app: &str, are: impl Fn(InstanceId) -> bool) -> Result<AdoptionPreview, Rejected> {
+        let remembered = self.node.agent.adoptable_orphans().into_iter().filter(|it| are(it.seen.instance));
         let remembered = remembered.map(|it| (NodeId::new("n1"), it));
         let all = adoptions(remembered).remove(&id(app)).unwrap_or_default();
-        let outlook = foresee(&self.cluster.state, &id(app), all.clone(), self.cluster.state.moment())?;
-        self.cluster.ask(Command::AdoptOrphans { app: id(app), adoptions: all })?;
+        let outlook = dry_run(&self.cluster.state, &id(app), all.clone(), self.cluster.state.moment())?;
+        self.cluster.submit(Command::AdoptOrphans { app: id(app), adoptions: all })?;
         Ok(outlook)
     }
 
@@ -249,8 +261,8 @@ impl After {
     fn settle(&mut self) {
         for _ in 0..8 {
             self.cluster.wait(5_000);
-            self.node.is_told(&self.cluster.state, false);
-            self.cluster.obey(Health::Healthy);
+            self.node.assign(&self.cluster.state, false);
+            self.cluster.run_agents(Health::Healthy);
         }
     }
 }
@@ -262,25 +274,25 @@ fn adopts_orphans_without_restarting_them() {
         cluster.put(spec).unwrap();
     }
     let mut node = Node::new();
-    node.is_told(&cluster.state, true);
+    node.assign(&cluster.state, true);
     cluster.settle();
     let backup = cluster.state.clone();
     let mut new = plain("/new", 2);
-    new.run.ports[0].host_port = WantedHostPort::Any;
+    new.run.ports[0].host_port = HostPortSpec::Any;
     for spec in [new, plain("/scaled", 3), image(plain("/updated", 1), "web:2")] {
         cluster.put(spec).unwrap();
     }
     for _ in 0..6 {
-        node.is_told(&cluster.state, false);
-        cluster.obey(Health::Healthy);
+        node.assign(&cluster.state, false);
+        cluster.run_agents(Health::Healthy);
     }
     let lost = cluster;
     node.ended.clear();
     let runs = node.running.clone();
     assert_eq!(runs.len(), 7);
 
-    let mut after = After::restoring(backup, node);
-    let outlook = |returns, instances, stopped| Outlook { returns, instances, started: 0, stopped };
+    let mut after = RestoredCluster::restoring(backup, node);
+    let outlook = |recreates_app, instances, stopped| AdoptionPreview { recreates_app, instances, started: 0, stopped };
     let [first, second] = lost.wanted("/new")[..] else { panic!("expected two instances") };
     assert_eq!(after.adopt_those("/new", |it| it == second), Ok(outlook(true, 1, 0)));
     assert_eq!(
@@ -291,7 +303,7 @@ fn adopts_orphans_without_restarting_them() {
     assert_eq!(after.adopt("/scaled"), Ok(outlook(false, 3, 0)));
     // The cluster has meanwhile started the version from the backup.
     assert_eq!(after.adopt("/updated"), Ok(outlook(false, 1, 1)));
-    assert_eq!(after.adopt("/same"), Err(Rejected::Nothing), "it has no orphans");
+    assert_eq!(after.adopt("/same"), Err(Rejected::NoChange), "it has no orphans");
     after.settle();
     assert!(after.node.ended.is_disjoint(&runs), "none of them was stopped");
     assert_eq!(after.node.running, runs, "nothing else is running");
@@ -308,7 +320,7 @@ fn adopts_orphans_without_restarting_them() {
     // The adopted app behaves like any other.
     after.cluster.put(plain("/new", 1)).unwrap();
     after.settle();
-    assert_eq!(after.cluster.picture("/new"), "1 new running");
+    assert_eq!(after.cluster.summary("/new"), "1 new running");
     assert_eq!(after.node.ended.intersection(&runs).count(), 1);
 }
 
@@ -316,9 +328,9 @@ fn adopts_orphans_without_restarting_them() {
 fn unadoptable_orphan_keeps_running_with_a_reason() {
     let mut cluster = Cluster::with_nodes(1);
     cluster
-        .ask(Command::SetSecret {
+        .submit(Command::SetSecret {
             path: PathId::parse("/word").unwrap(),
-            sealed: Sealed::new(vec![1]),
+            sealed: Ciphertext::new(vec![1]),
             restart: false,
             force: false,
         })
@@ -329,15 +341,15 @@ fn unadoptable_orphan_keeps_running_with_a_reason() {
     cluster.put(secret).unwrap();
     cluster.put(plain("/group/app", 1)).unwrap();
     let mut node = Node::new();
-    node.is_told(&cluster.state, true);
+    node.assign(&cluster.state, true);
     let runs = node.running.clone();
 
-    let mut after = After::restoring(backup, node);
+    let mut after = RestoredCluster::restoring(backup, node);
     assert!(matches!(after.adopt("/secret"), Err(Rejected::SecretMissing { .. })));
     after.cluster.put(plain("/group", 1)).unwrap();
     assert!(matches!(after.adopt("/group/app"), Err(Rejected::Nested { .. })));
     let doomed = *runs.first().unwrap();
-    after.cluster.ask(Command::RemoveOrphans { instances: vec![doomed] }).unwrap();
+    after.cluster.submit(Command::RemoveOrphans { instances: vec![doomed] }).unwrap();
     assert!(matches!(after.adopt("/secret"), Err(Rejected::Unadoptable { instance, .. }) if instance == doomed));
     assert_eq!(after.node.running, runs);
     assert!(after.cluster.state.live_app(&id("/secret")).is_none());
@@ -349,9 +361,9 @@ fn new_instances_avoid_ports_of_orphans() {
     let backup = lost.state.clone();
     lost.put(plain("/unsaved", 3)).unwrap();
     let mut node = Node::new();
-    node.is_told(&lost.state, true);
+    node.assign(&lost.state, true);
 
-    let mut after = After::restoring(backup, node);
+    let mut after = RestoredCluster::restoring(backup, node);
     after.cluster.put(plain("/later", 2)).unwrap();
     let ports = |it: &Cluster| it.state.instances().flat_map(|it| it.ports.clone()).collect::<BTreeSet<_>>();
     assert_eq!(ports(&lost), BTreeSet::from([31_000, 31_001, 31_002]));

@@ -18,7 +18,7 @@ fn only(registry: &str) -> RunPolicy {
 fn rules(result: Result<Applied, Rejected>) -> Vec<&'static str> {
     match result {
         Ok(_) => Vec::new(),
-        Err(Rejected::Barred(all)) => all.iter().map(|it| it.rule).collect(),
+        Err(Rejected::PolicyViolations(all)) => all.iter().map(|it| it.rule).collect(),
         Err(other) => panic!("{other}"),
     }
 }
@@ -28,8 +28,8 @@ fn policies_apply_to_changes_but_not_to_running_versions() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/pay/api", 1)).unwrap();
     cluster.settle();
-    cluster.ask(set("/pay", only("registry.example"))).unwrap();
-    cluster.ask(set("/", RunPolicy { digests: true, ..RunPolicy::default() })).unwrap();
+    cluster.submit(set("/pay", only("registry.example"))).unwrap();
+    cluster.submit(set("/", RunPolicy { digests: true, ..RunPolicy::default() })).unwrap();
     assert_eq!(rules(cluster.put(app("/pay/web", 1))), ["registries", "digests"]);
     assert_eq!(rules(cluster.put(app("/payroll/web", 1))), ["digests"], "a shared name prefix is a different group");
     assert_eq!(rules(cluster.put(app("/pay/api", 2))), [""; 0], "scaling is allowed");
@@ -37,8 +37,8 @@ fn policies_apply_to_changes_but_not_to_running_versions() {
     assert_eq!(rules(cluster.put(changed)), ["registries", "digests"]);
     let good = image(app("/pay/web", 1), "registry.example/web@sha256:00");
     assert_eq!(rules(cluster.put(good)), [""; 0]);
-    cluster.ask(Command::SetRunPolicy { path: path("/pay"), policy: None }).unwrap();
-    let gone = cluster.ask(Command::SetRunPolicy { path: path("/pay"), policy: None });
+    cluster.submit(Command::SetRunPolicy { path: path("/pay"), policy: None }).unwrap();
+    let gone = cluster.submit(Command::SetRunPolicy { path: path("/pay"), policy: None });
     assert_eq!(gone.unwrap_err(), Rejected::NoRunPolicy { path: path("/pay") });
 }
 
@@ -47,7 +47,7 @@ fn quota_covers_the_group_and_names_largest_apps() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/pay/api", 3)).unwrap();
     let quota = Quota { instances: Some(4), ..Quota::default() };
-    cluster.ask(set("/pay", RunPolicy { quota, ..RunPolicy::default() })).unwrap();
+    cluster.submit(set("/pay", RunPolicy { quota, ..RunPolicy::default() })).unwrap();
     let refused = cluster.put(app("/pay/web", 2)).unwrap_err();
     assert!(refused.to_string().contains("/pay/api 3, /pay/web 2"), "{refused}");
     cluster.put(app("/pay/web", 1)).unwrap();
@@ -55,11 +55,11 @@ fn quota_covers_the_group_and_names_largest_apps() {
         apps: vec![Scaling { app: AppId::parse("/pay/api").unwrap(), instances, expect: Expect::Any }],
         force: true,
     };
-    assert_eq!(rules(cluster.ask(scale(4))), ["instances"]);
-    cluster.ask(scale(2)).unwrap();
+    assert_eq!(rules(cluster.submit(scale(4))), ["instances"]);
+    cluster.submit(scale(2)).unwrap();
     // A group that is over its quota may still scale down.
     let quota = Quota { instances: Some(1), ..Quota::default() };
-    cluster.ask(set("/pay", RunPolicy { quota, ..RunPolicy::default() })).unwrap();
-    cluster.ask(scale(1)).unwrap();
-    assert_eq!(rules(cluster.ask(scale(2))), ["instances"]);
+    cluster.submit(set("/pay", RunPolicy { quota, ..RunPolicy::default() })).unwrap();
+    cluster.submit(scale(1)).unwrap();
+    assert_eq!(rules(cluster.submit(scale(2))), ["instances"]);
 }

@@ -1,11 +1,11 @@
 //! Tests of scheduling.
 
 pub(crate) mod draining;
+pub(crate) mod dry_run;
 pub(crate) mod failing;
-pub(crate) mod foresight;
-pub(crate) mod learning;
 pub(crate) mod placing;
 pub(crate) mod rebalancing;
-pub(crate) mod relieving;
-pub(crate) mod remedies;
+pub(crate) mod replacement_throttle;
+pub(crate) mod start_failures;
 pub(crate) mod status;
+pub(crate) mod suggestions;

@@ -43,10 +43,10 @@ fn warns_about_shared_service_name() {
 
     // Two apps in one request conflict too, and a removed app frees its name.
     let both = vec![(app("/a/b", 1), Expect::Any), (app("/b-a", 1), Expect::Any)];
-    let both = cluster.ask(Command::PutApps { apps: both, force: false }).unwrap();
+    let both = cluster.submit(Command::PutApps { apps: both, force: false }).unwrap();
     assert_eq!(shared(&both), sharing("/b-a", "b-a", "/a/b"));
     cluster.settle();
-    cluster.ask(Command::RemoveApp { app: id("/a/b"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/a/b"), force: false }).unwrap();
     cluster.settle();
     assert_eq!(shared(&cluster.put(image(app("/b-a", 1), "web:2")).unwrap()), []);
     assert_eq!(cluster.state.clone().indexed(), cluster.state);
@@ -59,12 +59,12 @@ fn unique_services_setting_rejects_conflicts() {
     cluster.put(app("/api-pay", 1)).unwrap();
     cluster.settle();
     let settings = Settings { unique_services: true, ..Settings::default() };
-    cluster.ask(Command::Configure { settings }).unwrap();
+    cluster.submit(Command::Configure { settings }).unwrap();
     let refused = cluster.put(labelled(app("/third", 1), "api-pay")).unwrap_err();
     assert!(matches!(&refused, Rejected::ServiceTaken(it) if it.service == "api-pay"), "{refused:?}");
     assert!(refused.to_string().contains("'/third' would be found in Consul as 'api-pay'"), "{refused}");
     assert!(cluster.state.app(&id("/third")).is_none());
     cluster.put(app("/api-pay", 2)).expect("an app that already has the name can still change");
     cluster.settle();
-    assert_eq!(cluster.picture("/api-pay"), "2 new healthy");
+    assert_eq!(cluster.summary("/api-pay"), "2 new healthy");
 }

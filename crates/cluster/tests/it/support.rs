@@ -2,7 +2,7 @@
 //! to.
 
 use cluster::*;
-use model::protocol::{Observation, Seen};
+use model::protocol::{Observation, ObservedState};
 use std::collections::BTreeMap;
 
 /// A mebibyte.
@@ -11,7 +11,7 @@ pub(crate) const MIB: u64 = 1 << 20;
 /// A cluster and its leader's work queue.
 pub(crate) struct Cluster {
     pub(crate) state: State,
-    pub(crate) agenda: Agenda,
+    pub(crate) work_queue: WorkQueue,
     pub(crate) now: u64,
     /// The wall clock's offset from `now`.
     pub(crate) skew_ms: i64,
@@ -21,9 +21,10 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Returns a cluster of nodes `n1`, `n2`, … with 4 cores and 8 GiB each, alternating between racks `a` and `b`.
     pub(crate) fn with_nodes(n: usize) -> Self {
-        let mut cluster = Self { state: State::new(), agenda: Agenda::default(), now: 1_000, skew_ms: 0, index: 0 };
-        cluster.ask(Command::Found { cluster: ClusterId(1) }).unwrap();
-        cluster.ask(Command::Configure { settings: settings() }).unwrap();
+        let mut cluster =
+            Self { state: State::new(), work_queue: WorkQueue::default(), now: 1_000, skew_ms: 0, index: 0 };
+        cluster.submit(Command::Found { cluster: ClusterId(1) }).unwrap();
+        cluster.submit(Command::Configure { settings: settings() }).unwrap();
         for n in 1..=n {
             let rack = if n % 2 == 1 { "a" } else { "b" };
             cluster.register(&format!("n{n}"), &[("rack", rack)]).unwrap();
@@ -32,9 +33,9 @@ impl Cluster {
     }
 
     /// Returns a cluster with this state and a new leader.
-    pub(crate) fn going_on(state: State) -> Self {
-        let (agenda, now, index) = (Agenda::everything(&state), state.moment().0, state.index());
-        let mut cluster = Self { state, agenda, now, skew_ms: 0, index };
+    pub(crate) fn with_new_leader(state: State) -> Self {
+        let (work_queue, now, index) = (WorkQueue::everything(&state), state.moment().0, state.index());
+        let mut cluster = Self { state, work_queue, now, skew_ms: 0, index };
         cluster.plan();
         cluster
     }
@@ -42,20 +43,20 @@ impl Cluster {
     /// Simulates a new leader that takes over at `now`.
     pub(crate) fn at(mut self, now: u64) -> Self {
         self.now = now;
-        self.agenda = Agenda::everything(&self.state);
+        self.work_queue = WorkQueue::everything(&self.state);
         self.plan();
         self
     }
 
     /// Applies a command and then runs the planner.
-    pub(crate) fn ask(&mut self, command: Command) -> Result<Applied, Rejected> {
+    pub(crate) fn submit(&mut self, command: Command) -> Result<Applied, Rejected> {
         let applied = self.apply(command);
         self.plan();
         applied
     }
 
     /// Applies a command as a user and then runs the planner.
-    pub(crate) fn ask_as(&mut self, name: &str, command: Command) -> Result<Applied, Rejected> {
+    pub(crate) fn submit_as(&mut self, name: &str, command: Command) -> Result<Applied, Rejected> {
         let principal = Principal::named("10.0.0.1", name);
         let applied = self.apply_as(principal, command);
         self.plan();
@@ -71,16 +72,16 @@ impl Cluster {
         self.index += 1;
         self.now += 1;
         let time = Timestamp(self.now.saturating_add_signed(self.skew_ms));
-        let entry = Entry { index: self.index, time, moment: Moment(self.now), principal, command };
+        let entry = Entry { index: self.index, time, moment: ClusterTime(self.now), principal, command };
         let applied = self.state.apply(entry)?;
-        self.agenda.note(&self.state, &applied.events);
+        self.work_queue.on_events(&self.state, &applied.events);
         Ok(applied)
     }
 
     /// Plans and applies until nothing is left to do.
     pub(crate) fn plan(&mut self) {
         for _ in 0..1_000 {
-            let steps = plan(&self.state, &mut self.agenda, Moment(self.now)).steps;
+            let steps = plan(&self.state, &mut self.work_queue, ClusterTime(self.now)).steps;
             if steps.is_empty() {
                 return;
             }
@@ -90,11 +91,11 @@ impl Cluster {
     }
 
     pub(crate) fn register(&mut self, name: &str, attributes: &[(&str, &str)]) -> Result<Applied, Rejected> {
-        self.ask(Command::Register { node: node(name, attributes) })
+        self.submit(Command::Register { node: node(name, attributes) })
     }
 
     pub(crate) fn put(&mut self, spec: AppSpec) -> Result<Applied, Rejected> {
-        self.ask(Command::PutApps { apps: vec![(spec, Expect::Any)], force: false })
+        self.submit(Command::PutApps { apps: vec![(spec, Expect::Any)], force: false })
     }
 
     /// Advances the clock and runs the planner.
@@ -104,19 +105,19 @@ impl Cluster {
     }
 
     /// Lets all reachable agents act once: staged instances start with this health, and stopping ones are removed.
-    pub(crate) fn obey(&mut self, health: Health) {
+    pub(crate) fn run_agents(&mut self, health: Health) {
         for instance in self.state.instances().cloned().collect::<Vec<_>>() {
             if self.state.is_unreachable(&instance) {
                 continue;
             }
             let seen = match (&instance.goal, &instance.condition) {
-                (Goal::Stop(_), _) => Seen::Removed,
+                (Goal::Stop(_), _) => ObservedState::Removed,
                 (Goal::Run, Condition::Staging) => {
-                    Seen::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() }
+                    ObservedState::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() }
                 }
                 _ => continue,
             };
-            self.see(instance.id, seen);
+            self.report(instance.id, seen);
         }
     }
 
@@ -124,7 +125,7 @@ impl Cluster {
     pub(crate) fn settle(&mut self) {
         for _ in 0..100 {
             let before = self.index;
-            self.obey(Health::Healthy);
+            self.run_agents(Health::Healthy);
             if self.index == before {
                 return;
             }
@@ -133,32 +134,32 @@ impl Cluster {
     }
 
     /// Reports an instance's state under its assigned health checks.
-    pub(crate) fn see(&mut self, instance: InstanceId, seen: Seen) {
+    pub(crate) fn report(&mut self, instance: InstanceId, seen: ObservedState) {
         let judged_by = self.state.assignment(self.state.instance(instance).expect("a known instance")).policy;
-        self.see_judged_by(judged_by, instance, seen);
+        self.report_with_checks(judged_by, instance, seen);
     }
 
     /// Reports an instance's state under the health checks of version `judged_by`.
-    pub(crate) fn see_judged_by(&mut self, judged_by: Version, instance: InstanceId, seen: Seen) {
+    pub(crate) fn report_with_checks(&mut self, judged_by: Version, instance: InstanceId, seen: ObservedState) {
         let node = self.state.instance(instance).expect("a known instance").node.clone();
         let observations = vec![Observation { instance, judged_by, trial: None, seen, evidence: None }];
-        let _ = self.ask(Command::Report { node, observations, destroyed: Vec::new() });
+        let _ = self.submit(Command::Report { node, observations, destroyed: Vec::new() });
     }
 
     /// Reports that an instance exited with code 1.
     pub(crate) fn crash(&mut self, instance: InstanceId) {
-        let end = End { kind: EndKind::Failed, exit_code: Some(1), message: "exit code 1".to_owned() };
-        self.see(instance, Seen::Ended(end));
+        let end = Termination { kind: TerminationKind::Failed, exit_code: Some(1), message: "exit code 1".to_owned() };
+        self.report(instance, ObservedState::Ended(end));
     }
 
     /// Returns an app's desired instances, oldest first.
     pub(crate) fn wanted(&self, app: &str) -> Vec<InstanceId> {
         let Some(app) = self.state.app(&id(app)) else { return Vec::new() };
-        self.state.instances_of(app).filter(|it| it.is_wanted()).map(|it| it.id).collect()
+        self.state.instances_of(app).filter(|it| it.is_desired()).map(|it| it.id).collect()
     }
 
     /// Summarizes an app's instances by version and state, such as `2 new healthy`.
-    pub(crate) fn picture(&self, app: &str) -> String {
+    pub(crate) fn summary(&self, app: &str) -> String {
         let Some(app) = self.state.app(&id(app)) else { return "gone".to_owned() };
         let mut groups: BTreeMap<String, u32> = BTreeMap::new();
         for it in self.state.instances_of(app) {
@@ -218,7 +219,7 @@ pub(crate) fn app(name: &str, n: u32) -> AppSpec {
     spec
 }
 
-pub(crate) fn port(host_port: WantedHostPort) -> PortSpec {
+pub(crate) fn port(host_port: HostPortSpec) -> PortSpec {
     PortSpec { host_port, ..testing::port() }
 }
 

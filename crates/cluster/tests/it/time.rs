@@ -18,7 +18,7 @@ fn cluster() -> Cluster {
 /// Writes an entry while the wall clock is off by `by_ms`.
 fn with_wrong_clock(cluster: &mut Cluster, by_ms: i64) {
     cluster.skew_ms += by_ms;
-    let _ = cluster.ask(Command::Register { node: node("n9", &[("rack", &format!("{by_ms}"))]) });
+    let _ = cluster.submit(Command::Register { node: node("n9", &[("rack", &format!("{by_ms}"))]) });
     cluster.skew_ms -= by_ms;
 }
 
@@ -27,14 +27,14 @@ fn backoff_ignores_clock_jumps() {
     for jump in JUMPS {
         let mut cluster = cluster();
         cluster.put(app("/web", 1)).unwrap();
-        cluster.obey(Health::Unknown);
+        cluster.run_agents(Health::Unknown);
         let failed = cluster.wanted("/web")[0];
         with_wrong_clock(&mut cluster, jump);
         cluster.crash(failed);
         with_wrong_clock(&mut cluster, jump);
         let delay_ms = cluster.app("/web").backoff.delay_ms;
         assert!(delay_ms > 0);
-        cluster.obey(Health::Unknown);
+        cluster.run_agents(Health::Unknown);
         cluster.wait(delay_ms + 10);
         assert_eq!(cluster.wanted("/web").len(), 1, "the delay is over, jump {jump}");
         assert_ne!(cluster.wanted("/web")[0], failed);
@@ -62,10 +62,10 @@ fn lost_instance_replacement_ignores_clock_jumps() {
         let mut spec = app("/web", 1);
         spec.policy.unreachable = Unreachable::After { inactive_ms: 60_000, expunge_ms: 120_000 };
         cluster.put(spec).unwrap();
-        cluster.obey(Health::Unknown);
+        cluster.run_agents(Health::Unknown);
         let lost = cluster.wanted("/web")[0];
         let on = cluster.state.instance(lost).unwrap().node.clone();
-        cluster.ask(Command::Lose { node: on }).unwrap();
+        cluster.submit(Command::Lose { node: on }).unwrap();
         with_wrong_clock(&mut cluster, jump);
         cluster.wait(59_000);
         assert_eq!(cluster.wanted("/web"), [lost], "not before, jump {jump}");

@@ -45,7 +45,7 @@ impl Context {
     /// Returns how to verify the servers' certificates.
     pub(crate) fn trust(&self) -> Trust {
         match (&self.ca_fingerprint, &self.ca) {
-            (Some(it), _) => Trust::Authority(it.clone()),
+            (Some(it), _) => Trust::Pinned(it.clone()),
             (None, Some(file)) => Trust::File(file.clone()),
             (None, None) => Trust::System,
         }
@@ -105,7 +105,7 @@ impl Contexts {
 
 /// The connection options from the command line.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Choice {
+pub(crate) struct ContextSelector {
     pub(crate) url: Option<String>,
     pub(crate) context: Option<String>,
     pub(crate) ca: Option<PathBuf>,
@@ -119,7 +119,7 @@ const DEFAULT_URL: &str = "http://127.0.0.1:8080";
 /// Looks up an environment variable.
 type Var<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-impl Choice {
+impl ContextSelector {
     /// Returns the URL that overrides any context.
     fn url(&self, var: Var<'_>) -> Option<String> {
         let named = || var("EKIDEN_URL").filter(|it| !it.is_empty() && self.context.is_none());
@@ -135,7 +135,7 @@ impl Choice {
 
     /// Resolves the connection settings. Flags override the environment, which overrides the file. At each level, a URL
     /// overrides a context name.
-    pub(crate) fn decide(&self, var: Var<'_>, contexts: &Path) -> Result<Context> {
+    pub(crate) fn resolve(&self, var: Var<'_>, contexts: &Path) -> Result<Context> {
         let mut chosen = if let Some(url) = self.url(var) {
             Context::at(url)
         } else {
@@ -191,18 +191,24 @@ mod tests {
             ((None, None), &[("EKIDEN_URL", "")], context("http://dev", None)),
         ] {
             let var = |name: &str| vars.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
-            let choice =
-                Choice { url: typed.0.map(str::to_owned), context: typed.1.map(str::to_owned), ..Choice::default() };
-            assert_eq!(choice.decide(&var, &path).unwrap(), expect, "{typed:?} {vars:?}");
+            let choice = ContextSelector {
+                url: typed.0.map(str::to_owned),
+                context: typed.1.map(str::to_owned),
+                ..ContextSelector::default()
+            };
+            assert_eq!(choice.resolve(&var, &path).unwrap(), expect, "{typed:?} {vars:?}");
         }
         let digits = "0123456789abcdef".repeat(2);
         let var = |name: &str| (name == "EKIDEN_CA_FINGERPRINT").then(|| digits.clone());
-        let pinned = Choice { context: Some("prod".to_owned()), ..Choice::default() }.decide(&var, &path).unwrap();
-        assert_eq!(pinned.trust(), Trust::Authority(digits.parse().unwrap()), "the fingerprint replaces the file");
+        let pinned = ContextSelector { context: Some("prod".to_owned()), ..ContextSelector::default() }
+            .resolve(&var, &path)
+            .unwrap();
+        assert_eq!(pinned.trust(), Trust::Pinned(digits.parse().unwrap()), "the fingerprint replaces the file");
         let none = dir.path().join("none");
-        assert_eq!(Choice::default().decide(&|_| None, &none).unwrap(), context(DEFAULT_URL, None));
-        let unknown =
-            Choice { context: Some("prd".to_owned()), ..Choice::default() }.decide(&|_| None, &path).unwrap_err();
+        assert_eq!(ContextSelector::default().resolve(&|_| None, &none).unwrap(), context(DEFAULT_URL, None));
+        let unknown = ContextSelector { context: Some("prd".to_owned()), ..ContextSelector::default() }
+            .resolve(&|_| None, &path)
+            .unwrap_err();
         assert_eq!((unknown.kind, unknown.hint.as_deref()), (Kind::NotFound, Some("did you mean `prod`?")));
     }
 
@@ -212,6 +218,6 @@ mod tests {
         let path = dir.path().join("contexts.yaml");
         std::fs::write(&path, "contexts: { a: { uri: x } }").unwrap();
         let err = Contexts::read(&path).unwrap_err();
-        assert!(err.what.contains("uri") && err.kind == Kind::Usage, "{err}");
+        assert!(err.message.contains("uri") && err.kind == Kind::Usage, "{err}");
     }
 }

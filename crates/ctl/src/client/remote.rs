@@ -8,7 +8,7 @@ use crate::error::{Error, Kind, Result};
 use crate::text;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
-use http_client::tls::{Fault, Fingerprint, Trust};
+use http_client::tls::{Fingerprint, TlsError, Trust};
 use http_client::{Client, Proxies, ProxyError};
 use hyper::body::Incoming;
 use hyper::header::HeaderValue;
@@ -23,15 +23,15 @@ use wire::v3::Problem;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Timeout for probing a server's certificate.
-const GREETED_WITHIN: Duration = Duration::from_secs(10);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Longer than a server's slowest failure, which is a write that waits for a quorum.
-const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A thousand apps with a hundred instances each take a tenth of this.
-const MAX_ANSWER_BYTES: usize = 512 * 1024 * 1024;
+const MAX_RESPONSE_BYTES: usize = 512 * 1024 * 1024;
 
-const AGENT: &str = concat!("ekiden/", env!("CARGO_PKG_VERSION"));
+const USER_AGENT_VALUE: &str = concat!("ekiden/", env!("CARGO_PKG_VERSION"));
 
 /// An API request.
 #[derive(Clone, Debug)]
@@ -41,12 +41,12 @@ pub(crate) struct Request {
     query: Vec<(&'static str, String)>,
     body: Option<String>,
     /// The idempotency key.
-    once: Option<String>,
+    idempotency_key: Option<String>,
 }
 
 impl Request {
     fn new(method: Method, path: impl AsRef<str>) -> Self {
-        Self { method, path: text::percent(path.as_ref()), query: Vec::new(), body: None, once: None }
+        Self { method, path: text::percent(path.as_ref()), query: Vec::new(), body: None, idempotency_key: None }
     }
 
     pub(crate) fn get(path: impl AsRef<str>) -> Self {
@@ -82,13 +82,13 @@ impl Request {
     }
 
     /// Sets an idempotency key, which makes the request safe to retry.
-    pub(crate) fn once(self, name: impl Into<String>) -> Self {
-        Self { once: Some(name.into()), ..self }
+    pub(crate) fn idempotency_key(self, name: impl Into<String>) -> Self {
+        Self { idempotency_key: Some(name.into()), ..self }
     }
 
     /// Returns whether the request is safe to retry.
-    fn is_repeatable(&self) -> bool {
-        self.method == Method::GET || self.once.is_some()
+    fn is_retryable(&self) -> bool {
+        self.method == Method::GET || self.idempotency_key.is_some()
     }
 
     /// Returns whether the request is a write.
@@ -102,7 +102,7 @@ impl Request {
     }
 
     /// Returns the command that lists objects of the requested kind.
-    fn overview(&self) -> Option<&'static str> {
+    fn list_command(&self) -> Option<&'static str> {
         let (_, noun) = self.path.split_once("/v2/").or_else(|| self.path.split_once("/v3/"))?;
         match noun.split(['/', ':']).next()? {
             _ if self.path.contains("versions/") => None,
@@ -134,16 +134,16 @@ pub(crate) struct Remote {
     /// The `Authorization` header.
     token: Option<HeaderValue>,
     /// Warnings from successful writes.
-    remarks: RefCell<Vec<String>>,
+    warnings: RefCell<Vec<String>>,
     /// The deployment ID from the last write's response header.
     deployment: RefCell<Option<String>>,
     /// The queue position of the last write that was blocked by a lock.
-    place: RefCell<Option<Place>>,
+    queue_position: RefCell<Option<QueuePosition>>,
 }
 
 /// A position in the queue for a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct QueuePosition {
     /// The ticket that keeps the position across retries.
     pub(crate) name: String,
     /// The position in the queue, counting this request.
@@ -157,7 +157,7 @@ const WARNINGS: &str = "x-ekiden-warnings";
 const DEPLOYMENT: &str = "marathon-deployment-id";
 
 /// The ticket and position of a request that is queued for a lock.
-const PLACE: [&str; 2] = ["ekiden-place", "ekiden-position"];
+const QUEUE_HEADERS: [&str; 2] = ["ekiden-place", "ekiden-position"];
 
 /// Streams are redirected to the leader. More redirects than this indicate a loop.
 const REDIRECTS_MAX: usize = 3;
@@ -166,8 +166,12 @@ impl Remote {
     /// Creates a client from a comma-separated list of URLs. `login` is the complete `Authorization` value, such as
     /// `Bearer …`.
     pub(crate) fn new(urls: &str, trust: &Trust, user: Option<&str>, login: Option<&str>) -> Result<Self> {
-        let servers =
-            urls.split(',').map(str::trim).filter(|it| !it.is_empty()).map(server).collect::<Result<Vec<_>>>()?;
+        let servers = urls
+            .split(',')
+            .map(str::trim)
+            .filter(|it| !it.is_empty())
+            .map(parse_server_url)
+            .collect::<Result<Vec<_>>>()?;
         if servers.is_empty() {
             return Err(Error::new(Kind::Usage, "no server URL given").hint("use --url https://host:port"));
         }
@@ -182,13 +186,13 @@ impl Remote {
         if let Some(it) = &mut token {
             it.set_sensitive(true);
         }
-        let (remarks, deployment, place) = (RefCell::default(), RefCell::default(), RefCell::default());
-        Ok(Self { servers, last: Cell::new(0), client, user, token, remarks, deployment, place })
+        let (warnings, deployment, queue_position) = (RefCell::default(), RefCell::default(), RefCell::default());
+        Ok(Self { servers, last: Cell::new(0), client, user, token, warnings, deployment, queue_position })
     }
 
     /// Takes the warnings received since the last call.
-    pub(crate) fn take_remarks(&self) -> Vec<String> {
-        self.remarks.take()
+    pub(crate) fn take_warnings(&self) -> Vec<String> {
+        self.warnings.take()
     }
 
     /// Takes the deployment ID of the last write, if any.
@@ -197,8 +201,8 @@ impl Remote {
     }
 
     /// Takes the queue position of the last write, if it was blocked.
-    pub(crate) fn take_place(&self) -> Option<Place> {
-        self.place.take()
+    pub(crate) fn take_queue_position(&self) -> Option<QueuePosition> {
+        self.queue_position.take()
     }
 
     /// Returns the server that is tried first.
@@ -214,12 +218,12 @@ impl Remote {
     /// Sends a request to the first server that accepts it, and returns the response body.
     pub(crate) async fn send(&self, request: &Request) -> Result<Bytes> {
         // Idempotent writes get a second round, by which time a failed leader has been replaced.
-        let rounds = if request.once.is_some() { 2 } else { 1 };
-        self.first(rounds, async |server| self.send_to(server, request).await).await
+        let rounds = if request.idempotency_key.is_some() { 2 } else { 1 };
+        self.try_servers(rounds, async |server| self.send_to(server, request).await).await
     }
 
     /// Tries each server, starting with the last one that responded, until one succeeds or fails with a final error.
-    async fn first<T>(&self, rounds: usize, ask: impl AsyncFn(&str) -> Result<T, Attempt>) -> Result<T> {
+    async fn try_servers<T>(&self, rounds: usize, ask: impl AsyncFn(&str) -> Result<T, Attempt>) -> Result<T> {
         let n = self.servers.len();
         let mut failed = Vec::new();
         for at in (0..rounds * n).map(|it| (self.last.get() + it) % n) {
@@ -239,7 +243,7 @@ impl Remote {
                 }
             }
         }
-        Err(together(failed))
+        Err(combine_errors(failed))
     }
 
     async fn send_to(&self, server: &str, request: &Request) -> Result<Bytes, Attempt> {
@@ -247,19 +251,19 @@ impl Remote {
         let failed = |err: Error| Attempt::Final(err.at(place.clone()));
         let built = self.build(server, request).map_err(failed)?;
         let exchange = async {
-            let answer = self.client.request(built).await.map_err(|err| self.broken(&err, request))?;
-            let (head, body) = answer.into_parts();
-            let body = Limited::new(body, MAX_ANSWER_BYTES).collect().await;
-            let body = body.map_err(|err| self.cut(&err.to_string(), request))?;
+            let response = self.client.request(built).await.map_err(|err| self.connection_failed(&err, request))?;
+            let (head, body) = response.into_parts();
+            let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await;
+            let body = body.map_err(|err| self.connection_lost(&err.to_string(), request))?;
             Ok::<_, Attempt>((head, body.to_bytes()))
         };
-        let (head, body) = match tokio::time::timeout(ANSWER_TIMEOUT, exchange).await {
+        let (head, body) = match tokio::time::timeout(RESPONSE_TIMEOUT, exchange).await {
             Ok(done) => done.map_err(|err| err.at(&place))?,
-            Err(_) => return Err(self.cut("timed out after 60 s", request).at(&place)),
+            Err(_) => return Err(self.connection_lost("timed out after 60 s", request).at(&place)),
         };
         if head.status.is_success() {
             let remark = head.headers.get(WARNINGS).and_then(|it| it.to_str().ok());
-            self.remarks.borrow_mut().extend(remark.map(str::to_owned));
+            self.warnings.borrow_mut().extend(remark.map(str::to_owned));
             let deployment = head.headers.get(DEPLOYMENT).and_then(|it| it.to_str().ok());
             if let Some(deployment) = deployment {
                 self.deployment.replace(Some(deployment.to_owned()));
@@ -267,37 +271,37 @@ impl Remote {
             return Ok(body);
         }
         let text = |name: &str| head.headers.get(name).and_then(|it| it.to_str().ok()).map(str::to_owned);
-        if let [Some(name), Some(position)] = PLACE.map(text) {
-            self.place.replace(Some(Place { name, position }));
+        if let [Some(name), Some(position)] = QUEUE_HEADERS.map(text) {
+            self.queue_position.replace(Some(QueuePosition { name, position }));
         }
         let retry_after = head.headers.get(header::RETRY_AFTER).and_then(|it| it.to_str().ok());
-        let err = refusal(head.status, &body, retry_after).at(place);
-        let err = match request.overview() {
-            Some(verb) if err.kind == Kind::NotFound => err.hint(format!("run `ekiden {verb}` to list them")),
+        let err = parse_error_response(head.status, &body, retry_after).at(place);
+        let err = match request.list_command() {
+            Some(command) if err.kind == Kind::NotFound => err.hint(format!("run `ekiden {command}` to list them")),
             _ => err,
         };
-        let next = matches!(err.kind, Kind::Unreachable | Kind::Temporary) && request.is_repeatable();
-        Err(if next { Attempt::Refused(err) } else { Attempt::Final(err) })
+        let next = matches!(err.kind, Kind::Unreachable | Kind::Temporary) && request.is_retryable();
+        Err(if next { Attempt::Retryable(err) } else { Attempt::Final(err) })
     }
 
     /// Pings each server and returns its error, if any.
     pub(crate) async fn ping(&self) -> Vec<(String, Option<String>)> {
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for server in &self.servers {
-            let answer = self.send_to(server, &Request::get("/ping")).await;
-            answers.push((server.clone(), answer.err().map(|it| it.into_error().what.into())));
+            let response = self.send_to(server, &Request::get("/ping")).await;
+            responses.push((server.clone(), response.err().map(|it| it.into_error().message.into())));
         }
-        answers
+        responses
     }
 
     /// Returns the first server whose CA is not trusted, with that CA's fingerprint.
-    pub(crate) async fn stranger(&self) -> Option<(&str, Fingerprint)> {
+    pub(crate) async fn untrusted_server(&self) -> Option<(&str, Fingerprint)> {
         for server in self.servers.iter().filter(|it| it.starts_with("https:")) {
             // Do not send the token.
             let Ok(ping) = hyper::Request::get(format!("{server}/ping")).body(Full::default()) else { continue };
-            let answer = tokio::time::timeout(GREETED_WITHIN, self.client.request(ping)).await;
-            if let Ok(Err(err)) = answer
-                && let Some(Fault::Authority(authority)) = Fault::of(&err)
+            let response = tokio::time::timeout(PROBE_TIMEOUT, self.client.request(ping)).await;
+            if let Ok(Err(err)) = response
+                && let Some(TlsError::UnknownCa(authority)) = TlsError::from_error(&err)
             {
                 return Some((server, authority));
             }
@@ -307,7 +311,7 @@ impl Remote {
 
     /// Opens an event stream on the first available server, resuming after `last_event_id`.
     pub(crate) async fn stream(&self, request: &Request, last_event_id: Option<&str>) -> Result<Incoming> {
-        self.first(1, async |server| self.stream_from(server, request, last_event_id).await).await
+        self.try_servers(1, async |server| self.stream_from(server, request, last_event_id).await).await
     }
 
     async fn stream_from(
@@ -320,8 +324,9 @@ impl Remote {
         let mut is_passed_on = false;
         for _ in 0..=REDIRECTS_MAX {
             let place = format!("GET {url}");
-            let mut built =
-                hyper::Request::get(&url).header(header::ACCEPT, "text/event-stream").header(header::USER_AGENT, AGENT);
+            let mut built = hyper::Request::get(&url)
+                .header(header::ACCEPT, "text/event-stream")
+                .header(header::USER_AGENT, USER_AGENT_VALUE);
             if let Some(token) = self.token.as_ref().filter(|_| url.starts_with(server)) {
                 built = built.header(header::AUTHORIZATION, token);
             }
@@ -333,15 +338,15 @@ impl Remote {
             }
             let built = built.body(Full::default());
             let built = built.map_err(|err| Attempt::Final(Error::new(Kind::Usage, err.to_string()).at(&place)))?;
-            let answer = match tokio::time::timeout(ANSWER_TIMEOUT, self.client.request(built)).await {
-                Ok(answer) => answer.map_err(|err| self.broken(&err, request).at(&place))?,
-                Err(_) => return Err(self.cut("timed out after 60 s", request).at(&place)),
+            let response = match tokio::time::timeout(RESPONSE_TIMEOUT, self.client.request(built)).await {
+                Ok(response) => response.map_err(|err| self.connection_failed(&err, request).at(&place))?,
+                Err(_) => return Err(self.connection_lost("timed out after 60 s", request).at(&place)),
             };
-            if answer.status().is_success() {
-                return Ok(answer.into_body());
+            if response.status().is_success() {
+                return Ok(response.into_body());
             }
-            let location = answer.headers().get(header::LOCATION).and_then(|it| it.to_str().ok());
-            if let Some(location) = location.filter(|_| answer.status().is_redirection()) {
+            let location = response.headers().get(header::LOCATION).and_then(|it| it.to_str().ok());
+            if let Some(location) = location.filter(|_| response.status().is_redirection()) {
                 // Behind a proxy that terminates TLS, the servers' own addresses are unreachable. Ask this server to
                 // forward the stream, as it does for the web UI.
                 if server.starts_with("https:") && !location.starts_with("https:") {
@@ -351,10 +356,10 @@ impl Remote {
                 }
                 continue;
             }
-            return Err(socket::refused(answer).await.at(&place));
+            return Err(socket::classify_error_response(response).await.at(&place));
         }
         let err = Error::new(Kind::Unreachable, "too many redirects for the event stream");
-        Err(Attempt::Refused(err.at(url)))
+        Err(Attempt::Retryable(err.at(url)))
     }
 
     fn build(&self, server: &str, request: &Request) -> Result<hyper::Request<Full<Bytes>>> {
@@ -366,7 +371,7 @@ impl Remote {
         if let Some(token) = &self.token {
             built = built.header(header::AUTHORIZATION, token);
         }
-        if let Some(name) = &request.once {
+        if let Some(name) = &request.idempotency_key {
             built = built.header("idempotency-key", name);
         }
         built
@@ -374,33 +379,33 @@ impl Remote {
             .uri(format!("{server}{}", request.target()))
             .header(header::ACCEPT, "application/json")
             .header(header::CONTENT_TYPE, "application/json")
-            .header(header::USER_AGENT, AGENT)
+            .header(header::USER_AGENT, USER_AGENT_VALUE)
             .body(Full::from(body))
             .map_err(|err| Error::new(Kind::Usage, format!("cannot build the request: {err}")))
     }
 
     /// Classifies a connection error.
-    fn broken(&self, err: &hyper_util::client::legacy::Error, request: &Request) -> Attempt {
+    fn connection_failed(&self, err: &hyper_util::client::legacy::Error, request: &Request) -> Attempt {
         let why = root_cause(err);
-        if let Some(fault) = Fault::of(err) {
-            return Attempt::Silent(distrust(&fault));
+        if let Some(fault) = TlsError::from_error(err) {
+            return Attempt::NoResponse(tls_error(&fault));
         }
         if std::error::Error::source(err).is_some_and(<dyn std::error::Error>::is::<ProxyError>) {
             let hint = "check the proxy variable, or add the server to NO_PROXY to connect directly";
-            return Attempt::Silent(Error::new(Kind::Unreachable, why).hint(hint));
+            return Attempt::NoResponse(Error::new(Kind::Unreachable, why).hint(hint));
         }
         if err.is_connect() {
             let err = Error::new(Kind::Unreachable, format!("cannot connect: {why}"));
-            return Attempt::Silent(err.hint(self.hint()));
+            return Attempt::NoResponse(err.hint(self.hint()));
         }
-        self.cut(&why, request)
+        self.connection_lost(&why, request)
     }
 
     /// Classifies a connection that closed before the response. A write may have been applied.
-    fn cut(&self, why: &str, request: &Request) -> Attempt {
+    fn connection_lost(&self, why: &str, request: &Request) -> Attempt {
         let err = Error::new(Kind::Unreachable, format!("no response from the server: {why}"));
-        if request.is_repeatable() {
-            return Attempt::Silent(err.hint(self.hint()));
+        if request.is_retryable() {
+            return Attempt::NoResponse(err.hint(self.hint()));
         }
         let hint = "the change may have been applied; check with `ekiden app list` before retrying";
         Attempt::Final(err.hint(hint))
@@ -417,9 +422,9 @@ impl Remote {
 /// How a request to one server failed.
 enum Attempt {
     /// No response. Nothing changed, so another server can be tried.
-    Silent(Error),
+    NoResponse(Error),
     /// A retryable error response. Nothing changed, so another server can be tried.
-    Refused(Error),
+    Retryable(Error),
     /// Trying another server would not help or is not safe.
     Final(Error),
 }
@@ -427,56 +432,56 @@ enum Attempt {
 impl Attempt {
     fn at(self, place: &str) -> Self {
         match self {
-            Self::Silent(err) => Self::Silent(err.at(place)),
-            Self::Refused(err) => Self::Refused(err.at(place)),
+            Self::NoResponse(err) => Self::NoResponse(err.at(place)),
+            Self::Retryable(err) => Self::Retryable(err.at(place)),
             Self::Final(err) => Self::Final(err.at(place)),
         }
     }
 
     fn into_error(self) -> Error {
         match self {
-            Self::Silent(err) | Self::Refused(err) | Self::Final(err) => err,
+            Self::NoResponse(err) | Self::Retryable(err) | Self::Final(err) => err,
         }
     }
 }
 
 /// Converts a TLS verification failure to an error with a hint.
-pub(crate) fn distrust(fault: &Fault) -> Error {
+pub(crate) fn tls_error(fault: &TlsError) -> Error {
     let hint = match fault {
-        Fault::Plain => {
+        TlsError::NotTls => {
             let err = Error::new(Kind::Unreachable, "the server does not use TLS");
             return err.hint("use an http:// URL if the network is trusted");
         }
-        Fault::Authority(it) => format!(
+        TlsError::UnknownCa(it) => format!(
             "if `ekiden server ca` on a server also prints {it}, trust it with `--ca-fingerprint {it}` and save it \
              with `ekiden context add`. For a different CA, use --ca-file"
         ),
-        Fault::Time(_) => {
+        TlsError::Validity(_) => {
             "check the clocks of both hosts; if they are correct, the server needs a new certificate".into()
         }
-        Fault::Name { called, .. } => format!(
+        TlsError::NameMismatch { called, .. } => format!(
             "use a name from the server's certificate, or ask an operator to add {called} to `allowed_hosts` on \
              every server"
         ),
-        Fault::Other(_) => "is this an Ekiden server?".into(),
+        TlsError::Other(_) => "is this an Ekiden server?".into(),
     };
     Error::new(Kind::Unreachable, format!("cannot verify the server's certificate: {fault}")).hint(hint)
 }
 
 /// Combines the errors of all servers. An error response takes precedence over no response, although the unreachable
 /// servers may be why there is no leader.
-fn together(mut failed: Vec<(&str, Attempt)>) -> Error {
-    let is_silent = |it: &(&str, Attempt)| matches!(it.1, Attempt::Silent(_));
+fn combine_errors(mut failed: Vec<(&str, Attempt)>) -> Error {
+    let is_silent = |it: &(&str, Attempt)| matches!(it.1, Attempt::NoResponse(_));
     let (n, n_silent) = (failed.len(), failed.iter().filter(|it| is_silent(it)).count());
     if failed.is_empty() {
         return Error::new(Kind::Unreachable, "no server is reachable");
     }
-    let told = failed.iter().position(|it| !is_silent(it)).unwrap_or(0);
-    let err = failed.remove(told).1.into_error();
+    let reported = failed.iter().position(|it| !is_silent(it)).unwrap_or(0);
+    let err = failed.remove(reported).1.into_error();
     if !matches!(err.kind, Kind::Unreachable | Kind::Temporary) {
         return err;
     }
-    let others = failed.into_iter().map(|(server, it)| format!("{server}: {}", it.into_error().what));
+    let others = failed.into_iter().map(|(server, it)| format!("{server}: {}", it.into_error().message));
     let err = others.fold(err, Error::detail);
     if n_silent == 0 || n_silent == n {
         return err;
@@ -488,7 +493,7 @@ fn together(mut failed: Vec<(&str, Attempt)>) -> Error {
 }
 
 /// Parses a server's base URL and removes any trailing slash.
-fn server(typed: &str) -> Result<String> {
+fn parse_server_url(typed: &str) -> Result<String> {
     // Match the server's default: TLS, except on loopback.
     let is_here = ["localhost", "127.", "[::1]"].iter().any(|it| typed.starts_with(it));
     let url = match typed {
@@ -523,7 +528,7 @@ fn server(typed: &str) -> Result<String> {
 }
 
 /// Errors whose hints are meant for API clients, not for CLI users.
-const OF_REQUESTS: [Code; 9] = [
+const CLIENT_ERROR_CODES: [Code; 9] = [
     Code::Malformed,
     Code::Method,
     Code::NotAcceptable,
@@ -536,9 +541,9 @@ const OF_REQUESTS: [Code; 9] = [
 ];
 
 /// Parses an error response, in Marathon's format or that of `/v3`.
-fn refusal(status: StatusCode, body: &[u8], retry_after: Option<&str>) -> Error {
+fn parse_error_response(status: StatusCode, body: &[u8], retry_after: Option<&str>) -> Error {
     let Ok(problem) = serde_json::from_slice::<Problem>(body) else {
-        return refused(status, serde_json::from_slice(body).unwrap_or_default(), retry_after);
+        return status_error(status, serde_json::from_slice(body).unwrap_or_default(), retry_after);
     };
     let Problem { title, detail, code, hint, violations, deployments, .. } = problem;
     let (message, details) = match violations[..] {
@@ -549,30 +554,31 @@ fn refusal(status: StatusCode, body: &[u8], retry_after: Option<&str>) -> Error 
         [] => (detail, None),
     };
     let details = details.map(|it| Details::List(it.collect()));
-    let err = refused(status, ErrorBody { message, details, deployments }, retry_after);
+    let err = status_error(status, ErrorBody { message, details, deployments }, retry_after);
     // The CLI's own hint takes precedence over the server's.
-    let is_for_people = Code::parse(&code).is_none_or(|it| !OF_REQUESTS.contains(&it));
+    let is_for_people = Code::parse(&code).is_none_or(|it| !CLIENT_ERROR_CODES.contains(&it));
     let hint = err.hint.clone().or_else(|| is_for_people.then(|| hint.into()));
     Error { code: Some(code.into()), hint, ..err }
 }
 
-fn refused(status: StatusCode, answer: ErrorBody, retry_after: Option<&str>) -> Error {
-    let what = if answer.message.is_empty() { format!("the server responded with {status}") } else { answer.message };
+fn status_error(status: StatusCode, response: ErrorBody, retry_after: Option<&str>) -> Error {
+    let what =
+        if response.message.is_empty() { format!("the server responded with {status}") } else { response.message };
     let err = match status.as_u16() {
         401 => Error::new(Kind::Denied, what)
             .hint("run `ekiden login` if the cluster uses single sign-on, or pass a token with --token-file"),
         403 => Error::new(Kind::Denied, what),
         404 => Error::new(Kind::NotFound, what),
         400 | 413 | 422 => Error::new(Kind::Invalid, what),
-        409 if !answer.deployments.is_empty() => locked(&answer.deployments[0].id),
+        409 if !response.deployments.is_empty() => locked(&response.deployments[0].id),
         409 | 412 => Error::new(Kind::Locked, what),
-        429 => Error::new(Kind::Temporary, what).hint(again(retry_after)),
-        503 if retry_after.is_some() => Error::new(Kind::Temporary, what).hint(again(retry_after)),
+        429 => Error::new(Kind::Temporary, what).hint(retry_hint(retry_after)),
+        503 if retry_after.is_some() => Error::new(Kind::Temporary, what).hint(retry_hint(retry_after)),
         502..=504 => Error::new(Kind::Unreachable, what).hint("the cluster has no leader; try again in a few seconds"),
         _ => Error::new(Kind::Unexpected, what).detail(format!("status {status}")),
     };
-    let err = answer.deployments.iter().fold(err, |err, it| err.detail(format!("deployment {}", it.id)));
-    match answer.details {
+    let err = response.deployments.iter().fold(err, |err, it| err.detail(format!("deployment {}", it.id)));
+    match response.details {
         None => err,
         Some(Details::Text(text)) => err.detail(text),
         Some(Details::List(list)) => {
@@ -589,7 +595,7 @@ fn locked(deployment: &str) -> Error {
     ))
 }
 
-fn again(retry_after: Option<&str>) -> String {
+fn retry_hint(retry_after: Option<&str>) -> String {
     match retry_after {
         Some(seconds) if seconds.bytes().all(|it| it.is_ascii_digit()) => format!("try again in {seconds} s"),
         _ => "try again later".to_owned(),
@@ -611,7 +617,7 @@ mod tests {
     #[test]
     fn parses_server_urls() {
         let read =
-            |typed: &str| Remote::new(typed, &Trust::System, None, None).map(|it| it.servers).map_err(|it| it.what);
+            |typed: &str| Remote::new(typed, &Trust::System, None, None).map(|it| it.servers).map_err(|it| it.message);
         assert_eq!(read("localhost:8080").unwrap(), ["http://localhost:8080"]);
         assert_eq!(read("http://a:1/, b:2").unwrap(), ["http://a:1", "https://b:2"]);
         assert_eq!(read("https://a/").unwrap(), ["https://a"]);
@@ -633,7 +639,7 @@ mod tests {
     fn prints_each_violation_with_its_path() {
         let body = br#"{"message":"Object is not valid","details":[
             {"path":"/cpus","errors":["must be >= 0","x\u001b[2J"]},{"path":"/id","errors":["bad"]}]}"#;
-        let err = refusal(StatusCode::UNPROCESSABLE_ENTITY, body, None);
+        let err = parse_error_response(StatusCode::UNPROCESSABLE_ENTITY, body, None);
         assert_eq!(err.kind, Kind::Invalid);
         assert_eq!(
             err.to_string(),
@@ -646,7 +652,7 @@ mod tests {
         let body = br#"{"type":"/v3/errors/E0142","title":"The definition is not valid","status":422,"code":"E0142",
             "detail":"/cpus: must be >= 0; and 1 more","hint":"Send the request again.",
             "violations":[{"path":"/cpus","message":"must be >= 0"},{"path":"/id","message":"bad"}]}"#;
-        let err = refusal(StatusCode::UNPROCESSABLE_ENTITY, body, None);
+        let err = parse_error_response(StatusCode::UNPROCESSABLE_ENTITY, body, None);
         assert_eq!(err.kind, Kind::Invalid);
         assert_eq!(
             err.to_string(),
@@ -657,14 +663,16 @@ mod tests {
         let body = br#"{"type":"/v3/errors/E0302","title":"Somebody else has locked it","status":409,"code":"E0302",
             "detail":"'/web' is locked by anna","hint":"Ask the owner."}"#;
         assert_eq!(
-            refusal(StatusCode::CONFLICT, body, None).to_string(),
+            parse_error_response(StatusCode::CONFLICT, body, None).to_string(),
             "error E0302: '/web' is locked by anna\n  hint: Ask the owner.\n  more: `ekiden explain E0302`\n"
         );
     }
 
     #[test]
     fn maps_http_status_to_error_kind() {
-        let kind = |status, retry_after| refusal(StatusCode::from_u16(status).unwrap(), b"<html>", retry_after).kind;
+        let kind = |status, retry_after| {
+            parse_error_response(StatusCode::from_u16(status).unwrap(), b"<html>", retry_after).kind
+        };
         assert_eq!([kind(401, None), kind(403, None)], [Kind::Denied; 2]);
         assert_eq!(kind(404, None), Kind::NotFound);
         assert_eq!(kind(409, None), Kind::Locked);

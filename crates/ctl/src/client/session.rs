@@ -1,11 +1,11 @@
 //! State shared by all commands: the API client, the streams and the output settings.
 
-use crate::client::contexts::{Choice, Contexts};
-use crate::client::keeper::Keeper;
-use crate::client::origin;
-use crate::client::remote::{Place, Remote, Request, Socket};
+use crate::client::contexts::{ContextSelector, Contexts};
+use crate::client::provenance;
+use crate::client::remote::{QueuePosition, Remote, Request, Socket};
+use crate::client::token_store::TokenStore;
 use crate::error::{Error, Kind, Result};
-use crate::output::io::{Io, Pace};
+use crate::output::io::{Io, PollIntervals};
 use crate::output::table::{Card, Cell, Table, Tone};
 use crate::output::{self, Output};
 use crate::{Color, Global, text};
@@ -24,12 +24,12 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 /// The longest lock wait per request, because proxies close connections that are idle for a minute.
-const WAIT: Duration = Duration::from_secs(20);
+const LOCK_WAIT_PER_REQUEST: Duration = Duration::from_secs(20);
 
 /// The context of one command invocation.
 pub(crate) struct Session<'a> {
     /// Selects the cluster.
-    choice: Choice,
+    selector: ContextSelector,
     /// The value of `--as`.
     user: Option<String>,
     /// The API client, created on first use.
@@ -40,15 +40,15 @@ pub(crate) struct Session<'a> {
     quiet: bool,
     assume_yes: bool,
     /// Send requests without a token.
-    is_stranger: bool,
+    is_anonymous: bool,
     color_out: bool,
     color_err: bool,
     /// How long to wait for a lock.
-    patience: Option<Duration>,
+    lock_timeout: Option<Duration>,
     /// Also wait for locks set by users.
     waits_for_manual: bool,
     /// A second handle to stderr, for printing while a request is pending.
-    aside: Shared,
+    shared_stderr: SharedWriter,
     /// The deployments being watched, for the message on interruption.
     following: Rc<RefCell<Vec<String>>>,
 }
@@ -61,10 +61,11 @@ impl<'a> Session<'a> {
             Color::Never => false,
             Color::Auto => terminal && !io.no_color,
         };
-        let aside = Shared(Rc::new(RefCell::new(std::mem::replace(&mut io.stderr, Box::new(std::io::sink())))));
-        io.stderr = Box::new(aside.clone());
+        let shared_stderr =
+            SharedWriter(Rc::new(RefCell::new(std::mem::replace(&mut io.stderr, Box::new(std::io::sink())))));
+        io.stderr = Box::new(shared_stderr.clone());
         Self {
-            choice: Choice {
+            selector: ContextSelector {
                 url: global.url.clone(),
                 context: global.context.clone(),
                 ca: global.ca_file.clone(),
@@ -73,16 +74,16 @@ impl<'a> Session<'a> {
             },
             user: global.user.clone(),
             remote: OnceCell::new(),
-            patience: global.wait_for_lock,
+            lock_timeout: global.wait_for_lock,
             waits_for_manual: global.wait_for_manual,
-            aside,
+            shared_stderr,
             color_out: colored(io.stdout_is_terminal),
             color_err: colored(io.stderr_is_terminal),
             output: if global.json { Output::Json } else { global.output.clone() },
             with_heading: !global.no_headers,
             quiet: global.quiet,
             assume_yes: global.yes,
-            is_stranger: false,
+            is_anonymous: false,
             following: Rc::default(),
             io,
         }
@@ -92,23 +93,23 @@ impl<'a> Session<'a> {
         if let Some(remote) = self.remote.get() {
             return Ok(remote);
         }
-        let context = self.choice.decide(&*self.io.var, &self.contexts())?;
+        let context = self.selector.resolve(&*self.io.var, &self.contexts())?;
         let login = self.token(context.token_file.clone())?.map(|it| format!("Bearer {it}"));
         let remote = Remote::new(&context.url, &context.trust(), self.user()?.as_deref(), login.as_deref())?;
         Ok(self.remote.get_or_init(|| remote))
     }
 
     /// Stops sending the token, which may be missing or expired.
-    pub(crate) const fn be_a_stranger(&mut self) {
-        self.is_stranger = true;
+    pub(crate) const fn use_no_token(&mut self) {
+        self.is_anonymous = true;
     }
 
     /// Reads the token. It is never a command line argument, which other users could see.
     fn token(&self, file: Option<PathBuf>) -> Result<Option<String>> {
-        if self.is_stranger {
+        if self.is_anonymous {
             return Ok(None);
         }
-        if self.choice.token_file.is_none()
+        if self.selector.token_file.is_none()
             && let Some(token) = (self.io.var)("EKIDEN_TOKEN").filter(|it| !it.trim().is_empty())
         {
             return Ok(Some(token.trim().to_owned()));
@@ -137,45 +138,45 @@ impl<'a> Session<'a> {
 
     /// Returns the path given by `--ca-file`.
     pub(crate) fn ca(&self) -> Option<PathBuf> {
-        self.choice.ca.as_ref().map(|it| self.io.dir.join(it))
+        self.selector.ca.as_ref().map(|it| self.io.dir.join(it))
     }
 
     /// Returns the value of `--ca-fingerprint`.
     pub(crate) fn ca_fingerprint(&self) -> Option<Fingerprint> {
-        self.choice.ca_fingerprint.clone()
+        self.selector.ca_fingerprint.clone()
     }
 
     /// Returns the path given by `--token-file`.
     pub(crate) fn token_file(&self) -> Option<PathBuf> {
-        self.choice.token_file.as_ref().map(|it| self.io.dir.join(it))
+        self.selector.token_file.as_ref().map(|it| self.io.dir.join(it))
     }
 
     /// Returns where to store the login token.
-    pub(crate) fn keeper(&self) -> Result<Keeper> {
+    pub(crate) fn token_store(&self) -> Result<TokenStore> {
         if let Some(file) = self.token_file() {
-            return Ok(Keeper::File(file));
+            return Ok(TokenStore::File(file));
         }
         let contexts = self.contexts();
         let known = Contexts::read(&contexts)?;
-        let name = self.choice.name(&*self.io.var, &known).ok_or_else(|| {
+        let name = self.selector.name(&*self.io.var, &known).ok_or_else(|| {
             let err = Error::new(Kind::Usage, "cannot store the login: no context is selected");
             err.hint("create one with `ekiden context add NAME URL`, or use --token-file")
         })?;
         known.get(&name)?;
-        Ok(Keeper::Context { name, contexts })
+        Ok(TokenStore::Context { name, contexts })
     }
 
     /// Warns if a token in the environment overrides the context's.
-    pub(crate) fn warn_of_token(&mut self) {
-        self.warn_of(&["EKIDEN_TOKEN", "EKIDEN_TOKEN_FILE"]);
+    pub(crate) fn warn_if_token_overridden(&mut self) {
+        self.warn_if_set(&["EKIDEN_TOKEN", "EKIDEN_TOKEN_FILE"]);
     }
 
     /// Warns if the environment overrides the current context.
-    pub(crate) fn warn_of_environment(&mut self) {
-        self.warn_of(&["EKIDEN_URL", "EKIDEN_CONTEXT"]);
+    pub(crate) fn warn_if_context_overridden(&mut self) {
+        self.warn_if_set(&["EKIDEN_URL", "EKIDEN_CONTEXT"]);
     }
 
-    fn warn_of(&mut self, names: &[&str]) {
+    fn warn_if_set(&mut self, names: &[&str]) {
         for name in names {
             if (self.io.var)(name).is_some_and(|it| !it.is_empty()) {
                 self.note_toned("warning: ", Tone::Busy, &format!("{name} is set and takes precedence"));
@@ -210,7 +211,7 @@ impl<'a> Session<'a> {
     }
 
     /// Sends a request and returns the response, both parsed and as raw JSON.
-    pub(crate) async fn ask<T: DeserializeOwned>(&self, request: Request) -> Result<(T, Value)> {
+    pub(crate) async fn request<T: DeserializeOwned>(&self, request: Request) -> Result<(T, Value)> {
         let text = self.send(&request).await?;
         let place = || format!("{} on {}", request.line(), self.servers());
         let odd = |err: serde_json::Error| {
@@ -228,47 +229,47 @@ impl<'a> Session<'a> {
     }
 
     /// Sends a request and discards the response body.
-    pub(crate) async fn tell_empty(&self, request: Request) -> Result<()> {
+    pub(crate) async fn request_empty(&self, request: Request) -> Result<()> {
         self.send(&request).await.map(drop)
     }
 
     /// Sends a request. Retries a write that is blocked by a lock until `--wait-for-lock` expires.
     async fn send(&self, request: &Request) -> Result<Bytes> {
         let remote = self.remote()?;
-        let Some(patience) = self.patience.filter(|_| request.is_change()) else {
+        let Some(timeout) = self.lock_timeout.filter(|_| request.is_change()) else {
             return remote.send(request).await;
         };
         let began = Instant::now();
         // The first attempt does not wait, so that the user immediately sees what blocks it.
         let mut wait = Duration::ZERO;
-        let (mut place, mut told) = (None::<Place>, None::<(Place, Instant)>);
+        let (mut place, mut reported) = (None::<QueuePosition>, None::<(QueuePosition, Instant)>);
         loop {
-            let left = patience.saturating_sub(began.elapsed());
+            let left = timeout.saturating_sub(began.elapsed());
             let mut asked = request.clone().with("waitForLock", format!("{}ms", left.min(wait).as_millis()));
             asked = asked.with_flag("waitForManual", self.waits_for_manual);
             if let Some(place) = &place {
                 asked = asked.with("place", &place.name);
             }
             let err = match remote.send(&asked).await {
-                Ok(answer) => return Ok(answer),
+                Ok(response) => return Ok(response),
                 Err(err) => err,
             };
-            place = remote.take_place().filter(|_| err.kind == Kind::Locked);
-            let Some(now) = place.clone().filter(|_| began.elapsed() < patience) else { return Err(err) };
-            let heartbeat = self.io.pace.heartbeat;
-            if told.as_ref().is_none_or(|(it, at)| it.position != now.position || at.elapsed() >= heartbeat) {
+            place = remote.take_queue_position().filter(|_| err.kind == Kind::Locked);
+            let Some(now) = place.clone().filter(|_| began.elapsed() < timeout) else { return Err(err) };
+            let heartbeat = self.io.intervals.heartbeat;
+            if reported.as_ref().is_none_or(|(it, at)| it.position != now.position || at.elapsed() >= heartbeat) {
                 let line = format!(
                     "{}  waiting: {}; position {} in the queue",
                     text::clock(self.now_ms()),
-                    err.what,
+                    err.message,
                     now.position
                 );
                 if !self.quiet {
-                    let _ = writeln!(self.aside.clone(), "{}", text::line(&line));
+                    let _ = writeln!(self.shared_stderr.clone(), "{}", text::line(&line));
                 }
-                told = Some((now, Instant::now()));
+                reported = Some((now, Instant::now()));
             }
-            wait = WAIT;
+            wait = LOCK_WAIT_PER_REQUEST;
         }
     }
 
@@ -293,8 +294,8 @@ impl<'a> Session<'a> {
     }
 
     /// Sends a request and returns `None` if the resource is not found.
-    pub(crate) async fn ask_if_there<T: DeserializeOwned>(&self, request: Request) -> Result<Option<(T, Value)>> {
-        match self.ask(request).await {
+    pub(crate) async fn request_optional<T: DeserializeOwned>(&self, request: Request) -> Result<Option<(T, Value)>> {
+        match self.request(request).await {
             Ok(found) => Ok(Some(found)),
             Err(err) if err.kind == Kind::NotFound => Ok(None),
             Err(err) => Err(err),
@@ -307,8 +308,8 @@ impl<'a> Session<'a> {
     }
 
     /// Returns whether the output is human-readable.
-    pub(crate) const fn is_for_people(&self) -> bool {
-        self.output.is_for_people()
+    pub(crate) const fn is_human_readable(&self) -> bool {
+        self.output.is_human_readable()
     }
 
     /// Returns whether to print full IDs and versions, and extra columns.
@@ -318,7 +319,7 @@ impl<'a> Session<'a> {
 
     /// Prints a value in the machine-readable format.
     pub(crate) fn json(&mut self, value: &impl Serialize) -> Result<()> {
-        let text = self.output.whole(&to_value(value)?)?;
+        let text = self.output.format_document(&to_value(value)?)?;
         self.data(&text)
     }
 
@@ -326,7 +327,7 @@ impl<'a> Session<'a> {
     pub(crate) fn json_lines(&mut self, values: impl IntoIterator<Item = impl Serialize>) -> Result<()> {
         let mut text = String::new();
         for it in values {
-            text += &self.output.one(&to_value(&it)?)?;
+            text += &self.output.format_item(&to_value(&it)?)?;
         }
         self.data(&text)
     }
@@ -470,25 +471,25 @@ impl<'a> Session<'a> {
     }
 
     /// Returns whether stdin is a terminal.
-    pub(crate) const fn has_person(&self) -> bool {
+    pub(crate) const fn is_interactive(&self) -> bool {
         self.io.stdin_is_terminal
     }
 
     /// Asks for confirmation. Succeeds without asking if there is no terminal or `--yes` is set.
     pub(crate) fn confirm(&mut self, question: &str) -> Result<()> {
-        if self.assume_yes || !self.can_ask() || self.has_yes(question) {
+        if self.assume_yes || !self.can_prompt() || self.prompt_yes_no(question) {
             return Ok(());
         }
         Err(Error::new(Kind::Interrupted, "cancelled; nothing was changed").hint("use `--yes` to skip the prompt"))
     }
 
     /// Returns whether `--yes` is set or the user confirms.
-    pub(crate) fn agrees(&mut self, question: &str) -> bool {
-        self.assume_yes || self.has_yes(question)
+    pub(crate) fn confirm_or_decline(&mut self, question: &str) -> bool {
+        self.assume_yes || self.prompt_yes_no(question)
     }
 
     /// Returns whether `--yes` is set.
-    pub(crate) const fn agrees_unasked(&self) -> bool {
+    pub(crate) const fn assumes_yes(&self) -> bool {
         self.assume_yes
     }
 
@@ -503,17 +504,17 @@ impl<'a> Session<'a> {
     }
 
     /// Prompts the user, ignoring `--yes`. Returns false if there is no terminal.
-    pub(crate) fn has_yes(&mut self, question: &str) -> bool {
-        if !self.can_ask() {
+    pub(crate) fn prompt_yes_no(&mut self, question: &str) -> bool {
+        if !self.can_prompt() {
             return false;
         }
         self.draw(&format!("{} [y/N] ", text::line(question)));
-        let mut answer = String::new();
-        let read = BufReader::new(&mut self.io.stdin).read_line(&mut answer);
-        read.is_ok() && matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
+        let mut response = String::new();
+        let read = BufReader::new(&mut self.io.stdin).read_line(&mut response);
+        read.is_ok() && matches!(response.trim().to_ascii_lowercase().as_str(), "y" | "yes")
     }
 
-    const fn can_ask(&self) -> bool {
+    const fn can_prompt(&self) -> bool {
         self.io.stdin_is_terminal && self.io.stderr_is_terminal
     }
 
@@ -523,20 +524,24 @@ impl<'a> Session<'a> {
         let n = apps.len();
         if let Some(counted) = counted.filter(|it| *it != n) {
             let what = format!("{what} would remove {}, not {counted}; nothing was changed", text::count(n, "app"));
-            return Err(Error::new(Kind::Locked, what).detail(some(apps)));
+            return Err(Error::new(Kind::Locked, what).detail(summarize_names(apps)));
         }
         if counted.is_some() {
             return Ok(());
         }
-        if n > 1 && !self.assume_yes && !self.can_ask() {
+        if n > 1 && !self.assume_yes && !self.can_prompt() {
             let what =
                 format!("{what} would remove {} and needs confirmation; nothing was changed", text::count(n, "app"));
             let hint = format!("use `--expect-count {n}` to confirm this number, or `--yes` to confirm any number");
-            return Err(Error::new(Kind::Usage, what).detail(some(apps)).hint(hint));
+            return Err(Error::new(Kind::Usage, what).detail(summarize_names(apps)).hint(hint));
         }
         let question = match n {
             0 => format!("{what}? It contains no apps."),
-            _ => format!("{what}? This removes {} and all their instances: {}.", text::count(n, "app"), some(apps)),
+            _ => format!(
+                "{what}? This removes {} and all their instances: {}.",
+                text::count(n, "app"),
+                summarize_names(apps)
+            ),
         };
         self.confirm(&question)
     }
@@ -548,21 +553,21 @@ impl<'a> Session<'a> {
 
     /// Returns the detected commit and CI build.
     pub(crate) fn provenance(&self) -> Map<String, Value> {
-        origin::known(&*self.io.var, &self.io.dir)
+        provenance::detect(&*self.io.var, &self.io.dir)
     }
 
     /// Runs git in the working directory and returns its output on success.
     pub(crate) fn git(&self, args: &[&str]) -> Option<String> {
-        origin::git(&self.io.dir, args)
+        provenance::git(&self.io.dir, args)
     }
 
-    pub(crate) const fn pace(&self) -> Pace {
-        self.io.pace
+    pub(crate) const fn intervals(&self) -> PollIntervals {
+        self.io.intervals
     }
 
     /// Prints the server's warnings since the last call.
-    pub(crate) fn tell_remarks(&mut self) {
-        for it in self.remote.get().map(Remote::take_remarks).unwrap_or_default() {
+    pub(crate) fn print_warnings(&mut self) {
+        for it in self.remote.get().map(Remote::take_warnings).unwrap_or_default() {
             self.note_toned("warning: ", Tone::Busy, &it);
         }
     }
@@ -585,9 +590,9 @@ impl<'a> Session<'a> {
 
 /// A writer with shared ownership.
 #[derive(Clone)]
-struct Shared(Rc<RefCell<Box<dyn Write>>>);
+struct SharedWriter(Rc<RefCell<Box<dyn Write>>>);
 
-impl Write for Shared {
+impl Write for SharedWriter {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0.borrow_mut().write(bytes)
     }
@@ -603,7 +608,7 @@ fn to_value(value: &impl Serialize) -> Result<Value> {
 }
 
 /// Lists the first few names and counts the rest.
-fn some(names: &[String]) -> String {
+fn summarize_names(names: &[String]) -> String {
     const NAMED_MAX: usize = 5;
     let named = names[..names.len().min(NAMED_MAX)].join(", ");
     if names.len() > NAMED_MAX { format!("{named} and {} more", names.len() - NAMED_MAX) } else { named }

@@ -12,14 +12,14 @@ pub(crate) struct Event {
 
 /// An incremental parser that buffers incomplete events.
 #[derive(Debug, Default)]
-pub(crate) struct Reader {
+pub(crate) struct SseParser {
     bytes: Vec<u8>,
     event: Event,
 }
 
-impl Reader {
+impl SseParser {
     /// Consumes bytes and returns the events that they complete.
-    pub(crate) fn take(&mut self, bytes: &[u8]) -> Vec<Event> {
+    pub(crate) fn feed(&mut self, bytes: &[u8]) -> Vec<Event> {
         self.bytes.extend_from_slice(bytes);
         let mut events = Vec::new();
         if !bytes.contains(&b'\n') {
@@ -67,8 +67,8 @@ mod tests {
         let event =
             |name: &str, data: &str| Event { name: name.to_owned(), id: Some("1-0".to_owned()), data: data.to_owned() };
         for step in 1..text.len() {
-            let mut reader = Reader::default();
-            let events: Vec<_> = text.as_bytes().chunks(step).flat_map(|it| reader.take(it)).collect();
+            let mut reader = SseParser::default();
+            let events: Vec<_> = text.as_bytes().chunks(step).flat_map(|it| reader.feed(it)).collect();
             assert_eq!(events, [event("a", "{\"x\":\n1}"), event("b", "é")], "in chunks of {step}");
         }
     }

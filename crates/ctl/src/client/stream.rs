@@ -2,7 +2,7 @@
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
-use crate::client::sse::{Event, Reader};
+use crate::client::sse::{Event, SseParser};
 use crate::error::{Error, Kind, Result};
 use http_body_util::BodyExt;
 
@@ -31,19 +31,19 @@ impl Stream {
     ) -> Result<()> {
         loop {
             match self.read_once(session, request, &mut tell).await {
-                Err(err) if !self.can_go_on(&err) => return Err(err),
+                Err(err) if !self.should_reconnect(&err) => return Err(err),
                 Ok(()) if !self.follow => return Ok(()),
                 outcome => {
-                    let why = outcome.err().map_or_else(|| "the stream ended".to_owned(), |err| err.what.into());
+                    let why = outcome.err().map_or_else(|| "the stream ended".to_owned(), |err| err.message.into());
                     session.note(&format!("{why}; reconnecting"));
-                    tokio::time::sleep(session.pace().look * 10).await;
+                    tokio::time::sleep(session.intervals().poll * 10).await;
                 }
             }
         }
     }
 
     /// Only a followed stream that has connected before is retried.
-    fn can_go_on(&self, err: &Error) -> bool {
+    fn should_reconnect(&self, err: &Error) -> bool {
         self.follow && self.opened && matches!(err.kind, Kind::Unreachable | Kind::Temporary)
     }
 
@@ -55,11 +55,11 @@ impl Stream {
     ) -> Result<()> {
         let mut body = session.stream(request, self.after.as_deref()).await?;
         self.opened = true;
-        let mut reader = Reader::default();
+        let mut reader = SseParser::default();
         while let Some(frame) = body.frame().await {
             let frame =
                 frame.map_err(|err| Error::new(Kind::Unreachable, format!("the stream was interrupted: {err}")))?;
-            for event in frame.data_ref().map(|it| reader.take(it)).unwrap_or_default() {
+            for event in frame.data_ref().map(|it| reader.feed(it)).unwrap_or_default() {
                 if event.id.is_some() {
                     self.after.clone_from(&event.id);
                 }
@@ -84,7 +84,7 @@ mod tests {
             (false, true, Kind::Unreachable, false),
         ] {
             let stream = Stream { opened, ..Stream::new(follow, None) };
-            assert_eq!(stream.can_go_on(&Error::new(kind, "x")), expect, "{follow} {opened} {kind:?}");
+            assert_eq!(stream.should_reconnect(&Error::new(kind, "x")), expect, "{follow} {opened} {kind:?}");
         }
     }
 }

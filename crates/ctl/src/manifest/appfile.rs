@@ -15,9 +15,9 @@
 //!
 //! This module does no I/O.
 
+mod diagnostic;
 mod document;
 mod expand;
-mod fault;
 mod names;
 mod ports;
 mod release;
@@ -26,22 +26,22 @@ mod shorten;
 mod tree;
 mod units;
 
-pub(crate) use document::{App, Wish, has_environments, project_of, set_image};
+pub(crate) use diagnostic::{Diagnostic, diagnostics_error};
+pub(crate) use document::{App, Overrides, has_environments, project_of, set_image};
 pub(crate) use expand::{SCHEDULE, is_job};
-pub(crate) use fault::{Fault, refuse};
 pub(crate) use names::all as names;
 pub(crate) use schema::schema;
 pub(crate) use shorten::{in_order, shorten, size, time, to_yaml};
-pub(crate) use tree::{Data, Field, Node, Place, parse};
+pub(crate) use tree::{Data, Field, Node, Position, parse};
 
 use serde_json::Value;
 use wire::definition;
 
 /// Parses the apps in a file. Returns them with all diagnostics, some of which may be ignorable.
-pub(crate) fn read(text: &str, wish: &Wish) -> (Vec<App>, Vec<Fault>) {
+pub(crate) fn read(text: &str, requested: &Overrides) -> (Vec<App>, Vec<Diagnostic>) {
     let mut faults = Vec::new();
     match tree::parse(text) {
-        Ok(root) => (document::apps(root, wish, &mut faults), faults),
+        Ok(root) => (document::apps(root, requested, &mut faults), faults),
         Err(fault) => (Vec::new(), vec![fault]),
     }
 }
@@ -51,47 +51,49 @@ pub(crate) fn read(text: &str, wish: &Wish) -> (Vec<App>, Vec<Fault>) {
 /// # Errors
 ///
 /// Fails if the command is invalid.
-pub(crate) fn once(app: &Value, command: &[String]) -> Result<Value, String> {
+pub(crate) fn one_off_job(app: &Value, command: &[String]) -> Result<Value, String> {
     let mut faults = Vec::new();
-    let mut app = Node::of(Place::default(), app);
+    let mut app = Node::from_json(Position::default(), app);
     if let Data::Map(fields) = &mut app.data {
-        fields.retain(|it| !definition::BESIDE.contains(&it.name.as_str()));
+        fields.retain(|it| !definition::READ_ONLY_FIELDS.contains(&it.name.as_str()));
     }
-    let words = command.iter().map(|it| Node::text(Place::default(), it.as_str())).collect();
-    let run = Field { name: "run".to_owned(), at: Place::default(), node: Node::list(Place::default(), words) };
+    let words = command.iter().map(|it| Node::text(Position::default(), it.as_str())).collect();
+    let run = Field { name: "run".to_owned(), at: Position::default(), node: Node::list(Position::default(), words) };
     let job = release::job(&app, &run, &mut faults);
-    faults.first().map_or_else(|| Ok(job.to_json()), |it| Err(it.what.clone()))
+    faults.first().map_or_else(|| Ok(job.to_json()), |it| Err(it.message.clone()))
 }
 
 /// Runs the server's validation rules that depend only on the definition.
-pub(crate) fn check(app: &App) -> Vec<Fault> {
+pub(crate) fn check(app: &App) -> Vec<Diagnostic> {
     let Value::Object(definition) = app.definition.to_json() else { return Vec::new() };
     match definition::check(&definition) {
-        Ok((_, warnings)) => {
-            warnings.iter().filter(|it| it.is_void).map(|it| app.fault(&it.path, &it.message).void()).collect()
-        }
+        Ok((_, warnings)) => warnings
+            .iter()
+            .filter(|it| it.has_no_effect)
+            .map(|it| app.diagnostic_at(&it.path, &it.message).ignorable())
+            .collect(),
         Err(problems) => {
             let details = problems.details();
-            details.iter().flat_map(|it| it.errors.iter().map(|error| app.fault(&it.path, error))).collect()
+            details.iter().flat_map(|it| it.errors.iter().map(|error| app.diagnostic_at(&it.path, error))).collect()
         }
     }
 }
 
 impl App {
     /// Maps a server error at a definition path to its position in the file.
-    pub(crate) fn fault(&self, path: &str, error: &str) -> Fault {
-        let at = self.definition.place_of(path);
-        let error = in_words(error);
+    pub(crate) fn diagnostic_at(&self, path: &str, error: &str) -> Diagnostic {
+        let at = self.definition.position_of(path);
+        let error = readable_error(error);
         if path.trim_matches('/').is_empty() {
-            Fault::new(at, error)
+            Diagnostic::new(at, error)
         } else {
-            Fault::new(at, format!("{path}: {error}"))
+            Diagnostic::new(at, format!("{path}: {error}"))
         }
     }
 }
 
 /// Translates Marathon's type error codes into readable messages.
-fn in_words(error: &str) -> String {
+fn readable_error(error: &str) -> String {
     match error {
         "error.expected.jsstring" => "expected a string",
         "error.expected.jsnumber" => "expected a number",

@@ -31,24 +31,24 @@ mod words;
 mod write;
 mod yaml;
 
-pub(crate) use log::{Fate, Remark};
+pub(crate) use log::{KeyOutcome, Remark};
 pub(crate) use secrets::{Secret, SecretSource};
 
-use crate::manifest::appfile::{self, Data, Fault, Field, Node, Place, Wish};
+use crate::manifest::appfile::{self, Data, Diagnostic, Field, Node, Overrides, Position};
 use budget::Budget;
 use dotenv::EnvFiles;
 use interpolate::interpolate;
-use log::Log;
-use service::{App, Project};
+use log::ImportLog;
+use service::{AppBuilder, Project};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use variables::{Definitions, Lookup, Variable};
-use write::Written;
+use write::ImportedApp;
 
 /// The options and environment of an import.
-pub(crate) struct Around<'a> {
+pub(crate) struct ImportContext<'a> {
     /// The name of the Compose file.
     pub(crate) file: &'a str,
     /// Its directory, as an absolute path.
@@ -88,7 +88,7 @@ pub(crate) struct Import {
     /// The secrets that must be set before the first deployment.
     pub(crate) secrets: Vec<Secret>,
     /// Validation errors in the generated app file.
-    pub(crate) faults: Vec<Fault>,
+    pub(crate) diagnostics: Vec<Diagnostic>,
 }
 
 const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
@@ -98,47 +98,48 @@ const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
 /// # Errors
 ///
 /// Fails if the file cannot be parsed.
-pub(crate) fn import(text: &str, around: &Around<'_>) -> Result<Import, Vec<Fault>> {
+pub(crate) fn import(text: &str, context: &ImportContext<'_>) -> Result<Import, Vec<Diagnostic>> {
     let (mut root, annotations) = yaml::parse(text).map_err(|fault| vec![fault])?;
-    let (mut log, budget) = (Log::default(), Budget::default());
+    let (mut log, budget) = (ImportLog::default(), Budget::default());
     let environment = |name: &str| {
-        let mut variable = Variable::new(name, &(around.var)(name)?, "the environment");
-        variable.is_sensitive |= around.secret_names.contains(&variable.name);
+        let mut variable = Variable::new(name, &(context.var)(name)?, "the environment");
+        variable.is_sensitive |= context.secret_names.contains(&variable.name);
         Some(variable)
     };
-    let dotenv = read_dotenv(around, &environment, &budget, &mut log);
-    let dotenv = dotenv.map_err(|message| vec![Fault::new(Place::default(), message)])?;
+    let dotenv = read_dotenv(context, &environment, &budget, &mut log);
+    let dotenv = dotenv.map_err(|message| vec![Diagnostic::new(Position::default(), message)])?;
     let outer = |name: &str| environment(name).or_else(|| dotenv.get(name).cloned());
-    if let Some(files) = outer("COMPOSE_FILE").filter(|it| it.value != around.file) {
-        log.warnings.insert(format!("COMPOSE_FILE in {} is ignored: only {} is read", files.origin, around.file));
+    if let Some(files) = outer("COMPOSE_FILE").filter(|it| it.value != context.file) {
+        log.warnings.insert(format!("COMPOSE_FILE in {} is ignored: only {} is read", files.origin, context.file));
     }
-    let given_name = project_name(&root, around, &outer, &budget);
-    let own_name = given_name.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric() && !"_-".contains(it), "");
-    let own_name = own_name.trim_start_matches(['_', '-']);
-    let get = |name: &str| if name == PROJECT_NAME { Some(Variable::new(name, own_name, "")) } else { outer(name) };
+    let given_name = project_name(&root, context, &outer, &budget);
+    let compose_name =
+        given_name.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric() && !"_-".contains(it), "");
+    let compose_name = compose_name.trim_start_matches(['_', '-']);
+    let get = |name: &str| if name == PROJECT_NAME { Some(Variable::new(name, compose_name, "")) } else { outer(name) };
 
     let mut used = BTreeMap::new();
-    fill(&mut root, &get, &budget, &mut used, &mut log).map_err(|fault| vec![fault])?;
+    interpolate_tree(&mut root, &get, &budget, &mut used, &mut log).map_err(|fault| vec![fault])?;
     let services = root.get("services").and_then(Node::fields).unwrap_or_default();
     if services.is_empty() {
         let hint = "a Compose file looks like `services: { web: { image: nginx } }`";
-        return Err(vec![Fault::new(root.at, "the file defines no services").hint(hint)]);
+        return Err(vec![Diagnostic::new(root.at, "the file defines no services").hint(hint)]);
     }
-    top(&root, &mut log);
+    check_top_level(&root, &mut log);
 
     let resolver =
         extend::Resolver { services: forms::index(root.get("services")), annotations: &annotations, budget: &budget };
     let resolved = services.iter().map(|it| Ok((it, resolver.resolve(it, &mut log)?)));
-    let mut wanted: Vec<(&Field, Node)> = resolved.collect::<Result<_, Fault>>().map_err(|fault| vec![fault])?;
+    let mut wanted: Vec<(&Field, Node)> = resolved.collect::<Result<_, Diagnostic>>().map_err(|fault| vec![fault])?;
     let jobs = jobs(&wanted);
     let mut left = Vec::new();
     let from_variable = get("COMPOSE_PROFILES").map(|it| it.value).unwrap_or_default();
-    let profiles = around.profiles.iter().map(String::as_str).chain(from_variable.split(',').map(str::trim)).collect();
-    wanted.retain(|it| is_wanted(it, &profiles, &mut log, &mut left));
+    let profiles = context.profiles.iter().map(String::as_str).chain(from_variable.split(',').map(str::trim)).collect();
+    wanted.retain(|it| is_enabled(it, &profiles, &mut log, &mut left));
     let project = Project {
         name: Some(forms::name(&given_name)).filter(|it| !it.is_empty()).unwrap_or_else(|| "app".to_owned()),
-        own_name,
-        around,
+        compose_name,
+        context,
         annotations: &annotations,
         declared: ["volumes", "secrets", "configs"].map(|kind| (kind, forms::index(root.get(kind)))).into(),
         volume_users: mounts::volume_users(&wanted),
@@ -151,17 +152,17 @@ pub(crate) fn import(text: &str, around: &Around<'_>) -> Result<Import, Vec<Faul
     };
     let mut apps = Vec::new();
     for (service, node) in &wanted {
-        let App { fields, words, .. } = App::read(service, node, &project, &mut log);
+        let AppBuilder { fields, comments, .. } = AppBuilder::read(service, node, &project, &mut log);
         if !log.faults.is_empty() {
             return Err(log.faults);
         }
-        apps.push(Written { name: forms::name(&service.name), fields, words });
+        apps.push(ImportedApp { name: forms::name(&service.name), fields, comments });
     }
     let secrets = project.secrets.take().into_list();
-    let import_command = (!secrets.is_empty()).then_some(around.import_command);
-    let text = write::write(around.file, &project.name, &apps, import_command, &left);
-    let (read, mut faults) = appfile::read(&text, &Wish::default());
-    faults.extend(read.iter().flat_map(appfile::check));
+    let import_command = (!secrets.is_empty()).then_some(context.import_command);
+    let text = write::write(context.file, &project.name, &apps, import_command, &left);
+    let (read, mut diagnostics) = appfile::read(&text, &Overrides::default());
+    diagnostics.extend(read.iter().flat_map(appfile::check));
     Ok(Import {
         text,
         project: project.name.clone(),
@@ -171,16 +172,16 @@ pub(crate) fn import(text: &str, around: &Around<'_>) -> Result<Import, Vec<Faul
         copied: log.copied,
         missing_env_files: log.missing_env_files,
         secrets,
-        faults,
+        diagnostics,
     })
 }
 
 /// Reads the files that the user named, or else `.env` if it exists.
 fn read_dotenv(
-    around: &Around<'_>,
+    around: &ImportContext<'_>,
     environment: Lookup<'_>,
     budget: &Budget,
-    log: &mut Log,
+    log: &mut ImportLog,
 ) -> Result<Definitions<Variable>, String> {
     let default = [(Path::new(around.file).with_file_name(".env").display().to_string(), around.dir.join(".env"))];
     let is_default = around.env_files.is_empty();
@@ -198,30 +199,30 @@ fn read_dotenv(
 }
 
 /// Returns the first of `--name`, `COMPOSE_PROJECT_NAME`, the file's `name` and the directory's name.
-fn project_name(root: &Node, around: &Around<'_>, get: Lookup<'_>, budget: &Budget) -> String {
+fn project_name(root: &Node, around: &ImportContext<'_>, get: Lookup<'_>, budget: &Budget) -> String {
     // An error in `name` is reported when the whole file is interpolated.
     let in_file = root.get("name").and_then(Node::as_written).and_then(|it| interpolate(it, get, budget).ok());
     let names = [
         around.name.map(str::to_owned),
         get(PROJECT_NAME).map(|it| it.value),
         in_file.map(|it| it.text),
-        mounts::plain(around.dir).file_name().map(|it| it.to_string_lossy().into_owned()),
+        mounts::normalize_path(around.dir).file_name().map(|it| it.to_string_lossy().into_owned()),
     ];
     names.into_iter().flatten().find(|it| !it.is_empty()).unwrap_or_default()
 }
 
 /// Interpolates variables in all strings, and records where each is used.
-fn fill(
+fn interpolate_tree(
     node: &mut Node,
     get: Lookup<'_>,
     budget: &Budget,
-    used: &mut BTreeMap<Place, Vec<Variable>>,
-    log: &mut Log,
-) -> Result<(), Fault> {
+    used: &mut BTreeMap<Position, Vec<Variable>>,
+    log: &mut ImportLog,
+) -> Result<(), Diagnostic> {
     let at = node.at;
     match &mut node.data {
         Data::Text(text) if text.contains('$') => {
-            let result = interpolate(text, get, budget).map_err(|message| Fault::new(at, message))?;
+            let result = interpolate(text, get, budget).map_err(|message| Diagnostic::new(at, message))?;
             for name in &result.unset {
                 log.differs(at, format!("`{name}` is not set, so it expands to an empty string"));
             }
@@ -229,23 +230,25 @@ fn fill(
             used.insert(at, result.used);
             Ok(())
         }
-        Data::List(items) => items.iter_mut().try_for_each(|it| fill(it, get, budget, used, log)),
-        Data::Map(fields) => fields.iter_mut().try_for_each(|it| fill(&mut it.node, get, budget, used, log)),
+        Data::List(items) => items.iter_mut().try_for_each(|it| interpolate_tree(it, get, budget, used, log)),
+        Data::Map(fields) => {
+            fields.iter_mut().try_for_each(|it| interpolate_tree(&mut it.node, get, budget, used, log))
+        }
         _ => Ok(()),
     }
 }
 
 /// Handles the top-level keys.
-fn top(root: &Node, log: &mut Log) {
+fn check_top_level(root: &Node, log: &mut ImportLog) {
     for key in root.fields().unwrap_or_default() {
         let inside = || key.node.fields().unwrap_or_default().iter();
         match key.name.as_str() {
             name if name.starts_with("x-") => {}
-            "include" => log.left(key.at, "merge the files with `docker compose config` and import the result"),
-            "models" => log.left(key.at, "run the model as a separate app and pass its address in `env`"),
-            "name" | "services" | "version" | "secrets" | "configs" => log.taken(key),
+            "include" => log.skipped(key.at, "merge the files with `docker compose config` and import the result"),
+            "models" => log.skipped(key.at, "run the model as a separate app and pass its address in `env`"),
+            "name" | "services" | "version" | "secrets" | "configs" => log.imported(key),
             "networks" => {
-                log.taken(key);
+                log.imported(key);
                 for it in inside().filter(|it| it.node.fields().is_some_and(|it| !it.is_empty())) {
                     let what = "Ekiden creates one bridge network for all apps; to use an existing Docker network as it \
                          is, put its name in `network`";
@@ -253,12 +256,12 @@ fn top(root: &Node, log: &mut Log) {
                 }
             }
             "volumes" => {
-                log.taken(key);
+                log.imported(key);
                 for it in inside().flat_map(|it| it.node.fields().unwrap_or_default()) {
                     match it.name.as_str() {
-                        "driver" => log.taken(it),
+                        "driver" => log.imported(it),
                         "driver_opts" => {
-                            log.left(it.at, "create the volume on each node first, with `docker volume create`");
+                            log.skipped(it.at, "create the volume on each node first, with `docker volume create`");
                         }
                         _ => {
                             log.differs(it.at, "the volume starts empty; copy the data from the existing Docker volume")
@@ -266,7 +269,7 @@ fn top(root: &Node, log: &mut Log) {
                     }
                 }
             }
-            _ => log.left(key.at, "not a Compose key"),
+            _ => log.skipped(key.at, "not a Compose key"),
         }
     }
 }
@@ -287,7 +290,12 @@ fn jobs(services: &[(&Field, Node)]) -> BTreeSet<String> {
 }
 
 /// Returns whether a service becomes an app, and logs the reason if not.
-fn is_wanted((service, node): &(&Field, Node), chosen: &BTreeSet<&str>, log: &mut Log, left: &mut Vec<String>) -> bool {
+fn is_enabled(
+    (service, node): &(&Field, Node),
+    chosen: &BTreeSet<&str>,
+    log: &mut ImportLog,
+    left: &mut Vec<String>,
+) -> bool {
     let profiles: BTreeSet<String> = node.get("profiles").map(forms::texts).unwrap_or_default().into_iter().collect();
     let chosen = |it: &str| chosen.contains(it);
     let why = if node.fields().is_none() {
@@ -300,7 +308,7 @@ fn is_wanted((service, node): &(&Field, Node), chosen: &BTreeSet<&str>, log: &mu
         return true;
     };
     left.push(format!("`{}` was skipped: {why}.", service.name));
-    log.left(service.at, why);
+    log.skipped(service.at, why);
     false
 }
 

@@ -5,7 +5,7 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, App, Fault, Node, Wish};
+use crate::manifest::appfile::{self, App, Diagnostic, Node, Overrides};
 use crate::output::table::Tone;
 use crate::text::input;
 use clap::Args;
@@ -16,11 +16,11 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 /// The default app file names.
-pub(crate) const NAMES: [&str; 3] = ["ekiden.yaml", "ekiden.yml", "ekiden.json"];
+pub(crate) const DEFAULT_NAMES: [&str; 3] = ["ekiden.yaml", "ekiden.yml", "ekiden.json"];
 
 /// Options for reading an app file.
 #[derive(Clone, Debug, Default, Args)]
-pub(crate) struct Reading {
+pub(crate) struct AppFileOptions {
     /// Apply the overrides of this environment from the file
     #[arg(long, value_name = "NAME")]
     pub(crate) env: Option<String>,
@@ -29,12 +29,12 @@ pub(crate) struct Reading {
     #[arg(long = "image", value_name = "[APP=]IMAGE")]
     pub(crate) images: Vec<String>,
     #[command(flatten)]
-    pub(crate) care: Care,
+    pub(crate) care: Strictness,
 }
 
 /// How to treat fields that have no effect.
 #[derive(Clone, Debug, Default, Args)]
-pub(crate) struct Care {
+pub(crate) struct Strictness {
     /// Warn instead of failing on fields that have no effect, such as misspelled ones
     #[arg(long)]
     pub(crate) lenient: bool,
@@ -43,21 +43,21 @@ pub(crate) struct Care {
     strict: bool,
 }
 
-impl Care {
+impl Strictness {
     /// Asks the server to reject fields that have no effect, unless `--lenient` is set.
-    pub(crate) fn ask(&self, request: Request) -> Request {
+    pub(crate) fn apply_to(&self, request: Request) -> Request {
         request.with_flag("strict", !self.lenient)
     }
 }
 
-impl Reading {
-    fn wish(&self) -> Wish {
+impl AppFileOptions {
+    fn overrides(&self) -> Overrides {
         // An image reference never contains `=`.
         let image = |it: &String| match it.split_once('=') {
             Some((app, image)) => (Some(app.to_owned()), image.to_owned()),
             None => (None, it.clone()),
         };
-        Wish { environment: self.env.clone(), images: self.images.iter().map(image).collect() }
+        Overrides { environment: self.env.clone(), images: self.images.iter().map(image).collect() }
     }
 }
 
@@ -103,20 +103,20 @@ impl Source {
     }
 
     /// Maps a server error to its position in the file. `path` excludes the app's index.
-    fn fault(&self, app: usize, path: &str, error: &str) -> Fault {
+    fn diagnostic_at(&self, app: usize, path: &str, error: &str) -> Diagnostic {
         match &self.content {
-            Content::Apps(apps) => apps[app.min(apps.len() - 1)].fault(path, error),
-            Content::Object(it) => Fault::new(it.place_of(path), format!("{path}: {error}")),
+            Content::Apps(apps) => apps[app.min(apps.len() - 1)].diagnostic_at(path, error),
+            Content::Object(it) => Diagnostic::new(it.position_of(path), format!("{path}: {error}")),
         }
     }
 }
 
 /// Reads the apps in a file. `-` is stdin.
-pub(crate) fn apps(session: &mut Session<'_>, file: &str, reading: &Reading) -> Result<Source> {
+pub(crate) fn apps(session: &mut Session<'_>, file: &str, reading: &AppFileOptions) -> Result<Source> {
     let (file, text) = read(session, file)?;
-    let (apps, faults) = appfile::read(&text, &reading.wish());
+    let (apps, faults) = appfile::read(&text, &reading.overrides());
     let source = Source { file, text, content: Content::Apps(apps) };
-    settle(session, &source, faults, reading.care.lenient)?;
+    report_diagnostics(session, &source, faults, reading.care.lenient)?;
     for warning in source.apps().iter().flat_map(|it| &it.warnings) {
         session.note_toned("warning: ", Tone::Busy, &warning.line(&source.file));
     }
@@ -126,17 +126,17 @@ pub(crate) fn apps(session: &mut Session<'_>, file: &str, reading: &Reading) -> 
 /// Reads a file that contains a single object, with or without an ID.
 pub(crate) fn object(session: &mut Session<'_>, file: &str) -> Result<Source> {
     let (file, text) = read(session, file)?;
-    let root = appfile::parse(&text).map_err(|fault| appfile::refuse(&file, &text, &[fault]))?;
+    let root = appfile::parse(&text).map_err(|fault| appfile::diagnostics_error(&file, &text, &[fault]))?;
     if root.fields().is_none() {
-        let fault = Fault::new(root.at, format!("expected a map of fields, got {}", root.kind()));
-        return Err(appfile::refuse(&file, &text, &[fault]));
+        let fault = Diagnostic::new(root.at, format!("expected a map of fields, got {}", root.kind()));
+        return Err(appfile::diagnostics_error(&file, &text, &[fault]));
     }
     Ok(Source { file, text, content: Content::Object(root) })
 }
 
 /// Reads an update from a file or stdin. Fails instead of waiting for input from a terminal.
 pub(crate) fn changes(session: &mut Session<'_>, file: Option<&str>) -> Result<Source> {
-    if file.is_none() && session.has_person() {
+    if file.is_none() && session.is_interactive() {
         let err = Error::new(Kind::Usage, "no changes given");
         return Err(err.hint("pass key=value or --file, or pipe JSON to stdin"));
     }
@@ -144,35 +144,40 @@ pub(crate) fn changes(session: &mut Session<'_>, file: Option<&str>) -> Result<S
 }
 
 /// Finds the default app file in the working directory.
-pub(crate) fn own(session: &Session<'_>) -> Result<String> {
-    let found = NAMES.into_iter().find(|it| session.path(it).exists());
+pub(crate) fn default_app_file(session: &Session<'_>) -> Result<String> {
+    let found = DEFAULT_NAMES.into_iter().find(|it| session.path(it).exists());
     found.map(str::to_owned).ok_or_else(|| {
-        let err = Error::new(Kind::Usage, format!("no file given, and no {} in this directory", NAMES[0]));
+        let err = Error::new(Kind::Usage, format!("no file given, and no {} in this directory", DEFAULT_NAMES[0]));
         err.hint("create one with `ekiden init`")
     })
 }
 
 /// Fails if there are errors. If `lenient`, fields that have no effect are only warnings.
-pub(crate) fn settle(session: &mut Session<'_>, source: &Source, faults: Vec<Fault>, lenient: bool) -> Result<()> {
-    let (void, wrong): (Vec<_>, Vec<_>) = faults.into_iter().partition(|it| it.is_void && lenient);
+pub(crate) fn report_diagnostics(
+    session: &mut Session<'_>,
+    source: &Source,
+    faults: Vec<Diagnostic>,
+    lenient: bool,
+) -> Result<()> {
+    let (void, wrong): (Vec<_>, Vec<_>) = faults.into_iter().partition(|it| it.is_ignorable && lenient);
     for it in void {
         session.note_toned("warning: ", Tone::Busy, &it.line(&source.file));
     }
     if wrong.is_empty() {
         return Ok(());
     }
-    let err = appfile::refuse(&source.file, &source.text, &wrong);
-    let is_void = wrong.iter().all(|it| it.is_void);
+    let err = appfile::diagnostics_error(&source.file, &source.text, &wrong);
+    let is_void = wrong.iter().all(|it| it.is_ignorable);
     Err(if is_void { err.hint("use `--lenient` to ignore fields that have no effect") } else { err })
 }
 
 /// Maps a server's validation errors to positions in `sources`, whose apps were sent in order.
-pub(crate) fn blame(err: Error, sources: &[Source]) -> Error {
+pub(crate) fn locate_errors(err: Error, sources: &[Source]) -> Error {
     let [first, ..] = sources else { return err };
     if err.kind != Kind::Invalid || err.violations.is_empty() {
         return err;
     }
-    let mut faults: Vec<Vec<Fault>> = vec![Vec::new(); sources.len()];
+    let mut faults: Vec<Vec<Diagnostic>> = vec![Vec::new(); sources.len()];
     for (path, error) in &err.violations {
         // `(1)/cpus` refers to the second app overall.
         let (mut app, path) = match path.strip_prefix('(').and_then(|it| it.split_once(')')) {
@@ -184,19 +189,19 @@ pub(crate) fn blame(err: Error, sources: &[Source]) -> Error {
             app -= sources[which].apps().len();
             which += 1;
         }
-        faults[which].push(sources[which].fault(app, path, error));
+        faults[which].push(sources[which].diagnostic_at(app, path, error));
     }
     let all: Vec<_> = sources.iter().zip(&faults).filter(|it| !it.1.is_empty()).collect();
     match &all[..] {
-        [(source, faults)] => appfile::refuse(&source.file, &source.text, faults),
-        [] => appfile::refuse(&first.file, &first.text, &[]),
+        [(source, faults)] => appfile::diagnostics_error(&source.file, &source.text, faults),
+        [] => appfile::diagnostics_error(&first.file, &first.text, &[]),
         _ => {
             let names: Vec<_> = all.iter().map(|it| it.0.file.as_str()).collect();
             let err = Error::new(Kind::Invalid, format!("errors in {}", names.join(", ")));
             all.iter().fold(err, |err, (source, faults)| {
-                let told = appfile::refuse(&source.file, &source.text, faults);
-                let head = format!("{}: {}", told.at.as_deref().unwrap_or(&source.file), told.what);
-                told.details.iter().fold(err.detail(head), Error::detail)
+                let reported = appfile::diagnostics_error(&source.file, &source.text, faults);
+                let head = format!("{}: {}", reported.at.as_deref().unwrap_or(&source.file), reported.message);
+                reported.details.iter().fold(err.detail(head), Error::detail)
             })
         }
     }

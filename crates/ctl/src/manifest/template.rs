@@ -1,6 +1,6 @@
 //! Project templates: source code, Dockerfile, app file and CI configuration.
 //!
-//! This module does no I/O. A project records the files that it was generated with ([`Lock`]), so that a later release
+//! This module does no I/O. A project records the files that it was generated with ([`TemplateLock`]), so that a later release
 //! can merge template updates with the user's changes.
 
 use clap::ValueEnum;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The lock file in a generated project.
-pub(crate) const LOCK: &str = ".ekiden-template.json";
+pub(crate) const LOCK_FILE: &str = ".ekiden-template.json";
 
 /// A project template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ValueEnum)]
@@ -45,7 +45,7 @@ pub(crate) enum Ci {
 
 /// The parameters of a generated project.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub(crate) struct Wish {
+pub(crate) struct ProjectSpec {
     pub(crate) template: Template,
     /// The app's name.
     pub(crate) name: String,
@@ -54,9 +54,9 @@ pub(crate) struct Wish {
 
 /// The record of how a project was generated.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub(crate) struct Lock {
+pub(crate) struct TemplateLock {
     #[serde(flatten)]
-    pub(crate) wish: Wish,
+    pub(crate) wish: ProjectSpec,
     /// The Ekiden version that generated it.
     pub(crate) release: String,
     /// The original content of each file.
@@ -78,7 +78,7 @@ pub(crate) enum Change {
 
 impl Ci {
     /// Returns the path and content of the CI configuration.
-    const fn recipe(self) -> (&'static str, &'static str) {
+    const fn config_file(self) -> (&'static str, &'static str) {
         match self {
             Self::Github => (".github/workflows/deploy.yml", include_str!("../../../../docs/ci/github.yml")),
             Self::Gitlab => (".gitlab-ci.yml", include_str!("../../../../docs/ci/gitlab.yml")),
@@ -123,7 +123,7 @@ const SHARED: [(&str, &str); 3] = [
 /// # Errors
 ///
 /// Fails if a template is invalid.
-pub(crate) fn render(wish: &Wish) -> Result<BTreeMap<String, String>, minijinja::Error> {
+pub(crate) fn render(requested: &ProjectSpec) -> Result<BTreeMap<String, String>, minijinja::Error> {
     // Braces have a meaning in shells, YAML and CI configurations.
     let mut syntax = SyntaxConfig::builder();
     syntax.block_delimiters("[%", "%]").variable_delimiters("[=", "=]").comment_delimiters("[#", "#]");
@@ -132,13 +132,13 @@ pub(crate) fn render(wish: &Wish) -> Result<BTreeMap<String, String>, minijinja:
     engine.set_syntax(syntax.build()?);
     engine.set_undefined_behavior(UndefinedBehavior::Strict);
     engine.set_auto_escape_callback(|_| minijinja::AutoEscape::None);
-    let (recipe, text) = wish.ci.recipe();
-    let template = wish.template.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default();
-    let known = [("name", &*wish.name), ("template", &template), ("recipe", recipe)];
+    let (recipe, text) = requested.ci.config_file();
+    let template = requested.template.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default();
+    let known = [("name", &*requested.name), ("template", &template), ("recipe", recipe)];
     let known: BTreeMap<&str, Value> = known.into_iter().map(|(name, it)| (name, it.into())).collect();
     let rendered = SHARED
         .iter()
-        .chain(wish.template.files())
+        .chain(requested.template.files())
         .map(|(path, text)| Ok(((*path).to_owned(), engine.render_named_str(path, text, Value::from(known.clone()))?)));
     rendered.chain([Ok((recipe.to_owned(), text.to_owned()))]).collect()
 }

@@ -45,21 +45,21 @@ pub struct Io {
     /// Returns milliseconds since the Unix epoch.
     pub now_ms: fn() -> u64,
     /// Polling intervals.
-    pub pace: Pace,
+    pub intervals: PollIntervals,
 }
 
 /// How often a running deployment is polled and reported.
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub struct PollIntervals {
     /// The initial poll interval. It grows to six times this value.
-    pub look: Duration,
+    pub poll: Duration,
     /// How often to print a line when nothing changes and progress is not drawn in place. CI systems kill jobs that
     /// produce no output.
     pub heartbeat: Duration,
 }
 
 /// Variables that name the user. CI variables come first, because jobs run under a generic account.
-const ACTORS: [&str; 7] = [
+const USER_VARIABLES: [&str; 7] = [
     "GITHUB_ACTOR",
     "GITLAB_USER_LOGIN",
     "CIRCLE_USERNAME",
@@ -69,22 +69,22 @@ const ACTORS: [&str; 7] = [
     "LOGNAME",
 ];
 
-impl Default for Pace {
+impl Default for PollIntervals {
     fn default() -> Self {
-        Self { look: Duration::from_millis(100), heartbeat: Duration::from_secs(30) }
+        Self { poll: Duration::from_millis(100), heartbeat: Duration::from_secs(30) }
     }
 }
 
 impl Io {
     /// Returns the environment of the current process.
-    pub fn of_process() -> Self {
+    pub fn from_process() -> Self {
         let set = |name| std::env::var_os(name).is_some_and(|it| !it.is_empty());
         // Ignore values that are not valid user names.
         let name = |it: &&str| std::env::var(it).ok().filter(|it| wire::user::is_name(it));
         let interrupted = async {
             tokio::select! {
-                () = first(SignalKind::interrupt()) => {}
-                () = first(SignalKind::terminate()) => {}
+                () = wait_for_signal(SignalKind::interrupt()) => {}
+                () = wait_for_signal(SignalKind::terminate()) => {}
             }
         };
         Self {
@@ -95,21 +95,21 @@ impl Io {
             stdout_is_terminal: io::stdout().is_terminal(),
             stderr_is_terminal: io::stderr().is_terminal(),
             no_color: set("NO_COLOR") || std::env::var_os("TERM").is_some_and(|it| it == "dumb"),
-            user: ACTORS.iter().find_map(name),
+            user: USER_VARIABLES.iter().find_map(name),
             ci: std::env::var("CI").is_ok_and(|it| !matches!(it.as_str(), "" | "0" | "false")),
             dir: std::env::current_dir().unwrap_or_default(),
             config_dir: config_dir(),
             browse,
             var: Box::new(|name| std::env::var(name).ok()),
             interrupted: Box::pin(interrupted),
-            now_ms: now_ms_of_system,
-            pace: Pace::default(),
+            now_ms: system_now_ms,
+            intervals: PollIntervals::default(),
         }
     }
 }
 
 /// Completes on the first signal of this kind, or never if it cannot be caught.
-async fn first(kind: SignalKind) {
+async fn wait_for_signal(kind: SignalKind) {
     match signal(kind) {
         Ok(mut signals) => drop(signals.recv().await),
         Err(_) => std::future::pending().await,
@@ -134,12 +134,12 @@ fn config_dir() -> PathBuf {
     dir("XDG_CONFIG_HOME").or_else(|| Some(dir("HOME")?.join(".config"))).unwrap_or_default()
 }
 
-fn now_ms_of_system() -> u64 {
+fn system_now_ms() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64)
 }
 
 impl fmt::Debug for Io {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Io").field("ci", &self.ci).field("pace", &self.pace).finish_non_exhaustive()
+        f.debug_struct("Io").field("ci", &self.ci).field("pace", &self.intervals).finish_non_exhaustive()
     }
 }

@@ -6,13 +6,13 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use wire::v3::TerminalSize;
 
 /// Puts the terminal in raw mode, which passes on every key including Ctrl-C and echoes nothing. Restores it on drop.
-pub(crate) struct Raw {
+pub(crate) struct RawMode {
     before: Termios,
 }
 
-impl Raw {
+impl RawMode {
     /// Returns `None` if stdin is not a terminal.
-    pub(crate) fn begin() -> Option<Self> {
+    pub(crate) fn enable() -> Option<Self> {
         let before = tcgetattr(io::stdin()).ok()?;
         let mut raw = before.clone();
         raw.make_raw();
@@ -21,7 +21,7 @@ impl Raw {
     }
 }
 
-impl Drop for Raw {
+impl Drop for RawMode {
     fn drop(&mut self) {
         let _ = tcsetattr(io::stdin(), OptionalActions::Now, &self.before);
     }
@@ -34,14 +34,14 @@ pub(crate) fn size() -> Option<TerminalSize> {
 }
 
 /// Watches for terminal resizes.
-pub(crate) struct Resized(Option<Signal>);
+pub(crate) struct ResizeWatcher(Option<Signal>);
 
 /// Returns a resize watcher, which never fires unless `is_wanted`.
-pub(crate) fn resized(is_wanted: bool) -> Resized {
-    Resized(if is_wanted { signal(SignalKind::window_change()).ok() } else { None })
+pub(crate) fn watch_resizes(is_wanted: bool) -> ResizeWatcher {
+    ResizeWatcher(if is_wanted { signal(SignalKind::window_change()).ok() } else { None })
 }
 
-impl Resized {
+impl ResizeWatcher {
     /// Waits for a resize and returns the new size.
     pub(crate) async fn next(&mut self) -> TerminalSize {
         loop {

@@ -1,6 +1,6 @@
 //! Tests of the cluster commands: nodes, leader and versions.
 
-use crate::fake::{Fake, User, check};
+use crate::fake::{FakeServer, User, check};
 use serde_json::json;
 
 #[tokio::test]
@@ -15,7 +15,7 @@ async fn node_list_shows_resource_usage() {
     };
     let nodes =
         json!({ "nodes": [node("vm-1", "ready", None), node("vm-2", "degraded", Some("Docker does not answer"))] });
-    let fake = Fake::new().on("GET /v3/nodes", 200, nodes);
+    let fake = FakeServer::new().on("GET /v3/nodes", 200, nodes);
     check(
         &fake.run("node list").await,
         "
@@ -50,7 +50,7 @@ async fn node_list_shows_profile_and_price_when_set() {
     let memory = json!({ "profile": "memory", "price_per_hour": "0.192" });
     let nodes = json!({ "nodes": [node("vm-1", memory), node("vm-2", json!({}))] });
     check(
-        &Fake::new().on("GET /v3/nodes", 200, nodes).run("node list").await,
+        &FakeServer::new().on("GET /v3/nodes", 200, nodes).run("node list").await,
         "
 -- stdout
 NAME  STATUS   CPUS        MEM  INSTANCES  ADDRESS   PROFILE  PER HOUR
@@ -70,11 +70,9 @@ async fn orphans_are_listed_and_removed_by_id_suffix() {
             "since": "2026-11-21T05:20:00.000Z",
         })
     };
-    let fake = Fake::new().on("GET /v3/orphans", 200, json!({ "orphans": [orphan(1, false), orphan(2, true)] })).on(
-        "DELETE /v3/orphans/12345678-9abc-8000-8000-00000c000001",
-        204,
-        "",
-    );
+    let fake = FakeServer::new()
+        .on("GET /v3/orphans", 200, json!({ "orphans": [orphan(1, false), orphan(2, true)] }))
+        .on("DELETE /v3/orphans/12345678-9abc-8000-8000-00000c000001", 204, "");
     check(
         &fake.run("orphan list").await,
         "
@@ -135,7 +133,7 @@ async fn orphan_adopt_previews_its_effect() {
     let mixed = json!({ "apps": [app("/a", 1, json!({})), app("/b", 2, refused)], "left": [left] });
     let named = format!("id={}&id={}", orphan(1, "/a")["id"], orphan(2, "/b")["id"]).replace('"', "");
     let orphans = json!({ "orphans": [orphan(1, "/a"), orphan(2, "/b"), orphan(3, "/c")] });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v3/orphans", 200, orphans.clone())
         .on("GET /v3/orphans/adoption", 200, good.clone())
         .on(&format!("GET /v3/orphans/adoption?{named}"), 200, good.clone())
@@ -155,11 +153,10 @@ async fn orphan_adopt_previews_its_effect() {
     assert!(asked.contains("Adopt 2 orphans?") && asked.ends_with("-- exit 130\n"), "{asked}");
     assert_eq!(fake.changes().len(), 1, "declining the prompt adopts nothing");
 
-    let fake = Fake::new().on("GET /v3/orphans", 200, orphans).on("GET /v3/orphans/adoption", 200, mixed.clone()).on(
-        "POST /v3/orphans/adoption",
-        200,
-        mixed,
-    );
+    let fake = FakeServer::new()
+        .on("GET /v3/orphans", 200, orphans)
+        .on("GET /v3/orphans/adoption", 200, mixed.clone())
+        .on("POST /v3/orphans/adoption", 200, mixed);
     check(
         &fake.run("orphan adopt --all").await,
         "
@@ -182,7 +179,7 @@ async fn breaker_force_marks_unresponsive_nodes_lost() {
         "open": true, "since": "2026-11-21T05:20:00.000Z", "silent": ["vm-1", "vm-2", "vm-3"], "nNodes": 5,
         "nInstances": 7,
     });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once("GET /v3/nodes", 200, json!({ "nodes": [], "breaker": closed }))
         .on("GET /v3/nodes", 200, json!({ "nodes": [], "breaker": open }))
         .on("POST /v3/breaker/force?node=vm-1&node=vm-2", 200, json!({ "nodes": ["vm-1", "vm-2"] }));
@@ -216,7 +213,7 @@ async fn breaker_force_marks_unresponsive_nodes_lost() {
 
 #[tokio::test]
 async fn leader_is_shown_and_steps_down() {
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once("GET /v2/leader", 200, json!({ "leader": "10.0.0.1:8080" }))
         .on("GET /v2/leader", 404, json!({ "message": "There is no leader" }))
         .on("DELETE /v2/leader", 200, json!({ "message": "Leadership abdicated" }));
@@ -274,7 +271,7 @@ DELETE /v2/leader",
 #[tokio::test]
 async fn version_needs_no_cluster() {
     let info = json!({ "name": "marathon", "version": "1.11.24", "buildref": "ekiden 0.1.0" });
-    let fake = Fake::new().on("GET /v2/info", 200, info);
+    let fake = FakeServer::new().on("GET /v2/info", 200, info);
     check(
         &fake.run("version").await,
         "
@@ -285,7 +282,7 @@ cluster ekiden 0.1.0, as Marathon 1.11.24
 ",
     );
     check(
-        &Fake::new().run("version").await,
+        &FakeServer::new().run("version").await,
         "
 -- stdout
 ekiden 0.1.0
@@ -319,7 +316,7 @@ fn stats() -> serde_json::Value {
 
 #[tokio::test]
 async fn top_sorts_by_usage() {
-    let fake = Fake::new().on("GET /v3/stats", 200, stats());
+    let fake = FakeServer::new().on("GET /v3/stats", 200, stats());
     check(
         &fake.run("top").await,
         "
@@ -355,7 +352,7 @@ async fn top_nodes_sums_instance_usage() {
         })
     };
     let nodes = json!({ "nodes": [node("vm-1"), node("vm-2"), node("vm-3")] });
-    let fake = Fake::new().on("GET /v3/stats", 200, stats()).on("GET /v3/nodes", 200, nodes);
+    let fake = FakeServer::new().on("GET /v3/stats", 200, stats()).on("GET /v3/nodes", 200, nodes);
     check(
         &fake.run("top --nodes -q").await,
         "
@@ -372,7 +369,7 @@ vm-3          0  0.00/4   0B/15.6G    0B/s     0B/s     0%
 #[tokio::test]
 async fn top_reports_unknown_id() {
     let nothing = json!({ "message": "there is none" });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v3/stats", 200, stats())
         .on("GET /v2/apps/idle", 200, json!({}))
         .on("GET /v2/apps/none", 404, &nothing)
@@ -390,7 +387,7 @@ async fn top_reports_unknown_id() {
 
 #[tokio::test]
 async fn removes_lost_node() {
-    let fake = Fake::new().once("DELETE /v3/nodes/vm-2", 204, "").on(
+    let fake = FakeServer::new().once("DELETE /v3/nodes/vm-2", 204, "").on(
         "DELETE /v3/nodes/vm-2",
         409,
         json!({ "message": "Node 'vm-2' is alive" }),
@@ -419,7 +416,7 @@ async fn doctor_reports_problems_and_fixes() {
         state["diskFull"] = json!(full);
         json!({ "members": [{ "address": "10.0.0.1:8080", "status": "leading", "state": state }] })
     };
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /ping", 200, "\"pong\"")
         .once("GET /v3/members", 200, members(false))
         .on("GET /v3/members", 200, members(true))
@@ -471,7 +468,7 @@ async fn drain_prints_plan_first() {
         "suggestions": [{ "what": "mem 64 instead of 8192", "set": { "mem": 64 }, "command": "ekiden app update /db mem=64" }],
     });
     let moves = json!([{ "app": "/web", "to": { "vm-2": 2, "vm-3": 1 } }]);
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once("GET /v3/nodes/vm-1/drain", 200, json!({ "moves": moves, "stays": [] }))
         .on("GET /v3/nodes/vm-1/drain", 200, json!({ "moves": [], "stays": [stay] }))
         .on("PUT /v3/nodes/vm-1/cordon", 200, node(3))
@@ -517,7 +514,7 @@ async fn rebalance_prints_plan_first() {
         "stays": [{ "app": "/db", "why": "its volumes are on its nodes" }],
     });
     let left = |moving: u32| json!({ "moving": moving, "moves": [], "stays": [] });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once("GET /v3/rebalance", 200, plan.clone())
         .once("GET /v3/rebalance", 200, left(1))
         .on("GET /v3/rebalance", 200, left(0))
@@ -537,7 +534,7 @@ async fn rebalance_prints_plan_first() {
     check(&fake.run("rebalance").await, "-- stderr\n✓ no instance would be much better off elsewhere\n-- exit 0\n");
     check(&fake.run("rebalance --cancel").await, "-- stderr\nnothing more moves\n-- exit 0\n");
     // The exit code also reports instances that should move but cannot.
-    let fake = Fake::new().on("GET /v3/rebalance", 200, plan).on("POST /v3/rebalance", 200, left(1));
+    let fake = FakeServer::new().on("GET /v3/rebalance", 200, plan).on("POST /v3/rebalance", 200, left(1));
     let stuck = fake.run("rebalance --yes").await;
     assert!(stuck.ends_with("  hint: say it once more: `ekiden rebalance`\n-- exit 8\n"), "{stuck}");
 }

@@ -1,6 +1,6 @@
 //! Tests of contexts and TLS connections.
 
-use crate::fake::{Fake, User, check};
+use crate::fake::{FakeServer, User, check};
 use serde_json::json;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ fn certificate(name: &str) -> PathBuf {
 }
 
 /// Starts a TLS-terminating proxy in front of `fake` and returns its URL.
-async fn speaking_tls(fake: &Fake) -> String {
+async fn tls_proxy(fake: &FakeServer) -> String {
     let certificates = CertificateDer::pem_file_iter(certificate("server.pem")).unwrap();
     let certificates = certificates.collect::<Result<Vec<_>, _>>().unwrap();
     let key = PrivateKeyDer::from_pem_file(certificate("server.key")).unwrap();
@@ -42,20 +42,17 @@ async fn speaking_tls(fake: &Fake) -> String {
 
 #[tokio::test]
 async fn trusts_server_with_custom_ca() {
-    let fake = Fake::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }));
-    let url = speaking_tls(&fake).await;
+    let fake = FakeServer::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }));
+    let url = tls_proxy(&fake).await;
     let ca = certificate("ca.pem");
     let seen = User::default().run(&url, &format!("task list --ca-file {}", ca.display())).await;
     check(&seen, "-- stderr\nThere are no tasks.\n-- exit 0\n");
-    let stranger = User::default().run(&url, "task list").await.replace(&url, "https://fake");
+    let unknown = User::default().run(&url, "task list").await.replace(&url, "https://fake");
     assert!(
-        stranger.contains("error: the server is not who it should be: its certificate was made by an authority"),
-        "{stranger}"
+        unknown.contains("error: the server is not who it should be: its certificate was made by an authority"),
+        "{unknown}"
     );
-    assert!(
-        stranger.contains("Another CA is named by --ca-file\n") && stranger.ends_with("-- exit 69\n"),
-        "{stranger}"
-    );
+    assert!(unknown.contains("Another CA is named by --ca-file\n") && unknown.ends_with("-- exit 69\n"), "{unknown}");
     let wrong = User::default().run(&url, "task list --ca-file /nowhere.pem").await;
     assert!(wrong.contains("error: /nowhere.pem is no CA") && wrong.ends_with("-- exit 64\n"), "{wrong}");
 }
@@ -63,14 +60,14 @@ async fn trusts_server_with_custom_ca() {
 #[tokio::test]
 async fn context_add_confirms_unknown_ca_once() {
     let dir = tempfile::tempdir().unwrap();
-    let url = speaking_tls(&Fake::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }))).await;
+    let url = tls_proxy(&FakeServer::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }))).await;
     let add = format!("context add prod {url}");
     let job = User { dir: dir.path().to_owned(), ..User::default() };
     for line in [&add, &format!("{add} --yes")] {
         let refused = job.run("", line).await;
         assert!(refused.contains("an authority that is not known here") && refused.ends_with("exit 69\n"), "{refused}");
     }
-    let person = |answer: &str| User { stdin: format!("{answer}\n"), dir: job.dir.clone(), ..User::at_terminal() };
+    let person = |response: &str| User { stdin: format!("{response}\n"), dir: job.dir.clone(), ..User::at_terminal() };
     let no = person("n").run("", &add).await;
     assert!(no.contains("say the same? [y/N] ") && no.ends_with("exit 69\n"), "{no}");
     let yes = person("y").run("", &add).await;
@@ -88,9 +85,12 @@ async fn context_add_confirms_unknown_ca_once() {
 async fn reads_events_through_tls_proxy_when_leader_is_unreachable() {
     let event = json!({ "type": "a", "at": "x", "message": "y" });
     let event = format!("event: a\r\nid: 4-0-0\r\ndata: {event}\r\n\r\n");
-    let fake =
-        Fake::new().redirects_once("GET /v3/events", "http://10.255.255.1/v3/events").on("GET /v3/events", 200, event);
-    let url = speaking_tls(&fake).await;
+    let fake = FakeServer::new().redirects_once("GET /v3/events", "http://10.255.255.1/v3/events").on(
+        "GET /v3/events",
+        200,
+        event,
+    );
+    let url = tls_proxy(&fake).await;
     let seen = User::default().run(&url, &format!("events --ca-file {}", certificate("ca.pem").display())).await;
     check(&seen, "-- stdout\nx  a  y\n-- exit 0\n");
 }
@@ -98,7 +98,7 @@ async fn reads_events_through_tls_proxy_when_leader_is_unreachable() {
 #[tokio::test]
 async fn manages_named_contexts() {
     let dir = tempfile::tempdir().unwrap();
-    let (dev, prod) = (Fake::new(), Fake::new().on("GET /v2/tasks", 200, json!({ "tasks": [] })));
+    let (dev, prod) = (FakeServer::new(), FakeServer::new().on("GET /v2/tasks", 200, json!({ "tasks": [] })));
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     let run = async |user: &User, line: &str| {
         user.run("", line).await.replace(dev.url(), "http://dev").replace(prod.url(), "http://prod")

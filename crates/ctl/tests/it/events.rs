@@ -1,7 +1,7 @@
 //! Tests of `ekiden events`.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check};
+use crate::fake::{FakeServer, User, check};
 use serde_json::{Value, json};
 
 /// Encodes events as a server-sent event stream.
@@ -33,7 +33,7 @@ async fn events_are_one_line_each() {
         ("7-0-0", json!({ "type": "deployment-ended", "at": V2, "message": "succeeded", "deployment": ID })),
     ]);
     let narrow = "GET /v3/events?app=/demo&node=vm-1&since=10m&tail=5&type=a&type=b";
-    let fake = Fake::new().on("GET /v3/events", 200, &events).on(narrow, 200, "");
+    let fake = FakeServer::new().on("GET /v3/events", 200, &events).on(narrow, 200, "");
     check(
         &fake.run("events").await,
         r"
@@ -52,12 +52,15 @@ older events are no longer kept
     let json = fake.run("events -o json").await;
     assert!(json.contains("{\"type\":\"node-lost\",\"at\":\"2026-11-21T05:24:40.000Z\""), "{json}");
     check(&fake.run("events demo --node vm-1 --since 10m -n 5 -t a -t b").await, "-- exit 0\n");
-    check(&fake.asked().join("\n"), &format!("GET /v3/events\nGET /v3/events behind 2-0-0\nGET /v3/events\n{narrow}"));
+    check(
+        &fake.requests().join("\n"),
+        &format!("GET /v3/events\nGET /v3/events behind 2-0-0\nGET /v3/events\n{narrow}"),
+    );
 }
 
 #[tokio::test]
 async fn follow_resumes_after_stream_ends() {
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once("GET /v3/events?follow=true", 200, frames(&[("4-0-0", event("a", V1))]))
         .once("GET /v3/events?follow=true", 503, json!({ "message": "no leader" }))
         .once("GET /v3/events?follow=true", 200, frames(&[("5-0-0", event("b", V2))]))
@@ -77,7 +80,7 @@ error: interrupted
 ",
     );
     check(
-        &fake.asked()[..4].join("\n"),
+        &fake.requests()[..4].join("\n"),
         "
 GET /v3/events?follow=true
 GET /v3/events?follow=true behind 4-0-0
@@ -88,7 +91,7 @@ GET /v3/events?follow=true behind 5-0-0",
 
 #[tokio::test]
 async fn reports_server_errors() {
-    let fake = Fake::new().on("GET /v3/events", 400, json!({ "message": "Last-Event-ID must be an id" }));
+    let fake = FakeServer::new().on("GET /v3/events", 400, json!({ "message": "Last-Event-ID must be an id" }));
     check(
         &fake.run("events --after x").await,
         "

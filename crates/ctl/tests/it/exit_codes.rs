@@ -1,7 +1,7 @@
 //! One test for each documented exit code, including the output that comes with it.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check};
+use crate::fake::{FakeServer, User, check};
 use serde_json::{Value, json};
 use std::io::Write as _;
 use std::time::Duration;
@@ -14,7 +14,7 @@ fn file(content: &str) -> tempfile::NamedTempFile {
 }
 
 /// Deploys an app file with this content. The returned output calls the file `web.json`.
-async fn deploy(fake: &Fake, user: &User, content: &str, options: &str) -> String {
+async fn deploy(fake: &FakeServer, user: &User, content: &str, options: &str) -> String {
     let file = file(content);
     let path = file.path().to_str().expect("UTF-8");
     fake.run_as(user, &format!("deploy {path} {options}")).await.replace(path, "web.json")
@@ -23,8 +23,8 @@ async fn deploy(fake: &Fake, user: &User, content: &str, options: &str) -> Strin
 const WEB: &str = r#"{"id": "/demo/web", "instances": 3}"#;
 
 /// A cluster that accepts an update of the demo app and then reports these deployment states in order.
-fn updating(looks: Vec<Value>) -> Fake {
-    let mut fake = Fake::new()
+fn cluster_with_update(looks: Vec<Value>) -> FakeServer {
+    let mut fake = FakeServer::new()
         .once("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 2, 2, V1)))
         .on("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 3, 3, V2)))
         .on("POST /v3/deploy?strict=true", 202, deployed(&[]))
@@ -44,7 +44,7 @@ async fn exit_0_when_the_deployment_succeeds() {
         deployment("succeeded", 3, 0, &[]),
     ];
     check(
-        &deploy(&updating(looks.clone()), &User::default(), WEB, "--wait").await,
+        &deploy(&cluster_with_update(looks.clone()), &User::default(), WEB, "--wait").await,
         "
 -- stderr
 /demo/web  ~ instances 2 → 3
@@ -57,7 +57,7 @@ async fn exit_0_when_the_deployment_succeeds() {
 ",
     );
     check(
-        &deploy(&updating(looks), &User::default(), WEB, "--wait -o json").await,
+        &deploy(&cluster_with_update(looks), &User::default(), WEB, "--wait -o json").await,
         r#"
 -- stdout
 {
@@ -90,7 +90,7 @@ async fn exit_0_when_the_deployment_succeeds() {
 #[tokio::test]
 async fn exit_0_when_nothing_changes() {
     let fake = || {
-        Fake::new().on("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 3, 3, V1))).on(
+        FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 3, 3, V1))).on(
             "POST /v3/deploy?strict=true",
             202,
             deployed(&["/demo/web"]),
@@ -139,7 +139,7 @@ async fn exit_0_when_nothing_changes() {
 
 #[tokio::test]
 async fn exit_0_when_an_app_is_created_among_many() {
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once("GET /v2/apps/demo/web", 404, json!({ "message": "App '/demo/web' does not exist" }))
         .on("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 3, 3, V2)))
         .on("GET /v2/apps/demo/db", 200, single(&app("/demo/db", 1, V1)))
@@ -172,7 +172,7 @@ POST /v3/deploy?strict=true {"apps":[{"id":"/demo/web"},{"id":"/demo/db"}]}"#,
 
 #[tokio::test]
 async fn exit_1_on_unexpected_response() {
-    let fake = Fake::new().on("GET /v2/tasks", 200, "<html>");
+    let fake = FakeServer::new().on("GET /v2/tasks", 200, "<html>");
     check(
         &fake.run("task list").await,
         "
@@ -183,7 +183,7 @@ error: the answer is not what was expected: expected value at line 1 column 1
 -- exit 1
 ",
     );
-    let fake = Fake::new().on("GET /v2/tasks", 500, json!({ "message": "a defect" }));
+    let fake = FakeServer::new().on("GET /v2/tasks", 500, json!({ "message": "a defect" }));
     check(
         &fake.run("task list").await,
         "
@@ -203,7 +203,7 @@ async fn exit_3_when_an_instance_fails_with_fail_fast() {
         "appId": "/demo/web", "host": "vm-2", "message": "no such image: ekiden-demo:9", "state": "TASK_FAILED",
         "taskId": "demo_web.x", "timestamp": V2, "version": V2,
     });
-    let fake = Fake::new().on(&format!("GET /v3/deployments/{ID}"), 200, deployment("running", 0, 2, &[])).on(
+    let fake = FakeServer::new().on(&format!("GET /v3/deployments/{ID}"), 200, deployment("running", 0, 2, &[])).on(
         "GET /v2/apps/demo/web",
         200,
         single(&app),
@@ -219,7 +219,7 @@ error: /demo/web: an instance failed; the deployment goes on and tries again
 ");
 }
 
-fn with_evidence(mut deployment: serde_json::Value) -> serde_json::Value {
+fn with_diagnostics(mut deployment: serde_json::Value) -> serde_json::Value {
     deployment["evidence"] = json!([{
         "app": "/demo/web", "task": "demo_web.x", "node": "vm-2", "version": V2, "at": V2,
         "message": "exited with code 3", "exitCode": 3, "outOfMemory": false, "moreLines": 198,
@@ -234,9 +234,9 @@ fn with_evidence(mut deployment: serde_json::Value) -> serde_json::Value {
 
 #[tokio::test]
 async fn exit_3_with_last_log_lines_when_deployment_fails() {
-    let failed = with_evidence(deployment("failed", 0, 2, &["no progress for 10 s; /demo/web: 1 to launch"]));
+    let failed = with_diagnostics(deployment("failed", 0, 2, &["no progress for 10 s; /demo/web: 1 to launch"]));
     check(
-        &deploy(&updating(vec![failed.clone()]), &User::default(), WEB, "--wait").await,
+        &deploy(&cluster_with_update(vec![failed.clone()]), &User::default(), WEB, "--wait").await,
         "
 -- stderr
 /demo/web  ~ instances 2 → 3
@@ -255,17 +255,20 @@ error: /demo/web: the deployment failed
     );
     let mut rolled_back = failed;
     rolled_back["by"] = json!("the-other");
-    let said = deploy(&updating(vec![rolled_back.clone()]), &User::default(), WEB, "--wait").await;
-    assert!(said.contains("error: /demo/web: the deployment was rolled back\n  by deployment the-other\n"), "{said}");
-    assert!(said.contains("05:24:50  migrating\n") && said.ends_with("-- exit 5\n"), "{said}");
-    let said = deploy(&updating(vec![rolled_back]), &User::default(), WEB, "--wait -o json").await;
-    assert!(said.contains("\"text\": \"migrating\"") && said.contains("\"exitCode\": 5"), "{said}");
+    let output = deploy(&cluster_with_update(vec![rolled_back.clone()]), &User::default(), WEB, "--wait").await;
+    assert!(
+        output.contains("error: /demo/web: the deployment was rolled back\n  by deployment the-other\n"),
+        "{output}"
+    );
+    assert!(output.contains("05:24:50  migrating\n") && output.ends_with("-- exit 5\n"), "{output}");
+    let output = deploy(&cluster_with_update(vec![rolled_back]), &User::default(), WEB, "--wait -o json").await;
+    assert!(output.contains("\"text\": \"migrating\"") && output.contains("\"exitCode\": 5"), "{output}");
 }
 
 #[tokio::test]
 async fn exit_4_on_timeout() {
     let reasons = ["/demo/web: 2 to launch; delayed for 12 s more after 3 failures"];
-    let fake = updating(vec![deployment("running", 1, 2, &reasons)]);
+    let fake = cluster_with_update(vec![deployment("running", 1, 2, &reasons)]);
     check(&deploy(&fake, &User::default(), WEB, "--wait --timeout 0s").await, "
 -- stderr
 /demo/web  ~ instances 2 → 3
@@ -285,21 +288,24 @@ async fn exit_4_when_repeated_request_finds_stuck_deployment() {
     app["deployments"] = json!([{ "id": ID }]);
     let hangs = deployment("running", 0, 2, &["/demo/web: 3 to launch; no node takes one"]);
     // The request's own deployment is a no-op and finishes immediately. The command must wait for the earlier one.
-    let answer = json!({ "version": V1, "deploymentId": "12345678-9abc-8000-8000-0000ff000000" });
-    for (change, words, answer) in [
+    let response = json!({ "version": V1, "deploymentId": "12345678-9abc-8000-8000-0000ff000000" });
+    for (change, words, response) in [
         ("POST /v3/deploy?strict=true", "deploy", deployed(&[])),
-        ("PUT /v2/apps/demo/web", "app scale /demo/web 3", answer),
+        ("PUT /v2/apps/demo/web", "app scale /demo/web 3", response),
     ] {
-        let fake = Fake::new()
+        let fake = FakeServer::new()
             .on("GET /v2/apps/demo/web", 200, single(&app))
             .on(&format!("GET /v3/deployments/{ID}"), 200, &hangs)
-            .on(change, 200, &answer);
-        let said = match words {
+            .on(change, 200, &response);
+        let output = match words {
             "deploy" => deploy(&fake, &User::default(), WEB, "--wait --timeout 0s").await,
             words => fake.run(&format!("{words} --wait --timeout 0s")).await,
         };
-        assert!(said.contains("/demo/web  under way already\n"), "{said}");
-        assert!(said.contains("why: 3 to launch; no node takes one\n") && said.ends_with("-- exit 4\n"), "{said}");
+        assert!(output.contains("/demo/web  under way already\n"), "{output}");
+        assert!(
+            output.contains("why: 3 to launch; no node takes one\n") && output.ends_with("-- exit 4\n"),
+            "{output}"
+        );
     }
 }
 
@@ -308,7 +314,7 @@ async fn exit_5_when_it_was_rolled_back() {
     let mut ended = deployment("rolled-back", 0, 0, &[]);
     ended["by"] = json!("the-other");
     check(
-        &deploy(&updating(vec![ended]), &User::default(), WEB, "--wait -o json").await,
+        &deploy(&cluster_with_update(vec![ended]), &User::default(), WEB, "--wait -o json").await,
         r#"
 -- stdout
 {
@@ -340,7 +346,7 @@ error: /demo/web: the deployment was rolled back
 #[tokio::test]
 async fn exit_6_when_the_app_is_locked() {
     let locked = json!({ "message": "App is locked by one or more deployments.", "deployments": [{ "id": ID }] });
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1))).on(
+    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1))).on(
         "PUT /v2/apps/demo/web",
         409,
         locked,
@@ -356,7 +362,7 @@ error: locked by a deployment that is under way
     let exists = json!({ "message": "An app with id [/demo/web] already exists." });
     let user = User { stdin: WEB.to_owned(), ..User::default() };
     check(
-        &Fake::new().on("POST /v2/apps?strict=true", 409, exists).run_as(&user, "app add").await,
+        &FakeServer::new().on("POST /v2/apps?strict=true", 409, exists).run_as(&user, "app add").await,
         "
 -- stderr
 error: An app with id [/demo/web] already exists.
@@ -371,7 +377,7 @@ error: An app with id [/demo/web] already exists.
 async fn exit_8_when_no_node_fits() {
     let reasons = ["/demo/web: 2 to launch; no node takes one: InsufficientMemory on 2"];
     for options in ["--timeout 0s", "--fail-fast"] {
-        let fake = Fake::new()
+        let fake = FakeServer::new()
             .on(&format!("GET /v3/deployments/{ID}"), 200, deployment("running", 1, 0, &reasons))
             .on("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 3, 1, V2)))
             .on("GET /v2/queue", 200, waiting(0, 2, 2));
@@ -392,7 +398,7 @@ async fn exit_9_when_superseded_or_cancelled() {
     let mut superseded = deployment("superseded", 0, 0, &[]);
     superseded["by"] = json!("the-other");
     check(
-        &deploy(&updating(vec![superseded]), &User::default(), WEB, "--wait").await,
+        &deploy(&cluster_with_update(vec![superseded]), &User::default(), WEB, "--wait").await,
         "
 -- stderr
 /demo/web  ~ instances 2 → 3
@@ -405,7 +411,7 @@ error: /demo/web: a newer deployment took over
     );
     let cancelled = deployment("cancelled", 0, 0, &[]);
     check(
-        &deploy(&updating(vec![cancelled]), &User::default(), WEB, "--wait").await,
+        &deploy(&cluster_with_update(vec![cancelled]), &User::default(), WEB, "--wait").await,
         "
 -- stderr
 /demo/web  ~ instances 2 → 3
@@ -420,7 +426,7 @@ error: /demo/web: the deployment was cancelled
 
 #[tokio::test]
 async fn exit_64_when_the_command_line_is_wrong() {
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)));
+    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)));
     check(
         &fake.run("app update /demo/web cpus").await,
         "
@@ -446,7 +452,7 @@ async fn exit_65_when_the_app_is_invalid() {
     let user = User::default();
     let broken = "{\n  \"id\": \"/demo/web\",\n  \"cpus\": 0.5.\n}";
     check(
-        &deploy(&Fake::new(), &user, broken, "").await,
+        &deploy(&FakeServer::new(), &user, broken, "").await,
         r#"
 -- stderr
 error: this is no JSON: expected `,` or `}`
@@ -457,7 +463,7 @@ error: this is no JSON: expected `,` or `}`
 "#,
     );
     check(
-        &deploy(&Fake::new(), &user, r#"[{"id": "/a"}, {"cpus": 1}]"#, "").await,
+        &deploy(&FakeServer::new(), &user, r#"[{"id": "/a"}, {"cpus": 1}]"#, "").await,
         r#"
 -- stderr
 error: the app has no id
@@ -468,7 +474,7 @@ error: the app has no id
 "#,
     );
     check(
-        &deploy(&Fake::new(), &user, r#"[{"id": "/a"}, {"id": "a/"}]"#, "").await,
+        &deploy(&FakeServer::new(), &user, r#"[{"id": "/a"}, {"id": "a/"}]"#, "").await,
         r#"
 -- stderr
 error: /a is there twice
@@ -480,7 +486,7 @@ error: /a is there twice
     );
     let bad_id = json!({ "message": "Object is not valid", "details": [{ "path": "/id", "errors": ["no id"] }] });
     let bad_all = invalid(&[("/apps(0)/id", "no id"), ("/apps(0)/cpus", "error.min")]);
-    let fake = Fake::new().on("GET /v2/apps/Bad", 422, bad_id).on("POST /v3/deploy?strict=true", 422, bad_all);
+    let fake = FakeServer::new().on("GET /v2/apps/Bad", 422, bad_id).on("POST /v3/deploy?strict=true", 422, bad_all);
     check(
         &deploy(&fake, &user, r#"{"id": "/Bad", "cpus": -1}"#, "").await,
         r#"
@@ -498,11 +504,9 @@ error: 2 things are wrong in web.json
     let port = "/apps(0)/container/portMappings(0)/hostPort";
     let violations =
         invalid(&[("/apps(0)/cpus", "error.min"), (port, "must be at most 65535"), (port, "\u{1b}[31mred")]);
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 404, json!({ "message": "App '/demo/web' does not exist" })).on(
-        "POST /v3/deploy?strict=true",
-        422,
-        violations,
-    );
+    let fake = FakeServer::new()
+        .on("GET /v2/apps/demo/web", 404, json!({ "message": "App '/demo/web' does not exist" }))
+        .on("POST /v3/deploy?strict=true", 422, violations);
     check(
         &deploy(&fake, &user, WEB, "").await,
         r#"
@@ -524,7 +528,8 @@ error: 3 things are wrong in web.json
 
 #[tokio::test]
 async fn exit_66_when_it_does_not_exist() {
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 404, json!({ "message": "App '/demo/web' does not exist" }));
+    let fake =
+        FakeServer::new().on("GET /v2/apps/demo/web", 404, json!({ "message": "App '/demo/web' does not exist" }));
     check(
         &fake.run("app show demo/web").await,
         "
@@ -559,7 +564,8 @@ error: no server answers: Connection refused (os error 111)
 -- exit 69
 ",
     );
-    let fake = Fake::new().on("GET /v2/tasks", 502, json!({ "message": "Could not determine the current leader" }));
+    let fake =
+        FakeServer::new().on("GET /v2/tasks", 502, json!({ "message": "Could not determine the current leader" }));
     check(
         &fake.run("task list").await,
         "
@@ -579,10 +585,10 @@ async fn exit_69_reports_last_server_error_after_quorum_loss() {
         format!("http://{}", listener.local_addr().expect("local address"))
     };
     let no_leader = json!({ "message": "Could not determine the current leader" });
-    let fake = Fake::new().on("GET /v2/tasks", 502, &no_leader).on("DELETE /v2/leader", 502, &no_leader);
+    let fake = FakeServer::new().on("GET /v2/tasks", 502, &no_leader).on("DELETE /v2/leader", 502, &no_leader);
     let (a, b) = (closed(), closed());
-    for (verb, request) in [("task list", "GET /v2/tasks"), ("leader abdicate", "DELETE /v2/leader")] {
-        let seen = User::default().run(&format!("{a},{b},{}", fake.url()), verb).await;
+    for (command, request) in [("task list", "GET /v2/tasks"), ("leader abdicate", "DELETE /v2/leader")] {
+        let seen = User::default().run(&format!("{a},{b},{}", fake.url()), command).await;
         let seen = seen.replace(fake.url(), "http://c").replace(&a, "http://a").replace(&b, "http://b");
         check(&seen, &format!("
 -- stderr
@@ -598,8 +604,12 @@ error: Could not determine the current leader
 
 #[tokio::test]
 async fn exit_75_on_temporary_failure() {
-    let fake =
-        Fake::new().with_header("GET /v2/tasks", 503, "Retry-After: 2", json!({ "message": "too many requests" }));
+    let fake = FakeServer::new().with_header(
+        "GET /v2/tasks",
+        503,
+        "Retry-After: 2",
+        json!({ "message": "too many requests" }),
+    );
     check(
         &fake.run("task list").await,
         "
@@ -615,7 +625,7 @@ error: too many requests
 #[tokio::test]
 async fn exit_77_when_token_is_rejected() {
     let no = json!({ "message": "there is no such token, or it is not good any more" });
-    let fake = Fake::new().on("GET /v2/tasks", 401, no);
+    let fake = FakeServer::new().on("GET /v2/tasks", 401, no);
     check(
         &fake.run("task list").await,
         "
@@ -631,7 +641,7 @@ error: there is no such token, or it is not good any more
 #[tokio::test]
 async fn exit_130_when_the_user_interrupts() {
     let user = User { interrupts_after: Some("1/3 healthy"), ..User::default() };
-    let fake = updating(vec![deployment("running", 1, 2, &[])]);
+    let fake = cluster_with_update(vec![deployment("running", 1, 2, &[])]);
     check(&deploy(&fake, &user, WEB, "--wait").await, "
 -- stderr
 /demo/web  ~ instances 2 → 3
@@ -646,7 +656,7 @@ error: interrupted; the deployment goes on
 #[tokio::test]
 async fn falls_back_to_second_server() {
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let fake = Fake::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }));
+    let fake = FakeServer::new().on("GET /v2/tasks", 200, json!({ "tasks": [] }));
     let seen = User::default().run(&format!("http://{closed},{}", fake.url()), "task list").await;
     check(
         &seen,
@@ -661,7 +671,7 @@ There are no tasks.
 #[tokio::test]
 async fn watch_survives_leader_election() {
     let path = format!("GET /v3/deployments/{ID}");
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once(&path, 503, json!({ "message": "no leader" }))
         .once(&path, 502, json!({ "message": "Could not determine the current leader" }))
         .on(&path, 200, deployment("succeeded", 3, 0, &[]))
@@ -685,7 +695,7 @@ async fn prints_heartbeat_when_progress_stalls() {
         ..User::default()
     };
     let reasons = ["/demo/web: 2 to launch; delayed for 12 s more after 3 failures"];
-    let fake = updating(vec![deployment("running", 1, 2, &reasons)]);
+    let fake = cluster_with_update(vec![deployment("running", 1, 2, &reasons)]);
     let seen = deploy(&fake, &user, WEB, "--wait").await;
     assert!(seen.contains("05:24:52Z  still 1/3 healthy, 2 old  (0.0 s)"), "{seen}");
     assert_eq!(seen.matches("waits: 2 to launch").count(), 1, "{seen}");
@@ -694,7 +704,7 @@ async fn prints_heartbeat_when_progress_stalls() {
 #[tokio::test]
 async fn redraws_progress_on_a_terminal() {
     let looks = vec![deployment("running", 1, 2, &["/demo/web: waits"]), deployment("succeeded", 3, 0, &[])];
-    let seen = deploy(&updating(looks), &User::at_terminal(), WEB, "--wait").await;
+    let seen = deploy(&cluster_with_update(looks), &User::at_terminal(), WEB, "--wait").await;
     check(
         &seen.replace('\x1b', "^").replace('\r', "<"),
         "
@@ -711,9 +721,9 @@ async fn redraws_progress_on_a_terminal() {
 
 #[tokio::test]
 async fn a_crash_is_shown_once_while_the_deployment_continues() {
-    let crashed = |running| with_evidence(deployment("running", running, 2, &[]));
+    let crashed = |running| with_diagnostics(deployment("running", running, 2, &[]));
     let looks = vec![crashed(0), crashed(1), crashed(0), crashed(1), deployment("succeeded", 3, 0, &[])];
-    let seen = deploy(&updating(looks), &User::default(), WEB, "--wait").await;
+    let seen = deploy(&cluster_with_update(looks), &User::default(), WEB, "--wait").await;
     for line in ["no such table", "0/3 healthy", "1/3 healthy"] {
         assert_eq!(seen.matches(line).count(), 1, "{seen}");
     }

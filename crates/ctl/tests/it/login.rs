@@ -1,17 +1,17 @@
 //! Tests of `ekiden login` and `ekiden logout`.
 
-use crate::fake::{Fake, User, check};
+use crate::fake::{FakeServer, User, check};
 use serde_json::{Value, json};
 use std::os::unix::fs::PermissionsExt;
 
-fn begun() -> Value {
+fn device_login_response() -> Value {
     json!({
         "url": "https://id.example/device", "userCode": "ABCD-EFGH", "urlWithCode": "https://id.example/device?c=ABCD-EFGH",
         "deviceCode": "d7", "intervalSeconds": 0, "lastsSeconds": 600,
     })
 }
 
-fn done() -> Value {
+fn token_response() -> Value {
     json!({ "token": {
         "name": "anna@pay.example", "role": "deployer", "scope": "/pay", "since": "2026-11-21T05:24:52.000Z", "by": "ekiden",
         "until": "2026-11-21T17:24:52.000Z", "ofLogin": true, "token": "ekiden_secret",
@@ -19,7 +19,7 @@ fn done() -> Value {
 }
 
 const BEGIN: &str = "POST /v3/login/device";
-const LOOK: &str = "POST /v3/login/device/look";
+const POLL: &str = "POST /v3/login/device/look";
 
 #[tokio::test]
 async fn login_is_stored_per_context_until_logout() {
@@ -27,12 +27,12 @@ async fn login_is_stored_per_context_until_logout() {
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     let who =
         json!({ "needsToken": true, "name": "anna@pay.example", "role": "deployer", "scope": "/pay", "ofLogin": true });
-    let fake = Fake::new()
-        .on(BEGIN, 200, begun())
-        .once(LOOK, 202, json!({ "intervalSeconds": 0 }))
+    let fake = FakeServer::new()
+        .on(BEGIN, 200, device_login_response())
+        .once(POLL, 202, json!({ "intervalSeconds": 0 }))
         // A leader election during the login.
-        .once(LOOK, 502, json!({ "message": "Could not determine the current leader" }))
-        .on(LOOK, 200, done())
+        .once(POLL, 502, json!({ "message": "Could not determine the current leader" }))
+        .on(POLL, 200, token_response())
         .on("GET /v3/session", 200, who)
         .on("DELETE /v3/session?everywhere=true", 204, "");
     let run = async |line: &str| user.run("", line).await;
@@ -74,7 +74,7 @@ async fn denied_login_reports_reason() {
         "detail": "'anna@pay.example' may do nothing here: no role is for his groups 'all'",
         "hint": "Ask to be taken into a group that has a role, and log in again.",
     });
-    let fake = Fake::new().on(BEGIN, 200, begun()).on(LOOK, 403, problem);
+    let fake = FakeServer::new().on(BEGIN, 200, device_login_response()).on(POLL, 403, problem);
     let token = dir.path().join("token");
     let seen = user.run(fake.url(), &format!("login --token-file {}", token.display())).await;
     check(
@@ -98,7 +98,8 @@ async fn logout_rejects_api_token() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("token"), "ekiden_ci").unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };
-    let fake = Fake::new().on("GET /v3/session", 200, json!({ "needsToken": true, "name": "ci", "role": "deployer" }));
+    let fake =
+        FakeServer::new().on("GET /v3/session", 200, json!({ "needsToken": true, "name": "ci", "role": "deployer" }));
     check(
         &user.run(fake.url(), "logout --token-file token").await,
         "

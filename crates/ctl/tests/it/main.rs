@@ -1,12 +1,12 @@
 //! CLI tests that check the complete stdout, stderr and exit code of each command.
 
+mod all_commands;
 mod apps;
 mod cluster;
 mod contexts;
 mod delivery;
 mod deploying;
 mod events;
-mod every_verb;
 mod exit_codes;
 mod fake;
 mod login;

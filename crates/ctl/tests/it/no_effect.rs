@@ -1,6 +1,6 @@
 //! A command that did nothing, or only a part, fails or reports it.
 
-use crate::fake::Fake;
+use crate::fake::FakeServer;
 use crate::fake::wire::*;
 use serde_json::json;
 
@@ -13,7 +13,7 @@ fn assert_reports(seen: &str, message: &str, exit_code: u8) {
 async fn commands_report_what_they_left_undone() {
     let mut empty = deployment("succeeded", 0, 0, &[]);
     empty["changes"] = json!([]);
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("DELETE /v2/apps/demo/web/tasks?host=typo", 200, json!({ "tasks": [] }))
         .on("DELETE /v2/apps/demo/web/tasks?host=typo&scale=true", 200, json!({ "tasks": [] }))
         .on("GET /v2/tasks", 200, json!({ "tasks": [task(1), task(2)] }))
@@ -43,7 +43,7 @@ async fn commands_report_what_they_left_undone() {
 #[tokio::test]
 async fn a_closed_pipe_hides_no_failure() {
     let token = json!({ "name": "ci", "role": "viewer", "scope": "/", "token": "secret", "since": V1, "by": "anna" });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on(&format!("GET /v3/deployments/{ID}"), 200, deployment("cancelled", 0, 0, &[]))
         .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)))
         .on("POST /v3/tokens", 201, token);

@@ -1,11 +1,11 @@
 //! Output formats of all list and show commands. Stdout must contain only data.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, check};
+use crate::fake::{FakeServer, check};
 use serde_json::{Value, json};
 
 /// A cluster with one object of each kind.
-fn fake() -> Fake {
+fn fake() -> FakeServer {
     let node = json!({
         "name": "vm-1", "address": "10.0.0.7", "status": "ready", "capacity": { "cpus": 4, "mem": 16000, "disk": 0 },
         "used": { "cpus": 1, "mem": 96, "disk": 0 }, "ports": { "first": 1, "last": 9 }, "usedPorts": 3,
@@ -23,7 +23,7 @@ fn fake() -> Fake {
         "embed=group.groups&embed=group.apps&embed=group.apps.counts&embed=group.apps.deployments&embed=group.pods";
     let mut shown = serving("/demo/web", 1, 1, V1);
     shown["tasks"] = json!([task(1)]);
-    Fake::new()
+    FakeServer::new()
         .on("GET /v2/apps", 200, json!({ "apps": [serving("/demo/web", 1, 1, V1)] }))
         .on("GET /v2/apps/demo/web", 200, single(&shown))
         .on("GET /v2/queue", 200, waiting(0, 2, 2))
@@ -61,7 +61,7 @@ fn fake() -> Fake {
 }
 
 /// Every list and show command, with the name that `-o name` prints.
-const VERBS: [(&str, &str); 17] = [
+const COMMANDS: [(&str, &str); 17] = [
     ("app list", "/demo/web"),
     ("app show /demo/web", "/demo/web"),
     ("app versions /demo/web", V1),
@@ -84,38 +84,38 @@ const VERBS: [(&str, &str); 17] = [
 #[tokio::test]
 async fn name_format_prints_one_name_per_line() {
     let fake = fake();
-    for (verb, name) in VERBS {
-        check(&fake.run(&format!("{verb} -o name")).await, &format!("-- stdout\n{name}\n-- exit 0\n"));
+    for (command, name) in COMMANDS {
+        check(&fake.run(&format!("{command} -o name")).await, &format!("-- stdout\n{name}\n-- exit 0\n"));
     }
 }
 
 #[tokio::test]
 async fn yaml_and_json_are_equivalent() {
     let fake = fake();
-    for (verb, _) in VERBS {
+    for (command, _) in COMMANDS {
         let data = async |form: &str| {
-            let seen = fake.run(&format!("{verb} -o {form}")).await;
+            let seen = fake.run(&format!("{command} -o {form}")).await;
             let data = seen.strip_prefix("-- stdout\n").and_then(|it| it.strip_suffix("-- exit 0\n"));
-            data.unwrap_or_else(|| panic!("{verb} -o {form}: {seen}")).to_owned()
+            data.unwrap_or_else(|| panic!("{command} -o {form}: {seen}")).to_owned()
         };
         let json: Value = serde_json::from_str(&data("json").await).unwrap();
         let yaml: Value = serde_saphyr::from_str(&data("yaml").await).unwrap();
-        assert_eq!(yaml, json, "{verb}");
+        assert_eq!(yaml, json, "{command}");
         let whole: Value = serde_json::from_str(data("jsonpath=$").await.trim()).unwrap();
-        assert_eq!(whole, json, "{verb}");
+        assert_eq!(whole, json, "{command}");
     }
 }
 
 #[tokio::test]
 async fn csv_rows_match_header() {
     let fake = fake();
-    for (verb, _) in VERBS {
-        let seen = fake.run(&format!("{verb} -o csv")).await;
+    for (command, _) in COMMANDS {
+        let seen = fake.run(&format!("{command} -o csv")).await;
         let data = seen.strip_prefix("-- stdout\n").and_then(|it| it.strip_suffix("-- exit 0\n"));
-        let lines: Vec<&str> = data.unwrap_or_else(|| panic!("{verb}: {seen}")).lines().collect();
+        let lines: Vec<&str> = data.unwrap_or_else(|| panic!("{command}: {seen}")).lines().collect();
         // A quoted field is one value.
         let n = |line: &str| line.split('"').step_by(2).map(|it| it.matches(',').count()).sum::<usize>() + 1;
-        assert!(lines.len() == 2 && n(lines[0]) == n(lines[1]) && n(lines[0]) > 1, "{verb}: {lines:?}");
+        assert!(lines.len() == 2 && n(lines[0]) == n(lines[1]) && n(lines[0]) > 1, "{command}: {lines:?}");
     }
     check(
         &fake.run("group show / -o csv").await,

@@ -1,14 +1,18 @@
 //! Checks that every alert has a runbook and that the runbooks' commands parse.
 
-use crate::fake::{Fake, check};
+use crate::fake::{FakeServer, check};
 use std::collections::BTreeSet;
 
 const ALERTS: &str = include_str!("../../../../deploy/prometheus/alerts.yml");
 
 /// Returns the alerts that `ekiden runbook` lists.
 async fn listed() -> Vec<String> {
-    let told = Fake::new().run("runbook --no-headers").await;
-    told.lines().filter(|it| it.starts_with("Ekiden")).filter_map(|it| Some(it.split(' ').next()?.to_owned())).collect()
+    let reported = FakeServer::new().run("runbook --no-headers").await;
+    reported
+        .lines()
+        .filter(|it| it.starts_with("Ekiden"))
+        .filter_map(|it| Some(it.split(' ').next()?.to_owned()))
+        .collect()
 }
 
 #[tokio::test]
@@ -29,7 +33,7 @@ async fn each_alert_has_a_page_and_each_page_an_alert() {
 
 #[tokio::test]
 async fn pages_are_found_without_a_cluster() {
-    let fake = Fake::new();
+    let fake = FakeServer::new();
     let page = fake.run("runbook EkidenNodeLost").await;
     assert!(page.starts_with("-- stdout\n# EkidenNodeLost\n") && page.ends_with("-- exit 0\n"), "{page}");
     assert_eq!(fake.run("runbook node-lost").await, page);
@@ -43,7 +47,7 @@ error: there is no page about `thirst`
 -- exit 66
 ",
     );
-    assert!(fake.asked().is_empty());
+    assert!(fake.requests().is_empty());
 }
 
 /// Returns a runbook's `ekiden` command lines, from code blocks and inline code.
@@ -56,11 +60,11 @@ fn commands(page: &str) -> impl Iterator<Item = String> {
 
 #[tokio::test]
 async fn runbook_commands_parse() {
-    let grammar = ctl::grammar("ekiden");
+    let grammar = ctl::client_cli("ekiden");
     let names: BTreeSet<String> = listed().await.into_iter().collect();
     let mut n_commands = 0;
     for name in &names {
-        let page = Fake::new().run(&format!("runbook {name}")).await;
+        let page = FakeServer::new().run(&format!("runbook {name}")).await;
         for line in commands(&page) {
             let words: Vec<&str> = line.split_whitespace().map(|it| it.trim_matches('\'')).collect();
             let taken = grammar.clone().try_get_matches_from(&words);

@@ -1,12 +1,12 @@
 //! Short app names in a directory with an app file, and the prefixes of log lines.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check};
+use crate::fake::{FakeServer, User, check};
 use serde_json::json;
 
 /// A cluster with these apps and groups.
-fn cluster(apps: &[&str], groups: &[&str]) -> Fake {
-    let mut fake = Fake::new();
+fn cluster(apps: &[&str], groups: &[&str]) -> FakeServer {
+    let mut fake = FakeServer::new();
     for id in ["/web", "/shop/web"] {
         for (path, exists) in [("/v3/apps", apps.contains(&id)), ("/v2/groups", groups.contains(&id))] {
             let body = if exists { summary(id, "running", "", [1, 1, 1]) } else { json!({ "message": "no" }) };
@@ -34,7 +34,7 @@ async fn a_name_is_resolved_within_the_project_unless_it_is_an_id() {
     ] {
         let fake = cluster(apps, groups);
         fake.run_as(&user, line).await;
-        assert_eq!(fake.asked().last().map(String::as_str), Some(expect), "{line} with {apps:?} {groups:?}");
+        assert_eq!(fake.requests().last().map(String::as_str), Some(expect), "{line} with {apps:?} {groups:?}");
     }
 }
 
@@ -43,7 +43,7 @@ async fn log_lines_of_a_group_start_with_the_app_name() {
     let line = json!({ "time": V1, "app": "/shop/web", "instance": "shop_web.1-abc", "node": "n", "stream": "stdout", "text": "a\tb\u{1b}" });
     let events = format!("event: lines\ndata: {}\n\n", json!({ "lines": [line] }));
     for (id, prefix) in [("/shop", "web abc"), ("/", "shop/web abc"), ("/shop/web", "abc")] {
-        let fake = Fake::new().on(&format!("GET /v3/logs?group={id}"), 200, &events);
+        let fake = FakeServer::new().on(&format!("GET /v3/logs?group={id}"), 200, &events);
         check(&fake.run(&format!("logs {id}")).await, &format!("-- stdout\n{prefix} a\tb\\u{{1b}}\n-- exit 0\n"));
     }
 }

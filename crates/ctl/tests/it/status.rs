@@ -1,7 +1,7 @@
 //! Tests of `ekiden status` and `ekiden open`.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, check};
+use crate::fake::{FakeServer, check};
 use serde_json::{Value, json};
 
 fn node(name: &str, status: &str) -> Value {
@@ -12,12 +12,12 @@ fn node(name: &str, status: &str) -> Value {
     })
 }
 
-fn cluster() -> Fake {
+fn cluster() -> FakeServer {
     let mut lost = node("vm-2", "lost");
     lost["lostSince"] = json!(V2);
     let mut crash = summary("/demo/crash", "crash-looping", "exit code 1", [1, 0, 0]);
     crash["restarts"] = json!(14);
-    Fake::new()
+    FakeServer::new()
         .on("GET /v2/leader", 200, json!({ "leader": "10.0.0.1:8080" }))
         .on("GET /v3/nodes", 200, json!({ "nodes": [node("vm-1", "ready"), lost] }))
         .on(
@@ -54,7 +54,7 @@ vm-2         lost                        12s           -  ekiden explain vm-2
         json!({ "id": "/demo/crash", "status": "crash-looping", "next": "ekiden explain /demo/crash" })
     );
 
-    let well = Fake::new()
+    let well = FakeServer::new()
         .on("GET /v2/leader", 404, json!({ "message": "There is no leader" }))
         .on("GET /v3/nodes", 200, json!({ "nodes": [] }))
         .on("GET /v3/apps", 200, json!({ "apps": [] }));
@@ -78,7 +78,7 @@ async fn status_of_app_shows_details() {
     (crash["restarts"], crash["nextRetryAt"]) = (json!(14), json!("2026-11-21T05:25:00.000Z"));
     crash["lastFailure"] =
         json!({ "at": V2, "task": "x", "node": "vm-1", "version": V1, "message": "exited with code 1" });
-    let fake = Fake::new().on("GET /v3/apps/demo/crash", 200, crash);
+    let fake = FakeServer::new().on("GET /v3/apps/demo/crash", 200, crash);
     check(
         &fake.run("status demo/crash").await,
         "
@@ -117,18 +117,16 @@ vm-2       lost    12s           -  ekiden explain vm-2
 ",
     );
     assert_eq!(fake.run("status /").await, fake.run("status").await);
-    let nothing = Fake::new().on("GET /v3/apps/none", 404, json!({ "message": "App '/none' does not exist" })).on(
-        "GET /v3/apps?group=/none",
-        200,
-        json!({ "apps": [] }),
-    );
-    let said = nothing.run("status none").await;
-    assert!(said.contains("App '/none' does not exist") && said.ends_with("-- exit 66\n"), "{said}");
+    let nothing = FakeServer::new()
+        .on("GET /v3/apps/none", 404, json!({ "message": "App '/none' does not exist" }))
+        .on("GET /v3/apps?group=/none", 200, json!({ "apps": [] }));
+    let output = nothing.run("status none").await;
+    assert!(output.contains("App '/none' does not exist") && output.ends_with("-- exit 66\n"), "{output}");
 }
 
 #[tokio::test]
 async fn open_prints_ui_urls() {
-    let fake = Fake::new().on("GET /v3/apps/demo/web", 200, summary("/demo/web", "running", "", [3, 3, 3])).on(
+    let fake = FakeServer::new().on("GET /v3/apps/demo/web", 200, summary("/demo/web", "running", "", [3, 3, 3])).on(
         "GET /v3/apps/demo",
         404,
         json!({ "message": "App '/demo' does not exist" }),
@@ -136,8 +134,8 @@ async fn open_prints_ui_urls() {
     for (typed, page) in
         [("/demo/web", "app/demo/web"), ("demo", "apps?filter=group:/demo"), ("/", "apps?filter=group:/")]
     {
-        let said = fake.run(&format!("open {typed} --print")).await;
-        check(&said, &format!("-- stdout\nhttp://fake/ui/{page}\n-- exit 0\n"));
+        let output = fake.run(&format!("open {typed} --print")).await;
+        check(&output, &format!("-- stdout\nhttp://fake/ui/{page}\n-- exit 0\n"));
     }
 }
 
@@ -145,7 +143,7 @@ async fn open_prints_ui_urls() {
 async fn instances_left_on_an_old_version_are_shown() {
     let mut web = summary("/demo/web", "running", "", [3, 3, 3]);
     (web["image"], web["runningImages"], web["instances"]["outdated"]) = (json!("web:2"), json!(["web:1"]), json!(3));
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v2/leader", 200, json!({ "leader": "10.0.0.1:8080" }))
         .on("GET /v3/nodes", 200, json!({ "nodes": [] }))
         .on("GET /v3/apps", 200, json!({ "apps": [web] }))

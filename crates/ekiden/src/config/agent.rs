@@ -70,7 +70,7 @@ impl AgentArgs {
         file.ports = self.ports.map_or(file.ports, |it| range("ports", &it, wrong));
         match file.check() {
             Ok(agent) => violations.or((AgentConfig { listen, agent }, log)),
-            Err(agent::ConfigError::Bad { key, problem }) => {
+            Err(agent::ConfigError::Invalid { key, problem }) => {
                 violations.add(&key, problem);
                 Err(violations)
             }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// Each backup reads the whole state.
-const EVERY_MIN: Duration = Duration::from_secs(10);
+const MIN_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The `[backup]` section.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -26,19 +26,19 @@ pub(crate) struct BackupArgs {
 
 impl BackupArgs {
     pub(super) fn check(self, violations: &mut Violations) -> Schedule {
-        let every = duration("backup.every", self.every.as_deref().unwrap_or("1h"), violations);
-        if every < EVERY_MIN {
-            violations.add("backup.every", format!("must be at least {EVERY_MIN:?}"));
+        let interval = duration("backup.every", self.every.as_deref().unwrap_or("1h"), violations);
+        if interval < MIN_INTERVAL {
+            violations.add("backup.every", format!("must be at least {MIN_INTERVAL:?}"));
         }
         if self.directory.as_ref().map_or(self.store.is_none(), |it| !it.is_absolute()) {
             violations.add("backup.directory", "must be an absolute path, such as /var/backups/ekiden");
         }
-        let keep = self.keep.unwrap_or(48);
-        if keep == 0 {
+        let retain = self.keep.unwrap_or(48);
+        if retain == 0 {
             violations.add("backup.keep", "must be at least 1");
         }
-        let then = self.then.unwrap_or_default();
-        if self.directory.is_none() && !then.is_empty() {
+        let post_command = self.then.unwrap_or_default();
+        if self.directory.is_none() && !post_command.is_empty() {
             violations.add("backup.then", "requires `directory`, because it runs on each file written there");
         }
         let Self { store, endpoint, region, access_key_id, secret_access_key_file, .. } = self;
@@ -53,7 +53,7 @@ impl BackupArgs {
             violations.add(&format!("backup.{key}"), why);
             None
         });
-        Schedule { every, directory: self.directory, bucket, keep, then }
+        Schedule { interval, directory: self.directory, bucket, retain, post_command }
     }
 }
 
@@ -69,7 +69,13 @@ mod tests {
             violations.or(schedule).map_err(|it| it.to_string())
         };
         let directory = Some("/b".into());
-        let expect = Schedule { every: Duration::from_hours(1), directory, bucket: None, keep: 48, then: Vec::new() };
+        let expect = Schedule {
+            interval: Duration::from_hours(1),
+            directory,
+            bucket: None,
+            retain: 48,
+            post_command: Vec::new(),
+        };
         assert_eq!(check("directory = '/b'"), Ok(expect));
         let bucket = check("store = 's3://backups/ekiden'\nregion = 'eu'").unwrap().bucket.unwrap();
         assert_eq!((bucket.store.as_str(), bucket.region.as_deref()), ("s3://backups/ekiden", Some("eu")));

@@ -85,7 +85,7 @@ pub(crate) struct DevConfig {
     /// Defaults to the standard local socket.
     pub(crate) docker: Option<String>,
     pub(crate) ports: PortArgs,
-    pub(crate) allowed: Allowed,
+    pub(crate) allowed: HostPermissions,
     pub(crate) settings: scheduler::Settings,
     pub(crate) event_callbacks: Vec<String>,
     pub(crate) hosts: Vec<String>,
@@ -94,7 +94,7 @@ pub(crate) struct DevConfig {
 
 /// The host resources that apps may use, as in `agent.toml`.
 #[derive(Clone, Debug)]
-pub(crate) struct Allowed {
+pub(crate) struct HostPermissions {
     pub(crate) volumes: Vec<PathBuf>,
     pub(crate) volume_drivers: Vec<String>,
     pub(crate) parameters: Option<Vec<String>>,
@@ -134,7 +134,7 @@ impl DevArgs {
             reach: self.fetch_reach,
             ..FetchArgs::default()
         };
-        let allowed = Allowed {
+        let allowed = HostPermissions {
             volumes: self.volumes_allowed,
             volume_drivers: self.volume_drivers,
             parameters: self.parameters_allowed,
@@ -145,7 +145,7 @@ impl DevArgs {
         let (data_dir, consul, insecure) = (self.data_dir, self.consul, self.insecure);
         // Report errors in the agent's settings before anything starts.
         let agent = agent::Args { servers: vec!["127.0.0.1:1".to_owned()], ..allowed.clone().into_agent() };
-        if let Err(agent::ConfigError::Bad { key, problem }) = agent.check() {
+        if let Err(agent::ConfigError::Invalid { key, problem }) = agent.check() {
             violations.add(&key, problem);
         }
         let config =
@@ -154,7 +154,7 @@ impl DevArgs {
     }
 }
 
-impl Allowed {
+impl HostPermissions {
     /// Converts to agent settings.
     pub(crate) fn into_agent(self) -> agent::Args {
         agent::Args {

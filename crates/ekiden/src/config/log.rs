@@ -6,7 +6,7 @@ use serde::Deserialize;
 use tracing_subscriber::EnvFilter;
 
 /// The default filter. Two of the agent's dependencies are noisy, and one of them logs secrets.
-const FILTER: &str = "info,consulrs=warn,rustify=off";
+const DEFAULT_FILTER: &str = "info,consulrs=warn,rustify=off";
 
 /// The log format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Deserialize)]
@@ -30,7 +30,7 @@ pub(crate) struct LogConfig {
 
 impl LogConfig {
     pub(crate) fn check(filter: Option<&str>, format: Option<LogFormat>, violations: &mut Violations) -> Self {
-        let directives = filter.unwrap_or(FILTER).to_owned();
+        let directives = filter.unwrap_or(DEFAULT_FILTER).to_owned();
         let filter = EnvFilter::try_new(&directives).unwrap_or_else(|err| {
             violations.add("log", format!("`{directives}` is not a valid log filter: {err}"));
             EnvFilter::default()

@@ -1,12 +1,12 @@
 //! Server configuration.
 
 use super::{
-    BackupArgs, LogConfig, LogFormat, LoginArgs, SettingsArgs, Tls, TlsArgs, Violations, address, duration, reachable,
-    read,
+    BackupArgs, LogConfig, LogFormat, OidcArgs, SettingsArgs, Tls, TlsArgs, Violations, address,
+    check_advertised_address, duration, read,
 };
 use agent::config::{ConfigError, ConsulArgs};
 use api::Grafana;
-use api::login::Login;
+use api::login::OidcConfig;
 use api::shared::backups::Schedule;
 use scheduler::Member;
 use serde::Deserialize;
@@ -21,10 +21,10 @@ use std::time::Duration;
 const TICK_MS: std::ops::RangeInclusive<u64> = 10..=1000;
 
 /// A lower threshold would cause constant snapshotting.
-const SNAPSHOT_EVERY_MIN: u64 = 100;
+const MIN_SNAPSHOT_THRESHOLD: u64 = 100;
 
 /// Gives an agent time to reconnect before its node is marked lost.
-const NODE_LOSS_AFTER_MIN: Duration = Duration::from_secs(2);
+const MIN_HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The server's flags and configuration file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args, Deserialize)]
@@ -91,7 +91,7 @@ pub(crate) struct ServerArgs {
     pub(crate) grafana: Option<GrafanaArgs>,
     /// OIDC single sign-on. File only.
     #[arg(skip)]
-    pub(crate) login: Option<Box<LoginArgs>>,
+    pub(crate) login: Option<Box<OidcArgs>>,
     /// Scheduled backups. File only.
     #[arg(skip)]
     pub(crate) backup: Option<BackupArgs>,
@@ -162,7 +162,7 @@ impl FromStr for MemberArg {
 #[derive(Clone, Debug)]
 pub(crate) struct ServerConfig {
     pub(crate) listen: SocketAddr,
-    pub(crate) link_listen: SocketAddr,
+    pub(crate) rpc_listen: SocketAddr,
     pub(crate) member: scheduler::Config,
     /// The addresses that event subscriptions may post to.
     pub(crate) event_callbacks: Vec<String>,
@@ -170,7 +170,7 @@ pub(crate) struct ServerConfig {
     pub(crate) hosts: Vec<String>,
     pub(crate) grafana: Option<Grafana>,
     /// OIDC single sign-on.
-    pub(crate) login: Option<Login>,
+    pub(crate) login: Option<OidcConfig>,
     pub(crate) backup: Option<Schedule>,
     /// Used to deregister the services of lost nodes.
     pub(crate) consul: Option<consul_agent::Config>,
@@ -215,7 +215,7 @@ impl ServerArgs {
         let mut violations = Violations::default();
         let wrong = &mut violations;
         let listen = address("listen", self.listen.as_deref().unwrap_or("127.0.0.1:8080"), wrong);
-        let link_listen = address("link_listen", self.link_listen.as_deref().unwrap_or("127.0.0.1:4800"), wrong);
+        let rpc_listen = address("link_listen", self.link_listen.as_deref().unwrap_or("127.0.0.1:4800"), wrong);
         let data_dir = self.data_dir.unwrap_or_default();
         if data_dir.as_os_str().is_empty() {
             wrong.add("data_dir", "is required; set the directory for the Raft log and snapshots");
@@ -229,21 +229,21 @@ impl ServerArgs {
                         "cannot be combined with a list of servers, which already has this server's address",
                     );
                 }
-                listed(id, members, wrong)
+                check_member_list(id, members, wrong)
             }
-            None => alone(id, self.advertise.as_deref(), listen, link_listen, wrong),
+            None => single_member(id, self.advertise.as_deref(), listen, rpc_listen, wrong),
         };
         let tick_ms = self.tick_ms.unwrap_or(100);
         if !TICK_MS.contains(&tick_ms) {
             wrong.add("tick_ms", format!("must be between {} and {}, got {tick_ms}", TICK_MS.start(), TICK_MS.end()));
         }
         let snapshot_entries = self.snapshot_every.unwrap_or(10_000);
-        if snapshot_entries < SNAPSHOT_EVERY_MIN {
-            wrong.add("snapshot_every", format!("must be at least {SNAPSHOT_EVERY_MIN}, got {snapshot_entries}"));
+        if snapshot_entries < MIN_SNAPSHOT_THRESHOLD {
+            wrong.add("snapshot_every", format!("must be at least {MIN_SNAPSHOT_THRESHOLD}, got {snapshot_entries}"));
         }
         let node_loss_after = duration("node_loss_after", self.node_loss_after.as_deref().unwrap_or("4s"), wrong);
-        if node_loss_after < NODE_LOSS_AFTER_MIN {
-            wrong.add("node_loss_after", format!("must be at least {NODE_LOSS_AFTER_MIN:?}"));
+        if node_loss_after < MIN_HEARTBEAT_TIMEOUT {
+            wrong.add("node_loss_after", format!("must be at least {MIN_HEARTBEAT_TIMEOUT:?}"));
         }
         let cluster = self.cluster.unwrap_or_else(|| "ekiden".to_owned());
         if cluster.is_empty() || cluster.len() > 63 {
@@ -257,7 +257,7 @@ impl ServerArgs {
         let login = self.login.map(|it| it.check(wrong));
         let backup = self.backup.map(|it| it.check(wrong));
         let consul = self.consul.unwrap_or_default().check().unwrap_or_else(|error| {
-            let ConfigError::Bad { key, problem } = error;
+            let ConfigError::Invalid { key, problem } = error;
             wrong.add(&key, problem);
             None
         });
@@ -267,7 +267,7 @@ impl ServerArgs {
         let node_loss_after_ms = node_loss_after.as_millis() as u64;
         let settings = scheduler::Settings { node_loss_after_ms, ..self.settings.check(wrong) };
         let joined = None;
-        let holds_formats = self.hold_formats.unwrap_or(false);
+        let pin_format_version = self.hold_formats.unwrap_or(false);
         let member = scheduler::Config {
             cluster,
             id,
@@ -277,12 +277,12 @@ impl ServerArgs {
             tick,
             snapshot_entries,
             settings,
-            holds_formats,
+            pin_format_version,
             enrollment: scheduler::Enrollment { insecure_network, is_first_start: false },
         };
         let config = ServerConfig {
             listen,
-            link_listen,
+            rpc_listen,
             member,
             event_callbacks,
             hosts,
@@ -324,7 +324,7 @@ pub(super) fn hosts(names: Vec<String>, violations: &mut Violations) -> Vec<Stri
 }
 
 /// Validates the static list of servers.
-fn listed(id: u64, list: Vec<MemberArg>, violations: &mut Violations) -> BTreeMap<u64, Member> {
+fn check_member_list(id: u64, list: Vec<MemberArg>, violations: &mut Violations) -> BTreeMap<u64, Member> {
     if !(1..=scheduler::MEMBERS_MAX).contains(&list.len()) {
         violations
             .add("members", format!("lists {} servers, but must list 1 to {}", list.len(), scheduler::MEMBERS_MAX));
@@ -334,8 +334,8 @@ fn listed(id: u64, list: Vec<MemberArg>, violations: &mut Violations) -> BTreeMa
         if id == 0 {
             violations.add("members", "an ID must be at least 1");
         }
-        reachable(&format!("members, {id}: link"), &link, violations);
-        reachable(&format!("members, {id}: http"), &http, violations);
+        check_advertised_address(&format!("members, {id}: link"), &link, violations);
+        check_advertised_address(&format!("members, {id}: http"), &http, violations);
         if members.insert(id, Member { link, http, disk: 0 }).is_some() {
             violations.add("members", format!("ID {id} is listed twice"));
         }
@@ -347,7 +347,7 @@ fn listed(id: u64, list: Vec<MemberArg>, violations: &mut Violations) -> BTreeMa
 }
 
 /// Returns the membership of a server that bootstraps alone or joins an existing cluster.
-fn alone(
+fn single_member(
     id: u64,
     advertise: Option<&str>,
     listen: SocketAddr,
@@ -497,7 +497,7 @@ mod tests {
         else {
             panic!("a key is not documented");
         };
-        let LoginArgs {
+        let OidcArgs {
             issuer: _,
             name: Some(_),
             client_id: _,
@@ -616,7 +616,7 @@ error: the configuration has 14 problems
         };
         let none = TlsArgs::default();
         assert_eq!(check("127.0.0.1:80", false, none.clone()), Ok(Tls::Off));
-        assert_eq!(check("10.0.0.1:80", false, none.clone()), Ok(Tls::Authority));
+        assert_eq!(check("10.0.0.1:80", false, none.clone()), Ok(Tls::ClusterCa));
         assert_eq!(check("10.0.0.1:80", true, none.clone()), Ok(Tls::Off));
         assert_eq!(check("10.0.0.1:80", false, TlsArgs { off: Some(true), ..none.clone() }), Ok(Tls::Off));
         let own = TlsArgs { certificate: Some("/c".into()), key: Some("/k".into()), off: None };

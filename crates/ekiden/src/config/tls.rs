@@ -25,7 +25,7 @@ pub(crate) enum Tls {
     /// Plain HTTP.
     Off,
     /// A certificate issued by the cluster CA.
-    Authority,
+    ClusterCa,
     /// The operator's own certificate.
     Files { certificate: PathBuf, key: PathBuf },
 }
@@ -51,6 +51,6 @@ impl TlsArgs {
                 violations.add("tls.off", "cannot be combined with a certificate; remove one of them")
             }
         }
-        if is_off || is_private { Tls::Off } else { Tls::Authority }
+        if is_off || is_private { Tls::Off } else { Tls::ClusterCa }
     }
 }

@@ -26,7 +26,7 @@ impl fmt::Display for Violations {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let problems = if self.0.len() == 1 { "problem" } else { "problems" };
         let heading = format!("error: the configuration has {} {problems}", self.0.len());
-        f.write_str(&listed(
+        f.write_str(&format_list(
             &heading,
             self.0.iter().map(|(key, why)| format!("{key}: {}", why.replace('\n', "\n    "))),
         ))
@@ -36,6 +36,6 @@ impl fmt::Display for Violations {
 impl std::error::Error for Violations {}
 
 /// Formats indented lines under a heading.
-fn listed(heading: &str, lines: impl IntoIterator<Item = String>) -> String {
+fn format_list(heading: &str, lines: impl IntoIterator<Item = String>) -> String {
     lines.into_iter().fold(format!("{heading}\n"), |text, line| text + "  " + &line + "\n")
 }

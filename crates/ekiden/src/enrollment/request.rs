@@ -2,8 +2,8 @@
 
 use crate::config::Violations;
 use identity::enrollment::{Applicant, Response, VOTE_LEASE};
-use identity::registry::{Application, Claim};
-use identity::{Guest, Request};
+use identity::registry::{CertRequest, Claim};
+use identity::{JoinClient, SigningRequest};
 use link::{Greeting, Link};
 use std::fmt;
 use std::time::Duration;
@@ -25,12 +25,12 @@ pub(super) struct Reply {
 }
 
 /// Requests a certificate from the server at `host:port`.
-pub(super) async fn send(server: &str, applicant: Applicant, request: &Request) -> Reply {
+pub(super) async fn send(server: &str, applicant: Applicant, request: &SigningRequest) -> Reply {
     let exchange = async {
-        let guest = Guest::unverified().map_err(|it| it.to_string())?;
+        let guest = JoinClient::unverified().map_err(|it| it.to_string())?;
         let connected = timeout(CONNECT_TIMEOUT, guest.connect(server)).await.map_err(|_| "connection timed out")?;
         let mut link = Link::new(connected.map_err(|it| it.to_string())?);
-        let application = Application { claim: Claim::Tokenless(applicant), request: request.to_pem().to_owned() };
+        let application = CertRequest { claim: Claim::Tokenless(applicant), request: request.to_pem().to_owned() };
         let response = timeout(RESPONSE_TIMEOUT, async {
             link.send(&Greeting::<(), _>::Certify(application)).await?;
             link.receive::<Response>().await

@@ -2,10 +2,10 @@
 
 use super::request::{self, Progress, RETRY_INTERVAL};
 use super::waiting;
-use crate::admission;
+use crate::bootstrap;
 use crate::config::ServerConfig;
 use futures::future::join_all;
-use identity::Request;
+use identity::SigningRequest;
 use identity::enrollment::{Applicant, Ballot, Response};
 use std::cell::Cell;
 use std::time::Instant;
@@ -41,7 +41,7 @@ async fn campaign(config: &ServerConfig, disk: u64, ballot: &Cell<Ballot>) -> an
         "To use a join token, stop this server, run this on a server of the cluster, then run its output here: \
          ekiden server join-token member --id {id}"
     );
-    let (request, mut progress) = (Request::new()?, Progress::default());
+    let (request, mut progress) = (SigningRequest::new()?, Progress::default());
     loop {
         let is_candidate = ballot.get().is_candidate(Instant::now());
         let applicant = Applicant::Server { cluster: cluster.clone(), id: *id, disk, is_candidate };
@@ -49,10 +49,14 @@ async fn campaign(config: &ServerConfig, disk: u64, ballot: &Cell<Ballot>) -> an
         let replies = join_all(others.map(|(_, it)| request::send(&it.link, applicant.clone(), &request))).await;
         for reply in &replies {
             if let Ok(Response::Granted(grant)) = &reply.response {
-                let papers = request.granted(&grant.certificate, &grant.authorities)?;
-                admission::store_keys(data_dir, grant)?;
-                papers.store(data_dir)?;
-                tracing::info!(server = reply.server, ca = papers.believes().last(), "enrolled without a join token");
+                let credentials = request.to_credentials(&grant.certificate, &grant.authorities)?;
+                bootstrap::store_keys(data_dir, grant)?;
+                credentials.store(data_dir)?;
+                tracing::info!(
+                    server = reply.server,
+                    ca = credentials.trusted_cas().last(),
+                    "enrolled without a join token"
+                );
                 return Ok(Outcome::Enrolled);
             }
         }

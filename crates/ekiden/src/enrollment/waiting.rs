@@ -10,8 +10,8 @@ use axum::routing::get;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use identity::enrollment::{Applicant, Ballot, Response};
-use identity::registry::{Application, Claim};
-use identity::{Authority, Identity, Role, Subject};
+use identity::registry::{CertRequest, Claim};
+use identity::{Ca, Identity, Role, Subject};
 use link::{Budget, Greeting, Link};
 use prometheus::Registry;
 use std::cell::Cell;
@@ -35,7 +35,7 @@ pub(super) async fn serve_rpc(
 ) -> anyhow::Result<Infallible> {
     let subject = Subject { cluster: config.cluster.clone(), role: Role::Member(config.id), since: 0 };
     let now = SystemTime::now();
-    let temporary = Identity::new(Authority::found(&config.cluster, now)?.papers(&subject, now)?)?;
+    let temporary = Identity::new(Ca::generate(&config.cluster, now)?.issue_credentials(&subject, now)?)?;
     let mut connections = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -53,8 +53,8 @@ pub(super) async fn serve_rpc(
 
 async fn respond(config: &scheduler::Config, tls: &Identity, stream: TcpStream, ballot: &Cell<Ballot>) -> Option<()> {
     let mut link = Link::limited(tls.accept(stream).await.ok()?, REQUEST_BYTES_MAX, Budget::new(REQUEST_BYTES_MAX));
-    let greeting = link.receive::<Greeting<(), Application>>().await.ok()?;
-    let Greeting::Certify(Application { claim: Claim::Tokenless(applicant), .. }) = greeting else { return None };
+    let greeting = link.receive::<Greeting<(), CertRequest>>().await.ok()?;
+    let Greeting::Certify(CertRequest { claim: Claim::Tokenless(applicant), .. }) = greeting else { return None };
     let response = match applicant {
         Applicant::Server { cluster, .. } if cluster != config.cluster => {
             Response::Denied(format!("this server belongs to cluster `{}`, not `{cluster}`", config.cluster))
@@ -81,6 +81,6 @@ pub(super) async fn serve_api(config: &ServerConfig, done: CancellationToken) ->
         || async { (StatusCode::SERVICE_UNAVAILABLE, [(header::CONTENT_TYPE, "application/json")], UNAVAILABLE) };
     let router = Router::new().route("/ping", get(|| async { "pong" })).fallback(unavailable);
     let metrics = HttpMetrics::register(&Registry::new()).context("cannot register metrics")?;
-    let limits = Limits::within(crate::files::limit());
+    let limits = Limits::for_file_limit(crate::files::limit());
     api::server::serve(listener, router, limits, metrics, done).await.context("cannot serve the API")
 }

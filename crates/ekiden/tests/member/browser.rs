@@ -1,6 +1,6 @@
 //! Cross-site request and DNS rebinding tests, with a real browser and a server on loopback.
 
-use super::{LIMIT, LOOK, Member, request};
+use super::{POLL_INTERVAL, TIMEOUT, TestServer, request};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
@@ -90,7 +90,7 @@ impl Drop for Browser {
             if self.child.try_wait().is_ok_and(|it| it.is_some()) {
                 return;
             }
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL_INTERVAL);
         }
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -98,21 +98,21 @@ impl Drop for Browser {
 }
 
 /// Serves one page, and sends whatever is posted to `/done` to the returned channel.
-fn page(script: String) -> (SocketAddr, mpsc::Receiver<String>) {
+fn serve_page(script: String) -> (SocketAddr, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
-    let (told, telling) = mpsc::channel();
+    let (reported, telling) = mpsc::channel();
     std::thread::spawn(move || {
         let script = Arc::new(script);
         for stream in listener.incoming().map_while(Result::ok) {
-            let (told, script) = (told.clone(), Arc::clone(&script));
-            std::thread::spawn(move || answer(stream, &script, &told));
+            let (reported, script) = (reported.clone(), Arc::clone(&script));
+            std::thread::spawn(move || respond(stream, &script, &reported));
         }
     });
     (address, telling)
 }
 
-fn answer(mut stream: TcpStream, script: &str, told: &mpsc::Sender<String>) {
+fn respond(mut stream: TcpStream, script: &str, reported: &mpsc::Sender<String>) {
     let mut text = String::new();
     let mut chunk = [0; 8192];
     let length = |text: &str| {
@@ -127,7 +127,7 @@ fn answer(mut stream: TcpStream, script: &str, told: &mpsc::Sender<String>) {
         }
     }
     if text.starts_with("POST /done ") {
-        let _ = told.send(text.split_once("\r\n\r\n").unwrap().1.to_owned());
+        let _ = reported.send(text.split_once("\r\n\r\n").unwrap().1.to_owned());
     }
     let body = format!("<!doctype html><body><iframe id=frame name=frame></iframe><script>{script}</script>");
     let _ = write!(
@@ -138,23 +138,23 @@ fn answer(mut stream: TcpStream, script: &str, told: &mpsc::Sender<String>) {
 }
 
 /// Returns the cluster state that a page could have changed.
-fn all(member: &Member) -> String {
-    let answer = member.ask(&request("GET", "/v2/groups", "", "")).unwrap();
-    answer.split_once("\r\n\r\n").unwrap().1.to_owned()
+fn cluster_state(member: &TestServer) -> String {
+    let response = member.send(&request("GET", "/v2/groups", "", "")).unwrap();
+    response.split_once("\r\n\r\n").unwrap().1.to_owned()
 }
 
 /// Returns the server's total count of 4xx responses.
-fn refusals(member: &Member) -> u64 {
-    let answer = member.ask(&request("GET", "/metrics", "Accept: text/plain\r\n", "")).unwrap();
-    let counts = answer.lines().filter(|it| it.starts_with("ekiden_http_request_duration_seconds_count{"));
+fn rejected_requests(member: &TestServer) -> u64 {
+    let response = member.send(&request("GET", "/metrics", "Accept: text/plain\r\n", "")).unwrap();
+    let counts = response.lines().filter(|it| it.starts_with("ekiden_http_request_duration_seconds_count{"));
     let refused = counts.filter(|it| it.contains("status=\"4xx\""));
     refused.map(|it| it.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
 }
 
-fn with_an_app() -> Member {
-    let member = Member::start("true");
+fn with_an_app() -> TestServer {
+    let member = TestServer::start("true");
     let app = r#"{"id":"/there","instances":0,"cmd":"x","container":{"docker":{"image":"x"}}}"#;
-    let put = member.ask(&request("POST", "/v2/apps", "Content-Type: application/json\r\n", app)).unwrap();
+    let put = member.send(&request("POST", "/v2/apps", "Content-Type: application/json\r\n", app)).unwrap();
     assert!(put.starts_with("HTTP/1.1 201"), "{put}");
     member
 }
@@ -163,19 +163,19 @@ fn with_an_app() -> Member {
 fn cross_origin_page_cannot_read_or_write() {
     let Some(chromium) = chromium() else { return };
     let member = with_an_app();
-    let before = all(&member);
+    let before = cluster_state(&member);
     let script = format!("const MEMBER = \"http://{}\";{ATTEMPTS}", member.address);
-    let (address, told) = page(script);
+    let (address, reported) = serve_page(script);
     // Another port on the same host, which is same-site, and then another site.
     for url in [format!("http://127.0.0.1:{}/", address.port()), format!("http://evil.example:{}/", address.port())] {
-        let refused = refusals(&member);
+        let refused = rejected_requests(&member);
         let browser = Browser::open(chromium, &url, "MAP evil.example 127.0.0.1");
-        let seen = told.recv_timeout(LIMIT).unwrap();
+        let seen = reported.recv_timeout(TIMEOUT).unwrap();
         drop(browser);
-        assert_eq!(all(&member), before, "{url}: {seen}");
+        assert_eq!(cluster_state(&member), before, "{url}: {seen}");
         assert!(seen.ends_with(",unread"), "{url}: {seen}");
         // The browser hides the responses from the page, so count the rejections on the server.
-        let (tried, refused) = (ATTEMPTS.matches("() => ").count() as u64 - 1, refusals(&member) - refused);
+        let (tried, refused) = (ATTEMPTS.matches("() => ").count() as u64 - 1, rejected_requests(&member) - refused);
         assert!(refused >= tried, "{refused} of {tried} attempts reached the server: {url}: {seen}");
     }
 }
@@ -184,16 +184,16 @@ fn cross_origin_page_cannot_read_or_write() {
 fn dns_rebinding_page_cannot_read_or_write() {
     let Some(chromium) = chromium() else { return };
     let member = with_an_app();
-    let before = all(&member);
+    let before = cluster_state(&member);
     let port = member.address.port();
     // Simulate rebinding with a forwarder: the same name and port serve the page first, and then reach the server.
     let script = format!("const MEMBER = \"http://rebound.example:{port}\";{}", ATTEMPTS.replace("\"/done\"", "DONE"));
-    let (done, told) = page(String::new());
+    let (done, reported) = serve_page(String::new());
     let script = format!("const DONE = \"http://127.0.0.1:{}/done\";{script}", done.port()).replace(
         "{method: \"POST\", body: seen.join(\",\")}",
         "{method: \"POST\", mode: \"no-cors\", body: seen.join(\",\")}",
     );
-    let (first, _) = page(script);
+    let (first, _) = serve_page(script);
     let forwarder = TcpListener::bind("127.0.0.1:0").unwrap();
     let forwarded = forwarder.local_addr().unwrap();
     let to = member.address;
@@ -215,9 +215,9 @@ fn dns_rebinding_page_cannot_read_or_write() {
     });
     let rules = format!("MAP rebound.example:{port} 127.0.0.1:{}", forwarded.port());
     let browser = Browser::open(chromium, &format!("http://rebound.example:{port}/"), &rules);
-    let seen = told.recv_timeout(LIMIT).unwrap();
+    let seen = reported.recv_timeout(TIMEOUT).unwrap();
     drop(browser);
-    assert_eq!(all(&member), before, "{seen}");
+    assert_eq!(cluster_state(&member), before, "{seen}");
     let read: usize = seen.rsplit("read ").next().unwrap().parse().unwrap();
     assert!(read < 200 && !seen.contains("unread"), "the page reads only an error: {seen}");
 }

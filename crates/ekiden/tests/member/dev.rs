@@ -1,7 +1,7 @@
 //! Tests what `ekiden dev` prints about its data directory, with a mock Docker daemon.
 
-use super::admission::{Daemon, eventually};
-use super::free;
+use super::bootstrap::{Daemon, eventually};
+use super::free_address;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::UnixListener;
@@ -31,7 +31,7 @@ fn mock_docker(socket: &Path) {
 fn output_of_dev(dir: &Path, args: &[&str], last: &str) -> String {
     let (log, docker) = (dir.join("log"), format!("unix://{}/docker.sock", dir.display()));
     let mut dev = Command::new(env!("CARGO_BIN_EXE_ekiden"));
-    dev.args(["dev", "--listen", &free().to_string(), "--docker", &docker]).args(args).env("TMPDIR", dir);
+    dev.args(["dev", "--listen", &free_address().to_string(), "--docker", &docker]).args(args).env("TMPDIR", dir);
     let _dev = Daemon(dev.stdin(Stdio::null()).stderr(File::create(&log).unwrap()).spawn().unwrap());
     eventually("the start-up message", || {
         let text = fs::read_to_string(&log).unwrap();

@@ -1,7 +1,7 @@
 //! Servers and agents that start without `init` and `join`, and the `--config` flag of those commands.
 
-use super::admission::{Daemon, ask, eventually, says};
-use super::free;
+use super::bootstrap::{Daemon, eventually, http_get, run_ekiden};
+use super::free_address;
 use std::fmt::Write as _;
 use std::fs;
 use std::net::SocketAddr;
@@ -17,8 +17,10 @@ struct Cluster {
 impl Cluster {
     /// Writes the files of `size` servers, each with `settings`. Several servers get a static list.
     fn new(size: usize, settings: &str) -> Self {
-        let cluster =
-            Self { dir: tempfile::tempdir().unwrap(), servers: (0..size).map(|_| (free(), free())).collect() };
+        let cluster = Self {
+            dir: tempfile::tempdir().unwrap(),
+            servers: (0..size).map(|_| (free_address(), free_address())).collect(),
+        };
         let mut list = String::new();
         for (id, (api, rpc)) in (1..).zip(&cluster.servers).filter(|_| size > 1) {
             write!(list, "[[members]]\nid = {id}\nlink = '{rpc}'\nhttp = '{api}'\n").unwrap();
@@ -63,7 +65,7 @@ impl Cluster {
 
     fn wait_for(&self, id: usize, path: &str, text: &str) {
         eventually(&format!("{path} of server {id} has {text}"), || {
-            let response = ask(self.servers[id - 1].0, path)?;
+            let response = http_get(self.servers[id - 1].0, path)?;
             if response.contains(text) { Ok(()) } else { Err(response) }
         });
     }
@@ -80,12 +82,12 @@ impl Cluster {
     }
 
     fn create_token(&self) {
-        says(&["token", "create", "admin", "--role", "admin", "--url", &format!("http://{}", self.servers[0].0)])
+        run_ekiden(&["token", "create", "admin", "--role", "admin", "--url", &format!("http://{}", self.servers[0].0)])
             .unwrap();
     }
 
     fn ca(&self, id: usize) -> String {
-        says(&["server", "ca", "--config", &self.config(id)]).unwrap()
+        run_ekiden(&["server", "ca", "--config", &self.config(id)]).unwrap()
     }
 }
 
@@ -114,13 +116,13 @@ fn single_server_enrolls_loopback_agents_until_it_has_a_token() {
     drop(server);
     let _server = cluster.server(1);
     let late = cluster.agent_config("late");
-    let (code, error) = says(&["agent", "--config", &late]).unwrap_err();
+    let (code, error) = run_ekiden(&["agent", "--config", &late]).unwrap_err();
     assert!(code == 78 && error.contains("the cluster has API tokens"), "{code}: {error}");
     assert!(error.contains("ekiden server join-token agent\n"), "{error}");
     assert_eq!(cluster.ca(1), ca);
 
-    let join = says(&["server", "invite", "agent", "--config", &cluster.config(1)]).unwrap();
-    says(&join.split_whitespace().skip(1).chain(["--config", &late]).collect::<Vec<_>>()).unwrap();
+    let join = run_ekiden(&["server", "invite", "agent", "--config", &cluster.config(1)]).unwrap();
+    run_ekiden(&join.split_whitespace().skip(1).chain(["--config", &late]).collect::<Vec<_>>()).unwrap();
     let _late = cluster.agent("late");
     cluster.wait_for_log("late", "agent starting");
 }
@@ -164,7 +166,7 @@ fn listed_servers_on_an_untrusted_network_need_a_join_token() {
     let cluster = Cluster::new(3, "");
     // The address is rejected before anything binds to it.
     let (code, error) =
-        says(&["server", "--config", &cluster.config(2), "--link-listen", "192.0.2.1:4800"]).unwrap_err();
+        run_ekiden(&["server", "--config", &cluster.config(2), "--link-listen", "192.0.2.1:4800"]).unwrap_err();
     assert!(code == 78 && error.contains("join-token member --id 2") && error.contains("insecure_network"), "{error}");
     assert!(!fs::exists(cluster.path("server-2")).unwrap());
 }
@@ -174,7 +176,7 @@ fn one_of_several_servers_does_not_bootstrap_alone() {
     let cluster = Cluster::new(1, "");
     fs::create_dir(cluster.path("server-1")).unwrap();
     fs::write(cluster.path("server-1/OWNER"), "member 1 of cluster ekiden\ndisk 07\nfounders \n").unwrap();
-    let (code, error) = says(&["server", "--config", &cluster.config(1)]).unwrap_err();
+    let (code, error) = run_ekiden(&["server", "--config", &cluster.config(1)]).unwrap_err();
     assert!(code == 78 && error.contains("belongs to a cluster with other servers"), "{code}: {error}");
     assert!(!fs::exists(cluster.path("server-1/identity")).unwrap());
 }
@@ -183,20 +185,20 @@ fn one_of_several_servers_does_not_bootstrap_alone() {
 fn local_commands_read_the_configuration_file_and_flags_override_it() {
     let cluster = Cluster::new(3, "cluster = 'shop'");
     let config = cluster.config(2);
-    says(&["server", "init", "--config", &config]).unwrap();
+    run_ekiden(&["server", "init", "--config", &config]).unwrap();
     for command in [&["init"][..], &["join", "127.0.0.1:1", "--token", "x"], &["restore", "none"]] {
-        let (_, error) = says(&[&["server"], command, &["--config", &config]].concat()).unwrap_err();
+        let (_, error) = run_ekiden(&[&["server"], command, &["--config", &config]].concat()).unwrap_err();
         assert!(error.contains("server-2 already belongs to member 2 of cluster `shop`"), "{command:?}: {error}");
     }
     for command in [&["ca"][..], &["rekey"], &["invite", "member"]] {
-        says(&[&["server"], command, &["--config", &config]].concat()).unwrap();
+        run_ekiden(&[&["server"], command, &["--config", &config]].concat()).unwrap();
     }
 
     let other = cluster.path("other");
-    says(&["server", "init", "--config", &config, "--data-dir", &other, "--id", "3"]).unwrap();
-    let (_, error) = says(&["server", "init", "--data-dir", &other]).unwrap_err();
+    run_ekiden(&["server", "init", "--config", &config, "--data-dir", &other, "--id", "3"]).unwrap();
+    let (_, error) = run_ekiden(&["server", "init", "--data-dir", &other]).unwrap_err();
     assert!(error.contains("belongs to member 3 of cluster `shop`"), "{error}");
 
-    let (code, error) = says(&["server", "init", "--config", &cluster.path("missing.toml")]).unwrap_err();
+    let (code, error) = run_ekiden(&["server", "init", "--config", &cluster.path("missing.toml")]).unwrap_err();
     assert!(code == 78 && error.contains("cannot read"), "{code}: {error}");
 }

@@ -1,8 +1,8 @@
 //! Tests of a real server process, without Docker.
 
-mod admission;
+mod bootstrap;
 mod browser;
-mod crowd;
+mod connection_limits;
 mod dev;
 mod enrollment;
 mod released;
@@ -17,24 +17,24 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 /// The timeout for any wait.
-const LIMIT: Duration = Duration::from_mins(1);
-const LOOK: Duration = Duration::from_millis(25);
+const TIMEOUT: Duration = Duration::from_mins(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// A server process that is killed on drop.
-struct Member {
+struct TestServer {
     child: Child,
     address: SocketAddr,
     dir: tempfile::TempDir,
 }
 
-impl Member {
+impl TestServer {
     /// Runs the shell command `before`, starts a server in the same shell, and waits until it is the leader.
     fn start(before: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let (address, link) = (free(), free());
+        let (address, link) = (free_address(), free_address());
         let log = File::create(dir.path().join("log")).unwrap();
         let data = dir.path().join("data");
-        admission::says(&["server", "init", "--data-dir", data.to_str().unwrap()]).unwrap();
+        bootstrap::run_ekiden(&["server", "init", "--data-dir", data.to_str().unwrap()]).unwrap();
         let child = Command::new("sh")
             .args(["-c", &format!("{before}; exec \"$@\""), "sh", env!("CARGO_BIN_EXE_ekiden"), "server"])
             .arg("--data-dir")
@@ -46,17 +46,17 @@ impl Member {
             .spawn()
             .unwrap();
         let member = Self { child, address, dir };
-        member.eventually("the server becomes the leader", || match member.ask(&request("GET", "/v2/info", "", "")) {
-            Ok(answer) if answer.contains("\"elected\":true") => Ok(()),
+        member.eventually("the server becomes the leader", || match member.send(&request("GET", "/v2/info", "", "")) {
+            Ok(response) if response.contains("\"elected\":true") => Ok(()),
             other => Err(format!("{other:?}")),
         });
         member
     }
 
     /// Sends raw text and reads until the server closes the connection.
-    fn ask(&self, text: &str) -> std::io::Result<String> {
+    fn send(&self, text: &str) -> std::io::Result<String> {
         let mut stream = TcpStream::connect(self.address)?;
-        stream.set_read_timeout(Some(LIMIT))?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         stream.write_all(text.as_bytes())?;
         let mut bytes = Vec::new();
         let read = stream.read_to_end(&mut bytes);
@@ -72,11 +72,11 @@ impl Member {
         loop {
             match look() {
                 Ok(found) => return found,
-                Err(seen) if began.elapsed() > LIMIT => {
+                Err(seen) if began.elapsed() > TIMEOUT => {
                     let log = std::fs::read_to_string(self.log()).unwrap_or_default();
-                    panic!("timed out after {LIMIT:?}: {what}; last result: {seen}; log: {log}");
+                    panic!("timed out after {TIMEOUT:?}: {what}; last result: {seen}; log: {log}");
                 }
-                Err(_) => std::thread::sleep(LOOK),
+                Err(_) => std::thread::sleep(POLL_INTERVAL),
             }
         }
     }
@@ -86,7 +86,7 @@ impl Member {
     }
 }
 
-impl Drop for Member {
+impl Drop for TestServer {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -95,7 +95,7 @@ impl Drop for Member {
 
 /// Returns an unused loopback port, a different one on each call. It is below the ephemeral range, so no outgoing
 /// connection takes it before the test listens on it.
-fn free() -> SocketAddr {
+fn free_address() -> SocketAddr {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let next = || NEXT.fetch_add(1, Ordering::Relaxed).wrapping_add(std::process::id().wrapping_mul(97));
     let mut addresses = (0..1000).map(|_| SocketAddr::from(([127, 0, 0, 1], 12_000 + (next() % 7_000) as u16)));
@@ -128,7 +128,7 @@ fn non_loopback_api_requires_token_unless_insecure() {
         ("0.0.0.0", "--insecure", true),
     ] {
         let dir = tempfile::tempdir().unwrap();
-        let port = free().port();
+        let port = free_address().port();
         let (log, data) = (dir.path().join("log"), dir.path().join("data"));
         let out = File::create(&log).unwrap();
         let mut child = Command::new(env!("CARGO_BIN_EXE_ekiden"))
@@ -142,16 +142,20 @@ fn non_loopback_api_requires_token_unless_insecure() {
             .unwrap();
         let began = Instant::now();
         let token = || std::fs::read_to_string(data.join("admin-token")).unwrap_or_default().trim().to_owned();
-        while status_with(port, &token()).as_deref() != Some("200") && began.elapsed() < LIMIT {
-            std::thread::sleep(LOOK);
+        while status_with(port, &token()).as_deref() != Some("200") && began.elapsed() < TIMEOUT {
+            std::thread::sleep(POLL_INTERVAL);
         }
         let without = status_with(port, "");
         let _ = child.kill();
         let _ = child.wait();
-        let said = std::fs::read_to_string(&log).unwrap();
-        assert_eq!(without.as_deref(), Some(if open { "200" } else { "401" }), "{host} {option}: {said}");
+        let output = std::fs::read_to_string(&log).unwrap();
+        assert_eq!(without.as_deref(), Some(if open { "200" } else { "401" }), "{host} {option}: {output}");
         assert_eq!(token().is_empty(), open, "{host} {option}");
-        assert_eq!(said.contains("admin-token"), !open, "{said}");
-        assert_eq!(said.contains("can change the cluster until a token is created"), option == "--insecure", "{said}");
+        assert_eq!(output.contains("admin-token"), !open, "{output}");
+        assert_eq!(
+            output.contains("can change the cluster until a token is created"),
+            option == "--insecure",
+            "{output}"
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! Checks that the data directories and backups of each release in `tests/released` load without losing content.
 
-use super::admission::{Daemon, eventually, says};
-use super::{free, request};
+use super::bootstrap::{Daemon, eventually, run_ekiden};
+use super::{free_address, request};
 use serde_json::Value;
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -33,7 +33,7 @@ impl Release {
         let mut tar = Command::new("tar");
         tar.arg("-xzmf").arg(fixtures.join("data.tar.gz")).arg("-C").arg(dir.path());
         assert!(tar.status().unwrap().success(), "{tar:?}");
-        Self { fixtures, dir, api: free(), rpc: free() }
+        Self { fixtures, dir, api: free_address(), rpc: free_address() }
     }
 
     fn path(&self, name: &str) -> String {
@@ -124,10 +124,11 @@ fn agents_keep_their_node_assignments_and_volumes() {
         let node = fs::read_to_string(release.path("agent/id")).unwrap();
         let _server = release.server(&server, "1h");
         eventually("the server has a leader", || release.get("/v2/apps"));
-        if identity::Papers::load(Path::new(&agent)).unwrap().is_some() {
+        if identity::Credentials::load(Path::new(&agent)).unwrap().is_some() {
             // The recorded certificate is readable, but expires 30 days after it was recorded.
-            let join = says(&["server", "invite", "agent", "--node-id", node.trim(), "--data-dir", &server]).unwrap();
-            says(&join.split_whitespace().skip(1).chain(["--data-dir", &agent]).collect::<Vec<_>>()).unwrap();
+            let join =
+                run_ekiden(&["server", "invite", "agent", "--node-id", node.trim(), "--data-dir", &server]).unwrap();
+            run_ekiden(&join.split_whitespace().skip(1).chain(["--data-dir", &agent]).collect::<Vec<_>>()).unwrap();
         }
         let _agent = release.agent("node-1", &agent);
         eventually("the agent registers as the same node", || {
@@ -167,13 +168,13 @@ fn backups_restore_with_all_their_content() {
     for release in releases {
         let (backup, restored) = (release.fixtures.join("backup.snapshot"), release.path("restored"));
         let backup = backup.to_str().unwrap();
-        assert!(says(&["snapshot", "inspect", backup]).unwrap().contains("ekiden"));
+        assert!(run_ekiden(&["snapshot", "inspect", backup]).unwrap().contains("ekiden"));
         fs::create_dir_all(release.path("restored/identity")).unwrap();
         for key in ["secret-keys", "identity/authority.pem"] {
             fs::copy(release.path(&format!("server/{key}")), release.path(&format!("restored/{key}"))).unwrap();
         }
         // The restore fails unless the keys decrypt every secret.
-        says(&["server", "restore", backup, "--data-dir", &restored]).unwrap();
+        run_ekiden(&["server", "restore", backup, "--data-dir", &restored]).unwrap();
         let _server = release.server(&restored, "1h");
         // Backups do not contain the audit log.
         release.assert_same_responses(&["/v3/audit"]);

@@ -1,11 +1,11 @@
 //! Messages between the scheduler and agents: MessagePack with named fields, in length-prefixed frames.
 
-use super::Pace;
+use super::HeartbeatTiming;
 use super::secrets::{Secrets, plaintext};
-use crate::catalog::{Gone, Writer};
+use crate::catalog::{GoneWriters, Writer};
 use crate::{
-    AppId, AppSpec, CheckResult, ClusterId, End, Evidence, Footprint, Gap, Health, InstanceId, NodeDescription, NodeId,
-    Readiness, Stranger, Timestamp, Version,
+    AppId, AppSpec, CheckResult, ClusterId, Diagnostics, Footprint, Gap, Health, InstanceId, NodeDescription, NodeId,
+    Readiness, Termination, Timestamp, UnassignedContainer, Version,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,15 +77,15 @@ pub struct Observation {
     #[serde(default)]
     pub trial: Option<String>,
     /// The observed state.
-    pub seen: Seen,
+    pub seen: ObservedState,
     /// Its diagnostics, once it has exited and they are saved.
     #[serde(default)]
-    pub evidence: Option<Arc<Evidence>>,
+    pub evidence: Option<Arc<Diagnostics>>,
 }
 
 /// The observed state of an instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Seen {
+pub enum ObservedState {
     /// It is starting.
     Staging {
         /// The current step, such as `pulling image x`.
@@ -103,7 +103,7 @@ pub enum Seen {
         readiness: Readiness,
     },
     /// Its container exited or failed to start, and may still exist.
-    Ended(End),
+    Ended(Termination),
     /// Its container does not exist and its resources are free.
     Removed,
 }
@@ -145,7 +145,7 @@ pub enum FromAgent {
     /// The full list of the cluster's unassigned containers on this node. Sent when it changes.
     Strangers {
         /// The containers.
-        strangers: Vec<Stranger>,
+        strangers: Vec<UnassignedContainer>,
     },
     /// The other agents with registrations at this node's Consul agent. Sent on change and periodically. The response
     /// is [`ToAgent::Gone`].
@@ -186,7 +186,7 @@ pub enum ToAgent {
         alive_every_ms: u64,
         /// Timeouts for detecting a dead connection and reconnecting.
         #[serde(default)]
-        pace: Option<Pace>,
+        pace: Option<HeartbeatTiming>,
         /// History lost in a restore. Unassigned instances launched in these gaps stay running and registered.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         gaps: Vec<Gap>,
@@ -246,7 +246,7 @@ pub enum ToAgent {
     /// The reported Consul writers that are no longer agents of the cluster.
     Gone {
         /// The departed writers.
-        gone: Gone,
+        gone: GoneWriters,
     },
     /// A heartbeat.
     Alive,

@@ -2,9 +2,9 @@
 //!
 //! Marathon passes every `docker run` option through, including `privileged`. Ekiden uses two allowlists. Any app may
 //! set options that affect only its container. Options that reach outside it or override Ekiden's own settings need a
-//! grant from the node's operator ([`BY_GRANT`]). The API and the agent both reject all others.
+//! grant from the node's operator ([`RESTRICTED_PARAMETERS`]). The API and the agent both reject all others.
 
-use crate::{BY_GRANT, InstanceId};
+use crate::{InstanceId, RESTRICTED_PARAMETERS};
 use std::net::IpAddr;
 
 /// The highest `pids-limit`: the most processes and threads that Linux supports.
@@ -59,7 +59,7 @@ pub enum ParameterError {
 
 /// Checks that an option is supported, with or without a grant.
 pub fn parameter_allowed(key: &str) -> Result<(), ParameterError> {
-    if PARAMETERS.iter().chain(BY_GRANT).any(|(name, _)| *name == key) {
+    if PARAMETERS.iter().chain(RESTRICTED_PARAMETERS).any(|(name, _)| *name == key) {
         Ok(())
     } else {
         Err(ParameterError::NotSupported { key: key.to_owned() })
@@ -122,15 +122,15 @@ pub fn device(text: &str) -> Option<(&str, &str, &str)> {
     let host = parts.next()?;
     let (inside, rights) = match (parts.next(), parts.next(), parts.next()) {
         (None, ..) => (host, "rwm"),
-        (Some(rights), None, _) if is_rights(rights) => (host, rights),
+        (Some(rights), None, _) if is_device_permissions(rights) => (host, rights),
         (Some(inside), rights, None) => (inside, rights.unwrap_or("rwm")),
         _ => return None,
     };
     let is_path = |it: &str| it.starts_with('/') && it.len() > 1 && !it.split('/').any(|it| it == "..");
-    (is_path(host) && is_path(inside) && is_rights(rights)).then_some((host, inside, rights))
+    (is_path(host) && is_path(inside) && is_device_permissions(rights)).then_some((host, inside, rights))
 }
 
-fn is_rights(text: &str) -> bool {
+fn is_device_permissions(text: &str) -> bool {
     (1..=3).contains(&text.len()) && text.bytes().all(|it| b"rwm".contains(&it))
 }
 
@@ -203,7 +203,7 @@ pub fn ulimit(text: &str) -> Option<(&str, i64, i64)> {
 }
 
 fn supported() -> String {
-    let mut names: Vec<&str> = PARAMETERS.iter().chain(BY_GRANT).map(|(name, _)| *name).collect();
+    let mut names: Vec<&str> = PARAMETERS.iter().chain(RESTRICTED_PARAMETERS).map(|(name, _)| *name).collect();
     names.sort_unstable();
     names.join(", ")
 }

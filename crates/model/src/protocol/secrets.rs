@@ -1,14 +1,14 @@
 //! Secrets in transit to agents. They travel separately from assignments, which agents store on disk.
 
 use super::Assignment;
-use crate::{Clear, InstanceId};
+use crate::{InstanceId, Plaintext};
 use std::collections::BTreeMap;
 
 /// An instance's secrets, keyed by the names in its app definition.
-pub type Secrets = BTreeMap<String, Clear>;
+pub type Secrets = BTreeMap<String, Plaintext>;
 
 /// Attaches secrets to the assignments that they arrived with.
-pub fn hand_over(assignments: &mut [Assignment], secrets: Vec<(InstanceId, Secrets)>) {
+pub fn attach_secrets(assignments: &mut [Assignment], secrets: Vec<(InstanceId, Secrets)>) {
     let mut secrets: BTreeMap<InstanceId, Secrets> = secrets.into_iter().collect();
     for assignment in assignments {
         assignment.secrets = secrets.remove(&assignment.instance).unwrap_or_default();
@@ -17,7 +17,7 @@ pub fn hand_over(assignments: &mut [Assignment], secrets: Vec<(InstanceId, Secre
 
 /// The only serialization of plaintext secrets. Used between servers and agents, over TLS.
 pub(crate) mod plaintext {
-    use super::{BTreeMap, Clear, InstanceId, Secrets};
+    use super::{BTreeMap, InstanceId, Plaintext, Secrets};
     use serde::{Deserialize, Deserializer, Serializer};
     use serde_bytes::ByteBuf;
 
@@ -35,18 +35,18 @@ pub(crate) mod plaintext {
         deserializer: D,
     ) -> Result<Vec<(InstanceId, Secrets)>, D::Error> {
         let all = Vec::<(InstanceId, BTreeMap<String, ByteBuf>)>::deserialize(deserializer)?;
-        let clear = |(name, it): (String, ByteBuf)| (name, Clear::new(it.into_vec()));
+        let clear = |(name, it): (String, ByteBuf)| (name, Plaintext::new(it.into_vec()));
         Ok(all.into_iter().map(|(instance, it)| (instance, it.into_iter().map(clear).collect())).collect())
     }
 
     /// Serializes one optional value.
     pub(in super::super) mod one {
-        use super::{ByteBuf, Clear, Deserialize, Deserializer, Serializer};
+        use super::{ByteBuf, Deserialize, Deserializer, Plaintext, Serializer};
         use serde::Serialize;
 
         #[expect(clippy::ref_option, reason = "serde requires this signature")]
         pub(in crate::protocol) fn serialize<S: Serializer>(
-            value: &Option<Clear>,
+            value: &Option<Plaintext>,
             serializer: S,
         ) -> Result<S::Ok, S::Error> {
             value.as_ref().map(|it| ByteBuf::from(it.expose())).serialize(serializer)
@@ -54,8 +54,8 @@ pub(crate) mod plaintext {
 
         pub(in crate::protocol) fn deserialize<'de, D: Deserializer<'de>>(
             deserializer: D,
-        ) -> Result<Option<Clear>, D::Error> {
-            Ok(Option::<ByteBuf>::deserialize(deserializer)?.map(|it| Clear::new(it.into_vec())))
+        ) -> Result<Option<Plaintext>, D::Error> {
+            Ok(Option::<ByteBuf>::deserialize(deserializer)?.map(|it| Plaintext::new(it.into_vec())))
         }
     }
 }

@@ -8,17 +8,17 @@ use statrs::distribution::{ContinuousCDF, Normal};
 use std::f64::consts::E;
 
 /// Builds one metric's measurements from `(parent, child)` values per block.
-fn measured(better: Better, blocks: &[(f64, f64)]) -> Measured {
-    let mut measured = Measured::default();
+fn measured(better: Better, blocks: &[(f64, f64)]) -> Measurements {
+    let mut measured = Measurements::default();
     for (parent, child) in blocks {
-        let told =
+        let reported =
             |it: f64| vec![Reading { metric: "it".to_owned(), unit: String::new(), better, value: Value::Amount(it) }];
-        measured.add([(Side::Parent, told(*parent)), (Side::Child, told(*child))]).unwrap();
+        measured.add([(Side::Parent, reported(*parent)), (Side::Child, reported(*child))]).unwrap();
     }
     measured
 }
 
-fn said(judgement: &Judgement) -> (Verdict, bool) {
+fn outcome(judgement: &GateResult) -> (Verdict, bool) {
     (judgement.verdict, judgement.is_open)
 }
 
@@ -40,11 +40,11 @@ fn verdicts_by_estimate_and_interval() {
         (-0.3, noisy, (Pass, false)),
     ] {
         let blocks = [-1.0, -0.5, 0.0, 0.5, 1.0].map(|it| (1.0, (1.0 + change) * E.powf(noise * it)));
-        let seen = judge(&measured(Better::Less, &blocks), &Rules::default(), 3);
-        assert_eq!(said(&seen), expect, "{change} with noise {noise}: {:?}", seen.findings[0].ratio);
+        let seen = evaluate(&measured(Better::Less, &blocks), &Rules::default(), 3);
+        assert_eq!(outcome(&seen), expect, "{change} with noise {noise}: {:?}", seen.findings[0].ratio);
         let swapped = blocks.map(|(parent, child)| (child, parent));
-        let seen = judge(&measured(Better::More, &swapped), &Rules::default(), 3);
-        assert_eq!(said(&seen), expect, "{change} with noise {noise}, higher is better");
+        let seen = evaluate(&measured(Better::More, &swapped), &Rules::default(), 3);
+        assert_eq!(outcome(&seen), expect, "{change} with noise {noise}, higher is better");
     }
 }
 
@@ -54,13 +54,13 @@ fn zero_work_is_inconclusive() {
         (&[(1.0, 1.0), (0.0, 1.0), (1.0, 1.0)][..], "no work was done in 1 of 3 blocks"),
         (&[(0.0, 0.0), (0.0, 0.0)], "no work was done in 2 of 2 blocks"),
     ] {
-        let seen = judge(&measured(Better::More, blocks), &Rules::default(), 1);
-        assert_eq!(said(&seen), (Verdict::Inconclusive, false));
+        let seen = evaluate(&measured(Better::More, blocks), &Rules::default(), 1);
+        assert_eq!(outcome(&seen), (Verdict::Inconclusive, false));
         assert_eq!(seen.findings[0].why.as_deref(), Some(why));
     }
-    assert_eq!(said(&judge(&Measured::default(), &Rules::default(), 1)), (Verdict::Inconclusive, false));
+    assert_eq!(outcome(&evaluate(&Measurements::default(), &Rules::default(), 1)), (Verdict::Inconclusive, false));
     assert_eq!(
-        said(&judge(&measured(Better::Less, &[(1.0, 2.0)]), &Rules::default(), 1)),
+        outcome(&evaluate(&measured(Better::Less, &[(1.0, 2.0)]), &Rules::default(), 1)),
         (Verdict::Inconclusive, true)
     );
 }
@@ -68,11 +68,11 @@ fn zero_work_is_inconclusive() {
 #[test]
 fn non_critical_metric_only_warns() {
     let rule = Rule { is_critical: false, ..Rule::default() };
-    let rules = Rules { own: BTreeMap::from([("it".to_owned(), rule)]), ..Rules::default() };
-    let seen = judge(&measured(Better::Less, &[(1.0, 2.0); 3]), &rules, 1);
-    assert_eq!(said(&seen), (Verdict::Warn, false));
-    let seen = judge(&measured(Better::Less, &[(1.0, 0.0); 3]), &rules, 1);
-    assert_eq!((said(&seen), seen.findings[0].verdict), ((Verdict::Pass, false), Verdict::Inconclusive));
+    let rules = Rules { overrides: BTreeMap::from([("it".to_owned(), rule)]), ..Rules::default() };
+    let seen = evaluate(&measured(Better::Less, &[(1.0, 2.0); 3]), &rules, 1);
+    assert_eq!(outcome(&seen), (Verdict::Warn, false));
+    let seen = evaluate(&measured(Better::Less, &[(1.0, 0.0); 3]), &rules, 1);
+    assert_eq!((outcome(&seen), seen.findings[0].verdict), ((Verdict::Pass, false), Verdict::Inconclusive));
 }
 
 #[test]
@@ -87,24 +87,24 @@ fn failure_counts_use_exact_test() {
         ((50, 1000), (500, 10_000), Pass),
         ((0, 0), (0, 1000), Inconclusive),
     ] {
-        let told = |(failed, of)| {
+        let reported = |(failed, of)| {
             let value = Value::Failures { failed, of };
             vec![Reading { metric: "errors".to_owned(), unit: String::new(), better: Better::Less, value }]
         };
-        let mut measured = Measured::default();
-        measured.add([(Side::Parent, told(parent)), (Side::Child, told(child))]).unwrap();
-        assert_eq!(judge(&measured, &Rules::default(), 3).verdict, expect, "{parent:?} {child:?}");
+        let mut measured = Measurements::default();
+        measured.add([(Side::Parent, reported(parent)), (Side::Child, reported(child))]).unwrap();
+        assert_eq!(evaluate(&measured, &Rules::default(), 3).verdict, expect, "{parent:?} {child:?}");
     }
 }
 
 #[test]
 fn block_count_doubles_up_to_the_limit() {
-    let all = |it: Looks| std::iter::successors(it.next(0), |n| it.next(*n)).collect::<Vec<_>>();
-    assert_eq!(all(Looks::new(5, 80)), [5, 10, 20, 40, 80]);
-    assert_eq!(all(Looks::new(5, 12)), [5, 10, 12]);
-    assert_eq!(all(Looks::new(5, 1)), [5]);
-    assert_eq!(all(Looks::new(0, 0)), [2]);
-    assert_eq!([Looks::new(5, 20).count(), Looks::new(2, 2).count()], [3, 1]);
+    let all = |it: AnalysisSchedule| std::iter::successors(it.next(0), |n| it.next(*n)).collect::<Vec<_>>();
+    assert_eq!(all(AnalysisSchedule::new(5, 80)), [5, 10, 20, 40, 80]);
+    assert_eq!(all(AnalysisSchedule::new(5, 12)), [5, 10, 12]);
+    assert_eq!(all(AnalysisSchedule::new(5, 1)), [5]);
+    assert_eq!(all(AnalysisSchedule::new(0, 0)), [2]);
+    assert_eq!([AnalysisSchedule::new(5, 20).count(), AnalysisSchedule::new(2, 2).count()], [3, 1]);
 }
 
 /// A simulated shared host that runs commands in sequence. A run is the mean of six five-second samples, and the
@@ -117,7 +117,7 @@ fn block_count_doubles_up_to_the_limit() {
 /// At these levels, naive rules failed a third of all unchanged builds.
 ///
 /// A bursty host also has noisy neighbors, which arrive or leave in a tenth of all runs and slow everything by 50 %.
-struct Machine {
+struct SimulatedHost {
     rng: fastrand::Rng,
     level: f64,
     drift: f64,
@@ -125,7 +125,7 @@ struct Machine {
     has_neighbours: bool,
 }
 
-impl Machine {
+impl SimulatedHost {
     fn new(seed: u64, is_bursty: bool) -> Self {
         let rng = fastrand::Rng::with_seed(seed);
         let mut it = Self { rng, level: 0.0, drift: 0.0, is_bursty, has_neighbours: false };
@@ -162,14 +162,15 @@ impl Machine {
 
 /// Returns the verdict of a full sequential comparison, as in `ekiden perf compare`.
 fn compare(seed: u64, is_bursty: bool, change: f64, fail: f64) -> Verdict {
-    let rules = Rules { usual: Rule { fail, ..Rule::default() }, ..Rules::default() };
-    let (mut machine, mut measured, looks) = (Machine::new(seed, is_bursty), Measured::default(), Looks::new(5, 80));
+    let rules = Rules { default_rule: Rule { fail, ..Rule::default() }, ..Rules::default() };
+    let (mut machine, mut measured, looks) =
+        (SimulatedHost::new(seed, is_bursty), Measurements::default(), AnalysisSchedule::new(5, 80));
     let mut verdict = Verdict::Inconclusive;
     while let Some(n_blocks) = looks.next(measured.n_blocks()) {
         while measured.n_blocks() < n_blocks {
             measured.add(machine.block(change)).unwrap();
         }
-        let judgement = judge(&measured, &rules, looks.count());
+        let judgement = evaluate(&measured, &rules, looks.count());
         verdict = judgement.verdict;
         if !judgement.is_open {
             break;
@@ -202,17 +203,17 @@ fn detects_ten_percent_regression() {
 #[test]
 fn detects_the_calibrated_minimum_change() {
     let calibrated = |seed| {
-        let (mut machine, mut measured) = (Machine::new(seed, false), Measured::default());
+        let (mut machine, mut measured) = (SimulatedHost::new(seed, false), Measurements::default());
         (0..10).for_each(|_| measured.add(machine.block(0.0)).unwrap());
-        Noise::of(&measured.series()[0]).unwrap()
+        Noise::estimate(&measured.series()[0]).unwrap()
     };
     // Ten blocks estimate the noise only to within a quarter, so use the median of several calibrations.
-    let mut visible: Vec<f64> = (0..31).map(|seed| calibrated(seed).visible(10)).collect();
+    let mut visible: Vec<f64> = (0..31).map(|seed| calibrated(seed).detectable_change(10)).collect();
     visible.sort_by(f64::total_cmp);
     let is_found = |seed: &u64| {
-        let (mut machine, mut measured) = (Machine::new(1000 + seed, false), Measured::default());
+        let (mut machine, mut measured) = (SimulatedHost::new(1000 + seed, false), Measurements::default());
         (0..10).for_each(|_| measured.add(machine.block(visible[15])).unwrap());
-        judge(&measured, &Rules::default(), 1).findings[0].ratio.unwrap().low > 1.0
+        evaluate(&measured, &Rules::default(), 1).findings[0].ratio.unwrap().low > 1.0
     };
     let n_found = (0..200).filter(is_found).count();
     assert!((165..=195).contains(&n_found), "{} is found in {n_found} of 200", visible[15]);

@@ -1,13 +1,13 @@
 //! A self-contained HTML report with inline styles and plots and no scripts.
 
-use super::{change, escaped, gist, interval, medians, plot, remark};
-use crate::gate::{Finding, Judgement, Verdict};
+use super::{change, escape_xml, interval, medians, plot, remark, summary_line};
+use crate::gate::{Finding, GateResult, Verdict};
 
 const STYLE: &str = include_str!("report.css");
 
-pub(super) fn render(name: &str, judgement: &Judgement) -> String {
-    let (name, word) = (escaped(name), judgement.verdict.word());
-    let (mark, gist, n_blocks) = (mark(judgement.verdict), escaped(&gist(judgement)), judgement.n_blocks);
+pub(super) fn render(name: &str, judgement: &GateResult) -> String {
+    let (name, word) = (escape_xml(name), judgement.verdict.name());
+    let (mark, gist, n_blocks) = (icon(judgement.verdict), escape_xml(&summary_line(judgement)), judgement.n_blocks);
     let cards: String = judgement.findings.iter().map(card).collect();
     format!(
         r#"<!doctype html>
@@ -35,10 +35,10 @@ interval of the change. A metric fails if the whole bar is worse than the parent
 fn card(it: &Finding) -> String {
     let sides = medians(it);
     let [metric, parent, child, remark] =
-        [it.metric.clone(), sides.parent, sides.child, remark(it)].map(|it| escaped(&it));
+        [it.metric.clone(), sides.parent, sides.child, remark(it)].map(|it| escape_xml(&it));
     let difference = || format!("<dt>Change</dt><dd>{}</dd><dt>95 %</dt><dd>{}</dd>", change(it), interval(it));
     let difference = it.ratio.map(|_| difference()).unwrap_or_default();
-    let (word, mark) = (it.verdict.word(), mark(it.verdict));
+    let (word, mark) = (it.verdict.name(), icon(it.verdict));
     let plots = [plot::interval(it), plot::blocks(it)].into_iter().flatten().collect::<String>();
     format!(
         r#"<section>
@@ -51,7 +51,7 @@ fn card(it: &Finding) -> String {
 }
 
 /// Returns an icon for the verdict, which accompanies its text and colour.
-fn mark(verdict: Verdict) -> String {
+fn icon(verdict: Verdict) -> String {
     let path = match verdict {
         Verdict::Pass => "M3 8.5l3.5 3.5L13 4.5",
         Verdict::Warn => "M8 3v6M8 12v1",

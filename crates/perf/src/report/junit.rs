@@ -1,12 +1,12 @@
 //! A JUnit XML report with one test case per metric, for CI systems.
 
-use super::{change, escaped, interval, remark};
-use crate::gate::{Judgement, Verdict};
+use super::{change, escape_xml, interval, remark};
+use crate::gate::{GateResult, Verdict};
 use std::fmt::Write as _;
 
-pub(super) fn render(name: &str, judgement: &Judgement) -> String {
+pub(super) fn render(name: &str, judgement: &GateResult) -> String {
     let count = |verdict| judgement.findings.iter().filter(|it| it.verdict == verdict).count();
-    let (name, n_tests) = (escaped(name), judgement.findings.len());
+    let (name, n_tests) = (escape_xml(name), judgement.findings.len());
     let (n_failed, n_skipped) = (count(Verdict::Fail), count(Verdict::Inconclusive));
     let mut text = format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -15,12 +15,12 @@ pub(super) fn render(name: &str, judgement: &Judgement) -> String {
 "#
     );
     for it in &judgement.findings {
-        let said = format!("{} ({}); {}", change(it), interval(it), remark(it));
-        let (metric, said) = (escaped(&it.metric), escaped(&said));
+        let output = format!("{} ({}); {}", change(it), interval(it), remark(it));
+        let (metric, output) = (escape_xml(&it.metric), escape_xml(&output));
         let inner = match it.verdict {
-            Verdict::Fail => format!(r#"<failure message="{said}"/>"#),
-            Verdict::Inconclusive => format!(r#"<skipped message="{}"/>"#, escaped(&remark(it))),
-            Verdict::Pass | Verdict::Warn => format!("<system-out>{said}</system-out>"),
+            Verdict::Fail => format!(r#"<failure message="{output}"/>"#),
+            Verdict::Inconclusive => format!(r#"<skipped message="{}"/>"#, escape_xml(&remark(it))),
+            Verdict::Pass | Verdict::Warn => format!("<system-out>{output}</system-out>"),
         };
         // Writing to a `String` cannot fail.
         let _ = writeln!(text, r#"    <testcase classname="{name}" name="{metric}">{inner}</testcase>"#);

@@ -1,6 +1,6 @@
 //! Inline SVG plots, coloured by the page's styles.
 
-use super::{change, figure, figures, interval as bounds};
+use super::{change, format_value, interval as bounds, numbers};
 use crate::gate::Finding;
 use crate::measured::Pair;
 use crate::reading::Better;
@@ -25,7 +25,7 @@ pub(super) fn interval(it: &Finding) -> Option<String> {
         Better::More => Pair { parent: ("start", 4.0), child: ("end", -4.0) },
     };
     let label = format!("{}, 95 % confidence interval {}", change(it), bounds(it));
-    let (allowed, at_same, at_limit) = (figures::change(it.threshold), same + sides.parent.1, limit + sides.child.1);
+    let (allowed, at_same, at_limit) = (numbers::change(it.threshold), same + sides.parent.1, limit + sides.child.1);
     Some(format!(
         r#"<svg class="plot" viewBox="0 0 {WIDTH} 48" width="{WIDTH}" role="img" aria-label="{label}">
 <line class="same" x1="{same:.1}" x2="{same:.1}" y1="0" y2="48"/><text x="{at_same:.1}" y="44" text-anchor="{}">same</text>
@@ -58,7 +58,7 @@ pub(super) fn blocks(it: &Finding) -> Option<String> {
             }
         }
     }
-    let [least, most] = [least, most].map(|value| super::escaped(&figure(it, value)));
+    let [least, most] = [least, most].map(|value| super::escape_xml(&format_value(it, value)));
     Some(format!(
         r#"<svg class="plot" viewBox="0 0 {WIDTH} 112" width="{WIDTH}" role="img" aria-label="runs in {} blocks, from {least} to {most}">
 {dots}<text x="0" y="108">○ parent ● child</text><text x="{WIDTH}" y="108" text-anchor="end">{least} to {most}</text>

@@ -1,13 +1,13 @@
 //! The Prometheus text format, for a Pushgateway or the node exporter's textfile directory.
 
-use super::figures::plain;
-use crate::gate::{Finding, Judgement, Verdict};
+use super::numbers::plain;
+use crate::gate::{Finding, GateResult, Verdict};
 use std::fmt::Write as _;
 
 /// Extracts a metric family's samples from a finding, as label values and numbers.
 type Values = fn(&Finding) -> Vec<(&'static str, f64)>;
 
-pub(super) fn render(name: &str, judgement: &Judgement) -> String {
+pub(super) fn render(name: &str, judgement: &GateResult) -> String {
     let mut text = String::new();
     let all: [(&str, &str, &str, Values); 3] = [
         ("value", "side", "The median of each side, or its failure rate.", |it| {
@@ -20,7 +20,7 @@ pub(super) fn render(name: &str, judgement: &Judgement) -> String {
         }),
         ("verdict", "verdict", "1 for the metric's verdict, 0 for the others.", |it| {
             let all = [Verdict::Pass, Verdict::Warn, Verdict::Inconclusive, Verdict::Fail];
-            all.map(|verdict| (verdict.word(), f64::from(u8::from(it.verdict == verdict)))).into()
+            all.map(|verdict| (verdict.name(), f64::from(u8::from(it.verdict == verdict)))).into()
         }),
     ];
     for (family, label, help, values) in all {

@@ -1,9 +1,9 @@
 //! TeamCity service messages, which chart each metric across builds.
 
-use crate::gate::Judgement;
+use crate::gate::GateResult;
 use std::fmt::Write as _;
 
-pub(super) fn render(name: &str, judgement: &Judgement) -> String {
+pub(super) fn render(name: &str, judgement: &GateResult) -> String {
     let mut text = String::new();
     for it in &judgement.findings {
         let ratio = it.ratio.map(|it| it.value);

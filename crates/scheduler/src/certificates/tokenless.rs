@@ -43,7 +43,7 @@ impl Rules {
 
     /// Rejects an applicant from a trusted address that the cluster's state does not allow.
     pub(super) fn check(&self, applicant: &Applicant, state: &State) -> Result<(), String> {
-        if !self.enrollment.insecure_network && state.has_users() {
+        if !self.enrollment.insecure_network && state.has_tokens() {
             return Err("a join token is required: the cluster has API tokens, and insecure_network is not set".into());
         }
         let Applicant::Server { cluster, id, disk, .. } = applicant else { return Ok(()) };
@@ -66,7 +66,7 @@ impl Rules {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::{Command, Entry, Member, Moment, Principal, Timestamp};
+    use cluster::{ClusterTime, Command, Entry, Member, Principal, Timestamp};
 
     fn rules(insecure_network: bool, is_first_start: bool) -> Rules {
         let enrollment = Enrollment { insecure_network, is_first_start };
@@ -105,7 +105,7 @@ mod tests {
     fn a_known_server_enrolls_again_only_with_its_own_disk() {
         let members = [(2, 7), (3, 8)].map(|(id, disk)| (id, Member { disk, ..Member::default() })).into();
         let (command, mut state) = (Command::AddMembers { members }, State::new());
-        let (time, moment) = (Timestamp::default(), Moment::default());
+        let (time, moment) = (Timestamp::default(), ClusterTime::default());
         state.apply(Entry { index: 1, time, moment, principal: Principal::Leader, command }).unwrap();
         assert_eq!(rules(true, false).check(&server("test", 2), &state), Ok(()));
         let lost = Rejected::LostDisk { member: 3 }.to_string();

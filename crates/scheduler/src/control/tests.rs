@@ -6,27 +6,27 @@ use super::*;
 use crate::peers::tests::{AUTHORITY, identity};
 use crate::start;
 use cluster::NodeId;
-use control::FromMember;
-use identity::registry::{Answer, Application};
-use identity::{Request, Role, Stream, Subject};
+use control::PeerConnection;
+use identity::registry::{CertRequest, CertResponse};
+use identity::{Role, SigningRequest, Stream, Subject};
 use link::{Greeting, Link};
-use model::protocol::{FromAgent, LogAnswer, LogQuery, PROTOCOL, Question, ToAgent};
+use model::protocol::{AgentQuery, FromAgent, LogQuery, LogResponse, PROTOCOL, ToAgent};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 /// Timeout for each test step.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-struct Group {
+struct TestCluster {
     controls: BTreeMap<u64, Control>,
     /// The forwarded API connections that each server receives.
-    apis: BTreeMap<u64, mpsc::Receiver<FromMember>>,
+    apis: BTreeMap<u64, mpsc::Receiver<PeerConnection>>,
     shutdown: CancellationToken,
     dirs: Vec<tempfile::TempDir>,
 }
 
-impl Group {
+impl TestCluster {
     /// Starts `n` servers.
     async fn start(n: u64) -> Self {
         let mut listeners = BTreeMap::new();
@@ -49,7 +49,7 @@ impl Group {
                 data_dir: dir.path().to_owned(),
                 tick: Duration::from_millis(100),
                 snapshot_entries: 10_000,
-                holds_formats: false,
+                pin_format_version: false,
                 enrollment: crate::Enrollment::default(),
                 settings: cluster::Settings::default(),
             };
@@ -79,18 +79,18 @@ impl Group {
             let leader = leader.unwrap().status.leader.unwrap();
             for (id, control) in &self.controls {
                 let mut watch = control.inner.replica.watch();
-                let all_know = |it: &replica::Seen<Arc<State>>| {
+                let all_know = |it: &replica::ReplicaState<Arc<State>>| {
                     it.status.leader == Some(leader) && it.status.leading == (*id == leader)
                 };
                 watch.wait_for(all_know).await.unwrap();
             }
             leader
         };
-        tokio::time::timeout(PATIENCE, known).await.expect("a leader")
+        tokio::time::timeout(TIMEOUT, known).await.expect("a leader")
     }
 }
 
-impl Drop for Group {
+impl Drop for TestCluster {
     fn drop(&mut self) {
         self.shutdown.cancel();
     }
@@ -98,26 +98,26 @@ impl Drop for Group {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_disks_of_all_initial_servers_are_recorded() {
-    let group = Group::start(3).await;
+    let group = TestCluster::start(3).await;
     let mut watch = group.controls[&1].inner.replica.watch();
     let recorded = watch.wait_for(|it| it.view.members().values().filter(|it| it.disk != 0).count() == 3);
-    tokio::time::timeout(PATIENCE, recorded).await.expect("three disks").unwrap();
+    tokio::time::timeout(TIMEOUT, recorded).await.expect("three disks").unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leader_steps_down_to_another_server() {
-    let group = Group::start(3).await;
+    let group = TestCluster::start(3).await;
     let first = group.leader(None).await;
     let follower = group.controls.iter().find(|(id, _)| **id != first).unwrap().1;
-    let refused = follower.abdicate().await.unwrap_err();
+    let refused = follower.step_down().await.unwrap_err();
     assert_eq!(refused, SubmitError::NotLeader { leader: Some(format!("member-{first}:8080")) });
 
-    group.controls[&first].abdicate().await.unwrap();
+    group.controls[&first].step_down().await.unwrap();
     assert!(!group.controls[&first].leadership().leading, "the transfer is complete when the call returns");
     let second = group.leader(Some(first)).await;
 
     let view = group.controls[&second].view(Freshness::Linearizable).await.expect("the new leader serves reads");
-    group.controls[&second].abdicate().await.unwrap();
+    group.controls[&second].step_down().await.unwrap();
     let third = group.leader(Some(second)).await;
     let later = group.controls[&third].view(Freshness::Linearizable).await.expect("the next leader serves reads");
     assert!(later.index() >= view.index(), "nothing is lost");
@@ -125,32 +125,32 @@ async fn leader_steps_down_to_another_server() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn forwards_api_connection_with_server_identity() {
-    let mut group = Group::start(3).await;
-    let mut there = group.controls[&1].reach("member-2:8080").await.unwrap();
+    let mut group = TestCluster::start(3).await;
+    let mut there = group.controls[&1].connect_to_server("member-2:8080").await.unwrap();
     there.write_all(b"GET").await.unwrap();
     there.flush().await.unwrap();
-    let arrived = tokio::time::timeout(PATIENCE, group.apis.get_mut(&2).unwrap().recv()).await;
+    let arrived = tokio::time::timeout(TIMEOUT, group.apis.get_mut(&2).unwrap().recv()).await;
     let mut arrived = arrived.expect("the connection is accepted").expect("the server is running");
-    let mut said = [0; 3];
-    arrived.stream.read_exact(&mut said).await.unwrap();
-    assert_eq!((arrived.member, &said), (1, b"GET"));
-    let nobody = group.controls[&1].reach("member-9:8080").await.err().unwrap();
+    let mut output = [0; 3];
+    arrived.stream.read_exact(&mut output).await.unwrap();
+    assert_eq!((arrived.member, &output), (1, b"GET"));
+    let nobody = group.controls[&1].connect_to_server("member-9:8080").await.err().unwrap();
     assert_eq!(nobody.kind(), io::ErrorKind::NotFound);
 }
 
 #[test]
 fn only_first_gap_is_reported_as_gap() {
-    let told = |may_miss| items(Next::Gap(7), may_miss).unwrap().remove(0);
-    assert!(matches!(told(true), EventItem::Gap { through: 7 }));
-    assert!(matches!(told(false), EventItem::Lagged), "a later gap means that the subscriber lagged");
-    assert!(items(Next::End, true).is_none());
+    let reported = |may_miss| event_items(Next::Gap(7), may_miss).unwrap().remove(0);
+    assert!(matches!(reported(true), EventItem::Gap { through: 7 }));
+    assert!(matches!(reported(false), EventItem::Lagged), "a later gap means that the subscriber lagged");
+    assert!(event_items(Next::End, true).is_none());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn single_server_cannot_step_down() {
-    let group = Group::start(1).await;
+    let group = TestCluster::start(1).await;
     group.leader(None).await;
-    let refused = group.controls[&1].abdicate().await.unwrap_err();
+    let refused = group.controls[&1].step_down().await.unwrap_err();
     assert!(refused.to_string().contains("only member"), "{refused}");
     assert!(group.controls[&1].leadership().leading, "it is still the leader");
     group.controls[&1].view(Freshness::Linearizable).await.expect("it still serves reads");
@@ -158,8 +158,8 @@ async fn single_server_cannot_step_down() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn disk_full_error_names_server_and_directory() {
-    let group = Group::start(1).await;
-    let refused = group.controls[&1].explain(replica::SubmitError::Refused(Refused::DiskFull)).to_string();
+    let group = TestCluster::start(1).await;
+    let refused = group.controls[&1].convert_error(replica::SubmitError::Refused(RequestError::DiskFull)).to_string();
     let dir = group.dirs[0].path().display();
     assert!(refused.ends_with(&format!("the disk of member 1 is full: make room for {dir} on member-1")), "{refused}");
 }
@@ -170,11 +170,11 @@ async fn dial(address: &str, agent: u64) -> Link<Stream> {
 }
 
 /// Sends a hello as node `n1`, whose agent ID is 1, using the certificate of `agent`.
-async fn hello_by(agent: u64, address: &str, relay: bool) -> Link<Stream> {
-    introduced(dial(address, agent).await, relay).await
+async fn hello_as(agent: u64, address: &str, relay: bool) -> Link<Stream> {
+    send_hello(dial(address, agent).await, relay).await
 }
 
-async fn introduced(mut link: Link<Stream>, relay: bool) -> Link<Stream> {
+async fn send_hello(mut link: Link<Stream>, relay: bool) -> Link<Stream> {
     let node = cluster::NodeDescription {
         id: NodeId::new("n1"),
         agent: 1,
@@ -201,13 +201,13 @@ async fn introduced(mut link: Link<Stream>, relay: bool) -> Link<Stream> {
 }
 
 async fn hello(address: &str, relay: bool) -> Link<Stream> {
-    hello_by(1, address, relay).await
+    hello_as(1, address, relay).await
 }
 
 /// Returns the next message, skipping heartbeat responses, queries and cluster info.
 async fn next(link: &mut Link<Stream>) -> ToAgent {
     loop {
-        let message = tokio::time::timeout(PATIENCE, link.receive::<ToAgent>()).await.expect("in time");
+        let message = tokio::time::timeout(TIMEOUT, link.receive::<ToAgent>()).await.expect("in time");
         match message.expect("a message") {
             ToAgent::Alive | ToAgent::Open { .. } | ToAgent::Keep { .. } => {}
             message => return message,
@@ -216,7 +216,7 @@ async fn next(link: &mut Link<Stream>) -> ToAgent {
 }
 
 /// Returns the next message, skipping cluster info.
-async fn said(link: &mut Link<Stream>) -> ToAgent {
+async fn next_except_cluster_info(link: &mut Link<Stream>) -> ToAgent {
     loop {
         match link.receive().await.expect("a message") {
             ToAgent::Keep { .. } => {}
@@ -226,19 +226,19 @@ async fn said(link: &mut Link<Stream>) -> ToAgent {
 }
 
 /// Waits until the cluster is bootstrapped.
-async fn founded(control: &Control) {
+async fn wait_until_bootstrapped(control: &Control) {
     let mut watch = control.inner.replica.watch();
     let founded = watch.wait_for(|it| it.view.cluster() != ClusterId::default());
-    tokio::time::timeout(PATIENCE, founded).await.expect("in time").expect("the replica is running");
+    tokio::time::timeout(TIMEOUT, founded).await.expect("in time").expect("the replica is running");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn follower_relays_agent_to_leader() {
-    let group = Group::start(3).await;
+    let group = TestCluster::start(3).await;
     let leader = group.leader(None).await;
-    founded(&group.controls[&leader]).await;
+    wait_until_bootstrapped(&group.controls[&leader]).await;
     let (_, follower) = group.controls.iter().find(|(id, _)| **id != leader).unwrap();
-    let link_of = |id: u64| follower.hub().link_of(id).unwrap();
+    let link_of = |id: u64| follower.hub().rpc_address(id).unwrap();
     let follower_at = link_of(follower.inner.id);
 
     let mut asks = hello(&follower_at, false).await;
@@ -253,28 +253,29 @@ async fn follower_relays_agent_to_leader() {
     drop(direct);
     let ToAgent::Assign { generation, more: false, .. } = next(&mut relayed).await else { panic!("assignments") };
     relayed.send(&FromAgent::Obeys { generation, time: None }).await.unwrap();
-    assert_eq!(said(&mut relayed).await, ToAgent::Alive);
+    assert_eq!(next_except_cluster_info(&mut relayed).await, ToAgent::Alive);
     assert_eq!(group.controls[&leader].hub().sessions(|it| it.len()), 1);
     assert!(follower.hub().sessions(|it| it.is_empty()));
 
     // Query responses are relayed too, over their own connection.
     let hub = group.controls[&leader].hub().clone();
-    let asking = tokio::spawn(async move { hub.ask(&NodeId::new("n1"), &Question::Logs(LogQuery::default())).await });
-    let ToAgent::Open { ticket } = said(&mut relayed).await else { panic!("expected a query") };
+    let asking =
+        tokio::spawn(async move { hub.query(&NodeId::new("n1"), &AgentQuery::Logs(LogQuery::default())).await });
+    let ToAgent::Open { ticket } = next_except_cluster_info(&mut relayed).await else { panic!("expected a query") };
     let mut other = dial(&follower_at, 2).await;
     other.send(&Greeting::<()>::Stream { ticket, relay: true, passed_on: None }).await.unwrap();
-    assert!(other.receive::<Question>().await.is_err(), "the ticket belongs to another agent");
+    assert!(other.receive::<AgentQuery>().await.is_err(), "the ticket belongs to another agent");
     let mut stream = dial(&follower_at, 1).await;
     stream.send(&Greeting::<()>::Stream { ticket, relay: true, passed_on: None }).await.unwrap();
-    assert_eq!(stream.receive::<Question>().await.unwrap(), Question::Logs(LogQuery::default()));
-    stream.send(&LogAnswer::End).await.unwrap();
-    let mut answers = asking.await.unwrap().expect("the agent connects");
-    assert_eq!(answers.receive::<LogAnswer>().await.unwrap(), LogAnswer::End);
-    let mut stranger = dial(&follower_at, 1).await;
-    stranger.send(&Greeting::<()>::Stream { ticket: 42, relay: true, passed_on: None }).await.unwrap();
-    assert!(stranger.receive::<Question>().await.is_err(), "a connection with an unknown ticket is closed");
+    assert_eq!(stream.receive::<AgentQuery>().await.unwrap(), AgentQuery::Logs(LogQuery::default()));
+    stream.send(&LogResponse::End).await.unwrap();
+    let mut responses = asking.await.unwrap().expect("the agent connects");
+    assert_eq!(responses.receive::<LogResponse>().await.unwrap(), LogResponse::End);
+    let mut unknown = dial(&follower_at, 1).await;
+    unknown.send(&Greeting::<()>::Stream { ticket: 42, relay: true, passed_on: None }).await.unwrap();
+    assert!(unknown.receive::<AgentQuery>().await.is_err(), "a connection with an unknown ticket is closed");
 
-    group.controls[&leader].abdicate().await.unwrap();
+    group.controls[&leader].step_down().await.unwrap();
     assert!(
         matches!(next(&mut relayed).await, ToAgent::Elsewhere { .. }),
         "the relayed agent is redirected after a leader change"
@@ -283,12 +284,12 @@ async fn follower_relays_agent_to_leader() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agent_can_only_register_its_own_node() {
-    let group = Group::start(3).await;
+    let group = TestCluster::start(3).await;
     let leader = group.leader(None).await;
-    founded(&group.controls[&leader]).await;
+    wait_until_bootstrapped(&group.controls[&leader]).await;
     for id in 1..=3 {
-        let address = group.controls[&id].hub().link_of(id).unwrap();
-        let refused = next(&mut hello_by(2, &address, true).await).await;
+        let address = group.controls[&id].hub().rpc_address(id).unwrap();
+        let refused = next(&mut hello_as(2, &address, true).await).await;
         let reason = "the certificate is for node 0000000000000002, and not for 0000000000000001".to_owned();
         assert_eq!(refused, ToAgent::Refused { reason });
     }
@@ -297,23 +298,23 @@ async fn agent_can_only_register_its_own_node() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rejoining_revokes_previous_agent_certificate() {
-    let group = Group::start(3).await;
+    let group = TestCluster::start(3).await;
     let leader = group.leader(None).await;
     let control = &group.controls[&leader];
     let mut watch = control.inner.replica.watch();
-    let rises = watch.wait_for(|it| it.view.level() == cluster::state::level::LEVEL);
-    tokio::time::timeout(PATIENCE, rises).await.expect("in time").expect("the replica is running");
-    let addresses: Vec<String> = (1..=3).map(|id| control.hub().link_of(id).unwrap()).collect();
+    let rises = watch.wait_for(|it| it.view.level() == cluster::state::format_version::FORMAT_VERSION);
+    tokio::time::timeout(TIMEOUT, rises).await.expect("in time").expect("the replica is running");
+    let addresses: Vec<String> = (1..=3).map(|id| control.hub().rpc_address(id).unwrap()).collect();
     let mut before = Vec::new();
     for address in &addresses {
         let mut agent = hello(address, true).await;
         assert!(matches!(next(&mut agent).await, ToAgent::Welcome { .. }));
         before.push(agent);
     }
-    let since = control.admit(Invited::Agent(Some(1))).await.unwrap();
+    let since = control.admit(JoinRole::Agent(Some(1))).await.unwrap();
     for mut agent in before {
         let ended = async { while agent.receive::<ToAgent>().await.is_ok() {} };
-        tokio::time::timeout(PATIENCE, ended).await.expect("open connections are closed");
+        tokio::time::timeout(TIMEOUT, ended).await.expect("open connections are closed");
     }
     for address in &addresses {
         // Followers apply the revocation slightly later.
@@ -324,32 +325,32 @@ async fn rejoining_revokes_previous_agent_certificate() {
                 }
             }
         };
-        let reason = tokio::time::timeout(PATIENCE, refused).await.expect("the agent is rejected");
+        let reason = tokio::time::timeout(TIMEOUT, refused).await.expect("the agent is rejected");
         assert!(reason.contains("`ekiden server invite agent --node-id 0000000000000001`"), "{reason}");
         let mut applicant = dial(address, 1).await;
-        let renewal = Application::renewal(&Request::new().unwrap());
+        let renewal = CertRequest::renewal(&SigningRequest::new().unwrap());
         applicant.send(&Greeting::<(), _>::Certify(renewal)).await.unwrap();
-        assert_eq!(applicant.receive::<Answer>().await.unwrap().unwrap_err(), reason);
+        assert_eq!(applicant.receive::<CertResponse>().await.unwrap().unwrap_err(), reason);
         let subject = Subject { cluster: "test".to_owned(), role: Role::Agent(1), since };
-        let anew = Identity::new(AUTHORITY.papers(&subject, SystemTime::now()).unwrap()).unwrap();
+        let anew = Identity::new(AUTHORITY.issue_credentials(&subject, SystemTime::now()).unwrap()).unwrap();
         let link = Link::new(anew.connect(address, None).await.unwrap());
-        assert!(matches!(next(&mut introduced(link, true).await).await, ToAgent::Welcome { .. }));
+        assert!(matches!(next(&mut send_hello(link, true).await).await, ToAgent::Welcome { .. }));
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deposed_leader_redirects_agent() {
-    let group = Group::start(3).await;
+    let group = TestCluster::start(3).await;
     let first = group.leader(None).await;
-    founded(&group.controls[&first]).await;
-    let address = group.controls[&first].hub().link_of(first).unwrap();
+    wait_until_bootstrapped(&group.controls[&first]).await;
+    let address = group.controls[&first].hub().rpc_address(first).unwrap();
     let mut agent = hello(&address, false).await;
     assert!(matches!(next(&mut agent).await, ToAgent::Welcome { .. }));
-    group.controls[&first].abdicate().await.unwrap();
+    group.controls[&first].step_down().await.unwrap();
     while !matches!(next(&mut agent).await, ToAgent::Elsewhere { .. }) {}
     assert!(agent.receive::<ToAgent>().await.is_err(), "the former leader closes the connection");
     let second = group.leader(Some(first)).await;
-    let address = group.controls[&second].hub().link_of(second).unwrap();
+    let address = group.controls[&second].hub().rpc_address(second).unwrap();
     let mut agent = hello(&address, false).await;
     while !matches!(next(&mut agent).await, ToAgent::Welcome { .. }) {}
 }

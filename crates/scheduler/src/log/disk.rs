@@ -45,27 +45,27 @@ pub trait Disk: Send + Sync + 'static {
     fn sync_dir(&self) -> io::Result<()>;
 
     /// Returns the free space in bytes, if known.
-    fn room(&self) -> Option<u64>;
+    fn free_bytes(&self) -> Option<u64>;
 }
 
 /// The data directory's lock file.
 const LOCK: &str = "LOCK";
 
-/// The file that identifies the directory's owner: a human-readable line, followed by the [`Claim`] fields.
+/// The file that identifies the directory's owner: a human-readable line, followed by the [`DirIdentity`] fields.
 const OWNER: &str = "OWNER";
 const DISK: &str = "disk ";
 const FOUNDERS: &str = "founders ";
 
 /// Chunk size for writing zeros.
-const ZEROS: usize = 1 << 20;
+const ZERO_CHUNK_BYTES: usize = 1 << 20;
 
 /// The identity recorded in a data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Claim {
+pub struct DirIdentity {
     /// A random ID for this directory. Other servers use it to detect that the server has lost its log.
     pub disk: u64,
     /// The cluster's initial servers. Empty if this server joined later.
-    pub founders: Vec<u64>,
+    pub initial_members: Vec<u64>,
 }
 
 /// A directory that this process locks exclusively until dropped.
@@ -107,9 +107,9 @@ impl Dir {
     /// including this one, and is empty for a server that joins later. It is ignored once a log exists.
     ///
     /// # Errors
-    /// [`Error::Foreign`] if another server owns the directory. Using that server's votes and entries would violate
+    /// [`Error::WrongOwner`] if another server owns the directory. Using that server's votes and entries would violate
     /// Raft safety.
-    pub fn claim(&self, cluster: &str, member: u64, founders: &[u64]) -> Result<Claim, Error> {
+    pub fn claim(&self, cluster: &str, member: u64, initial_members: &[u64]) -> Result<DirIdentity, Error> {
         let claimed = format!("member {member} of cluster {cluster}");
         let io = |operation| Error::io(operation, OWNER);
         let found = match self.read(OWNER) {
@@ -120,7 +120,7 @@ impl Dir {
         let owner = found.lines().next().unwrap_or(&claimed);
         if owner != claimed {
             let directory = self.path.display().to_string();
-            return Err(Error::Foreign { directory, owner: owner.to_owned(), claimed });
+            return Err(Error::WrongOwner { directory, owner: owner.to_owned(), claimed });
         }
         let noted = |name| found.lines().find_map(|it| it.strip_prefix(name));
         let disk = noted(DISK).and_then(|it| u64::from_str_radix(it, 16).ok());
@@ -129,8 +129,8 @@ impl Dir {
             noted(FOUNDERS).map(|it| it.split(' ').filter_map(|it| it.parse().ok()).collect());
         let has_log = self.list().map_err(io("list the directory of"))?.iter().any(|it| super::has_entries(it));
         // Ignore later edits to the list, which would bootstrap a different cluster from the same log.
-        let founders = before.filter(|it| has_log || it.is_empty()).unwrap_or_else(|| founders.to_vec());
-        let numbers: Vec<String> = founders.iter().map(u64::to_string).collect();
+        let initial_members = before.filter(|it| has_log || it.is_empty()).unwrap_or_else(|| initial_members.to_vec());
+        let numbers: Vec<String> = initial_members.iter().map(u64::to_string).collect();
         let text = format!("{claimed}\n{DISK}{disk:016x}\n{FOUNDERS}{}\n", numbers.join(" "));
         if text != found {
             let unfinished = format!("unfinished-{OWNER}");
@@ -140,7 +140,7 @@ impl Dir {
             self.rename(&unfinished, OWNER).map_err(io("rename"))?;
             self.sync_dir().map_err(io("sync the directory of"))?;
         }
-        Ok(Claim { disk, founders })
+        Ok(DirIdentity { disk, initial_members })
     }
 
     /// Returns the directory's path.
@@ -159,7 +159,7 @@ impl Dir {
         Ok(file)
     }
 
-    fn forget(&self, name: &str) {
+    fn close_handle(&self, name: &str) {
         self.open.lock().unwrap_or_else(PoisonError::into_inner).remove(name);
     }
 }
@@ -206,10 +206,10 @@ impl Disk for Dir {
 
     fn allocate(&self, name: &str, bytes: u64) -> io::Result<()> {
         let file = private().create(true).truncate(true).write(true).open(self.path.join(name))?;
-        let zeros = vec![0; ZEROS];
+        let zeros = vec![0; ZERO_CHUNK_BYTES];
         let mut offset = 0;
         while offset < bytes {
-            let n = (bytes - offset).min(ZEROS as u64);
+            let n = (bytes - offset).min(ZERO_CHUNK_BYTES as u64);
             file.write_all_at(&zeros[..n as usize], offset)?;
             offset += n;
         }
@@ -225,13 +225,13 @@ impl Disk for Dir {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.forget(from);
-        self.forget(to);
+        self.close_handle(from);
+        self.close_handle(to);
         fs::rename(self.path.join(from), self.path.join(to))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.forget(name);
+        self.close_handle(name);
         match fs::remove_file(self.path.join(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             res => res,
@@ -242,7 +242,7 @@ impl Disk for Dir {
         File::open(&self.path)?.sync_all()
     }
 
-    fn room(&self) -> Option<u64> {
+    fn free_bytes(&self) -> Option<u64> {
         rustix::fs::statvfs(&self.path).ok().map(|it| it.f_bavail * it.f_frsize)
     }
 }
@@ -292,7 +292,10 @@ mod tests {
         assert_eq!(dir.claim("blue", 1, &[1]).unwrap(), first);
         for (cluster, member) in [("blue", 2), ("green", 1)] {
             let error = dir.claim(cluster, member, &[1]).unwrap_err();
-            assert!(matches!(&error, Error::Foreign { owner, .. } if owner == "member 1 of cluster blue"), "{error}");
+            assert!(
+                matches!(&error, Error::WrongOwner { owner, .. } if owner == "member 1 of cluster blue"),
+                "{error}"
+            );
         }
     }
 
@@ -300,7 +303,7 @@ mod tests {
     fn initial_servers_are_fixed_once_log_exists() {
         let temp = tempfile::tempdir().unwrap();
         let dir = Dir::open(temp.path()).unwrap();
-        let founders = |list: &[u64]| dir.claim("blue", 1, list).unwrap().founders;
+        let founders = |list: &[u64]| dir.claim("blue", 1, list).unwrap().initial_members;
         // The format written by older versions.
         dir.write_at(OWNER, 0, b"member 1 of cluster blue").unwrap();
         assert_eq!(founders(&[1]), [1]);
@@ -311,7 +314,10 @@ mod tests {
 
         let temp = tempfile::tempdir().unwrap();
         let later = Dir::open(temp.path()).unwrap();
-        assert!(later.claim("blue", 4, &[]).unwrap().founders.is_empty());
-        assert!(later.claim("blue", 4, &[3, 4, 5]).unwrap().founders.is_empty(), "it joined an existing cluster");
+        assert!(later.claim("blue", 4, &[]).unwrap().initial_members.is_empty());
+        assert!(
+            later.claim("blue", 4, &[3, 4, 5]).unwrap().initial_members.is_empty(),
+            "it joined an existing cluster"
+        );
     }
 }

@@ -28,14 +28,14 @@ pub struct Frame {
     /// Term, vote and commit index, if they changed.
     pub hard_state: Option<HardState>,
     /// The position of a snapshot installed from the leader, which replaces all earlier entries.
-    pub snapshot: Option<Mark>,
+    pub snapshot: Option<LogPosition>,
     /// New entries. An index that already exists first truncates the log at that point.
     pub entries: Vec<Entry>,
 }
 
 /// A position in the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Mark {
+pub struct LogPosition {
     /// Index of the entry.
     pub index: u64,
     /// Term in which it was proposed.
@@ -102,7 +102,7 @@ impl Frame {
                 Some(HardState { term: from.u64()?, vote: from.u64()?, commit: from.u64()?, ..HardState::default() });
         }
         if flags & WITH_SNAPSHOT != 0 {
-            frame.snapshot = Some(Mark { index: from.u64()?, term: from.u64()? });
+            frame.snapshot = Some(LogPosition { index: from.u64()?, term: from.u64()? });
         }
         for _ in 0..from.u32()? {
             let mut entry = Entry {
@@ -122,37 +122,37 @@ impl Frame {
 }
 
 /// The result of reading at an offset in a segment.
-pub(super) enum Found {
+pub(super) enum FrameRead {
     /// A valid frame, with its number and its length on disk.
     Frame { number: u64, length: usize, frame: Frame },
     /// The checksum matches but the payload cannot be decoded, so a newer binary wrote it.
-    Foreign,
+    UnknownFormat,
     /// No valid frame.
-    Nothing,
+    Invalid,
 }
 
 /// Looks for a frame at `offset`.
-pub(super) fn read(segment: &Bytes, offset: usize, epoch: u64) -> Found {
+pub(super) fn read(segment: &Bytes, offset: usize, epoch: u64) -> FrameRead {
     let Some((number, payload)) = verify(segment, offset, epoch) else {
-        return Found::Nothing;
+        return FrameRead::Invalid;
     };
     let start = offset + HEADER;
     match Frame::decode_payload(&segment.slice(start..start + payload)) {
-        Some(frame) => Found::Frame { number, length: padded(HEADER + payload), frame },
-        None => Found::Foreign,
+        Some(frame) => FrameRead::Frame { number, length: padded(HEADER + payload), frame },
+        None => FrameRead::UnknownFormat,
     }
 }
 
 /// Returns the number and payload length of the frame at `offset` if its checksum matches.
 pub(super) fn verify(segment: &[u8], offset: usize, epoch: u64) -> Option<(u64, usize)> {
-    let (number, payload) = glimpse(segment, offset)?;
+    let (number, payload) = peek_header(segment, offset)?;
     let end = offset + HEADER + payload;
     let crc = u32::from_le_bytes(segment[offset + 4..offset + 8].try_into().ok()?);
     (checksum(epoch, &segment[offset + 8..end]) == crc).then_some((number, payload))
 }
 
 /// Returns the number and payload length from the header at `offset`, without verifying the checksum.
-pub(super) fn glimpse(segment: &[u8], offset: usize) -> Option<(u64, usize)> {
+pub(super) fn peek_header(segment: &[u8], offset: usize) -> Option<(u64, usize)> {
     let header = segment.get(offset..offset + HEADER)?;
     if header[..4] != MAGIC.to_le_bytes() {
         return None;

@@ -267,7 +267,7 @@ impl Disk for Memory {
         Ok(())
     }
 
-    fn room(&self) -> Option<u64> {
+    fn free_bytes(&self) -> Option<u64> {
         self.lock().full.then_some(0)
     }
 }

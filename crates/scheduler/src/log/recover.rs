@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::eraftpb::{Entry, HardState};
 
-use super::frame::{Frame, Mark};
+use super::frame::{Frame, LogPosition};
 use super::segment::{self, Scan};
 use super::snapshot::{self, SnapshotFile};
 use super::{Disk, Error, Log, Options, Recovered, Segment};
@@ -20,26 +20,26 @@ pub(super) fn open(disk: Arc<dyn Disk>, options: Options) -> Result<(Log, Recove
     let replayed = replay(&mut found)?;
     let (recovered, superseded) = merge(replayed, snapshot, &found)?;
 
-    let mut log = tidy(disk, options, &names, found, next_number, &recovered)?;
+    let mut log = clean_up(disk, options, &names, found, next_number, &recovered)?;
     log.superseded = superseded;
     Ok((log, recovered))
 }
 
-struct Read {
+struct ScannedSegment {
     name: String,
     sequence: u64,
     bytes: u64,
     scan: Scan,
 }
 
-impl Read {
-    fn damaged(&self, offset: usize, reason: &'static str) -> Error {
-        Error::Damaged { file: self.name.clone(), offset: offset as u64, reason }
+impl ScannedSegment {
+    fn corrupt(&self, offset: usize, reason: &'static str) -> Error {
+        Error::Corrupt { file: self.name.clone(), offset: offset as u64, reason }
     }
 }
 
 /// Reads the segments, oldest first.
-fn read_segments(disk: &dyn Disk, names: &[String]) -> Result<Vec<Read>, Error> {
+fn read_segments(disk: &dyn Disk, names: &[String]) -> Result<Vec<ScannedSegment>, Error> {
     let mut sequences: Vec<u64> = names.iter().filter_map(|it| segment::sequence(it)).collect();
     sequences.sort_unstable();
     sequences
@@ -47,7 +47,12 @@ fn read_segments(disk: &dyn Disk, names: &[String]) -> Result<Vec<Read>, Error> 
         .map(|sequence| {
             let name = segment::name(sequence);
             let content = Bytes::from(disk.read(&name).map_err(Error::io("read", &name))?);
-            Ok(Read { bytes: content.len() as u64, scan: segment::scan(&name, sequence, &content)?, name, sequence })
+            Ok(ScannedSegment {
+                bytes: content.len() as u64,
+                scan: segment::scan(&name, sequence, &content)?,
+                name,
+                sequence,
+            })
         })
         .collect()
 }
@@ -58,20 +63,20 @@ fn load_snapshot(disk: &dyn Disk, names: &[String]) -> Result<Option<SnapshotFil
 }
 
 /// Checks that no frame is missing between segments or at the end, and returns the next number.
-fn check_numbers(found: &[Read], snapshot: Option<&SnapshotFile>) -> Result<u64, Error> {
-    let mut next: Option<(u64, &Read)> = None;
+fn check_numbers(found: &[ScannedSegment], snapshot: Option<&SnapshotFile>) -> Result<u64, Error> {
+    let mut next: Option<(u64, &ScannedSegment)> = None;
     for read in found {
         let Some(first) = read.scan.first_number else { continue };
         if let Some((expected, before)) = next
             && expected != first
         {
-            return Err(before.damaged(before.scan.end, "frames are missing after this point"));
+            return Err(before.corrupt(before.scan.end, "frames are missing after this point"));
         }
         next = Some((first + read.scan.frames.len() as u64, read));
     }
     let number = next.map_or(1, |it| it.0);
     match snapshot {
-        Some(snapshot) if snapshot.next_frame > number => Err(Error::Damaged {
+        Some(snapshot) if snapshot.next_frame > number => Err(Error::Corrupt {
             file: next.map_or_else(|| "the log".to_owned(), |it| it.1.name.clone()),
             offset: next.map_or(0, |it| it.1.scan.end as u64),
             reason: "frames older than the snapshot are missing",
@@ -84,23 +89,23 @@ fn check_numbers(found: &[Read], snapshot: Option<&SnapshotFile>) -> Result<u64,
 struct Replayed {
     hard_state: HardState,
     /// The snapshot that the entries follow, if a frame recorded one.
-    base: Option<Mark>,
+    base: Option<LogPosition>,
     entries: Vec<Entry>,
 }
 
 /// Replays all frames in order.
-fn replay(found: &mut [Read]) -> Result<Replayed, Error> {
+fn replay(found: &mut [ScannedSegment]) -> Result<Replayed, Error> {
     let mut log = Replayed::default();
     for read in found {
         for frame in std::mem::take(&mut read.scan.frames) {
-            log.take(frame).map_err(|reason| read.damaged(0, reason))?;
+            log.apply(frame).map_err(|reason| read.corrupt(0, reason))?;
         }
     }
     Ok(log)
 }
 
 impl Replayed {
-    fn take(&mut self, frame: Frame) -> Result<(), &'static str> {
+    fn apply(&mut self, frame: Frame) -> Result<(), &'static str> {
         if let Some(hard_state) = frame.hard_state {
             self.hard_state = hard_state;
         }
@@ -139,8 +144,12 @@ impl Replayed {
 ///
 /// In that case the snapshot's position is also returned. A frame must record it before anything is appended, or the
 /// next startup would treat new entries as a continuation of the discarded log.
-fn merge(log: Replayed, snapshot: Option<SnapshotFile>, found: &[Read]) -> Result<(Recovered, Option<Mark>), Error> {
-    let damaged = |reason| Error::Damaged {
+fn merge(
+    log: Replayed,
+    snapshot: Option<SnapshotFile>,
+    found: &[ScannedSegment],
+) -> Result<(Recovered, Option<LogPosition>), Error> {
+    let damaged = |reason| Error::Corrupt {
         file: found.first().map_or_else(|| "the log".to_owned(), |it| it.name.clone()),
         offset: 0,
         reason,
@@ -178,11 +187,11 @@ fn merge(log: Replayed, snapshot: Option<SnapshotFile>, found: &[Read]) -> Resul
 }
 
 /// Removes obsolete files, zeroes a torn tail and returns the log ready for appending.
-fn tidy(
+fn clean_up(
     disk: Arc<dyn Disk>,
     options: Options,
     names: &[String],
-    found: Vec<Read>,
+    found: Vec<ScannedSegment>,
     next_number: u64,
     recovered: &Recovered,
 ) -> Result<Log, Error> {

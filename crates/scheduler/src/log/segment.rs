@@ -7,7 +7,7 @@
 use bytes::Bytes;
 
 use super::Error;
-use super::frame::{self, Found, Frame};
+use super::frame::{self, Frame, FrameRead};
 
 /// Bytes before the first frame.
 pub(super) const HEADER: usize = 64;
@@ -54,10 +54,10 @@ pub(super) struct Scan {
 /// Reads frames until there is no valid frame with the next number.
 ///
 /// # Errors
-/// [`Error::Damaged`] if a valid frame follows an unreadable frame or header. Appends are synced in order, so the later
+/// [`Error::Corrupt`] if a valid frame follows an unreadable frame or header. Appends are synced in order, so the later
 /// frame proves that the unreadable data was synced.
 pub(super) fn scan(name: &str, sequence: u64, bytes: &Bytes) -> Result<Scan, Error> {
-    let damaged = |offset: usize, reason| Error::Damaged { file: name.to_owned(), offset: offset as u64, reason };
+    let damaged = |offset: usize, reason| Error::Corrupt { file: name.to_owned(), offset: offset as u64, reason };
     let Some(first_number) = first_number(name, sequence, bytes)? else {
         // The segment is unused or its first append was torn, unless it contains valid frames.
         if later_frame(bytes, HEADER, sequence, 0).is_some() {
@@ -69,11 +69,11 @@ pub(super) fn scan(name: &str, sequence: u64, bytes: &Bytes) -> Result<Scan, Err
     let mut end = HEADER;
     loop {
         match frame::read(bytes, end, sequence) {
-            Found::Frame { number, length, frame } if number == first_number + frames.len() as u64 => {
+            FrameRead::Frame { number, length, frame } if number == first_number + frames.len() as u64 => {
                 frames.push(frame);
                 end += length;
             }
-            Found::Foreign => return Err(damaged(end, "the frame has an unknown format")),
+            FrameRead::UnknownFormat => return Err(damaged(end, "the frame has an unknown format")),
             _ => break,
         }
     }
@@ -115,6 +115,6 @@ fn first_number(name: &str, sequence: u64, bytes: &[u8]) -> Result<Option<u64>, 
 fn later_frame(bytes: &Bytes, from: usize, sequence: u64, least: u64) -> Option<usize> {
     (from.next_multiple_of(8)..bytes.len())
         .step_by(8)
-        .filter(|at| frame::glimpse(bytes, *at).is_some_and(|(number, _)| number >= least))
+        .filter(|at| frame::peek_header(bytes, *at).is_some_and(|(number, _)| number >= least))
         .find(|at| frame::verify(bytes, *at, sequence).is_some())
 }

@@ -11,7 +11,7 @@ use std::io;
 use bytes::Bytes;
 use raft::eraftpb::{ConfState, Snapshot};
 
-use super::frame::Mark;
+use super::frame::LogPosition;
 use super::{Disk, Error};
 
 const MAGIC: &[u8; 8] = b"ekidenSN";
@@ -26,7 +26,7 @@ pub const HEAD_BYTES_MAX: u64 = 1 << 16;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SnapshotFile {
     /// The last included entry.
-    pub mark: Mark,
+    pub mark: LogPosition,
     /// The voters' IDs.
     pub voters: Vec<u64>,
     /// The learners' IDs.
@@ -52,7 +52,7 @@ impl SnapshotFile {
     pub fn from_raft(snapshot: &Snapshot, next_frame: u64) -> Self {
         let metadata = snapshot.get_metadata();
         Self {
-            mark: Mark { index: metadata.index, term: metadata.term },
+            mark: LogPosition { index: metadata.index, term: metadata.term },
             voters: metadata.get_conf_state().voters.clone(),
             learners: metadata.get_conf_state().learners.clone(),
             next_frame,
@@ -134,14 +134,14 @@ fn head(snapshot: &SnapshotFile) -> Vec<u8> {
 /// Loads the newest snapshot, if there is one.
 ///
 /// # Errors
-/// [`Error::Damaged`] if it fails verification. It was synced before being renamed, so this is corruption, and silently
+/// [`Error::Corrupt`] if it fails verification. It was synced before being renamed, so this is corruption, and silently
 /// falling back to an older snapshot would lose acknowledged changes.
 pub(super) fn load(disk: &dyn Disk, names: &[String]) -> Result<Option<SnapshotFile>, Error> {
     let Some(name) = names.iter().max_by_key(|it| index(it)).filter(|it| index(it).is_some()) else {
         return Ok(None);
     };
     let bytes = Bytes::from(disk.read(name).map_err(Error::io("read", name))?);
-    let damaged = |reason| Error::Damaged { file: name.clone(), offset: 0, reason };
+    let damaged = |reason| Error::Corrupt { file: name.clone(), offset: 0, reason };
     if bytes.len() < 48 || bytes[..8] != *MAGIC {
         return Err(damaged("the header is unreadable"));
     }
@@ -170,7 +170,7 @@ fn parse(bytes: &Bytes) -> Option<SnapshotFile> {
     };
     let (voters, learners) = (members()?, members()?);
     (bytes.len() == at + length as usize).then(|| SnapshotFile {
-        mark: Mark { index, term },
+        mark: LogPosition { index, term },
         voters,
         learners,
         next_frame,

@@ -34,7 +34,7 @@ fn open(disk: &Memory) -> Result<(Log, Recovered), Error> {
 
 fn snapshot(index: u64, term: u64, next_frame: u64) -> SnapshotFile {
     SnapshotFile {
-        mark: Mark { index, term },
+        mark: LogPosition { index, term },
         voters: vec![1, 2, 3],
         learners: vec![4],
         next_frame,
@@ -89,7 +89,7 @@ fn entry_with_existing_index_truncates_log() {
 fn rejects_frame_with_index_gap() {
     let (disk, mut log) = filled(3);
     log.append(&frame(1, 3, [4, 6], 10)).unwrap();
-    assert!(matches!(open(&disk), Err(Error::Damaged { .. })));
+    assert!(matches!(open(&disk), Err(Error::Corrupt { .. })));
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn reports_bit_flip_before_last_frame() {
             let disk = whole.fork();
             disk.flip(name, at, 1 << (at % 8));
             match open(&disk) {
-                Err(Error::Damaged { file, .. }) => assert!(names.contains(&file)),
+                Err(Error::Corrupt { file, .. }) => assert!(names.contains(&file)),
                 Err(Error::Version { .. }) => assert!((8..12).contains(&at)),
                 Err(other) => panic!("{other} for byte {at} of {name}"),
                 Ok((_, recovered)) => {
@@ -177,7 +177,7 @@ fn rejects_missing_segment() {
         }
         disk.remove(&name).unwrap();
         let error = open(&disk).err().expect("refused");
-        assert!(matches!(error, Error::Damaged { .. }), "{error}");
+        assert!(matches!(error, Error::Corrupt { .. }), "{error}");
     }
 }
 
@@ -233,7 +233,7 @@ fn an_installed_snapshot_replaces_the_log() {
     assert_eq!((recovered.hard_state.term, recovered.hard_state.vote), (4, 0));
 
     let mut installed = frame(4, 100, [], 0);
-    installed.snapshot = Some(Mark { index: 100, term: 4 });
+    installed.snapshot = Some(LogPosition { index: 100, term: 4 });
     log.append(&installed).unwrap();
     log.append(&frame(4, 100, 101..=103, 10)).unwrap();
     log.compact(100).unwrap();
@@ -269,7 +269,7 @@ fn preallocates_spare_and_fails_on_full_disk() {
         log.append(&frame(1, 0, [index], 100)).unwrap();
     }
     let spare = log.wants_spare().unwrap().run().unwrap();
-    log.prepared(spare);
+    log.add_spare(spare);
     assert!(log.wants_spare().is_none());
     disk.set_full(true);
     let sequence = log.segments.back().unwrap().sequence;
@@ -288,8 +288,8 @@ enum Step {
     Append { back: u64, n: u64, length: usize },
     Snapshot { keep: u64 },
     Install { ahead: u64, cut: Option<u64> },
-    Cut { seed: u64 },
-    CutInAppend { n: u64, length: usize, seed: u64 },
+    Crash { seed: u64 },
+    CrashInAppend { n: u64, length: usize, seed: u64 },
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -297,8 +297,8 @@ fn step() -> impl Strategy<Value = Step> {
         6 => (0..4_u64, 0..5_u64, 0..600_usize).prop_map(|(back, n, length)| Step::Append { back, n, length }),
         1 => (0..10_u64).prop_map(|keep| Step::Snapshot { keep }),
         1 => (0..20_u64, any::<Option<u64>>()).prop_map(|(ahead, cut)| Step::Install { ahead, cut }),
-        1 => any::<u64>().prop_map(|seed| Step::Cut { seed }),
-        2 => (1..5_u64, 0..3000_usize, any::<u64>()).prop_map(|(n, length, seed)| Step::CutInAppend { n, length, seed }),
+        1 => any::<u64>().prop_map(|seed| Step::Crash { seed }),
+        2 => (1..5_u64, 0..3000_usize, any::<u64>()).prop_map(|(n, length, seed)| Step::CrashInAppend { n, length, seed }),
     ]
 }
 
@@ -307,7 +307,7 @@ fn step() -> impl Strategy<Value = Step> {
 struct Model {
     term: u64,
     commit: u64,
-    base: Mark,
+    base: LogPosition,
     entries: Vec<Entry>,
 }
 
@@ -366,7 +366,7 @@ proptest! {
                     let index = model.commit.saturating_sub(keep);
                     if index <= model.base.index { continue; }
                     let at = (index - model.base.index) as usize;
-                    let mark = Mark { index, term: model.entries[at - 1].term };
+                    let mark = LogPosition { index, term: model.entries[at - 1].term };
                     write_snapshot(&disk, &snapshot(mark.index, mark.term, log.next_number())).unwrap();
                     log.compact(index).unwrap();
                     model.base = mark;
@@ -377,7 +377,7 @@ proptest! {
                     model.term += 1;
                     // Ranges from inside the uncommitted tail to far beyond it.
                     let index = (model.last() + ahead).saturating_sub(3).max(model.commit + 1);
-                    let mark = Mark { index, term: model.term };
+                    let mark = LogPosition { index, term: model.term };
                     let file = snapshot(mark.index, mark.term, log.next_number());
                     write_snapshot(&disk, &file).unwrap();
                     model.base = mark;
@@ -393,8 +393,8 @@ proptest! {
                         continue;
                     }
                 }
-                Step::Cut { seed } => disk.crash(chooser(seed)),
-                Step::CutInAppend { n, length, seed } => {
+                Step::Crash { seed } => disk.crash(chooser(seed)),
+                Step::CrashInAppend { n, length, seed } => {
                     // Crash before the final sync, so the frame may be complete, partial or absent.
                     let mut with = model.clone();
                     let mut frame = with.append(0, n, length);

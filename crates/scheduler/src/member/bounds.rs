@@ -13,23 +13,23 @@ use crate::machine::Payload;
 
 /// The furthest a peer's term may be ahead: ten elections per second for ten years. Exhausting all terms would take as
 /// many messages again.
-const AWAY_TERMS_MAX: u64 = 1 << 32;
+const MAX_TERM_GAP: u64 = 1 << 32;
 
 /// The highest plausible index: a million entries per second for 100,000 years.
 const INDEX_MAX: u64 = 1 << 62;
 
 /// The furthest a peer's index may be ahead of the local log.
-const AWAY_ENTRIES_MAX: u64 = 1 << 32;
+const MAX_INDEX_GAP: u64 = 1 << 32;
 
 /// Validates a message, returning the reason if it is invalid.
 pub(super) fn check(raft: &Raft<Tail>, message: &Message) -> Result<(), &'static str> {
     let last = raft.raft_log.last_index();
-    let known = last.saturating_add(AWAY_ENTRIES_MAX);
+    let known = last.saturating_add(MAX_INDEX_GAP);
     let kind = message.get_msg_type();
     // Only forwarded requests have no term. Raft would treat any other message without one as local.
     let forwarded = matches!(kind, MessageType::MsgPropose | MessageType::MsgReadIndex);
     ensure(forwarded == (message.term == 0), "its term is missing or unexpected")?;
-    ensure(message.term <= raft.term.saturating_add(AWAY_TERMS_MAX), "its term is out of range")?;
+    ensure(message.term <= raft.term.saturating_add(MAX_TERM_GAP), "its term is out of range")?;
     ensure(message.index <= INDEX_MAX && message.commit <= INDEX_MAX, "its index is out of range")?;
     match kind {
         MessageType::MsgAppend => check_append(message),
@@ -81,11 +81,11 @@ fn check_snapshot(snapshot: &Snapshot, term: u64, id: u64) -> Result<(), &'stati
     let metadata = snapshot.get_metadata();
     ensure((1..=INDEX_MAX).contains(&metadata.index), "its snapshot index is out of range")?;
     ensure((1..=term).contains(&metadata.term), "its snapshot term is out of range")?;
-    ensure(is_group_with(metadata.get_conf_state(), id), "its snapshot has an invalid membership")
+    ensure(is_valid_membership(metadata.get_conf_state(), id), "its snapshot has an invalid membership")
 }
 
 /// Returns whether `group` is a valid, non-joint configuration that includes `id`.
-fn is_group_with(group: &ConfState, id: u64) -> bool {
+fn is_valid_membership(group: &ConfState, id: u64) -> bool {
     let mut all: Vec<u64> = group.voters.iter().chain(&group.learners).copied().collect();
     let n = all.len();
     all.sort_unstable();

@@ -16,7 +16,7 @@ pub struct Config {
     /// The half-open range of the election timeout in ticks. Two consecutive numbers make it deterministic.
     pub election_ticks: (usize, usize),
     /// Timeout for commands and reads, in milliseconds.
-    pub patience_ms: u64,
+    pub request_timeout_ms: u64,
     /// A forwarded command is resent if it is not applied within this many ticks.
     pub resend_ticks: u64,
     /// Limit on waiting and in-flight commands. Further ones are rejected.
@@ -46,7 +46,7 @@ impl Config {
             incarnation: 0,
             heartbeat_ticks: 1,
             election_ticks: (8, 14),
-            patience_ms: 10_000,
+            request_timeout_ms: 10_000,
             resend_ticks: 10,
             proposals_max: 16_384,
             payload_bytes_max: 8 << 20,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::proposals::Origin;
 
 /// Requests remembered per member. An older one that arrives late is rejected, and its sender proposes it again.
-const REMEMBERED: usize = 1 << 16;
+const DEDUP_WINDOW: usize = 1 << 16;
 
 /// Prevents a command that is delivered twice from entering the log twice.
 ///
@@ -37,7 +37,7 @@ impl Forwarded {
         if origin.request <= seen.floor || !seen.above.insert(origin.request) {
             return false;
         }
-        if seen.above.len() > REMEMBERED {
+        if seen.above.len() > DEDUP_WINDOW {
             seen.floor = seen.above.pop_first().expect("it is not empty");
         }
         true
@@ -57,7 +57,7 @@ mod tests {
         assert!(forwarded.admit(origin(2, 3), 3));
         assert!(!forwarded.admit(origin(3, 3), 4));
         assert!(forwarded.admit(origin(3, 4), 4));
-        for request in 10..10 + 2 * REMEMBERED as u64 {
+        for request in 10..10 + 2 * DEDUP_WINDOW as u64 {
             assert!(forwarded.admit(origin(request, 4), 4));
         }
         assert!(!forwarded.admit(origin(4, 4), 4));

@@ -2,9 +2,9 @@
 
 use raft::eraftpb::Message;
 
-use super::{Chore, Reading};
+use super::{ClockReading, SnapshotJob};
 use crate::log::{Frame, SnapshotFile};
-use crate::machine::{Machine, Payload};
+use crate::machine::{Payload, StateMachine};
 
 /// Matches a result to its request. Chosen by the caller and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -18,8 +18,8 @@ pub enum Input {
     /// A message from a peer. The caller must have authenticated the sender.
     Peer(Message),
     /// A peer's clock reading.
-    Clock(u64, Reading),
-    /// A command. Gets exactly one result in [`Output::answers`].
+    Clock(u64, ClockReading),
+    /// A command. Gets exactly one result in [`Output::results`].
     Submit(Ticket, Payload),
     /// A linearizable read. Gets exactly one result in [`Output::reads`].
     Read(Ticket),
@@ -35,7 +35,7 @@ pub enum Input {
     Closed(u64),
     /// Whether the snapshot for the given peer was delivered.
     SnapshotSent(u64, bool),
-    /// A [`Chore`] has finished. `None` if it failed.
+    /// A [`SnapshotJob`] has finished. `None` if it failed.
     Snapshotted(Option<SnapshotFile>),
 }
 
@@ -53,14 +53,14 @@ pub struct Ready {
 }
 
 /// A command's ticket and result.
-pub type Answered<M> = (Ticket, Result<Answer<<M as Machine>::Reply>, Refused>);
+pub type CommandResult<M> = (Ticket, Result<CommandReply<<M as StateMachine>::Reply>, RequestError>);
 
 /// The results of applying committed entries.
-pub struct Output<M: Machine> {
+pub struct Output<M: StateMachine> {
     /// Command results.
-    pub answers: Vec<Answered<M>>,
+    pub results: Vec<CommandResult<M>>,
     /// Reads that can now use the view, or have failed.
-    pub reads: Vec<(Ticket, Result<(), Refused>)>,
+    pub reads: Vec<(Ticket, Result<(), RequestError>)>,
     /// Events with their log indexes.
     pub events: Vec<(u64, M::Event)>,
     /// A snapshot replaced the log up to this index, so earlier events are skipped.
@@ -70,7 +70,7 @@ pub struct Output<M: Machine> {
     /// The leadership status, if it changed.
     pub status: Option<Status>,
     /// A snapshot to encode and write on another thread.
-    pub chore: Option<Chore<M>>,
+    pub snapshot_job: Option<SnapshotJob<M>>,
     /// An index and the state right after it, for comparison with other members.
     pub compared: Option<(u64, M::View)>,
     /// The log can be compacted up to this index.
@@ -81,7 +81,7 @@ pub struct Output<M: Machine> {
 
 /// The result of an applied command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answer<R> {
+pub struct CommandReply<R> {
     /// The command's log index.
     pub index: u64,
     /// The state machine's reply.
@@ -90,7 +90,7 @@ pub struct Answer<R> {
 
 /// Why a command or read failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum RequestError {
     /// There is no leader. Nothing was changed, so a retry is safe.
     #[error("no leader")]
     NoLeader,
@@ -119,19 +119,19 @@ pub struct Status {
     pub leader: Option<u64>,
     /// On the leader: the previous leader, and how many ticks it had been unresponsive at the election. `None` if
     /// contact was already irregular, since the silence then means little.
-    pub before: Option<(u64, u64)>,
+    pub previous_leader: Option<(u64, u64)>,
 }
 
-impl<M: Machine> Default for Output<M> {
+impl<M: StateMachine> Default for Output<M> {
     fn default() -> Self {
         Self {
-            answers: Vec::new(),
+            results: Vec::new(),
             reads: Vec::new(),
             events: Vec::new(),
             replaced: None,
             view: None,
             status: None,
-            chore: None,
+            snapshot_job: None,
             compared: None,
             compact: None,
             n_applied: 0,

@@ -14,11 +14,11 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use raft::eraftpb::{Entry, Message, MessageType};
 
-use super::{Refused, Ticket};
+use super::{RequestError, Ticket};
 use crate::machine::{Payload, Stamp};
 
 /// With at least this many commands in flight, new ones are batched until there are as many waiting.
-const GATHER_MIN: usize = 8;
+const BATCHING_THRESHOLD: usize = 8;
 
 /// The commands submitted to this member that have no result yet.
 #[derive(Default)]
@@ -27,7 +27,7 @@ pub(super) struct Proposals {
     pending: BTreeMap<u64, Pending>,
     next_request: u64,
     /// Failures to report.
-    refused: Vec<(Ticket, Refused)>,
+    refused: Vec<(Ticket, RequestError)>,
 }
 
 struct Waiting {
@@ -93,17 +93,17 @@ impl Proposals {
 
     /// Queues a command submitted in `term`.
     pub(super) fn push(&mut self, ticket: Ticket, payload: Payload, deadline: u64, term: u64) {
-        let bound = payload.is_bound().then_some(term);
+        let bound = payload.is_bound_to_term().then_some(term);
         self.waiting.push_back(Waiting { ticket, payload, deadline, bound });
     }
 
     /// Takes the commands that failed or whose outcome is unknown.
-    pub(super) fn take_refused(&mut self) -> Vec<(Ticket, Refused)> {
+    pub(super) fn take_refused(&mut self) -> Vec<(Ticket, RequestError)> {
         std::mem::take(&mut self.refused)
     }
 
     /// Marks waiting commands as pending and returns them as entries for the leader of `origin.term`. Takes at least
-    /// one and otherwise at most `bytes_max`. `origin.request` is ignored. [`give_back`](Self::give_back) undoes this.
+    /// one and otherwise at most `bytes_max`. `origin.request` is ignored. [`requeue`](Self::give_back) undoes this.
     pub(super) fn take_batch(&mut self, mut origin: Origin, stamp: Stamp, tick: u64, bytes_max: usize) -> Vec<Entry> {
         let mut entries = Vec::new();
         let mut bytes = 0;
@@ -114,7 +114,7 @@ impl Proposals {
             }
             let next = self.waiting.pop_front().expect("the queue is not empty");
             if next.bound.is_some_and(|it| it != origin.term) {
-                self.refused.push((next.ticket, Refused::NoLeader));
+                self.refused.push((next.ticket, RequestError::NoLeader));
                 continue;
             }
             self.next_request += 1;
@@ -135,10 +135,10 @@ impl Proposals {
     }
 
     /// Undoes [`take_batch`](Self::take_batch) for the last `n` commands, which Raft rejected.
-    pub(super) fn give_back(&mut self, n: usize) {
+    pub(super) fn requeue(&mut self, n: usize) {
         for _ in 0..n {
             let (_, pending) = self.pending.pop_last().expect("they were just made pending");
-            self.waiting.push_front(pending.again());
+            self.waiting.push_front(pending.into_waiting());
         }
     }
 
@@ -177,33 +177,33 @@ impl Proposals {
         self.pending = kept;
         for (_, pending) in lost.into_iter().rev() {
             if pending.bound {
-                self.refused.push((pending.ticket, Refused::Unknown));
+                self.refused.push((pending.ticket, RequestError::Unknown));
             } else {
-                self.waiting.push_front(pending.again());
+                self.waiting.push_front(pending.into_waiting());
             }
         }
     }
 
     /// Fails all pending commands, since an installed snapshot may or may not include them.
-    pub(super) fn log_replaced(&mut self) -> Vec<(Ticket, Refused)> {
+    pub(super) fn log_replaced(&mut self) -> Vec<(Ticket, RequestError)> {
         let pending = std::mem::take(&mut self.pending);
-        pending.into_values().map(|it| (it.ticket, Refused::Unknown)).collect()
+        pending.into_values().map(|it| (it.ticket, RequestError::Unknown)).collect()
     }
 
     /// Fails commands that have timed out.
-    pub(super) fn expire(&mut self, now: u64) -> Vec<(Ticket, Refused)> {
+    pub(super) fn expire(&mut self, now: u64) -> Vec<(Ticket, RequestError)> {
         let mut expired = Vec::new();
         self.waiting.retain(|it| {
             let keep = it.deadline > now;
             if !keep {
-                expired.push((it.ticket, Refused::NoLeader));
+                expired.push((it.ticket, RequestError::NoLeader));
             }
             keep
         });
         self.pending.retain(|_, it| {
             let keep = it.deadline > now;
             if !keep {
-                expired.push((it.ticket, Refused::Unknown));
+                expired.push((it.ticket, RequestError::Unknown));
             }
             keep
         });
@@ -212,8 +212,8 @@ impl Proposals {
 
     /// Returns whether to wait for a larger batch, which costs little more than a small one in syncs and messages.
     /// Light load is never delayed, and no command waits longer than those in flight take.
-    pub(super) fn should_gather(&self) -> bool {
-        self.pending.len() >= GATHER_MIN && self.waiting.len() < self.pending.len()
+    pub(super) fn should_wait_for_batch(&self) -> bool {
+        self.pending.len() >= BATCHING_THRESHOLD && self.waiting.len() < self.pending.len()
     }
 
     pub(super) fn has_waiting(&self) -> bool {
@@ -226,7 +226,7 @@ fn entry(origin: Origin, data: Bytes) -> Entry {
 }
 
 impl Pending {
-    fn again(self) -> Waiting {
+    fn into_waiting(self) -> Waiting {
         Waiting {
             ticket: self.ticket,
             payload: Payload::received(&self.data).expect("the envelope was valid when proposed"),
@@ -275,21 +275,21 @@ mod tests {
                 proposals.push(Ticket(0), Payload::new(|_| Ok::<_, ()>(())).unwrap(), 10, 1);
             }
         };
-        ask(&mut proposals, GATHER_MIN - 1);
+        ask(&mut proposals, BATCHING_THRESHOLD - 1);
         proposals.take_batch(origin, Stamp::default(), 0, 1 << 20);
         ask(&mut proposals, 1);
-        assert!(!proposals.should_gather(), "light load is not delayed");
+        assert!(!proposals.should_wait_for_batch(), "light load is not delayed");
         proposals.take_batch(origin, Stamp::default(), 0, 1 << 20);
-        ask(&mut proposals, GATHER_MIN - 1);
-        assert!(proposals.should_gather());
+        ask(&mut proposals, BATCHING_THRESHOLD - 1);
+        assert!(proposals.should_wait_for_batch());
         ask(&mut proposals, 1);
-        assert!(!proposals.should_gather(), "as many are waiting as are in flight");
+        assert!(!proposals.should_wait_for_batch(), "as many are waiting as are in flight");
         proposals.take_batch(origin, Stamp::default(), 0, 1 << 20);
         ask(&mut proposals, 1);
-        assert!(proposals.should_gather());
-        for request in 1..=GATHER_MIN as u64 + 1 {
+        assert!(proposals.should_wait_for_batch());
+        for request in 1..=BATCHING_THRESHOLD as u64 + 1 {
             proposals.applied(request);
         }
-        assert!(!proposals.should_gather(), "few are still in flight");
+        assert!(!proposals.should_wait_for_batch(), "few are still in flight");
     }
 }

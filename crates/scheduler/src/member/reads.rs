@@ -4,7 +4,7 @@
 //! round wait for the next one, because an index is only valid for earlier reads. Raft silently drops requests when
 //! there is no leader or no entry has been committed in its term, so rounds are retried.
 
-use super::{Refused, Ticket};
+use super::{RequestError, Ticket};
 
 /// The reads submitted to this member that have no result yet.
 pub(super) struct Reads {
@@ -26,7 +26,7 @@ struct Reader {
 struct Round {
     context: u64,
     readers: Vec<Reader>,
-    asked_at: u64,
+    started_at: u64,
 }
 
 impl Reads {
@@ -45,12 +45,12 @@ impl Reads {
         }
         self.next_context += 1;
         self.round =
-            Some(Round { context: self.next_context, readers: std::mem::take(&mut self.waiting), asked_at: tick });
+            Some(Round { context: self.next_context, readers: std::mem::take(&mut self.waiting), started_at: tick });
         Some(self.context(self.next_context))
     }
 
     /// Handles a read index from Raft. Ignores responses for abandoned rounds.
-    pub(super) fn answered(&mut self, context: &[u8], index: u64) {
+    pub(super) fn on_read_index(&mut self, context: &[u8], index: u64) {
         let current = self.round.as_ref().map(|it| self.context(it.context));
         if current.as_deref() == Some(context) {
             let round = self.round.take().expect("checked above");
@@ -75,20 +75,20 @@ impl Reads {
     }
 
     /// Abandons a round after `patience` ticks, so that the next `begin` retries it.
-    pub(super) fn retry(&mut self, tick: u64, patience: u64) {
-        if let Some(round) = self.round.take_if(|it| it.asked_at + patience <= tick) {
+    pub(super) fn retry(&mut self, tick: u64, timeout: u64) {
+        if let Some(round) = self.round.take_if(|it| it.started_at + timeout <= tick) {
             let newer = std::mem::replace(&mut self.waiting, round.readers);
             self.waiting.extend(newer);
         }
     }
 
     /// Fails reads that have timed out.
-    pub(super) fn expire(&mut self, now: u64) -> Vec<(Ticket, Refused)> {
+    pub(super) fn expire(&mut self, now: u64) -> Vec<(Ticket, RequestError)> {
         let mut expired = Vec::new();
         let mut keep = |it: &Reader| {
             let keep = it.deadline > now;
             if !keep {
-                expired.push((it.ticket, Refused::NoLeader));
+                expired.push((it.ticket, RequestError::NoLeader));
             }
             keep
         };

@@ -6,23 +6,23 @@ use raft::eraftpb::{ConfState, Message, MessageType};
 use raft::{RawNode, SnapshotStatus};
 
 use super::Config;
-use super::tail::{Keep, Tail};
-use crate::log::{Mark, SnapshotFile};
-use crate::machine::Machine;
+use super::tail::{Retention, Tail};
+use crate::log::{LogPosition, SnapshotFile};
+use crate::machine::StateMachine;
 
 /// How long a snapshot made for a lagging follower stays cached for others.
-const OFFERED_TICKS: u64 = 600;
+const CACHE_TICKS: u64 = 600;
 
 /// Delay before retrying a failed snapshot write.
-const PAUSE_TICKS: u64 = 100;
+const RETRY_TICKS: u64 = 100;
 
 /// A snapshot job. Encoding is slow, so it runs on another thread.
-pub struct Chore<M: Machine> {
+pub struct SnapshotJob<M: StateMachine> {
     view: M::View,
     file: SnapshotFile,
 }
 
-impl<M: Machine> Chore<M> {
+impl<M: StateMachine> SnapshotJob<M> {
     /// Encodes the state. Write the result, then pass it to the member as
     /// [`Input::Snapshotted`](super::Input::Snapshotted). `next_frame` is the log's next frame number when the job
     /// started.
@@ -34,7 +34,7 @@ impl<M: Machine> Chore<M> {
 /// The state of local snapshots and outgoing transfers.
 pub(super) struct Snapshots {
     /// Position of the newest durable snapshot.
-    newest: Mark,
+    newest: LogPosition,
     newest_bytes: usize,
     /// Bytes of entries applied since the last snapshot started.
     bytes_since: usize,
@@ -44,7 +44,7 @@ pub(super) struct Snapshots {
     /// A follower needs a snapshot.
     wanted: bool,
     /// The tick at which the cached snapshot is dropped.
-    offered_until: u64,
+    cached_until: u64,
     /// The start tick of each transfer in progress, by peer.
     sending: BTreeMap<u64, u64>,
 }
@@ -58,12 +58,12 @@ impl Snapshots {
             in_progress: false,
             pause_until: 0,
             wanted: false,
-            offered_until: 0,
+            cached_until: 0,
             sending: BTreeMap::new(),
         }
     }
 
-    pub(super) fn is_due(&mut self, applied: Mark, wanted: bool, tick: u64, config: &Config) -> bool {
+    pub(super) fn is_due(&mut self, applied: LogPosition, wanted: bool, tick: u64, config: &Config) -> bool {
         self.wanted |= wanted;
         if self.in_progress || applied.index == 0 || tick < self.pause_until {
             return false;
@@ -82,10 +82,15 @@ impl Snapshots {
         self.bytes_since += bytes;
     }
 
-    pub(super) fn begin<M: Machine>(&mut self, mark: Mark, conf_state: &ConfState, view: M::View) -> Chore<M> {
+    pub(super) fn begin<M: StateMachine>(
+        &mut self,
+        mark: LogPosition,
+        conf_state: &ConfState,
+        view: M::View,
+    ) -> SnapshotJob<M> {
         self.in_progress = true;
         self.bytes_since = 0;
-        Chore {
+        SnapshotJob {
             view,
             file: SnapshotFile {
                 mark,
@@ -101,20 +106,20 @@ impl Snapshots {
         &mut self,
         file: Option<SnapshotFile>,
         tail: &mut Tail,
-        keep: Keep,
+        keep: Retention,
         tick: u64,
     ) -> Option<u64> {
         self.in_progress = false;
         if file.is_none() {
-            self.pause_until = tick + PAUSE_TICKS;
+            self.pause_until = tick + RETRY_TICKS;
         }
         // A snapshot from the leader may have superseded it.
         let file = file.filter(|it| it.mark.index >= self.newest.index)?;
         self.newest = file.mark;
         self.newest_bytes = file.data.len();
         if std::mem::take(&mut self.wanted) {
-            tail.offer(Some(file.to_raft()));
-            self.offered_until = u64::MAX;
+            tail.cache_snapshot(Some(file.to_raft()));
+            self.cached_until = u64::MAX;
         }
         tail.compact(file.mark.index, keep);
         Some(file.mark.index)
@@ -131,7 +136,7 @@ impl Snapshots {
         for message in messages {
             if message.get_msg_type() == MessageType::MsgSnapshot {
                 self.sending.insert(message.to, tick);
-                self.offered_until = tick + OFFERED_TICKS;
+                self.cached_until = tick + CACHE_TICKS;
             }
         }
     }
@@ -144,16 +149,16 @@ impl Snapshots {
     }
 
     /// Times out transfers and drops the cached snapshot once it expires.
-    pub(super) fn tick(&mut self, raw: &mut RawNode<Tail>, tick: u64, patience: u64) {
+    pub(super) fn tick(&mut self, raw: &mut RawNode<Tail>, tick: u64, timeout: u64) {
         self.sending.retain(|peer, since| {
-            let keep = *since + patience > tick;
+            let keep = *since + timeout > tick;
             if !keep {
                 raw.report_snapshot(*peer, SnapshotStatus::Failure);
             }
             keep
         });
-        if self.offered_until == tick {
-            raw.mut_store().offer(None);
+        if self.cached_until == tick {
+            raw.mut_store().cache_snapshot(None);
         }
     }
 }

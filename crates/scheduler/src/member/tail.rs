@@ -7,11 +7,11 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 
 use super::batch::entry_bytes;
-use crate::log::{Mark, Recovered};
+use crate::log::{LogPosition, Recovered};
 
 /// Limits on the entries kept in memory before a snapshot.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Keep {
+pub(super) struct Retention {
     pub(super) entries: u64,
     pub(super) bytes: usize,
 }
@@ -21,7 +21,7 @@ pub(super) struct Tail {
     hard_state: HardState,
     conf_state: ConfState,
     /// The entry before the first one.
-    base: Mark,
+    base: LogPosition,
     entries: VecDeque<Entry>,
     /// Total encoded size of the entries.
     bytes: usize,
@@ -72,7 +72,7 @@ impl Tail {
     }
 
     /// Replaces the log with a snapshot from the leader.
-    pub(super) fn install(&mut self, mark: Mark, conf_state: ConfState) {
+    pub(super) fn install(&mut self, mark: LogPosition, conf_state: ConfState) {
         self.base = mark;
         self.entries.clear();
         self.bytes = 0;
@@ -82,13 +82,13 @@ impl Tail {
     }
 
     /// Drops the entries covered by the snapshot at `index`, except the most recent ones within `keep`.
-    pub(super) fn compact(&mut self, index: u64, keep: Keep) {
+    pub(super) fn compact(&mut self, index: u64, keep: Retention) {
         let behind: usize = self.entries.iter().rev().take_while(|it| it.index > index).map(entry_bytes).sum();
         while let Some(first) = self.entries.front().filter(|it| it.index <= index)
             && (first.index + keep.entries <= index || self.bytes - behind > keep.bytes)
         {
             self.bytes -= entry_bytes(first);
-            self.base = Mark { index: first.index, term: first.term };
+            self.base = LogPosition { index: first.index, term: first.term };
             self.entries.pop_front();
         }
         if self.snapshot.as_ref().is_some_and(|it| it.get_metadata().index < self.base.index) {
@@ -97,7 +97,7 @@ impl Tail {
     }
 
     /// Sets or clears the cached snapshot for lagging followers.
-    pub(super) fn offer(&mut self, snapshot: Option<Snapshot>) {
+    pub(super) fn cache_snapshot(&mut self, snapshot: Option<Snapshot>) {
         self.snapshot = snapshot.filter(|it| it.get_metadata().index >= self.base.index);
     }
 
@@ -198,7 +198,7 @@ mod tests {
             [((10, usize::MAX), 71), ((0, 0), 81), ((100, 2_000), 61), ((10, 2_000), 71), ((5, 400), 77)]
         {
             let mut tail = tail(100, 100);
-            tail.compact(80, Keep { entries: keep.0, bytes: keep.1 });
+            tail.compact(80, Retention { entries: keep.0, bytes: keep.1 });
             assert_eq!(tail.first_index(), Ok(first), "{keep:?}");
             assert_eq!(tail.bytes, 100 * (101 - first) as usize);
             assert_eq!(tail.last_index(), Ok(100));
@@ -210,9 +210,9 @@ mod tests {
         let mut tail = tail(10, 100);
         tail.append(&entries(5..=6, 1_000));
         assert_eq!(tail.bytes, 4 * 100 + 2 * 1_000);
-        tail.compact(4, Keep { entries: 0, bytes: 0 });
+        tail.compact(4, Retention { entries: 0, bytes: 0 });
         assert_eq!(tail.bytes, 2 * 1_000);
-        tail.install(Mark { index: 20, term: 1 }, ConfState::default());
+        tail.install(LogPosition { index: 20, term: 1 }, ConfState::default());
         assert_eq!(tail.bytes, 0);
         tail.append(&entries(21..=21, 100));
         assert_eq!(tail.bytes, 100);

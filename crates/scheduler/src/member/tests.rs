@@ -1,7 +1,7 @@
 //! Simulation tests with message loss, duplication and reordering, lost unsynced writes, crashes and restarts.
 
-mod behind;
-mod hostile;
+mod catch_up;
+mod invalid_messages;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ struct Ledger {
     lines: Vec<(u64, u64)>,
 }
 
-impl Machine for Ledger {
+impl StateMachine for Ledger {
     type Reply = usize;
     type Event = u64;
     type View = Arc<Self>;
@@ -56,7 +56,7 @@ fn unreadable() -> Unreadable {
 }
 
 fn now(ms: u64) -> Now {
-    Now { steady_ms: ms, wall_ms: ms }
+    Now { monotonic_ms: ms, wall_ms: ms }
 }
 
 struct Rng(u64);
@@ -75,23 +75,23 @@ impl Rng {
     }
 }
 
-struct Seat {
+struct SimMember {
     disk: Memory,
-    life: Option<(Member<Ledger>, Log)>,
-    chore: Option<(Chore<Ledger>, u64)>,
+    running: Option<(Member<Ledger>, Log)>,
+    snapshot_job: Option<(SnapshotJob<Ledger>, u64)>,
     incarnation: u64,
 }
 
 /// Three members with their network and disks. Deterministic for a given seed.
-struct World {
+struct Simulation {
     rng: Rng,
-    seats: BTreeMap<u64, Seat>,
+    members: BTreeMap<u64, SimMember>,
     network: Vec<Message>,
     cut: BTreeSet<(u64, u64)>,
     now: u64,
     next: u64,
     /// For each ticket, the member it was submitted to and the highest index acknowledged before it.
-    asked: BTreeMap<Ticket, (u64, u64)>,
+    pending: BTreeMap<Ticket, (u64, u64)>,
     acknowledged: BTreeMap<u64, u64>,
     refused: BTreeSet<u64>,
     n_reads: u64,
@@ -99,20 +99,20 @@ struct World {
     faults: u64,
 }
 
-impl World {
+impl Simulation {
     fn new(seed: u64) -> Self {
         let seats = (1..=3).map(|id| {
-            let seat = Seat { disk: Memory::new(), life: None, chore: None, incarnation: 0 };
+            let seat = SimMember { disk: Memory::new(), running: None, snapshot_job: None, incarnation: 0 };
             (id, seat)
         });
         let mut world = Self {
             rng: Rng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1),
-            seats: seats.collect(),
+            members: seats.collect(),
             network: Vec::new(),
             cut: BTreeSet::new(),
             now: 1_000_000,
             next: 0,
-            asked: BTreeMap::new(),
+            pending: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
             refused: BTreeSet::new(),
             n_reads: 0,
@@ -126,7 +126,7 @@ impl World {
     }
 
     fn start(&mut self, id: u64) {
-        let seat = self.seats.get_mut(&id).unwrap();
+        let seat = self.members.get_mut(&id).unwrap();
         seat.incarnation += 1;
         let options = Options { segment_bytes: 4096 };
         let (log, recovered) = Log::open(Arc::new(seat.disk.clone()), options).unwrap();
@@ -134,20 +134,20 @@ impl World {
             incarnation: seat.incarnation,
             // Fixed election timeouts keep the run dependent on the seed alone.
             election_ticks: (10 + id as usize, 11 + id as usize),
-            patience_ms: 5_000,
+            request_timeout_ms: 5_000,
             snapshot_entries: 20,
             keep_entries: 5,
             snapshot_ticks: 30,
             ..Config::new(id, vec![1, 2, 3])
         };
         let member = Member::new(config, recovered, Ledger::default, now(self.now)).unwrap();
-        seat.life = Some((member, log));
+        seat.running = Some((member, log));
     }
 
     fn crash(&mut self, id: u64) {
-        let seat = self.seats.get_mut(&id).unwrap();
-        seat.life = None;
-        seat.chore = None;
+        let seat = self.members.get_mut(&id).unwrap();
+        seat.running = None;
+        seat.snapshot_job = None;
         let rng = &mut self.rng;
         seat.disk.crash(|n| rng.below(n));
         // Some peers notice the crash immediately, and some suspect the wrong member.
@@ -158,12 +158,12 @@ impl World {
             }
         }
         // Requests to the crashed member get no response.
-        self.asked.retain(|_, it| it.0 != id);
+        self.pending.retain(|_, it| it.0 != id);
     }
 
     fn input(&mut self, id: u64, input: Input) {
         let now = now(self.now);
-        if let Some((member, _)) = &mut self.seats.get_mut(&id).unwrap().life {
+        if let Some((member, _)) = &mut self.members.get_mut(&id).unwrap().running {
             member.handle(input, now);
             self.drain(id);
         }
@@ -172,8 +172,8 @@ impl World {
     /// Mirrors the replica thread's loop.
     fn drain(&mut self, id: u64) {
         loop {
-            let seat = self.seats.get_mut(&id).unwrap();
-            let Some((member, _)) = &mut seat.life else { return };
+            let seat = self.members.get_mut(&id).unwrap();
+            let Some((member, _)) = &mut seat.running else { return };
             let ready = member.ready();
             let idle = ready.is_none();
             let mut ready = ready.unwrap_or_default();
@@ -183,8 +183,8 @@ impl World {
             if self.faults > 0 && !ready.frame.is_empty() && self.rng.below(400) == 0 {
                 return self.crash(id);
             }
-            let seat = self.seats.get_mut(&id).unwrap();
-            let Some((member, log)) = &mut seat.life else { return };
+            let seat = self.members.get_mut(&id).unwrap();
+            let Some((member, log)) = &mut seat.running else { return };
             let mut send = Vec::new();
             if !idle {
                 if let Some(file) = ready.install {
@@ -201,8 +201,8 @@ impl World {
                 send.extend(member.persisted(ready.number));
             }
             let output = member.apply().unwrap();
-            if let Some(chore) = output.chore {
-                seat.chore = Some((chore, log.next_number()));
+            if let Some(chore) = output.snapshot_job {
+                seat.snapshot_job = Some((chore, log.next_number()));
             }
             if let Some(index) = output.compact {
                 log.compact(index).unwrap();
@@ -211,8 +211,8 @@ impl World {
             for message in send {
                 self.send(message);
             }
-            for (ticket, answer) in output.answers {
-                self.answered(ticket, answer.map(|it| it.index));
+            for (ticket, response) in output.results {
+                self.on_result(ticket, response.map(|it| it.index));
             }
             for (ticket, res) in output.reads {
                 self.read(ticket, res, applied);
@@ -233,14 +233,14 @@ impl World {
         self.network.push(message);
     }
 
-    fn answered(&mut self, ticket: Ticket, answer: Result<u64, Refused>) {
-        let known = self.asked.remove(&ticket);
+    fn on_result(&mut self, ticket: Ticket, response: Result<u64, RequestError>) {
+        let known = self.pending.remove(&ticket);
         assert!(known.is_some(), "{ticket:?} gets exactly one result");
-        match answer {
+        match response {
             Ok(index) => {
                 self.acknowledged.insert(ticket.0, index);
             }
-            Err(Refused::NoLeader) => {
+            Err(RequestError::NoLeader) => {
                 self.refused.insert(ticket.0);
             }
             Err(_) => {}
@@ -248,22 +248,22 @@ impl World {
     }
 
     /// Checks that a read sees everything acknowledged before it started.
-    fn read(&mut self, ticket: Ticket, res: Result<(), Refused>, applied: u64) {
-        let (_, least) = self.asked.remove(&ticket).expect("a read gets exactly one result");
+    fn read(&mut self, ticket: Ticket, res: Result<(), RequestError>, applied: u64) {
+        let (_, least) = self.pending.remove(&ticket).expect("a read gets exactly one result");
         if res.is_ok() {
             self.n_reads += 1;
             assert!(applied >= least, "read at index {applied}, but {least} was acknowledged");
         }
     }
 
-    fn ask(&mut self, id: u64) {
-        if self.seats[&id].life.is_none() {
+    fn submit_random(&mut self, id: u64) {
+        if self.members[&id].running.is_none() {
             return;
         }
         self.next += 1;
         let ticket = Ticket(self.next);
         let newest = self.acknowledged.values().max().copied().unwrap_or(0);
-        self.asked.insert(ticket, (id, newest));
+        self.pending.insert(ticket, (id, newest));
         let input = if self.rng.chance(70) {
             let number = self.next;
             let write = |bytes: &mut Vec<u8>| -> Result<(), ()> {
@@ -277,9 +277,9 @@ impl World {
         self.input(id, input);
     }
 
-    fn chore(&mut self, id: u64) {
-        let seat = self.seats.get_mut(&id).unwrap();
-        if let Some((chore, next_frame)) = seat.chore.take() {
+    fn run_snapshot_job(&mut self, id: u64) {
+        let seat = self.members.get_mut(&id).unwrap();
+        if let Some((chore, next_frame)) = seat.snapshot_job.take() {
             let file = chore.run(next_frame);
             write_snapshot(&seat.disk, &file).unwrap();
             self.input(id, Input::Snapshotted(Some(file)));
@@ -292,11 +292,11 @@ impl World {
         match self.rng.below(100) {
             0..30 => self.input(id, Input::Tick),
             30..80 => (0..8).for_each(|_| self.deliver()),
-            80..90 => self.ask(id),
-            90..95 => self.chore(id),
+            80..90 => self.submit_random(id),
+            90..95 => self.run_snapshot_job(id),
             _ if !with_faults => {}
-            95 if self.seats[&id].life.is_some() => self.crash(id),
-            96 | 97 if self.seats[&id].life.is_none() => self.start(id),
+            95 if self.members[&id].running.is_some() => self.crash(id),
+            96 | 97 if self.members[&id].running.is_none() => self.start(id),
             98 => {
                 let other = 1 + self.rng.below(3);
                 self.cut.insert((id, other));
@@ -327,7 +327,7 @@ impl World {
     }
 
     fn member(&self, id: u64) -> &Member<Ledger> {
-        &self.seats[&id].life.as_ref().expect("the member is running").0
+        &self.members[&id].running.as_ref().expect("the member is running").0
     }
 
     fn leader(&self) -> u64 {
@@ -336,7 +336,7 @@ impl World {
 
     /// Checks agreement, at-most-once application, and that rejected commands are not applied.
     fn check(&self) {
-        let ledgers: Vec<_> = self.seats.values().filter_map(|it| it.life.as_ref()).collect();
+        let ledgers: Vec<_> = self.members.values().filter_map(|it| it.running.as_ref()).collect();
         let longest = ledgers.iter().map(|it| &it.0.machine().lines).max_by_key(|it| it.len());
         let Some(longest) = longest else { return };
         for (member, _) in &ledgers {
@@ -357,7 +357,7 @@ impl World {
         self.faults = 0;
         self.cut.clear();
         for id in 1..=3 {
-            if self.seats[&id].life.is_none() {
+            if self.members[&id].running.is_none() {
                 self.start(id);
             }
         }
@@ -369,7 +369,7 @@ impl World {
         for _ in 0..20_000 {
             self.step(false);
         }
-        let ledgers: Vec<_> = self.seats.values().map(|it| it.life.as_ref().unwrap().0.machine()).collect();
+        let ledgers: Vec<_> = self.members.values().map(|it| it.running.as_ref().unwrap().0.machine()).collect();
         let longest = ledgers.iter().map(|it| it.lines.len()).max().unwrap();
         for ledger in &ledgers {
             let behind = longest - ledger.lines.len();
@@ -386,7 +386,7 @@ impl World {
 fn converges_after_faults() {
     let (mut n_acknowledged, mut n_reads, mut n_installed) = (0, 0, 0);
     for seed in 1..=60 {
-        let mut world = World::new(seed);
+        let mut world = Simulation::new(seed);
         for _ in 0..8_000 {
             world.step(true);
             world.check();
@@ -407,12 +407,12 @@ fn converges_after_faults() {
 #[test]
 fn member_catches_up_after_disk_loss() {
     for seed in 1..=20 {
-        let mut world = World::new(seed);
+        let mut world = Simulation::new(seed);
         world.faults = 0;
         (0..2_000 + 100 * seed).for_each(|_| world.step(false));
         let wiped = 1 + seed % 3;
         world.crash(wiped);
-        world.seats.get_mut(&wiped).unwrap().disk = Memory::new();
+        world.members.get_mut(&wiped).unwrap().disk = Memory::new();
         world.start(wiped);
         world.settle();
         world.check();
@@ -422,9 +422,9 @@ fn member_catches_up_after_disk_loss() {
 #[test]
 fn simulation_is_deterministic() {
     let run = |seed| {
-        let mut world = World::new(seed);
+        let mut world = Simulation::new(seed);
         (0..3_000).for_each(|_| world.step(true));
-        let states = world.seats.values().map(|it| it.life.as_ref().map(|it| it.0.hard_state()));
+        let states = world.members.values().map(|it| it.running.as_ref().map(|it| it.0.hard_state()));
         (format!("{:?}", states.collect::<Vec<_>>()), world.acknowledged)
     };
     assert_eq!(run(5), run(5));
@@ -433,17 +433,17 @@ fn simulation_is_deterministic() {
 
 #[test]
 fn followers_learn_commit_from_next_message() {
-    let mut world = World::new(1);
+    let mut world = Simulation::new(1);
     world.faults = 0;
     (0..3_000).for_each(|_| world.step(false));
     world.deliver_all();
-    let member = |world: &World, id: u64| world.member(id).applied().index;
+    let member = |world: &Simulation, id: u64| world.member(id).applied().index;
     let leader = world.leader();
     let write = |bytes: &mut Vec<u8>| -> Result<(), ()> {
         bytes.extend_from_slice(&[9; 8]);
         Ok(())
     };
-    world.asked.insert(Ticket(1 << 32), (leader, 0));
+    world.pending.insert(Ticket(1 << 32), (leader, 0));
     world.input(leader, Input::Submit(Ticket(1 << 32), Payload::new(write).unwrap()));
     assert_eq!(world.deliver_all(), 4, "one append and one response per follower");
     let index = world.acknowledged[&(1 << 32)];
@@ -457,7 +457,7 @@ fn followers_learn_commit_from_next_message() {
 
 #[test]
 fn repeated_transfers_reach_every_member() {
-    let mut world = World::new(1);
+    let mut world = Simulation::new(1);
     world.faults = 0;
     (0..3_000).for_each(|_| world.step(false));
     world.deliver_all();
@@ -466,7 +466,7 @@ fn repeated_transfers_reach_every_member() {
     let mut successors = BTreeSet::new();
     for _ in 0..3 {
         let leader = world.leader();
-        world.input(leader, Input::Transfer(world.member(leader).next_in_office().unwrap()));
+        world.input(leader, Input::Transfer(world.member(leader).next_successor().unwrap()));
         world.deliver_all();
         successors.insert(world.leader());
     }
@@ -483,14 +483,14 @@ fn single_member_elects_itself_and_serves() {
     });
     member.handle(Input::Submit(Ticket(1), payload.unwrap()), now(10));
     member.handle(Input::Read(Ticket(2)), now(10));
-    let (mut answers, mut reads) = (Vec::new(), Vec::new());
+    let (mut responses, mut reads) = (Vec::new(), Vec::new());
     while let Some(ready) = member.ready() {
         member.persisted(ready.number);
         let output = member.apply().unwrap();
-        answers.extend(output.answers);
+        responses.extend(output.results);
         reads.extend(output.reads);
     }
-    assert_eq!(answers, [(Ticket(1), Ok(Answer { index: 2, reply: 1 }))]);
+    assert_eq!(responses, [(Ticket(1), Ok(CommandReply { index: 2, reply: 1 }))]);
     assert_eq!(reads, [(Ticket(2), Ok(()))]);
     assert!(member.status().leading);
 }
@@ -507,8 +507,8 @@ fn rejects_term_bound_command_without_leader() {
         .unwrap()
     };
     member.handle(Input::Submit(Ticket(1), payload()), now(10));
-    member.handle(Input::Submit(Ticket(2), payload().bound()), now(10));
+    member.handle(Input::Submit(Ticket(2), payload().bound_to_term()), now(10));
     member.ready();
-    let answers = member.apply().unwrap().answers;
-    assert_eq!(answers, [(Ticket(2), Err(Refused::NoLeader))], "the unbound command waits for a leader");
+    let responses = member.apply().unwrap().results;
+    assert_eq!(responses, [(Ticket(2), Err(RequestError::NoLeader))], "the unbound command waits for a leader");
 }

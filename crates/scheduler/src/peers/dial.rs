@@ -14,14 +14,14 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
-use cluster::Moment;
+use cluster::ClusterTime;
 use identity::{Identity, Outgoing};
 use link::Greeting;
 use raft::eraftpb::Message;
 
 use super::wire::{self, PART_BYTES};
-use super::{Dismissal, Hello, Inbox, News, Welcome};
-use crate::member::Reading;
+use super::{Hello, HelloResponse, Inbox, PeerEvent, PeerRejection};
+use crate::member::ClockReading;
 
 /// Queue limit per peer. Further messages are dropped and the peer is reported unreachable.
 const QUEUED_MAX: usize = 4096;
@@ -33,10 +33,10 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// backs off for up to a minute. A new connection resets that.
 const STALL_MAX: Duration = Duration::from_secs(1);
 /// Initial and maximum reconnect backoff.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+const RECONNECT_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// Work for the peer's thread, with the connection if the thread does not hold it.
-struct Letter {
+struct QueueItem {
     stream: Option<Outgoing>,
     content: Content,
 }
@@ -45,7 +45,7 @@ struct Letter {
 enum Content {
     Messages(Vec<Message>),
     /// Cluster time. The wall clock is read when it is written.
-    Moment(Moment),
+    Moment(ClusterTime),
     /// The remainder of a partial direct write.
     Rest(Vec<u8>),
 }
@@ -56,7 +56,7 @@ type Slot = Arc<Mutex<Option<Outgoing>>>;
 /// The send queue for one peer. Dropping it stops its thread.
 pub(super) struct Queue {
     peer: u64,
-    letters: mpsc::Sender<Letter>,
+    items: mpsc::Sender<QueueItem>,
     n_queued: Arc<AtomicUsize>,
     slot: Slot,
     inbox: Inbox,
@@ -65,11 +65,11 @@ pub(super) struct Queue {
 impl Queue {
     /// Starts the thread.
     pub(super) fn open(identity: Identity, hello: Hello, addresses: Vec<String>, inbox: Inbox) -> Self {
-        let (letters, queue) = mpsc::channel();
+        let (items, queue) = mpsc::channel();
         let peer = hello.to;
         let n_queued = Arc::new(AtomicUsize::new(0));
         let slot = Slot::default();
-        let line = Line {
+        let line = PeerSender {
             identity,
             hello,
             addresses,
@@ -82,18 +82,18 @@ impl Queue {
             .name(format!("peer-{peer}"))
             .spawn(move || line.run())
             .expect("failed to spawn a thread");
-        Self { peer, letters, n_queued, slot, inbox }
+        Self { peer, items, n_queued, slot, inbox }
     }
 
     pub(super) fn send(&self, messages: Vec<Message>) {
         if !self.post(Content::Messages(messages)) {
             // Report from another thread, because this is the member's own and could deadlock on its inbox.
             let (inbox, peer) = (Arc::clone(&self.inbox), self.peer);
-            thread::spawn(move || inbox(News::Unreachable(peer)));
+            thread::spawn(move || inbox(PeerEvent::Unreachable(peer)));
         }
     }
 
-    pub(super) fn tell(&self, moment: Moment) {
+    pub(super) fn send_clock(&self, moment: ClusterTime) {
         // Dropping it is fine, since it is sent periodically.
         self.post(Content::Moment(moment));
     }
@@ -103,13 +103,13 @@ impl Queue {
         // Hold the lock throughout: the thread only fills the slot while the queue is empty.
         let mut slot = lock(&self.slot);
         let left = match &mut *slot {
-            Some(stream) => write_at_once(stream, content),
+            Some(stream) => write_nonblocking(stream, content),
             None => Some(content),
         };
         let Some(content) = left else { return true };
         let n = content.n_messages();
         let n_queued = self.n_queued.fetch_add(n, Ordering::Relaxed);
-        if n_queued > QUEUED_MAX || self.letters.send(Letter { stream: slot.take(), content }).is_err() {
+        if n_queued > QUEUED_MAX || self.items.send(QueueItem { stream: slot.take(), content }).is_err() {
             self.n_queued.fetch_sub(n, Ordering::Relaxed);
             return false;
         }
@@ -124,11 +124,11 @@ impl Content {
 }
 
 /// Writes as much as possible without blocking and returns the remainder.
-fn write_at_once(stream: &mut Outgoing, content: Content) -> Option<Content> {
+fn write_nonblocking(stream: &mut Outgoing, content: Content) -> Option<Content> {
     let mut bytes = Vec::new();
     match content {
         Content::Messages(messages) => {
-            if messages.iter().any(|it| wire::is_large(it) || !wire::is_taken(it)) {
+            if messages.iter().any(|it| wire::is_large(it) || !wire::is_within_limits(it)) {
                 return Some(Content::Messages(messages));
             }
             let mut messages = messages.into();
@@ -142,43 +142,44 @@ fn write_at_once(stream: &mut Outgoing, content: Content) -> Option<Content> {
     // The thread will hit the same error, if any.
     let (n_written, _) = stream.write_some(&bytes);
     bytes.drain(..n_written);
-    (!bytes.is_empty() || stream.has_leftovers()).then_some(Content::Rest(bytes))
+    (!bytes.is_empty() || stream.has_buffered_data()).then_some(Content::Rest(bytes))
 }
 
 fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let reached = runtime.block_on(async { tokio::time::timeout(TIMEOUT, identity::reach(&[address])).await });
+    let reached =
+        runtime.block_on(async { tokio::time::timeout(TIMEOUT, identity::connect_staggered(&[address])).await });
     let socket = reached??.into_std()?;
     socket.set_nonblocking(false)?;
     Ok(socket)
 }
 
-fn put_clock(bytes: &mut Vec<u8>, moment: Moment) {
+fn put_clock(bytes: &mut Vec<u8>, moment: ClusterTime) {
     let wall_ms = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis();
-    wire::put_clock(bytes, Reading { wall_ms: wall_ms as u64, moment });
+    wire::put_clock(bytes, ClockReading { wall_ms: wall_ms as u64, moment });
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-struct Line {
+struct PeerSender {
     identity: Identity,
     hello: Hello,
     /// Addresses to try, in order.
     addresses: Vec<String>,
-    queue: Receiver<Letter>,
+    queue: Receiver<QueueItem>,
     n_queued: Arc<AtomicUsize>,
     slot: Slot,
     inbox: Inbox,
 }
 
 /// The local member has shut down.
-struct Gone;
+struct Shutdown;
 
-impl Line {
+impl PeerSender {
     fn run(self) {
-        let mut pause = PAUSE.0;
+        let mut pause = RECONNECT_BACKOFF.0;
         let mut failed_before = false;
         loop {
             let dialled = self.dial();
@@ -188,25 +189,25 @@ impl Line {
                     tracing::debug!(peer = self.hello.to, "connected");
                     failed_before = false;
                     match self.pump(stream) {
-                        Ok(Gone) => return,
+                        Ok(Shutdown) => return,
                         Err(error) => error,
                     }
                 }
                 Err(error) => error,
             };
-            if since.elapsed() > PAUSE.1 {
-                pause = PAUSE.0;
+            if since.elapsed() > RECONNECT_BACKOFF.1 {
+                pause = RECONNECT_BACKOFF.0;
             }
             if !std::mem::replace(&mut failed_before, true) {
                 let peer = self.hello.to;
-                let error = self.identity.why(&error).unwrap_or_else(|| error.to_string());
+                let error = self.identity.explain_error(&error).unwrap_or_else(|| error.to_string());
                 tracing::warn!(peer, addresses = ?self.addresses, error, "cannot reach another server");
             }
-            (self.inbox)(News::Unreachable(self.hello.to));
+            (self.inbox)(PeerEvent::Unreachable(self.hello.to));
             if self.discard(pause).is_err() {
                 return;
             }
-            pause = (pause * 2).min(PAUSE.1);
+            pause = (pause * 2).min(RECONNECT_BACKOFF.1);
         }
     }
 
@@ -240,28 +241,28 @@ impl Line {
         let mut bytes = Vec::new();
         wire::put_greeting(&mut bytes, &greeting);
         stream.write_some(&bytes).1?;
-        let welcome: Welcome = link::decode(&wire::read_frame(&mut stream)?).map_err(io::Error::other)?;
-        welcome.map(|()| stream).map_err(|Dismissal { reason, for_good }| {
+        let welcome: HelloResponse = link::decode(&wire::read_frame(&mut stream)?).map_err(io::Error::other)?;
+        welcome.map(|()| stream).map_err(|PeerRejection { reason, for_good }| {
             if for_good {
-                (self.inbox)(News::Dismissed(reason.clone()));
+                (self.inbox)(PeerEvent::Removed(reason.clone()));
             }
             io::Error::other(reason)
         })
     }
 
     /// Sends until the connection fails or the member shuts down.
-    fn pump(&self, mut stream: Outgoing) -> io::Result<Gone> {
+    fn pump(&self, mut stream: Outgoing) -> io::Result<Shutdown> {
         let mut snapshot: Option<Bytes> = None;
         let mut backlog = Backlog::default();
         let mut bytes = Vec::new();
         loop {
             if snapshot.is_none() && backlog.is_empty() {
-                let Some(letter) = self.wait(stream) else { return Ok(Gone) };
+                let Some(letter) = self.wait(stream) else { return Ok(Shutdown) };
                 let (back, content) = letter?;
                 stream = back;
-                self.keep(&mut backlog, content);
+                self.add_to_backlog(&mut backlog, content);
             }
-            let gone = self.gather(&mut backlog);
+            let gone = self.fill_backlog(&mut backlog);
             bytes.clear();
             bytes.append(&mut backlog.rest);
             if let Some(moment) = backlog.moment.take() {
@@ -280,14 +281,14 @@ impl Line {
             }
             let (_, written) = stream.write_some(&bytes);
             if written.is_err() && snapshot.is_some() {
-                (self.inbox)(News::SnapshotSent(self.hello.to, false));
+                (self.inbox)(PeerEvent::SnapshotSent(self.hello.to, false));
             }
             written?;
             if snapshot.take_if(|it| it.is_empty()).is_some() {
-                (self.inbox)(News::SnapshotSent(self.hello.to, true));
+                (self.inbox)(PeerEvent::SnapshotSent(self.hello.to, true));
             }
             if gone && backlog.is_empty() && snapshot.is_none() {
-                return Ok(Gone);
+                return Ok(Shutdown);
             }
         }
     }
@@ -306,16 +307,16 @@ impl Line {
         }
         *slot = Some(stream);
         drop(slot);
-        let Letter { stream, content } = self.queue.recv().ok()?;
+        let QueueItem { stream, content } = self.queue.recv().ok()?;
         let stream = stream.expect("the first queued item returns the connection");
         Some(stream.set_blocking(true).map(|()| (stream, content)))
     }
 
     /// Drains the queue until there is enough for one write. Returns whether the member has shut down.
-    fn gather(&self, backlog: &mut Backlog) -> bool {
+    fn fill_backlog(&self, backlog: &mut Backlog) -> bool {
         while backlog.bytes() < WRITE_BYTES {
             match self.queue.try_recv() {
-                Ok(letter) => self.keep(backlog, letter.content),
+                Ok(letter) => self.add_to_backlog(backlog, letter.content),
                 Err(TryRecvError::Empty) => return false,
                 Err(TryRecvError::Disconnected) => return true,
             }
@@ -323,14 +324,14 @@ impl Line {
         false
     }
 
-    fn keep(&self, backlog: &mut Backlog, content: Content) {
+    fn add_to_backlog(&self, backlog: &mut Backlog, content: Content) {
         match content {
             Content::Rest(bytes) => backlog.rest = bytes,
             Content::Moment(moment) => backlog.moment = Some(moment),
             Content::Messages(messages) => {
                 self.n_queued.fetch_sub(messages.len(), Ordering::Relaxed);
                 for message in messages {
-                    if !wire::is_taken(&message) {
+                    if !wire::is_within_limits(&message) {
                         // The peer would close the connection, and the message would be resent on the next one.
                         let (to, kind) = (message.to, message.get_msg_type());
                         tracing::error!(to, ?kind, "dropped a Raft message that exceeds the size limit");
@@ -345,19 +346,19 @@ impl Line {
     }
 
     /// Discards messages for `pause`. They would be stale by the time the peer is back.
-    fn discard(&self, pause: Duration) -> Result<(), Gone> {
+    fn discard(&self, pause: Duration) -> Result<(), Shutdown> {
         let until = Instant::now() + pause;
         loop {
             match self.queue.recv_timeout(until.saturating_duration_since(Instant::now())) {
-                Ok(Letter { content: Content::Moment(_) | Content::Rest(_), .. }) => {}
-                Ok(Letter { content: Content::Messages(messages), .. }) => {
+                Ok(QueueItem { content: Content::Moment(_) | Content::Rest(_), .. }) => {}
+                Ok(QueueItem { content: Content::Messages(messages), .. }) => {
                     self.n_queued.fetch_sub(messages.len(), Ordering::Relaxed);
                     if messages.iter().any(|it| it.get_snapshot().get_metadata().index > 0) {
-                        (self.inbox)(News::SnapshotSent(self.hello.to, false));
+                        (self.inbox)(PeerEvent::SnapshotSent(self.hello.to, false));
                     }
                 }
                 Err(RecvTimeoutError::Timeout) => return Ok(()),
-                Err(RecvTimeoutError::Disconnected) => return Err(Gone),
+                Err(RecvTimeoutError::Disconnected) => return Err(Shutdown),
             }
         }
     }
@@ -371,7 +372,7 @@ struct Backlog {
     messages: VecDeque<Message>,
     /// The latest snapshot, which replaces any transfer in progress.
     snapshot: Option<Message>,
-    moment: Option<Moment>,
+    moment: Option<ClusterTime>,
 }
 
 impl Backlog {

@@ -10,7 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use cluster::{Member, Rejected, State};
-use identity::registry::{Answer, Application};
+use identity::registry::{CertRequest, CertResponse};
 use identity::{Incoming, Role, Stream};
 use link::{Greeting, Link};
 use model::protocol::ToAgent;
@@ -18,24 +18,24 @@ use serde::de::IgnoredAny;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_util::sync::CancellationToken;
 
-use super::door::Door;
-use super::wire::{self, Assembly, Came};
-use super::{Config, Dismissal, Hello, Inbox, News, PROTOCOL, Welcome, rights};
-use crate::member::Group;
+use super::handshake_queue::HandshakeQueue;
+use super::wire::{self, Decoded, FrameDecoder};
+use super::{Config, Hello, HelloResponse, Inbox, PROTOCOL, PeerEvent, PeerRejection, authorization};
+use crate::member::Membership;
 
 /// Timeout for the TLS handshake and the greeting.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 /// A greeting is a few dozen bytes, or a few hundred with a certificate request.
 const GREETING_BYTES_MAX: usize = 4096;
 /// Read timeout, also within a frame. A live peer sends its clock every second.
-const SILENCE_MAX: Duration = Duration::from_secs(15);
+const READ_TIMEOUT: Duration = Duration::from_secs(15);
 /// Rejections of the same kind with different details are logged at most once per this interval.
-const QUIET_FOR: Duration = Duration::from_secs(10);
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Limit on pending handshakes, sized for the burst of reconnects after a leader change.
-const UNGREETED_MAX: usize = 1024;
+const MAX_PENDING_HANDSHAKES: usize = 1024;
 
 /// Returns the current state and Raft membership, for authorization.
-pub type Look = Arc<dyn Fn() -> (Arc<State>, Group) + Send + Sync>;
+pub type MembershipSource = Arc<dyn Fn() -> (Arc<State>, Membership) + Send + Sync>;
 
 /// Accepts connections and classifies them by their greeting.
 ///
@@ -48,26 +48,26 @@ pub struct Listener {
 pub(super) struct Inner {
     config: Config,
     inbox: Inbox,
-    look: Look,
-    door: Door,
+    membership: MembershipSource,
+    handshakes: HandshakeQueue,
     /// Open connections by peer, so that a new one closes the old one and shutdown closes all. The number lets an old
     /// connection detect that it was replaced.
-    open: Mutex<BTreeMap<u64, (u64, Visitor, TcpStream)>>,
+    open: Mutex<BTreeMap<u64, (u64, ClientIdentity, TcpStream)>>,
     /// A token per client identity, cancelled when the client is removed from the cluster.
-    stays: Mutex<BTreeMap<Visitor, Arc<CancellationToken>>>,
+    removal_tokens: Mutex<BTreeMap<ClientIdentity, Arc<CancellationToken>>>,
     n_accepted: AtomicU64,
     n_refused: AtomicU64,
-    last_refused: Mutex<Option<(Refusal, Instant)>>,
+    last_refused: Mutex<Option<(ConnectionRejection, Instant)>>,
 }
 
 /// A client's identity, taken from its certificate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Visitor {
+struct ClientIdentity {
     role: Role,
     /// See [`identity::Subject::since`].
     since: u64,
     /// The issuing CA.
-    maker: String,
+    issuer: String,
 }
 
 /// An accepted connection.
@@ -107,7 +107,7 @@ pub enum Accepted {
     /// A certificate request, which the caller must handle.
     Certify {
         /// The request.
-        application: Application,
+        application: CertRequest,
         /// The connection, positioned after the greeting.
         stream: Stream,
     },
@@ -115,7 +115,7 @@ pub enum Accepted {
 
 /// Why a connection was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum ConnectionRejection {
     /// The greeting was invalid or timed out.
     #[error("no valid greeting was received")]
     NoGreeting,
@@ -147,7 +147,7 @@ pub enum Refusal {
     },
     /// The peer has the wrong address configured for another server.
     #[error("server {from} expected server {to} at this address")]
-    Elsewhere {
+    WrongRecipient {
         /// The peer's ID.
         from: u64,
         /// The intended recipient.
@@ -167,7 +167,7 @@ pub enum Refusal {
         "server {from} was bootstrapped with servers {theirs:?}, but this server with {own:?}: configure the same \
          list on both, and empty the data directory of the one that was wrong"
     )]
-    Founders {
+    InitialMembersMismatch {
         /// The peer's ID.
         from: u64,
         /// The peer's list.
@@ -195,20 +195,20 @@ pub enum Refusal {
     },
     /// The peer was removed from the cluster, or cannot be added.
     #[error(transparent)]
-    Dismissed(#[from] Rejected),
+    NotAMember(#[from] Rejected),
 }
 
 impl Listener {
     /// Creates a listener that delivers peer messages to `inbox`.
-    pub fn new(config: Config, inbox: Inbox, look: Look) -> Self {
+    pub fn new(config: Config, inbox: Inbox, membership: MembershipSource) -> Self {
         Self {
             inner: Arc::new(Inner {
                 config,
                 inbox,
-                look,
-                door: Door::new(UNGREETED_MAX),
+                membership,
+                handshakes: HandshakeQueue::new(MAX_PENDING_HANDSHAKES),
                 open: Mutex::default(),
-                stays: Mutex::default(),
+                removal_tokens: Mutex::default(),
                 n_accepted: AtomicU64::new(0),
                 n_refused: AtomicU64::new(0),
                 last_refused: Mutex::default(),
@@ -219,25 +219,25 @@ impl Listener {
     /// Authenticates and classifies a connection.
     ///
     /// # Errors
-    /// On a [`Refusal`], the connection is closed. Consecutive identical rejections are logged once.
-    pub async fn accept(&self, stream: tokio::net::TcpStream) -> Result<Accepted, Refusal> {
+    /// On a [`ConnectionRejection`], the connection is closed. Consecutive identical rejections are logged once.
+    pub async fn accept(&self, stream: tokio::net::TcpStream) -> Result<Accepted, ConnectionRejection> {
         let from = stream.peer_addr().ok();
         // If the socket is already closed, the next read fails.
-        let _ = identity::hasten(&stream);
-        let visitor = self.inner.door.enter();
-        let greeted = tokio::time::timeout(GREETING_TIMEOUT, self.inner.greeted(stream));
-        let greeted = visitor.unless_sent_away(greeted).await;
-        drop(visitor);
+        let _ = identity::set_low_latency(&stream);
+        let caller = self.inner.handshakes.enter();
+        let greeted = tokio::time::timeout(GREETING_TIMEOUT, self.inner.handshake(stream));
+        let greeted = caller.unless_evicted(greeted).await;
+        drop(caller);
         let accepted = match greeted {
             Some(Ok(Ok((greeting, stream)))) => self.admit(greeting, stream).await,
             Some(Ok(Err(refusal))) => Err(refusal),
-            Some(Err(_)) | None => Err(Refusal::NoGreeting),
+            Some(Err(_)) | None => Err(ConnectionRejection::NoGreeting),
         };
         if let Err(refusal) = &accepted {
             self.inner.n_refused.fetch_add(1, Ordering::Relaxed);
             let mut last = lock(&self.inner.last_refused);
             let is_new = last.as_ref().is_none_or(|(it, at)| {
-                it != refusal && (discriminant(it) != discriminant(refusal) || at.elapsed() > QUIET_FOR)
+                it != refusal && (discriminant(it) != discriminant(refusal) || at.elapsed() > LOG_INTERVAL)
             });
             if is_new {
                 tracing::warn!(?from, %refusal, "rejected a connection");
@@ -248,36 +248,41 @@ impl Listener {
     }
 
     /// Authorizes a greeting.
-    async fn admit(&self, greeting: Greeting<Hello, Application>, mut stream: Stream) -> Result<Accepted, Refusal> {
+    async fn admit(
+        &self,
+        greeting: Greeting<Hello, CertRequest>,
+        mut stream: Stream,
+    ) -> Result<Accepted, ConnectionRejection> {
         let shown = stream.subject();
         if let Some(shown) = shown.as_ref().filter(|_| !matches!(greeting, Greeting::Peer(_)))
-            && let Err(refusal) = rights::is_there(&(self.inner.look)(), shown.role, shown.since)
+            && let Err(refusal) = authorization::check_not_removed(&(self.inner.membership)(), shown.role, shown.since)
         {
             // Respond in the background so that a rejected client does not hold a place in the queue.
-            tokio::spawn(turn_away(greeting, stream, refusal.to_string()));
+            tokio::spawn(send_rejection(greeting, stream, refusal.to_string()));
             return Err(refusal);
         }
         match greeting {
             Greeting::Agent { protocol, passed_on } => {
-                let agent = rights::agent(shown.as_ref(), passed_on)?;
+                let agent = authorization::agent(shown.as_ref(), passed_on)?;
                 Ok(Accepted::Agent { protocol, agent, passed_on: passed_on.is_some(), stream })
             }
             Greeting::Stream { ticket, relay, passed_on } => {
-                let agent = rights::agent(shown.as_ref(), passed_on)?;
+                let agent = authorization::agent(shown.as_ref(), passed_on)?;
                 Ok(Accepted::Stream { ticket, relay, agent, stream })
             }
-            Greeting::Http => Ok(Accepted::Http { member: rights::http(shown.as_ref())?, stream }),
+            Greeting::Http => Ok(Accepted::Http { member: authorization::http(shown.as_ref())?, stream }),
             Greeting::Certify(application) => {
-                rights::certify(shown.as_ref(), &application)?;
+                authorization::certify(shown.as_ref(), &application)?;
                 Ok(Accepted::Certify { application, stream })
             }
             Greeting::Peer(hello) => {
-                rights::peer(shown.as_ref(), hello.from)?;
+                authorization::peer(shown.as_ref(), hello.from)?;
                 let checked = self.inner.check(&hello);
-                let dismissal = |it: &Refusal| Dismissal { reason: it.to_string(), for_good: it.is_for_good() };
-                let told = tell(&mut stream, &checked.as_ref().map(drop).map_err(dismissal)).await;
+                let dismissal =
+                    |it: &ConnectionRejection| PeerRejection { reason: it.to_string(), for_good: it.is_permanent() };
+                let reported = send_hello_response(&mut stream, &checked.as_ref().map(drop).map_err(dismissal)).await;
                 checked?;
-                told.and_then(|()| self.receive(&hello, stream)).map_err(|_| Refusal::NoGreeting)?;
+                reported.and_then(|()| self.receive(&hello, stream)).map_err(|_| ConnectionRejection::NoGreeting)?;
                 Ok(Accepted::Peer(hello.from, hello.member))
             }
         }
@@ -290,28 +295,30 @@ impl Listener {
 
     /// Closes all connections.
     pub fn close(&self) {
-        self.close_those(|_| true);
+        self.close_matching(|_| true);
     }
 
     /// Closes the connections of removed clients and of those whose CA is no longer trusted. Clients with a new
     /// certificate reconnect.
     pub fn close_removed(&self) {
-        let (now, given_up) = ((self.inner.look)(), self.inner.config.identity.given_up());
-        self.close_those(|it| rights::is_there(&now, it.role, it.since).is_err() || given_up.contains(&it.maker));
+        let (now, given_up) = ((self.inner.membership)(), self.inner.config.identity.retired_cas());
+        self.close_matching(|it| {
+            authorization::check_not_removed(&now, it.role, it.since).is_err() || given_up.contains(&it.issuer)
+        });
     }
 
-    fn close_those(&self, ends: impl Fn(&Visitor) -> bool) {
+    fn close_matching(&self, ends: impl Fn(&ClientIdentity) -> bool) {
         for (_, (_, _, stream)) in lock(&self.inner.open).extract_if(.., |_, it| ends(&it.1)) {
             let _ = stream.shutdown(std::net::Shutdown::Both);
         }
-        let mut stays = lock(&self.inner.stays);
+        let mut stays = lock(&self.inner.removal_tokens);
         stays.extract_if(.., |it, _| ends(it)).for_each(|it| it.1.cancel());
         // Drop the tokens of clients that have disconnected.
         stays.retain(|_, it| Arc::strong_count(it) > 1);
     }
 
     /// Returns a token that is cancelled when the accepted client is removed from the cluster.
-    pub fn stay_of(&self, accepted: &Result<Accepted, Refusal>) -> Arc<CancellationToken> {
+    pub fn removal_token(&self, accepted: &Result<Accepted, ConnectionRejection>) -> Arc<CancellationToken> {
         let stream = match accepted {
             Ok(
                 Accepted::Agent { stream, .. }
@@ -321,23 +328,24 @@ impl Listener {
             ) => stream,
             Ok(Accepted::Peer(..)) | Err(_) => return Arc::default(),
         };
-        visitor(stream).map_or_else(Arc::default, |it| Arc::clone(lock(&self.inner.stays).entry(it).or_default()))
+        client_identity(stream)
+            .map_or_else(Arc::default, |it| Arc::clone(lock(&self.inner.removal_tokens).entry(it).or_default()))
     }
 
     fn receive(&self, hello: &Hello, stream: Stream) -> io::Result<()> {
-        let visitor = visitor(&stream).ok_or(io::ErrorKind::InvalidInput)?;
+        let caller = client_identity(&stream).ok_or(io::ErrorKind::InvalidInput)?;
         let stream = Incoming::new(stream)?;
         let (peer, address) = (hello.from, hello.member.link.clone());
-        stream.socket().set_read_timeout(Some(SILENCE_MAX))?;
+        stream.socket().set_read_timeout(Some(READ_TIMEOUT))?;
         let number = self.inner.n_accepted.fetch_add(1, Ordering::Relaxed);
-        let old = lock(&self.inner.open).insert(peer, (number, visitor, stream.socket().try_clone()?));
+        let old = lock(&self.inner.open).insert(peer, (number, caller, stream.socket().try_clone()?));
         if let Some((_, _, old)) = old {
             let _ = old.shutdown(std::net::Shutdown::Both);
         }
         let inner = Arc::clone(&self.inner);
         thread::Builder::new().name(format!("from-peer-{peer}")).spawn(move || {
             if !address.is_empty() {
-                (inner.inbox)(News::Met(peer, address));
+                (inner.inbox)(PeerEvent::Connected(peer, address));
             }
             let ended = inner.read(peer, stream);
             tracing::debug!(peer, ?ended, "a peer connection closed");
@@ -345,57 +353,60 @@ impl Listener {
             if open.get(&peer).is_some_and(|it| it.0 == number) {
                 open.remove(&peer);
                 drop(open);
-                (inner.inbox)(News::Closed(peer));
+                (inner.inbox)(PeerEvent::Closed(peer));
             }
         })?;
         Ok(())
     }
 }
 
-impl Refusal {
+impl ConnectionRejection {
     /// Returns whether the rejection is permanent, which makes the rejected server exit.
-    fn is_for_good(&self) -> bool {
-        matches!(self, Self::Dismissed(Rejected::FormerMember { .. } | Rejected::LostDisk { .. }))
+    fn is_permanent(&self) -> bool {
+        matches!(self, Self::NotAMember(Rejected::FormerMember { .. } | Rejected::LostDisk { .. }))
     }
 }
 
 impl Inner {
     /// Performs the TLS handshake and reads the greeting.
-    async fn greeted(&self, stream: tokio::net::TcpStream) -> Result<(Greeting<Hello, Application>, Stream), Refusal> {
+    async fn handshake(
+        &self,
+        stream: tokio::net::TcpStream,
+    ) -> Result<(Greeting<Hello, CertRequest>, Stream), ConnectionRejection> {
         let identity = &self.config.identity;
-        let mut stream = identity.accept(stream).await.map_err(|error| match identity.why(&error) {
-            Some(reason) => Refusal::Certificate { reason },
-            None => Refusal::NoGreeting,
+        let mut stream = identity.accept(stream).await.map_err(|error| match identity.explain_error(&error) {
+            Some(reason) => ConnectionRejection::Certificate { reason },
+            None => ConnectionRejection::NoGreeting,
         })?;
-        let greeting = greeting(&mut stream).await.ok_or(Refusal::NoGreeting)?;
+        let greeting = greeting(&mut stream).await.ok_or(ConnectionRejection::NoGreeting)?;
         Ok((greeting, stream))
     }
 
-    pub(super) fn check(&self, hello: &Hello) -> Result<(), Refusal> {
+    pub(super) fn check(&self, hello: &Hello) -> Result<(), ConnectionRejection> {
         if hello.protocol != PROTOCOL {
-            return Err(Refusal::Protocol { theirs: hello.protocol });
+            return Err(ConnectionRejection::Protocol { theirs: hello.protocol });
         }
         if hello.cluster != self.config.cluster {
-            return Err(Refusal::Cluster { theirs: hello.cluster.clone() });
+            return Err(ConnectionRejection::Cluster { theirs: hello.cluster.clone() });
         }
         if hello.to != self.config.id {
-            return Err(Refusal::Elsewhere { from: hello.from, to: hello.to });
+            return Err(ConnectionRejection::WrongRecipient { from: hello.from, to: hello.to });
         }
-        rights::belongs(&(self.look)(), &self.config.founders, hello)
+        authorization::check_membership(&(self.membership)(), &self.config.initial_members, hello)
     }
 
     /// Reads until the connection ends.
     fn read(&self, peer: u64, stream: Incoming) -> io::Result<()> {
         let mut from = BufReader::with_capacity(64 << 10, stream);
-        let mut assembly = Assembly::default();
+        let mut assembly = FrameDecoder::default();
         loop {
-            match assembly.take(&wire::read_frame(&mut from)?)? {
-                Came::Clock(reading) => (self.inbox)(News::Clock(peer, reading, Instant::now())),
-                Came::Messages(mut messages) => {
+            match assembly.decode(&wire::read_frame(&mut from)?)? {
+                Decoded::Clock(reading) => (self.inbox)(PeerEvent::Clock(peer, reading, Instant::now())),
+                Decoded::Messages(mut messages) => {
                     // Drop messages with a forged sender or the wrong recipient.
                     messages.retain(|it| it.from == peer && it.to == self.config.id);
                     if !messages.is_empty() {
-                        (self.inbox)(News::Messages(messages));
+                        (self.inbox)(PeerEvent::Messages(messages));
                     }
                 }
             }
@@ -404,7 +415,7 @@ impl Inner {
 }
 
 /// Reads exactly the first frame.
-async fn greeting(stream: &mut Stream) -> Option<Greeting<Hello, Application>> {
+async fn greeting(stream: &mut Stream) -> Option<Greeting<Hello, CertRequest>> {
     let length = stream.read_u32().await.ok()? as usize;
     if length > GREETING_BYTES_MAX {
         return None;
@@ -414,18 +425,18 @@ async fn greeting(stream: &mut Stream) -> Option<Greeting<Hello, Application>> {
     link::decode(&frame).ok()
 }
 
-fn visitor(stream: &Stream) -> Option<Visitor> {
-    let (subject, maker) = stream.subject().zip(stream.maker())?;
-    Some(Visitor { role: subject.role, since: subject.since, maker })
+fn client_identity(stream: &Stream) -> Option<ClientIdentity> {
+    let (subject, issuer) = stream.subject().zip(stream.issuer())?;
+    Some(ClientIdentity { role: subject.role, since: subject.since, issuer })
 }
 
 /// Sends the rejection reason in the format that the client expects.
-async fn turn_away(greeting: Greeting<Hello, Application>, stream: Stream, reason: String) {
+async fn send_rejection(greeting: Greeting<Hello, CertRequest>, stream: Stream, reason: String) {
     let mut link = Link::new(stream);
-    let told = async {
+    let reported = async {
         match greeting {
             Greeting::Agent { .. } => link.send(&ToAgent::Refused { reason }).await?,
-            Greeting::Certify(_) => link.send(&Answer::Err(reason)).await?,
+            Greeting::Certify(_) => link.send(&CertResponse::Err(reason)).await?,
             Greeting::Peer(_) | Greeting::Stream { .. } | Greeting::Http => return Ok(()),
         }
         // Drain the input. Closing with unread data would reset the connection and discard the response.
@@ -433,11 +444,11 @@ async fn turn_away(greeting: Greeting<Hello, Application>, stream: Stream, reaso
             link.receive::<IgnoredAny>().await?;
         }
     };
-    let _: Result<Result<(), link::Error>, _> = tokio::time::timeout(GREETING_TIMEOUT, told).await;
+    let _: Result<Result<(), link::Error>, _> = tokio::time::timeout(GREETING_TIMEOUT, reported).await;
 }
 
 /// Responds to a peer's hello. The response is small enough to always fit in the socket buffer.
-async fn tell(stream: &mut Stream, welcome: &Welcome) -> io::Result<()> {
+async fn send_hello_response(stream: &mut Stream, welcome: &HelloResponse) -> io::Result<()> {
     let mut bytes = Vec::new();
     wire::put_greeting(&mut bytes, &link::encode(welcome).map_err(io::Error::other)?);
     stream.write_all(&bytes).await?;

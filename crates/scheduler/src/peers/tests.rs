@@ -5,35 +5,34 @@ use std::sync::mpsc;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::{Duration, SystemTime};
 
-use identity::{Authority, Role, Subject};
+use identity::{Ca, Role, Subject};
 use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::*;
 
 /// The CA of the cluster `test`.
-pub(crate) static AUTHORITY: LazyLock<Authority> =
-    LazyLock::new(|| Authority::found("test", SystemTime::now()).unwrap());
+pub(crate) static AUTHORITY: LazyLock<Ca> = LazyLock::new(|| Ca::generate("test", SystemTime::now()).unwrap());
 
 /// Returns an identity in the cluster `test`.
 pub(crate) fn identity(role: Role) -> Identity {
     let subject = Subject { cluster: "test".to_owned(), role, since: 0 };
-    Identity::new(AUTHORITY.papers(&subject, SystemTime::now()).unwrap()).unwrap()
+    Identity::new(AUTHORITY.issue_credentials(&subject, SystemTime::now()).unwrap()).unwrap()
 }
 
 pub(crate) fn config(id: u64, addresses: &[(u64, String)]) -> Config {
     let addresses = addresses.iter().cloned().collect::<BTreeMap<_, _>>();
-    let mut founders: Vec<u64> = addresses.keys().copied().chain([id]).collect();
-    founders.sort_unstable();
+    let mut initial_members: Vec<u64> = addresses.keys().copied().chain([id]).collect();
+    initial_members.sort_unstable();
     let member = Member { disk: id, ..Member::default() };
-    Config { cluster: "test".to_owned(), id, member, founders, addresses, identity: identity(Role::Member(id)) }
+    Config { cluster: "test".to_owned(), id, member, initial_members, addresses, identity: identity(Role::Member(id)) }
 }
 
 /// Returns the membership of a cluster that has no state yet.
-pub(crate) fn look() -> Look {
-    Arc::new(|| (Arc::new(cluster::State::new()), crate::member::Group::default()))
+pub(crate) fn empty_membership() -> MembershipSource {
+    Arc::new(|| (Arc::new(cluster::State::new()), crate::member::Membership::default()))
 }
 
-pub(super) fn inbox() -> (Inbox, mpsc::Receiver<News>) {
+pub(super) fn inbox() -> (Inbox, mpsc::Receiver<PeerEvent>) {
     let (sender, receiver) = mpsc::channel();
     (Arc::new(move |news| drop(sender.send(news))), receiver)
 }
@@ -57,11 +56,11 @@ fn message(index: u64, data: usize) -> Message {
 }
 
 /// Listens as server 2. Returns the address, the listener and its events.
-async fn listening() -> (String, Listener, mpsc::Receiver<News>) {
+async fn listening() -> (String, Listener, mpsc::Receiver<PeerEvent>) {
     let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap().to_string();
     let (inbox, news) = inbox();
-    let listener = Listener::new(config(2, &[(1, String::new())]), inbox, look());
+    let listener = Listener::new(config(2, &[(1, String::new())]), inbox, empty_membership());
     let accepting = listener.clone();
     tokio::spawn(async move {
         while let Ok((stream, _)) = socket.accept().await {
@@ -72,11 +71,11 @@ async fn listening() -> (String, Listener, mpsc::Receiver<News>) {
     (address, listener, news)
 }
 
-fn received(news: &mpsc::Receiver<News>, n: usize) -> Vec<Message> {
+fn received(news: &mpsc::Receiver<PeerEvent>, n: usize) -> Vec<Message> {
     let mut messages = Vec::new();
     while messages.len() < n {
         match news.recv_timeout(Duration::from_secs(5)).expect("messages arrive") {
-            News::Messages(more) => messages.extend(more),
+            PeerEvent::Messages(more) => messages.extend(more),
             other => panic!("{other:?}"),
         }
     }
@@ -101,7 +100,7 @@ async fn messages_arrive_in_order_and_large_snapshots_in_parts() {
     assert_eq!([messages[0].index, messages[1].index], [50, 52], "other messages do not wait for the snapshot");
     assert_eq!(messages[2], snapshot);
     let sent = sender_news.recv_timeout(Duration::from_secs(5)).unwrap();
-    assert!(matches!(sent, News::SnapshotSent(2, true)), "{sent:?}");
+    assert!(matches!(sent, PeerEvent::SnapshotSent(2, true)), "{sent:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -117,7 +116,7 @@ async fn preserves_order_after_partial_writes() {
         let _ = gated.lock().unwrap().recv();
         inbox(news);
     });
-    let listener = Listener::new(config(2, &[(1, String::new())]), inbox, look());
+    let listener = Listener::new(config(2, &[(1, String::new())]), inbox, empty_membership());
     let (stream, _) = socket.accept().await.unwrap();
     assert!(matches!(listener.accept(stream).await, Ok(Accepted::Peer(1, _))));
     // While the receiver is blocked, overflow the socket buffers with single messages of varying size.
@@ -125,14 +124,14 @@ async fn preserves_order_after_partial_writes() {
     for (n, length) in lengths.iter().enumerate() {
         peers.send(vec![message(n as u64, *length)]);
     }
-    peers.tell(cluster::Moment(7));
+    peers.broadcast_clock(cluster::ClusterTime(7));
     drop(gate);
     let mut messages = Vec::new();
-    let mut told = false;
-    while messages.len() < lengths.len() || !told {
+    let mut reported = false;
+    while messages.len() < lengths.len() || !reported {
         match received_news.recv_timeout(Duration::from_secs(20)).expect("all arrive") {
-            News::Messages(more) => messages.extend(more),
-            News::Clock(1, reading, _) => told = reading.moment == cluster::Moment(7),
+            PeerEvent::Messages(more) => messages.extend(more),
+            PeerEvent::Clock(1, reading, _) => reported = reading.moment == cluster::ClusterTime(7),
             other => panic!("{other:?}"),
         }
     }
@@ -148,13 +147,13 @@ async fn reconnects_to_late_or_restarted_peer() {
     let (inbox, news) = inbox();
     let mut peers = Peers::dial(&config(1, &[(2, address.to_string())]), &inbox);
     let first = news.recv_timeout(Duration::from_secs(5)).unwrap();
-    assert!(matches!(first, News::Unreachable(2)), "{first:?}");
+    assert!(matches!(first, PeerEvent::Unreachable(2)), "{first:?}");
 
     let socket = tokio::net::TcpListener::bind(address).await.unwrap();
     for _ in 0..2 {
         let (stream, _) = socket.accept().await.unwrap();
         let (inbox, received_news) = self::inbox();
-        let listener = Listener::new(config(2, &[(1, String::new())]), inbox, look());
+        let listener = Listener::new(config(2, &[(1, String::new())]), inbox, empty_membership());
         assert!(matches!(listener.accept(stream).await, Ok(Accepted::Peer(1, _))));
         peers.send(vec![message(1, 1)]);
         assert_eq!(received(&received_news, 1).len(), 1);
@@ -170,18 +169,18 @@ async fn reconnects_to_late_or_restarted_peer() {
 
 #[tokio::test]
 async fn rejects_and_counts_invalid_peers() {
-    let listener = Listener::new(config(2, &[(1, String::new())]), inbox().0, look());
+    let listener = Listener::new(config(2, &[(1, String::new())]), inbox().0, empty_membership());
     let hello = hello();
     let check = |hello: Hello| listener.inner.check(&hello);
     assert_eq!(check(hello.clone()), Ok(()));
     let refused = [
-        (Hello { protocol: 9, ..hello.clone() }, Refusal::Protocol { theirs: 9 }),
-        (Hello { cluster: "x".to_owned(), ..hello.clone() }, Refusal::Cluster { theirs: "x".to_owned() }),
-        (Hello { to: 3, ..hello.clone() }, Refusal::Elsewhere { from: 1, to: 3 }),
-        (Hello { from: 7, founders: Vec::new(), ..hello.clone() }, Refusal::Unknown { from: 7 }),
+        (Hello { protocol: 9, ..hello.clone() }, ConnectionRejection::Protocol { theirs: 9 }),
+        (Hello { cluster: "x".to_owned(), ..hello.clone() }, ConnectionRejection::Cluster { theirs: "x".to_owned() }),
+        (Hello { to: 3, ..hello.clone() }, ConnectionRejection::WrongRecipient { from: 1, to: 3 }),
+        (Hello { from: 7, founders: Vec::new(), ..hello.clone() }, ConnectionRejection::Unknown { from: 7 }),
         (
             Hello { founders: vec![1, 2, 3], ..hello },
-            Refusal::Founders { from: 1, theirs: vec![1, 2, 3], own: vec![1, 2] },
+            ConnectionRejection::InitialMembersMismatch { from: 1, theirs: vec![1, 2, 3], own: vec![1, 2] },
         ),
     ];
     for (hello, refusal) in refused {
@@ -189,9 +188,9 @@ async fn rejects_and_counts_invalid_peers() {
     }
 
     let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut stranger = tokio::net::TcpStream::connect(socket.local_addr().unwrap()).await.unwrap();
-    tokio::io::AsyncWriteExt::write_all(&mut stranger, b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
+    let mut unknown = tokio::net::TcpStream::connect(socket.local_addr().unwrap()).await.unwrap();
+    tokio::io::AsyncWriteExt::write_all(&mut unknown, b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
     let (stream, _) = socket.accept().await.unwrap();
-    assert!(matches!(listener.accept(stream).await, Err(Refusal::NoGreeting)));
+    assert!(matches!(listener.accept(stream).await, Err(ConnectionRejection::NoGreeting)));
     assert_eq!(listener.n_refused(), 1);
 }

@@ -14,11 +14,11 @@ use std::collections::VecDeque;
 use std::io::{self, Read};
 
 use bytes::Bytes;
-use cluster::Moment;
+use cluster::ClusterTime;
 use protobuf::Message as _;
 use raft::eraftpb::{Message, MessageType};
 
-use crate::member::Reading;
+use crate::member::ClockReading;
 
 /// Frame size limit, which bounds what a client can make us allocate. Twice the largest command, which is sent in its
 /// own frame.
@@ -57,7 +57,7 @@ pub(super) fn is_large(message: &Message) -> bool {
 }
 
 /// Returns whether the message is within the receiver's limits.
-pub(super) fn is_taken(message: &Message) -> bool {
+pub(super) fn is_within_limits(message: &Message) -> bool {
     if is_large(message) {
         let rest = message.compute_size() as usize - message.get_snapshot().get_data().len();
         return message.get_snapshot().get_data().len() as u64 <= SNAPSHOT_BYTES_MAX && rest <= FRAME_BYTES;
@@ -105,7 +105,7 @@ pub(super) fn put_part(out: &mut Vec<u8>, part: &[u8]) {
 }
 
 /// Appends a clock reading.
-pub(super) fn put_clock(out: &mut Vec<u8>, reading: Reading) {
+pub(super) fn put_clock(out: &mut Vec<u8>, reading: ClockReading) {
     let start = begin(out, CLOCK);
     out.extend_from_slice(&reading.wall_ms.to_be_bytes());
     out.extend_from_slice(&reading.moment.0.to_be_bytes());
@@ -148,32 +148,32 @@ pub(super) fn read_frame(from: &mut impl Read) -> io::Result<Vec<u8>> {
 
 /// The decoded content of a frame.
 #[derive(Debug, PartialEq)]
-pub(super) enum Came {
+pub(super) enum Decoded {
     /// Messages in order. Empty while a snapshot is incomplete.
     Messages(Vec<Message>),
     /// The peer's clock reading.
-    Clock(Reading),
+    Clock(ClockReading),
 }
 
 /// Decodes frames and reassembles snapshots.
 #[derive(Default)]
-pub(super) struct Assembly {
+pub(super) struct FrameDecoder {
     snapshot: Option<(Message, u64, Vec<u8>)>,
 }
 
-impl Assembly {
+impl FrameDecoder {
     /// Decodes one frame.
-    pub(super) fn take(&mut self, frame: &[u8]) -> io::Result<Came> {
+    pub(super) fn decode(&mut self, frame: &[u8]) -> io::Result<Decoded> {
         match frame.split_first() {
-            Some((&MESSAGES, content)) => messages(content).map(Came::Messages),
+            Some((&MESSAGES, content)) => messages(content).map(Decoded::Messages),
             Some((&SNAPSHOT, content)) => self.head(content),
             Some((&PART, part)) => self.part(part),
-            Some((&CLOCK, content)) => clock(content).map(Came::Clock),
+            Some((&CLOCK, content)) => clock(content).map(Decoded::Clock),
             _ => Err(invalid("unknown frame kind")),
         }
     }
 
-    fn head(&mut self, content: &[u8]) -> io::Result<Came> {
+    fn head(&mut self, content: &[u8]) -> io::Result<Decoded> {
         let (length, message) = content.split_first_chunk::<8>().ok_or_else(|| invalid("snapshot header too short"))?;
         let (length, message) = (u64::from_be_bytes(*length), parse(message)?);
         if length > SNAPSHOT_BYTES_MAX {
@@ -184,10 +184,10 @@ impl Assembly {
         }
         // A new snapshot replaces an incomplete one.
         self.snapshot = Some((message, length, Vec::new()));
-        Ok(Came::Messages(Vec::new()))
+        Ok(Decoded::Messages(Vec::new()))
     }
 
-    fn part(&mut self, part: &[u8]) -> io::Result<Came> {
+    fn part(&mut self, part: &[u8]) -> io::Result<Decoded> {
         let Some((mut message, length, mut data)) = self.snapshot.take() else {
             return Err(invalid("snapshot part without a header"));
         };
@@ -200,10 +200,10 @@ impl Assembly {
         data.extend_from_slice(part);
         if (data.len() as u64) < length {
             self.snapshot = Some((message, length, data));
-            return Ok(Came::Messages(Vec::new()));
+            return Ok(Decoded::Messages(Vec::new()));
         }
         message.mut_snapshot().data = data.into();
-        Ok(Came::Messages(vec![message]))
+        Ok(Decoded::Messages(vec![message]))
     }
 }
 
@@ -222,13 +222,13 @@ fn messages(mut content: &[u8]) -> io::Result<Vec<Message>> {
     Ok(messages)
 }
 
-fn clock(content: &[u8]) -> io::Result<Reading> {
+fn clock(content: &[u8]) -> io::Result<ClockReading> {
     let (numbers, rest) = content.as_chunks::<8>();
     let [wall_ms, moment] = numbers else { return Err(invalid("clock frame must have two numbers")) };
     if !rest.is_empty() {
         return Err(invalid("clock frame too long"));
     }
-    Ok(Reading { wall_ms: u64::from_be_bytes(*wall_ms), moment: Moment(u64::from_be_bytes(*moment)) })
+    Ok(ClockReading { wall_ms: u64::from_be_bytes(*wall_ms), moment: ClusterTime(u64::from_be_bytes(*moment)) })
 }
 
 fn parse(bytes: &[u8]) -> io::Result<Message> {

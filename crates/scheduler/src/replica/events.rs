@@ -7,19 +7,19 @@ use tokio::sync::watch;
 
 /// The writing side. Dropping it ends all subscriptions.
 pub(super) struct Ring<E> {
-    kept: Arc<Mutex<Kept<E>>>,
+    kept: Arc<Mutex<EventBuffer<E>>>,
     /// The last index whose events were added.
     through: watch::Sender<u64>,
 }
 
 /// Creates subscriptions.
 pub(super) struct Source<E> {
-    kept: Arc<Mutex<Kept<E>>>,
+    kept: Arc<Mutex<EventBuffer<E>>>,
     through: watch::Receiver<u64>,
 }
 
 /// Recent events, at most one per entry. There is one writer and any number of independent readers.
-struct Kept<E> {
+struct EventBuffer<E> {
     /// Index, event and size.
     events: VecDeque<(u64, E, usize)>,
     /// Events up to this index have been dropped.
@@ -34,7 +34,7 @@ struct Kept<E> {
 impl<E: Clone> Ring<E> {
     /// Creates an empty ring that starts after index `floor` and holds up to `bytes_max` bytes.
     pub(super) fn new(bytes_max: usize, weight: fn(&E) -> usize, floor: u64) -> Self {
-        let kept = Kept { events: VecDeque::new(), floor, weight, bytes: 0, bytes_max };
+        let kept = EventBuffer { events: VecDeque::new(), floor, weight, bytes: 0, bytes_max };
         Self { kept: Arc::new(Mutex::new(kept)), through: watch::channel(floor).0 }
     }
 
@@ -60,7 +60,7 @@ impl<E: Clone> Ring<E> {
     }
 }
 
-impl<E> Kept<E> {
+impl<E> EventBuffer<E> {
     /// Adds an event and evicts the oldest ones as needed. The newest is kept regardless of size.
     fn add(&mut self, index: u64, event: E) {
         let weight = (self.weight)(&event);

@@ -5,32 +5,32 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Instant;
 
-use cluster::Moment;
+use cluster::ClusterTime;
 use tokio::sync::{oneshot, watch};
 
 use super::Event;
 use super::events::{Events, Source};
 use super::metrics::Metrics;
-use crate::machine::{Machine, Payload};
-use crate::member::{Answer, Group, Refused, Status};
+use crate::machine::{Payload, StateMachine};
+use crate::member::{CommandReply, Membership, RequestError, Status};
 
 /// Why a command failed or has an unknown outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
     /// The member reported an error.
     #[error(transparent)]
-    Refused(#[from] Refused),
+    Refused(#[from] RequestError),
     /// The replica has stopped. The command may have been applied.
     #[error("this server has stopped")]
     Stopped,
 }
 
 /// An index and the state at it, waiting to be checksummed.
-pub(super) type Compared<V> = Arc<Mutex<Option<(u64, V)>>>;
+pub(super) type PendingComparison<V> = Arc<Mutex<Option<(u64, V)>>>;
 
 /// A replica's published state.
 #[derive(Clone, Debug)]
-pub struct Seen<V> {
+pub struct ReplicaState<V> {
     /// The leadership status.
     pub status: Status,
     /// The last entry that `view` contains.
@@ -38,31 +38,31 @@ pub struct Seen<V> {
     /// The state.
     pub view: V,
     /// The Raft membership.
-    pub group: Group,
+    pub group: Membership,
     /// How often this member recently lost contact with its peers.
     pub n_lapses: u32,
     /// Cluster time at `moment_at`.
-    pub(super) moment: Moment,
+    pub(super) moment: ClusterTime,
     pub(super) moment_at: Instant,
 }
 
-impl<V> Seen<V> {
+impl<V> ReplicaState<V> {
     /// Returns the current cluster time.
-    pub fn moment(&self) -> Moment {
+    pub fn moment(&self) -> ClusterTime {
         self.moment.plus_ms(self.moment_at.elapsed().as_millis() as u64)
     }
 }
 
 /// A handle to a running replica. The replica stops when the last one is dropped, or by [`stop`](Handle::stop).
-pub struct Handle<M: Machine> {
+pub struct Handle<M: StateMachine> {
     pub(super) inbox: SyncSender<Event<M>>,
-    pub(super) seen: watch::Receiver<Seen<M::View>>,
-    pub(super) compared: Compared<M::View>,
+    pub(super) seen: watch::Receiver<ReplicaState<M::View>>,
+    pub(super) compared: PendingComparison<M::View>,
     pub(super) events: Source<M::Event>,
     pub(super) metrics: Metrics,
 }
 
-impl<M: Machine> Clone for Handle<M> {
+impl<M: StateMachine> Clone for Handle<M> {
     fn clone(&self) -> Self {
         Self {
             inbox: self.inbox.clone(),
@@ -74,15 +74,15 @@ impl<M: Machine> Clone for Handle<M> {
     }
 }
 
-impl<M: Machine> Handle<M> {
+impl<M: StateMachine> Handle<M> {
     /// Submits a command and waits until it is applied locally.
     ///
     /// # Errors
     /// The outcome is unknown after [`Refused::Unknown`] or [`SubmitError::Stopped`]. After any other [`SubmitError`],
     /// nothing was changed.
-    pub async fn submit(&self, payload: Payload) -> Result<Answer<M::Reply>, SubmitError> {
-        let (answer, answered) = oneshot::channel();
-        self.send(Event::Submit(payload, answer)).inspect_err(|_| self.metrics.refused())?;
+    pub async fn submit(&self, payload: Payload) -> Result<CommandReply<M::Reply>, SubmitError> {
+        let (response, answered) = oneshot::channel();
+        self.send(Event::Submit(payload, response)).inspect_err(|_| self.metrics.refused())?;
         Ok(answered.await.map_err(|_| SubmitError::Stopped)??)
     }
 
@@ -91,8 +91,8 @@ impl<M: Machine> Handle<M> {
     /// # Errors
     /// Returns a [`SubmitError`] if the read cannot be confirmed.
     pub async fn read(&self) -> Result<M::View, SubmitError> {
-        let (answer, answered) = oneshot::channel();
-        self.send(Event::Read(answer))?;
+        let (response, answered) = oneshot::channel();
+        self.send(Event::Read(response))?;
         answered.await.map_err(|_| SubmitError::Stopped)??;
         Ok(self.local())
     }
@@ -113,7 +113,7 @@ impl<M: Machine> Handle<M> {
     }
 
     /// Returns the cluster time.
-    pub fn moment(&self) -> Moment {
+    pub fn moment(&self) -> ClusterTime {
         self.seen.borrow().moment()
     }
 
@@ -128,7 +128,7 @@ impl<M: Machine> Handle<M> {
     }
 
     /// Subscribes to state and status changes.
-    pub fn watch(&self) -> watch::Receiver<Seen<M::View>> {
+    pub fn watch(&self) -> watch::Receiver<ReplicaState<M::View>> {
         self.seen.clone()
     }
 
@@ -164,7 +164,7 @@ impl<M: Machine> Handle<M> {
 
     fn send(&self, event: Event<M>) -> Result<(), SubmitError> {
         self.inbox.try_send(event).map_err(|error| match error {
-            TrySendError::Full(_) => Refused::Overloaded.into(),
+            TrySendError::Full(_) => RequestError::Overloaded.into(),
             TrySendError::Disconnected(_) => SubmitError::Stopped,
         })
     }

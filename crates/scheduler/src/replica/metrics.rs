@@ -6,7 +6,7 @@ use prometheus::{
     Gauge, Histogram, HistogramOpts, IntCounter, IntGauge, IntGaugeVec, Opts, Registry, exponential_buckets,
 };
 
-use crate::member::{Group, Status};
+use crate::member::{Membership, Status};
 
 /// The replica's Prometheus metrics. Clones share them.
 #[derive(Clone)]
@@ -83,7 +83,7 @@ impl Metrics {
         }
     }
 
-    pub(super) fn wrote(&self, n_entries: usize, took: Duration) {
+    pub(super) fn record_write(&self, n_entries: usize, took: Duration) {
         self.sync.observe(took.as_secs_f64());
         if n_entries > 0 {
             self.batch.observe(n_entries as f64);
@@ -94,7 +94,7 @@ impl Metrics {
         self.apply.observe(took.as_secs_f64());
     }
 
-    pub(super) fn answered(&self, done: bool, took: Duration) {
+    pub(super) fn record_result(&self, done: bool, took: Duration) {
         if done {
             self.commit.observe(took.as_secs_f64());
         } else {
@@ -111,8 +111,8 @@ impl Metrics {
         self.term.set(status.term as i64);
     }
 
-    pub(super) fn group(&self, group: &Group) {
-        for (role, who) in [("voter", &group.voters), ("learner", &group.learners), ("silent", &group.silent)] {
+    pub(super) fn group(&self, group: &Membership) {
+        for (role, who) in [("voter", &group.voters), ("learner", &group.learners), ("silent", &group.unresponsive)] {
             self.members.with_label_values(&[role]).set(who.len() as i64);
         }
     }

@@ -14,7 +14,7 @@ use crate::peers::{self, Listener};
 #[derive(Clone, Debug, Default)]
 struct Sum(u64);
 
-impl Machine for Sum {
+impl StateMachine for Sum {
     type Reply = u64;
     type Event = u64;
     type View = u64;
@@ -55,12 +55,12 @@ fn metrics() -> Metrics {
     Metrics::new(&Registry::new())
 }
 
-fn alone(dir: &Path, config: Config) -> Handle<Sum> {
-    alone_on(Arc::new(opened(dir)), config)
+fn start_single(dir: &Path, config: Config) -> Handle<Sum> {
+    start_single_on(Arc::new(open_when_unlocked(dir)), config)
 }
 
 /// Opens the directory, retrying while it is locked. A process spawned by another test briefly inherits all open files.
-fn opened(dir: &Path) -> Dir {
+fn open_when_unlocked(dir: &Path) -> Dir {
     let deadline = Instant::now() + Duration::from_secs(10);
     loop {
         match Dir::open(dir) {
@@ -70,19 +70,19 @@ fn opened(dir: &Path) -> Dir {
     }
 }
 
-fn alone_on(disk: Arc<dyn Disk>, config: Config) -> Handle<Sum> {
-    alone_measured(disk, config, metrics())
+fn start_single_on(disk: Arc<dyn Disk>, config: Config) -> Handle<Sum> {
+    start_single_with_metrics(disk, config, metrics())
 }
 
-fn alone_measured(disk: Arc<dyn Disk>, config: Config, metrics: Metrics) -> Handle<Sum> {
-    let starting = Starting::new();
+fn start_single_with_metrics(disk: Arc<dyn Disk>, config: Config, metrics: Metrics) -> Handle<Sum> {
+    let starting = ReplicaBuilder::new();
     let peers = Peers::dial(&peers::tests::config(1, &[]), &starting.inbox());
     let fatal = |error| panic!("{error}");
     starting.run(config, disk, Sum::default, peers, metrics, fatal).unwrap()
 }
 
 /// Stops the replica and waits until it releases the directory.
-fn stopped(handle: Handle<Sum>, dir: &Path) {
+fn stop_and_wait(handle: Handle<Sum>, dir: &Path) {
     handle.stop();
     drop(handle);
     while matches!(Dir::open(dir), Err(log::Error::Locked { .. })) {
@@ -122,8 +122,8 @@ impl Trio {
             let mut others = addresses.clone();
             others.remove(&id);
             let peers = peers::tests::config(id, &others.into_iter().collect::<Vec<_>>());
-            let starting = Starting::new();
-            let listener = Listener::new(peers.clone(), starting.inbox(), peers::tests::look());
+            let starting = ReplicaBuilder::new();
+            let listener = Listener::new(peers.clone(), starting.inbox(), peers::tests::empty_membership());
             tokio::spawn(async move {
                 while let Ok((stream, _)) = socket.accept().await {
                     let listener = listener.clone();
@@ -158,14 +158,14 @@ async fn acknowledged_commands_survive_restart() {
         let mut config = Config::new(1, vec![1]);
         config.member.snapshot_entries = 15;
         config.log.segment_bytes = 4096;
-        let handle = alone(dir.path(), config);
+        let handle = start_single(dir.path(), config);
         assert_eq!(handle.read().await, Ok(sum));
         for number in 1..=20 {
             sum += number * round;
             assert_eq!(handle.submit(add(number * round)).await.unwrap().reply, sum);
         }
         assert_eq!(handle.local(), sum);
-        stopped(handle, dir.path());
+        stop_and_wait(handle, dir.path());
     }
     let files = std::fs::read_dir(dir.path()).unwrap().count();
     assert!(files < 12, "{files} files: the log is compacted");
@@ -176,7 +176,7 @@ async fn replays_events_and_reports_gaps() {
     let dir = tempfile::tempdir().unwrap();
     let mut config = Config::new(1, vec![1]);
     config.events_bytes = 10;
-    let handle = alone(dir.path(), config);
+    let handle = start_single(dir.path(), config);
     handle.submit(add(0)).await.unwrap();
     let mut live = handle.events(None);
     let first = handle.submit(add(1)).await.unwrap().index;
@@ -192,7 +192,7 @@ async fn replays_events_and_reports_gaps() {
     let mut resumed = handle.events(Some(events[6].0));
     assert_eq!(resumed.next().await, Next::Events(events[7..].to_vec()));
     drop(live);
-    stopped(handle, dir.path());
+    stop_and_wait(handle, dir.path());
     assert!(matches!(late.next().await, Next::End));
 }
 
@@ -231,8 +231,8 @@ async fn leader_with_full_disk_transfers_leadership() {
     let mut watch = trio.handles[&full].watch();
     while watch.borrow_and_update().status.leader.is_none_or(|it| it == full) {
         match trio.handles[&full].submit(add(1)).await {
-            Ok(answer) => sum = answer.reply,
-            Err(error) => assert_eq!(error, SubmitError::Refused(Refused::DiskFull)),
+            Ok(response) => sum = response.reply,
+            Err(error) => assert_eq!(error, SubmitError::Refused(RequestError::DiskFull)),
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -278,7 +278,7 @@ async fn defers_snapshot_until_disk_has_space() {
 }
 
 /// Returns a counter's value.
-fn counted(registry: &Registry, name: &str) -> u64 {
+fn counter_value(registry: &Registry, name: &str) -> u64 {
     let families = registry.gather();
     let family = families.iter().find(|it| it.name() == name).expect("it is registered");
     family.get_metric()[0].get_counter().get_value() as u64
@@ -291,20 +291,20 @@ async fn full_disk_rejects_commands_until_space_is_freed() {
     config.log.segment_bytes = 8192;
     config.tick = Duration::from_millis(10);
     let registry = Registry::new();
-    let handle = alone_measured(Arc::new(disk.clone()), config, Metrics::new(&registry));
+    let handle = start_single_with_metrics(Arc::new(disk.clone()), config, Metrics::new(&registry));
     handle.submit(add(1)).await.unwrap();
     disk.set_full(true);
     let mut done = 1;
     let refused = loop {
         match handle.submit(add(1)).await {
-            Ok(answer) => done = answer.reply,
+            Ok(response) => done = response.reply,
             Err(error) => break error,
         }
         // The full disk is detected on another thread, and half a segment holds only a dozen commands.
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
-    assert_eq!(refused, SubmitError::Refused(Refused::DiskFull));
-    assert_eq!(counted(&registry, "ekiden_raft_refused_total"), 1);
+    assert_eq!(refused, SubmitError::Refused(RequestError::DiskFull));
+    assert_eq!(counter_value(&registry, "ekiden_raft_refused_total"), 1);
     assert!(handle.is_full());
     assert_eq!(handle.read().await, Ok(done), "reads still work");
     disk.set_full(false);
@@ -322,11 +322,11 @@ async fn full_disk_rejects_commands_until_space_is_freed() {
 #[ignore = "benchmark"]
 async fn commands_per_second() {
     let dir = tempfile::tempdir_in(".").unwrap();
-    let handle = alone(dir.path(), Config::new(1, vec![1]));
+    let handle = start_single(dir.path(), Config::new(1, vec![1]));
     for clients in [1, 16, 64, 256] {
         measure("1 member ", &handle, clients).await;
     }
-    stopped(handle, dir.path());
+    stop_and_wait(handle, dir.path());
     let trio = Trio::start().await;
     let leader = trio.leader().await;
     for clients in [1, 16, 64, 256] {

@@ -1,11 +1,11 @@
 //! Detects clock skew on a node from the times that its agent reports.
 
 /// The skew threshold. No timely message is in transit for this long.
-const OFF_MS: u64 = 5_000;
+const SKEW_THRESHOLD_MS: u64 = 5_000;
 
 /// Consecutive heartbeats needed to change the verdict. A single one may have been delayed by a pause in this server or
 /// the network.
-const SURE_AFTER: u8 = 3;
+const CONFIRMATIONS: u8 = 3;
 
 /// The skew status of one node.
 #[derive(Debug, Default)]
@@ -13,13 +13,13 @@ pub(super) struct NodeClock {
     /// A description of the skew, if any.
     wrong: Option<String>,
     /// Consecutive heartbeats that contradict the current status.
-    n_against: u8,
+    n_contradicting: u8,
 }
 
 impl NodeClock {
     /// Creates a status from the previously recorded skew.
     pub(super) const fn new(wrong: Option<String>) -> Self {
-        Self { wrong, n_against: 0 }
+        Self { wrong, n_contradicting: 0 }
     }
 
     /// Returns a description of the skew, if any.
@@ -28,12 +28,12 @@ impl NodeClock {
     }
 
     /// Records the node's offset from this server's clock. Returns whether the status changed.
-    pub(super) fn see(&mut self, ahead_ms: i64) -> bool {
+    pub(super) fn observe(&mut self, ahead_ms: i64) -> bool {
         let off_ms = ahead_ms.unsigned_abs();
         // Hysteresis avoids flapping near the threshold.
-        let is_wrong = off_ms > if self.wrong.is_some() { OFF_MS / 2 } else { OFF_MS };
-        self.n_against = if is_wrong == self.wrong.is_some() { 0 } else { self.n_against + 1 };
-        if self.n_against < SURE_AFTER {
+        let is_wrong = off_ms > if self.wrong.is_some() { SKEW_THRESHOLD_MS / 2 } else { SKEW_THRESHOLD_MS };
+        self.n_contradicting = if is_wrong == self.wrong.is_some() { 0 } else { self.n_contradicting + 1 };
+        if self.n_contradicting < CONFIRMATIONS {
             return false;
         }
         let where_to = if ahead_ms > 0 { "ahead of" } else { "behind" };
@@ -49,7 +49,7 @@ mod tests {
     #[test]
     fn reports_persistent_skew_with_hysteresis() {
         let mut clock = NodeClock::default();
-        let seen = |clock: &mut NodeClock, ahead_ms| (clock.see(ahead_ms), clock.wrong().cloned());
+        let seen = |clock: &mut NodeClock, ahead_ms| (clock.observe(ahead_ms), clock.wrong().cloned());
         for late in [-7_000, -7_000, 3, 5_000, -5_000, 9_000, 9_000] {
             assert_eq!(seen(&mut clock, late), (false, None), "{late}");
         }

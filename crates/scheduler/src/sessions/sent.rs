@@ -1,6 +1,6 @@
 //! Tracks what a connection has sent, so that only changes go out, in frames of bounded size.
 
-use super::News;
+use super::PendingChanges;
 use cluster::{InstanceId, NodeId, State, Version};
 use model::protocol::{Assignment, ToAgent};
 use serde::Serialize;
@@ -17,46 +17,46 @@ const ID_BYTES: usize = 40;
 
 /// The mutable inputs of an assignment: the stop grace period if the instance must stop, and the version whose policy
 /// it follows. The instance count is not one of them.
-type Known = (Option<u64>, Version);
+type AssignmentKey = (Option<u64>, Version);
 
 /// The assignments sent on one connection, and those still to send.
 #[derive(Debug)]
-pub struct Sent {
+pub struct SentAssignments {
     part_bytes: usize,
-    instances: BTreeMap<InstanceId, Known>,
+    instances: BTreeMap<InstanceId, AssignmentKey>,
     destroy: BTreeSet<InstanceId>,
-    news: News,
-    first: First,
+    news: PendingChanges,
+    first: InitialSet,
 }
 
 /// Progress of the initial set, which holds all assignments from one consistent state.
 #[derive(Debug)]
-enum First {
-    Wanted,
+enum InitialSet {
+    Pending,
     Parts { state: Arc<State>, left: Vec<InstanceId> },
     Done,
 }
 
-impl Default for Sent {
+impl Default for SentAssignments {
     fn default() -> Self {
         Self::in_parts_of(PART_BYTES)
     }
 }
 
-impl Sent {
+impl SentAssignments {
     /// Creates a tracker with a target message size of `part_bytes`.
     pub const fn in_parts_of(part_bytes: usize) -> Self {
-        let news = News { all: false, instances: BTreeSet::new(), reservations: false, orphans: false };
-        Self { part_bytes, instances: BTreeMap::new(), destroy: BTreeSet::new(), news, first: First::Wanted }
+        let news = PendingChanges { all: false, instances: BTreeSet::new(), reservations: false, orphans: false };
+        Self { part_bytes, instances: BTreeMap::new(), destroy: BTreeSet::new(), news, first: InitialSet::Pending }
     }
 
     /// Returns whether the initial set is still incomplete.
     pub const fn is_new(&self) -> bool {
-        !matches!(self.first, First::Done)
+        !matches!(self.first, InitialSet::Done)
     }
 
     /// Adds pending changes.
-    pub fn note(&mut self, news: News) {
+    pub fn add_changes(&mut self, news: PendingChanges) {
         self.news.all |= news.all;
         self.news.reservations |= news.reservations;
         self.news.orphans |= news.orphans;
@@ -66,27 +66,27 @@ impl Sent {
     /// Returns the next message for the node's agent. Call until it returns `None`. The initial set is sent even if it
     /// is empty.
     pub fn next(&mut self, state: &Arc<State>, node: &NodeId) -> Option<ToAgent> {
-        if matches!(self.first, First::Wanted) {
+        if matches!(self.first, InitialSet::Pending) {
             let record = state.node(node).filter(|_| self.news.all)?;
             self.news.all = false;
             let mut left: Vec<InstanceId> = record.instances.iter().copied().collect();
             // Reversed because they are popped from the end.
             left.reverse();
-            self.first = First::Parts { state: Arc::clone(state), left };
+            self.first = InitialSet::Parts { state: Arc::clone(state), left };
         }
-        if let First::Parts { state, mut left } = std::mem::replace(&mut self.first, First::Done) {
+        if let InitialSet::Parts { state, mut left } = std::mem::replace(&mut self.first, InitialSet::Done) {
             return Some(self.first_part(state, &mut left, node));
         }
-        self.later(state, node)
+        self.next_update(state, node)
     }
 
     fn first_part(&mut self, state: Arc<State>, left: &mut Vec<InstanceId>, node: &NodeId) -> ToAgent {
         let mut part = Part::new(self.part_bytes);
         while let Some(instance) = left.last()
-            && part.has_room()
+            && part.has_capacity()
         {
             if let Some(instance) = state.instance(*instance) {
-                self.instances.insert(instance.id, known(&state, instance));
+                self.instances.insert(instance.id, assignment_key(&state, instance));
                 part.add(&state, state.assignment(instance));
             }
             left.pop();
@@ -95,10 +95,10 @@ impl Sent {
         if !more {
             self.remove_orphans(&state, node, &mut part);
         }
-        let destroy = if more { Vec::new() } else { self.doomed(&state, node) };
+        let destroy = if more { Vec::new() } else { self.reservations_to_destroy(&state, node) };
         let (generation, time) = (state.index(), state.time());
         if more {
-            self.first = First::Parts { state, left: std::mem::take(left) };
+            self.first = InitialSet::Parts { state, left: std::mem::take(left) };
         }
         ToAgent::Assign {
             generation,
@@ -111,7 +111,7 @@ impl Sent {
         }
     }
 
-    fn later(&mut self, state: &State, node: &NodeId) -> Option<ToAgent> {
+    fn next_update(&mut self, state: &State, node: &NodeId) -> Option<ToAgent> {
         if self.news.is_empty() {
             return None;
         }
@@ -124,11 +124,11 @@ impl Sent {
         let is_doomed = |it: &InstanceId| record.orphans.get(it).is_some_and(|it| it.doomed);
         let mut part = Part::new(self.part_bytes);
         let mut forget = Vec::new();
-        while part.has_room()
+        while part.has_capacity()
             && let Some(id) = self.news.instances.pop_first()
         {
             if let Some(instance) = state.instance(id).filter(|it| it.node == *node) {
-                let known = known(state, instance);
+                let known = assignment_key(state, instance);
                 if self.instances.insert(id, known) != Some(known) {
                     part.add(state, state.assignment(instance));
                 }
@@ -146,7 +146,11 @@ impl Sent {
             }
             self.remove_orphans(state, node, &mut part);
         }
-        let destroy = if std::mem::take(&mut self.news.reservations) { self.doomed(state, node) } else { Vec::new() };
+        let destroy = if std::mem::take(&mut self.news.reservations) {
+            self.reservations_to_destroy(state, node)
+        } else {
+            Vec::new()
+        };
         let assignments = part.assignments;
         let nothing = assignments.is_empty() && forget.is_empty() && destroy.is_empty();
         let (generation, time) = (state.index(), state.time());
@@ -163,7 +167,7 @@ impl Sent {
 
     /// Adds removals of orphaned containers. They carry no definition, so they are few and small.
     fn remove_orphans(&mut self, state: &State, node: &NodeId, part: &mut Part) {
-        for removal in state.node(node).into_iter().flat_map(|it| state.removals_of_orphans(it)) {
+        for removal in state.node(node).into_iter().flat_map(|it| state.orphan_removals(it)) {
             if self.instances.insert(removal.instance, (Some(removal.kill_grace_ms), Version::default())).is_none() {
                 part.add(state, removal);
             }
@@ -171,17 +175,18 @@ impl Sent {
     }
 
     /// Returns the reservations to destroy that have not been sent yet.
-    fn doomed(&mut self, state: &State, node: &NodeId) -> Vec<InstanceId> {
-        let doomed: BTreeSet<InstanceId> = state.node(node).into_iter().flat_map(|it| state.doomed_on(it)).collect();
+    fn reservations_to_destroy(&mut self, state: &State, node: &NodeId) -> Vec<InstanceId> {
+        let doomed: BTreeSet<InstanceId> =
+            state.node(node).into_iter().flat_map(|it| state.pending_volume_deletes(it)).collect();
         let news = doomed.difference(&self.destroy).copied().collect();
         self.destroy = doomed;
         news
     }
 }
 
-fn known(state: &State, instance: &cluster::Instance) -> Known {
-    let followed = state.app(&instance.app).and_then(|it| it.followed_by(instance));
-    let stop = state.ends(instance).then(|| state.kill_grace_ms(instance));
+fn assignment_key(state: &State, instance: &cluster::Instance) -> AssignmentKey {
+    let followed = state.app(&instance.app).and_then(|it| it.policy_version(instance));
+    let stop = state.must_stop(instance).then(|| state.kill_grace_ms(instance));
     (stop, followed.map_or(Version::default(), |it| it.configured))
 }
 
@@ -197,12 +202,12 @@ impl Part {
         Self { assignments: Vec::new(), bytes: 0, bytes_max }
     }
 
-    const fn has_room(&self) -> bool {
+    const fn has_capacity(&self) -> bool {
         self.bytes < self.bytes_max
     }
 
     fn add(&mut self, state: &State, assignment: Assignment) {
-        let secrets = state.due(&assignment).filter_map(|it| it.sealed).map(|it| it.as_bytes().len());
+        let secrets = state.secrets_to_deliver(&assignment).filter_map(|it| it.sealed).map(|it| it.as_bytes().len());
         self.bytes += size(&assignment) + secrets.sum::<usize>();
         self.assignments.push(assignment);
     }

@@ -1,30 +1,30 @@
 //! Scenario tests of agent sessions: connects, reports, timeouts, leader changes and full disks.
 
 mod identity;
-mod questions;
-mod rest;
+mod idle;
+mod queries;
 
 use super::*;
-use agent_core::{Input, Parts};
+use agent_core::{AssignmentAssembler, Input};
 use cluster::plan;
 use cluster::{
-    Agenda, ClusterId, End, EndKind, Entry, Evidence, Expect, Health, Moment, NodeCondition, NodeDescription,
-    NodeStatus, PortRange, Principal, Readiness, Resources,
+    ClusterId, ClusterTime, Diagnostics, Entry, Expect, Health, NodeCondition, NodeDescription, NodeStatus, PortRange,
+    Principal, Readiness, Resources, Termination, TerminationKind, WorkQueue,
 };
 use link::{MAX_FRAME_BYTES, encode};
-use model::protocol::{Assignment, PROTOCOL, Seen};
+use model::protocol::{Assignment, ObservedState, PROTOCOL};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
 const CLUSTER: ClusterId = ClusterId(7);
 
 /// A server's sessions and state, with their pending log requests.
-struct Desk {
+struct Harness {
     sessions: Sessions,
     state: State,
-    agenda: Agenda,
+    queue: WorkQueue,
     clock: u64,
-    asked: Vec<Effect>,
+    pending: Vec<Effect>,
     next_link: LinkId,
 }
 
@@ -43,8 +43,8 @@ fn node(n: u32) -> NodeDescription {
 
 fn app(definition: &Value) -> cluster::AppSpec {
     let definition = definition.as_object().expect("an object");
-    let Ok(id) = wire::from_wire::app_id(definition) else { panic!("an id") };
-    match wire::from_wire::app(&id, definition, &cluster::Settings::default()) {
+    let Ok(id) = wire::parse::app_id(definition) else { panic!("an id") };
+    match wire::parse::app(&id, definition, &cluster::Settings::default()) {
         Ok((spec, _)) => spec,
         Err(problems) => panic!("invalid app: {problems:?}"),
     }
@@ -58,19 +58,19 @@ fn small(instances: u32, label: &str) -> cluster::AppSpec {
     }))
 }
 
-impl Desk {
+impl Harness {
     /// Creates the leader of a cluster with one node, `n1`.
     fn new() -> Self {
         let members = BTreeMap::from([(1, "a:1".to_owned()), (2, "b:1".to_owned())]);
         let mut desk = Self {
             sessions: Sessions::new(Config { members, authorities: Vec::new(), loss_after_ms: 10_000 }),
             state: State::new(),
-            agenda: Agenda::default(),
+            queue: WorkQueue::default(),
             clock: 1_000,
-            asked: Vec::new(),
+            pending: Vec::new(),
             next_link: 0,
         };
-        desk.sessions.take_office(Timestamp(1_000));
+        desk.sessions.become_leader(Timestamp(1_000));
         desk.apply(Command::Found { cluster: CLUSTER });
         desk.apply(Command::Register { node: node(1) });
         desk
@@ -79,12 +79,12 @@ impl Desk {
     fn apply(&mut self, command: Command) {
         let index = self.state.index() + 1;
         let at = self.clock + index;
-        let (time, moment) = (Timestamp(at), Moment(at));
+        let (time, moment) = (Timestamp(at), ClusterTime(at));
         let entry = Entry { index, time, moment, principal: Principal::Leader, command };
         let applied = self.state.apply(entry).expect("the command is accepted");
-        self.agenda.note(&self.state, &applied.events);
+        self.queue.on_events(&self.state, &applied.events);
         for event in &applied.events {
-            self.sessions.note(&self.state, event);
+            self.sessions.on_event(&self.state, event);
         }
         self.effects();
     }
@@ -93,7 +93,7 @@ impl Desk {
     fn put(&mut self, spec: cluster::AppSpec) {
         self.apply(Command::PutApps { apps: vec![(spec, Expect::Any)], force: true });
         loop {
-            let steps = plan(&self.state, &mut self.agenda, self.state.moment()).steps;
+            let steps = plan(&self.state, &mut self.queue, self.state.moment()).steps;
             if steps.is_empty() {
                 return;
             }
@@ -103,18 +103,18 @@ impl Desk {
 
     fn effects(&mut self) {
         let asked = self.sessions.effects().into_iter().filter(|it| !matches!(it, Effect::Wake(_)));
-        self.asked.extend(asked);
+        self.pending.extend(asked);
     }
 
-    fn say(&mut self, link: LinkId, message: FromAgent) {
-        self.sessions.said(link, message, &self.state, Timestamp(self.clock));
+    fn receive(&mut self, link: LinkId, message: FromAgent) {
+        self.sessions.on_message(link, message, &self.state, Timestamp(self.clock));
         self.effects();
     }
 
     fn dial(&mut self, node: NodeDescription, relay: bool) -> LinkId {
         self.next_link += 1;
         assert!(self.sessions.open(self.next_link, PROTOCOL, false, Timestamp(self.clock)));
-        self.say(
+        self.receive(
             self.next_link,
             FromAgent::Hello { protocol: PROTOCOL, cluster: None, node, life: 0, taken_in: false, relay, opens: true },
         );
@@ -122,30 +122,30 @@ impl Desk {
     }
 
     /// Completes all pending log requests with `answer`, applying their commands on success.
-    fn answer(&mut self, answer: &Answer) -> Vec<Effect> {
-        let asked = std::mem::take(&mut self.asked);
+    fn complete_requests(&mut self, response: &LogResult) -> Vec<Effect> {
+        let asked = std::mem::take(&mut self.pending);
         for effect in &asked {
             let (Effect::Submit { question, .. } | Effect::Read { question }) = effect else { continue };
-            if let (Effect::Submit { command, .. }, Answer::Done) = (effect, answer) {
+            if let (Effect::Submit { command, .. }, LogResult::Done) = (effect, response) {
                 self.apply(command.clone());
             }
-            self.sessions.answered(*question, answer.clone(), &self.state, Timestamp(self.clock));
+            self.sessions.on_log_result(*question, response.clone(), &self.state, Timestamp(self.clock));
             self.effects();
         }
         asked
     }
 
-    fn pass(&mut self, ms: u64) {
+    fn advance(&mut self, ms: u64) {
         self.clock += ms;
         self.sessions.tick(&self.state, Timestamp(self.clock));
         self.effects();
     }
 
     /// Drains a connection's pending actions.
-    fn letters(&mut self, link: LinkId) -> Vec<Letter> {
+    fn actions(&mut self, link: LinkId) -> Vec<LinkAction> {
         let mut letters = Vec::new();
         while let Some(letter) = self.sessions.next(link) {
-            let end = letter == Letter::End;
+            let end = letter == LinkAction::Close;
             letters.push(letter);
             if end {
                 break;
@@ -154,76 +154,79 @@ impl Desk {
         letters
     }
 
-    fn joined(&mut self, n: u32) -> LinkId {
+    fn join(&mut self, n: u32) -> LinkId {
         let link = self.dial(node(n), false);
-        self.answer(&Answer::Done);
-        let letters = self.letters(link);
+        self.complete_requests(&LogResult::Done);
+        let letters = self.actions(link);
         let [welcome, news, keep] = &letters[..] else { panic!("{letters:?}") };
-        assert!(matches!((welcome, news), (Letter::Say(ToAgent::Welcome { .. }), Letter::News { .. })), "{letters:?}");
-        assert!(matches!(keep, Letter::Say(ToAgent::Keep { .. })), "{letters:?}");
+        assert!(
+            matches!((welcome, news), (LinkAction::Send(ToAgent::Welcome { .. }), LinkAction::Update { .. })),
+            "{letters:?}"
+        );
+        assert!(matches!(keep, LinkAction::Send(ToAgent::Keep { .. })), "{letters:?}");
         self.sessions.heard();
         link
     }
 
-    fn heard(&mut self) -> Vec<String> {
+    fn heartbeats(&mut self) -> Vec<String> {
         self.sessions.heard().into_keys().map(|it| it.to_string()).collect()
     }
 }
 
-fn elsewhere(leader: Option<&str>) -> [Letter; 2] {
-    [Letter::Say(ToAgent::Elsewhere { leader: leader.map(str::to_owned) }), Letter::End]
+fn redirected(leader: Option<&str>) -> [LinkAction; 2] {
+    [LinkAction::Send(ToAgent::Elsewhere { leader: leader.map(str::to_owned) }), LinkAction::Close]
 }
 
 #[test]
 fn only_new_node_needs_log_entry() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     let known = desk.dial(node(1), false);
-    assert!(matches!(desk.asked[..], [Effect::Read { .. }]), "{:?}", desk.asked);
-    assert_eq!(desk.letters(known), [], "no welcome before leadership is confirmed");
-    desk.answer(&Answer::Done);
-    assert!(matches!(desk.letters(known)[0], Letter::Say(ToAgent::Welcome { pace: Some(_), .. })));
+    assert!(matches!(desk.pending[..], [Effect::Read { .. }]), "{:?}", desk.pending);
+    assert_eq!(desk.actions(known), [], "no welcome before leadership is confirmed");
+    desk.complete_requests(&LogResult::Done);
+    assert!(matches!(desk.actions(known)[0], LinkAction::Send(ToAgent::Welcome { pace: Some(_), .. })));
 
     let new = desk.dial(node(2), false);
-    assert!(matches!(&desk.asked[..], [Effect::Submit { command: Command::Register { .. }, .. }]));
-    desk.answer(&Answer::Done);
-    assert!(matches!(desk.letters(new)[0], Letter::Say(ToAgent::Welcome { .. })));
+    assert!(matches!(&desk.pending[..], [Effect::Submit { command: Command::Register { .. }, .. }]));
+    desk.complete_requests(&LogResult::Done);
+    assert!(matches!(desk.actions(new)[0], LinkAction::Send(ToAgent::Welcome { .. })));
     assert_eq!(desk.sessions.len(), 2);
 }
 
 #[test]
 fn sessions_end_with_leadership() {
-    let mut desk = Desk::new();
-    let open = desk.joined(1);
+    let mut desk = Harness::new();
+    let open = desk.join(1);
     let joining = desk.dial(node(2), false);
-    desk.say(open, FromAgent::Alive);
-    desk.sessions.follow(Some(2));
+    desk.receive(open, FromAgent::Alive);
+    desk.sessions.become_follower(Some(2));
     desk.effects();
-    assert_eq!(desk.letters(open), elsewhere(Some("b:1")), "not even a heartbeat response is sent");
-    desk.answer(&Answer::Done);
-    assert_eq!(desk.letters(joining), elsewhere(Some("b:1")), "the result arrived too late");
-    desk.say(open, FromAgent::Alive);
-    assert_eq!((desk.letters(open), desk.heard()), (vec![Letter::End], vec![]));
+    assert_eq!(desk.actions(open), redirected(Some("b:1")), "not even a heartbeat response is sent");
+    desk.complete_requests(&LogResult::Done);
+    assert_eq!(desk.actions(joining), redirected(Some("b:1")), "the result arrived too late");
+    desk.receive(open, FromAgent::Alive);
+    assert_eq!((desk.actions(open), desk.heartbeats()), (vec![LinkAction::Close], vec![]));
     let late = desk.dial(node(3), false);
-    assert_eq!(desk.letters(late), elsewhere(Some("b:1")));
+    assert_eq!(desk.actions(late), redirected(Some("b:1")));
     assert!(desk.sessions.is_empty());
 }
 
 #[test]
 fn sends_cluster_info_once_per_change() {
-    let mut desk = Desk::new();
-    let link = desk.joined(1);
+    let mut desk = Harness::new();
+    let link = desk.join(1);
     let (members, authorities) = (BTreeMap::from([(3, "c:1".to_owned())]), vec!["5f".to_owned()]);
     for _ in 0..2 {
-        desk.sessions.know(members.clone(), authorities.clone());
+        desk.sessions.set_cluster_info(members.clone(), authorities.clone());
         desk.effects();
     }
-    assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Keep { members, authorities })]);
+    assert_eq!(desk.actions(link), [LinkAction::Send(ToAgent::Keep { members, authorities })]);
 }
 
 #[test]
 fn follower_relays_agent_on_request() {
-    let mut desk = Desk::new();
-    desk.sessions.follow(Some(2));
+    let mut desk = Harness::new();
+    desk.sessions.become_follower(Some(2));
     let link = desk.dial(node(1), true);
     let hello = FromAgent::Hello {
         protocol: PROTOCOL,
@@ -235,77 +238,81 @@ fn follower_relays_agent_on_request() {
         opens: true,
     };
     assert_eq!(
-        desk.letters(link),
-        [Letter::Relay { to: 2, hello }],
+        desk.actions(link),
+        [LinkAction::Relay { to: 2, hello }],
         "the relayed hello must not request another relay"
     );
-    desk.say(link, FromAgent::Alive);
-    assert_eq!(desk.letters(link), []);
-    desk.sessions.follow(None);
-    assert_eq!(desk.letters(link), elsewhere(None), "the relay closes when the leader changes");
+    desk.receive(link, FromAgent::Alive);
+    assert_eq!(desk.actions(link), []);
+    desk.sessions.become_follower(None);
+    assert_eq!(desk.actions(link), redirected(None), "the relay closes when the leader changes");
     let nowhere = desk.dial(node(1), true);
-    assert_eq!(desk.letters(nowhere), elsewhere(None));
+    assert_eq!(desk.actions(nowhere), redirected(None));
 }
 
 #[test]
 fn heartbeats_count_while_registration_is_blocked() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     let moved = NodeDescription { address: "10.9.9.9".to_owned(), ..node(1) };
     let link = desk.dial(moved, false);
-    assert_eq!(desk.heard(), ["n1"], "the hello counts as a heartbeat");
-    desk.answer(&Answer::NotNow);
-    assert_eq!(desk.letters(link), [], "the agent keeps waiting");
+    assert_eq!(desk.heartbeats(), ["n1"], "the hello counts as a heartbeat");
+    desk.complete_requests(&LogResult::RetryLater);
+    assert_eq!(desk.actions(link), [], "the agent keeps waiting");
     for _ in 0..20 {
-        desk.pass(1_000);
-        desk.say(link, FromAgent::Alive);
-        assert_eq!(desk.heard(), ["n1"]);
-        assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Alive)]);
-        desk.answer(&Answer::NotNow);
+        desk.advance(1_000);
+        desk.receive(link, FromAgent::Alive);
+        assert_eq!(desk.heartbeats(), ["n1"]);
+        assert_eq!(desk.actions(link), [LinkAction::Send(ToAgent::Alive)]);
+        desk.complete_requests(&LogResult::RetryLater);
     }
-    desk.pass(1_000);
-    assert!(matches!(&desk.asked[..], [Effect::Submit { command: Command::Register { .. }, .. }]), "{:?}", desk.asked);
-    desk.answer(&Answer::Done);
-    assert!(matches!(desk.letters(link)[0], Letter::Say(ToAgent::Welcome { .. })), "the disk has space again");
+    desk.advance(1_000);
+    assert!(
+        matches!(&desk.pending[..], [Effect::Submit { command: Command::Register { .. }, .. }]),
+        "{:?}",
+        desk.pending
+    );
+    desk.complete_requests(&LogResult::Done);
+    assert!(matches!(desk.actions(link)[0], LinkAction::Send(ToAgent::Welcome { .. })), "the disk has space again");
 
     // Heartbeats from another agent that claims the node's name do not count.
     let other = NodeDescription { agent: 99, ..node(1) };
     desk.dial(other, false);
-    desk.heard();
-    desk.say(desk.next_link, FromAgent::Alive);
-    assert_eq!(desk.heard(), Vec::<String>::new());
+    desk.heartbeats();
+    desk.receive(desk.next_link, FromAgent::Alive);
+    assert_eq!(desk.heartbeats(), Vec::<String>::new());
 }
 
 #[test]
 fn blocked_report_does_not_delay_heartbeats() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     desk.put(small(1, "x"));
-    let link = desk.joined(1);
+    let link = desk.join(1);
     let instance = desk.state.instances().next().unwrap().id;
     let running = |instance| observation(instance, Health::Unknown);
-    desk.say(link, FromAgent::Report { sequence: 1, observations: vec![running(instance)], destroyed: vec![] });
-    desk.say(link, FromAgent::Obeys { generation: desk.state.index(), time: None });
-    assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Alive)], "its report is not in the log yet");
-    assert_eq!(desk.heard(), ["n1"]);
-    desk.answer(&Answer::NotNow);
-    desk.pass(400);
-    assert_eq!(desk.asked, []);
-    desk.pass(100);
-    desk.answer(&Answer::Done);
-    assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Reported { sequence: 1 })]);
+    desk.receive(link, FromAgent::Report { sequence: 1, observations: vec![running(instance)], destroyed: vec![] });
+    desk.receive(link, FromAgent::Obeys { generation: desk.state.index(), time: None });
+    assert_eq!(desk.actions(link), [LinkAction::Send(ToAgent::Alive)], "its report is not in the log yet");
+    assert_eq!(desk.heartbeats(), ["n1"]);
+    desk.complete_requests(&LogResult::RetryLater);
+    desk.advance(400);
+    assert_eq!(desk.pending, []);
+    desk.advance(100);
+    desk.complete_requests(&LogResult::Done);
+    assert_eq!(desk.actions(link), [LinkAction::Send(ToAgent::Reported { sequence: 1 })]);
     assert!(desk.state.instance(instance).unwrap().is_running());
 }
 
 fn observation(instance: InstanceId, health: Health) -> Observation {
     let readiness = Readiness { ready: true, response: None };
-    let seen = Seen::Running { ip: Some("172.17.0.2".to_owned()), health, checks: vec![], readiness };
+    let seen = ObservedState::Running { ip: Some("172.17.0.2".to_owned()), health, checks: vec![], readiness };
     Observation { instance, judged_by: Timestamp(0), trial: None, seen, evidence: None }
 }
 
 #[test]
 fn submits_only_changed_observations() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     desk.put(small(50, "x"));
-    let all = |desk: &Desk, odd: Option<usize>| -> Vec<Observation> {
+    let all = |desk: &Harness, odd: Option<usize>| -> Vec<Observation> {
         let health = |n| if odd == Some(n) { Health::Unhealthy } else { Health::Healthy };
         desk.state.instances().enumerate().map(|(n, it)| observation(it.id, health(n))).collect()
     };
@@ -316,113 +323,114 @@ fn submits_only_changed_observations() {
         });
         reports.sum()
     };
-    let first = desk.joined(1);
-    desk.say(first, FromAgent::Report { sequence: 1, observations: all(&desk, None), destroyed: vec![] });
-    let asked = desk.answer(&Answer::Done);
+    let first = desk.join(1);
+    desk.receive(first, FromAgent::Report { sequence: 1, observations: all(&desk, None), destroyed: vec![] });
+    let asked = desk.complete_requests(&LogResult::Done);
     assert_eq!(observed(&asked), 50);
 
-    let again = desk.joined(1);
-    desk.say(again, FromAgent::Report { sequence: 1, observations: all(&desk, None), destroyed: vec![] });
-    assert_eq!(desk.asked, [], "a new connection reports everything, but nothing has changed");
-    assert_eq!(desk.letters(again), [Letter::Say(ToAgent::Reported { sequence: 1 })]);
-    desk.say(again, FromAgent::Report { sequence: 2, observations: all(&desk, Some(7)), destroyed: vec![] });
-    assert_eq!(observed(&desk.asked), 1);
+    let again = desk.join(1);
+    desk.receive(again, FromAgent::Report { sequence: 1, observations: all(&desk, None), destroyed: vec![] });
+    assert_eq!(desk.pending, [], "a new connection reports everything, but nothing has changed");
+    assert_eq!(desk.actions(again), [LinkAction::Send(ToAgent::Reported { sequence: 1 })]);
+    desk.receive(again, FromAgent::Report { sequence: 2, observations: all(&desk, Some(7)), destroyed: vec![] });
+    assert_eq!(observed(&desk.pending), 1);
 
     // The report in flight is not in the state yet. Filtering this one against the state would wrongly drop it.
     let third = desk.dial(node(1), false);
-    let known = desk.asked.pop().unwrap();
+    let known = desk.pending.pop().unwrap();
     let Effect::Read { question } = known else { panic!("{known:?}") };
-    desk.sessions.answered(question, Answer::Done, &desk.state, Timestamp(desk.clock));
-    desk.letters(third);
-    desk.say(third, FromAgent::Report { sequence: 1, observations: all(&desk, None), destroyed: vec![] });
-    assert_eq!(observed(&desk.asked), 1 + 50);
-    desk.answer(&Answer::Done);
+    desk.sessions.on_log_result(question, LogResult::Done, &desk.state, Timestamp(desk.clock));
+    desk.actions(third);
+    desk.receive(third, FromAgent::Report { sequence: 1, observations: all(&desk, None), destroyed: vec![] });
+    assert_eq!(observed(&desk.pending), 1 + 50);
+    desk.complete_requests(&LogResult::Done);
     let healthy = desk.state.instances().filter(|it| it.health == Health::Healthy).count();
     assert_eq!(healthy, 50, "the later report wins");
 }
 
 #[test]
 fn drops_unneeded_diagnostics() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     desk.put(small(2, "x"));
     let [killed, dead] = desk.state.instances().map(|it| it.id).collect::<Vec<_>>()[..] else { panic!("two") };
     desk.apply(Command::Kill { instances: vec![killed], scale: false, force: false, wipe: false });
-    let end = |kind| Seen::Ended(End { kind, exit_code: Some(1), message: "exited with code 1".to_owned() });
+    let end =
+        |kind| ObservedState::Ended(Termination { kind, exit_code: Some(1), message: "exited with code 1".to_owned() });
     let observation = |instance, kind| Observation {
         instance,
         judged_by: Timestamp(0),
         trial: None,
         seen: end(kind),
-        evidence: Some(Arc::new(Evidence { exit_code: Some(1), ..Evidence::default() })),
+        evidence: Some(Arc::new(Diagnostics { exit_code: Some(1), ..Diagnostics::default() })),
     };
-    let link = desk.joined(1);
-    let observations = vec![observation(killed, EndKind::Killed), observation(dead, EndKind::Failed)];
-    desk.say(link, FromAgent::Report { sequence: 1, observations, destroyed: vec![] });
-    let Some(Effect::Submit { command: Command::Report { observations, .. }, .. }) = desk.asked.last() else {
-        panic!("{:?}", desk.asked)
+    let link = desk.join(1);
+    let observations = vec![observation(killed, TerminationKind::Killed), observation(dead, TerminationKind::Failed)];
+    desk.receive(link, FromAgent::Report { sequence: 1, observations, destroyed: vec![] });
+    let Some(Effect::Submit { command: Command::Report { observations, .. }, .. }) = desk.pending.last() else {
+        panic!("{:?}", desk.pending)
     };
-    let told: Vec<_> = observations.iter().map(|it| (it.instance, it.evidence.is_some())).collect();
-    assert_eq!(told, [(killed, false), (dead, true)]);
+    let reported: Vec<_> = observations.iter().map(|it| (it.instance, it.evidence.is_some())).collect();
+    assert_eq!(reported, [(killed, false), (dead, true)]);
 }
 
 #[test]
 fn new_session_replaces_old_once_admitted() {
-    let mut desk = Desk::new();
-    let first = desk.joined(1);
+    let mut desk = Harness::new();
+    let first = desk.join(1);
     let second = desk.dial(node(1), false);
-    assert_eq!(desk.letters(first), []);
-    desk.answer(&Answer::Done);
-    assert_eq!(desk.letters(first), [Letter::End]);
+    assert_eq!(desk.actions(first), []);
+    desk.complete_requests(&LogResult::Done);
+    assert_eq!(desk.actions(first), [LinkAction::Close]);
     desk.sessions.closed(first, Timestamp(desk.clock));
     assert_eq!(desk.sessions.len(), 1);
     desk.apply(Command::Degrade { node: NodeId::new("n1"), reason: Some("x".to_owned()), mute: None, clock: None });
     desk.apply(Command::Lose { node: NodeId::new("n1") });
-    assert!(desk.letters(second).contains(&Letter::End), "a lost node must register again");
+    assert!(desk.actions(second).contains(&LinkAction::Close), "a lost node must register again");
     assert!(desk.sessions.is_empty());
 }
 
 #[test]
 fn degrades_node_that_does_not_ack_assignments() {
-    let mut desk = Desk::new();
-    let link = desk.joined(1);
+    let mut desk = Harness::new();
+    let link = desk.join(1);
     let generation = desk.state.index();
-    let status = |desk: &Desk| desk.state.node(&NodeId::new("n1")).unwrap().status.clone();
-    desk.say(link, FromAgent::Obeys { generation: generation - 1, time: None });
+    let status = |desk: &Harness| desk.state.node(&NodeId::new("n1")).unwrap().status.clone();
+    desk.receive(link, FromAgent::Obeys { generation: generation - 1, time: None });
     desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
     for _ in 0..9 {
-        desk.pass(1_000);
-        desk.say(link, FromAgent::Obeys { generation: generation - 1, time: None });
+        desk.advance(1_000);
+        desk.receive(link, FromAgent::Obeys { generation: generation - 1, time: None });
     }
-    assert_eq!(desk.asked, []);
-    desk.pass(1_000);
-    desk.answer(&Answer::Done);
-    assert!(desk.letters(link).contains(&Letter::End));
+    assert_eq!(desk.pending, []);
+    desk.advance(1_000);
+    desk.complete_requests(&LogResult::Done);
+    assert!(desk.actions(link).contains(&LinkAction::Close));
     let NodeStatus::Degraded { reason } = status(&desk) else { panic!("{:?}", status(&desk)) };
     assert!(reason.contains("has not taken its orders for 10 s"), "{reason}");
 
     // The agent's own healthy report does not clear the condition.
-    let link = desk.joined(1);
-    desk.say(link, FromAgent::Degraded { reason: None, mute: None });
-    desk.answer(&Answer::Done);
+    let link = desk.join(1);
+    desk.receive(link, FromAgent::Degraded { reason: None, mute: None });
+    desk.complete_requests(&LogResult::Done);
     assert!(matches!(status(&desk), NodeStatus::Degraded { .. }));
     desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
-    desk.say(link, FromAgent::Obeys { generation, time: None });
-    desk.answer(&Answer::Done);
+    desk.receive(link, FromAgent::Obeys { generation, time: None });
+    desk.complete_requests(&LogResult::Done);
     assert_eq!(status(&desk), NodeStatus::Ready);
 }
 
 #[test]
 fn records_clock_skew_and_recovery_once() {
-    let mut desk = Desk::new();
-    desk.apply(Command::Raise { level: cluster::state::level::CLOCKS });
-    let link = desk.joined(1);
+    let mut desk = Harness::new();
+    desk.apply(Command::Raise { level: cluster::state::format_version::CLOCKS });
+    let link = desk.join(1);
     let mut see = |ahead_ms| {
         for _ in 0..5 {
             desk.sessions.compare_clocks(link, ahead_ms, &desk.state);
             desk.effects();
         }
-        let n_written = desk.asked.len();
-        desk.answer(&Answer::Done);
+        let n_written = desk.pending.len();
+        desk.complete_requests(&LogResult::Done);
         (n_written, desk.state.node(&NodeId::new("n1")).unwrap().conditions())
     };
     assert_eq!(see(20), (0, Vec::new()));
@@ -434,58 +442,60 @@ fn records_clock_skew_and_recovery_once() {
 
 #[test]
 fn records_orphan_footprints_once_format_allows() {
-    let mut desk = Desk::new();
-    let link = desk.joined(1);
+    let mut desk = Harness::new();
+    let link = desk.join(1);
     let footprint = Some(cluster::Footprint::default());
     let (instance, app, node) = (InstanceId::derive(CLUSTER, 900, 0), "/a".to_owned(), "n1".to_owned());
-    let stranger = Stranger { instance, app, node, agent: Some(1), running: true, footprint: footprint.clone() };
-    for (level, expect) in
-        [(cluster::state::level::FOOTPRINTS - 1, None), (cluster::state::level::FOOTPRINTS, footprint)]
-    {
+    let unknown =
+        UnassignedContainer { instance, app, node, agent: Some(1), running: true, footprint: footprint.clone() };
+    for (level, expect) in [
+        (cluster::state::format_version::FOOTPRINTS - 1, None),
+        (cluster::state::format_version::FOOTPRINTS, footprint),
+    ] {
         desk.apply(Command::Raise { level });
-        desk.say(link, FromAgent::Strangers { strangers: vec![stranger.clone()] });
-        desk.answer(&Answer::Done);
+        desk.receive(link, FromAgent::Strangers { strangers: vec![unknown.clone()] });
+        desk.complete_requests(&LogResult::Done);
         assert_eq!(desk.state.node(&NodeId::new("n1")).unwrap().orphans[&instance].footprint, expect);
     }
 }
 
 #[test]
 fn records_node_condition_after_disk_recovers() {
-    let mut desk = Desk::new();
-    let link = desk.joined(1);
+    let mut desk = Harness::new();
+    let link = desk.join(1);
     let words = |it: &str| FromAgent::Degraded { reason: Some(it.to_owned()), mute: None };
-    desk.say(link, words("Docker does not answer"));
-    desk.answer(&Answer::NotNow);
+    desk.receive(link, words("Docker does not answer"));
+    desk.complete_requests(&LogResult::RetryLater);
     // A newer condition arrives before the retry and gets a later retry time.
     desk.clock += 700;
-    desk.say(link, words("Docker's disk is full"));
-    desk.answer(&Answer::NotNow);
+    desk.receive(link, words("Docker's disk is full"));
+    desk.complete_requests(&LogResult::RetryLater);
     for _ in 0..30 {
-        desk.pass(100);
-        desk.say(link, FromAgent::Alive);
+        desk.advance(100);
+        desk.receive(link, FromAgent::Alive);
     }
-    desk.answer(&Answer::Done);
+    desk.complete_requests(&LogResult::Done);
     let status = &desk.state.node(&NodeId::new("n1")).unwrap().status;
     assert_eq!(*status, NodeStatus::Degraded { reason: "Docker's disk is full".to_owned() });
 }
 
 #[test]
 fn agent_that_keeps_up_is_not_stalled() {
-    let mut desk = Desk::new();
-    let link = desk.joined(1);
+    let mut desk = Harness::new();
+    let link = desk.join(1);
     for generation in 100..150 {
         desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
-        desk.pass(500);
+        desk.advance(500);
         // Always one generation behind.
-        desk.say(link, FromAgent::Obeys { generation: generation - 1, time: None });
+        desk.receive(link, FromAgent::Obeys { generation: generation - 1, time: None });
     }
-    assert_eq!(desk.asked, []);
-    assert!(!desk.letters(link).contains(&Letter::End));
+    assert_eq!(desk.pending, []);
+    assert!(!desk.actions(link).contains(&LinkAction::Close));
 }
 
 #[test]
 fn rejects_or_truncates_invalid_agent_input() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     let attributes = BTreeMap::from([("rack".to_owned(), "x".repeat(7 << 20))]);
     for node in [
         NodeDescription { attributes, ..node(2) },
@@ -493,46 +503,48 @@ fn rejects_or_truncates_invalid_agent_input() {
         NodeDescription { id: NodeId::new("a\nb"), ..node(2) },
     ] {
         let link = desk.dial(node, false);
-        let letters = desk.letters(link);
-        let [Letter::Say(ToAgent::Refused { reason }), Letter::End] = &letters[..] else { panic!("{letters:?}") };
+        let letters = desk.actions(link);
+        let [LinkAction::Send(ToAgent::Refused { reason }), LinkAction::Close] = &letters[..] else {
+            panic!("{letters:?}")
+        };
         assert!(reason.len() < 400 && !reason.contains(char::is_control), "{reason:?}");
     }
-    assert_eq!(desk.asked, []);
-    let link = desk.joined(1);
+    assert_eq!(desk.pending, []);
+    let link = desk.join(1);
     let long = format!("\x1b[31m{}", "x".repeat(1 << 20));
-    desk.say(link, FromAgent::Degraded { reason: Some(long), mute: None });
-    desk.answer(&Answer::Done);
+    desk.receive(link, FromAgent::Degraded { reason: Some(long), mute: None });
+    desk.complete_requests(&LogResult::Done);
     let NodeStatus::Degraded { reason } = desk.state.node(&NodeId::new("n1")).unwrap().status.clone() else {
         panic!("the node should be degraded")
     };
     assert!(reason.len() < 4_096 && !reason.contains('\x1b'));
     let many = vec![observation(InstanceId::derive(CLUSTER, 1, 1), Health::Healthy); 100_000];
-    desk.say(link, FromAgent::Report { sequence: 1, observations: many, destroyed: vec![] });
-    assert_eq!(desk.letters(link).last(), Some(&Letter::End));
+    desk.receive(link, FromAgent::Report { sequence: 1, observations: many, destroyed: vec![] });
+    assert_eq!(desk.actions(link).last(), Some(&LinkAction::Close));
 }
 
 #[test]
 fn evicts_connections_that_send_no_hello() {
-    let mut desk = Desk::new();
-    let open = desk.joined(1);
-    for link in 1_000..1_000 + 2 * STRANGERS_MAX as u64 {
+    let mut desk = Harness::new();
+    let open = desk.join(1);
+    for link in 1_000..1_000 + 2 * MAX_AWAITING_HELLO as u64 {
         assert!(desk.sessions.open(link, PROTOCOL, false, Timestamp(desk.clock)));
     }
-    assert_eq!(desk.letters(1_000), [Letter::End], "the oldest is closed");
-    assert_eq!(desk.letters(1_000 + 2 * STRANGERS_MAX as u64 - 1), []);
-    desk.pass(HELLO_WITHIN_MS);
-    assert_eq!(desk.letters(1_000 + 2 * STRANGERS_MAX as u64 - 1), [Letter::End], "the rest time out");
-    assert_eq!(desk.letters(open), []);
+    assert_eq!(desk.actions(1_000), [LinkAction::Close], "the oldest is closed");
+    assert_eq!(desk.actions(1_000 + 2 * MAX_AWAITING_HELLO as u64 - 1), []);
+    desk.advance(HELLO_TIMEOUT_MS);
+    assert_eq!(desk.actions(1_000 + 2 * MAX_AWAITING_HELLO as u64 - 1), [LinkAction::Close], "the rest time out");
+    assert_eq!(desk.actions(open), []);
 }
 
 /// Returns all messages that are ready to send.
-fn frames(sent: &mut Sent, state: &State) -> Vec<ToAgent> {
+fn frames(sent: &mut SentAssignments, state: &State) -> Vec<ToAgent> {
     let state = Arc::new(state.clone());
     std::iter::from_fn(|| sent.next(&state, &NodeId::new("n1"))).collect()
 }
 
-fn all() -> News {
-    News { all: true, ..News::default() }
+fn all() -> PendingChanges {
+    PendingChanges { all: true, ..PendingChanges::default() }
 }
 
 fn assignments(frames: &[ToAgent]) -> Vec<Assignment> {
@@ -543,14 +555,14 @@ fn assignments(frames: &[ToAgent]) -> Vec<Assignment> {
 #[test]
 fn splits_large_assignment_set_into_frames() {
     let env: Map<String, Value> = (0..4).map(|n| (format!("V{n}"), json!("x".repeat(60_000)))).collect();
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     desk.put(app(&json!({
         "id": "/big", "instances": 80, "cpus": 0.01, "mem": 8, "cmd": "x", "env": env,
         "container": { "docker": { "image": "i" } }
     })));
-    let mut sent = Sent::default();
-    sent.note(all());
-    let mut parts = Parts::default();
+    let mut sent = SentAssignments::default();
+    sent.add_changes(all());
+    let mut parts = AssignmentAssembler::default();
     let mut wholes = Vec::new();
     let frames = frames(&mut sent, &desk.state);
     let bytes: Vec<usize> = frames.iter().map(|it| encode(it).unwrap().len()).collect();
@@ -559,7 +571,7 @@ fn splits_large_assignment_set_into_frames() {
     for frame in frames {
         let ToAgent::Assign { generation, assignments, forget, destroy, more, .. } = frame else { panic!("{frame:?}") };
         assert_eq!(generation, desk.state.index());
-        wholes.extend(parts.take(generation, assignments, forget, destroy, more));
+        wholes.extend(parts.push(generation, assignments, forget, destroy, more));
     }
     let [Input::Assigned { assignments, complete: true, .. }] = &wholes[..] else {
         panic!("expected one complete set")
@@ -569,10 +581,10 @@ fn splits_large_assignment_set_into_frames() {
 
 #[test]
 fn initial_set_comes_from_one_state() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     desk.put(small(5, "x"));
-    let mut sent = Sent::in_parts_of(1);
-    sent.note(all());
+    let mut sent = SentAssignments::in_parts_of(1);
+    sent.add_changes(all());
     let before = Arc::new(desk.state.clone());
     let first = sent.next(&before, &NodeId::new("n1")).unwrap();
     desk.put(small(7, "x"));
@@ -583,22 +595,22 @@ fn initial_set_comes_from_one_state() {
         .collect();
     assert_eq!(generations, BTreeSet::from([before.index()]));
     assert_eq!(assignments(&rest).len(), 4, "each part holds at least one assignment");
-    sent.note(all());
+    sent.add_changes(all());
     assert_eq!(assignments(&frames(&mut sent, &desk.state)).len(), 2, "later changes follow");
 }
 
 #[test]
 fn scaling_does_not_resend_running_instances() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     desk.put(small(5, "x"));
-    let link = desk.joined(1);
-    let mut sent = Sent::default();
-    sent.note(all());
+    let link = desk.join(1);
+    let mut sent = SentAssignments::default();
+    sent.add_changes(all());
     assert_eq!(assignments(&frames(&mut sent, &desk.state)).len(), 5);
-    let mut news = |desk: &mut Desk| {
-        for letter in desk.letters(link) {
-            let Letter::News { news, .. } = letter else { continue };
-            sent.note(news);
+    let mut news = |desk: &mut Harness| {
+        for letter in desk.actions(link) {
+            let LinkAction::Update { news, .. } = letter else { continue };
+            sent.add_changes(news);
         }
         assignments(&frames(&mut sent, &desk.state))
     };
@@ -608,6 +620,6 @@ fn scaling_does_not_resend_running_instances() {
     let changed = news(&mut desk);
     assert_eq!(changed.len(), 6, "a label change resends all instances");
     assert!(changed.iter().all(|it| it.spec.as_ref().is_some_and(|it| it.policy.labels["l"] == "y")));
-    desk.say(link, FromAgent::Alive);
-    assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Alive)], "a heartbeat triggers no assignment check");
+    desk.receive(link, FromAgent::Alive);
+    assert_eq!(desk.actions(link), [LinkAction::Send(ToAgent::Alive)], "a heartbeat triggers no assignment check");
 }

@@ -23,9 +23,9 @@ fn node() -> NodeDescription {
 }
 
 /// Returns every command in the golden files.
-fn pinned() -> Vec<Command> {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
-    let mut files: Vec<_> = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
+fn golden_commands() -> Vec<Command> {
+    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
+    let mut files: Vec<_> = std::fs::read_dir(directory).unwrap().map(|it| it.unwrap().path()).collect();
     files.sort();
     let command = |path| {
         let text: String = std::fs::read_to_string(path).unwrap().split_whitespace().collect();
@@ -38,7 +38,7 @@ fn pinned() -> Vec<Command> {
 
 /// Returns the golden commands that users can submit.
 fn commands() -> Vec<Command> {
-    pinned().into_iter().filter(Command::is_a_users).collect()
+    golden_commands().into_iter().filter(Command::is_user_command).collect()
 }
 
 fn encoded(principal: &Principal, command: &Command) -> Vec<u8> {
@@ -53,16 +53,16 @@ fn forwards_only_user_commands() {
             assert!(State::check(&encoded(&principal, &command)).is_err(), "{command:?}");
         }
     }
-    for command in pinned().into_iter().filter(|it| !it.is_a_users()) {
+    for command in golden_commands().into_iter().filter(|it| !it.is_user_command()) {
         assert!(State::check(&encoded(&user(), &command)).is_err(), "{command:?}");
     }
     let liars = [
-        Principal::at("10.0.0.1\r\n2026 forged"),
+        Principal::anonymous("10.0.0.1\r\n2026 forged"),
         Principal::named("10.0.0.1", "anna\r\n2026 forged"),
         Principal::named("10.0.0.1", "a".repeat(1 << 20)),
     ];
     for liar in liars {
-        assert!(State::check(&encoded(&liar, &commands()[0])).is_err(), "{}", liar.who());
+        assert!(State::check(&encoded(&liar, &commands()[0])).is_err(), "{}", liar.display_name());
     }
     for bytes in [&b""[..], b"\xc1", &encoded(&user(), &commands()[0])[1..]] {
         assert!(State::check(bytes).is_err());
@@ -88,13 +88,13 @@ fn accepted_mutated_commands_never_panic() {
     {
         let command = encoded(&Principal::Leader, &command);
         let before = first.clone();
-        Machine::apply(&mut first, index as u64 + 1, stamp, &command).map(drop).unwrap();
+        StateMachine::apply(&mut first, index as u64 + 1, stamp, &command).map(drop).unwrap();
         if first.n_apps() < before.n_apps() || first.n_nodes() < before.n_nodes() {
             first = before;
         }
     }
     assert!(first.n_apps() > 0 && first.n_nodes() > 0);
-    let saved = <State as Machine>::save(&Machine::view(&first));
+    let saved = <State as StateMachine>::save(&StateMachine::view(&first));
     let (mut taken, mut restored) = (0, 0);
     let commands = commands();
     for round in 0..6_000 {
@@ -106,14 +106,14 @@ fn accepted_mutated_commands_never_panic() {
         if State::check(&bytes).is_ok() {
             taken += 1;
             let mut state = first.clone();
-            Machine::apply(&mut state, 100, stamp, &bytes).map(drop).unwrap();
-            let _ = cluster::plan(&state, &mut cluster::Agenda::everything(&state), state.moment());
+            StateMachine::apply(&mut state, 100, stamp, &bytes).map(drop).unwrap();
+            let _ = cluster::plan(&state, &mut cluster::WorkQueue::everything(&state), state.moment());
         }
         if round % 4 == 0 {
             let mut bytes = saved.clone();
             let at = below(bytes.len());
             bytes[at] = below(256) as u8;
-            restored += u32::from(<State as Machine>::restore(&bytes).is_ok());
+            restored += u32::from(<State as StateMachine>::restore(&bytes).is_ok());
         }
     }
     assert!(taken > 100, "{taken} were accepted");
@@ -123,38 +123,38 @@ fn accepted_mutated_commands_never_panic() {
 /// Returns the app definition in the golden files.
 fn spec() -> AppSpec {
     let put = |it: Command| if let Command::PutApps { apps, .. } = it { apps.into_iter().next() } else { None };
-    pinned().into_iter().find_map(put).expect("a PutApps command exists").0
+    golden_commands().into_iter().find_map(put).expect("a PutApps command exists").0
 }
 
 #[test]
 fn event_weight_reflects_retained_bytes() {
     let mut state = State::new();
-    let mut happened = |index: u64, filling: usize| {
+    let mut batch = |index: u64, filling: usize| {
         let mut spec = spec();
         spec.run.env.insert("FILLING".to_owned(), "x".repeat(filling));
         let command = Command::PutApps { apps: vec![(spec, cluster::Expect::Any)], force: true };
-        let principal = Principal::at("");
+        let principal = Principal::anonymous("");
         let applied = state.apply(Entry {
             index,
             time: Timestamp(index),
-            moment: Moment(index),
+            moment: ClusterTime(index),
             principal: principal.clone(),
             command,
         });
-        Arc::new(Happened { index, time: Timestamp(index), principal, events: applied.unwrap().events })
+        Arc::new(EventBatch { index, time: Timestamp(index), principal, events: applied.unwrap().events })
     };
-    let (small, large) = (happened(1, 0), happened(2, 1 << 20));
-    let more = <State as Machine>::weight(&large) - <State as Machine>::weight(&small);
+    let (small, large) = (batch(1, 0), batch(2, 1 << 20));
+    let more = <State as StateMachine>::weight(&large) - <State as StateMachine>::weight(&small);
     assert!(more >= 1 << 20, "{more} bytes more");
-    assert!(<State as Machine>::weight(&small) < 16 * 1024, "{} bytes", <State as Machine>::weight(&small));
+    assert!(<State as StateMachine>::weight(&small) < 16 * 1024, "{} bytes", <State as StateMachine>::weight(&small));
 }
 
 #[test]
 fn versions_share_data_after_restore() {
     let mut state = State::new();
     let mut apply = |index, command| {
-        let stamp = Stamp { time: Timestamp(index), moment: Moment(index) };
-        let outcome = Machine::apply(&mut state, index, stamp, &encoded(&user(), &command)).unwrap();
+        let stamp = Stamp { time: Timestamp(index), moment: ClusterTime(index) };
+        let outcome = StateMachine::apply(&mut state, index, stamp, &encoded(&user(), &command)).unwrap();
         outcome.reply.unwrap();
     };
     let mut wanted = spec();
@@ -170,7 +170,7 @@ fn versions_share_data_after_restore() {
         let versions: Vec<_> = app.versions.values().collect();
         let [first, second, third, fourth] = &versions[..] else { panic!("{}", versions.len()) };
         assert!(first.spec.shares_all(&second.spec) && third.spec.shares_all(&fourth.spec));
-        assert!(second.spec.policy.is(&third.spec.policy) && !second.spec.run.is(&third.spec.run));
+        assert!(second.spec.policy.ptr_eq(&third.spec.policy) && !second.spec.run.ptr_eq(&third.spec.run));
         assert!(Arc::ptr_eq(fourth, &app.current));
     };
     check(&state);
@@ -187,7 +187,7 @@ fn step_size_estimate_is_upper_bound() {
         InstanceId::derive(cluster::ClusterId(u64::MAX), u64::MAX, u32::MAX),
         DeploymentId::derive(cluster::ClusterId(u64::MAX), u64::MAX, u32::MAX),
     );
-    let closeness = cluster::Closeness { serving: u32::MAX, left: u32::MAX };
+    let closeness = cluster::ChangeProgress { serving: u32::MAX, left: u32::MAX };
     let version = Timestamp(u64::MAX);
     for step in [
         Step::Launch { app: long.clone(), version, node, ports: vec![u16::MAX; 500], reservation: Some(instance) },
@@ -211,30 +211,30 @@ fn with_field(bytes: &[u8], name: &str, value: u64) -> Vec<u8> {
 
 #[test]
 fn rejects_data_from_newer_version() {
-    let stamp = Stamp { time: Timestamp(1), moment: Moment(1) };
-    let told = |outcome: Result<Outcome<State>, Unreadable>| outcome.map(drop).unwrap_err().to_string();
+    let stamp = Stamp { time: Timestamp(1), moment: ClusterTime(1) };
+    let reported = |outcome: Result<Outcome<State>, Unreadable>| outcome.map(drop).unwrap_err().to_string();
     let command = encoded(&user(), &Command::Cancel { deployment: DeploymentId::derive(ClusterId(1), 1, 0) });
     let later = with_field(&command, "later", 7);
-    let unknown = told(Machine::apply(&mut State::new(), 1, stamp, &later));
+    let unknown = reported(StateMachine::apply(&mut State::new(), 1, stamp, &later));
     assert!(unknown.contains("newer version") && unknown.contains("'later'"), "{unknown}");
     assert!(State::check(&later).is_err(), "it is not accepted for forwarding either");
 
-    let rise = encoded(&Principal::Leader, &Command::Raise { level: LEVEL + 1 });
-    let unknown = told(Machine::apply(&mut State::new(), 1, stamp, &rise));
+    let rise = encoded(&Principal::Leader, &Command::Raise { level: FORMAT_VERSION + 1 });
+    let unknown = reported(StateMachine::apply(&mut State::new(), 1, stamp, &rise));
     assert!(unknown.contains("start this member with the version that the others have"), "{unknown}");
 
     let saved = State::save(&State::new().view());
     assert!(State::restore(&saved).is_ok());
-    assert!(State::restore(&with_field(&saved, "level", u64::from(LEVEL) + 1)).is_err());
+    assert!(State::restore(&with_field(&saved, "level", u64::from(FORMAT_VERSION) + 1)).is_err());
 }
 
 #[test]
 fn snapshot_includes_tokens() {
     let mut state = State::new();
-    let stamp = Stamp { time: Timestamp(1), moment: Moment(1) };
-    let terms = cluster::TokenTerms {
+    let stamp = Stamp { time: Timestamp(1), moment: ClusterTime(1) };
+    let terms = cluster::TokenOptions {
         name: "anna".to_owned(),
-        sum: cluster::Sum(1, 2),
+        sum: cluster::Hash128(1, 2),
         role: cluster::Role::Admin,
         scope: cluster::PathId::root(),
         for_ms: None,
@@ -242,7 +242,7 @@ fn snapshot_includes_tokens() {
         of_login: false,
     };
     let add = encoded(&Principal::Leader, &Command::AddToken { terms });
-    assert!(Machine::apply(&mut state, 1, stamp, &add).unwrap().reply.is_ok());
+    assert!(StateMachine::apply(&mut state, 1, stamp, &add).unwrap().reply.is_ok());
     assert_eq!(State::restore(&State::save(&state.view())).unwrap(), state);
 }
 

@@ -380,7 +380,8 @@ pub struct AppInfo {
 /// Optional data included with an app's definition on request.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct AppBeside {
+#[schemars(rename = "AppBeside")]
+pub struct AppEmbeds {
     /// Instances that are starting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks_staged: Option<u32>,

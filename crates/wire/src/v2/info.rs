@@ -140,34 +140,37 @@ pub struct Metrics {
     /// The format version, from the metrics library that Marathon used.
     pub version: String,
     /// Counters by name.
-    pub counters: BTreeMap<String, Counted>,
+    pub counters: BTreeMap<String, CounterValue>,
     /// Gauges by name.
-    pub gauges: BTreeMap<String, Measured>,
+    pub gauges: BTreeMap<String, GaugeValue>,
     /// Histograms by name.
-    pub histograms: BTreeMap<String, Distribution>,
+    pub histograms: BTreeMap<String, HistogramValue>,
     /// Always empty.
-    pub meters: BTreeMap<String, Counted>,
+    pub meters: BTreeMap<String, CounterValue>,
     /// Always empty. Durations are histograms, in seconds.
-    pub timers: BTreeMap<String, Counted>,
+    pub timers: BTreeMap<String, CounterValue>,
 }
 
 /// A counter (RAML `Counter`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Counted {
+#[schemars(rename = "Counted")]
+pub struct CounterValue {
     /// The counter's value.
     pub count: u64,
 }
 
 /// A gauge (RAML `Gauge`).
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Measured {
+#[schemars(rename = "Measured")]
+pub struct GaugeValue {
     /// The gauge's value.
     pub value: Number,
 }
 
 /// A histogram (RAML `Histogram`).
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Distribution {
+#[schemars(rename = "Distribution")]
+pub struct HistogramValue {
     /// The number of observations.
     pub count: u64,
     /// Their mean.

@@ -73,7 +73,7 @@ pub struct AppSummary {
     pub deployment: Option<String>,
     /// The last instance failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_failure: Option<ShortFailure>,
+    pub last_failure: Option<FailureSummary>,
     /// Job details, if the app is a job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<Job>,
@@ -109,7 +109,8 @@ pub struct AppInstances {
 /// A summary of an instance failure.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct ShortFailure {
+#[schemars(rename = "ShortFailure")]
+pub struct FailureSummary {
     /// When the cluster detected it.
     pub at: String,
     /// The task ID.

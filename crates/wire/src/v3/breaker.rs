@@ -24,7 +24,8 @@ pub struct Breaker {
 
 /// Response of `POST /v3/breaker/force`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct GivenUp {
+#[schemars(rename = "GivenUp")]
+pub struct BreakerForceResponse {
     /// The nodes that were marked as lost.
     pub nodes: Vec<String>,
 }

@@ -11,7 +11,7 @@ pub struct DataList {
     pub snapshots: Vec<DataSnapshot>,
     /// Nodes whose snapshot stores could not be queried.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unreachable: Vec<SilentStore>,
+    pub unreachable: Vec<UnreachableStore>,
 }
 
 /// A point-in-time copy of an app's data.
@@ -44,7 +44,8 @@ pub struct DataSnapshot {
 
 /// A node whose snapshot store could not be queried.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct SilentStore {
+#[schemars(rename = "SilentStore")]
+pub struct UnreachableStore {
     /// The node.
     pub node: String,
     /// The error.

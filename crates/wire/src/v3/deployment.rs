@@ -1,6 +1,6 @@
 //! Deployments.
 
-use super::{Asker, Evidence, Provenance, Violation};
+use super::{FailureDiagnostics, Provenance, Requester, Violation};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -50,21 +50,22 @@ pub struct Deployment {
     pub waiting: Vec<String>,
     /// Diagnostics of the last failed instance of each app, if any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub evidence: Vec<Evidence>,
+    pub evidence: Vec<FailureDiagnostics>,
 }
 
 /// A deployment's pause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Pause {
     /// Who paused it.
-    pub by: Asker,
+    pub by: Requester,
     /// When it was paused.
     pub since: String,
 }
 
 /// Response of `POST /v3/deploy`: the deployment, plus notes on the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Deployed {
+#[schemars(rename = "Deployed")]
+pub struct DeployResponse {
     /// The deployment's current state.
     #[serde(flatten)]
     pub deployment: Deployment,

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 /// One update from `GET /v3/stream`. Anything that it does not mention is unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct StreamPart {
+#[schemars(rename = "StreamPart")]
+pub struct StreamUpdate {
     /// Whether this is a full snapshot, which replaces the client's state.
     pub whole: bool,
     /// Summaries of apps and pods.

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 /// The result of an exec session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct ExecEnd {
+#[schemars(rename = "ExecEnd")]
+pub struct ExecResult {
     /// Its exit code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i64>,

@@ -1,6 +1,6 @@
 //! Explanations of statuses, with suggested fixes.
 
-use super::{AppStatus, Evidence, InstanceCounts};
+use super::{AppStatus, FailureDiagnostics, InstanceCounts};
 use crate::v2::DeclinedOfferStep;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -36,7 +36,7 @@ pub struct Explanation {
     pub suggestions: Vec<Suggestion>,
     /// Diagnostics of the last failed instance, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub evidence: Option<Evidence>,
+    pub evidence: Option<FailureDiagnostics>,
 }
 
 /// Why a node was rejected.
@@ -74,7 +74,8 @@ pub struct Suggestion {
 
 /// An explanation of the status of a deployment, instance or node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Account {
+#[schemars(rename = "Account")]
+pub struct StatusExplanation {
     /// `deployment`, `instance` or `node`.
     pub kind: String,
     /// Its ID or name.
@@ -88,7 +89,7 @@ pub struct Account {
     pub because: Vec<String>,
     /// Diagnostics of the failed instance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub evidence: Option<Evidence>,
+    pub evidence: Option<FailureDiagnostics>,
     /// Suggested shell commands to run next.
     pub next: Vec<String>,
 }

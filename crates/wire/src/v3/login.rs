@@ -39,7 +39,8 @@ pub struct SessionRequest {
 
 /// Response of `POST /v3/login`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct LoginBegun {
+#[schemars(rename = "LoginBegun")]
+pub struct LoginRedirect {
     /// The authorization URL. The provider redirects back to `/ui/login` with the parameters for `POST /v3/login/code`.
     pub url: String,
 }
@@ -86,7 +87,8 @@ pub struct DeviceRequest {
 /// Response of `POST /v3/login/device/look`. Exactly one field is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct DeviceAnswer {
+#[schemars(rename = "DeviceAnswer")]
+pub struct DevicePollResponse {
     /// The login is pending. Poll again after this interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_seconds: Option<u64>,

@@ -118,7 +118,7 @@ pub struct Drain {
     /// Instances that will move, by app.
     pub moves: Vec<Move>,
     /// Instances that cannot move, by app.
-    pub stays: Vec<Stay>,
+    pub stays: Vec<BlockedDrain>,
 }
 
 /// The destinations of an app's instances.
@@ -132,7 +132,8 @@ pub struct Move {
 
 /// Instances of an app that cannot move.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Stay {
+#[schemars(rename = "Stay")]
+pub struct BlockedDrain {
     /// The path of the app or pod.
     pub app: String,
     /// Number of instances.

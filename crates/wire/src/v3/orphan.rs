@@ -40,7 +40,7 @@ pub struct Adoption {
     /// The orphans' apps, sorted by ID.
     pub apps: Vec<AdoptedApp>,
     /// Orphans that cannot be adopted, regardless of their app.
-    pub left: Vec<LeftOrphan>,
+    pub left: Vec<SkippedOrphan>,
 }
 
 /// An app whose orphans are adopted.
@@ -67,7 +67,8 @@ pub struct AdoptedApp {
 
 /// An orphan that cannot be adopted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct LeftOrphan {
+#[schemars(rename = "LeftOrphan")]
+pub struct SkippedOrphan {
     /// The container's instance ID.
     pub id: String,
     /// The node that it is on.

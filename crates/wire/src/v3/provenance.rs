@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct Provenance {
     /// The requester.
     #[serde(default)]
-    pub requested_by: Asker,
+    pub requested_by: Requester,
     /// The reason for the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comment: Option<String>,
@@ -29,7 +29,8 @@ pub struct Provenance {
 
 /// The requester of a change. Both fields are absent for automatic changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Asker {
+#[schemars(rename = "Asker")]
+pub struct Requester {
     /// The user name, which may be self-reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,

@@ -11,7 +11,7 @@ pub struct Rebalance {
     /// Suggested moves, largest benefit first.
     pub moves: Vec<Relocation>,
     /// Apps whose instances should move but cannot.
-    pub stays: Vec<Bound>,
+    pub stays: Vec<BlockedMove>,
 }
 
 /// A suggested move of one instance.
@@ -31,7 +31,8 @@ pub struct Relocation {
 
 /// An app whose instances cannot move.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Bound {
+#[schemars(rename = "Bound")]
+pub struct BlockedMove {
     /// The path of the app or pod.
     pub app: String,
     /// The reason.

@@ -65,7 +65,8 @@ pub struct ReleaseRequest {
 /// Response of `GET /v3/flow`: deployment frequency and release lead times.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Flow {
+#[schemars(rename = "Flow")]
+pub struct ReleaseStats {
     /// The reporting period in days. The retained history may be shorter.
     pub days: u32,
     /// The environment filter. Absent means all environments.
@@ -87,13 +88,14 @@ pub struct Flow {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub p90_seconds: Option<u64>,
     /// The deployed releases, newest first.
-    pub releases: Vec<ReleaseFlow>,
+    pub releases: Vec<ReleaseTimeline>,
 }
 
 /// The timeline of a release's rollout to an environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct ReleaseFlow {
+#[schemars(rename = "ReleaseFlow")]
+pub struct ReleaseTimeline {
     /// The project and release name, such as `/pay/1.4.0`.
     pub release: String,
     /// The environment.

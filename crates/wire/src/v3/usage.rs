@@ -11,7 +11,7 @@ pub struct Usage {
     /// Seconds between data points.
     pub step: u64,
     /// Total usage of all matching instances.
-    pub total: Vec<Used>,
+    pub total: Vec<UsagePoint>,
     /// Running instances, then the most recently terminated. At most 50 for a time range.
     pub instances: Vec<InstanceUsage>,
     /// Number of omitted instances. They are included in `total`.
@@ -50,13 +50,14 @@ pub struct InstanceUsage {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
     /// Data points in chronological order. Intervals without data are omitted.
-    pub values: Vec<Used>,
+    pub values: Vec<UsagePoint>,
 }
 
 /// Usage during one interval. Unknown values are absent.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Used {
+#[schemars(rename = "Used")]
+pub struct UsagePoint {
     /// The start of the interval.
     pub time: String,
     /// In totals: the number of instances sampled.

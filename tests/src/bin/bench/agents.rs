@@ -1,10 +1,10 @@
 //! Simulated agents. Their instances run as soon as they are assigned and pass all checks.
 
-use crate::members::Members;
-use agent_core::{Dialer, Ended};
+use crate::servers::BenchCluster;
+use agent_core::{DialOutcome, Dialer};
 use anyhow::{Context as _, Result, bail};
 use cluster::{CheckResult, Health, InstanceId, NodeDescription, NodeId, PortRange, Readiness, Resources, Timestamp};
-use identity::{Authority, Identity, Role, Stream, Subject};
+use identity::{Ca, Identity, Role, Stream, Subject};
 use link::{Greeting, Link};
 use model::protocol::{Assignment, FromAgent, Observation, PROTOCOL, ToAgent};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,17 +16,17 @@ use tokio::time::timeout;
 
 const GIB: u64 = 1 << 30;
 /// How long to wait for a server's welcome message.
-const GREETED_WITHIN: Duration = Duration::from_secs(5);
+const WELCOME_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Connected agents. Dropping this disconnects them.
 pub(crate) struct Agents {
     tasks: Vec<JoinHandle<Result<()>>>,
-    seen: Arc<Seen>,
+    seen: Arc<AgentCounters>,
 }
 
 /// Counters shared by all agents.
 #[derive(Default)]
-pub(crate) struct Seen {
+pub(crate) struct AgentCounters {
     /// Instances that are assigned and not told to stop.
     n_running: AtomicU64,
     /// Agents whose first report is committed.
@@ -35,24 +35,24 @@ pub(crate) struct Seen {
 
 impl Agents {
     /// Connects `n_nodes` agents to the leader, one at a time.
-    pub(crate) async fn start(members: &Members, n_nodes: usize) -> Result<Self> {
+    pub(crate) async fn start(members: &BenchCluster, n_nodes: usize) -> Result<Self> {
         let mut agents = Self { tasks: Vec::new(), seen: Arc::default() };
-        let leader = members.link.to_string();
+        let leader = members.rpc.to_string();
         for n in 0..n_nodes {
-            let (link, alive_every) = taken_in(&leader, &identity(&members.authority, n)?, n).await;
+            let (link, alive_every) = connect_with_retry(&leader, &identity(&members.ca, n)?, n).await;
             agents.tasks.push(tokio::spawn(serve(link, alive_every, Arc::clone(&agents.seen))));
         }
         Ok(agents)
     }
 
     /// Connects `n_nodes` agents concurrently.
-    pub(crate) fn storm(members: &Members, n_nodes: usize) -> Result<Self> {
-        let seen: Arc<Seen> = Arc::default();
-        let identities = (0..n_nodes).map(|n| identity(&members.authority, n)).collect::<Result<Vec<_>>>()?;
+    pub(crate) fn start_concurrently(members: &BenchCluster, n_nodes: usize) -> Result<Self> {
+        let seen: Arc<AgentCounters> = Arc::default();
+        let identities = (0..n_nodes).map(|n| identity(&members.ca, n)).collect::<Result<Vec<_>>>()?;
         let dial = |(n, identity)| {
-            let (seen, leader) = (Arc::clone(&seen), members.link.to_string());
+            let (seen, leader) = (Arc::clone(&seen), members.rpc.to_string());
             tokio::spawn(async move {
-                let (link, alive_every) = taken_in(&leader, &identity, n).await;
+                let (link, alive_every) = connect_with_retry(&leader, &identity, n).await;
                 serve(link, alive_every, seen).await
             })
         };
@@ -69,7 +69,7 @@ impl Agents {
     }
 
     /// Disconnects `n` agents permanently.
-    pub(crate) fn hang_up(&mut self, n: usize) {
+    pub(crate) fn disconnect(&mut self, n: usize) {
         for task in self.tasks.drain(..n) {
             task.abort();
         }
@@ -92,25 +92,25 @@ impl Drop for Agents {
 
 /// Connects, retrying with a real agent's backoff. A server limits concurrent unauthenticated connections, and a new
 /// leader accepts no agents at first.
-async fn taken_in(leader: &str, identity: &Identity, n: usize) -> (Link<Stream>, Duration) {
+async fn connect_with_retry(leader: &str, identity: &Identity, n: usize) -> (Link<Stream>, Duration) {
     let mut dialer = Dialer::new(vec![leader.to_owned()], n as u64);
     loop {
-        let call = dialer.call();
-        if let Ok(Ok(it)) = timeout(GREETED_WITHIN, greet(leader, identity, n)).await {
+        let call = dialer.next_attempt();
+        if let Ok(Ok(it)) = timeout(WELCOME_TIMEOUT, handshake(leader, identity, n)).await {
             return it;
         }
-        let pause_ms = dialer.ended(&call, Ended::Unreachable, 0);
+        let pause_ms = dialer.record_outcome(&call, DialOutcome::Unreachable, 0);
         tokio::time::sleep(Duration::from_millis(pause_ms)).await;
     }
 }
 
 /// Issues the TLS identity of agent `n`.
-fn identity(authority: &Authority, n: usize) -> Result<Identity> {
+fn identity(authority: &Ca, n: usize) -> Result<Identity> {
     let subject = Subject { cluster: "ekiden".to_owned(), role: Role::Agent(node(n).agent), since: 0 };
-    Ok(Identity::new(authority.papers(&subject, SystemTime::now())?)?)
+    Ok(Identity::new(authority.issue_credentials(&subject, SystemTime::now())?)?)
 }
 
-async fn greet(leader: &str, identity: &Identity, n: usize) -> Result<(Link<Stream>, Duration)> {
+async fn handshake(leader: &str, identity: &Identity, n: usize) -> Result<(Link<Stream>, Duration)> {
     let mut link = Link::new(identity.connect(leader, None).await?);
     link.send(&Greeting::<()>::Agent { protocol: PROTOCOL, passed_on: None }).await?;
     link.send(&FromAgent::Hello {
@@ -143,12 +143,12 @@ fn node(n: usize) -> NodeDescription {
 }
 
 /// The running instances of one agent. Dropping this subtracts them from the shared count.
-struct Running {
+struct RunningInstances {
     instances: BTreeSet<InstanceId>,
-    seen: Arc<Seen>,
+    seen: Arc<AgentCounters>,
 }
 
-impl Running {
+impl RunningInstances {
     fn set(&mut self, instance: InstanceId, runs: bool) {
         if runs && self.instances.insert(instance) {
             self.seen.n_running.fetch_add(1, Ordering::Relaxed);
@@ -158,17 +158,17 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningInstances {
     fn drop(&mut self) {
         self.seen.n_running.fetch_sub(self.instances.len() as u64, Ordering::Relaxed);
     }
 }
 
-async fn serve(mut link: Link<Stream>, alive_every: Duration, seen: Arc<Seen>) -> Result<()> {
+async fn serve(mut link: Link<Stream>, alive_every: Duration, seen: Arc<AgentCounters>) -> Result<()> {
     let mut alive = tokio::time::interval(alive_every);
     let (mut sequence, mut obeyed, mut settled, mut waits) = (0, 0, false, false);
     let mut pending: BTreeMap<InstanceId, Observation> = BTreeMap::new();
-    let mut running = Running { instances: BTreeSet::new(), seen: Arc::clone(&seen) };
+    let mut running = RunningInstances { instances: BTreeSet::new(), seen: Arc::clone(&seen) };
     loop {
         let message = tokio::select! {
             message = link.receive() => message?,
@@ -216,14 +216,14 @@ fn observe(assignment: &Assignment, time: Timestamp) -> Observation {
                 last_failure: None,
                 last_failure_cause: None,
             };
-            model::protocol::Seen::Running {
+            model::protocol::ObservedState::Running {
                 ip: Some("172.17.0.2".to_owned()),
                 health: if n_checks == 0 { Health::Unknown } else { Health::Healthy },
                 checks: vec![success; n_checks],
                 readiness: Readiness { ready: true, response: None },
             }
         }
-        _ => model::protocol::Seen::Removed,
+        _ => model::protocol::ObservedState::Removed,
     };
     Observation { instance: assignment.instance, judged_by: assignment.policy, trial: None, seen, evidence: None }
 }

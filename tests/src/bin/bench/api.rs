@@ -3,10 +3,10 @@
 use crate::Scale;
 use crate::http;
 use crate::load::{Client, drive};
-use crate::members::Members;
-use crate::plan::{Mix, World, app};
+use crate::plan::{BenchState, Mix, app};
 use crate::process::{Scratch, rss};
 use crate::report::{Row, Table, figure};
+use crate::servers::BenchCluster;
 use anyhow::{Context as _, Result, bail};
 use cluster::{Command, Expect};
 use serde_json::{Value, json};
@@ -14,26 +14,26 @@ use std::process::Stdio;
 
 pub(crate) const TITLE: &str = "Server memory and app list latency";
 
-const HOW: &str = "*Memory* is measured in a separate process that holds a leader's state and work queue for 10,000 nodes. It \
+const METHOD: &str = "*Memory* is measured in a separate process that holds a leader's state and work queue for 10,000 nodes. It \
          is the growth in resident memory from zero instances to the given number of running instances, including \
          their apps (100 instances each).\n*List latency* is a linearizable `GET /v2/apps` against the leader of \
          three servers, over keep-alive connections. Each app has environment variables, labels, a port and a health \
          check.";
 
 /// The flag with which the benchmark runs itself, to measure memory in a fresh process.
-pub(crate) const CHILD: &str = "--memory-of";
+pub(crate) const CHILD_FLAG: &str = "--memory-of";
 
 const N_NODES: usize = 10_000;
 
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
-    table.how(HOW);
+    table.describe_method(METHOD);
     for n_instances in [100_000, 1_000_000] {
         table.progress(&format!("memory of {n_instances} instances"));
         let program = std::env::current_exe()?;
         let child = tokio::process::Command::new(program)
-            .args([CHILD, &n_instances.to_string()])
+            .args([CHILD_FLAG, &n_instances.to_string()])
             .stdin(Stdio::null())
             .stderr(Stdio::inherit())
             .kill_on_drop(true)
@@ -46,12 +46,13 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     }
 
     table.progress(&format!("a cluster with {} apps", scale.n_apps));
-    let members = Members::start(scratch).await?;
+    let members = BenchCluster::start(scratch).await?;
     table.push(Row::plain("memory of an empty server", members.rss_mib()?, "MiB"));
     for n in 0..scale.n_apps {
-        let (status, answer) = http::ask(members.leader, "POST", "/v2/apps", &definition(n).to_string()).await?;
+        let (status, response) =
+            http::send_request(members.leader, "POST", "/v2/apps", &definition(n).to_string()).await?;
         if status != 201 {
-            bail!("POST /v2/apps: {status}: {answer}");
+            bail!("POST /v2/apps: {status}: {response}");
         }
     }
     let request = http::request("GET", "/v2/apps", "");
@@ -78,7 +79,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
 /// Runs in the child process. Prints how many bytes of resident memory `n_instances` running instances add.
 pub(crate) fn child(n_instances: &str) -> Result<()> {
     let n_instances: usize = n_instances.parse()?;
-    let mut world = World::new(N_NODES);
+    let mut world = BenchState::new(N_NODES);
     let before = rss("self")?;
     for n in 0..n_instances / 100 {
         world.apply(Command::PutApps { apps: vec![(app(n, 100, Mix::Mixed), Expect::Any)], force: false });
@@ -116,10 +117,10 @@ pub(crate) struct Lister {
 }
 
 impl Client for Lister {
-    async fn once(&mut self) -> Result<()> {
-        let answer = self.connection.exchange(&self.request).await?;
-        if answer.status != 200 {
-            bail!("list request returned {}", answer.status);
+    async fn run_once(&mut self) -> Result<()> {
+        let response = self.connection.exchange(&self.request).await?;
+        if response.status != 200 {
+            bail!("list request returned {}", response.status);
         }
         Ok(())
     }

@@ -2,18 +2,18 @@
 
 use crate::Scale;
 use crate::etcd::{Etcd, Putter};
-use crate::http::{self, Door};
-use crate::load::{Client, Seen, drive, median};
-use crate::members::Members;
+use crate::http::{self, ApiEndpoint};
+use crate::load::{Client, LoadStats, drive, median};
 use crate::process::{Process, Scratch};
 use crate::report::{Row, Table, figure};
+use crate::servers::BenchCluster;
 use anyhow::{Result, bail};
 use serde_json::json;
 use std::time::Duration;
 
 pub(crate) const TITLE: &str = "Writes: three servers on one host, compared with etcd";
 
-const HOW: &str = "Each system runs three servers on loopback, with default settings and data on the same disk. Both stay up \
+const METHOD: &str = "Each system runs three servers on loopback, with default settings and data on the same disk. Both stay up \
          and are measured alternately. Each client has one connection to the leader and one request in \
          flight.\n*Ekiden*: acknowledged `PATCH /v2/apps/{id}?force=true` over HTTP/1.1. Each client alternates its \
          own app between 1 and 2 `instances`, so every request creates a version and a deployment that supersedes \
@@ -29,9 +29,9 @@ const N_ROUNDS: usize = 3;
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
-    table.how(HOW);
+    table.describe_method(METHOD);
     table.progress("starting three Ekiden servers and three etcd servers");
-    let members = Members::start(scratch).await?;
+    let members = BenchCluster::start(scratch).await?;
     let etcd = Etcd::start(scratch).await?;
     for n in 0..CLIENTS[CLIENTS.len() - 1] {
         create(&members.leader.into(), n).await?;
@@ -45,7 +45,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
                 putters.push(Putter::connect(etcd.leader, &format!("bench/{n:05}")).await?);
             }
             let theirs = Sample::take(putters, &etcd.members, scale.load).await?;
-            say(table, round, n_clients, "etcd", &theirs);
+            log_sample(table, round, n_clients, "etcd", &theirs);
 
             let mut patchers = Vec::new();
             for n in 0..n_clients {
@@ -53,66 +53,66 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
             }
             turn += 1;
             let ours = Sample::take(patchers, &members.processes, scale.load).await?;
-            say(table, round, n_clients, "Ekiden", &ours);
+            log_sample(table, round, n_clients, "Ekiden", &ours);
             seen[0].push(theirs);
             seen[1].push(ours);
         }
     }
-    judge(table, &seen);
+    report_results(table, &seen);
     table.push(Row::plain("memory of the largest server at the end", members.rss_mib()?, "MiB"));
     Ok(())
 }
 
 /// The result of one round at one client count.
 pub(crate) struct Sample {
-    pub(crate) seen: Seen,
+    pub(crate) stats: LoadStats,
     /// CPU time of all three servers per write, in microseconds.
-    pub(crate) members_us: f64,
+    pub(crate) servers_us: f64,
 }
 
 impl Sample {
     pub(crate) async fn take<C: Client>(clients: Vec<C>, members: &[Process], time: Duration) -> Result<Self> {
         let cpu_seconds = || members.iter().map(Process::cpu_seconds).sum::<f64>();
         let before = cpu_seconds();
-        let seen = drive(clients, time).await?;
-        Ok(Self { members_us: (cpu_seconds() - before) * 1e6 / seen.n_all as f64, seen })
+        let stats = drive(clients, time).await?;
+        Ok(Self { servers_us: (cpu_seconds() - before) * 1e6 / stats.n_total as f64, stats })
     }
 }
 
-fn say(table: &Table, round: usize, n_clients: usize, who: &str, sample: &Sample) {
-    let Seen { rate, p50_ms, p99_ms, client_us, .. } = sample.seen;
+fn log_sample(table: &Table, round: usize, n_clients: usize, who: &str, sample: &Sample) {
+    let LoadStats { rate, p50_ms, p99_ms, client_us, .. } = sample.stats;
     table.progress(&format!(
         "round {round}, {n_clients} clients: {who}: {rate:.0}/s, p50 {p50_ms:.2} ms, p99 {p99_ms:.2} ms, CPU per \
          write: servers {:.0} µs, client {client_us:.0} µs",
-        sample.members_us
+        sample.servers_us
     ));
 }
 
-fn judge(table: &mut Table, seen: &[[Vec<Sample>; 2]]) {
+fn report_results(table: &mut Table, seen: &[[Vec<Sample>; 2]]) {
     let ratio = |n: usize, of: fn(&Sample) -> f64| {
         let [theirs, ours] = &seen[n];
         median(ours.iter().zip(theirs).map(|(ours, theirs)| of(ours) / of(theirs)))
     };
-    let latency = ratio(0, |it| it.seen.p50_ms);
+    let latency = ratio(0, |it| it.stats.p50_ms);
     table.push(Row::at_most("median latency at 1 client, Ekiden / etcd", latency, 0.9, "×"));
     for (n, n_clients) in CLIENTS.into_iter().enumerate() {
         let what = format!("throughput at {n_clients} clients, Ekiden / etcd");
-        let rate = ratio(n, |it| it.seen.rate);
+        let rate = ratio(n, |it| it.stats.rate);
         table.push(if n_clients >= 64 { Row::at_least(what, rate, 2.0, "×") } else { Row::plain(what, rate, "×") });
     }
     let mut lines = Vec::new();
     for (n_clients, both) in CLIENTS.into_iter().zip(seen) {
         for (who, rounds) in ["etcd", "Ekiden"].into_iter().zip(both) {
             let of = |of: fn(&Sample) -> f64| figure(median(rounds.iter().map(of)));
-            let rates: Vec<_> = rounds.iter().map(|it| figure(it.seen.rate)).collect();
+            let rates: Vec<_> = rounds.iter().map(|it| figure(it.stats.rate)).collect();
             let mut line = vec![n_clients.to_string(), who.to_owned()];
             line.extend([
-                of(|it| it.seen.rate),
-                of(|it| it.seen.p50_ms),
-                of(|it| it.seen.p99_ms),
+                of(|it| it.stats.rate),
+                of(|it| it.stats.p50_ms),
+                of(|it| it.stats.p99_ms),
                 rates.join(", "),
-                of(|it| it.members_us),
-                of(|it| it.seen.client_us),
+                of(|it| it.servers_us),
+                of(|it| it.stats.client_us),
             ]);
             lines.push(line);
         }
@@ -123,12 +123,12 @@ fn judge(table: &mut Table, seen: &[[Vec<Sample>; 2]]) {
 }
 
 /// Creates the app of client `n`.
-pub(crate) async fn create(leader: &Door, n: usize) -> Result<()> {
+pub(crate) async fn create(leader: &ApiEndpoint, n: usize) -> Result<()> {
     let app = json!({ "id": format!("/bench/app-{n}"), "cmd": "sleep 1000", "cpus": 0.1, "mem": 32, "instances": 0,
         "container": { "type": "DOCKER", "docker": { "image": "ekiden-demo:1" } } });
-    let (status, answer) = http::ask(leader.clone(), "POST", "/v2/apps", &app.to_string()).await?;
+    let (status, response) = http::send_request(leader.clone(), "POST", "/v2/apps", &app.to_string()).await?;
     if status != 201 {
-        bail!("POST /v2/apps: {status}: {answer}");
+        bail!("POST /v2/apps: {status}: {response}");
     }
     Ok(())
 }
@@ -141,7 +141,7 @@ pub(crate) struct Patcher {
 }
 
 impl Patcher {
-    pub(crate) async fn connect(leader: &Door, n: usize, turn: usize) -> Result<Self> {
+    pub(crate) async fn connect(leader: &ApiEndpoint, n: usize, turn: usize) -> Result<Self> {
         let requests = [1, 2].map(|instances| {
             let body = format!("{{\"instances\":{instances}}}");
             leader.request("PATCH", &format!("/v2/apps//bench/app-{n}?force=true"), &body)
@@ -151,11 +151,11 @@ impl Patcher {
 }
 
 impl Client for Patcher {
-    async fn once(&mut self) -> Result<()> {
+    async fn run_once(&mut self) -> Result<()> {
         self.next += 1;
-        let answer = self.connection.exchange(&self.requests[self.next % 2]).await?;
-        if answer.status != 200 {
-            bail!("PATCH: {}: {}", answer.status, String::from_utf8_lossy(answer.body));
+        let response = self.connection.exchange(&self.requests[self.next % 2]).await?;
+        if response.status != 200 {
+            bail!("PATCH: {}: {}", response.status, String::from_utf8_lossy(response.body));
         }
         Ok(())
     }

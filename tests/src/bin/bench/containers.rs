@@ -1,7 +1,7 @@
 //! Measures container start and replacement time for a bare Docker API client, Ekiden and Docker Swarm.
 
 use crate::Scale;
-use crate::engine::{self, Engine, IMAGE};
+use crate::docker::{self, DockerDaemon, IMAGE};
 use crate::http;
 use crate::load::median;
 use crate::process::{Process, Scratch, ekiden, free_ports};
@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 
 pub(crate) const TITLE: &str = "Container start and replacement time";
 
-const HOW: &str = "The benchmark runs a private Docker daemon in its own network namespace, so other containers on the host do \
+const METHOD: &str = "The benchmark runs a private Docker daemon in its own network namespace, so other containers on the host do \
          not affect it. All containers use a bridge network, one published port, 32 MiB of memory and the same \
          small, preloaded static image.\n*Bare* is a Docker API client that only creates and starts containers, with \
          the same limits and a fixed concurrency. Its fastest concurrency is the baseline.\n*Ekiden* is `ekiden \
@@ -42,14 +42,14 @@ const CONCURRENCY: [usize; 3] = [4, 8, 12];
 const BARE: &str = "bare create and start";
 const MEMORY: u64 = 32 << 20;
 /// The instance count of the app in the kill benchmark.
-const N_KILLED_FROM: usize = 3;
+const N_KILL_INSTANCES: usize = 3;
 
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
-    table.how(HOW);
+    table.describe_method(METHOD);
     table.progress("starting a private Docker daemon");
-    let engine = Engine::start(scratch).await?;
+    let engine = DockerDaemon::start(scratch).await?;
     let bench = Bench { engine, scratch };
     table.progress("warming up");
     bench.bare(4, 4).await?;
@@ -59,7 +59,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
 }
 
 struct Bench<'a> {
-    engine: Engine,
+    engine: DockerDaemon,
     scratch: &'a Scratch,
 }
 
@@ -70,10 +70,10 @@ impl Bench<'_> {
         for round in 1..=n_rounds {
             for concurrency in CONCURRENCY {
                 let took = self.bare(n, concurrency).await?;
-                note(table, &mut seen, round, &bare_name(concurrency), took);
+                record_round(table, &mut seen, round, &bare_name(concurrency), took);
             }
-            note(table, &mut seen, round, "Swarm", self.swarm(n).await?);
-            note(table, &mut seen, round, "Ekiden", self.ekiden(n).await?);
+            record_round(table, &mut seen, round, "Swarm", self.swarm(n).await?);
+            record_round(table, &mut seen, round, "Ekiden", self.ekiden(n).await?);
         }
         let best = CONCURRENCY.map(bare_name);
         let best =
@@ -110,19 +110,19 @@ impl Bench<'_> {
         self.engine.remove_all().await?;
 
         table.progress(&format!("{n} containers killed, bare"));
-        for k in 0..N_KILLED_FROM {
+        for k in 0..N_KILL_INSTANCES {
             create_and_start(&self.engine.docker, k).await?;
         }
-        let supervisor = tokio::spawn(replace_the_dead(self.engine.docker.clone()));
-        let all_run = || async { until(N_KILLED_FROM, async || self.n_running().await).await };
+        let supervisor = tokio::spawn(replace_exited(self.engine.docker.clone()));
+        let all_run = || async { until(N_KILL_INSTANCES, async || self.n_running().await).await };
         self.kill("bare, killed", n, &mut seen, all_run).await?;
         supervisor.abort();
         self.engine.remove_all().await?;
 
         table.progress(&format!("{n} containers killed, Ekiden"));
         let server = self.start_ekiden().await?;
-        server.deploy(N_KILLED_FROM).await?;
-        self.kill("Ekiden", n, &mut seen, || server.until_running(N_KILLED_FROM)).await?;
+        server.deploy(N_KILL_INSTANCES).await?;
+        self.kill("Ekiden", n, &mut seen, || server.until_running(N_KILL_INSTANCES)).await?;
         drop(server);
         self.engine.remove_all().await?;
 
@@ -130,9 +130,9 @@ impl Bench<'_> {
             let n = if delay.is_some() { n } else { n.min(3) };
             table.progress(&format!("{n} containers killed, {name}"));
             let swarm = Swarm::init(&self.engine.docker).await?;
-            swarm.create(N_KILLED_FROM, delay).await?;
-            swarm.until_running(N_KILLED_FROM).await?;
-            self.kill(name, n, &mut seen, || swarm.until_running(N_KILLED_FROM)).await?;
+            swarm.create(N_KILL_INSTANCES, delay).await?;
+            swarm.until_running(N_KILL_INSTANCES).await?;
+            self.kill(name, n, &mut seen, || swarm.until_running(N_KILL_INSTANCES)).await?;
             swarm.leave().await?;
             self.engine.remove_all().await?;
         }
@@ -183,7 +183,7 @@ impl Bench<'_> {
             self.engine.docker.kill_container(&oldest, Some(options)).await?;
             let heard = events.started_after(asked).await?;
             seen.entry(name.to_owned()).or_default().push(heard.started);
-            seen.entry(format!("{name}: exit event only")).or_default().extend(heard.ended);
+            seen.entry(format!("{name}: exit event only")).or_default().extend(heard.exited);
         }
         Ok(())
     }
@@ -252,7 +252,7 @@ impl Bench<'_> {
         let dir = self.scratch.fresh("ekiden-dev")?;
         let dir = dir.to_str().context("path is not UTF-8")?;
         let command = [&ekiden()?, "dev", "--data-dir", dir, "--listen", &listen];
-        let host = engine::host();
+        let host = docker::host();
         let envs = [("DOCKER_HOST", host.as_str()), ("EKIDEN_LOG", "info")];
         let mut process = Process::start(&command, &envs, &self.scratch.file("ekiden-dev.log"))?;
         let address = listen.parse()?;
@@ -274,7 +274,7 @@ fn bare_name(concurrency: usize) -> String {
     format!("bare, {concurrency} at a time")
 }
 
-fn note(table: &Table, seen: &mut BTreeMap<String, Vec<f64>>, round: usize, name: &str, took: f64) {
+fn record_round(table: &Table, seen: &mut BTreeMap<String, Vec<f64>>, round: usize, name: &str, took: f64) {
     table.progress(&format!("round {round}: {name}: {took:.2} s"));
     seen.entry(name.to_owned()).or_default().push(took);
 }
@@ -284,10 +284,10 @@ fn median_of(seen: &BTreeMap<String, Vec<f64>>, name: &str) -> f64 {
 }
 
 /// Starts a new container on every exit event.
-async fn replace_the_dead(docker: Docker) -> Result<()> {
+async fn replace_exited(docker: Docker) -> Result<()> {
     let mut events = Events::watch(&docker).await?;
-    while let Some((what, _)) = events.heard.recv().await {
-        if what == What::Ended {
+    while let Some((what, _)) = events.received.recv().await {
+        if what == ContainerEvent::Exited {
             create_and_start(&docker, 0).await?;
         }
     }
@@ -314,7 +314,7 @@ async fn create_and_start(docker: &Docker, k: usize) -> Result<()> {
 }
 
 async fn is_ready(address: SocketAddr) -> bool {
-    match http::ask(address, "GET", "/v3/nodes", "").await {
+    match http::send_request(address, "GET", "/v3/nodes", "").await {
         Ok((200, nodes)) => nodes.get("nodes").unwrap_or(&nodes).as_array().is_some_and(|it| !it.is_empty()),
         _ => false,
     }
@@ -347,9 +347,9 @@ impl Ekiden {
     }
 
     async fn change(&self, method: &str, path: &str, body: &serde_json::Value) -> Result<()> {
-        let (status, answer) = http::ask(self.address, method, path, &body.to_string()).await?;
+        let (status, response) = http::send_request(self.address, method, path, &body.to_string()).await?;
         if !(200..300).contains(&status) {
-            bail!("{method} {path}: {status}: {answer}");
+            bail!("{method} {path}: {status}: {response}");
         }
         Ok(())
     }
@@ -359,9 +359,9 @@ impl Ekiden {
         let mut connection = http::Connection::open(self.address).await?;
         let request = http::request("GET", "/v2/deployments", "");
         until(0, async || {
-            let answer = connection.exchange(&request).await?;
-            let list: serde_json::Value = serde_json::from_slice(answer.body)?;
-            list.as_array().map(|it| it.len() as u64).with_context(|| format!("{}: {list}", answer.status))
+            let response = connection.exchange(&request).await?;
+            let list: serde_json::Value = serde_json::from_slice(response.body)?;
+            list.as_array().map(|it| it.len() as u64).with_context(|| format!("{}: {list}", response.status))
         })
         .await
     }
@@ -370,9 +370,9 @@ impl Ekiden {
         let mut connection = http::Connection::open(self.address).await?;
         let request = http::request("GET", "/v2/apps//bench", "");
         until(n, async || {
-            let answer = connection.exchange(&request).await?;
-            let app: serde_json::Value = serde_json::from_slice(answer.body)?;
-            app["app"]["tasksRunning"].as_u64().with_context(|| format!("{}: {app}", answer.status))
+            let response = connection.exchange(&request).await?;
+            let app: serde_json::Value = serde_json::from_slice(response.body)?;
+            app["app"]["tasksRunning"].as_u64().with_context(|| format!("{}: {app}", response.status))
         })
         .await
     }
@@ -442,34 +442,35 @@ impl<'a> Swarm<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum What {
+enum ContainerEvent {
     Started,
-    Ended,
+    Exited,
 }
 
 /// Event latencies, in seconds since a request.
-struct Heard {
+struct EventLatency {
     /// Time to the preceding exit event, if any.
-    ended: Option<f64>,
+    exited: Option<f64>,
     /// Time to the start event.
     started: f64,
 }
 
 /// Docker's container start and exit events, each with the time it was received.
 struct Events {
-    heard: mpsc::UnboundedReceiver<(What, Instant)>,
+    received: mpsc::UnboundedReceiver<(ContainerEvent, Instant)>,
     task: tokio::task::JoinHandle<()>,
 }
 
 impl Events {
     async fn watch(docker: &Docker) -> Result<Self> {
         let docker = docker.clone();
-        let (say, heard) = mpsc::unbounded_channel();
+        let (say, received) = mpsc::unbounded_channel();
         let task = tokio::spawn(async move {
             let filters = HashMap::from([("type", vec!["container"]), ("event", vec!["start", "die"])]);
             let mut events = Box::pin(docker.events(Some(EventsOptionsBuilder::new().filters(&filters).build())));
             while let Some(Ok(EventMessage { action, .. })) = events.next().await {
-                let what = if action.as_deref() == Some("die") { What::Ended } else { What::Started };
+                let what =
+                    if action.as_deref() == Some("die") { ContainerEvent::Exited } else { ContainerEvent::Started };
                 if say.send((what, Instant::now())).is_err() {
                     return;
                 }
@@ -477,20 +478,20 @@ impl Events {
         });
         // Docker does not signal when the subscription is active.
         tokio::time::sleep(Duration::from_millis(200)).await;
-        Ok(Self { heard, task })
+        Ok(Self { received, task })
     }
 
     /// Waits for the next start event. Also reports the last exit event before it.
-    async fn started_after(&mut self, asked: Instant) -> Result<Heard> {
-        let mut ended = None;
+    async fn started_after(&mut self, asked: Instant) -> Result<EventLatency> {
+        let mut exited = None;
         loop {
-            let next = tokio::time::timeout(Duration::from_mins(1), self.heard.recv());
+            let next = tokio::time::timeout(Duration::from_mins(1), self.received.recv());
             let (what, at) =
                 next.await.context("nothing started within a minute")?.context("Docker event stream closed")?;
             let after = at.saturating_duration_since(asked).as_secs_f64();
             match what {
-                What::Ended => ended = Some(after),
-                What::Started => return Ok(Heard { ended, started: after }),
+                ContainerEvent::Exited => exited = Some(after),
+                ContainerEvent::Started => return Ok(EventLatency { exited, started: after }),
             }
         }
     }

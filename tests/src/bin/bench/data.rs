@@ -1,7 +1,7 @@
 //! Measures starting an app from a data snapshot, compared with copying the data.
 
 use crate::Scale;
-use crate::engine::{self, Engine, IMAGE};
+use crate::docker::{self, DockerDaemon, IMAGE};
 use crate::http;
 use crate::load::median;
 use crate::process::{Process, Scratch, as_root, ekiden, free_ports};
@@ -14,20 +14,20 @@ use std::time::{Duration, Instant};
 
 pub(crate) const TITLE: &str = "Volume import from a snapshot";
 
-const HOW: &str = "The app's persistent volume holds half random bytes and half text. `ekiden dev` stores the snapshot in a \
+const METHOD: &str = "The app's persistent volume holds half random bytes and half text. `ekiden dev` stores the snapshot in a \
          directory on the same disk.\n*Import* is the time from requesting a copy of the app in a new environment, \
          with its volume initialized from the snapshot, until it runs, minus the same time without data.\n*Copy* is \
          `cp -a` of the volume followed by `sync`. The volume and the snapshot are both in the page cache.\nThe two \
          run alternately. The ratio is the median of the per-round ratios.";
 
 /// Timeout for each step.
-const PATIENCE: Duration = Duration::from_mins(5);
+const STEP_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
-    table.how(HOW);
-    let engine = Engine::start(scratch).await?;
+    table.describe_method(METHOD);
+    let engine = DockerDaemon::start(scratch).await?;
     let server = Server::start(scratch).await?;
     let mib = scale.data_mib;
     table.progress(&format!("{mib} MiB of data"));
@@ -41,15 +41,15 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
 
     table.progress("taking a snapshot");
     let begun = Instant::now();
-    let (status, made) = server.ask("POST", "/v3/data", &json!({ "app": "/base/db", "name": "/db" })).await?;
+    let (status, made) = server.request("POST", "/v3/data", &json!({ "app": "/base/db", "name": "/db" })).await?;
     if status != 202 {
         bail!("POST /v3/data: {status}: {made}");
     }
     let kept = loop {
-        let (_, list) = server.ask("GET", "/v3/data", &Value::Null).await?;
+        let (_, list) = server.request("GET", "/v3/data", &Value::Null).await?;
         match list["snapshots"][0]["status"].as_str() {
             Some("kept") => break list["snapshots"][0]["keptSize"].as_f64().unwrap_or_default(),
-            Some("making") if begun.elapsed() < PATIENCE => tokio::time::sleep(Duration::from_millis(20)).await,
+            Some("making") if begun.elapsed() < STEP_TIMEOUT => tokio::time::sleep(Duration::from_millis(20)).await,
             _ => bail!("snapshot failed: {list}"),
         }
     };
@@ -103,11 +103,11 @@ impl Server {
         let address = SocketAddr::from(([127, 0, 0, 1], port));
         let dir = scratch.fresh("data")?;
         let (listen, at) = (address.to_string(), dir.display().to_string());
-        let command = [&ekiden()?, "dev", "--listen", &listen, "--data-dir", &at, "--docker", &engine::host()];
+        let command = [&ekiden()?, "dev", "--listen", &listen, "--data-dir", &at, "--docker", &docker::host()];
         let process = Process::start(&command, &[("EKIDEN_LOG", "warn")], &scratch.file("data.log"))?;
         let server = Self { address, dir, _process: process };
         let begun = Instant::now();
-        while !matches!(server.ask("GET", "/v3/nodes", &Value::Null).await, Ok((200, it)) if it["nodes"][0].is_object())
+        while !matches!(server.request("GET", "/v3/nodes", &Value::Null).await, Ok((200, it)) if it["nodes"][0].is_object())
         {
             if begun.elapsed() > Duration::from_secs(30) {
                 bail!("`ekiden dev` has no node");
@@ -117,15 +117,15 @@ impl Server {
         Ok(server)
     }
 
-    async fn ask(&self, method: &str, path: &str, body: &Value) -> Result<(u16, Value)> {
+    async fn request(&self, method: &str, path: &str, body: &Value) -> Result<(u16, Value)> {
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        http::ask(self.address, method, path, &body).await
+        http::send_request(self.address, method, path, &body).await
     }
 
     async fn put(&self, path: &str, body: &Value) -> Result<()> {
-        let (status, answer) = self.ask("PUT", path, body).await?;
+        let (status, response) = self.request("PUT", path, body).await?;
         if status >= 300 {
-            bail!("PUT {path}: {status}: {answer}");
+            bail!("PUT {path}: {status}: {response}");
         }
         Ok(())
     }
@@ -133,12 +133,12 @@ impl Server {
     async fn until_running(&self, app: &str) -> Result<()> {
         let begun = Instant::now();
         loop {
-            let (_, answer) = self.ask("GET", &format!("/v2/apps/{app}"), &Value::Null).await?;
-            if answer["app"]["tasksRunning"].as_u64() == Some(1) {
+            let (_, response) = self.request("GET", &format!("/v2/apps/{app}"), &Value::Null).await?;
+            if response["app"]["tasksRunning"].as_u64() == Some(1) {
                 return Ok(());
             }
-            if begun.elapsed() > PATIENCE {
-                bail!("{app} is not running: {answer}");
+            if begun.elapsed() > STEP_TIMEOUT {
+                bail!("{app} is not running: {response}");
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -160,7 +160,7 @@ impl Server {
         self.put(&path, &json!({ "base": "/base", "apps": { "db": copy } })).await?;
         self.until_running(&format!("/previews/{name}/db")).await?;
         let took = begun.elapsed().as_secs_f64();
-        self.ask("DELETE", &path, &Value::Null).await?;
+        self.request("DELETE", &path, &Value::Null).await?;
         while std::fs::read_dir(self.dir.join("agent/volumes"))?.count() > 1 {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

@@ -42,7 +42,8 @@ impl Etcd {
             }
             for port in &ports[..3] {
                 let address = SocketAddr::from(([127, 0, 0, 1], *port));
-                let Ok((200, status)) = http::ask(address, "POST", "/v3/maintenance/status", "{}").await else {
+                let Ok((200, status)) = http::send_request(address, "POST", "/v3/maintenance/status", "{}").await
+                else {
                     continue;
                 };
                 if status["leader"].is_string() && status["leader"] == status["header"]["member_id"] {
@@ -81,7 +82,7 @@ impl Putter {
 }
 
 impl Client for Putter {
-    async fn once(&mut self) -> Result<()> {
+    async fn run_once(&mut self) -> Result<()> {
         std::future::poll_fn(|cx| self.sender.poll_ready(cx)).await?;
         let (response, mut stream) = self.sender.send_request(self.head.clone(), false)?;
         stream.send_data(self.message.clone(), true)?;

@@ -4,9 +4,9 @@ use crate::Scale;
 use crate::agents::Agents;
 use crate::http;
 use crate::load::median;
-use crate::members::Members;
 use crate::process::{Scratch, cpu_seconds};
 use crate::report::{Row, Table, figure};
+use crate::servers::BenchCluster;
 use anyhow::{Result, bail};
 use serde_json::json;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use tokio::runtime::Runtime;
 
 pub(crate) const TITLE: &str = "Event fan-out to 1,000 subscribers";
 
-const HOW: &str = "Three servers and 50 simulated agents whose instances run as soon as they are assigned. An app is deployed \
+const METHOD: &str = "Three servers and 50 simulated agents whose instances run as soon as they are assigned. An app is deployed \
          and removed, alternately with and without subscribers. Deployment time runs from `POST /v2/apps` until `GET \
          /v2/deployments` is empty, polled every 10 ms.\nEach subscriber opens its own `GET /v2/events` connection \
          to the leader beforehand. Delivery is complete when no subscriber has received anything for one second, and \
@@ -29,13 +29,13 @@ const HOW: &str = "Three servers and 50 simulated agents whose instances run as 
 const N_NODES: usize = 50;
 /// Delivery counts as complete after this long without an event.
 const QUIET: Duration = Duration::from_secs(1);
-const PATIENCE: Duration = Duration::from_mins(3);
+const STEP_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
-    table.how(HOW);
-    let members = Members::start(scratch).await?;
+    table.describe_method(METHOD);
+    let members = BenchCluster::start(scratch).await?;
     let mut agents = Agents::start(&members, N_NODES).await?;
     let mut rounds: [Vec<Round>; 2] = Default::default();
     // Warm-up round, to exclude one-time allocations.
@@ -47,7 +47,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
             agents.check().await?;
         }
     }
-    judge(table, scale, &rounds);
+    report_results(table, scale, &rounds);
     Ok(())
 }
 
@@ -56,7 +56,7 @@ struct Round {
     /// Seconds until the deployment finished.
     deployed: f64,
     /// Seconds until the last subscriber received the last event.
-    told: f64,
+    delivered: f64,
     /// CPU seconds of the leader and of the benchmark.
     leader: f64,
     client: f64,
@@ -65,62 +65,62 @@ struct Round {
     /// Events received by each subscriber.
     events: Vec<u64>,
     n_bytes: u64,
-    n_cut_off: usize,
+    n_disconnected: usize,
 }
 
 impl Round {
-    async fn run(members: &Members, n_instances: usize, n_readers: usize) -> Result<Self> {
+    async fn run(members: &BenchCluster, n_instances: usize, n_readers: usize) -> Result<Self> {
         let leader = members.leading();
         let alone = leader.rss()?;
-        let readers = Readers::open(members.leader, n_readers).await?;
+        let readers = Subscribers::open(members.leader, n_readers).await?;
         readers.quiet().await?;
         let before = readers.counts();
         let (bytes, attached) = (readers.n_bytes(), leader.rss()?);
-        leader.forget_peak()?;
+        leader.reset_peak()?;
         let cpu = || (leader.cpu_seconds(), cpu_seconds("self"));
         let (leader_cpu, client_cpu) = cpu();
 
         let start = Instant::now();
-        let (status, answer) = http::ask(members.leader, "POST", "/v2/apps", &app(n_instances)).await?;
+        let (status, response) = http::send_request(members.leader, "POST", "/v2/apps", &app(n_instances)).await?;
         if status != 201 {
-            bail!("POST /v2/apps: {status}: {answer}");
+            bail!("POST /v2/apps: {status}: {response}");
         }
-        ended(members).await?;
+        wait_for_deployments(members).await?;
         let deployed = start.elapsed().as_secs_f64();
         let last = readers.quiet().await?;
-        let told = last.map_or(deployed, |it| (it - start).as_secs_f64());
+        let delivered = last.map_or(deployed, |it| (it - start).as_secs_f64());
         let (leader_end, client_end) = cpu();
         let memory = [alone, attached, leader.peak()?];
         let events = readers.counts().iter().zip(&before).map(|(now, before)| now - before).collect();
         let n_bytes = readers.n_bytes() - bytes;
-        let n_cut_off = readers.n_cut_off();
+        let n_disconnected = readers.n_disconnected();
         drop(readers);
 
-        let (status, answer) = http::ask(members.leader, "DELETE", "/v2/apps//bench/read", "").await?;
+        let (status, response) = http::send_request(members.leader, "DELETE", "/v2/apps//bench/read", "").await?;
         if status != 200 {
-            bail!("DELETE /v2/apps: {status}: {answer}");
+            bail!("DELETE /v2/apps: {status}: {response}");
         }
-        ended(members).await?;
+        wait_for_deployments(members).await?;
         let (leader, client) = (leader_end - leader_cpu, client_end - client_cpu);
-        Ok(Self { deployed, told, leader, client, memory, events, n_bytes, n_cut_off })
+        Ok(Self { deployed, delivered, leader, client, memory, events, n_bytes, n_disconnected })
     }
 
     /// Returns the number of subscribers that missed events or were disconnected.
-    fn n_wrong(&self) -> usize {
+    fn n_incomplete(&self) -> usize {
         let most = self.events.iter().max().copied().unwrap_or(0);
-        self.events.iter().filter(|it| **it != most).count().max(self.n_cut_off)
+        self.events.iter().filter(|it| **it != most).count().max(self.n_disconnected)
     }
 }
 
-fn judge(table: &mut Table, scale: &Scale, [alone, read]: &[Vec<Round>; 2]) {
+fn report_results(table: &mut Table, scale: &Scale, [alone, read]: &[Vec<Round>; 2]) {
     let of = |rounds: &[Round], of: fn(&Round) -> f64| median(rounds.iter().map(of));
     let mib = f64::from(1 << 20);
     let n_events = read.iter().filter_map(|it| it.events.iter().min()).min().copied().unwrap_or(0);
-    let n_wrong = read.iter().map(Round::n_wrong).max().unwrap_or(0);
+    let n_wrong = read.iter().map(Round::n_incomplete).max().unwrap_or(0);
     let what = format!("deployment of {} instances", scale.n_instances);
     table.push(Row::plain(format!("{what}, no subscribers"), of(alone, |it| it.deployed), "s"));
     table.push(Row::plain(format!("{what}, {} subscribers", scale.n_readers), of(read, |it| it.deployed), "s"));
-    table.push(Row::plain("time until the last event was delivered", of(read, |it| it.told), "s"));
+    table.push(Row::plain("time until the last event was delivered", of(read, |it| it.delivered), "s"));
     let least = 4.0 * scale.n_instances as f64;
     table.push(Row::at_least("minimum events per subscriber", n_events as f64, least, ""));
     table.push(Row::at_most("subscribers that missed events or were disconnected", n_wrong as f64, 0.0, ""));
@@ -138,9 +138,9 @@ fn judge(table: &mut Table, scale: &Scale, [alone, read]: &[Vec<Round>; 2]) {
             lines.push(vec![
                 n_readers.to_string(),
                 figure(round.deployed),
-                figure(round.told),
+                figure(round.delivered),
                 events.to_string(),
-                round.n_wrong().to_string(),
+                round.n_incomplete().to_string(),
                 format!("{:.0}", round.n_bytes as f64 / mib),
                 figure(round.leader),
                 figure(round.client),
@@ -169,15 +169,15 @@ fn app(n_instances: usize) -> String {
 }
 
 /// Waits until no deployment is in progress.
-pub(crate) async fn ended(members: &Members) -> Result<()> {
+pub(crate) async fn wait_for_deployments(members: &BenchCluster) -> Result<()> {
     let start = Instant::now();
     loop {
-        let (status, answer) = http::ask(members.leader, "GET", "/v2/deployments", "").await?;
-        if status == 200 && answer.as_array().is_some_and(Vec::is_empty) {
+        let (status, response) = http::send_request(members.leader, "GET", "/v2/deployments", "").await?;
+        if status == 200 && response.as_array().is_some_and(Vec::is_empty) {
             return Ok(());
         }
-        if start.elapsed() > PATIENCE {
-            bail!("deployment timed out: {status}: {answer}");
+        if start.elapsed() > STEP_TIMEOUT {
+            bail!("deployment timed out: {status}: {response}");
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
@@ -185,35 +185,35 @@ pub(crate) async fn ended(members: &Members) -> Result<()> {
 
 /// One subscriber's counters.
 #[derive(Default)]
-struct Reader {
+struct Subscriber {
     n_events: AtomicU64,
     n_bytes: AtomicU64,
-    cut_off: AtomicBool,
+    disconnected: AtomicBool,
 }
 
 /// Event subscribers on their own thread. Dropping this disconnects them.
-struct Readers {
-    all: Vec<Arc<Reader>>,
+struct Subscribers {
+    all: Vec<Arc<Subscriber>>,
     runtime: Option<Runtime>,
 }
 
-impl Readers {
+impl Subscribers {
     /// Opens `n` streams and waits for the first event on each.
     async fn open(address: SocketAddr, n: usize) -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let mut readers = Self { all: Vec::new(), runtime: None };
         for _ in 0..n {
-            let reader = Arc::new(Reader::default());
+            let reader = Arc::new(Subscriber::default());
             readers.all.push(Arc::clone(&reader));
             runtime.spawn(async move {
                 let _ = reader.read(address).await;
-                reader.cut_off.store(true, Ordering::Relaxed);
+                reader.disconnected.store(true, Ordering::Relaxed);
             });
         }
         readers.runtime = Some(runtime);
         let start = Instant::now();
         while readers.counts().contains(&0) {
-            if start.elapsed() > PATIENCE || readers.n_cut_off() > 0 {
+            if start.elapsed() > STEP_TIMEOUT || readers.n_disconnected() > 0 {
                 bail!(
                     "{} of {n} subscribers failed to connect",
                     readers.counts().iter().filter(|it| **it == 0).count()
@@ -232,8 +232,8 @@ impl Readers {
         self.all.iter().map(|it| it.n_bytes.load(Ordering::Relaxed)).sum()
     }
 
-    fn n_cut_off(&self) -> usize {
-        self.all.iter().filter(|it| it.cut_off.load(Ordering::Relaxed)).count()
+    fn n_disconnected(&self) -> usize {
+        self.all.iter().filter(|it| it.disconnected.load(Ordering::Relaxed)).count()
     }
 
     /// Waits until events stop arriving. Returns the time of the last one, or `None` without subscribers.
@@ -244,7 +244,7 @@ impl Readers {
         let start = Instant::now();
         let (mut counts, mut last) = (self.counts(), start);
         while last.elapsed() < QUIET {
-            if start.elapsed() > PATIENCE {
+            if start.elapsed() > STEP_TIMEOUT {
                 bail!("the event stream never went idle");
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -257,7 +257,7 @@ impl Readers {
     }
 }
 
-impl Drop for Readers {
+impl Drop for Subscribers {
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
@@ -265,7 +265,7 @@ impl Drop for Readers {
     }
 }
 
-impl Reader {
+impl Subscriber {
     async fn read(&self, address: SocketAddr) -> Result<()> {
         let mut stream = TcpStream::connect(address).await?;
         stream.write_all(b"GET /v2/events HTTP/1.1\r\nhost: bench\r\naccept: text/event-stream\r\n\r\n").await?;

@@ -6,16 +6,16 @@ use crate::api::{Lister, definition};
 use crate::events;
 use crate::http;
 use crate::load::drive;
-use crate::members::Members;
 use crate::process::{Process, Scratch, as_root, open_files_max};
 use crate::report::{Row, Table};
+use crate::servers::BenchCluster;
 use anyhow::{Context as _, Result, bail};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
 pub(crate) const TITLE: &str = "Thousands of agents: idle, reconnect storm and node loss";
 
-const HOW: &str = "Three servers and simulated agents on loopback, each with 50 instances that are healthy as soon as they are \
+const METHOD: &str = "Three servers and simulated agents on loopback, each with 50 instances that are healthy as soon as they are \
          assigned. With the default settings, a node is marked lost after 4 s without a heartbeat, or after 2 s if \
          its heartbeats were regular.\n*Idle*: the agents only send heartbeats. Afterwards, one client repeatedly \
          lists all apps.\n*Reconnect storm*: all servers are killed and restarted, and all agents connect to the new \
@@ -26,12 +26,12 @@ const HOW: &str = "Three servers and simulated agents on loopback, each with 50 
 const PER_NODE: usize = 50;
 const PER_APP: usize = 100;
 /// Timeout for each step.
-const PATIENCE: Duration = Duration::from_mins(3);
+const STEP_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
-    table.how(HOW);
+    table.describe_method(METHOD);
     let n_nodes = scale.n_nodes;
     let n_instances = (n_nodes * PER_NODE) as u64;
     // Each agent needs a file descriptor here and one in the leader.
@@ -39,16 +39,16 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     if open_files_max()? < needed {
         as_root(&["prlimit", "--pid", &std::process::id().to_string(), &format!("--nofile={needed}:{needed}")])?;
     }
-    let members = Members::start(scratch).await?;
+    let members = BenchCluster::start(scratch).await?;
     table.progress(&format!("{n_nodes} agents with {n_instances} instances"));
     let mut agents = Agents::start(&members, n_nodes).await?;
     let begun = Instant::now();
     for n in 0..n_nodes * PER_NODE / PER_APP {
         let mut app = definition(n);
         app["instances"] = json!(PER_APP);
-        let (status, answer) = http::ask(members.leader, "POST", "/v2/apps", &app.to_string()).await?;
+        let (status, response) = http::send_request(members.leader, "POST", "/v2/apps", &app.to_string()).await?;
         if status != 201 {
-            bail!("POST /v2/apps: {status}: {answer}");
+            bail!("POST /v2/apps: {status}: {response}");
         }
     }
     until(&mut agents, |it| it.n_running() == n_instances).await?;
@@ -57,10 +57,10 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     table.push(Row::plain(format!("{what}: time to create and assign all"), took, "s"));
 
     table.progress("idle");
-    events::ended(&members).await?;
-    let (begun, before, entry) = (Instant::now(), used(&members), applied(&members).await?);
+    events::wait_for_deployments(&members).await?;
+    let (begun, before, entry) = (Instant::now(), cpu_usage(&members), applied(&members).await?);
     tokio::time::sleep(scale.load.max(Duration::from_secs(1)) * 5).await;
-    let (after, seconds) = (used(&members), begun.elapsed().as_secs_f64());
+    let (after, seconds) = (cpu_usage(&members), begun.elapsed().as_secs_f64());
     let [leader, followers] = [0, 1].map(|it| (after[it] - before[it]) * 1e3 / seconds);
     table.push(Row::at_most("idle: leader CPU time per second", leader, 100.0, "ms"));
     table.push(Row::at_most("idle: CPU time per second of both followers", followers, 20.0, "ms"));
@@ -79,15 +79,15 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     let members = members.restarted().await?;
     let leader = members.leading();
     let (begun, before) = (Instant::now(), leader.cpu_seconds());
-    let mut agents = Agents::storm(&members, n_nodes)?;
+    let mut agents = Agents::start_concurrently(&members, n_nodes)?;
     until(&mut agents, |it| it.n_settled() == n_nodes as u64).await?;
     table.push(Row::plain("reconnect storm: time until all agents are in sync", begun.elapsed().as_secs_f64(), "s"));
     table.push(Row::plain("reconnect storm: leader CPU time", leader.cpu_seconds() - before, "s"));
 
     table.progress("10% node loss");
-    events::ended(&members).await?;
+    events::wait_for_deployments(&members).await?;
     let (begun, before) = (Instant::now(), leader.cpu_seconds());
-    agents.hang_up(n_nodes / 10);
+    agents.disconnect(n_nodes / 10);
     until(&mut agents, |it| it.n_running() < n_instances).await?;
     until(&mut agents, |it| it.n_running() == n_instances).await?;
     table.push(Row::plain("10% node loss: time until all instances run again", begun.elapsed().as_secs_f64(), "s"));
@@ -96,26 +96,26 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
 }
 
 /// Returns the CPU seconds of the leader and of all followers combined.
-fn used(members: &Members) -> [f64; 2] {
+fn cpu_usage(members: &BenchCluster) -> [f64; 2] {
     let all: f64 = members.processes.iter().map(Process::cpu_seconds).sum();
     let leader = members.leading().cpu_seconds();
     [leader, all - leader]
 }
 
 /// Returns the highest applied log index.
-async fn applied(members: &Members) -> Result<u64> {
-    let (_, answer) = http::ask(members.leader, "GET", "/v3/members", "").await?;
-    let all = answer["members"].as_array().into_iter().flatten();
-    all.filter_map(|it| it["state"]["applied"].as_u64()).max().with_context(|| format!("no index in {answer}"))
+async fn applied(members: &BenchCluster) -> Result<u64> {
+    let (_, response) = http::send_request(members.leader, "GET", "/v3/members", "").await?;
+    let all = response["members"].as_array().into_iter().flatten();
+    all.filter_map(|it| it["state"]["applied"].as_u64()).max().with_context(|| format!("no index in {response}"))
 }
 
 async fn until(agents: &mut Agents, is_so: impl Fn(&Agents) -> bool) -> Result<()> {
     let begun = Instant::now();
     while !is_so(agents) {
         agents.check().await?;
-        if begun.elapsed() > PATIENCE {
+        if begun.elapsed() > STEP_TIMEOUT {
             bail!(
-                "timed out after {PATIENCE:?} with {} instances running and {} agents in sync",
+                "timed out after {STEP_TIMEOUT:?} with {} instances running and {} agents in sync",
                 agents.n_running(),
                 agents.n_settled()
             );

@@ -5,16 +5,16 @@ use crate::agents::Agents;
 use crate::api::{Lister, definition};
 use crate::http;
 use crate::load::drive;
-use crate::members::Members;
 use crate::process::Scratch;
 use crate::report::{Row, Table, figure};
+use crate::servers::BenchCluster;
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 pub(crate) const TITLE: &str = "Groups with thousands of apps";
 
-const HOW: &str = "Three servers and 50 simulated agents whose instances are healthy as soon as they are assigned. The apps \
+const METHOD: &str = "Three servers and 50 simulated agents whose instances are healthy as soon as they are assigned. The apps \
          are those of the app list benchmark, with two instances each, ten apps per group and ten groups per parent \
          group.\nEach `PUT` submits a tenth of the largest list's apps as one request and one deployment. It is \
          timed from its first byte to the response, and repeated unchanged after the deployment finishes.\nEach \
@@ -40,14 +40,14 @@ const LISTS: [(&str, &str); 2] = [
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
-    table.how(HOW);
-    let mut members = Members::start(scratch).await?;
+    table.describe_method(METHOD);
+    let mut members = BenchCluster::start(scratch).await?;
     let mut agents = Agents::start(&members, N_NODES).await?;
     let mut lists = Vec::new();
     let mut puts = Vec::new();
     for n in 0..N_PUTS {
         table.progress(&format!("group {} of {N_PUTS} with {} apps", n + 1, scale.n_apps));
-        let body = part(n, scale.n_apps);
+        let body = group_tree(n, scale.n_apps);
         puts.push(put(&members, &mut agents, n, &body).await?);
         if n == 0 {
             report_put(table, scale.n_apps, body.len(), &puts[0]);
@@ -89,7 +89,7 @@ fn report_put(table: &mut Table, n_apps: usize, n_bytes: usize, put: &Put) {
 }
 
 /// Returns the `n`-th tree of nested groups as JSON.
-fn part(n: usize, n_apps: usize) -> String {
+fn group_tree(n: usize, n_apps: usize) -> String {
     let app = |k: usize| {
         let mut app = definition(n * n_apps + k);
         app["id"] = json!(format!("app-{k}"));
@@ -108,14 +108,14 @@ fn part(n: usize, n_apps: usize) -> String {
 }
 
 /// Puts a group, waits for its deployment, and puts it again.
-async fn put(members: &Members, agents: &mut Agents, n: usize, body: &str) -> Result<Put> {
+async fn put(members: &BenchCluster, agents: &mut Agents, n: usize, body: &str) -> Result<Put> {
     let path = format!("/v2/groups//part-{n}");
     // The first tree goes to the root group.
     let path = if n == 0 { "/v2/groups" } else { &path };
     let start = Instant::now();
-    accepted(members, path, body).await?;
+    put_ok(members, path, body).await?;
     let took = start.elapsed();
-    while under_way(members).await? > 0 {
+    while n_deployments(members).await? > 0 {
         agents.check().await?;
         if start.elapsed() > Duration::from_mins(1) {
             bail!("deployment of {path} timed out");
@@ -123,36 +123,36 @@ async fn put(members: &Members, agents: &mut Agents, n: usize, body: &str) -> Re
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     let deployed = start.elapsed();
-    let dry = accepted(members, &format!("{path}?dryRun=true"), body).await?;
+    let dry = put_ok(members, &format!("{path}?dryRun=true"), body).await?;
     let start = Instant::now();
-    accepted(members, path, body).await?;
+    put_ok(members, path, body).await?;
     let again = start.elapsed();
-    let n_started = under_way(members).await?;
+    let n_started = n_deployments(members).await?;
     let n_steps = dry["steps"].as_array().map_or(0, Vec::len);
     Ok(Put { took, again, deployed, n_steps_again: n_steps + n_started })
 }
 
-async fn accepted(members: &Members, path: &str, body: &str) -> Result<Value> {
-    let (status, answer) = http::ask(members.leader, "PUT", path, body).await?;
+async fn put_ok(members: &BenchCluster, path: &str, body: &str) -> Result<Value> {
+    let (status, response) = http::send_request(members.leader, "PUT", path, body).await?;
     if status != 200 {
-        bail!("PUT {path}: {status}: {answer}");
+        bail!("PUT {path}: {status}: {response}");
     }
-    Ok(answer)
+    Ok(response)
 }
 
 /// Returns the number of deployments in progress.
-async fn under_way(members: &Members) -> Result<usize> {
-    let (status, answer) = http::ask(members.leader, "GET", "/v2/deployments", "").await?;
-    match answer.as_array() {
+async fn n_deployments(members: &BenchCluster) -> Result<usize> {
+    let (status, response) = http::send_request(members.leader, "GET", "/v2/deployments", "").await?;
+    match response.as_array() {
         Some(deployments) if status == 200 => Ok(deployments.len()),
-        _ => bail!("GET /v2/deployments: {status}: {answer}"),
+        _ => bail!("GET /v2/deployments: {status}: {response}"),
     }
 }
 
 /// Measures both lists. Targets apply only if `bounded`, which is set for the large lists.
 async fn list(
     table: &mut Table,
-    members: &Members,
+    members: &BenchCluster,
     scale: &Scale,
     n_apps: usize,
     bounded: bool,
@@ -162,7 +162,7 @@ async fn list(
         let leader = members.leading();
         let request = http::request("GET", path, "");
         let before = leader.rss()?;
-        leader.forget_peak()?;
+        leader.reset_peak()?;
         let mut connection = http::Connection::open(members.leader).await?;
         let start = Instant::now();
         let n_bytes = connection.exchange(&request).await?.body.len();

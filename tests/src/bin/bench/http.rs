@@ -11,24 +11,24 @@ use tokio_rustls::TlsConnector;
 
 /// A server address with its TLS settings and token.
 #[derive(Clone)]
-pub(crate) struct Door {
+pub(crate) struct ApiEndpoint {
     pub(crate) address: SocketAddr,
     /// `None` for plain HTTP.
     pub(crate) tls: Option<TlsConnector>,
     pub(crate) token: Option<String>,
 }
 
-impl From<SocketAddr> for Door {
+impl From<SocketAddr> for ApiEndpoint {
     fn from(address: SocketAddr) -> Self {
         Self { address, tls: None, token: None }
     }
 }
 
-impl Door {
+impl ApiEndpoint {
     /// Encodes a request, including the token.
     pub(crate) fn request(&self, method: &str, path: &str, body: &str) -> Vec<u8> {
         let who = self.token.as_ref().map(|it| format!("authorization: token={it}\r\n")).unwrap_or_default();
-        write(method, path, &who, body)
+        encode_request(method, path, &who, body)
     }
 }
 
@@ -44,14 +44,14 @@ pub(crate) struct Connection {
 }
 
 /// A response. The body borrows the connection's buffer.
-pub(crate) struct Answer<'a> {
+pub(crate) struct HttpResponse<'a> {
     pub(crate) status: u16,
     pub(crate) body: &'a [u8],
 }
 
 impl Connection {
-    pub(crate) async fn open(door: impl Into<Door>) -> Result<Self> {
-        let Door { address, tls, .. } = door.into();
+    pub(crate) async fn open(door: impl Into<ApiEndpoint>) -> Result<Self> {
+        let ApiEndpoint { address, tls, .. } = door.into();
         let stream = TcpStream::connect(address).await.with_context(|| address.to_string())?;
         stream.set_nodelay(true)?;
         let stream: Box<dyn Stream> = match tls {
@@ -62,7 +62,7 @@ impl Connection {
     }
 
     /// Sends a request built by [`request`] and reads the whole response.
-    pub(crate) async fn exchange(&mut self, request: &[u8]) -> Result<Answer<'_>> {
+    pub(crate) async fn exchange(&mut self, request: &[u8]) -> Result<HttpResponse<'_>> {
         self.stream.write_all(request).await?;
         self.buffer.clear();
         let head = loop {
@@ -79,11 +79,11 @@ impl Connection {
         });
         let Some(length) = length else {
             if status == 204 || status == 304 {
-                return Ok(Answer { status, body: &[] });
+                return Ok(HttpResponse { status, body: &[] });
             }
             if text.to_ascii_lowercase().contains("\r\ntransfer-encoding: chunked\r\n") {
                 self.chunks(head).await?;
-                return Ok(Answer { status, body: &self.body });
+                return Ok(HttpResponse { status, body: &self.body });
             }
             bail!("response has no length: {text}")
         };
@@ -91,7 +91,7 @@ impl Connection {
         while self.buffer.len() < head + length {
             self.read().await?;
         }
-        Ok(Answer { status, body: &self.buffer[head..head + length] })
+        Ok(HttpResponse { status, body: &self.buffer[head..head + length] })
     }
 
     /// Reads the chunks after the headers into `body`.
@@ -129,11 +129,11 @@ impl Connection {
 
 /// Encodes an unauthenticated request.
 pub(crate) fn request(method: &str, path: &str, body: &str) -> Vec<u8> {
-    write(method, path, "", body)
+    encode_request(method, path, "", body)
 }
 
 /// Encodes a request with an extra header line.
-fn write(method: &str, path: &str, line: &str, body: &str) -> Vec<u8> {
+fn encode_request(method: &str, path: &str, line: &str, body: &str) -> Vec<u8> {
     let content = if body.is_empty() && method == "GET" {
         String::new()
     } else {
@@ -144,13 +144,18 @@ fn write(method: &str, path: &str, line: &str, body: &str) -> Vec<u8> {
 }
 
 /// Sends one request on a new connection. Returns the status and the JSON body, or null if it is not JSON.
-pub(crate) async fn ask(door: impl Into<Door>, method: &str, path: &str, body: &str) -> Result<(u16, Value)> {
+pub(crate) async fn send_request(
+    door: impl Into<ApiEndpoint>,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> Result<(u16, Value)> {
     let door = door.into();
     let request = door.request(method, path, body);
     let exchange = async {
         let mut connection = Connection::open(door).await?;
-        let answer = connection.exchange(&request).await?;
-        Ok((answer.status, serde_json::from_slice(answer.body).unwrap_or(Value::Null)))
+        let response = connection.exchange(&request).await?;
+        Ok((response.status, serde_json::from_slice(response.body).unwrap_or(Value::Null)))
     };
     tokio::time::timeout(Duration::from_secs(20), exchange).await.with_context(|| format!("{method} {path}"))?
 }

@@ -8,25 +8,25 @@ use std::time::{Duration, Instant};
 /// A client that performs one operation at a time.
 pub(crate) trait Client: Send + 'static {
     /// Sends one request and waits for the response.
-    fn once(&mut self) -> impl Future<Output = Result<()>> + Send;
+    fn run_once(&mut self) -> impl Future<Output = Result<()>> + Send;
 }
 
 /// The results of a load run.
 #[derive(Clone, Debug)]
-pub(crate) struct Seen {
+pub(crate) struct LoadStats {
     /// Operations per second.
     pub(crate) rate: f64,
     pub(crate) p50_ms: f64,
     pub(crate) p99_ms: f64,
     pub(crate) worst_ms: f64,
     /// Total operations, including the warm-up.
-    pub(crate) n_all: usize,
+    pub(crate) n_total: usize,
     /// Client CPU time per operation, in microseconds.
     pub(crate) client_us: f64,
 }
 
 /// Runs all clients for `time`, after a warm-up.
-pub(crate) async fn drive<C: Client>(clients: Vec<C>, time: Duration) -> Result<Seen> {
+pub(crate) async fn drive<C: Client>(clients: Vec<C>, time: Duration) -> Result<LoadStats> {
     let start = Instant::now() + time / 8;
     let end = start + time;
     let tasks: Vec<_> = clients
@@ -34,14 +34,14 @@ pub(crate) async fn drive<C: Client>(clients: Vec<C>, time: Duration) -> Result<
         .map(|mut client| {
             tokio::spawn(async move {
                 let mut times = Vec::with_capacity(1 << 12);
-                let mut n_all = 0;
+                let mut n_total = 0;
                 loop {
                     let asked = Instant::now();
                     if asked >= end {
-                        return Ok::<_, anyhow::Error>((times, n_all));
+                        return Ok::<_, anyhow::Error>((times, n_total));
                     }
-                    client.once().await?;
-                    n_all += 1;
+                    client.run_once().await?;
+                    n_total += 1;
                     let now = Instant::now();
                     if asked >= start && now <= end {
                         times.push(now - asked);
@@ -55,23 +55,23 @@ pub(crate) async fn drive<C: Client>(clients: Vec<C>, time: Duration) -> Result<
     tokio::time::sleep_until(end.into()).await;
     let cpu = cpu_time().saturating_sub(cpu);
     let mut times = Vec::new();
-    let mut n_all = 0;
+    let mut n_total = 0;
     for task in tasks {
         let (seen, n) = task.await??;
         times.extend(seen);
-        n_all += n;
+        n_total += n;
     }
     if times.is_empty() {
         bail!("no client received a response within {time:?}");
     }
     times.sort_unstable();
     let at = |share: f64| times[((times.len() - 1) as f64 * share) as usize].as_secs_f64() * 1e3;
-    Ok(Seen {
+    Ok(LoadStats {
         rate: times.len() as f64 / time.as_secs_f64(),
         p50_ms: at(0.5),
         p99_ms: at(0.99),
         worst_ms: at(1.0),
-        n_all,
+        n_total,
         client_us: cpu.as_secs_f64() * 1e6 / times.len() as f64,
     })
 }

@@ -1,11 +1,11 @@
 //! Measures the cost of streaming container logs to a client through a follower.
 
 use crate::Scale;
-use crate::engine::{Engine, IMAGE};
+use crate::docker::{DockerDaemon, IMAGE};
 use crate::http;
-use crate::members::Members;
 use crate::process::{Process, Scratch};
 use crate::report::{Row, Table};
+use crate::servers::BenchCluster;
 use anyhow::{Result, bail};
 use serde_json::json;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 
 pub(crate) const TITLE: &str = "Log streaming";
 
-const HOW: &str = "Three servers and one agent on a private Docker daemon. A container writes 66-byte lines, and one client \
+const METHOD: &str = "Three servers and one agent on a private Docker daemon. A container writes 66-byte lines, and one client \
          reads `GET /v3/logs?follow=true` from a follower.\n*Maximum rate*: the container writes 200,000 lines per \
          second. Lines that the client cannot keep up with are dropped and reported.\nCPU time is that of the agent \
          and of the three servers combined, per line read. It excludes Docker's cost of writing the lines.\n*No \
@@ -26,16 +26,16 @@ const APP: &str = "/bench/writer";
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
-    table.how(HOW);
+    table.describe_method(METHOD);
     table.progress("starting a private Docker daemon");
-    let engine = Engine::start(scratch).await?;
-    let members = Members::start(scratch).await?;
+    let engine = DockerDaemon::start(scratch).await?;
+    let members = BenchCluster::start(scratch).await?;
     let agent = members.agent(scratch, "logs")?;
     for (what, lines_per_s) in
         [("no reader, 1,000 lines/s", 1_000), ("5,000 lines/s", 5_000), ("maximum rate", 200_000)]
     {
         table.progress(what);
-        write(&members, lines_per_s).await?;
+        deploy_writer(&members, lines_per_s).await?;
         if lines_per_s == 1_000 {
             let before = agent.cpu_seconds();
             tokio::time::sleep(scale.load).await;
@@ -45,7 +45,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         }
         let all = || members.processes.iter().map(Process::cpu_seconds).sum::<f64>();
         let before = (agent.cpu_seconds(), all());
-        let (lines, took) = read(members.follower(), scale.load).await?;
+        let (lines, took) = read_logs(members.follower(), scale.load).await?;
         let per_line = |used: f64| used * 1e6 / lines as f64;
         table.push(Row::plain(format!("{what}: read"), lines as f64 / took, "lines/s"));
         table.push(Row::plain(format!("{what}: agent CPU"), per_line(agent.cpu_seconds() - before.0), "µs/line"));
@@ -56,32 +56,33 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
 }
 
 /// Deploys one instance that writes `lines_per_s` lines per second, and waits until it runs.
-async fn write(members: &Members, lines_per_s: u32) -> Result<()> {
+async fn deploy_writer(members: &BenchCluster, lines_per_s: u32) -> Result<()> {
     let app = json!({
         "id": APP, "instances": 1, "cpus": 0.01, "mem": 64,
         "args": ["--lines-per-s", lines_per_s.to_string()],
         "container": { "type": "DOCKER", "docker": { "image": IMAGE } },
         "networks": [{ "mode": "container/bridge" }],
     });
-    let (status, answer) = http::ask(members.leader, "PUT", "/v2/apps/bench/writer", &app.to_string()).await?;
+    let (status, response) =
+        http::send_request(members.leader, "PUT", "/v2/apps/bench/writer", &app.to_string()).await?;
     if !matches!(status, 200 | 201) {
-        bail!("app was rejected with {status}: {answer}");
+        bail!("app was rejected with {status}: {response}");
     }
     let begun = Instant::now();
     loop {
-        let (_, answer) = http::ask(members.leader, "GET", "/v2/deployments", "").await?;
-        if answer.as_array().is_some_and(Vec::is_empty) {
+        let (_, response) = http::send_request(members.leader, "GET", "/v2/deployments", "").await?;
+        if response.as_array().is_some_and(Vec::is_empty) {
             return Ok(());
         }
         if begun.elapsed() > Duration::from_mins(1) {
-            bail!("app is not running after 60 s: {answer}");
+            bail!("app is not running after 60 s: {response}");
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 
 /// Reads logs for `time`. Returns the number of lines and the elapsed seconds.
-async fn read(member: SocketAddr, time: Duration) -> Result<(u64, f64)> {
+async fn read_logs(member: SocketAddr, time: Duration) -> Result<(u64, f64)> {
     let mut stream = TcpStream::connect(member).await?;
     let path = format!("/v3/logs?app={APP}&follow=true&tail=0");
     let request = format!("GET {path} HTTP/1.1\r\nhost: bench\r\naccept: text/plain\r\n\r\n");

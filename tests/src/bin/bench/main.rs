@@ -12,20 +12,20 @@ mod api;
 mod commands;
 mod containers;
 mod data;
-mod engine;
+mod docker;
 mod etcd;
 mod events;
 mod fleet;
 mod groups;
+mod host;
 mod http;
 mod load;
 mod logs;
-mod machine;
-mod members;
 mod plan;
 mod process;
 mod report;
 mod secured;
+mod servers;
 
 use anyhow::{Context as _, Result, bail};
 use process::Scratch;
@@ -37,7 +37,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// The sections, in document order.
 const SECTIONS: [(&str, &str); 10] = [
-    ("plan", PLAN),
+    ("plan", PLAN_TITLE),
     ("containers", containers::TITLE),
     ("commands", commands::TITLE),
     ("api", api::TITLE),
@@ -49,8 +49,8 @@ const SECTIONS: [(&str, &str); 10] = [
     ("secured", secured::TITLE),
 ];
 
-const PLAN: &str = "Scheduler throughput on one core";
-const PLAN_HOW: &str = "Planning, placement and apply run on one thread, without disk, network or Raft. *Cold* places all instances \
+const PLAN_TITLE: &str = "Scheduler throughput on one core";
+const PLAN_METHOD: &str = "Planning, placement and apply run on one thread, without disk, network or Raft. *Cold* places all instances \
          of apps submitted to an empty cluster. *One more instance* scales an app up by one in a settled \
          cluster.\nNodes come in four sizes across 50 racks. Apps have 100 instances each and come in 16 \
          sizes.\n*Mixed* means a quarter each of no constraint, `GROUP_BY`, `UNIQUE` and `LIKE`.";
@@ -95,9 +95,9 @@ const QUICK: Scale = Scale {
 fn main() -> ExitCode {
     let mut wanted: Vec<String> = std::env::args().skip(1).collect();
     if let [first, n] = wanted.as_slice()
-        && first == api::CHILD
+        && first == api::CHILD_FLAG
     {
-        return done(api::child(n));
+        return exit_code(api::child(n));
     }
     let quick = wanted.iter().any(|it| it == "--quick");
     wanted.retain(|it| it != "--quick");
@@ -106,10 +106,10 @@ fn main() -> ExitCode {
     let result = runtime.block_on(interruptible(&wanted, quick));
     // The scheduler benchmark runs on a blocking thread and cannot be cancelled.
     runtime.shutdown_background();
-    done(result)
+    exit_code(result)
 }
 
-fn done(result: Result<()>) -> ExitCode {
+fn exit_code(result: Result<()>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -141,20 +141,20 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
     let scale = if quick { &QUICK } else { &FULL };
     let document = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/benchmarks.md");
     let disk = scratch.fresh("disk")?;
-    let head = machine::head(&disk);
+    let head = host::head(&disk);
     let titles = SECTIONS.map(|(_, title)| title);
     let mut summary = String::new();
     for (name, title) in SECTIONS {
         if !wanted.is_empty() && !wanted.iter().any(|it| it == name) {
             continue;
         }
-        let when = machine::now().context("cannot read the date or the load average")?;
+        let when = host::now().context("cannot read the date or the load average")?;
         let mut table = Table::default();
         match name {
             "plan" => {
                 table = tokio::task::spawn_blocking(move || {
                     table.section(title);
-                    table.how(PLAN_HOW);
+                    table.describe_method(PLAN_METHOD);
                     plan::run(&mut table);
                     table
                 })

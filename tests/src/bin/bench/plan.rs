@@ -4,8 +4,8 @@ use crate::report::{Row, Table};
 use cluster::plan;
 use cluster::testing;
 use cluster::{
-    Agenda, AppSpec, ClusterId, Command, Constraint, Entry, Expect, Moment, NodeDescription, NodeId, Operator,
-    PortRange, Principal, Resources, Settings, State, Timestamp,
+    AppSpec, ClusterId, ClusterTime, Command, Constraint, Entry, Expect, NodeDescription, NodeId, Operator, PortRange,
+    Principal, Resources, Settings, State, Timestamp, WorkQueue,
 };
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -25,16 +25,16 @@ pub(crate) enum Mix {
 }
 
 /// Cluster state and the leader's work queue, driven without Raft.
-pub(crate) struct World {
+pub(crate) struct BenchState {
     pub(crate) state: State,
-    agenda: Agenda,
+    work_queue: WorkQueue,
     index: u64,
 }
 
-impl World {
+impl BenchState {
     /// A cluster of nodes in 50 racks and 4 sizes.
     pub(crate) fn new(n_nodes: usize) -> Self {
-        let mut world = Self { state: State::new(), agenda: Agenda::default(), index: 0 };
+        let mut world = Self { state: State::new(), work_queue: WorkQueue::default(), index: 0 };
         world.apply(Command::Found { cluster: ClusterId(7) });
         // All apps are submitted before any is planned.
         let settings = Settings { max_deployments: u32::MAX, min_live_ms: 0, ..Settings::default() };
@@ -50,21 +50,21 @@ impl World {
         let entry = Entry {
             index: self.index,
             time: Timestamp(self.index),
-            moment: Moment(self.index),
+            moment: ClusterTime(self.index),
             principal: Principal::Leader,
             command,
         };
         if let Ok(applied) = self.state.apply(entry) {
-            self.agenda.note(&self.state, &applied.events);
+            self.work_queue.on_events(&self.state, &applied.events);
         }
     }
 
     /// Plans and applies until no work is left. Returns the number of steps.
     pub(crate) fn settle(&mut self) -> usize {
         let mut n_steps = 0;
-        let now = Moment(self.index);
-        while self.agenda.is_due(now) {
-            let steps = plan(&self.state, &mut self.agenda, now).steps;
+        let now = ClusterTime(self.index);
+        while self.work_queue.is_due(now) {
+            let steps = plan(&self.state, &mut self.work_queue, now).steps;
             if !steps.is_empty() {
                 n_steps += steps.len();
                 self.apply(Command::Execute { steps });
@@ -85,7 +85,7 @@ impl World {
                     instance: it.id,
                     judged_by: cluster::Version::default(),
                     trial: None,
-                    seen: model::protocol::Seen::Running {
+                    seen: model::protocol::ObservedState::Running {
                         ip: None,
                         health: cluster::Health::Unknown,
                         checks: Vec::new(),
@@ -139,8 +139,8 @@ pub(crate) fn app(n: usize, instances: u32, mix: Mix) -> AppSpec {
 }
 
 /// Places all instances in an empty cluster. Returns the cluster and the placements per second.
-pub(crate) fn cold(n_nodes: usize, n_instances: usize, mix: Mix) -> (World, f64) {
-    let mut world = World::new(n_nodes);
+pub(crate) fn cold(n_nodes: usize, n_instances: usize, mix: Mix) -> (BenchState, f64) {
+    let mut world = BenchState::new(n_nodes);
     let n_apps = n_instances / 100;
     for n in 0..n_apps {
         world.apply(Command::PutApps { apps: vec![(app(n, 100, mix), Expect::Any)], force: false });
@@ -153,7 +153,7 @@ pub(crate) fn cold(n_nodes: usize, n_instances: usize, mix: Mix) -> (World, f64)
 }
 
 /// Scales some apps up by one in a settled cluster. Returns the median time to plan and apply.
-fn one_more(world: &mut World, mix: Mix) -> Duration {
+fn one_more(world: &mut BenchState, mix: Mix) -> Duration {
     let n_apps = world.state.n_apps();
     let mut times: Vec<Duration> = (0..200)
         .map(|k| {

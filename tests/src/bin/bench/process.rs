@@ -46,7 +46,7 @@ impl Process {
     }
 
     /// Returns whether the process exits within `limit`.
-    pub(crate) fn ends_within(&mut self, limit: Duration) -> bool {
+    pub(crate) fn exits_within(&mut self, limit: Duration) -> bool {
         let start = Instant::now();
         while start.elapsed() < limit {
             if !matches!(self.child.try_wait(), Ok(None)) {
@@ -66,13 +66,13 @@ impl Process {
         rss(&self.id().to_string())
     }
 
-    /// Returns the peak resident memory in bytes since [`Process::forget_peak`].
+    /// Returns the peak resident memory in bytes since [`Process::reset_peak`].
     pub(crate) fn peak(&self) -> Result<u64> {
         status(&self.id().to_string(), "VmHWM:")
     }
 
     /// Resets the peak resident memory.
-    pub(crate) fn forget_peak(&self) -> Result<()> {
+    pub(crate) fn reset_peak(&self) -> Result<()> {
         Ok(std::fs::write(format!("/proc/{}/clear_refs", self.id()), "5")?)
     }
 }
@@ -130,25 +130,25 @@ pub(crate) fn as_root(command: &[&str]) -> Result<()> {
 }
 
 fn root_command(words: &[&str]) -> Command {
-    let words = root_words(words);
+    let words = with_sudo(words);
     let mut command = Command::new(words[0]);
     command.args(&words[1..]);
     command
 }
 
 /// Prefixes a command with `sudo` unless the current user is root.
-pub(crate) fn root_words<'a>(words: &[&'a str]) -> Vec<&'a str> {
+pub(crate) fn with_sudo<'a>(words: &[&'a str]) -> Vec<&'a str> {
     let prefix = if id("-u") == "0" { None } else { Some("sudo") };
     prefix.into_iter().chain(words.iter().copied()).collect()
 }
 
 /// Returns the output of `id`: `-u` for the user, `-g` for the group.
 pub(crate) fn id(flag: &str) -> String {
-    said(&["id", flag]).unwrap_or_default()
+    first_output_line(&["id", flag]).unwrap_or_default()
 }
 
 /// Returns the first line of a command's output, if it succeeds.
-pub(crate) fn said(command: &[&str]) -> Option<String> {
+pub(crate) fn first_output_line(command: &[&str]) -> Option<String> {
     let output = Command::new(command[0]).args(&command[1..]).stdin(Stdio::null()).output().ok()?;
     let text = String::from_utf8_lossy(&output.stdout);
     output.status.success().then(|| text.lines().next().unwrap_or_default().trim().to_owned())
@@ -163,7 +163,7 @@ pub(crate) struct Scratch {
 impl Scratch {
     /// Locks the scratch directory in the target directory. Fails if another benchmark is running.
     pub(crate) fn take() -> Result<Self> {
-        let path = programs()?.parent().context("no target directory")?.join("bench");
+        let path = binary_dir()?.parent().context("no target directory")?.join("bench");
         std::fs::create_dir_all(&path)?;
         let lock = File::create(path.join("lock"))?;
         lock.try_lock().context("another bench is running")?;
@@ -205,13 +205,13 @@ pub(crate) fn remove(path: &Path) -> Result<()> {
 }
 
 /// Returns the directory of the built binaries.
-pub(crate) fn programs() -> Result<PathBuf> {
+pub(crate) fn binary_dir() -> Result<PathBuf> {
     Ok(std::env::current_exe()?.parent().context("no directory")?.to_owned())
 }
 
 /// Returns the path of the `ekiden` binary.
 pub(crate) fn ekiden() -> Result<String> {
-    let path = programs()?.join("ekiden");
+    let path = binary_dir()?.join("ekiden");
     if !path.exists() {
         bail!("{} is not built: cargo build --release -p ekiden", path.display());
     }

@@ -56,7 +56,7 @@ pub(crate) fn figure(value: f64) -> String {
 
 struct Section {
     title: String,
-    how: String,
+    method: String,
     rows: Vec<Row>,
     raw: String,
 }
@@ -72,14 +72,14 @@ impl Table {
     pub(crate) fn section(&mut self, title: &str) {
         eprintln!("== {title}");
         let title = title.to_owned();
-        self.sections.push(Section { title, how: String::new(), rows: Vec::new(), raw: String::new() });
+        self.sections.push(Section { title, method: String::new(), rows: Vec::new(), raw: String::new() });
     }
 
     /// Describes the current section's method, in Markdown.
-    pub(crate) fn how(&mut self, text: &str) {
+    pub(crate) fn describe_method(&mut self, text: &str) {
         if let Some(section) = self.sections.last_mut() {
-            section.how.push_str(text.trim());
-            section.how.push('\n');
+            section.method.push_str(text.trim());
+            section.method.push('\n');
         }
     }
 
@@ -124,7 +124,7 @@ impl Table {
         let mut text = head.to_owned();
         for &title in order {
             let now = measured.iter().find(|(it, _)| *it == title).map(|(_, text)| text.clone());
-            if let Some(section) = now.or_else(|| kept(&before, title)) {
+            if let Some(section) = now.or_else(|| existing_section(&before, title)) {
                 text.push('\n');
                 text.push_str(section.trim_end());
                 text.push('\n');
@@ -136,7 +136,7 @@ impl Table {
 
 impl Section {
     fn markdown(&self, when: &str) -> String {
-        format!("## {}\n\n{}Measured {when}.\n\n{}{}", self.title, self.how, self.figures(), self.raw)
+        format!("## {}\n\n{}Measured {when}.\n\n{}{}", self.title, self.method, self.figures(), self.raw)
     }
 
     fn figures(&self) -> String {
@@ -149,7 +149,7 @@ impl Section {
 }
 
 /// Returns the section with this title from an existing document, including its heading.
-fn kept(document: &str, title: &str) -> Option<String> {
+fn existing_section(document: &str, title: &str) -> Option<String> {
     let start = document.find(&format!("## {title}\n"))?;
     let rest = &document[start..];
     let end = rest[3..].find("\n## ").map_or(rest.len(), |it| it + 4);

@@ -2,19 +2,19 @@
 
 use crate::Scale;
 use crate::commands::{Patcher, Sample, create};
-use crate::engine::{Engine, IMAGE};
-use crate::http::{self, Connection, Door};
+use crate::docker::{DockerDaemon, IMAGE};
+use crate::http::{self, ApiEndpoint, Connection};
 use crate::load::median;
-use crate::members::Members;
 use crate::process::Scratch;
 use crate::report::{Row, Table, figure};
+use crate::servers::BenchCluster;
 use anyhow::{Context as _, Result, bail};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 pub(crate) const TITLE: &str = "TLS and authentication overhead";
 
-const HOW: &str = "Two three-server clusters on loopback are measured alternately. The *open* cluster serves plain HTTP \
+const METHOD: &str = "Two three-server clusters on loopback are measured alternately. The *open* cluster serves plain HTTP \
          without authentication. The *secured* cluster uses TLS 1.3, requires a token and writes an audit \
          log.\n*Writes* are those of the write benchmark. The clients' TLS work runs on the same two cores.\n*POST \
          to running* is the time from `POST /v2/apps` for one container until `tasksRunning` is 1, polled every 10 \
@@ -29,12 +29,12 @@ const APP: &str = "/bench/started";
 /// Runs this section.
 pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> Result<()> {
     table.section(TITLE);
-    table.how(HOW);
+    table.describe_method(METHOD);
     table.progress("starting a private Docker daemon and two three-server clusters");
-    let engine = Engine::start(scratch).await?;
-    let open = Members::start(scratch).await?;
-    let (secured, door) = Members::secured(scratch).await?;
-    let both = [("open", Door::from(open.leader), open), ("secured", door, secured)];
+    let engine = DockerDaemon::start(scratch).await?;
+    let open = BenchCluster::start(scratch).await?;
+    let (secured, door) = BenchCluster::secured(scratch).await?;
+    let both = [("open", ApiEndpoint::from(open.leader), open), ("secured", door, secured)];
     for (_, door, _) in &both {
         for n in 0..CLIENTS[CLIENTS.len() - 1] {
             create(door, n).await?;
@@ -49,7 +49,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
                     patchers.push(Patcher::connect(door, n, round).await?);
                 }
                 let sample = Sample::take(patchers, &members.processes, scale.load).await?;
-                table.progress(&format!("{n_clients} clients, {who}: {:.0} writes/s", sample.seen.rate));
+                table.progress(&format!("{n_clients} clients, {who}: {:.0} writes/s", sample.stats.rate));
                 seen.push(sample);
             }
         }
@@ -57,9 +57,9 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     let mut agents = Vec::new();
     for (who, door, members) in &both {
         // Otherwise the agent would launch the write benchmark's apps.
-        let (status, answer) = http::ask(door.clone(), "DELETE", "/v2/groups//bench?force=true", "").await?;
+        let (status, response) = http::send_request(door.clone(), "DELETE", "/v2/groups//bench?force=true", "").await?;
         if status != 200 {
-            bail!("removing the apps failed with {status}: {answer}");
+            bail!("removing the apps failed with {status}: {response}");
         }
         agents.push(members.agent(scratch, who)?);
         until(door, "/v3/nodes", |it| it["nodes"].as_array().is_some_and(|it| !it.is_empty())).await?;
@@ -77,19 +77,19 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     }
     drop((agents, both));
     engine.remove_all().await?;
-    judge(table, &commands, &starts);
+    report_results(table, &commands, &starts);
     Ok(())
 }
 
-fn judge(table: &mut Table, commands: &[[Vec<Sample>; 2]], starts: &[Vec<f64>; 2]) {
+fn report_results(table: &mut Table, commands: &[[Vec<Sample>; 2]], starts: &[Vec<f64>; 2]) {
     let mut lines = Vec::new();
     for (n_clients, [open, secured]) in CLIENTS.into_iter().zip(commands) {
-        let ratio = median(secured.iter().zip(open).map(|(ours, other)| ours.seen.rate / other.seen.rate));
+        let ratio = median(secured.iter().zip(open).map(|(ours, other)| ours.stats.rate / other.stats.rate));
         let what = format!("writes/s at {n_clients} clients, secured / open");
         table.push(Row::at_least(what, ratio, 0.9, "×"));
         for (who, rounds) in [("open", open), ("secured", secured)] {
             let of = |of: fn(&Sample) -> f64| figure(median(rounds.iter().map(of)));
-            let figures = [of(|it| it.seen.rate), of(|it| it.members_us), of(|it| it.seen.client_us)];
+            let figures = [of(|it| it.stats.rate), of(|it| it.servers_us), of(|it| it.stats.client_us)];
             lines.push([vec![n_clients.to_string(), who.to_owned()], figures.to_vec()].concat());
         }
     }
@@ -101,40 +101,41 @@ fn judge(table: &mut Table, commands: &[[Vec<Sample>; 2]], starts: &[Vec<f64>; 2
 }
 
 /// Starts one container and returns the seconds until it runs.
-async fn start(door: &Door) -> Result<f64> {
+async fn start(door: &ApiEndpoint) -> Result<f64> {
     let app = json!({
         "id": APP, "instances": 1, "cpus": 0.01, "mem": 32,
         "container": { "type": "DOCKER", "docker": { "image": IMAGE } },
         "networks": [{ "mode": "container/bridge" }],
     });
     let begun = Instant::now();
-    let (status, answer) = http::ask(door.clone(), "POST", "/v2/apps", &app.to_string()).await?;
+    let (status, response) = http::send_request(door.clone(), "POST", "/v2/apps", &app.to_string()).await?;
     if status != 201 {
-        bail!("app was rejected with {status}: {answer}");
+        bail!("app was rejected with {status}: {response}");
     }
     until(door, &format!("/v2/apps/{APP}"), |it| it["app"]["tasksRunning"] == 1).await?;
     let took = begun.elapsed().as_secs_f64();
-    let (status, answer) = http::ask(door.clone(), "DELETE", &format!("/v2/apps/{APP}?force=true"), "").await?;
+    let (status, response) =
+        http::send_request(door.clone(), "DELETE", &format!("/v2/apps/{APP}?force=true"), "").await?;
     if status != 200 {
-        bail!("removing the app failed with {status}: {answer}");
+        bail!("removing the app failed with {status}: {response}");
     }
     until(door, "/v2/deployments", |it| it.as_array().is_some_and(Vec::is_empty)).await?;
     Ok(took)
 }
 
 /// Polls `path` until `is_so` accepts the response.
-async fn until(door: &Door, path: &str, is_so: impl Fn(&Value) -> bool) -> Result<()> {
+async fn until(door: &ApiEndpoint, path: &str, is_so: impl Fn(&Value) -> bool) -> Result<()> {
     let mut connection = Connection::open(door.clone()).await?;
     let request = door.request("GET", path, "");
     let begun = Instant::now();
     loop {
-        let answer = connection.exchange(&request).await?;
-        let answer: Value = serde_json::from_slice(answer.body).context("response is not JSON")?;
-        if is_so(&answer) {
+        let response = connection.exchange(&request).await?;
+        let response: Value = serde_json::from_slice(response.body).context("response is not JSON")?;
+        if is_so(&response) {
             return Ok(());
         }
         if begun.elapsed() > Duration::from_mins(1) {
-            bail!("timed out after a minute; GET {path} returned: {answer}");
+            bail!("timed out after a minute; GET {path} returned: {response}");
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

@@ -28,7 +28,7 @@ fn a_restore_interrupted_by_an_agent_crash_keeps_the_old_data() {
     });
 
     project.dev.kill_hard();
-    project.dev.start_again();
+    project.dev.restart();
     let cluster = project.dev.cluster();
     eventually("the import fails and the app runs again", seconds(60), || {
         let import = cluster.get("/v3/imports/db");

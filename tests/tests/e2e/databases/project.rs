@@ -1,7 +1,7 @@
 //! A cluster with a project directory, used through the CLI.
 
-use crate::harness::ekiden::{Said, verb_in};
-use crate::harness::process::{run, says};
+use crate::harness::ekiden::{CliOutput, run_cli_in};
+use crate::harness::process::{run, stdout_of};
 use crate::harness::tools::skip;
 use crate::harness::{Dev, Tool, have};
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ pub(super) fn repository(path: &str) -> PathBuf {
 
 /// The ID of a local image. Unlike a tag, an ID is not looked up in a registry when it is deployed.
 pub(super) fn image_id(tag: &str) -> String {
-    says("docker", &["image", "inspect", "--format", "{{.Id}}", tag]).trim().to_owned()
+    stdout_of("docker", &["image", "inspect", "--format", "{{.Id}}", tag]).trim().to_owned()
 }
 
 /// Replaces text that must be there, so that a change to an example cannot disable part of a test.
@@ -36,16 +36,16 @@ impl Project {
         if !(have(&[Tool::Docker]) && (has_apt() || skip("the database images are built with apt-get"))) {
             return None;
         }
-        BUILT.get_or_init(|| says(repository("scripts/stack-images"), &[]));
+        BUILT.get_or_init(|| stdout_of(repository("scripts/stack-images"), &[]));
         Some(Self { dev: Dev::start(&[]) })
     }
 
     /// Runs a command in the project directory and checks its exit code.
     #[track_caller]
-    pub(super) fn exits(&self, code: i32, args: &[&str]) -> Said {
-        let said = verb_in(&self.dev.cluster(), &self.dev.scratch.path(""), args);
-        assert_eq!(said.code, code, "ekiden {}\n{}{}", args.join(" "), said.out, said.err);
-        said
+    pub(super) fn exits(&self, code: i32, args: &[&str]) -> CliOutput {
+        let output = run_cli_in(&self.dev.cluster(), &self.dev.scratch.path(""), args);
+        assert_eq!(output.code, code, "ekiden {}\n{}{}", args.join(" "), output.out, output.err);
+        output
     }
 
     /// Runs a command that must succeed, given as words separated by spaces, and returns its output.
@@ -67,7 +67,7 @@ impl Project {
 
     /// Deploys an app file and checks the exit code.
     #[track_caller]
-    pub(super) fn deploy(&self, code: i32, file: &str) -> Said {
+    pub(super) fn deploy(&self, code: i32, file: &str) -> CliOutput {
         self.dev.scratch.write("ekiden.yaml", file);
         self.exits(code, &["deploy", "--wait", "--timeout", "3m"])
     }

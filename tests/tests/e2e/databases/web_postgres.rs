@@ -4,7 +4,7 @@
 use super::project::{Project, image_id, replace, repository};
 use super::writer::{WORDS, Writer, titles};
 use crate::harness::cluster::text;
-use crate::harness::process::{Scratch, run, says};
+use crate::harness::process::{Scratch, run, stdout_of};
 use crate::harness::{docker, eventually, seconds};
 use std::collections::BTreeSet;
 use std::fs;
@@ -65,7 +65,7 @@ fn image(version: usize) -> String {
 fn build_versions() {
     let scratch = Scratch::new();
     let context = scratch.path("").display().to_string();
-    says("cp", &["-r", &repository(EXAMPLE).join(".").display().to_string(), &context]);
+    stdout_of("cp", &["-r", &repository(EXAMPLE).join(".").display().to_string(), &context]);
     let dockerfile = fs::read_to_string(scratch.path("Dockerfile")).expect("the example has a Dockerfile");
     let dockerfile = replace(&dockerfile, "python:3.13-slim", "ekiden-test-python:1");
     scratch.write("Dockerfile", replace(&dockerfile, "RUN pip install", "# pip install"));
@@ -74,7 +74,7 @@ fn build_versions() {
             scratch.write(&format!("migrations/10{version}.sql"), MIGRATIONS[version - 2]);
         }
         let argument = format!("VERSION={version}");
-        says("docker", &["build", "--quiet", "--build-arg", &argument, "--tag", &tag(version), &context]);
+        stdout_of("docker", &["build", "--quiet", "--build-arg", &argument, "--tag", &tag(version), &context]);
     }
 }
 
@@ -198,7 +198,7 @@ impl Stack<'_> {
         let containers = docker::running(self.project.dev.id());
         assert!(self.project.dev.terminate().success());
         writer.save_more(5);
-        self.project.dev.start_again();
+        self.project.dev.restart();
         self.project.dev.cluster().settled("/notes/web", 2);
         assert_eq!(docker::running(self.project.dev.id()), containers);
 

@@ -4,14 +4,14 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 /// Loads `deploy/demo/web.json`.
-pub(crate) fn json_of_demo() -> Value {
+pub(crate) fn demo_app() -> Value {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/demo/web.json");
     serde_json::from_slice(&std::fs::read(file).expect("the demo's app")).expect("JSON")
 }
 
 /// Returns the demo app with this id and instance count.
 pub(crate) fn web(id: &str, instances: u32) -> Value {
-    let mut app = json_of_demo();
+    let mut app = demo_app();
     app["id"] = json!(id);
     app["instances"] = json!(instances);
     app

@@ -1,13 +1,13 @@
 //! An API client for the tests.
 
-use super::http::{self, Answer};
+use super::http::{self, HttpResponse};
 use super::wait::{eventually, seconds};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 /// The timeout for a small deployment on a busy host.
-pub(crate) const DEPLOYED: Duration = seconds(60);
+pub(crate) const DEPLOY_TIMEOUT: Duration = seconds(60);
 
 /// One server's API.
 #[derive(Clone, Copy, Debug)]
@@ -39,33 +39,33 @@ impl Task {
 impl Cluster {
     /// Sends a request. Panics if there is no response.
     #[track_caller]
-    pub(crate) fn send(&self, method: &str, path: &str, body: &Value) -> Answer {
+    pub(crate) fn send(&self, method: &str, path: &str, body: &Value) -> HttpResponse {
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
         match http::send(self.http, method, path, &body) {
-            Ok(answer) => answer,
+            Ok(response) => response,
             Err(error) => panic!("{method} {path}: {error}"),
         }
     }
 
     #[track_caller]
     pub(crate) fn get(&self, path: &str) -> Value {
-        self.send("GET", path, &Value::Null).good()
+        self.send("GET", path, &Value::Null).ok_json()
     }
 
     #[track_caller]
     pub(crate) fn post(&self, path: &str, body: &Value) -> Value {
-        self.send("POST", path, body).good()
+        self.send("POST", path, body).ok_json()
     }
 
     /// Updates fields of an app, or creates it.
     #[track_caller]
     pub(crate) fn put(&self, app: &str, body: &Value) -> Value {
-        self.send("PUT", &format!("/v2/apps{app}"), body).good()
+        self.send("PUT", &format!("/v2/apps{app}"), body).ok_json()
     }
 
     #[track_caller]
     pub(crate) fn delete(&self, path: &str) -> Value {
-        self.send("DELETE", path, &Value::Null).good()
+        self.send("DELETE", path, &Value::Null).ok_json()
     }
 
     #[track_caller]
@@ -85,7 +85,7 @@ impl Cluster {
     /// Waits until the app has exactly `instances` tasks, all healthy, and no deployment.
     #[track_caller]
     pub(crate) fn settled(&self, app: &str, instances: usize) -> Vec<Task> {
-        self.settled_within(app, instances, DEPLOYED)
+        self.settled_within(app, instances, DEPLOY_TIMEOUT)
     }
 
     #[track_caller]
@@ -114,13 +114,13 @@ impl Cluster {
     #[track_caller]
     pub(crate) fn remove(&self, app: &str) {
         self.delete(&format!("/v2/apps{app}"));
-        self.no_deployments();
+        self.wait_for_deployments();
     }
 
     /// Waits until no deployment is in progress.
     #[track_caller]
-    pub(crate) fn no_deployments(&self) {
-        eventually("no deployment is in progress", DEPLOYED, || {
+    pub(crate) fn wait_for_deployments(&self) {
+        eventually("no deployment is in progress", DEPLOY_TIMEOUT, || {
             let deployments = self.get("/v2/deployments");
             if deployments == json!([]) { Ok(()) } else { Err(deployments) }
         });
@@ -129,8 +129,8 @@ impl Cluster {
     /// Returns an integer metric by its name and labels as printed, or 0 if it is absent.
     #[track_caller]
     pub(crate) fn metric(&self, name: &str) -> u64 {
-        let answer = self.send("GET", "/metrics/prometheus", &Value::Null).text();
-        let found = answer.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse::<f64>().ok());
+        let response = self.send("GET", "/metrics/prometheus", &Value::Null).text();
+        let found = response.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse::<f64>().ok());
         found.map_or(0, |it| it as u64)
     }
 }

@@ -1,7 +1,7 @@
 //! A private Consul agent for one test.
 
 use super::http;
-use super::process::{Process, Scratch, free_ports, says};
+use super::process::{Process, Scratch, free_ports, stdout_of};
 use super::tools::Tool;
 use super::wait::{eventually, seconds};
 use serde_json::{Value, json};
@@ -35,8 +35,8 @@ impl Consul {
         eventually("Consul has a leader and lists its node", seconds(30), || {
             it.process.check();
             match http::get(it.http, "/v1/catalog/nodes") {
-                Ok(answer) if answer.status == 200 && answer.json()[0]["Node"] == "e2e" => Ok(()),
-                Ok(answer) => Err(answer.to_string()),
+                Ok(response) if response.status == 200 && response.json()[0]["Node"] == "e2e" => Ok(()),
+                Ok(response) => Err(response.to_string()),
                 Err(error) => Err(error.to_string()),
             }
         });
@@ -51,13 +51,13 @@ impl Consul {
     pub(crate) fn srv(&self, service: &str) -> BTreeSet<(String, u16)> {
         let (port, name) = (self.dns_port.to_string(), format!("{service}.service.consul"));
         let args = ["@127.0.0.1", "-p", &port, &name, "SRV", "+short", "+time=2", "+tries=1"];
-        let said = says(Tool::Dig.path(), &args);
+        let output = stdout_of(Tool::Dig.path(), &args);
         let line = |line: &str| {
             let mut words = line.split(' ').skip(2);
             let port = words.next()?.parse().ok()?;
             Some((address_of(words.next()?), port))
         };
-        said.lines().map(|it| line(it).unwrap_or_else(|| panic!("unexpected dig output: {it}"))).collect()
+        output.lines().map(|it| line(it).unwrap_or_else(|| panic!("unexpected dig output: {it}"))).collect()
     }
 
     /// Returns a service's addresses from the catalog.
@@ -72,14 +72,14 @@ impl Consul {
 
     /// Returns the agent's services by id.
     pub(crate) fn entries(&self) -> Value {
-        http::get(self.http, "/v1/agent/services").expect("Consul responds").good()
+        http::get(self.http, "/v1/agent/services").expect("Consul responds").ok_json()
     }
 
     /// Registers a service directly, as a third party would.
     pub(crate) fn register(&self, entry: &Value) {
         let body = entry.to_string();
-        let answer = http::send(self.http, "PUT", "/v1/agent/service/register", body.as_bytes());
-        assert_eq!(answer.expect("Consul responds").status, 200);
+        let response = http::send(self.http, "PUT", "/v1/agent/service/register", body.as_bytes());
+        assert_eq!(response.expect("Consul responds").status, 200);
     }
 
     /// Suspends or resumes the process.

@@ -1,6 +1,6 @@
 //! Inspects the Docker daemon directly, bypassing the agents.
 
-use super::process::{run, says};
+use super::process::{run, stdout_of};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -19,9 +19,9 @@ pub(crate) fn images() {
 
 /// Builds a demo image with an extra environment variable.
 pub(crate) fn image_with(variable: &str, tag: &str) {
-    let plain = says("docker", &["create", "ekiden-demo:1"]);
-    says("docker", &["commit", "--change", &format!("ENV {variable}"), plain.trim(), tag]);
-    says("docker", &["rm", plain.trim()]);
+    let plain = stdout_of("docker", &["create", "ekiden-demo:1"]);
+    stdout_of("docker", &["commit", "--change", &format!("ENV {variable}"), plain.trim(), tag]);
+    stdout_of("docker", &["rm", plain.trim()]);
 }
 
 /// Builds the demo image with a shell and returns its tag.
@@ -32,13 +32,13 @@ pub(crate) fn image_with_shell() -> &'static str {
 
 fn build(args: &[&str]) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests is in the workspace");
-    says(root.join("scripts/demo-image"), args);
+    stdout_of(root.join("scripts/demo-image"), args);
 }
 
 /// Returns the ids of a cluster's containers, including exited ones.
 pub(crate) fn containers(cluster: &str) -> Vec<String> {
     let filter = format!("label=ekiden.cluster={cluster}");
-    let ids = says("docker", &["ps", "--all", "--quiet", "--no-trunc", "--filter", &filter]);
+    let ids = stdout_of("docker", &["ps", "--all", "--quiet", "--no-trunc", "--filter", &filter]);
     ids.lines().map(str::to_owned).collect()
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn container_of(instance: &str) -> String {
         return instance.to_owned();
     }
     let filter = format!("label=ekiden.instance={instance}");
-    let ids = says("docker", &["ps", "--all", "--quiet", "--filter", &filter]);
+    let ids = stdout_of("docker", &["ps", "--all", "--quiet", "--filter", &filter]);
     // The oldest comes last. In a pod, it holds the network.
     ids.lines().next_back().unwrap_or(instance).to_owned()
 }
@@ -71,7 +71,7 @@ pub(crate) fn inspect(container: &str) -> Option<Value> {
 }
 
 pub(crate) fn kill(container: &str) {
-    says("docker", &["kill", &container_of(container)]);
+    stdout_of("docker", &["kill", &container_of(container)]);
 }
 
 /// Removes all containers of a cluster whose agents have stopped.
@@ -97,7 +97,7 @@ pub(crate) fn remove_all(cluster: &str) {
 }
 
 /// Returns the expected default log config: the daemon's driver, plus a size limit for `json-file`.
-pub(crate) fn own_log_config() -> Value {
+pub(crate) fn default_log_config() -> Value {
     let driver = run("docker", &["info", "--format", "{{.LoggingDriver}}"]).stdout;
     match String::from_utf8_lossy(&driver).trim() {
         "json-file" => json!({ "Type": "json-file", "Config": { "max-file": "3", "max-size": "17066k" } }),

@@ -70,7 +70,7 @@ impl Dev {
     }
 
     /// Restarts it on the same data directory.
-    pub(crate) fn start_again(&mut self) {
+    pub(crate) fn restart(&mut self) {
         self.process = launch(&self.args, &self.scratch);
         self.ready();
     }
@@ -83,12 +83,12 @@ impl Dev {
         args[2] = &address;
         let log = self.scratch.path("second.log");
         let mut second = Process::start("a second ekiden", &ekiden(), &args, &log);
-        (second.ends(seconds(20)), second.said())
+        (second.wait_for_exit(seconds(20)), second.log_text())
     }
 
     /// Returns its log.
-    pub(crate) fn said(&self) -> String {
-        self.process.said()
+    pub(crate) fn log_text(&self) -> String {
+        self.process.log_text()
     }
 
     fn ready(&mut self) {
@@ -130,19 +130,19 @@ impl Drop for Dev {
 
 /// The exit code and output of a CLI command.
 #[derive(Debug)]
-pub(crate) struct Said {
+pub(crate) struct CliOutput {
     pub(crate) code: i32,
     pub(crate) out: String,
     pub(crate) err: String,
 }
 
 /// Runs a CLI command against a cluster.
-pub(crate) fn verb(cluster: &Cluster, args: &[&str]) -> Said {
-    verb_in(cluster, Path::new("."), args)
+pub(crate) fn run_cli(cluster: &Cluster, args: &[&str]) -> CliOutput {
+    run_cli_in(cluster, Path::new("."), args)
 }
 
 /// Runs a CLI command against a cluster in the directory `dir`.
-pub(crate) fn verb_in(cluster: &Cluster, dir: &Path, args: &[&str]) -> Said {
+pub(crate) fn run_cli_in(cluster: &Cluster, dir: &Path, args: &[&str]) -> CliOutput {
     let output = Command::new(ekiden())
         .args(args)
         .current_dir(dir)
@@ -150,7 +150,7 @@ pub(crate) fn verb_in(cluster: &Cluster, dir: &Path, args: &[&str]) -> Said {
         .stdin(Stdio::null())
         .output()
         .expect("start ekiden");
-    Said {
+    CliOutput {
         code: output.status.code().unwrap_or(-1),
         out: String::from_utf8_lossy(&output.stdout).into_owned(),
         err: String::from_utf8_lossy(&output.stderr).into_owned(),

@@ -11,14 +11,14 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// An HTTP response.
 #[derive(Clone, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     /// Header names are lowercase.
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) body: Vec<u8>,
 }
 
-impl Answer {
+impl HttpResponse {
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(it, _)| it == name).map(|(_, value)| value.as_str())
     }
@@ -34,13 +34,13 @@ impl Answer {
 
     /// Asserts status 200 or 201 and returns the JSON body.
     #[track_caller]
-    pub(crate) fn good(self) -> Value {
+    pub(crate) fn ok_json(self) -> Value {
         assert!(matches!(self.status, 200 | 201), "{self}");
         self.json()
     }
 }
 
-impl fmt::Display for Answer {
+impl fmt::Display for HttpResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.status, self.text())
     }
@@ -60,17 +60,17 @@ pub(crate) fn request(method: &str, path: &str, headers: &[(&str, &str)], body: 
 }
 
 /// Sends a request on a new connection.
-pub(crate) fn send(address: SocketAddr, method: &str, path: &str, body: &[u8]) -> io::Result<Answer> {
+pub(crate) fn send(address: SocketAddr, method: &str, path: &str, body: &[u8]) -> io::Result<HttpResponse> {
     let headers: &[(&str, &str)] = if body.is_empty() { &[] } else { &[("content-type", "application/json")] };
     exchange(address, &request(method, path, headers, body))
 }
 
-pub(crate) fn get(address: SocketAddr, path: &str) -> io::Result<Answer> {
+pub(crate) fn get(address: SocketAddr, path: &str) -> io::Result<HttpResponse> {
     send(address, "GET", path, b"")
 }
 
 /// Sends raw bytes and reads one response.
-pub(crate) fn exchange(address: SocketAddr, request: &[u8]) -> io::Result<Answer> {
+pub(crate) fn exchange(address: SocketAddr, request: &[u8]) -> io::Result<HttpResponse> {
     let mut stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     stream.set_write_timeout(Some(TIMEOUT))?;
@@ -84,7 +84,7 @@ pub(crate) fn exchange(address: SocketAddr, request: &[u8]) -> io::Result<Answer
     }
 }
 
-fn read(bytes: &[u8], is_head: bool) -> io::Result<Answer> {
+fn read(bytes: &[u8], is_head: bool) -> io::Result<HttpResponse> {
     let wrong = |what: &str| io::Error::new(io::ErrorKind::InvalidData, what.to_owned());
     let end = bytes.windows(4).position(|it| it == b"\r\n\r\n").ok_or_else(|| wrong("unterminated headers"))?;
     let head = std::str::from_utf8(&bytes[..end]).map_err(|_| wrong("headers are not UTF-8"))?;
@@ -92,16 +92,16 @@ fn read(bytes: &[u8], is_head: bool) -> io::Result<Answer> {
     let status = lines.next().and_then(|it| it.get(9..12)?.parse().ok()).ok_or_else(|| wrong("no status"))?;
     let headers = lines.filter_map(|line| line.split_once(':'));
     let headers: Vec<_> = headers.map(|(name, it)| (name.to_ascii_lowercase(), it.trim().to_owned())).collect();
-    let answer = Answer { status, headers, body: bytes[end + 4..].to_vec() };
-    if answer.header("transfer-encoding").is_some_and(|it| it.eq_ignore_ascii_case("chunked")) {
-        let body = unchunk(&answer.body).ok_or_else(|| wrong("truncated response"))?;
-        return Ok(Answer { body, ..answer });
+    let response = HttpResponse { status, headers, body: bytes[end + 4..].to_vec() };
+    if response.header("transfer-encoding").is_some_and(|it| it.eq_ignore_ascii_case("chunked")) {
+        let body = unchunk(&response.body).ok_or_else(|| wrong("truncated response"))?;
+        return Ok(HttpResponse { body, ..response });
     }
-    let length = answer.header("content-length").and_then(|it| it.parse::<usize>().ok());
-    if !is_head && length.is_some_and(|it| it != answer.body.len()) {
+    let length = response.header("content-length").and_then(|it| it.parse::<usize>().ok());
+    if !is_head && length.is_some_and(|it| it != response.body.len()) {
         return Err(wrong("truncated response"));
     }
-    Ok(answer)
+    Ok(response)
 }
 
 /// Decodes a chunked body. Returns `None` if the final chunk is missing.

@@ -12,7 +12,7 @@ pub(crate) mod tools;
 pub(crate) mod wait;
 pub(crate) mod world;
 
-pub(crate) use app::{json_of_demo, web};
+pub(crate) use app::{demo_app, web};
 pub(crate) use cluster::Cluster;
 pub(crate) use consul::Consul;
 pub(crate) use ekiden::Dev;

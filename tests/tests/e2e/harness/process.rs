@@ -46,10 +46,10 @@ impl Process {
     /// Sends SIGTERM and waits for the exit.
     pub(crate) fn terminate(&mut self, limit: Duration) -> ExitStatus {
         self.signal("TERM");
-        self.ends(limit)
+        self.wait_for_exit(limit)
     }
 
-    pub(crate) fn ends(&mut self, limit: Duration) -> ExitStatus {
+    pub(crate) fn wait_for_exit(&mut self, limit: Duration) -> ExitStatus {
         let (name, child) = (&self.name, &mut self.child);
         eventually(&format!("{name} exits"), limit, || match child.try_wait() {
             Ok(Some(status)) => Ok(status),
@@ -66,7 +66,7 @@ impl Process {
     }
 
     /// Returns its log.
-    pub(crate) fn said(&self) -> String {
+    pub(crate) fn log_text(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }
 }
@@ -96,7 +96,7 @@ pub(crate) fn run(program: impl AsRef<Path>, args: &[&str]) -> Output {
 
 /// Runs a command that must succeed and returns its stdout.
 #[track_caller]
-pub(crate) fn says(program: impl AsRef<Path>, args: &[&str]) -> String {
+pub(crate) fn stdout_of(program: impl AsRef<Path>, args: &[&str]) -> String {
     let program = program.as_ref();
     let output = run(program, args);
     let stderr = String::from_utf8_lossy(&output.stderr);

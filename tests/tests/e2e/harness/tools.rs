@@ -36,7 +36,7 @@ pub(crate) enum Tool {
 /// Returns whether all tools are installed. If not, skips the test, or fails it with `EKIDEN_E2E=require`.
 #[track_caller]
 pub(crate) fn have(tools: &[Tool]) -> bool {
-    let Some(missing) = tools.iter().find(|it| !it.is_here()) else { return true };
+    let Some(missing) = tools.iter().find(|it| !it.is_installed()) else { return true };
     let group = match missing {
         Tool::Promtool => "prometheus".to_owned(),
         it => format!("{it:?}").to_lowercase(),
@@ -58,7 +58,7 @@ pub(crate) fn skip(what: &str) -> bool {
 }
 
 impl Tool {
-    fn is_here(self) -> bool {
+    fn is_installed(self) -> bool {
         match self {
             Self::Docker => run("sh", &["-c", "timeout 10 docker info"]).status.success(),
             Self::Python => self.find().is_some_and(|it| run(it, &["-c", "import marathon"]).status.success()),

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::time::{Duration, Instant};
 
 /// The polling interval: short compared with the waits, long compared with one poll.
-const LOOK: Duration = Duration::from_millis(25);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 pub(crate) const fn seconds(n: u64) -> Duration {
     Duration::from_secs(n)
@@ -38,13 +38,13 @@ fn within<T, E>(limit: Duration, mut look: impl FnMut() -> Result<T, E>) -> Resu
         match look() {
             Ok(found) => return Ok((found, began.elapsed())),
             Err(seen) if began.elapsed() >= limit => return Err(seen),
-            Err(_) => std::thread::sleep(LOOK),
+            Err(_) => std::thread::sleep(POLL_INTERVAL),
         }
     }
 }
 
 /// Prints a measurement, even if the test passes.
-pub(crate) fn figure(what: &str, value: impl Display) {
+pub(crate) fn print_measurement(what: &str, value: impl Display) {
     use std::io::Write as _;
     // Unlike `eprintln!`, this is shown when the test passes.
     let _ = writeln!(std::io::stderr(), "e2e: {what}: {value}");

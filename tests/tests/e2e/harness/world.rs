@@ -5,7 +5,7 @@ use super::cluster::Cluster;
 use super::docker;
 use super::ekiden::{ekiden, ready};
 use super::http;
-use super::process::{Process, Scratch, free_ports, port_range, run, says};
+use super::process::{Process, Scratch, free_ports, port_range, run, stdout_of};
 use super::tools::Tool;
 use super::wait::{eventually, seconds, timed};
 use std::fmt::Write as _;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A server process.
-pub(crate) struct Member {
+pub(crate) struct ServerProcess {
     pub(crate) process: Process,
     pub(crate) cluster: Cluster,
     config: String,
@@ -22,11 +22,11 @@ pub(crate) struct Member {
 
 /// A cluster of `N` servers and any number of agents.
 pub(crate) struct World<const N: usize> {
-    pub(crate) members: [Member; N],
+    pub(crate) servers: [ServerProcess; N],
     pub(crate) agents: Vec<Process>,
     /// Each agent's name and config file.
-    agents_by: Vec<(String, String)>,
-    links: [u16; N],
+    agent_configs: Vec<(String, String)>,
+    rpc_ports: [u16; N],
     /// The binary for newly started processes.
     program: PathBuf,
     /// The wall clock for newly started processes.
@@ -38,11 +38,11 @@ pub(crate) struct World<const N: usize> {
 impl<const N: usize> World<N> {
     /// Bootstraps the first server and joins the others with join tokens. Does not wait for a leader.
     pub(crate) fn start() -> Self {
-        Self::reached_at(IpAddr::from([127, 0, 0, 1]))
+        Self::start_on(IpAddr::from([127, 0, 0, 1]))
     }
 
     /// Like `start`, with the API listening on `host`.
-    pub(crate) fn reached_at(host: IpAddr) -> Self {
+    pub(crate) fn start_on(host: IpAddr) -> Self {
         Self::set_up(host, "")
     }
 
@@ -59,16 +59,16 @@ impl<const N: usize> World<N> {
 
     fn of(program: PathBuf, host: IpAddr, sections: &str) -> Self {
         docker::images();
-        let (scratch, clock) = (Scratch::new(), Clock::Right);
-        let (https, links): ([u16; N], [u16; N]) = (free_ports(), free_ports());
+        let (scratch, clock) = (Scratch::new(), Clock::Real);
+        let (https, rpc_ports): ([u16; N], [u16; N]) = (free_ports(), free_ports());
         let mut list = String::new();
-        for (n, (http, link)) in https.iter().zip(links).enumerate() {
+        for (n, (http, link)) in https.iter().zip(rpc_ports).enumerate() {
             let id = n + 1;
             write!(list, "\n[[members]]\nid = {id}\nlink = \"127.0.0.1:{link}\"\nhttp = \"{host}:{http}\"\n")
                 .expect("writing to a String cannot fail");
         }
-        let members = std::array::from_fn(|n| {
-            let (id, http, link) = (n + 1, https[n], links[n]);
+        let servers = std::array::from_fn(|n| {
+            let (id, http, link) = (n + 1, https[n], rpc_ports[n]);
             let data = scratch.path(&format!("member-{id}"));
             let config = format!(
                 "data_dir = \"{}\"\nlisten = \"{host}:{http}\"\nlink_listen = \"127.0.0.1:{link}\"\nid = {id}\n\
@@ -78,27 +78,36 @@ impl<const N: usize> World<N> {
             let config = scratch.write(&format!("member-{id}.toml"), config).display().to_string();
             let cluster = Cluster { http: SocketAddr::from((host, http)) };
             if id == 1 {
-                does(clock, &["server", "init", "--data-dir", &data.display().to_string()])
+                run_local(clock, &["server", "init", "--data-dir", &data.display().to_string()])
                     .expect("bootstrap the cluster");
             } else {
-                joins(clock, &scratch.path("member-1"), links[0], &["member", "--id", &id.to_string()], &data);
+                join_host(clock, &scratch.path("member-1"), rpc_ports[0], &["member", "--id", &id.to_string()], &data);
             }
-            Member {
+            ServerProcess {
                 process: launch(clock, &program, &scratch, &format!("member-{id}"), "server", &config),
                 cluster,
                 config,
             }
         });
-        Self { members, agents: Vec::new(), agents_by: Vec::new(), links, program, clock, id: String::new(), scratch }
+        Self {
+            servers,
+            agents: Vec::new(),
+            agent_configs: Vec::new(),
+            rpc_ports,
+            program,
+            clock,
+            id: String::new(),
+            scratch,
+        }
     }
 
     /// Starts an agent on the host's Docker daemon, with its own port range and extra settings.
     pub(crate) fn agent(&mut self, name: &str, node: &str, settings: &str) {
-        let servers: Vec<String> = self.links.iter().map(|it| format!("\"127.0.0.1:{it}\"")).collect();
+        let servers: Vec<String> = self.rpc_ports.iter().map(|it| format!("\"127.0.0.1:{it}\"")).collect();
         let (first, last) = port_range();
         let dir = self.scratch.path(name);
         if !dir.join("identity").exists() {
-            joins(self.clock, &self.scratch.path("member-1"), self.links[0], &["agent"], &dir);
+            join_host(self.clock, &self.scratch.path("member-1"), self.rpc_ports[0], &["agent"], &dir);
         }
         let (data_dir, servers) = (dir.display().to_string(), servers.join(", "));
         // Ignore how full the test host's disk is. Older binaries do not have this check.
@@ -113,22 +122,22 @@ impl<const N: usize> World<N> {
         );
         let config = self.scratch.write(&format!("{name}.toml"), config).display().to_string();
         self.agents.push(self.launch(name, "agent", &config));
-        self.agents_by.push((name.to_owned(), config));
+        self.agent_configs.push((name.to_owned(), config));
     }
 
     /// Waits until `n` nodes are ready.
-    pub(crate) fn has_nodes(&mut self, n: usize) {
-        let Self { members, agents, .. } = self;
-        let first = members[0].cluster;
+    pub(crate) fn wait_for_nodes(&mut self, n: usize) {
+        let Self { servers, agents, .. } = self;
+        let first = servers[0].cluster;
         self.id = ready(&first, || {
-            let members = members.iter_mut().map(|it| &mut it.process);
-            members.chain(agents.iter_mut()).for_each(Process::check);
+            let servers = servers.iter_mut().map(|it| &mut it.process);
+            servers.chain(agents.iter_mut()).for_each(Process::check);
         });
-        for it in &self.members {
+        for it in &self.servers {
             eventually("every server responds", seconds(20), || http::get(it.cluster.http, "/ping"));
         }
         eventually("the nodes are ready", seconds(20), || {
-            let nodes = self.members[0].cluster.get("/v3/nodes");
+            let nodes = self.servers[0].cluster.get("/v3/nodes");
             let ready = nodes["nodes"].as_array().into_iter().flatten().filter(|it| it["status"] == "ready").count();
             if ready == n { Ok(()) } else { Err(nodes) }
         });
@@ -137,7 +146,7 @@ impl<const N: usize> World<N> {
     /// Returns the index of the leader, according to the servers' metrics.
     pub(crate) fn leader(&self) -> usize {
         eventually("exactly one server is the leader", seconds(20), || {
-            let leads = self.members.each_ref().map(|it| it.cluster.metric("ekiden_raft_leading") == 1);
+            let leads = self.servers.each_ref().map(|it| it.cluster.metric("ekiden_raft_leading") == 1);
             match leads.iter().filter(|it| **it).count() {
                 1 => leads.iter().position(|it| *it).ok_or(leads),
                 _ => Err(leads),
@@ -147,16 +156,16 @@ impl<const N: usize> World<N> {
     }
 
     /// Creates an app through the servers other than `dead`, and returns how long that took.
-    pub(crate) fn accepts_a_write(&self, dead: usize, app: &str) -> Duration {
+    pub(crate) fn time_to_write(&self, dead: usize, app: &str) -> Duration {
         let body = web(app, 0).to_string();
         let mut n = dead;
         let ((), took) = timed("a write is accepted", seconds(20), || {
             // Try the servers in turn, like a client with a server list.
             n = if (n + 1) % N == dead { (n + 2) % N } else { (n + 1) % N };
-            match http::send(self.members[n].cluster.http, "POST", "/v2/apps", body.as_bytes()) {
+            match http::send(self.servers[n].cluster.http, "POST", "/v2/apps", body.as_bytes()) {
                 // 409 means that an earlier attempt succeeded without a response.
-                Ok(answer) if matches!(answer.status, 201 | 409) => Ok(()),
-                Ok(answer) => Err(answer.to_string()),
+                Ok(response) if matches!(response.status, 201 | 409) => Ok(()),
+                Ok(response) => Err(response.to_string()),
                 Err(error) => Err(error.to_string()),
             }
         });
@@ -164,20 +173,20 @@ impl<const N: usize> World<N> {
     }
 
     /// Restarts all processes with their wall clocks ahead by `by`, such as `1h`. Docker's clock is unchanged.
-    pub(crate) fn goes_on_later(&mut self, by: &'static str) {
+    pub(crate) fn restart_with_clock_ahead(&mut self, by: &'static str) {
         self.clock = Clock::Ahead(by);
         self.agents.iter_mut().for_each(Process::kill_hard);
-        self.members.iter_mut().for_each(|it| it.process.kill_hard());
+        self.servers.iter_mut().for_each(|it| it.process.kill_hard());
         for n in 0..N {
-            self.members[n].process = self.launch(&format!("member-{}", n + 1), "server", &self.members[n].config);
+            self.servers[n].process = self.launch(&format!("member-{}", n + 1), "server", &self.servers[n].config);
         }
-        self.agents = self.agents_by.iter().map(|(name, config)| self.launch(name, "agent", config)).collect();
+        self.agents = self.agent_configs.iter().map(|(name, config)| self.launch(name, "agent", config)).collect();
     }
 
     /// Joins another server to the running cluster.
-    pub(crate) fn another_member(&self, name: &str) -> (Process, Cluster) {
+    pub(crate) fn add_server(&self, name: &str) -> (Process, Cluster) {
         let ([http, link], data) = (free_ports(), self.scratch.path(name));
-        joins(self.clock, &self.scratch.path("member-1"), self.links[0], &["member"], &data);
+        join_host(self.clock, &self.scratch.path("member-1"), self.rpc_ports[0], &["member"], &data);
         let config = format!(
             "data_dir = \"{}\"\nlisten = \"127.0.0.1:{http}\"\nlink_listen = \"127.0.0.1:{link}\"\n\
              node_loss_after = \"4s\"\n[settings]\nmin_live = \"0s\"\n",
@@ -190,35 +199,41 @@ impl<const N: usize> World<N> {
 
     /// Kills and restarts an agent.
     pub(crate) fn restart_agent(&mut self, n: usize) {
-        let (name, config) = &self.agents_by[n];
+        let (name, config) = &self.agent_configs[n];
         self.agents[n].kill_hard();
         self.agents[n] = self.launch(name, "agent", config);
     }
 
     /// Rejoins an agent under its existing node id with a new join token, and restarts it.
-    pub(crate) fn invite_again(&mut self, n: usize) {
-        let dir = self.scratch.path(&self.agents_by[n].0);
+    pub(crate) fn rejoin_agent(&mut self, n: usize) {
+        let dir = self.scratch.path(&self.agent_configs[n].0);
         let node_id = std::fs::read_to_string(dir.join("id")).expect("read node id");
-        joins(self.clock, &self.scratch.path("member-1"), self.links[0], &["agent", "--node-id", node_id.trim()], &dir);
+        join_host(
+            self.clock,
+            &self.scratch.path("member-1"),
+            self.rpc_ports[0],
+            &["agent", "--node-id", node_id.trim()],
+            &dir,
+        );
         self.restart_agent(n);
     }
 
     /// Stops a server gracefully and restarts it with the new or the old binary.
-    pub(crate) fn upgrade_member(&mut self, n: usize, is_new: bool) {
-        let status = self.members[n].process.terminate(seconds(10));
-        assert!(status.success(), "{status}: {}", self.members[n].process.said());
+    pub(crate) fn upgrade_server(&mut self, n: usize, is_new: bool) {
+        let status = self.servers[n].process.terminate(seconds(10));
+        assert!(status.success(), "{status}: {}", self.servers[n].process.log_text());
         let before = self.program.clone();
         if is_new {
             self.program = ekiden();
         }
-        self.start_again(n);
+        self.restart_server(n);
         self.program = before;
     }
 
     /// Stops an agent gracefully and restarts it with the new binary.
     pub(crate) fn upgrade_agent(&mut self, n: usize) {
         let status = self.agents[n].terminate(seconds(10));
-        assert!(status.success(), "{status}: {}", self.agents[n].said());
+        assert!(status.success(), "{status}: {}", self.agents[n].log_text());
         self.program = ekiden();
         self.restart_agent(n);
     }
@@ -228,33 +243,33 @@ impl<const N: usize> World<N> {
         let (keys, data_dir) =
             (self.scratch.path("ekiden-keys.tar").display().to_string(), self.scratch.path("member-1"));
         let any = self.scratch.path(&format!("member-{N}")).display().to_string();
-        says("tar", &["-C", &any, "-cf", &keys, "secret-keys", "identity/authority.pem"]);
-        for (n, member) in self.members.iter_mut().enumerate() {
+        stdout_of("tar", &["-C", &any, "-cf", &keys, "secret-keys", "identity/authority.pem"]);
+        for (n, member) in self.servers.iter_mut().enumerate() {
             member.process.kill_hard();
             std::fs::remove_dir_all(self.scratch.path(&format!("member-{}", n + 1))).expect("remove data directory");
         }
         std::fs::create_dir(&data_dir).expect("create data directory");
         let dir = data_dir.display().to_string();
         let restore = ["server", "restore", &snapshot.display().to_string(), "--data-dir", &dir];
-        let refused = does(self.clock, &restore).expect_err("restore fails without the keys");
+        let refused = run_local(self.clock, &restore).expect_err("restore fails without the keys");
         assert!(refused.contains("nothing was restored") && refused.contains("tar -C"), "{refused}");
-        says("tar", &["-C", &dir, "-xf", &keys]);
-        does(self.clock, &restore).expect("the cluster is restored");
+        stdout_of("tar", &["-C", &dir, "-xf", &keys]);
+        run_local(self.clock, &restore).expect("the cluster is restored");
         // The bootstrap server list and the server id are out of date.
-        let config = std::fs::read_to_string(&self.members[0].config).expect("read config");
+        let config = std::fs::read_to_string(&self.servers[0].config).expect("read config");
         let config = config.replace("\nid = 1\n", "\n").split("\n[[members]]").next().unwrap_or_default().to_owned();
-        std::fs::write(&self.members[0].config, config).expect("write config");
-        self.start_again(0);
+        std::fs::write(&self.servers[0].config, config).expect("write config");
+        self.restart_server(0);
     }
 
-    pub(crate) fn start_again(&mut self, n: usize) {
+    pub(crate) fn restart_server(&mut self, n: usize) {
         let name = format!("member-{}", n + 1);
-        let process = self.launch(&name, "server", &self.members[n].config);
-        self.members[n].process = process;
-        let cluster = self.members[n].cluster;
+        let process = self.launch(&name, "server", &self.servers[n].config);
+        self.servers[n].process = process;
+        let cluster = self.servers[n].cluster;
         eventually("the server responds", seconds(20), || match http::get(cluster.http, "/v2/info") {
-            Ok(answer) if answer.json()["elected"] == true => Ok(()),
-            Ok(answer) => Err(answer.to_string()),
+            Ok(response) if response.json()["elected"] == true => Ok(()),
+            Ok(response) => Err(response.to_string()),
             Err(error) => Err(error.to_string()),
         });
     }
@@ -267,14 +282,14 @@ impl<const N: usize> World<N> {
 /// The wall clock that a process sees.
 #[derive(Clone, Copy)]
 enum Clock {
-    Right,
+    Real,
     /// An offset in libfaketime's format, such as `1h` or `20d`.
     Ahead(&'static str),
 }
 
 impl Clock {
     /// Calls `start` with a command line that runs the program under this clock.
-    fn shown_to<T>(self, program: &Path, args: &[&str], start: impl FnOnce(&Path, &[&str]) -> T) -> T {
+    fn wrap<T>(self, program: &Path, args: &[&str], start: impl FnOnce(&Path, &[&str]) -> T) -> T {
         let Self::Ahead(by) = self else { return start(program, args) };
         let (library, by) = (format!("LD_PRELOAD={}", Tool::Faketime.path().display()), format!("FAKETIME=+{by}"));
         let before = [&library, &by, "FAKETIME_DONT_FAKE_MONOTONIC=1", &program.display().to_string()];
@@ -283,19 +298,20 @@ impl Clock {
 }
 
 /// Joins a new host with a join token, retrying until the issuing server responds.
-fn joins(clock: Clock, member: &Path, link: u16, who: &[&str], data_dir: &Path) {
+fn join_host(clock: Clock, member: &Path, link: u16, who: &[&str], data_dir: &Path) {
     let (member, data_dir) = (member.display().to_string(), data_dir.display().to_string());
     let address = format!("127.0.0.1:{link}");
     eventually("the new host joins", seconds(20), || {
-        let line = does(clock, &[&["server", "invite", "--data-dir", &member, "--address", &address], who].concat())?;
+        let line =
+            run_local(clock, &[&["server", "invite", "--data-dir", &member, "--address", &address], who].concat())?;
         let words: Vec<&str> = line.split_whitespace().skip(1).chain(["--data-dir", &data_dir]).collect();
-        does(clock, &words)
+        run_local(clock, &words)
     });
 }
 
 /// Runs a local `ekiden` command. Returns its stdout, or its stderr on failure.
-fn does(clock: Clock, args: &[&str]) -> Result<String, String> {
-    let output = clock.shown_to(&ekiden(), args, |program, args| run(program, args));
+fn run_local(clock: Clock, args: &[&str]) -> Result<String, String> {
+    let output = clock.wrap(&ekiden(), args, |program, args| run(program, args));
     let text = |it: &[u8]| String::from_utf8_lossy(it).into_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }
@@ -303,14 +319,14 @@ fn does(clock: Clock, args: &[&str]) -> Result<String, String> {
 fn launch(clock: Clock, program: &Path, scratch: &Scratch, name: &str, role: &str, config: &str) -> Process {
     let log = scratch.path(&format!("{name}.log"));
     let name = format!("ekiden {role} {name}");
-    clock.shown_to(program, &[role, "--config", config], |program, args| Process::start(&name, program, args, &log))
+    clock.wrap(program, &[role, "--config", config], |program, args| Process::start(&name, program, args, &log))
 }
 
 impl<const N: usize> Drop for World<N> {
     fn drop(&mut self) {
         let _ = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             self.agents.iter_mut().for_each(Process::kill_hard);
-            self.members.iter_mut().for_each(|it| it.process.kill_hard());
+            self.servers.iter_mut().for_each(|it| it.process.kill_hard());
             if !self.id.is_empty() {
                 docker::remove_all(&self.id);
             }

@@ -5,12 +5,12 @@
 //! each round the faults are healed, and every server, Docker daemon and Consul must converge. No container may have
 //! exited without a reason.
 
-use super::faults::{Dice, Fault};
+use super::faults::{Fault, Lcg};
 use super::witness::Witness;
-use super::{Ends, Lab, N, named, named_as, web};
+use super::{Lab, N, StopOnDrop, consul_endpoints, consul_endpoints_with_mode, web};
 use crate::harness::app::with;
 use crate::harness::cluster::{Cluster, text};
-use crate::harness::wait::{figure, timed};
+use crate::harness::wait::{print_measurement, timed};
 use crate::harness::{Tool, eventually, have, http, seconds};
 use cluster::State;
 use serde_json::{Value, json};
@@ -19,13 +19,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
-use tests::histories::{App, History, Op, Told};
+use tests::histories::{App, History, Op, OpResult};
 
 /// The apps that writers change.
-const CHANGED: [&str; 5] = ["/chaos/a", "/chaos/b", "/chaos/c", "/chaos/d", COMES_AND_GOES];
+const CHANGED: [&str; 5] = ["/chaos/a", "/chaos/b", "/chaos/c", "/chaos/d", RECREATED];
 
 /// The app that is also deleted and recreated.
-const COMES_AND_GOES: &str = "/chaos/e";
+const RECREATED: &str = "/chaos/e";
 
 /// The number of unchanged apps, with three instances each.
 const N_QUIET: u64 = 16;
@@ -34,15 +34,15 @@ const N_QUIET: u64 = 16;
 const HEALS_WITHIN: Duration = seconds(60);
 
 /// The hard limit for convergence.
-const GIVEN_UP_AFTER: Duration = seconds(240);
+const HEAL_TIMEOUT: Duration = seconds(240);
 
 /// After this time, the reason for not converging is printed.
-const TOLD_AFTER: Duration = seconds(30);
+const REPORT_AFTER: Duration = seconds(30);
 
 /// The operations of one round.
-type Heard = Mutex<History>;
+type SharedHistory = Mutex<History>;
 
-fn lock(heard: &Heard) -> MutexGuard<'_, History> {
+fn lock(heard: &SharedHistory) -> MutexGuard<'_, History> {
     heard.lock().expect("lock is not poisoned")
 }
 
@@ -60,7 +60,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn write(&self, lab: &Lab, heard: &Heard, over: &AtomicBool, mut dice: Dice) {
+    fn write(&self, lab: &Lab, heard: &SharedHistory, over: &AtomicBool, mut dice: Lcg) {
         while !over.load(Ordering::Relaxed) {
             let n = self.tried.fetch_add(1, Ordering::Relaxed) + 1;
             let mut change = json!({ "labels": { "revision": n.to_string() } });
@@ -71,7 +71,7 @@ impl Writer {
                 _ => {}
             }
             let (mut op, mut method) = (Op::Put { mark: n.to_string(), instances }, "PUT");
-            if self.app == COMES_AND_GOES {
+            if self.app == RECREATED {
                 // The app may not exist, so send a full definition.
                 (instances, change) = (Some(3), with(web(self.app, 3), change));
                 (op, method) = match dice.roll(3) {
@@ -85,22 +85,24 @@ impl Writer {
             // Each attempt is a separate operation, because one that timed out may still apply.
             let (path, body) = (format!("/v2/apps{}?force=true", self.app), change.to_string());
             let body = if method == "DELETE" { "" } else { &body };
-            let is_done = lab.members.iter().any(|member| {
+            let is_done = lab.servers.iter().any(|member| {
                 let id = lock(heard).call(self.app, op.clone());
-                let told = match http::send(member.http, method, &path, body.as_bytes()) {
-                    Ok(it) if it.status < 300 => Told::Done { version: Some(text(&it.json()["version"]).to_owned()) },
-                    Ok(it) if it.status == 404 => Told::NoApp,
-                    Ok(it) if it.status < 500 => Told::Refused,
-                    _ => Told::Unknown,
+                let reported = match http::send(member.http, method, &path, body.as_bytes()) {
+                    Ok(it) if it.status < 300 => {
+                        OpResult::Done { version: Some(text(&it.json()["version"]).to_owned()) }
+                    }
+                    Ok(it) if it.status == 404 => OpResult::NoApp,
+                    Ok(it) if it.status < 500 => OpResult::Failed,
+                    _ => OpResult::Unknown,
                 };
-                let is_done = matches!(told, Told::Done { .. });
-                if matches!(told, Told::Unknown) {
+                let is_done = matches!(reported, OpResult::Done { .. });
+                if matches!(reported, OpResult::Unknown) {
                     let mut late = self.late();
                     late.push_back(op.clone());
                     let n_over = late.len().saturating_sub(N_LATE);
                     late.drain(..n_over);
                 }
-                lock(heard).returned(id, told);
+                lock(heard).returned(id, reported);
                 is_done
             });
             if is_done {
@@ -116,10 +118,10 @@ impl Writer {
 
     /// Asserts that the app has the last acknowledged change, or one with an unknown outcome.
     fn check(&self, lab: &Lab) {
-        let app = match read(lab.members[0], self.app) {
-            Told::Is(app) => app,
+        let app = match read(lab.servers[0], self.app) {
+            OpResult::Found(app) => app,
             // The linearizability check decides whether this is valid.
-            Told::NoApp if self.app == COMES_AND_GOES => return,
+            OpResult::NoApp if self.app == RECREATED => return,
             other => panic!("LOST: reading {} returned {other:?}", self.app),
         };
         let revision: u64 = app.mark.as_deref().unwrap_or_default().parse().expect("a numeric revision");
@@ -131,62 +133,64 @@ impl Writer {
 }
 
 /// Reads an app from one server.
-fn read(member: Cluster, app: &str) -> Told {
-    let answer = match http::get(member.http, &format!("/v2/apps{app}")) {
+fn read(member: Cluster, app: &str) -> OpResult {
+    let response = match http::get(member.http, &format!("/v2/apps{app}")) {
         Ok(it) if it.status == 200 => it.json(),
-        Ok(it) if it.status == 404 => return Told::NoApp,
-        _ => return Told::Refused,
+        Ok(it) if it.status == 404 => return OpResult::NoApp,
+        _ => return OpResult::Failed,
     };
-    let it = &answer["app"];
+    let it = &response["app"];
     let of = |it: &Value| Some(text(it).to_owned());
     let instances = it["instances"].as_u64().map(|it| it as u32);
-    Told::Is(App { mark: of(&it["labels"]["revision"]), instances, version: of(&it["version"]) })
+    OpResult::Found(App { mark: of(&it["labels"]["revision"]), instances, version: of(&it["version"]) })
 }
 
 /// Reads the changing apps from random servers until the round ends.
-fn look(lab: &Lab, heard: &Heard, over: &AtomicBool, mut dice: Dice) {
+fn read_loop(lab: &Lab, heard: &SharedHistory, over: &AtomicBool, mut dice: Lcg) {
     while !over.load(Ordering::Relaxed) {
         let app = CHANGED[dice.roll(CHANGED.len() as u64) as usize];
         let id = lock(heard).call(app, Op::Read);
-        let told = read(lab.members[dice.roll(N) as usize], app);
-        lock(heard).returned(id, told);
+        let reported = read(lab.servers[dice.roll(N) as usize], app);
+        lock(heard).returned(id, reported);
         thread::sleep(Duration::from_millis(100));
     }
 }
 
 /// A client that looks apps up in Consul and calls them.
 #[derive(Default)]
-struct Visitor {
-    answered: AtomicU64,
+struct ConsulClient {
+    succeeded: AtomicU64,
     /// Lookups with no result or no response, which are expected during faults.
-    in_vain: AtomicU64,
+    failed: AtomicU64,
 }
 
-impl Visitor {
-    fn visit(&self, apps: &[String], faults: &[Fault], over: &AtomicBool, mut dice: Dice) {
+impl ConsulClient {
+    fn visit(&self, apps: &[String], faults: &[Fault], over: &AtomicBool, mut dice: Lcg) {
         while !over.load(Ordering::Relaxed) {
             let app = &apps[dice.roll(apps.len() as u64) as usize];
             let asked = 1 + dice.roll(N);
-            let named = named(asked, app).unwrap_or_default();
+            let named = consul_endpoints(asked, app).unwrap_or_default();
             let one = named.iter().nth(dice.roll(named.len().max(1) as u64) as usize);
             let address = one.and_then(|(host, port)| format!("{host}:{port}").parse().ok());
             match address.map(|it| http::get(it, "/env")) {
-                Some(Ok(answer)) if answer.status == 200 && answer.json()["MARATHON_APP_ID"] == *app => {
-                    self.answered.fetch_add(1, Ordering::Relaxed);
+                Some(Ok(response)) if response.status == 200 && response.json()["MARATHON_APP_ID"] == *app => {
+                    self.succeeded.fetch_add(1, Ordering::Relaxed);
                 }
-                Some(Ok(answer)) if answer.status == 200 => {
+                Some(Ok(response)) if response.status == 200 => {
                     // A restarting Consul serves stale data while it replays its log. Only its current data is Ekiden's
                     // responsibility.
                     let replays = faults.iter().any(|it| it.restarts_consul_of(asked));
-                    let now = (1..=N).find_map(|it| named_as(it, app, "consistent").ok()).unwrap_or_default();
+                    let now = (1..=N)
+                        .find_map(|it| consul_endpoints_with_mode(it, app, "consistent").ok())
+                        .unwrap_or_default();
                     assert!(
                         replays && one.is_none_or(|it| !now.contains(it)),
-                        "an app other than {app} responds at {one:?}: {answer}"
+                        "an app other than {app} responds at {one:?}: {response}"
                     );
-                    figure("a stale Consul response pointed to another app", format!("{app} at {one:?}"));
-                    self.in_vain.fetch_add(1, Ordering::Relaxed);
+                    print_measurement("a stale Consul response pointed to another app", format!("{app} at {one:?}"));
+                    self.failed.fetch_add(1, Ordering::Relaxed);
                 }
-                _ => _ = self.in_vain.fetch_add(1, Ordering::Relaxed),
+                _ => _ = self.failed.fetch_add(1, Ordering::Relaxed),
             }
             thread::sleep(Duration::from_millis(50));
         }
@@ -196,11 +200,11 @@ impl Visitor {
 /// Asserts that servers at the same index have identical state, including what `/v2` does not show.
 fn compare_states(lab: &Lab) {
     let state_of = |member: &Cluster| {
-        let answer = http::get(member.http, "/v3/snapshot").map_err(|it| it.to_string())?;
-        control::snapshot::read(&answer.body).map(|it| it.state).map_err(|it| format!("{}: {it}", answer.status))
+        let response = http::get(member.http, "/v3/snapshot").map_err(|it| it.to_string())?;
+        control::snapshot::read(&response.body).map(|it| it.state).map_err(|it| format!("{}: {it}", response.status))
     };
     let states = eventually("all servers reach the same index", HEALS_WITHIN, || {
-        let states = lab.members.iter().map(state_of).collect::<Result<Vec<_>, _>>()?;
+        let states = lab.servers.iter().map(state_of).collect::<Result<Vec<_>, _>>()?;
         let indexes: Vec<u64> = states.iter().map(State::index).collect();
         if indexes.iter().all(|it| *it == indexes[0]) { Ok(states) } else { Err(format!("{indexes:?}")) }
     });
@@ -210,7 +214,7 @@ fn compare_states(lab: &Lab) {
 }
 
 /// Draws the faults of one round, at most one per host.
-fn draw(dice: &mut Dice, only: Option<&str>) -> Vec<Fault> {
+fn draw(dice: &mut Lcg, only: Option<&str>) -> Vec<Fault> {
     let mut faults: Vec<Fault> = Vec::new();
     let n = if only.is_some() { 1 } else { 1 + dice.roll(3) as usize };
     while faults.len() < n {
@@ -218,7 +222,7 @@ fn draw(dice: &mut Dice, only: Option<&str>) -> Vec<Fault> {
         if only.is_some_and(|it| !format!("{fault:?}").starts_with(it)) {
             continue;
         }
-        if faults.iter().all(|it| it.is_elsewhere_than(fault)) {
+        if faults.iter().all(|it| it.is_on_other_host(fault)) {
             faults.push(fault);
         } else if faults.contains(&Fault::Blackout) {
             break;
@@ -245,60 +249,60 @@ fn converges_after_faults_without_losing_writes() {
     });
     for app in CHANGED {
         let app = with(web(app, 3), json!({ "labels": { "revision": "0" } }));
-        lab.ask("POST", "/v2/apps", &app).expect("the app is accepted");
+        lab.request("POST", "/v2/apps", &app).expect("the app is accepted");
     }
     let quiet: Vec<String> = (1..=number("QUIET", N_QUIET)).map(|it| format!("/quiet/{it}")).collect();
     for app in &quiet {
-        lab.ask("POST", "/v2/apps", &web(app, 3)).expect("the app is accepted");
+        lab.request("POST", "/v2/apps", &web(app, 3)).expect("the app is accepted");
     }
-    eventually("the cluster converges before the first fault", GIVEN_UP_AFTER, || lab.trouble());
+    eventually("the cluster converges before the first fault", HEAL_TIMEOUT, || lab.check_converged());
 
-    let (mut dice, began, mut n_rounds, mut longest) = (Dice(seed), Instant::now(), 0, Duration::ZERO);
+    let (mut dice, began, mut n_rounds, mut longest) = (Lcg(seed), Instant::now(), 0, Duration::ZERO);
     let (mut n_writes, mut n_reads, mut n_spared) = (0, 0, 0);
-    let (visitor, mut kinds) = (Visitor::default(), BTreeMap::<String, u32>::new());
+    let (caller, mut kinds) = (ConsulClient::default(), BTreeMap::<String, u32>::new());
     while began.elapsed() < Duration::from_secs(60 * minutes) {
         n_rounds += 1;
         let faults = draw(&mut dice, only.as_deref());
-        figure(&format!("round {n_rounds} of seed {seed}"), format!("{faults:?}"));
-        let witness = Witness::call(&lab);
-        let (heard, over) = (Heard::default(), AtomicBool::new(false));
+        print_measurement(&format!("round {n_rounds} of seed {seed}"), format!("{faults:?}"));
+        let witness = Witness::start(&lab);
+        let (heard, over) = (SharedHistory::default(), AtomicBool::new(false));
         for app in CHANGED {
-            let Told::Is(there) = read(lab.members[0], app) else { continue };
+            let OpResult::Found(there) = read(lab.servers[0], app) else { continue };
             let id =
                 lock(&heard).call(app, Op::Put { mark: there.mark.unwrap_or_default(), instances: there.instances });
-            lock(&heard).returned(id, Told::Done { version: there.version });
+            lock(&heard).returned(id, OpResult::Done { version: there.version });
         }
         for writer in &writers {
             writer.late().iter().for_each(|it| _ = lock(&heard).call(writer.app, it.clone()));
         }
         thread::scope(|scope| {
             // Stop the threads on a panic too, or the scope would wait forever.
-            let _ends = Ends(&over);
+            let _ends = StopOnDrop(&over);
             let (lab, heard, over, quiet, faults) = (&lab, &heard, &over, &quiet, &faults);
             for writer in &writers {
-                let dice = Dice(dice.roll(u64::MAX >> 33));
+                let dice = Lcg(dice.roll(u64::MAX >> 33));
                 scope.spawn(move || writer.write(lab, heard, over, dice));
             }
             for _ in 0..3 {
-                let dice = Dice(dice.roll(u64::MAX >> 33));
-                scope.spawn(move || look(lab, heard, over, dice));
+                let dice = Lcg(dice.roll(u64::MAX >> 33));
+                scope.spawn(move || read_loop(lab, heard, over, dice));
             }
-            let (visitor, more) = (&visitor, Dice(dice.roll(u64::MAX >> 33)));
-            scope.spawn(move || visitor.visit(quiet, faults, over, more));
+            let (caller, more) = (&caller, Lcg(dice.roll(u64::MAX >> 33)));
+            scope.spawn(move || caller.visit(quiet, faults, over, more));
             for fault in faults {
-                fault.begin();
+                fault.inject();
                 thread::sleep(Duration::from_secs(2 + dice.roll(18)));
             }
-            faults.iter().rev().for_each(|it| it.end());
+            faults.iter().rev().for_each(|it| it.heal());
         });
         let (healing, mut is_told) = (Instant::now(), false);
-        let ((), took) = timed("the cluster converges again", GIVEN_UP_AFTER, || {
-            let trouble = lab.trouble();
+        let ((), took) = timed("the cluster converges again", HEAL_TIMEOUT, || {
+            let trouble = lab.check_converged();
             if let Err(trouble) = &trouble
-                && healing.elapsed() > TOLD_AFTER
+                && healing.elapsed() > REPORT_AFTER
                 && !std::mem::replace(&mut is_told, true)
             {
-                figure("not converged yet", trouble);
+                print_measurement("not converged yet", trouble);
             }
             trouble
         });
@@ -307,20 +311,20 @@ fn converges_after_faults_without_losing_writes() {
             writer.check(&lab);
         }
         n_spared +=
-            witness.judge(&lab, &faults, &quiet).unwrap_or_else(|it| panic!("unexpected container events: {it}"));
+            witness.verify(&lab, &faults, &quiet).unwrap_or_else(|it| panic!("unexpected container events: {it}"));
         let history = lock(&heard).check().unwrap_or_else(|it| panic!("not linearizable: {it}"));
         (n_writes, n_reads) = (n_writes + history.writes, n_reads + history.reads);
         let seen = format!("{} writes and {} reads were linearizable", history.writes, history.reads);
-        figure("converged after", format!("{took:.1?}; no acknowledged write was lost; {seen}"));
+        print_measurement("converged after", format!("{took:.1?}; no acknowledged write was lost; {seen}"));
         longest = longest.max(took);
         for fault in faults {
             *kinds.entry(fault.kind()).or_default() += 1;
         }
     }
-    let (answered, in_vain) = (visitor.answered.load(Ordering::Relaxed), visitor.in_vain.load(Ordering::Relaxed));
-    figure("rounds", format!("{n_rounds}; slowest recovery {longest:.1?}; faults: {kinds:?}"));
-    figure("containers verified to have survived a round", n_spared);
-    figure("linearizable", format!("{n_writes} writes and {n_reads} reads"));
-    figure("requests through Consul during faults", format!("{answered} succeeded, {in_vain} failed"));
+    let (answered, in_vain) = (caller.succeeded.load(Ordering::Relaxed), caller.failed.load(Ordering::Relaxed));
+    print_measurement("rounds", format!("{n_rounds}; slowest recovery {longest:.1?}; faults: {kinds:?}"));
+    print_measurement("containers verified to have survived a round", n_spared);
+    print_measurement("linearizable", format!("{n_writes} writes and {n_reads} reads"));
+    print_measurement("requests through Consul during faults", format!("{answered} succeeded, {in_vain} failed"));
     assert!(longest <= HEALS_WITHIN, "a round took {longest:.1?} to recover; the limit is {HEALS_WITHIN:?}");
 }

@@ -3,10 +3,10 @@
 //! A host with twenty instances loses power. Then the leader is killed, powered off, frozen or partitioned. Docker
 //! Swarm runs the first scenario on the same hosts, before the cluster is formed.
 
-use super::{Lab, N, address, does, follow, web};
+use super::{Lab, N, address, follow, lab_command, web};
 use crate::harness::cluster::text;
 use crate::harness::process::run;
-use crate::harness::wait::figure;
+use crate::harness::wait::print_measurement;
 use crate::harness::{Tool, eventually, have, http, seconds};
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -16,10 +16,10 @@ use std::time::{Duration, Instant};
 const N_INSTANCES: usize = 20;
 
 /// Runs a lab command and returns the time until `look` succeeds.
-fn after<T, E: Display>(verb: &str, what: &str, look: impl FnMut() -> Result<T, E>) -> Duration {
+fn time_recovery<T, E: Display>(command: &str, what: &str, look: impl FnMut() -> Result<T, E>) -> Duration {
     thread::scope(|scope| {
         let began = Instant::now();
-        scope.spawn(|| does(verb));
+        scope.spawn(|| lab_command(command));
         eventually(what, seconds(90), look);
         began.elapsed()
     })
@@ -32,7 +32,7 @@ fn median(mut all: Vec<Duration>) -> Duration {
 
 fn report(what: &str, all: Vec<Duration>) {
     let each: Vec<String> = all.iter().map(|it| format!("{:.1}", it.as_secs_f64())).collect();
-    figure(what, format!("median {:.1?}, of {}", median(all), each.join(" ")));
+    print_measurement(what, format!("median {:.1?}, of {}", median(all), each.join(" ")));
 }
 
 fn rounds() -> u64 {
@@ -44,10 +44,10 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
     let (victim, app) = (1 + round % N, "/failover");
     let cordon = |it: u64, on: bool| {
         let method = if on { "PUT" } else { "DELETE" };
-        lab.ask(method, &format!("/v3/nodes/machine-{it}/cordon"), &json!({})).expect("a cordon")
+        lab.request(method, &format!("/v3/nodes/machine-{it}/cordon"), &json!({})).expect("a cordon")
     };
     (1..=N).filter(|it| *it != victim).for_each(|it| drop(cordon(it, true)));
-    lab.ask("POST", "/v2/apps", &web(app, N_INSTANCES as u32)).expect("the app is accepted");
+    lab.request("POST", "/v2/apps", &web(app, N_INSTANCES as u32)).expect("the app is accepted");
     let (here, witness) = (address(victim, 0).ip().to_string(), 1 + victim % N);
     let mut named = follow(witness, app);
     let mut all_served = |elsewhere: bool| {
@@ -60,11 +60,11 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
     // Twenty starts overload the host, and a recently overloaded node gets a longer timeout.
     thread::sleep(seconds(65));
     let leads = if leader(lab) == victim { " (the leader)" } else { "" };
-    let took = after(&format!("off {victim}"), "the replacements are healthy", || all_served(true));
-    figure(&format!("failover after powering off host {victim}{leads}"), format!("{took:.2?}"));
+    let took = time_recovery(&format!("off {victim}"), "the replacements are healthy", || all_served(true));
+    print_measurement(&format!("failover after powering off host {victim}{leads}"), format!("{took:.2?}"));
     for it in (1..=N).filter(|it| *it != victim) {
-        let said = std::fs::read_to_string(format!("{}/agent.log", lab.own(it))).expect("an agent's log");
-        let last = said.lines().rfind(|it| it.contains("taken in by the leader")).unwrap_or_default();
+        let output = std::fs::read_to_string(format!("{}/agent.log", lab.host_dir(it))).expect("an agent's log");
+        let last = output.lines().rfind(|it| it.contains("taken in by the leader")).unwrap_or_default();
         assert!(last.ends_with("relayed=false"), "host {it} uses a relay although it can reach the leader: {last}");
     }
     eventually("the stale Consul entries are gone", seconds(60), || {
@@ -73,34 +73,34 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
         let n = left["Services"].as_object().into_iter().flatten().filter(|it| is_ours(it.1)).count();
         if n == 0 { Ok(()) } else { Err(std::io::Error::other(format!("{n} entries"))) }
     });
-    does(&format!("on {victim}"));
-    lab.ask("DELETE", &format!("/v2/apps{app}"), &Value::Null).expect("the app is removed");
-    eventually("nothing is left", seconds(60), || lab.trouble());
+    lab_command(&format!("on {victim}"));
+    lab.request("DELETE", &format!("/v2/apps{app}"), &Value::Null).expect("the app is removed");
+    eventually("nothing is left", seconds(60), || lab.check_converged());
     took
 }
 
 /// Returns the host that runs the leader.
 pub(super) fn leader(lab: &Lab) -> u64 {
     eventually("there is a leader", seconds(30), || {
-        let said = lab.ask("GET", "/v2/leader", &Value::Null)?;
-        let host = text(&said["leader"]).to_owned();
+        let output = lab.request("GET", "/v2/leader", &Value::Null)?;
+        let host = text(&output["leader"]).to_owned();
         (1..=N).find(|it| host == address(*it, 8080).to_string()).ok_or(host)
     })
 }
 
 /// Fails the leader. Returns the longest gap between acknowledged writes through another server.
-fn leader_lost(lab: &Lab, verb: &str, back: &str) -> Duration {
+fn leader_lost(lab: &Lab, command: &str, back: &str) -> Duration {
     let leader = leader(lab);
-    let other = lab.members[(leader % N) as usize];
-    let verb = verb.replace('@', &leader.to_string());
+    let other = lab.servers[(leader % N) as usize];
+    let command = command.replace('@', &leader.to_string());
     let mut longest = Duration::ZERO;
     thread::scope(|scope| {
         let (began, mut last) = (Instant::now(), Instant::now());
-        scope.spawn(|| does(&verb));
+        scope.spawn(|| lab_command(&command));
         for n in 0.. {
             let change = json!({ "labels": { "change": n.to_string() } }).to_string();
-            let answer = http::send(other.http, "PUT", "/v2/apps/calm?force=true", change.as_bytes());
-            if answer.is_ok_and(|it| it.status == 200) {
+            let response = http::send(other.http, "PUT", "/v2/apps/calm?force=true", change.as_bytes());
+            if response.is_ok_and(|it| it.status == 200) {
                 longest = longest.max(last.elapsed());
                 last = Instant::now();
                 if began.elapsed() > seconds(5) {
@@ -112,9 +112,9 @@ fn leader_lost(lab: &Lab, verb: &str, back: &str) -> Duration {
         }
     });
     if !back.is_empty() {
-        does(&back.replace('@', &leader.to_string()));
+        lab_command(&back.replace('@', &leader.to_string()));
     }
-    eventually("the cluster converges again", seconds(60), || lab.trouble());
+    eventually("the cluster converges again", seconds(60), || lab.check_converged());
     longest
 }
 
@@ -129,14 +129,14 @@ fn measures_failover_time() {
         "power loss of a node with 20 instances, until replacements are healthy and in DNS",
         (0..rounds()).map(|it| node_without_power(&lab, it)).collect(),
     );
-    lab.ask("POST", "/v2/apps", &web("/calm", 0)).expect("the app is accepted");
-    for (what, verb, back) in [
+    lab.request("POST", "/v2/apps", &web("/calm", 0)).expect("the app is accepted");
+    for (what, command, back) in [
         ("killed", "in @ pkill -KILL -f ekiden.server", ""),
         ("powered off", "off @", "on @"),
         ("frozen", "freeze @", "thaw @"),
         ("partitioned", "cut @", "heal @"),
     ] {
-        let all = (0..rounds()).map(|_| leader_lost(&lab, verb, back)).collect();
+        let all = (0..rounds()).map(|_| leader_lost(&lab, command, back)).collect();
         report(&format!("leader {what}: longest gap between writes through another server"), all);
     }
 }
@@ -153,7 +153,7 @@ fn measures_swarm_failover_time() {
     let docker = |n: u64, args: &str| lab.docker(n, &args.split(' ').collect::<Vec<_>>());
     // Swarm's managers return errors while they have no leader.
     let asked = |n: u64, args: &str| {
-        let host = format!("unix://{}/docker.sock", lab.own(n));
+        let host = format!("unix://{}/docker.sock", lab.host_dir(n));
         let args = [&["--host", &host], &args.split(' ').collect::<Vec<_>>()[..]].concat();
         String::from_utf8_lossy(&run("docker", &args).stdout).into_owned()
     };
@@ -168,21 +168,22 @@ fn measures_swarm_failover_time() {
             others.for_each(|it| drop(docker(witness, &format!("node update --availability {to} machine-{it}"))));
         };
         let run_on = |others: bool| {
-            let said = asked(witness, "service ps web --format {{.Node}}/{{.CurrentState}}");
+            let output = asked(witness, "service ps web --format {{.Node}}/{{.CurrentState}}");
             let here = |it: &&str| it.starts_with(&format!("machine-{victim}/")) != others && it.contains("/Running");
-            if said.lines().filter(here).count() == N_INSTANCES { Ok(()) } else { Err(said) }
+            if output.lines().filter(here).count() == N_INSTANCES { Ok(()) } else { Err(output) }
         };
         open("drain");
         docker(witness, &format!("service create --detach --name web --replicas {N_INSTANCES} ekiden-demo:1"));
         eventually("all tasks are running", seconds(90), || run_on(false));
         open("active");
-        let took = after(&format!("off {victim}"), "the replacements are running", || run_on(true));
-        does(&format!("on {victim}"));
+        let took = time_recovery(&format!("off {victim}"), "the replacements are running", || run_on(true));
+        lab_command(&format!("on {victim}"));
         docker(witness, "service rm web");
         eventually("all managers are back", seconds(60), || {
-            let said = asked(witness, "node ls --format {{.Status}}/{{.ManagerStatus}}");
-            let well = said.lines().filter(|it| it.starts_with("Ready/") && !it.ends_with("/Unreachable")).count() == 3;
-            if well { Ok(()) } else { Err(said) }
+            let output = asked(witness, "node ls --format {{.Status}}/{{.ManagerStatus}}");
+            let well =
+                output.lines().filter(|it| it.starts_with("Ready/") && !it.ends_with("/Unreachable")).count() == 3;
+            if well { Ok(()) } else { Err(output) }
         });
         took
     });

@@ -1,11 +1,11 @@
 //! The faults that the chaos test injects.
 
-use super::{N, does};
+use super::{N, lab_command};
 
 /// A linear congruential generator (modulus 2^64), so that a seed determines a run's faults.
-pub(super) struct Dice(pub(super) u64);
+pub(super) struct Lcg(pub(super) u64);
 
-impl Dice {
+impl Lcg {
     /// Returns a number below `n`.
     pub(super) fn roll(&mut self, n: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -56,7 +56,7 @@ pub(super) enum Fault {
 
 impl Fault {
     /// Draws a random fault.
-    pub(super) fn draw(dice: &mut Dice) -> Self {
+    pub(super) fn draw(dice: &mut Lcg) -> Self {
         let (it, other) = (1 + dice.roll(N), 1 + dice.roll(N));
         match dice.roll(32) {
             0..=2 => Self::Power(it),
@@ -111,12 +111,12 @@ impl Fault {
     }
 
     /// Returns whether the faults affect different hosts. A process on a host without power cannot be killed.
-    pub(super) fn is_elsewhere_than(self, other: Self) -> bool {
+    pub(super) fn is_on_other_host(self, other: Self) -> bool {
         matches!((self.machine(), other.machine()), (Some(one), Some(other)) if one != other)
     }
 
     /// Returns whether it stops the host's containers or makes them fail health checks.
-    pub(super) const fn hurts_containers_of(self, machine: u64) -> bool {
+    pub(super) const fn affects_containers_on(self, machine: u64) -> bool {
         match self {
             Self::Power(it) | Self::Crash(it) | Self::Freeze(it) | Self::Slow(it) | Self::Engine(it) => it == machine,
             Self::Blackout => true,
@@ -134,43 +134,43 @@ impl Fault {
     }
 
     /// Injects the fault.
-    pub(super) fn begin(self) {
-        let said = match self {
-            Self::Power(it) => does(&format!("off {it}")),
-            Self::Crash(it) => does(&format!("crash {it}")),
-            Self::Blackout => (1..=N).map(|it| does(&format!("crash {it}"))).collect(),
-            Self::Freeze(it) => does(&format!("freeze {it}")),
-            Self::Slow(it) => does(&format!("slow {it}")),
-            Self::Cable(it) => does(&format!("cut {it}")),
-            Self::OneWay(it, other) => does(&format!("drop {it} {other}")),
-            Self::Loss(it) => does(&format!("loss {it} 33")),
-            Self::Delay(it) => does(&format!("delay {it} 200")),
-            Self::Disk(it) => does(&format!("fill {it}")),
-            Self::Clock(it) => does(&format!("clock {it} +1d")),
-            Self::Member(it) => does(&format!("in {it} pkill -KILL -f ekiden.server")),
-            Self::Agent(it) => does(&format!("in {it} pkill -KILL -f ekiden.agent")),
-            Self::EngineHangs(it) => does(&format!("engine {it} STOP")),
-            Self::Engine(it) => does(&format!("engine {it} KILL")),
-            Self::ConsulHangs(it) => does(&format!("in {it} pkill -STOP -x consul")),
-            Self::Consul(it) => does(&format!("in {it} pkill -KILL -x consul")),
-            Self::ConsulWiped(it) => does(&format!("wipe {it} consul")),
+    pub(super) fn inject(self) {
+        let output = match self {
+            Self::Power(it) => lab_command(&format!("off {it}")),
+            Self::Crash(it) => lab_command(&format!("crash {it}")),
+            Self::Blackout => (1..=N).map(|it| lab_command(&format!("crash {it}"))).collect(),
+            Self::Freeze(it) => lab_command(&format!("freeze {it}")),
+            Self::Slow(it) => lab_command(&format!("slow {it}")),
+            Self::Cable(it) => lab_command(&format!("cut {it}")),
+            Self::OneWay(it, other) => lab_command(&format!("drop {it} {other}")),
+            Self::Loss(it) => lab_command(&format!("loss {it} 33")),
+            Self::Delay(it) => lab_command(&format!("delay {it} 200")),
+            Self::Disk(it) => lab_command(&format!("fill {it}")),
+            Self::Clock(it) => lab_command(&format!("clock {it} +1d")),
+            Self::Member(it) => lab_command(&format!("in {it} pkill -KILL -f ekiden.server")),
+            Self::Agent(it) => lab_command(&format!("in {it} pkill -KILL -f ekiden.agent")),
+            Self::EngineHangs(it) => lab_command(&format!("engine {it} STOP")),
+            Self::Engine(it) => lab_command(&format!("engine {it} KILL")),
+            Self::ConsulHangs(it) => lab_command(&format!("in {it} pkill -STOP -x consul")),
+            Self::Consul(it) => lab_command(&format!("in {it} pkill -KILL -x consul")),
+            Self::ConsulWiped(it) => lab_command(&format!("wipe {it} consul")),
         };
-        print!("{said}");
+        print!("{output}");
     }
 
     /// Heals the fault. Each host restarts its killed processes itself.
-    pub(super) fn end(self) {
+    pub(super) fn heal(self) {
         match self {
-            Self::Power(it) | Self::Crash(it) => does(&format!("on {it}")),
-            Self::Blackout => (1..=N).map(|it| does(&format!("on {it}"))).collect(),
-            Self::Freeze(it) => does(&format!("thaw {it}")),
-            Self::Slow(it) => does(&format!("fast {it}")),
-            Self::Cable(it) => does(&format!("heal {it}")),
-            Self::OneWay(..) | Self::Loss(_) | Self::Delay(_) => does("pass"),
-            Self::Disk(it) => does(&format!("empty {it}")),
-            Self::Clock(it) => does(&format!("clock {it} +0")),
-            Self::EngineHangs(it) => does(&format!("engine {it} CONT")),
-            Self::ConsulHangs(it) => does(&format!("in {it} pkill -CONT -x consul")),
+            Self::Power(it) | Self::Crash(it) => lab_command(&format!("on {it}")),
+            Self::Blackout => (1..=N).map(|it| lab_command(&format!("on {it}"))).collect(),
+            Self::Freeze(it) => lab_command(&format!("thaw {it}")),
+            Self::Slow(it) => lab_command(&format!("fast {it}")),
+            Self::Cable(it) => lab_command(&format!("heal {it}")),
+            Self::OneWay(..) | Self::Loss(_) | Self::Delay(_) => lab_command("pass"),
+            Self::Disk(it) => lab_command(&format!("empty {it}")),
+            Self::Clock(it) => lab_command(&format!("clock {it} +0")),
+            Self::EngineHangs(it) => lab_command(&format!("engine {it} CONT")),
+            Self::ConsulHangs(it) => lab_command(&format!("in {it} pkill -CONT -x consul")),
             Self::Member(_) | Self::Agent(_) | Self::Engine(_) | Self::Consul(_) | Self::ConsulWiped(_) => {
                 String::new()
             }

@@ -19,7 +19,7 @@ mod witness;
 
 use crate::harness::cluster::{Cluster, list, text};
 use crate::harness::ekiden::ekiden;
-use crate::harness::process::says;
+use crate::harness::process::stdout_of;
 use crate::harness::{Tool, eventually, http, seconds};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,20 +34,20 @@ const N: u64 = 3;
 /// The lab hosts and their cluster.
 struct Lab {
     dir: PathBuf,
-    members: Vec<Cluster>,
+    servers: Vec<Cluster>,
 }
 
 /// Sets a stop flag on drop, so that scoped threads also exit after a panic.
-struct Ends<'a>(&'a AtomicBool);
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for Ends<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
 }
 
 /// The host and port of each instance of an app.
-type Served = BTreeSet<(String, u16)>;
+type Endpoints = BTreeSet<(String, u16)>;
 
 fn address(n: u64, port: u16) -> SocketAddr {
     SocketAddr::from(([10, 77, 0, 10 + n as u8], port))
@@ -67,49 +67,53 @@ fn web(id: &str, instances: u32) -> Value {
 }
 
 /// Runs a `tests/lab/machines` command.
-fn does(verb: &str) -> String {
+fn lab_command(command: &str) -> String {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("lab/machines");
-    says(script, &verb.split(' ').collect::<Vec<_>>())
+    stdout_of(script, &command.split(' ').collect::<Vec<_>>())
 }
 
 /// Returns what a host's Consul would serve over DNS for an app: the catalog entries on live nodes.
-fn named(n: u64, app: &str) -> Result<Served, String> {
+fn consul_endpoints(n: u64, app: &str) -> Result<Endpoints, String> {
     // Like DNS, allow stale reads from any Consul server.
-    named_as(n, app, "stale")
+    consul_endpoints_with_mode(n, app, "stale")
 }
 
 /// Like `named`, with a Consul consistency mode.
-fn named_as(n: u64, app: &str, mode: &str) -> Result<Served, String> {
-    ask_consul(n, app, mode).map(|it| it.0)
+fn consul_endpoints_with_mode(n: u64, app: &str, mode: &str) -> Result<Endpoints, String> {
+    query_consul(n, app, mode).map(|it| it.0)
 }
 
-/// Returns a closure that long-polls [`named`]. Busy polling would use 5% of the CPU that the hosts share.
-fn follow(n: u64, app: &str) -> impl FnMut() -> Result<Served, String> {
+/// Returns a closure that long-polls [`consul_endpoints`]. Busy polling would use 5% of the CPU that the hosts share.
+fn follow(n: u64, app: &str) -> impl FnMut() -> Result<Endpoints, String> {
     let mut index = 0;
     move || {
         let named;
-        (named, index) = ask_consul(n, app, &format!("stale&index={index}&wait=1s"))?;
+        (named, index) = query_consul(n, app, &format!("stale&index={index}&wait=1s"))?;
         Ok(named)
     }
 }
 
 /// Returns an app's endpoints and Consul's index.
-fn ask_consul(n: u64, app: &str, query: &str) -> Result<(Served, u64), String> {
+fn query_consul(n: u64, app: &str, query: &str) -> Result<(Endpoints, u64), String> {
     let service: Vec<&str> = app.trim_start_matches('/').rsplit('/').collect();
     let path = format!("/v1/health/service/{}?passing&{query}", service.join("-"));
-    let answer = http::get(address(n, 8500), &path).map_err(|it| it.to_string())?;
+    let response = http::get(address(n, 8500), &path).map_err(|it| it.to_string())?;
     let entry = |it: &Value| {
         (text(&it["Service"]["Address"]).to_owned(), it["Service"]["Port"].as_u64().unwrap_or_default() as u16)
     };
-    let index = answer.header("x-consul-index").and_then(|it| it.parse().ok()).unwrap_or_default();
-    if answer.status == 200 { Ok((list(&answer.json()).map(entry).collect(), index)) } else { Err(answer.to_string()) }
+    let index = response.header("x-consul-index").and_then(|it| it.parse().ok()).unwrap_or_default();
+    if response.status == 200 {
+        Ok((list(&response.json()).map(entry).collect(), index))
+    } else {
+        Err(response.to_string())
+    }
 }
 
 impl Lab {
     /// Returns the hosts without a cluster.
     fn empty() -> Self {
         let dir = PathBuf::from(std::env::var("LAB").expect("LAB is set by `scripts/lab`"));
-        Self { dir, members: (1..=N).map(|it| Cluster { http: address(it, 8080) }).collect() }
+        Self { dir, servers: (1..=N).map(|it| Cluster { http: address(it, 8080) }).collect() }
     }
 
     /// Sets up a cluster on the hosts, following the documented procedure.
@@ -118,11 +122,11 @@ impl Lab {
         let program = ekiden().display().to_string();
         for n in 1..=N {
             lab.configure(n, &program);
-            does(&format!("boot {n}"));
+            lab_command(&format!("boot {n}"));
         }
-        does(&format!("in 1 {program} server init --data-dir {}/member", lab.disk(1)));
-        lab.ready(1, "server");
-        eventually("the first server responds", seconds(30), || http::get(lab.members[0].http, "/ping"));
+        lab_command(&format!("in 1 {program} server init --data-dir {}/member", lab.disk(1)));
+        lab.mark_ready(1, "server");
+        eventually("the first server responds", seconds(30), || http::get(lab.servers[0].http, "/ping"));
         for n in 2..=N {
             lab.join(n, "server", "member", &program);
         }
@@ -130,24 +134,24 @@ impl Lab {
             lab.join(n, "agent", "agent", &program);
         }
         eventually("all nodes have joined", seconds(60), || {
-            let nodes = lab.ask("GET", "/v3/nodes", &Value::Null)?;
+            let nodes = lab.request("GET", "/v3/nodes", &Value::Null)?;
             if list(&nodes["nodes"]).count() as u64 == N { Ok(()) } else { Err(nodes.to_string()) }
         });
         lab.load_images();
         lab
     }
 
-    fn own(&self, n: u64) -> String {
+    fn host_dir(&self, n: u64) -> String {
         self.dir.join(n.to_string()).display().to_string()
     }
 
     fn disk(&self, n: u64) -> String {
-        format!("{}/disk", self.own(n))
+        format!("{}/disk", self.host_dir(n))
     }
 
     /// Writes a host's config files and boot script.
     fn configure(&self, n: u64, program: &str) {
-        let (own, disk, ip) = (self.own(n), self.disk(n), address(n, 0).ip());
+        let (own, disk, ip) = (self.host_dir(n), self.disk(n), address(n, 0).ip());
         let all = |port| (1..=N).map(|it| format!("\"{}\"", address(it, port))).collect::<Vec<_>>().join(", ");
         let server = format!(
             "data_dir = \"{disk}/member\"\nlisten = \"{ip}:8080\"\nlink_listen = \"{ip}:4800\"\ninsecure = true\n\
@@ -205,61 +209,67 @@ impl Lab {
         for (name, content) in files {
             std::fs::write(format!("{own}/{name}"), content).expect("write host config");
         }
-        says("chmod", &["+x", &format!("{own}/boot")]);
+        stdout_of("chmod", &["+x", &format!("{own}/boot")]);
     }
 
     fn join(&self, n: u64, role: &str, directory: &str, program: &str) {
         let (who, first) = (if role == "server" { "member" } else { "agent" }, address(1, 4800));
-        let line =
-            does(&format!("in 1 {program} server invite {who} --data-dir {}/member --address {first}", self.disk(1)));
+        let line = lab_command(&format!(
+            "in 1 {program} server invite {who} --data-dir {}/member --address {first}",
+            self.disk(1)
+        ));
         let words = line.trim().strip_prefix("ekiden ").expect("a join command");
-        does(&format!("in {n} {program} {words} --data-dir {}/{directory}", self.disk(n)));
-        self.ready(n, role);
+        lab_command(&format!("in {n} {program} {words} --data-dir {}/{directory}", self.disk(n)));
+        self.mark_ready(n, role);
     }
 
     /// Marks a daemon as configured, so that the boot script starts it from now on.
-    fn ready(&self, n: u64, role: &str) {
-        does(&format!("in {n} touch {}/{role}.ready", self.disk(n)));
-        does(&format!("in {n} sync --file-system {}", self.disk(n)));
+    fn mark_ready(&self, n: u64, role: &str) {
+        lab_command(&format!("in {n} touch {}/{role}.ready", self.disk(n)));
+        lab_command(&format!("in {n} sync --file-system {}", self.disk(n)));
     }
 
     fn load_images(&self) {
         crate::harness::docker::images();
         let image = self.dir.join("image.tar").display().to_string();
-        says("docker", &["save", "--output", &image, "ekiden-demo:1"]);
+        stdout_of("docker", &["save", "--output", &image, "ekiden-demo:1"]);
         (1..=N).for_each(|it| drop(self.docker(it, &["load", "--input", &image])));
         std::fs::remove_file(&image).expect("remove the image archive");
     }
 
     fn docker(&self, n: u64, args: &[&str]) -> String {
-        let host = format!("unix://{}/docker.sock", self.own(n));
-        says("docker", &[&["--host", &host], args].concat())
+        let host = format!("unix://{}/docker.sock", self.host_dir(n));
+        stdout_of("docker", &[&["--host", &host], args].concat())
     }
 
     /// Returns the app of each container on a host, by instance id.
     fn containers(&self, n: u64) -> BTreeMap<String, String> {
-        let said =
+        let output =
             self.docker(n, &["ps", "--all", "--format", r#"{{.Label "ekiden.instance"}} {{.Label "ekiden.app"}}"#]);
-        said.lines().filter_map(|it| it.split_once(' ')).map(|(name, app)| (name.to_owned(), app.to_owned())).collect()
+        output
+            .lines()
+            .filter_map(|it| it.split_once(' '))
+            .map(|(name, app)| (name.to_owned(), app.to_owned()))
+            .collect()
     }
 
     /// Tries each server in turn until one succeeds.
-    fn ask(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
+    fn request(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
-        let mut said = String::new();
-        for member in &self.members {
+        let mut output = String::new();
+        for member in &self.servers {
             match http::send(member.http, method, path, &body) {
-                Ok(answer) if answer.status < 300 => return Ok(answer.json()),
-                Ok(answer) => _ = write!(said, "{answer}; "),
-                Err(error) => _ = write!(said, "{error}; "),
+                Ok(response) if response.status < 300 => return Ok(response.json()),
+                Ok(response) => _ = write!(output, "{response}; "),
+                Err(error) => _ = write!(output, "{error}; "),
             }
         }
-        Err(said)
+        Err(output)
     }
 
     /// Checks that all servers, Docker daemons and Consul agents have converged.
-    fn trouble(&self) -> Result<(), String> {
-        let nodes = self.ask("GET", "/v3/nodes", &Value::Null)?;
+    fn check_converged(&self) -> Result<(), String> {
+        let nodes = self.request("GET", "/v3/nodes", &Value::Null)?;
         // After failed starts, a node stays degraded until a trial start, which nothing here triggers.
         let awaits_trial = |it: &Value| list(&it["conditions"]).map(|it| text(&it["name"])).eq(["starts-fail"]);
         let is_well = |it: &&Value| it["status"] == "ready" || (it["status"] == "degraded" && awaits_trial(it));
@@ -267,17 +277,17 @@ impl Lab {
         if ready as u64 != N {
             return Err(format!("nodes: {nodes}"));
         }
-        let deployments = self.ask("GET", "/v2/deployments", &Value::Null)?;
+        let deployments = self.request("GET", "/v2/deployments", &Value::Null)?;
         if deployments != json!([]) {
             return Err(format!("deployments: {deployments}"));
         }
-        let said = self.members.iter().map(|it| http::get(it.http, "/v2/apps?embed=apps.tasks"));
-        let all: Vec<Value> = said.map(|it| it.map_or_else(|it| json!(it.to_string()), |it| it.json())).collect();
+        let output = self.servers.iter().map(|it| http::get(it.http, "/v2/apps?embed=apps.tasks"));
+        let all: Vec<Value> = output.map(|it| it.map_or_else(|it| json!(it.to_string()), |it| it.json())).collect();
         if all.iter().any(|it| *it != all[0]) {
             return Err(format!("servers differ: {all:?}"));
         }
         let mut wanted = BTreeSet::new();
-        let mut serving: BTreeMap<&str, Served> = BTreeMap::new();
+        let mut serving: BTreeMap<&str, Endpoints> = BTreeMap::new();
         for app in list(&all[0]["apps"]) {
             if app["tasksHealthy"] != app["instances"] || app["tasksRunning"] != app["instances"] {
                 return Err(app.to_string());
@@ -298,7 +308,7 @@ impl Lab {
         }
         for (app, serving) in serving {
             for n in 1..=N {
-                let named = named(n, app)?;
+                let named = consul_endpoints(n, app)?;
                 if named != serving {
                     return Err(format!("{app} is at {serving:?}, but Consul on host {n} lists {named:?}"));
                 }

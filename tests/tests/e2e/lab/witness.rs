@@ -26,13 +26,13 @@ struct Machine {
 }
 
 impl Witness {
-    pub(super) fn call(lab: &Lab) -> Self {
+    pub(super) fn start(lab: &Lab) -> Self {
         let logs = Scratch::new();
         let since = UNIX_EPOCH.elapsed().expect("the clock is after the epoch").as_secs_f64();
         let machine = |n| {
             let args = format!(
                 "--host unix://{}/docker.sock events --since {since:.3} --filter event=start --filter event=die",
-                lab.own(n)
+                lab.host_dir(n)
             );
             let format = ["--format", r#"{{.Action}}={{index .Actor.Attributes "ekiden.instance"}}"#];
             let (args, log) = (args.split(' ').chain(format).collect::<Vec<_>>(), logs.path(&n.to_string()));
@@ -44,21 +44,21 @@ impl Witness {
 
     /// Checks that no instance ran on two hosts, and that instances of unchanged apps survived unless a fault hit them
     /// or their node was marked lost. Returns the number of survivors checked.
-    pub(super) fn judge(mut self, lab: &Lab, faults: &[Fault], quiet: &[String]) -> Result<usize, String> {
+    pub(super) fn verify(mut self, lab: &Lab, faults: &[Fault], quiet: &[String]) -> Result<usize, String> {
         let (mut homes, mut n_spared) = (BTreeMap::new(), 0);
         for machine in &mut self.machines {
             let n = machine.n;
-            for instance in machine.ran.keys().cloned().chain(machine.did("start")) {
+            for instance in machine.ran.keys().cloned().chain(machine.instances_with_event("start")) {
                 if let Some(other) = homes.insert(instance.clone(), n).filter(|it| *it != n) {
                     return Err(format!("{instance} ran on hosts {other} and {n}"));
                 }
             }
-            if faults.iter().any(|it| it.hurts_containers_of(n)) || n_lost(lab, n) > machine.n_lost {
+            if faults.iter().any(|it| it.affects_containers_on(n)) || n_lost(lab, n) > machine.n_lost {
                 continue;
             }
             // A watcher that has exited would have missed events.
             machine.events.check();
-            let died = machine.did("die");
+            let died = machine.instances_with_event("die");
             for (instance, app) in machine.ran.iter().filter(|it| quiet.contains(it.1)) {
                 if died.contains(instance) {
                     return Err(format!("{instance} of {app} exited on host {n}, which was not marked lost"));
@@ -71,15 +71,15 @@ impl Witness {
 }
 
 impl Machine {
-    fn did(&self, action: &str) -> BTreeSet<String> {
-        let said = self.events.said();
-        said.lines().filter_map(|it| it.strip_prefix(action)?.strip_prefix('=')).map(str::to_owned).collect()
+    fn instances_with_event(&self, action: &str) -> BTreeSet<String> {
+        let output = self.events.log_text();
+        output.lines().filter_map(|it| it.strip_prefix(action)?.strip_prefix('=')).map(str::to_owned).collect()
     }
 }
 
 /// Counts how often the server logs report this host as lost.
 fn n_lost(lab: &Lab, machine: u64) -> usize {
-    let log = |n| std::fs::read_to_string(format!("{}/server.log", lab.own(n))).expect("read server log");
+    let log = |n| std::fs::read_to_string(format!("{}/server.log", lab.host_dir(n))).expect("read server log");
     let name = format!("machine-{machine}");
     (1..=N).map(|n| log(n).lines().filter(|it| it.contains("node lost") && it.contains(&name)).count()).sum()
 }

@@ -4,7 +4,7 @@ use crate::data::download;
 use crate::data::snapshots::Store;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::protocol::DataState;
-use model::{AppId, Clear, DataSnapshot, PathId, Timestamp};
+use model::{AppId, DataSnapshot, PathId, Plaintext, Timestamp};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
@@ -26,7 +26,7 @@ fn directory(path: &Path) -> store::Config {
 async fn keep(store: &Store, snapshot: &DataSnapshot, bytes: &[u8]) {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, bytes).unwrap();
-    store.keep(snapshot, file.path()).await.unwrap();
+    store.save(snapshot, file.path()).await.unwrap();
 }
 
 async fn read(store: &Store, snapshot: &DataSnapshot) -> Vec<u8> {
@@ -71,7 +71,7 @@ async fn a_directory_is_a_store() {
 #[ignore = "needs a bucket: AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, BUCKET"]
 async fn a_bucket_is_a_store() {
     let var = |name| std::env::var(name).unwrap();
-    let key = Some((var("AWS_ACCESS_KEY_ID"), Clear::new(var("AWS_SECRET_ACCESS_KEY").into_bytes())));
+    let key = Some((var("AWS_ACCESS_KEY_ID"), Plaintext::new(var("AWS_SECRET_ACCESS_KEY").into_bytes())));
     let (store, endpoint) = (format!("s3://{}/prod", var("BUCKET")), Some(var("AWS_ENDPOINT_URL")));
     keeps_finds_and_removes(&store::Config { store, endpoint, region: Some("us-east-1".to_owned()), key }).await;
 }
@@ -131,7 +131,7 @@ impl Bucket {
         let (bucket, listener) = (Self { objects, failure }, TcpListener::bind("127.0.0.1:0").unwrap());
         let endpoint = Some(format!("http://{}", listener.local_addr().unwrap()));
         std::thread::spawn(move || listener.incoming().for_each(|it| bucket.respond(&it.unwrap())));
-        let key = Some(("id".to_owned(), Clear::new(b"secret".to_vec())));
+        let key = Some(("id".to_owned(), Plaintext::new(b"secret".to_vec())));
         Store::open(&store::Config { store: "s3://bucket".to_owned(), endpoint, region: None, key }).unwrap()
     }
 

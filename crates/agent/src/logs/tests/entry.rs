@@ -1,8 +1,8 @@
 //! Parsing of entries as Docker 20.10 writes them, and of invalid input.
 
 use super::super::entry::{Entry, parse_time};
-use super::super::pieces::{PIECE_LEN, TEXT_LEN_MAX, cut_mark};
-use super::engine::{NOON, SECOND, entry, written};
+use super::super::reassembly::{PIECE_LEN, TEXT_LEN_MAX, truncation_marker};
+use super::mock_driver::{NOON, SECOND, entry, format_time};
 use super::*;
 
 #[test]
@@ -120,13 +120,13 @@ fn parses_times_to_the_nanosecond() {
     }
     assert_eq!(expected, parse_time(b"2554-01-01T00:00:00Z").unwrap());
     for time_ns in [NOON, NOON + 1, NOON + 120_000_000, NOON + 3 * 3600 * SECOND + 61 * SECOND + 10] {
-        assert_eq!(parse_time(written(time_ns).as_bytes()), Some(time_ns));
+        assert_eq!(parse_time(format_time(time_ns).as_bytes()), Some(time_ns));
     }
 }
 
 #[test]
 fn counts_and_skips_torn_entries() {
-    let mut engine = Engine::new();
+    let mut engine = MockLogDriver::new();
     engine.write_numbered(0..1);
     // Power loss during a write leaves part of an entry, or only zeros.
     engine.write_raw(br#"{"log":"los"#);
@@ -145,7 +145,7 @@ fn counts_and_skips_torn_entries() {
 
 #[test]
 fn waits_for_incomplete_entry() {
-    let mut engine = Engine::new();
+    let mut engine = MockLogDriver::new();
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     let whole = entry(Stream::Stdout, "whole\n", NOON);
     for n in 0..whole.len() {
@@ -165,7 +165,7 @@ fn waits_for_incomplete_entry() {
 #[test]
 fn reassembles_long_line() {
     for len in [0, 1, PIECE_LEN - 1, PIECE_LEN, PIECE_LEN + 1, 2 * PIECE_LEN, 3 * PIECE_LEN + 7, TEXT_LEN_MAX] {
-        let mut engine = Engine::new();
+        let mut engine = MockLogDriver::new();
         let text = "x".repeat(len);
         engine.write(Stream::Stderr, &format!("{text}\n"));
         engine.write(Stream::Stderr, "next\n");
@@ -177,7 +177,7 @@ fn reassembles_long_line() {
 
 #[test]
 fn truncates_and_marks_overlong_line() {
-    let mut engine = Engine::new();
+    let mut engine = MockLogDriver::new();
     let n_more = 3 * PIECE_LEN + 5;
     engine.write(Stream::Stdout, &format!("{}\n", "x".repeat(TEXT_LEN_MAX + n_more)));
     // Truncation respects character boundaries.
@@ -186,14 +186,16 @@ fn truncates_and_marks_overlong_line() {
         engine.write_entry(Stream::Stdout, piece, NOON);
     }
     let lines = read_all(&engine, Filter::default());
-    assert!(lines[0].text == "x".repeat(TEXT_LEN_MAX) + &cut_mark(n_more as u64));
+    assert!(lines[0].text == "x".repeat(TEXT_LEN_MAX) + &truncation_marker(n_more as u64));
     let whole: String = pieces.concat();
-    assert!(lines[1].text == whole[..TEXT_LEN_MAX - 1].to_owned() + &cut_mark((whole.len() - TEXT_LEN_MAX) as u64));
+    assert!(
+        lines[1].text == whole[..TEXT_LEN_MAX - 1].to_owned() + &truncation_marker((whole.len() - TEXT_LEN_MAX) as u64)
+    );
 }
 
 #[test]
 fn separates_interleaved_long_lines_by_stream() {
-    let mut engine = Engine::rotating(PIECE_LEN, 9);
+    let mut engine = MockLogDriver::rotating(PIECE_LEN, 9);
     let (x, y) = ("x".repeat(PIECE_LEN), "y".repeat(PIECE_LEN));
     // Each long piece fills a file, so a line spans several files.
     let entries = [

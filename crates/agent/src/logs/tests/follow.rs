@@ -1,12 +1,12 @@
 //! Following a log across rotations, when lagging, and from another reader's cursor.
 
-use super::super::pieces::PIECE_LEN;
+use super::super::reassembly::PIECE_LEN;
 use super::*;
 
 #[test]
 fn rotation_keeps_lines_present_at_open() {
     for compress in [false, true] {
-        let mut engine = Engine::rotating(1_000, 3).compressing(compress);
+        let mut engine = MockLogDriver::rotating(1_000, 3).compressing(compress);
         engine.write_numbered(0..30);
         let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
         let first = read_all(&engine, Filter::default()).remove(0).text;
@@ -27,7 +27,7 @@ fn rotation_keeps_lines_present_at_open() {
 #[test]
 fn survives_concurrent_rotation() {
     for compress in [false, true] {
-        let mut engine = Engine::rotating(2_000, 900).compressing(compress);
+        let mut engine = MockLogDriver::rotating(2_000, 900).compressing(compress);
         let path = engine.path.clone();
         let n_lines = 5_000;
         std::thread::scope(|scope| {
@@ -51,7 +51,7 @@ fn survives_concurrent_rotation() {
 #[test]
 fn reports_gap_for_missed_files() {
     for compress in [false, true] {
-        let mut engine = Engine::rotating(1_000, 3).compressing(compress);
+        let mut engine = MockLogDriver::rotating(1_000, 3).compressing(compress);
         engine.write_numbered(0..30);
         let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
         engine.write_numbered(30..100);
@@ -67,9 +67,9 @@ fn reports_gap_for_missed_files() {
 
 #[test]
 fn closes_read_files_while_line_is_incomplete() {
-    let mut engine = Engine::rotating(1_000, 3);
+    let mut engine = MockLogDriver::rotating(1_000, 3);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
-    let mut lines_and_cursor = |engine: &Engine| {
+    let mut lines_and_cursor = |engine: &MockLogDriver| {
         let n_lines = lines(drain(&mut reader)).len();
         // The driver's three files, and the one it has just removed.
         assert!(reader.n_files() <= 4, "{}", reader.n_files());
@@ -94,7 +94,7 @@ fn closes_read_files_while_line_is_incomplete() {
     for n in 1..=100 {
         engine.write(Stream::Stdout, "end\n");
         let (n_lines, cursor) = lines_and_cursor(&engine);
-        assert_eq!((n_lines, cursor.born_ns, cursor.offset, cursor.delivered), (1, at_y_ns, 0, n));
+        assert_eq!((n_lines, cursor.first_entry_ns, cursor.offset, cursor.delivered), (1, at_y_ns, 0, n));
     }
     engine.write(Stream::Stderr, "end\n");
     assert_eq!(lines_and_cursor(&engine).1.delivered, 0);
@@ -102,7 +102,7 @@ fn closes_read_files_while_line_is_incomplete() {
 
 #[test]
 fn restarts_after_truncation() {
-    let mut engine = Engine::rotating(usize::MAX, 1);
+    let mut engine = MockLogDriver::rotating(usize::MAX, 1);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     engine.write_numbered(0..10);
     assert_eq!(texts(&drain(&mut reader)), numbered(0..10));
@@ -117,7 +117,7 @@ fn restarts_after_truncation() {
 
 #[test]
 fn lagging_reader_skips_ahead_and_reports_gap() {
-    let mut engine = Engine::rotating(40_000, 5);
+    let mut engine = MockLogDriver::rotating(40_000, 5);
     engine.write_numbered(0..100);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     reader.jump_if_behind(20_000);
@@ -135,7 +135,7 @@ fn lagging_reader_skips_ahead_and_reports_gap() {
 
 #[test]
 fn skip_never_lands_inside_a_line() {
-    let mut engine = Engine::new();
+    let mut engine = MockLogDriver::new();
     engine.write_numbered(0..1);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     reader.jump_if_behind(16 * PIECE_LEN as u64);
@@ -150,8 +150,8 @@ fn skip_never_lands_inside_a_line() {
 }
 
 /// Returns a log with interleaved long and short lines of both streams, across several files.
-fn woven(compress: bool) -> Engine {
-    let mut engine = Engine::rotating(2 * PIECE_LEN, 20).compressing(compress);
+fn interleaved(compress: bool) -> MockLogDriver {
+    let mut engine = MockLogDriver::rotating(2 * PIECE_LEN, 20).compressing(compress);
     let (x, y) = ("x".repeat(PIECE_LEN), "y".repeat(PIECE_LEN));
     let entries = [
         (Stream::Stdout, "one\n"),
@@ -179,7 +179,7 @@ fn woven(compress: bool) -> Engine {
 #[test]
 fn resumes_from_cursor_after_every_line() {
     for compress in [false, true] {
-        let mut engine = woven(compress);
+        let mut engine = interleaved(compress);
         let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
         let all = lines(drain(&mut reader));
         assert_eq!(all.len(), 9);
@@ -203,7 +203,7 @@ fn resumes_from_cursor_after_every_line() {
 
 #[test]
 fn cursors_chain_across_readers() {
-    let engine = woven(false);
+    let engine = interleaved(false);
     let all = lines(drain(&mut Reader::open(&engine.path, Filter::default()).unwrap()));
     // Read each line with a new reader, from the previous reader's cursor.
     let (mut cursor, mut found) = (Cursor::default(), Vec::new());
@@ -229,7 +229,7 @@ fn cursors_chain_across_readers() {
 
 #[test]
 fn stale_cursor_restarts_at_oldest_with_gap() {
-    let mut engine = Engine::rotating(1_000, 3);
+    let mut engine = MockLogDriver::rotating(1_000, 3);
     engine.write_numbered(0..5);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     drain(&mut reader);
@@ -245,7 +245,7 @@ fn stale_cursor_restarts_at_oldest_with_gap() {
         reader = Reader::open(&engine.path, Filter::default()).unwrap();
     }
     // Neither must a cursor from another container's log.
-    let mut other = Engine::new();
+    let mut other = MockLogDriver::new();
     other.now_ns += 1;
     other.write_numbered(0..300);
     reader.seek(read_all(&other, Filter::default())[250].next).unwrap();
@@ -254,7 +254,7 @@ fn stale_cursor_restarts_at_oldest_with_gap() {
 
 #[test]
 fn cursor_works_on_hard_linked_copy() {
-    let mut engine = Engine::rotating(1_000, 5);
+    let mut engine = MockLogDriver::rotating(1_000, 5);
     engine.write_numbered(0..40);
     let all = read_all(&engine, Filter::default());
     let kept = tempfile::tempdir().unwrap();

@@ -1,15 +1,15 @@
 //! Reading history by time range, filter and tail, with and without compression.
 
-use super::super::pieces::PIECE_LEN;
-use super::engine::{NOON, SECOND};
+use super::super::reassembly::PIECE_LEN;
+use super::mock_driver::{NOON, SECOND};
 use super::*;
-use model::pattern::Search;
+use model::pattern::LogSearch;
 
 const MILLI: u64 = SECOND / 1000;
 
 /// Returns a log of five files with one line per millisecond.
-fn five_files(compress: bool) -> Engine {
-    let mut engine = Engine::rotating(100_000, 9).compressing(compress);
+fn five_files(compress: bool) -> MockLogDriver {
+    let mut engine = MockLogDriver::rotating(100_000, 9).compressing(compress);
     engine.write_numbered(0..6000);
     engine
 }
@@ -38,7 +38,7 @@ fn filters_by_time_range() {
 
 #[test]
 fn seeks_to_time_range_without_full_scan() {
-    let mut engine = Engine::rotating(8_000_000, 3);
+    let mut engine = MockLogDriver::rotating(8_000_000, 3);
     // One line per second for almost six hours, across several files.
     for n in 0..20_000 {
         engine.write(Stream::Stdout, &format!("line {n} {}\n", "-".repeat(700)));
@@ -56,7 +56,7 @@ fn seeks_to_time_range_without_full_scan() {
 
 #[test]
 fn finds_slightly_out_of_order_line() {
-    let mut engine = Engine::new();
+    let mut engine = MockLogDriver::new();
     let mut write = |since_s: u64, text: &str, n: u64| {
         for n in 0..n {
             engine.write_entry(Stream::Stdout, text, NOON + since_s * SECOND + n);
@@ -77,13 +77,13 @@ fn finds_slightly_out_of_order_line() {
 
 #[test]
 fn filters_by_stream_and_pattern() {
-    let mut engine = Engine::new();
+    let mut engine = MockLogDriver::new();
     engine.write(Stream::Stdout, "GET /a 200\n");
     engine.write(Stream::Stderr, "GET /b 500\n");
     engine.write(Stream::Stderr, "warning\n");
     engine.write(Stream::Stdout, &format!("{} 500\n", "x".repeat(2 * PIECE_LEN)));
     let found = |stream, regex: Option<&str>, is_inverted| {
-        let search = regex.map(|it| Search::new(it).unwrap());
+        let search = regex.map(|it| LogSearch::new(it).unwrap());
         let lines = read_all(&engine, Filter { stream, search, is_inverted, ..Filter::default() });
         lines.into_iter().map(|it| it.text.chars().take(10).collect::<String>()).collect::<Vec<_>>()
     };
@@ -108,7 +108,7 @@ fn tail_returns_last_lines() {
 
 #[test]
 fn tail_does_not_scan_from_start() {
-    let mut engine = Engine::new();
+    let mut engine = MockLogDriver::new();
     for _ in 0..5_000 {
         engine.write(Stream::Stdout, &format!("{}\n", "-".repeat(1_000)));
     }
@@ -123,7 +123,7 @@ fn tail_does_not_scan_from_start() {
 
 #[test]
 fn missing_log_is_empty_until_created() {
-    let engine = Engine::new();
+    let engine = MockLogDriver::new();
     let path = engine.path.with_file_name("other-json.log");
     let mut reader = Reader::open(&path, Filter { since_ns: Some(NOON), ..Filter::default() }).unwrap();
     reader.tail(5).unwrap();
@@ -157,7 +157,7 @@ fn truncated_compressed_file_is_a_gap() {
 #[test]
 fn poll_respects_limits() {
     let engine = five_files(false);
-    let rare = Filter { search: Some(Search::new("line 5998").unwrap()), ..Filter::default() };
+    let rare = Filter { search: Some(LogSearch::new("line 5998").unwrap()), ..Filter::default() };
     for (filter, n_expected) in [(Filter::default(), 6000), (rare, 1)] {
         let mut reader = Reader::open(&engine.path, filter).unwrap();
         let (mut n_lines, mut is_more) = (0, true);

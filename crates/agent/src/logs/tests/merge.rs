@@ -1,6 +1,6 @@
 //! Merging several logs.
 
-use super::engine::{NOON, SECOND};
+use super::mock_driver::{NOON, SECOND};
 use super::*;
 
 /// Returns all available items with their readers' keys.
@@ -10,25 +10,25 @@ fn drain(merge: &mut Merge<u32>) -> Vec<(u32, Item)> {
     merged.items
 }
 
-fn told(items: &[(u32, Item)]) -> Vec<String> {
-    let told = |(key, item): &(u32, Item)| format!("{key}: {}", texts(std::slice::from_ref(item))[0]);
-    items.iter().map(told).collect()
+fn labelled(items: &[(u32, Item)]) -> Vec<String> {
+    let reported = |(key, item): &(u32, Item)| format!("{key}: {}", texts(std::slice::from_ref(item))[0]);
+    items.iter().map(reported).collect()
 }
 
 /// Returns a log with lines at these seconds after noon.
-fn at(seconds: &[u64]) -> Engine {
-    let mut engine = Engine::new();
+fn at(seconds: &[u64]) -> MockLogDriver {
+    let mut engine = MockLogDriver::new();
     write(&mut engine, seconds);
     engine
 }
 
-fn write(engine: &mut Engine, seconds: &[u64]) {
+fn write(engine: &mut MockLogDriver, seconds: &[u64]) {
     for n in seconds {
         engine.write_entry(Stream::Stdout, &format!("at {n}\n"), NOON + n * SECOND);
     }
 }
 
-fn reader(engine: &Engine) -> Reader {
+fn reader(engine: &MockLogDriver) -> Reader {
     Reader::open(&engine.path, Filter::default()).unwrap()
 }
 
@@ -43,7 +43,7 @@ fn orders_by_time_then_by_reader() {
         "1: at 1", "0: at 3", "0: at 5", "0: at 5", "1: at 5", "3: at 5", "3: at 6", "3: at 6", "1: at 7", "0: at 9",
         "3: at 10",
     ];
-    assert_eq!(told(&drain(&mut merge)), expected);
+    assert_eq!(labelled(&drain(&mut merge)), expected);
     // Small batches give the same order, because a line waits until the other logs' next lines are known.
     for limits in [Limits { n_lines: 1, n_bytes: u64::MAX }, Limits { n_lines: 99, n_bytes: 1 }] {
         let mut merge = Merge::default();
@@ -57,7 +57,7 @@ fn orders_by_time_then_by_reader() {
             items.extend(merged.items);
             is_more = merged.is_more;
         }
-        assert_eq!(told(&items), expected);
+        assert_eq!(labelled(&items), expected);
     }
 }
 
@@ -67,12 +67,12 @@ fn merges_new_lines_as_they_arrive() {
     let mut merge = Merge::default();
     merge.add(1, reader(&one));
     merge.add(2, reader(&two));
-    assert_eq!(told(&drain(&mut merge)), ["1: at 1", "2: at 2"]);
+    assert_eq!(labelled(&drain(&mut merge)), ["1: at 1", "2: at 2"]);
     write(&mut two, &[4]);
-    assert_eq!(told(&drain(&mut merge)), ["2: at 4"]);
+    assert_eq!(labelled(&drain(&mut merge)), ["2: at 4"]);
     write(&mut one, &[3, 6]);
     write(&mut two, &[5]);
-    assert_eq!(told(&drain(&mut merge)), ["1: at 3", "2: at 5", "1: at 6"]);
+    assert_eq!(labelled(&drain(&mut merge)), ["1: at 3", "2: at 5", "1: at 6"]);
     assert_eq!(drain(&mut merge), []);
 }
 
@@ -81,20 +81,20 @@ fn adds_and_removes_logs_while_following() {
     let (mut one, mut two, three) = (at(&[1]), at(&[2]), at(&[0]));
     let mut merge = Merge::default();
     merge.add(1, reader(&one));
-    assert_eq!(told(&drain(&mut merge)), ["1: at 1"]);
+    assert_eq!(labelled(&drain(&mut merge)), ["1: at 1"]);
     merge.add(2, reader(&two));
     merge.add(3, reader(&three));
-    assert_eq!(told(&drain(&mut merge)), ["3: at 0", "2: at 2"]);
+    assert_eq!(labelled(&drain(&mut merge)), ["3: at 0", "2: at 2"]);
     // A finished log is read to its end, but a removed one is not.
     write(&mut one, &[3]);
-    one.write_raw(engine::entry(Stream::Stderr, "the last", NOON + 4 * SECOND).trim_end().as_bytes());
+    one.write_raw(mock_driver::entry(Stream::Stderr, "the last", NOON + 4 * SECOND).trim_end().as_bytes());
     write(&mut two, &[3]);
     merge.finish(&1);
     merge.remove(&2);
-    assert_eq!(told(&drain(&mut merge)), ["1: at 3", "1: the last"]);
+    assert_eq!(labelled(&drain(&mut merge)), ["1: at 3", "1: the last"]);
     assert_eq!(merge.keys().collect::<Vec<_>>(), [&3]);
     merge.add(3, reader(&three));
-    assert_eq!(told(&drain(&mut merge)), ["3: at 0"], "adding it again rereads it once");
+    assert_eq!(labelled(&drain(&mut merge)), ["3: at 0"], "adding it again rereads it once");
 }
 
 #[test]
@@ -110,20 +110,20 @@ fn reports_and_removes_unreadable_log() {
     std::fs::remove_file(dir).unwrap();
     std::fs::rename(dir.with_extension("moved"), dir).unwrap();
     assert_eq!(merged.failed.iter().map(|(key, err)| (*key, &err.path)).collect::<Vec<_>>(), [(1, &one.path)]);
-    assert_eq!(told(&merged.items), ["2: at 2"]);
+    assert_eq!(labelled(&merged.items), ["2: at 2"]);
     assert_eq!(merge.keys().collect::<Vec<_>>(), [&2]);
 }
 
 #[test]
 fn gap_follows_preceding_line() {
-    let (mut one, two) = (Engine::rotating(1_000, 2), at(&[0, 2]));
+    let (mut one, two) = (MockLogDriver::rotating(1_000, 2), at(&[0, 2]));
     let mut merge = Merge::default();
     merge.add(1, reader(&one));
     merge.add(2, reader(&two));
     one.now_ns += SECOND;
     one.write_numbered(0..40);
-    let told = told(&drain(&mut merge));
-    let gap = told.iter().position(|it| it == "1: [some]").unwrap();
-    assert!(told[gap - 1].starts_with("1: line") && told[gap + 1].starts_with("1: line"), "{told:?}");
-    assert_eq!((&*told[0], &*told[told.len() - 1]), ("2: at 0", "2: at 2"));
+    let reported = labelled(&drain(&mut merge));
+    let gap = reported.iter().position(|it| it == "1: [some]").unwrap();
+    assert!(reported[gap - 1].starts_with("1: line") && reported[gap + 1].starts_with("1: line"), "{reported:?}");
+    assert_eq!((&*reported[0], &*reported[reported.len() - 1]), ("2: at 0", "2: at 2"));
 }

@@ -1,8 +1,8 @@
 //! Property tests with random writes, rotations and reads.
 
-use super::super::pieces::{PIECE_LEN, TEXT_LEN_MAX};
+use super::super::reassembly::{PIECE_LEN, TEXT_LEN_MAX};
 use super::*;
-use model::pattern::Search;
+use model::pattern::LogSearch;
 use proptest::prelude::*;
 
 /// Enough files that none is deleted before it is read.
@@ -13,7 +13,7 @@ const BEGINNING: Gap = Gap { lines: None, bytes: Some(0) };
 
 /// One step of a test.
 #[derive(Clone, Debug)]
-enum Act {
+enum Action {
     /// Writes to stderr if true, otherwise to stdout.
     Write(bool, Kind),
     Rotate,
@@ -31,20 +31,20 @@ enum Kind {
     Torn,
 }
 
-fn acts(n: usize) -> impl Strategy<Value = Vec<Act>> {
+fn actions(n: usize) -> impl Strategy<Value = Vec<Action>> {
     let kind = prop_oneof![12 => Just(Kind::Short), 2 => Just(Kind::Piece), 1 => Just(Kind::Torn)];
     let act = prop_oneof![
-        12 => (any::<bool>(), kind).prop_map(|(stream, kind)| Act::Write(stream, kind)),
-        1 => Just(Act::Rotate),
-        4 => (0..6usize, prop_oneof![Just(1), Just(300), Just(u64::MAX)]).prop_map(|(n, bytes)| Act::Poll(n, bytes)),
-        1 => any::<bool>().prop_map(Act::Restart),
+        12 => (any::<bool>(), kind).prop_map(|(stream, kind)| Action::Write(stream, kind)),
+        1 => Just(Action::Rotate),
+        4 => (0..6usize, prop_oneof![Just(1), Just(300), Just(u64::MAX)]).prop_map(|(n, bytes)| Action::Poll(n, bytes)),
+        1 => any::<bool>().prop_map(Action::Restart),
     ];
     proptest::collection::vec(act, 0..n)
 }
 
 /// Writes a log and tracks the expected lines.
 struct Writer {
-    engine: Engine,
+    engine: MockLogDriver,
     n: u64,
     written: Written,
 }
@@ -57,7 +57,7 @@ struct Written {
 }
 
 impl Writer {
-    fn new(engine: Engine) -> Self {
+    fn new(engine: MockLogDriver) -> Self {
         Self { engine, n: 0, written: Written::default() }
     }
 
@@ -138,17 +138,17 @@ fn check(found: &[Item], Written { complete, open }: &Written) -> Result<(), Str
 }
 
 /// Runs `acts` with a following reader. `max_file` decides whether files are deleted before they are read.
-fn follow(acts: Vec<Act>, max_file: u32, compress: bool) -> (Vec<Item>, Written) {
-    let engine = Engine::rotating(3_000, max_file).compressing(compress);
+fn follow(acts: Vec<Action>, max_file: u32, compress: bool) -> (Vec<Item>, Written) {
+    let engine = MockLogDriver::rotating(3_000, max_file).compressing(compress);
     let mut reader = Reader::open(&engine.path, Filter::default()).unwrap();
     let mut writer = Writer::new(engine);
     let mut found = Vec::new();
     let mut last = Cursor::default();
     for act in acts {
         match act {
-            Act::Write(stream, kind) => writer.write(stream, kind),
-            Act::Rotate => writer.engine.rotate_if_used(),
-            Act::Poll(n_lines, n_bytes) => {
+            Action::Write(stream, kind) => writer.write(stream, kind),
+            Action::Rotate => writer.engine.rotate_if_used(),
+            Action::Poll(n_lines, n_bytes) => {
                 let items = reader.poll(Limits { n_lines, n_bytes }).unwrap().items;
                 for item in items {
                     if let Item::Line(line) = &item {
@@ -157,7 +157,7 @@ fn follow(acts: Vec<Act>, max_file: u32, compress: bool) -> (Vec<Item>, Written)
                     found.push(item);
                 }
             }
-            Act::Restart(is_own) => {
+            Action::Restart(is_own) => {
                 let cursor = if is_own { reader.cursor().unwrap() } else { last };
                 if cursor.delivered > 0 && max_file < MANY {
                     // If the unfinished line's file is deleted, lines that overtook it are repeated. See `Cursor`.
@@ -181,7 +181,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn delivers_every_line_once_in_order(acts in acts(80), compress: bool) {
+    fn delivers_every_line_once_in_order(acts in actions(80), compress: bool) {
         let (found, written) = follow(acts, MANY, compress);
         let lines: Vec<Item> = found.into_iter().filter(|it| *it != Item::Gap(BEGINNING)).collect();
         prop_assert_eq!(check(&lines, &written), Ok(()));
@@ -189,28 +189,28 @@ proptest! {
     }
 
     #[test]
-    fn missing_lines_are_reported_as_gaps(acts in acts(200), compress: bool, max_file in 2..4u32) {
+    fn missing_lines_are_reported_as_gaps(acts in actions(200), compress: bool, max_file in 2..4u32) {
         let (found, written) = follow(acts, max_file, compress);
         prop_assert_eq!(check(&found, &written), Ok(()));
     }
 
     #[test]
     fn tail_is_suffix_of_full_log(
-        acts in acts(150), compress: bool, n in 0..40u64, kind in 0..4, is_final: bool,
+        acts in actions(150), compress: bool, n in 0..40u64, kind in 0..4, is_final: bool,
     ) {
-        let mut writer = Writer::new(Engine::rotating(3_000, 500).compressing(compress));
+        let mut writer = Writer::new(MockLogDriver::rotating(3_000, 500).compressing(compress));
         for act in acts {
             match act {
-                Act::Write(stream, kind) => writer.write(stream, kind),
-                Act::Rotate => writer.engine.rotate_if_used(),
-                Act::Poll(..) | Act::Restart(_) => {}
+                Action::Write(stream, kind) => writer.write(stream, kind),
+                Action::Rotate => writer.engine.rotate_if_used(),
+                Action::Poll(..) | Action::Restart(_) => {}
             }
         }
         let filter = match kind {
             0 => Filter::default(),
             1 => Filter { stream: Some(Stream::Stderr), ..Filter::default() },
-            2 => Filter { search: Some(Search::new("^#[0-9]*[37]").unwrap()), ..Filter::default() },
-            _ => Filter { search: Some(Search::new("^#[0-9]*[37]").unwrap()), is_inverted: true, ..Filter::default() },
+            2 => Filter { search: Some(LogSearch::new("^#[0-9]*[37]").unwrap()), ..Filter::default() },
+            _ => Filter { search: Some(LogSearch::new("^#[0-9]*[37]").unwrap()), is_inverted: true, ..Filter::default() },
         };
         let open = || {
             let mut reader = Reader::open(&writer.engine.path, filter.clone()).unwrap();

@@ -1,21 +1,21 @@
 //! Round trips of app fields, in both the legacy and the current format.
 
-use crate::tests::world::World;
+use crate::tests::harness::TestApi;
 use cluster::{Health, Readiness, ReadinessResponse};
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 use serde_json::{Value, json};
 
 /// Posts an app in strict mode and reads it back.
-async fn read_back(world: &World, app: &Value) -> Value {
-    let answer = world.ask("POST /v2/apps?strict=true", app.clone()).await;
-    assert_eq!(answer.status, 201, "{app}: {}", answer.text);
-    let id = answer.json()["id"].as_str().unwrap().to_owned();
-    world.ask(&format!("GET /v2/apps{id}"), Value::Null).await.json()["app"].clone()
+async fn read_back(world: &TestApi, app: &Value) -> Value {
+    let response = world.call("POST /v2/apps?strict=true", app.clone()).await;
+    assert_eq!(response.status, 201, "{app}: {}", response.text);
+    let id = response.json()["id"].as_str().unwrap().to_owned();
+    world.call(&format!("GET /v2/apps{id}"), Value::Null).await.json()["app"].clone()
 }
 
 #[tokio::test]
 async fn command_without_container_uses_default_image() {
-    let world = World::with_commands();
+    let world = TestApi::with_commands();
     let read = read_back(&world, &json!({ "id": "/a", "cmd": "sleep 100" })).await;
     let expect = json!({
         "id": "/a", "backoffFactor": 1.15, "backoffSeconds": 1, "cmd": "sleep 100", "cpus": 1, "disk": 0,
@@ -50,13 +50,13 @@ async fn command_without_container_uses_default_image() {
         read_back(&world, &json!({ "id": "/c", "cmd": "x", "networks": [{ "mode": "container/bridge" }] })).await;
     let mapping = json!({ "containerPort": 0, "hostPort": 0, "labels": {}, "name": "default", "protocol": "tcp", "servicePort": 10002 });
     assert_eq!(read["container"], json!({ "type": "MESOS", "portMappings": [mapping], "volumes": [] }));
-    let none = world.ask("POST /v2/apps", json!({ "id": "/d" })).await;
+    let none = world.call("POST /v2/apps", json!({ "id": "/d" })).await;
     assert_eq!(none.status, 422, "{}", none.text);
 }
 
 #[tokio::test]
 async fn accepts_mesos_containerizer() {
-    let world = World::new();
+    let world = TestApi::new();
     let container = json!({ "type": "MESOS", "docker": { "image": "x:1", "forcePullImage": true }, "linuxInfo": {} });
     let read = read_back(&world, &json!({ "id": "/a", "container": container, "tty": true })).await;
     let docker = json!({ "image": "x:1", "forcePullImage": true, "privileged": false, "parameters": [] });
@@ -66,7 +66,7 @@ async fn accepts_mesos_containerizer() {
 
 #[tokio::test]
 async fn accepts_named_network_in_all_formats() {
-    let world = World::new();
+    let world = TestApi::new();
     let docker = |docker: Value| json!({ "docker": docker });
     let network = json!([{ "labels": { "a": "b" }, "mode": "container", "name": "net_1" }]);
     let mapping = json!({ "containerPort": 80, "labels": {}, "name": "web", "protocol": "tcp", "servicePort": 0 });
@@ -108,20 +108,20 @@ async fn accepts_named_network_in_all_formats() {
     .await;
     assert_eq!(read["container"]["portMappings"][0]["hostPort"], 0);
     world.fake.settle();
-    let task = world.ask("GET /v2/apps/a0/tasks", Value::Null).await.json()["tasks"][0].clone();
+    let task = world.call("GET /v2/apps/a0/tasks", Value::Null).await.json()["tasks"][0].clone();
     assert_eq!(
         (&task["ports"], &task["ipAddresses"]),
         (&json!([]), &json!([{ "ipAddress": "172.17.0.2", "protocol": "IPv4" }]))
     );
     let change = json!({ "networks": [{ "mode": "container", "name": "n" }] });
     world.run(json!({ "id": "/h", "container": { "docker": { "image": "x" } } })).await;
-    let answer = world.ask("PUT /v2/apps/h?strict=true", change).await;
-    assert_eq!(answer.status, 200, "{}", answer.text);
+    let response = world.call("PUT /v2/apps/h?strict=true", change).await;
+    assert_eq!(response.status, 200, "{}", response.text);
 }
 
 #[tokio::test]
 async fn accepts_https_and_ipv6_health_checks() {
-    let world = World::new();
+    let world = TestApi::new();
     let checks = json!([
         { "protocol": "HTTPS", "path": "/health", "portIndex": 0, "ignoreHttp1xx": true },
         { "protocol": "MESOS_HTTPS", "port": 443, "ipProtocol": "IPv6", "delaySeconds": 3 },
@@ -152,7 +152,7 @@ async fn accepts_https_and_ipv6_health_checks() {
 
 #[tokio::test]
 async fn accepts_fetch_and_legacy_uris() {
-    let world = World::new();
+    let world = TestApi::new();
     let app = |id: &str, fields: Value| {
         let mut app = json!({ "id": id, "container": { "docker": { "image": "x" } } });
         app.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
@@ -178,15 +178,15 @@ async fn accepts_fetch_and_legacy_uris() {
         read_back(&world, &app("/b", json!({ "fetch": null, "uris": ["http://x/a.tgz", "http://x/a.txt"] }))).await;
     assert_eq!((&read["fetch"][0]["extract"], &read["fetch"][1]["extract"]), (&json!(true), &json!(false)));
     world.fake.settle();
-    let answer = world.ask("PUT /v2/apps/b", json!({ "uris": ["http://x/other.zip"] })).await;
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    let read = world.ask("GET /v2/apps/b", Value::Null).await.json()["app"].clone();
+    let response = world.call("PUT /v2/apps/b", json!({ "uris": ["http://x/other.zip"] })).await;
+    assert_eq!(response.status, 200, "{}", response.text);
+    let read = world.call("GET /v2/apps/b", Value::Null).await.json()["app"].clone();
     assert_eq!(read["fetch"].as_array().unwrap().len(), 1, "`uris` replaces the previous list");
 }
 
 #[tokio::test]
 async fn accepts_all_volume_kinds() {
-    let world = World::new();
+    let world = TestApi::new();
     let app = json!({
         "id": "/data/db", "instances": 2, "cpus": 0.1, "mem": 32,
         "networks": [{ "mode": "container/bridge" }],
@@ -217,7 +217,7 @@ async fn accepts_all_volume_kinds() {
     assert_eq!(read["unreachableStrategy"], "disabled");
     assert_eq!(read["upgradeStrategy"], json!({ "maximumOverCapacity": 0, "minimumHealthCapacity": 0.5 }));
     world.fake.settle();
-    let tasks = world.ask("GET /v2/apps/data/db/tasks", Value::Null).await.json();
+    let tasks = world.call("GET /v2/apps/data/db/tasks", Value::Null).await.json();
     let (one, two) = (&tasks["tasks"][0]["localVolumes"], &tasks["tasks"][1]["localVolumes"]);
     let uuid = one[0]["uuid"].as_str().unwrap();
     assert_eq!(
@@ -229,7 +229,7 @@ async fn accepts_all_volume_kinds() {
     );
     assert_ne!(one, two);
     let fixed = world
-        .ask(
+        .call(
             "PUT /v2/apps/data/db",
             json!({ "container": { "docker": { "image": "mysql" } }, "upgradeStrategy": null }),
         )
@@ -257,7 +257,7 @@ async fn accepts_all_volume_kinds() {
     assert_eq!(read["unreachableStrategy"], json!({ "expungeAfterSeconds": 0, "inactiveAfterSeconds": 0 }));
     let mut other = external.clone();
     other["id"] = json!("/ext2");
-    let taken = world.ask("POST /v2/apps", other.clone()).await;
+    let taken = world.call("POST /v2/apps", other.clone()).await;
     assert_eq!(taken.status, 422, "{}", taken.text);
     assert!(taken.json()["message"].as_str().unwrap().contains("is used by app '/ext' already"), "{}", taken.text);
     let info = other.pointer_mut("/container/volumes/0/external").unwrap();
@@ -269,7 +269,7 @@ async fn accepts_all_volume_kinds() {
 
 #[tokio::test]
 async fn resolves_dependencies_and_rejects_cycles() {
-    let world = World::new();
+    let world = TestApi::new();
     let app = json!({
         "id": "/product/service/web", "container": { "docker": { "image": "x" } },
         "dependencies": ["/product/db/mongo", "../../cache", "../api", "log"],
@@ -283,7 +283,7 @@ async fn resolves_dependencies_and_rejects_cycles() {
     );
     assert_eq!(read["killSelection"], "OLDEST_FIRST");
     let cyclic = json!({ "id": "/product/db/mongo", "container": { "docker": { "image": "x" } }, "dependencies": ["/product/service"] });
-    let refused = world.ask("POST /v2/apps", cyclic).await;
+    let refused = world.call("POST /v2/apps", cyclic).await;
     assert_eq!(
         (refused.status, refused.json()),
         (422, json!({ "message": "Dependency graph has cyclic dependencies." }))
@@ -292,7 +292,7 @@ async fn resolves_dependencies_and_rejects_cycles() {
 
 #[tokio::test]
 async fn reports_readiness_results_by_task_id() {
-    let world = World::new();
+    let world = TestApi::new();
     let app = json!({
         "id": "/a", "container": { "docker": { "image": "x" } }, "cpus": 0.1, "mem": 32,
         "portDefinitions": [{ "port": 0, "name": "http-api" }],
@@ -310,23 +310,27 @@ async fn reports_readiness_results_by_task_id() {
     let instance = world.fake.state().instances().next().unwrap().clone();
     let response = ReadinessResponse { status: 503, content_type: "text/plain".into(), body: "not yet".into() };
     let readiness = Readiness { ready: false, response: Some(Box::new(response)) };
-    world.fake.report(&instance, Seen::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness });
+    world
+        .fake
+        .report(&instance, ObservedState::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness });
     let task = world.tasks("/a").await[0].clone();
     let expect = json!([{
         "name": "readinessCheck", "taskId": task, "ready": false,
         "lastResponse": { "status": 503, "contentType": "text/plain", "body": "not yet" },
     }]);
-    let info = world.ask("GET /v2/apps/a?embed=app.readiness", Value::Null).await.json();
+    let info = world.call("GET /v2/apps/a?embed=app.readiness", Value::Null).await.json();
     assert_eq!(info["app"]["readinessCheckResults"], expect);
-    let listed = world.ask("GET /v2/apps?embed=apps.readiness", Value::Null).await.json();
+    let listed = world.call("GET /v2/apps?embed=apps.readiness", Value::Null).await.json();
     assert_eq!(listed["apps"][0]["readinessCheckResults"], expect);
-    let deployments = world.ask("GET /v2/deployments", Value::Null).await.json();
+    let deployments = world.call("GET /v2/deployments", Value::Null).await.json();
     assert_eq!(deployments[0]["currentActions"][0]["readinessCheckResults"], expect);
 
     let readiness = Readiness { ready: true, response: None };
-    world.fake.report(&instance, Seen::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness });
+    world
+        .fake
+        .report(&instance, ObservedState::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness });
     world.fake.plan();
-    assert_eq!(world.ask("GET /v2/deployments", Value::Null).await.json(), json!([]));
-    let info = world.ask("GET /v2/apps/a?embed=app.readiness", Value::Null).await.json();
+    assert_eq!(world.call("GET /v2/deployments", Value::Null).await.json(), json!([]));
+    let info = world.call("GET /v2/apps/a?embed=app.readiness", Value::Null).await.json();
     assert_eq!(info["app"]["readinessCheckResults"], json!([]), "only during a deployment");
 }

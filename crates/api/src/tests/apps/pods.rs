@@ -1,14 +1,14 @@
 //! `/v2/pods`, and that app routes ignore pods.
 
-use crate::testing::Fake;
-use crate::tests::world::{Answer, World, app};
-use cluster::{AppId, AppVersion, Command, End, EndKind, Health, Principal, Settings, Timestamp};
+use crate::testing::FakeControlPlane;
+use crate::tests::harness::{TestApi, TestResponse, app};
+use cluster::{AppId, AppVersion, Command, Health, Principal, Settings, Termination, TerminationKind, Timestamp};
 use model::pattern::Patterns;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use serde_json::{Value, json};
-use wire::{from_wire, time, to_wire, v2};
+use wire::{parse, render, time, v2};
 
 /// Returns a pod on the bridge network with a web container and a sidecar.
 fn pod(id: &str, instances: u32) -> Value {
@@ -37,25 +37,25 @@ fn pod(id: &str, instances: u32) -> Value {
     })
 }
 
-async fn run(world: &World, pod: Value) -> Value {
-    let answer = world.ask("POST /v2/pods", pod).await;
-    assert_eq!(answer.status, 201, "{}", answer.text);
+async fn run(world: &TestApi, pod: Value) -> Value {
+    let response = world.call("POST /v2/pods", pod).await;
+    assert_eq!(response.status, 201, "{}", response.text);
     world.fake.settle();
-    answer.json()
+    response.json()
 }
 
-async fn get(world: &World, path: &str) -> Answer {
-    world.ask(&format!("GET {path}"), Value::Null).await
+async fn get(world: &TestApi, path: &str) -> TestResponse {
+    world.call(&format!("GET {path}"), Value::Null).await
 }
 
 #[tokio::test]
 async fn create_returns_full_definition() {
-    let world = World::new();
-    let answer = world.ask("POST /v2/pods", pod("/pay/api", 2)).await;
-    assert_eq!(answer.status, 201, "{}", answer.text);
-    assert_eq!(answer.header("location"), "http://ekiden:8080/v2/pods/pay/api");
+    let world = TestApi::new();
+    let response = world.call("POST /v2/pods", pod("/pay/api", 2)).await;
+    assert_eq!(response.status, 201, "{}", response.text);
+    assert_eq!(response.header("location"), "http://ekiden:8080/v2/pods/pay/api");
     let deployments = get(&world, "/v2/deployments").await.json();
-    assert_eq!(deployments[0]["id"], answer.header("marathon-deployment-id"));
+    assert_eq!(deployments[0]["id"], response.header("marathon-deployment-id"));
     assert_eq!(
         (&deployments[0]["affectedApps"], &deployments[0]["affectedPods"], &deployments[0]["steps"]),
         (
@@ -67,7 +67,7 @@ async fn create_returns_full_definition() {
             ])
         )
     );
-    let body = answer.json();
+    let body = response.json();
     let version = body["version"].clone();
     assert_eq!(
         body,
@@ -110,7 +110,7 @@ async fn create_returns_full_definition() {
     );
     assert_eq!(get(&world, "/v2/pods//pay/api").await.json(), body);
     assert_eq!(get(&world, "/v2/pods").await.json(), json!([body]));
-    assert_eq!(world.ask("HEAD /v2/pods", Value::Null).await.status, 200);
+    assert_eq!(world.call("HEAD /v2/pods", Value::Null).await.status, 200);
     let state = world.fake.state();
     let run = &state.live_app(&AppId::parse("/pay/api").unwrap()).unwrap().current.spec.run;
     assert_eq!(
@@ -121,7 +121,7 @@ async fn create_returns_full_definition() {
 
 #[tokio::test]
 async fn accepts_real_world_definitions() {
-    let world = World::new();
+    let world = TestApi::new();
     let settings = Settings { command_image: "busybox:1".to_owned(), ..world.fake.state().settings().clone() };
     world.fake.apply(Principal::Leader, Command::Configure { settings }).unwrap();
     let container = |name: &str| {
@@ -187,12 +187,12 @@ async fn accepts_real_world_definitions() {
         }),
     ];
     for sample in samples {
-        let answer = world.ask("POST /v2/pods?strict=true", sample.clone()).await;
-        assert_eq!(answer.status, 201, "{sample}: {}", answer.text);
-        assert!(!answer.text.contains("null"), "{}", answer.text);
+        let response = world.call("POST /v2/pods?strict=true", sample.clone()).await;
+        assert_eq!(response.status, 201, "{sample}: {}", response.text);
+        assert!(!response.text.contains("null"), "{}", response.text);
         let read = get(&world, &format!("/v2/pods{}", sample["id"].as_str().unwrap())).await.json();
         let again = world
-            .ask(&format!("PUT /v2/pods{}?strict=true&force=true", sample["id"].as_str().unwrap()), read.clone())
+            .call(&format!("PUT /v2/pods{}?strict=true&force=true", sample["id"].as_str().unwrap()), read.clone())
             .await;
         assert_eq!((again.status, again.json()), (200, read), "{}", again.text);
     }
@@ -209,10 +209,10 @@ async fn accepts_real_world_definitions() {
 }
 
 /// Posts a pod and returns its errors as `path: error`.
-async fn wrong(world: &World, pod: Value) -> Vec<String> {
-    let answer = world.ask("POST /v2/pods", pod).await;
-    assert_eq!(answer.status, 422, "{}", answer.text);
-    let details = answer.json()["details"].as_array().unwrap().clone();
+async fn validation_errors(world: &TestApi, pod: Value) -> Vec<String> {
+    let response = world.call("POST /v2/pods", pod).await;
+    assert_eq!(response.status, 422, "{}", response.text);
+    let details = response.json()["details"].as_array().unwrap().clone();
     let lines = details.iter().flat_map(|it| {
         let path = it["path"].as_str().unwrap();
         it["errors"].as_array().unwrap().iter().map(move |error| format!("{path}: {}", error.as_str().unwrap()))
@@ -222,7 +222,7 @@ async fn wrong(world: &World, pod: Value) -> Vec<String> {
 
 #[tokio::test]
 async fn reports_all_violations_together() {
-    let world = World::new();
+    let world = TestApi::new();
     let bad = json!({
         "id": "/a",
         "environment": { "1A": "x" },
@@ -247,7 +247,7 @@ async fn reports_all_violations_together() {
         ],
         "scheduling": { "placement": { "constraints": [{ "fieldName": "a", "operator": "LIKE" }, { "operator": "UNIQUE" }] }, "killSelection": "ANY" },
     });
-    let mut found = wrong(&world, bad).await;
+    let mut found = validation_errors(&world, bad).await;
     found.sort();
     let mut expect = vec![
         "/environment/1A: must fully match regular expression '^[a-zA-Z_][a-zA-Z0-9_]{0,253}?$'",
@@ -285,18 +285,18 @@ async fn reports_all_violations_together() {
     expect.sort_unstable();
     assert_eq!(found, expect);
     assert_eq!(
-        wrong(&world, json!({ "id": "/a", "containers": [] })).await,
+        validation_errors(&world, json!({ "id": "/a", "containers": [] })).await,
         ["/containers: must have at least one container"]
     );
-    assert_eq!(wrong(&world, json!({ "id": "/a" })).await, ["/containers: error.path.missing"]);
-    assert_eq!(wrong(&world, json!({ "containers": [] })).await, ["/id: error.path.missing"]);
-    assert_eq!(world.ask("POST /v2/pods", Value::Null).await.status, 400);
+    assert_eq!(validation_errors(&world, json!({ "id": "/a" })).await, ["/containers: error.path.missing"]);
+    assert_eq!(validation_errors(&world, json!({ "containers": [] })).await, ["/id: error.path.missing"]);
+    assert_eq!(world.call("POST /v2/pods", Value::Null).await.status, 400);
     assert_eq!(get(&world, "/v2/pods").await.json(), json!([]));
 }
 
 #[tokio::test]
 async fn port_rules_depend_on_network_mode() {
-    let world = World::new();
+    let world = TestApi::new();
     for (network, endpoint, expect) in [
         (
             json!({ "mode": "container/bridge" }),
@@ -334,21 +334,24 @@ async fn port_rules_depend_on_network_mode() {
         with_name["name"] = json!("e");
         body["containers"][0]["endpoints"] = json!([with_name]);
         match expect {
-            Some(expect) => assert_eq!(wrong(&world, body).await, [expect]),
-            None => assert_eq!(world.ask("POST /v2/pods", body).await.status, 201),
+            Some(expect) => assert_eq!(validation_errors(&world, body).await, [expect]),
+            None => assert_eq!(world.call("POST /v2/pods", body).await.status, 201),
         }
     }
     let mut body = pod("/b", 0);
     body["networks"] = json!([{ "mode": "container/bridge" }, { "mode": "host" }]);
-    assert_eq!(wrong(&world, body).await, ["/networks: must be one network: several are not supported"]);
+    assert_eq!(validation_errors(&world, body).await, ["/networks: must be one network: several are not supported"]);
     let mut body = pod("/b", 0);
     body["containers"][1]["endpoints"] = json!([{ "name": "other", "containerPort": 80, "hostPort": 0 }]);
-    assert_eq!(wrong(&world, body).await, ["/containers(1)/endpoints(0)/containerPort: Container ports are unique"]);
+    assert_eq!(
+        validation_errors(&world, body).await,
+        ["/containers(1)/endpoints(0)/containerPort: Container ports are unique"]
+    );
 }
 
 #[tokio::test]
 async fn unsupported_fields_suggest_alternatives() {
-    let world = World::new();
+    let world = TestApi::new();
     let fields = |path: &str, value: Value| {
         let mut body = pod("/a", 1);
         *body.pointer_mut(path).unwrap() = value;
@@ -410,7 +413,7 @@ async fn unsupported_fields_suggest_alternatives() {
             "the container's 'labels'",
         ),
     ] {
-        let found = wrong(&world, body).await;
+        let found = validation_errors(&world, body).await;
         assert!(
             found.len() == 1 && found[0].starts_with(&format!("{path}: ")) && found[0].contains(words),
             "{found:?}"
@@ -420,7 +423,7 @@ async fn unsupported_fields_suggest_alternatives() {
 
 #[tokio::test]
 async fn app_and_pod_routes_are_separate() {
-    let world = World::new();
+    let world = TestApi::new();
     run(&world, pod("/pay/pod", 1)).await;
     world.run(app("/pay/app", 1)).await;
     let ids = |list: &Value| list.as_array().unwrap().iter().map(|it| it["id"].clone()).collect::<Vec<_>>();
@@ -458,11 +461,11 @@ async fn app_and_pod_routes_are_separate() {
         ("GET /v2/pods/pay/app::status", Value::Null, 404, "Pod '/pay/app' does not exist"),
         ("DELETE /v2/pods/pay/app", Value::Null, 404, "Pod '/pay/app' does not exist"),
     ] {
-        let answer = world.ask(line, body).await;
-        assert_eq!((answer.status, answer.json()["message"].as_str().unwrap()), (status, message), "{line}");
+        let response = world.call(line, body).await;
+        assert_eq!((response.status, response.json()["message"].as_str().unwrap()), (status, message), "{line}");
     }
     let instance = get(&world, "/v2/pods/pay/pod::status").await.json()["instances"][0]["id"].clone();
-    let killed = world.ask("POST /v2/tasks/delete", json!({ "ids": [instance] })).await.json();
+    let killed = world.call("POST /v2/tasks/delete", json!({ "ids": [instance] })).await.json();
     assert_eq!(killed, json!({ "tasks": [] }), "a pod instance is not a task");
     assert_eq!(get(&world, "/v2/pods/pay/pod").await.json(), before);
     assert_eq!(get(&world, "/v3/apps/pay/pod/explain").await.json()["instances"]["newServing"], 1);
@@ -470,26 +473,26 @@ async fn app_and_pod_routes_are_separate() {
 
 #[tokio::test]
 async fn put_replaces_pod_and_keeps_versions() {
-    let world = World::new();
+    let world = TestApi::new();
     let first = run(&world, pod("/a", 1)).await;
-    let unchanged = world.ask("PUT /v2/pods/a", first.clone()).await;
+    let unchanged = world.call("PUT /v2/pods/a", first.clone()).await;
     assert_eq!((unchanged.status, unchanged.json()), (200, first.clone()), "resubmitting the response changes nothing");
     assert_ne!(unchanged.header("marathon-deployment-id"), "");
     assert_eq!(get(&world, "/v2/deployments").await.json(), json!([]));
 
-    let scaled = world.ask("PUT /v2/pods/a", pod("/a", 2)).await;
+    let scaled = world.call("PUT /v2/pods/a", pod("/a", 2)).await;
     assert_eq!((scaled.status, &scaled.json()["scaling"]["instances"]), (200, &json!(2)), "{}", scaled.text);
     let deployments = get(&world, "/v2/deployments").await.json();
     assert_eq!(deployments[0]["currentActions"][0]["action"], "ScalePod");
     assert_eq!(deployments[0]["id"], scaled.header("marathon-deployment-id"));
-    let locked = world.ask("PUT /v2/pods/a", pod("/a", 3)).await;
+    let locked = world.call("PUT /v2/pods/a", pod("/a", 3)).await;
     assert_eq!((locked.status, &locked.json()["deployments"][0]["id"]), (409, &deployments[0]["id"]));
-    assert_eq!(world.ask("DELETE /v2/pods/a", Value::Null).await.status, 409, "without force");
+    assert_eq!(world.call("DELETE /v2/pods/a", Value::Null).await.status, 409, "without force");
     world.fake.settle();
 
     let mut other = pod("/a", 2);
     other["containers"][1]["image"]["id"] = json!("shipper:3");
-    assert_eq!(world.ask("PUT /v2/pods/a", other).await.status, 200);
+    assert_eq!(world.call("PUT /v2/pods/a", other).await.status, 200);
     assert_eq!(get(&world, "/v2/deployments").await.json()[0]["currentActions"][0]["action"], "RestartPod");
     world.fake.settle();
 
@@ -515,11 +518,15 @@ async fn put_replaces_pod_and_keeps_versions() {
         ("PUT /v2/pods/a".to_owned(), pod("/b", 1), 400, "'/a' does not match definition's id ('/b')".to_owned()),
         ("PUT /v2/pods/b".to_owned(), pod("/b", 1), 404, "Pod '/b' does not exist".to_owned()),
     ] {
-        let answer = world.ask(&line, body).await;
-        assert_eq!((answer.status, answer.json()["message"].as_str().unwrap()), (status, message.as_str()), "{line}");
+        let response = world.call(&line, body).await;
+        assert_eq!(
+            (response.status, response.json()["message"].as_str().unwrap()),
+            (status, message.as_str()),
+            "{line}"
+        );
     }
 
-    let deleted = world.ask("DELETE /v2/pods/a", Value::Null).await;
+    let deleted = world.call("DELETE /v2/pods/a", Value::Null).await;
     assert_eq!((deleted.status, deleted.text.as_str()), (202, ""));
     let deployments = get(&world, "/v2/deployments").await.json();
     assert_eq!(deployments[0]["id"], deleted.header("marathon-deployment-id"));
@@ -537,8 +544,8 @@ async fn put_replaces_pod_and_keeps_versions() {
 
 #[tokio::test]
 async fn status_covers_each_container() {
-    let world = World::new();
-    world.ask("POST /v2/pods", pod("/pay/api", 1)).await;
+    let world = TestApi::new();
+    world.call("POST /v2/pods", pod("/pay/api", 1)).await;
     let waiting = get(&world, "/v2/pods/pay/api::status").await.json();
     assert_eq!((&waiting["status"], &waiting["instances"]), (&json!("DEGRADED"), &json!([])));
     world.fake.plan();
@@ -549,9 +556,9 @@ async fn status_covers_each_container() {
     );
     world.fake.settle();
 
-    let answer = get(&world, "/v2/pods/pay/api::status").await;
-    assert!(!answer.text.contains("null"), "{}", answer.text);
-    let status = answer.json();
+    let response = get(&world, "/v2/pods/pay/api::status").await;
+    assert!(!response.text.contains("null"), "{}", response.text);
+    let status = response.json();
     let spec = get(&world, "/v2/pods/pay/api").await.json();
     let instance = &status["instances"][0];
     let (id, since, updated) = (instance["id"].as_str().unwrap(), &instance["statusSince"], &status["lastUpdated"]);
@@ -591,7 +598,7 @@ async fn status_covers_each_container() {
     );
 
     let instance = world.fake.state().instances().next().unwrap().clone();
-    world.fake.report(&instance, Fake::seen_running(false));
+    world.fake.report(&instance, FakeControlPlane::seen_running(false));
     let sick = get(&world, "/v2/pods/pay/api::status").await.json();
     assert_eq!((&sick["status"], &sick["instances"][0]["status"]), (&json!("DEGRADED"), &json!("DEGRADED")));
     assert_eq!(sick["message"], "0 of 1 instances are stable");
@@ -601,8 +608,9 @@ async fn status_covers_each_container() {
         (&json!(false), &json!("503 Service Unavailable"))
     );
 
-    let end = End { kind: EndKind::Failed, exit_code: Some(3), message: "shipper: exit code 3".to_owned() };
-    world.fake.report(&instance, Seen::Ended(end));
+    let end =
+        Termination { kind: TerminationKind::Failed, exit_code: Some(3), message: "shipper: exit code 3".to_owned() };
+    world.fake.report(&instance, ObservedState::Ended(end));
     let ended = get(&world, "/v2/pods/pay/api::status").await.json();
     let history = &ended["terminationHistory"][0];
     assert_eq!((&history["instanceID"], &history["message"]), (&json!(id), &json!("shipper: exit code 3")));
@@ -612,14 +620,14 @@ async fn status_covers_each_container() {
     );
     let last = world.fake.state().app(&instance.app).unwrap().last_failure.as_ref().map(|it| time::print(it.at));
     assert_eq!((&ended["statusSince"], &ended["lastChanged"]), (&json!(last), &json!(last)));
-    world.fake.report(&instance, Seen::Removed);
+    world.fake.report(&instance, ObservedState::Removed);
     let removed = get(&world, "/v2/pods/pay/api::status").await.json();
     assert_eq!(removed["instances"], json!([]));
     assert_eq!(removed["statusSince"], json!(last), "the status dates from the failure, not from the last update");
     let ids: Vec<_> = ["web", "shipper"].iter().map(|it| format!("{id}.{it}")).collect();
     let kept = &removed["terminationHistory"][0]["containers"];
     assert_eq!((&kept[0]["containerId"], &kept[1]["containerId"]), (&json!(ids[0]), &json!(ids[1])));
-    world.fake.pass_ms(60_000);
+    world.fake.advance_ms(60_000);
     world.fake.settle();
     let after = get(&world, "/v2/pods/pay/api::status").await.json();
     assert_eq!((&after["status"], &after["terminationHistory"][0]["instanceID"]), (&json!("STABLE"), &json!(id)));
@@ -627,10 +635,10 @@ async fn status_covers_each_container() {
     assert_eq!(serde_json::to_value(&typed[0]).unwrap(), after, "the client's types round-trip");
 
     let instance = world.fake.state().instances().next().unwrap().clone();
-    let Seen::Running { ip, checks, readiness, .. } = Fake::seen_running(false) else {
+    let ObservedState::Running { ip, checks, readiness, .. } = FakeControlPlane::seen_running(false) else {
         panic!("expected a running instance")
     };
-    world.fake.report(&instance, Seen::Running { ip, checks, readiness, health: Health::Failed });
+    world.fake.report(&instance, ObservedState::Running { ip, checks, readiness, health: Health::Failed });
     world.fake.plan();
     let killed = get(&world, "/v2/pods/pay/api::status").await.json();
     assert_eq!(
@@ -638,14 +646,14 @@ async fn status_covers_each_container() {
         (&json!("TERMINAL"), &json!([])),
         "a stopping instance is not in the history yet"
     );
-    world.fake.report(&instance, Seen::Removed);
+    world.fake.report(&instance, ObservedState::Removed);
     let gone = get(&world, "/v2/pods/pay/api::status").await.json();
     assert_eq!(gone["terminationHistory"][0]["containers"][0]["lastKnownState"], "TASK_KILLED");
 }
 
 #[tokio::test]
 async fn kills_pod_instances_by_id() {
-    let world = World::new();
+    let world = TestApi::new();
     run(&world, pod("/a", 3)).await;
     run(&world, pod("/b", 1)).await;
     let ids = |status: &Value| -> Vec<String> {
@@ -653,7 +661,7 @@ async fn kills_pod_instances_by_id() {
     };
     let before = ids(&get(&world, "/v2/pods/a::status").await.json());
     let other = ids(&get(&world, "/v2/pods/b::status").await.json());
-    let one = world.ask(&format!("DELETE /v2/pods/a::instances/{}?wipe=true", before[0]), Value::Null).await;
+    let one = world.call(&format!("DELETE /v2/pods/a::instances/{}?wipe=true", before[0]), Value::Null).await;
     assert_eq!(one.status, 200, "{}", one.text);
     let killed = one.json();
     assert_eq!(killed["instanceId"], json!(before[0]));
@@ -668,7 +676,7 @@ async fn kills_pod_instances_by_id() {
     assert_eq!(get(&world, "/v2/pods/a::status").await.json()["instances"][0]["status"], "TERMINAL");
 
     let list = json!([before[1], other[0], "a.marathon-12345678-9abc-8def-8123-456789abcdef"]);
-    let many = world.ask("DELETE /v2/pods/a::instances", list).await.json();
+    let many = world.call("DELETE /v2/pods/a::instances", list).await.json();
     assert_eq!(
         (many.as_array().unwrap().len(), &many[0]["instanceId"]),
         (1, &json!(before[1])),
@@ -688,42 +696,42 @@ async fn kills_pod_instances_by_id() {
         ("DELETE /v2/pods/a::instances".to_owned(), json!({}), 422),
         ("DELETE /v2/pods/a::instances".to_owned(), json!([]), 200),
     ] {
-        let answer = world.ask(&line, body).await;
-        assert_eq!(answer.status, status, "{line}: {}", answer.text);
+        let response = world.call(&line, body).await;
+        assert_eq!(response.status, status, "{line}: {}", response.text);
     }
 }
 
 #[tokio::test]
 async fn pod_missing_instances_is_queued() {
-    let world = World::new();
+    let world = TestApi::new();
     let mut large = pod("/a", 1);
     large["containers"][0]["resources"]["mem"] = json!(8192);
-    world.ask("POST /v2/pods", large).await;
+    world.call("POST /v2/pods", large).await;
     world.fake.plan();
     let queue = get(&world, "/v2/queue").await.json();
     let item = &queue["queue"][0];
     assert!(item.get("app").is_none(), "{item}");
     assert_eq!((&item["pod"]["id"], &item["count"]), (&json!("/a"), &json!(1)));
-    assert_eq!(world.ask("DELETE /v2/queue/a/delay", Value::Null).await.status, 204);
+    assert_eq!(world.call("DELETE /v2/queue/a/delay", Value::Null).await.status, 204);
     let typed: v2::Queue = serde_json::from_value(queue).unwrap();
     assert_eq!(typed.queue[0].id(), "/a");
 }
 
 #[tokio::test]
 async fn pod_lifecycle_emits_pod_events() {
-    let world = World::new();
+    let world = TestApi::new();
     run(&world, pod("/pay/api", 1)).await;
-    world.ask("PUT /v2/pods/pay/api", pod("/pay/api", 2)).await;
+    world.call("PUT /v2/pods/pay/api", pod("/pay/api", 2)).await;
     world.fake.settle();
-    world.ask("DELETE /v2/pods/pay/api", Value::Null).await;
+    world.call("DELETE /v2/pods/pay/api", Value::Null).await;
     world.fake.settle();
     let state = world.fake.state();
     let mut names = Vec::new();
     let mut events = control::ControlPlane::events(&world.fake, Some(0));
     while let Some(Some(item)) = futures::FutureExt::now_or_never(futures::StreamExt::next(&mut events)) {
-        let control::EventItem::Happened(happened) = item else { continue };
-        let told = happened.events.iter().flat_map(|it| to_wire::events(&state, &happened.principal, it, true));
-        for body in told {
+        let control::EventItem::Batch(batch) = item else { continue };
+        let reported = batch.events.iter().flat_map(|it| render::events(&state, &batch.principal, it, true));
+        for body in reported {
             if body.name().starts_with("pod_") {
                 let printed = serde_json::to_value(&body).unwrap();
                 assert_eq!(printed["uri"], "/v2/pods/pay/api");
@@ -806,12 +814,12 @@ proptest! {
     #[test]
     fn render_and_parse_round_trip(pod in any_pod()) {
         let id = AppId::parse("/a").unwrap();
-        let (spec, _) = from_wire::pod(&id, pod.as_object().unwrap(), &cluster::Settings::default())
+        let (spec, _) = parse::pod(&id, pod.as_object().unwrap(), &cluster::Settings::default())
             .map_err(|it| TestCaseError::fail(format!("{it:?}\n{pod}")))?;
         let at = Timestamp(1);
         let version = AppVersion { version: at, run: at, configured: at, scaled: at, spec, patterns: Patterns::default() };
-        let printed = serde_json::to_value(to_wire::pod(&version)).unwrap();
-        let (again, warnings) = from_wire::pod(&id, printed.as_object().unwrap(), &cluster::Settings::default())
+        let printed = serde_json::to_value(render::pod(&version)).unwrap();
+        let (again, warnings) = parse::pod(&id, printed.as_object().unwrap(), &cluster::Settings::default())
             .map_err(|it| TestCaseError::fail(format!("{it:?}")))?;
         prop_assert_eq!(&again, &version.spec);
         prop_assert_eq!(warnings, vec![], "the output has no unknown fields");
@@ -825,12 +833,12 @@ proptest! {
 async fn get_response_can_be_resubmitted() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     for _ in 0..25 {
-        let world = World::new();
+        let world = TestApi::new();
         let mut body = any_pod().new_tree(&mut runner).unwrap().current();
         body["scaling"]["instances"] = json!(0);
         let read = run(&world, body.clone()).await;
-        let answer = world.ask("PUT /v2/pods/a?strict=true", read.clone()).await;
-        assert_eq!((answer.status, answer.json()), (200, read), "{body}: {}", answer.text);
-        assert_eq!(answer.header("x-ekiden-warnings"), "");
+        let response = world.call("PUT /v2/pods/a?strict=true", read.clone()).await;
+        assert_eq!((response.status, response.json()), (200, read), "{body}: {}", response.text);
+        assert_eq!(response.header("x-ekiden-warnings"), "");
     }
 }

@@ -1,24 +1,24 @@
 //! `/v3/apps`: app statuses and summaries.
 
-use crate::testing::Fake;
-use crate::tests::world::{World, app};
-use cluster::{End, EndKind};
-use model::protocol::Seen;
+use crate::testing::FakeControlPlane;
+use crate::tests::harness::{TestApi, app};
+use cluster::{Termination, TerminationKind};
+use model::protocol::ObservedState;
 use serde_json::{Value, json};
 
 /// Returns the ID, status and reason of each listed app.
-async fn list(world: &World, query: &str) -> Vec<String> {
-    let answer = world.ask(&format!("GET /v3/apps{query}"), Value::Null).await;
-    assert_eq!(answer.status, 200, "{query}: {}", answer.text);
-    let json = answer.json();
-    let said = |it: &Value| it.as_str().unwrap_or_default().to_owned();
-    let row = |it: &Value| format!("{} {} {}", said(&it["id"]), said(&it["status"]), said(&it["reason"]));
+async fn list(world: &TestApi, query: &str) -> Vec<String> {
+    let response = world.call(&format!("GET /v3/apps{query}"), Value::Null).await;
+    assert_eq!(response.status, 200, "{query}: {}", response.text);
+    let json = response.json();
+    let output = |it: &Value| it.as_str().unwrap_or_default().to_owned();
+    let row = |it: &Value| format!("{} {} {}", output(&it["id"]), output(&it["status"]), output(&it["reason"]));
     json["apps"].as_array().unwrap().iter().map(|it| row(it).trim_end().to_owned()).collect()
 }
 
 /// A running app, one that is too large, a crashing one, a suspended one and a pod.
-async fn mixed() -> World {
-    let world = World::new();
+async fn mixed() -> TestApi {
+    let world = TestApi::new();
     let mut web = app("/pay/web", 2);
     web["labels"] = json!({ "team": "pay", "rule": "x".repeat(300) });
     world.run(web).await;
@@ -27,21 +27,22 @@ async fn mixed() -> World {
         "id": "/pay/pod", "scaling": { "kind": "fixed", "instances": 1 },
         "containers": [{ "name": "a", "image": { "kind": "DOCKER", "id": "side:1" }, "resources": { "cpus": 0.1, "mem": 32 } }],
     });
-    assert_eq!(world.ask("POST /v2/pods", pod).await.status, 201);
+    assert_eq!(world.call("POST /v2/pods", pod).await.status, 201);
     world.fake.settle();
     let mut large = app("/large", 1);
     large["mem"] = json!(8192);
-    world.ask("POST /v2/apps", large).await;
-    world.ask("POST /v2/apps", app("/crash", 1)).await;
+    world.call("POST /v2/apps", large).await;
+    world.call("POST /v2/apps", app("/crash", 1)).await;
     for _ in 0..2 {
         world.fake.plan();
         let state = world.fake.state();
-        let one = state.instances().find(|it| it.app.as_str() == "/crash" && it.is_wanted()).unwrap().clone();
-        world.fake.report(&one, Fake::seen_running(false));
-        let end = End { kind: EndKind::Failed, exit_code: Some(3), message: "exited with code 3".to_owned() };
-        world.fake.report(&one, Seen::Ended(end));
-        world.fake.report(&one, Seen::Removed);
-        world.fake.pass_ms(10_000);
+        let one = state.instances().find(|it| it.app.as_str() == "/crash" && it.is_desired()).unwrap().clone();
+        world.fake.report(&one, FakeControlPlane::seen_running(false));
+        let end =
+            Termination { kind: TerminationKind::Failed, exit_code: Some(3), message: "exited with code 3".to_owned() };
+        world.fake.report(&one, ObservedState::Ended(end));
+        world.fake.report(&one, ObservedState::Removed);
+        world.fake.advance_ms(10_000);
     }
     world
 }
@@ -76,16 +77,16 @@ async fn lists_status_and_reason_with_filters() {
         ("group=A", "'group'"),
         ("label=a=", "selector"),
     ] {
-        let answer = world.ask(&format!("GET /v3/apps?{query}"), Value::Null).await;
-        assert_eq!(answer.status, 422, "{query}: {}", answer.text);
-        assert!(answer.text.contains(what), "{query}: {}", answer.text);
+        let response = world.call(&format!("GET /v3/apps?{query}"), Value::Null).await;
+        assert_eq!(response.status, 422, "{query}: {}", response.text);
+        assert!(response.text.contains(what), "{query}: {}", response.text);
     }
 }
 
 #[tokio::test]
 async fn shows_full_summary_of_one_app() {
     let world = mixed().await;
-    let mut crash = world.ask("GET /v3/apps/crash", Value::Null).await.json();
+    let mut crash = world.call("GET /v3/apps/crash", Value::Null).await.json();
     for name in ["since", "nextRetryAt", "version", "configuredAt", "deployment"] {
         let text = crash.as_object_mut().unwrap().remove(name);
         assert!(text.is_none_or(|it| it.is_string()), "{name}");
@@ -104,19 +105,19 @@ async fn shows_full_summary_of_one_app() {
             "lastFailure": { "message": "exited with code 3; its last health check: 503 Service Unavailable" },
         })
     );
-    let web = world.ask("GET /v3/apps/pay/web", Value::Null).await.json();
+    let web = world.call("GET /v3/apps/pay/web", Value::Null).await.json();
     assert_eq!(web["labels"]["rule"].as_str().map(str::len), Some(300), "a single app includes long labels");
-    let listed = world.ask("GET /v3/apps?text=web", Value::Null).await.json();
+    let listed = world.call("GET /v3/apps?text=web", Value::Null).await.json();
     assert_eq!(listed["apps"][0]["labels"], json!({ "team": "pay" }));
-    assert_eq!(world.ask("GET /v3/apps/none", Value::Null).await.status, 404);
+    assert_eq!(world.call("GET /v3/apps/none", Value::Null).await.status, 404);
 }
 
 #[tokio::test]
 async fn only_instances_of_an_earlier_definition_are_outdated() {
-    let world = World::new();
+    let world = TestApi::new();
     world.run(app("/web", 1)).await;
-    let summary = async || world.ask("GET /v3/apps/web", Value::Null).await.json();
-    let patch = async |body: Value| assert_eq!(world.ask("PATCH /v2/apps/web", body).await.status, 200);
+    let summary = async || world.call("GET /v3/apps/web", Value::Null).await.json();
+    let patch = async |body: Value| assert_eq!(world.call("PATCH /v2/apps/web", body).await.status, 200);
     let first = summary().await["version"].clone();
 
     patch(json!({ "instances": 2 })).await;
@@ -134,11 +135,11 @@ async fn only_instances_of_an_earlier_definition_are_outdated() {
     assert_eq!((labelled["instances"].get("outdated"), &updating["instances"]["outdated"]), (None, &json!(2)));
 
     let rollback = format!("POST /v3/deployments/{}/rollback", updating["deployment"].as_str().unwrap());
-    assert_eq!(world.ask(&rollback, Value::Null).await.status, 202);
+    assert_eq!(world.call(&rollback, Value::Null).await.status, 202);
     world.fake.settle();
     assert_eq!(summary().await.get("outdatedVersions"), None);
 
-    assert_eq!(world.ask("POST /v2/apps/web/restart", Value::Null).await.status, 200);
+    assert_eq!(world.call("POST /v2/apps/web/restart", Value::Null).await.status, 200);
     let restarting = summary().await;
     assert_eq!(restarting["outdatedVersions"], json!([first, scaled]));
     assert_eq!(restarting.get("runningImages"), None);
@@ -147,30 +148,33 @@ async fn only_instances_of_an_earlier_definition_are_outdated() {
 #[tokio::test]
 async fn queue_and_status_agree() {
     let world = mixed().await;
-    let queue = world.ask("GET /v2/queue", Value::Null).await.json();
+    let queue = world.call("GET /v2/queue", Value::Null).await.json();
     let queue = queue["queue"].as_array().unwrap();
     assert!(!queue.is_empty());
     for it in queue {
         let app = it["app"]["id"].as_str().unwrap();
-        let summary = world.ask(&format!("GET /v3/apps{app}"), Value::Null).await.json();
+        let summary = world.call(&format!("GET /v3/apps{app}"), Value::Null).await.json();
         assert_eq!((&it["since"], &it["count"]), (&summary["since"], &summary["instances"]["missing"]), "{app}");
     }
 }
 
 #[tokio::test]
 async fn an_app_blocked_by_its_release_command_reports_the_previous_image() {
-    let world = World::new();
+    let world = TestApi::new();
     world
         .fake
-        .apply(cluster::Principal::Leader, cluster::Command::Raise { level: cluster::state::level::LEVEL })
+        .apply(
+            cluster::Principal::Leader,
+            cluster::Command::Raise { level: cluster::state::format_version::FORMAT_VERSION },
+        )
         .unwrap();
     world.run(app("/web", 1)).await;
-    let summary = async || world.ask("GET /v3/apps/web", Value::Null).await.json();
+    let summary = async || world.call("GET /v3/apps/web", Value::Null).await.json();
     let image = json!({ "docker": { "image": "nginx:new" } });
     let update = json!({ "container": image, "labels": { "EKIDEN_RELEASE_EXEC": "migrate" } });
-    assert_eq!(world.ask("PATCH /v2/apps/web", update).await.status, 200);
+    assert_eq!(world.call("PATCH /v2/apps/web", update).await.status, 200);
     let cancel = format!("DELETE /v2/deployments/{}?force=true", summary().await["deployment"].as_str().unwrap());
-    assert_eq!(world.ask(&cancel, Value::Null).await.status, 202);
+    assert_eq!(world.call(&cancel, Value::Null).await.status, 202);
 
     let blocked = summary().await;
     assert!(blocked["reason"].as_str().unwrap().contains("has not succeeded"), "{blocked}");

@@ -4,10 +4,10 @@ use crate::context::Config;
 use crate::route::Access;
 use crate::route::{Endpoint, Route};
 use crate::router::routes::ROUTES;
-use crate::testing::Fake;
-use crate::tests::world::{World, app};
-use cluster::{Command, PathId, Principal, Role, TokenTerms};
-use control::sum_of;
+use crate::testing::FakeControlPlane;
+use crate::tests::harness::{TestApi, app};
+use cluster::{Command, PathId, Principal, Role, TokenOptions};
+use control::truncated_sha256;
 use serde_json::{Value, json};
 
 /// Appears in everything that tokens scoped to `/pay` must not see.
@@ -19,8 +19,8 @@ fn token(role: Role, scope: &str) -> String {
 }
 
 /// Sets up two teams with one app each, and a token for each role in each scope.
-async fn world() -> World {
-    let world = World::new();
+async fn setup() -> TestApi {
+    let world = TestApi::new();
     for id in ["/pay/api", "/canary7f3a/api"] {
         let mut it = app(id, 1);
         it["env"] = json!({ "TEAM": id });
@@ -29,8 +29,15 @@ async fn world() -> World {
     for scope in ["/", "/pay"] {
         for role in Role::ALL.into_iter().rev() {
             let (name, scope) = (token(role, scope), PathId::parse(scope).unwrap());
-            let terms =
-                TokenTerms { sum: sum_of(&name), name, role, scope, for_ms: None, replaces: false, of_login: false };
+            let terms = TokenOptions {
+                sum: truncated_sha256(&name),
+                name,
+                role,
+                scope,
+                for_ms: None,
+                replaces: false,
+                of_login: false,
+            };
             world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
         }
     }
@@ -38,7 +45,7 @@ async fn world() -> World {
 }
 
 /// Builds a valid request for a route that targets this group or its app.
-fn request(world: &World, route: &Route, group: &str) -> (String, Value) {
+fn request(world: &TestApi, route: &Route, group: &str) -> (String, Value) {
     let state = world.fake.state();
     let app = format!("{group}/api");
     let of_app = |it: &str| it == format!("/{app}");
@@ -81,14 +88,14 @@ fn request(world: &World, route: &Route, group: &str) -> (String, Value) {
         Endpoint::SecretSet => json!({ "value": "x" }),
         Endpoint::TasksDelete => json!({ "ids": [task] }),
         Endpoint::TokenAdd => json!({ "name": "new", "scope": format!("/{group}") }),
-        Endpoint::AppCreate => crate::tests::world::app(&format!("/{group}/new"), 1),
+        Endpoint::AppCreate => crate::tests::harness::app(&format!("/{group}/new"), 1),
         _ => json!({}),
     };
     (format!("{} {path}{query}", route.method), body)
 }
 
 /// Sends a request. Returns the status and, unless it is a stream, the body.
-async fn ask(world: &World, route: &Route, line: &str, token: &str, body: &Value) -> (u16, String) {
+async fn send(world: &TestApi, route: &Route, line: &str, token: &str, body: &Value) -> (u16, String) {
     let bearer = format!("Bearer {token}");
     let mut headers = vec![("content-type", "application/json")];
     headers.extend((!token.is_empty()).then_some(("authorization", bearer.as_str())));
@@ -106,27 +113,23 @@ async fn ask(world: &World, route: &Route, line: &str, token: &str, body: &Value
 #[tokio::test]
 async fn every_route_enforces_role_and_scope() {
     for route in &*ROUTES {
-        let world = world().await;
+        let world = setup().await;
         let rule = route.action.access;
         let (line, body) = request(&world, route, "pay");
-        let stranger = ask(&world, route, &line, "", &body).await.0;
-        assert_eq!(stranger == 401, rule != Access::Everybody, "{line} without a token: {stranger}");
-        assert_eq!(
-            ask(&world, route, &line, "no such token", &body).await.0 == 401,
-            rule != Access::Everybody,
-            "{line}"
-        );
+        let unknown = send(&world, route, &line, "", &body).await.0;
+        assert_eq!(unknown == 401, rule != Access::Public, "{line} without a token: {unknown}");
+        assert_eq!(send(&world, route, &line, "no such token", &body).await.0 == 401, rule != Access::Public, "{line}");
 
         for role in Role::ALL {
             let may = match rule {
-                Access::Everybody => true,
-                Access::Of(needs) => role >= needs,
-                Access::OfAll(_) => false,
+                Access::Public => true,
+                Access::InScope(needs) => role >= needs,
+                Access::ClusterWide(_) => false,
             };
             // Inside the scope.
-            let world = self::world().await;
+            let world = self::setup().await;
             let (line, body) = request(&world, route, "pay");
-            let (status, text) = ask(&world, route, &line, &token(role, "/pay"), &body).await;
+            let (status, text) = send(&world, route, &line, &token(role, "/pay"), &body).await;
             // A node that disallows exec also returns 403.
             let is_denied = status == 403 && !text.contains("may run no commands");
             // Routes without a group apply to the root, and the revoked token has another scope.
@@ -139,10 +142,11 @@ async fn every_route_enforces_role_and_scope() {
             // Outside the scope, nothing is visible or changeable.
             let before = world.fake.state();
             let (line, body) = request(&world, route, CANARY);
-            let (status, text) = ask(&world, route, &line, &token(role, "/pay"), &body).await;
+            let (status, text) = send(&world, route, &line, &token(role, "/pay"), &body).await;
             // Echoing the request's own path is not a leak.
-            let said = text.replace(&format!("/{CANARY}/"), "").replace(&format!("/{CANARY}"), "").replace(CANARY, "");
-            assert!(!said.contains("TEAM") || !text.contains(CANARY), "{line}: {role} of /pay sees {text}");
+            let output =
+                text.replace(&format!("/{CANARY}/"), "").replace(&format!("/{CANARY}"), "").replace(CANARY, "");
+            assert!(!output.contains("TEAM") || !text.contains(CANARY), "{line}: {role} of /pay sees {text}");
             assert!(status != 200 || !text.contains(CANARY), "{line}: {role} of /pay sees {text}");
             let (id, after) = (cluster::AppId::parse("/canary7f3a/api").unwrap(), world.fake.state());
             assert_eq!(before.app(&id), after.app(&id), "{line}: {role} of /pay changed an app outside its scope");
@@ -150,13 +154,13 @@ async fn every_route_enforces_role_and_scope() {
             assert_eq!(n_there(&before), n_there(&after), "{line}: {role} of /pay created an app outside its scope");
         }
         for role in Role::ALL {
-            let world = self::world().await;
+            let world = self::setup().await;
             let may = match rule {
-                Access::Everybody => true,
-                Access::Of(needs) | Access::OfAll(needs) => role >= needs,
+                Access::Public => true,
+                Access::InScope(needs) | Access::ClusterWide(needs) => role >= needs,
             };
             let (line, body) = request(&world, route, "pay");
-            let (status, text) = ask(&world, route, &line, &token(role, "/"), &body).await;
+            let (status, text) = send(&world, route, &line, &token(role, "/"), &body).await;
             let is_denied = status == 403 && !text.contains("may run no commands");
             assert_eq!(is_denied, !may, "{line}: {role} of / got {status} {text}");
         }
@@ -165,21 +169,21 @@ async fn every_route_enforces_role_and_scope() {
 
 #[tokio::test]
 async fn creates_lists_and_revokes_tokens() {
-    let world = World::new();
-    let who = world.ask("GET /v3/session", Value::Null).await.json();
+    let world = TestApi::new();
+    let who = world.call("GET /v3/session", Value::Null).await.json();
     assert_eq!(who, json!({ "needsToken": false, "role": "admin" }));
     // The first token must be an admin token.
-    let answer = world.ask("POST /v3/tokens", json!({ "name": "ci", "role": "deployer" })).await;
-    assert_eq!((answer.status, answer.json()["code"].as_str()), (409, Some("E0117")));
-    let root = world.ask("POST /v3/tokens", json!({ "name": "anna", "role": "admin" })).await;
+    let response = world.call("POST /v3/tokens", json!({ "name": "ci", "role": "deployer" })).await;
+    assert_eq!((response.status, response.json()["code"].as_str()), (409, Some("E0117")));
+    let root = world.call("POST /v3/tokens", json!({ "name": "anna", "role": "admin" })).await;
     assert_eq!((root.status, root.header("location")), (201, "http://ekiden:8080/v3/tokens/anna"));
     let root = format!("Bearer {}", root.json()["token"].as_str().unwrap());
     let as_root = [("authorization", root.as_str()), ("content-type", "application/json")];
 
-    let answer = world.ask("GET /v2/apps", Value::Null).await;
-    assert_eq!((answer.status, answer.header("www-authenticate")), (401, "Bearer realm=\"ekiden\""));
-    let wish = json!({ "name": "ci", "role": "deployer", "scope": "/pay", "for": "90d" });
-    let ci = world.send("POST /v3/tokens", &as_root, wish.to_string()).await.json();
+    let response = world.call("GET /v2/apps", Value::Null).await;
+    assert_eq!((response.status, response.header("www-authenticate")), (401, "Bearer realm=\"ekiden\""));
+    let requested = json!({ "name": "ci", "role": "deployer", "scope": "/pay", "for": "90d" });
+    let ci = world.send("POST /v3/tokens", &as_root, requested.to_string()).await.json();
     let secret = ci["token"].as_str().unwrap().to_owned();
     assert!(secret.starts_with("ekiden_") && secret.len() == 50);
     let list = world.send("GET /v3/tokens", &as_root, "").await;
@@ -190,13 +194,13 @@ async fn creates_lists_and_revokes_tokens() {
     // The token's owner is recorded, not the `Ekiden-User` header.
     let bearer = format!("token={secret}");
     let as_ci = [("authorization", bearer.as_str()), ("content-type", "application/json"), ("ekiden-user", "anna")];
-    let answer = world.send("POST /v2/apps", &as_ci, app("/pay/api", 1).to_string()).await;
-    assert_eq!(answer.status, 201, "{}", answer.text);
+    let response = world.send("POST /v2/apps", &as_ci, app("/pay/api", 1).to_string()).await;
+    assert_eq!(response.status, 201, "{}", response.text);
     let by = world.send("GET /v3/apps/pay/api/versions", &as_ci, "").await.text;
     assert!(by.contains("\"ci\"") || by.contains("ci "), "{by}");
-    let answer = world.send("POST /v2/apps", &as_ci, app("/payroll/api", 1).to_string()).await;
-    assert_eq!(answer.status, 403);
-    assert_eq!(answer.json()["message"], "'ci' is deployer of '/pay', and '/payroll/api' is not in it");
+    let response = world.send("POST /v2/apps", &as_ci, app("/payroll/api", 1).to_string()).await;
+    assert_eq!(response.status, 403);
+    assert_eq!(response.json()["message"], "'ci' is deployer of '/pay', and '/payroll/api' is not in it");
 
     assert_eq!(world.send("DELETE /v3/tokens/ci", &as_root, "").await.status, 204);
     assert_eq!(world.send("GET /v2/apps", &as_ci, "").await.status, 401);
@@ -209,15 +213,15 @@ async fn creates_lists_and_revokes_tokens() {
         (json!({ "name": "a", "for": "soon" }), "/for"),
         (json!({ "name": "a", "scop": "/pay" }), "/scop"),
     ] {
-        let answer = world.send("POST /v3/tokens", &as_root, body.to_string()).await;
-        assert_eq!(answer.status, 422, "{body}");
-        assert!(answer.text.contains(&format!("\"{place}\"")), "{body}: {}", answer.text);
+        let response = world.send("POST /v3/tokens", &as_root, body.to_string()).await;
+        assert_eq!(response.status, 422, "{body}");
+        assert!(response.text.contains(&format!("\"{place}\"")), "{body}: {}", response.text);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn revoking_token_closes_its_streams() {
-    let world = world().await;
+    let world = setup().await;
     for (path, role) in [("/v2/events", Role::Viewer), ("/v3/stream", Role::Deployer)] {
         let name = token(role, "/pay");
         let (line, bearer) = (format!("GET {path}"), format!("Bearer {name}"));
@@ -236,13 +240,13 @@ async fn revoking_token_closes_its_streams() {
 
 #[tokio::test]
 async fn session_cookie_is_http_only_and_same_site() {
-    let world = world().await;
+    let world = setup().await;
     let secret = token(Role::Viewer, "/pay");
     let body = json!({ "token": secret }).to_string();
     let page = [("content-type", "application/json"), ("origin", "http://ekiden:8080")];
-    let answer = world.send("POST /v3/session", &page, body.clone()).await;
-    assert_eq!(answer.json()["role"], "viewer");
-    let cookie = answer.header("set-cookie").to_owned();
+    let response = world.send("POST /v3/session", &page, body.clone()).await;
+    assert_eq!(response.json()["role"], "viewer");
+    let cookie = response.header("set-cookie").to_owned();
     assert!(cookie.contains("; HttpOnly; SameSite=Strict;") && !cookie.contains("Secure"), "{cookie}");
     let kept = cookie.split(';').next().unwrap();
     assert_eq!(world.send("GET /v2/apps", &[("cookie", kept)], "").await.status, 200);
@@ -257,9 +261,10 @@ async fn session_cookie_is_http_only_and_same_site() {
 
 #[tokio::test]
 async fn exposed_api_requires_token_before_first_one_exists() {
-    let world = World::with(Fake::new(), Config { first_token: Some("/nowhere".into()), ..Config::default() });
+    let world =
+        TestApi::with(FakeControlPlane::new(), Config { first_token: Some("/nowhere".into()), ..Config::default() });
     for (line, expect) in [("GET /ping", 200), ("GET /v3/session", 200), ("GET /v2/apps", 401), ("GET /metrics", 401)] {
-        assert_eq!(world.ask(line, Value::Null).await.status, expect, "{line}");
+        assert_eq!(world.call(line, Value::Null).await.status, expect, "{line}");
     }
-    assert_eq!(world.ask("POST /v3/tokens", json!({ "name": "a", "role": "admin" })).await.status, 401);
+    assert_eq!(world.call("POST /v3/tokens", json!({ "name": "a", "role": "admin" })).await.status, 401);
 }

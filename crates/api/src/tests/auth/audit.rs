@@ -1,21 +1,21 @@
 //! The audit log.
 
 use crate::context::Config;
-use crate::testing::Fake;
-use crate::tests::world::{World, app};
-use cluster::{Command, PathId, Principal, Role, TokenTerms};
-use control::sum_of;
+use crate::testing::FakeControlPlane;
+use crate::tests::harness::{TestApi, app};
+use cluster::{Command, PathId, Principal, Role, TokenOptions};
+use control::truncated_sha256;
 use serde_json::{Value, json};
 
 #[tokio::test]
 async fn audit_log_records_changes_and_denials() {
     let dir = std::env::temp_dir().join(format!("ekiden-audited-{}", std::process::id()));
     let _ = std::fs::remove_dir_all(&dir);
-    let world = World::with(Fake::new(), Config { archive: Some(dir.clone()), ..Config::default() });
+    let world = TestApi::with(FakeControlPlane::new(), Config { archive: Some(dir.clone()), ..Config::default() });
     for (name, role) in [("root", Role::Admin), ("ci", Role::Deployer)] {
-        let terms = TokenTerms {
+        let terms = TokenOptions {
             name: name.to_owned(),
-            sum: sum_of(name),
+            sum: truncated_sha256(name),
             role,
             scope: PathId::root(),
             for_ms: None,
@@ -35,7 +35,7 @@ async fn audit_log_records_changes_and_denials() {
     assert_eq!(ask("GET /v2/apps", "guessed", Value::Null).await.status, 401);
     assert_eq!(ask("GET /v3/audit", "ci", Value::Null).await.status, 403);
 
-    let told = async |query: &str| {
+    let reported = async |query: &str| {
         let audit = ask(&format!("GET /v3/audit{query}"), "root", Value::Null).await.json();
         let entries = audit["entries"].as_array().unwrap().clone();
         let print = |it: &Value| {
@@ -46,13 +46,13 @@ async fn audit_log_records_changes_and_denials() {
     };
     let all = ["ci POST /v2/apps 201", "ci DELETE /v3/tokens/root 403", "- GET /v2/apps 401", "ci GET /v3/audit 403"];
     // Entries are written asynchronously.
-    while told("").await.len() < all.len() {
+    while reported("").await.len() < all.len() {
         tokio::task::yield_now().await;
     }
-    assert_eq!(told("").await, all);
-    assert_eq!(told("?denied=true").await, all[1..]);
-    assert_eq!(told("?user=ci&since=1h&tail=2").await, [all[1], all[3]]);
-    assert_eq!(told("?tail=1").await, all[3..]);
+    assert_eq!(reported("").await, all);
+    assert_eq!(reported("?denied=true").await, all[1..]);
+    assert_eq!(reported("?user=ci&since=1h&tail=2").await, [all[1], all[3]]);
+    assert_eq!(reported("?tail=1").await, all[3..]);
     for query in ["?tail=0", "?since=soon"] {
         assert_eq!(ask(&format!("GET /v3/audit{query}"), "root", Value::Null).await.status, 422, "{query}");
     }

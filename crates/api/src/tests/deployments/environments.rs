@@ -1,14 +1,14 @@
 //! Creating, showing, extending and removing environments, and request validation.
 
-use crate::tests::world::{World, app};
-use cluster::state::level::LEVEL;
+use crate::tests::harness::{TestApi, app};
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::{Command, Principal};
 use serde_json::{Value, json};
 
 /// `/staging` with an `api` that calls a `worker`.
-async fn staging() -> World {
-    let world = World::new();
-    world.fake.apply(Principal::Leader, Command::Raise { level: LEVEL }).unwrap();
+async fn staging() -> TestApi {
+    let world = TestApi::new();
+    world.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
     let mut worker = app("/staging/pay/worker", 1);
     worker["container"]["portMappings"][0]["hostPort"] = json!(9002);
     world.run(worker).await;
@@ -22,39 +22,42 @@ async fn staging() -> World {
 async fn preview_lifecycle() {
     let world = staging().await;
     let path = "/v3/environments/previews/pr-1";
-    let wish = json!({
+    let requested = json!({
         "base": "/staging", "ttl": "72h", "link": "https://git.example/pay/1",
         "apps": { "pay/api": { "image": "api:pr-1", "env": { "LEVEL": "debug" } } },
     });
-    let made = world.ask(&format!("PUT {path}"), wish.clone()).await;
+    let made = world.call(&format!("PUT {path}"), requested.clone()).await;
     assert_eq!((made.status, &made.json()["changes"][0]["action"]), (202, &json!("create")), "{}", made.text);
     assert_eq!(made.header("marathon-deployment-id"), made.json()["id"]);
     world.fake.settle();
-    let shown = world.ask(&format!("GET {path}"), Value::Null).await.json();
+    let shown = world.call(&format!("GET {path}"), Value::Null).await.json();
     let app = &shown["apps"][0];
-    assert_eq!((&shown["base"], &shown["ending"], &shown["link"]), (&json!("/staging"), &json!(false), &wish["link"]));
+    assert_eq!(
+        (&shown["base"], &shown["ending"], &shown["link"]),
+        (&json!("/staging"), &json!(false), &requested["link"])
+    );
     assert_eq!((&app["id"], &app["image"]), (&json!("/previews/pr-1/pay/api"), &json!("api:pr-1")));
     assert_eq!(
         (&app["status"], &app["services"]),
         (&json!("running"), &json!(["api-pay-pr-1-previews.service.consul"]))
     );
     assert_eq!(app["addresses"].as_array().map(Vec::len), Some(1), "a copy defaults to one instance");
-    let printed = world.ask("GET /v2/apps/previews/pr-1/pay/api", Value::Null).await.json();
+    let printed = world.call("GET /v2/apps/previews/pr-1/pay/api", Value::Null).await.json();
     assert_eq!(printed["app"]["env"], json!({ "LEVEL": "debug", "WORKER": "http://${service.worker}/" }), "as written");
 
-    let again = world.ask(&format!("PUT {path}"), wish).await.json();
+    let again = world.call(&format!("PUT {path}"), requested).await.json();
     assert_eq!((&again["status"], &again["changes"]), (&json!("succeeded"), &json!([])), "{again}");
-    let extended = world.ask(&format!("PUT {path}"), json!({ "ttl": "80h" })).await;
+    let extended = world.call(&format!("PUT {path}"), json!({ "ttl": "80h" })).await;
     assert!(extended.status == 200 && extended.json()["until"].as_str() > shown["until"].as_str(), "{}", extended.text);
-    let list = world.ask("GET /v3/environments", Value::Null).await.json();
+    let list = world.call("GET /v3/environments", Value::Null).await.json();
     assert_eq!(list["environments"], json!([extended.json()]));
 
-    let ended = world.ask(&format!("DELETE {path}"), Value::Null).await;
+    let ended = world.call(&format!("DELETE {path}"), Value::Null).await;
     assert_eq!((ended.status, &ended.json()["changes"][0]["action"]), (202, &json!("remove")));
-    assert_eq!(world.ask(&format!("GET {path}"), Value::Null).await.json()["ending"], true);
+    assert_eq!(world.call(&format!("GET {path}"), Value::Null).await.json()["ending"], true);
     world.fake.settle();
     for method in ["GET", "DELETE"] {
-        let gone = world.ask(&format!("{method} {path}"), Value::Null).await;
+        let gone = world.call(&format!("{method} {path}"), Value::Null).await;
         assert_eq!((gone.status, &gone.json()["code"]), (404, &json!("E0219")), "{method}");
     }
 }
@@ -62,9 +65,9 @@ async fn preview_lifecycle() {
 #[tokio::test]
 async fn preview_resumes_with_previous_instance_count() {
     let world = staging().await;
-    let put = async |body: Value| world.ask("PUT /v3/environments/previews/pr-1", body).await;
+    let put = async |body: Value| world.call("PUT /v3/environments/previews/pr-1", body).await;
     let instances = async || {
-        let app = world.ask("GET /v2/apps/previews/pr-1/pay/api", Value::Null).await.json();
+        let app = world.call("GET /v2/apps/previews/pr-1/pay/api", Value::Null).await.json();
         app["app"]["instances"].clone()
     };
     put(json!({ "base": "/staging", "apps": { "pay/api": { "instances": 2 } } })).await;
@@ -75,7 +78,7 @@ async fn preview_resumes_with_previous_instance_count() {
     let slept = put(json!({ "asleep": true })).await;
     assert_eq!((slept.status, &slept.json()["changes"][0]["action"]), (202, &json!("scale")), "{}", slept.text);
     world.fake.settle();
-    let shown = world.ask("GET /v3/environments/previews/pr-1", Value::Null).await.json();
+    let shown = world.call("GET /v3/environments/previews/pr-1", Value::Null).await.json();
     assert_eq!((&shown["asleep"], &shown["sleepsAt"], instances().await), (&json!(true), &Value::Null, json!(0)));
     assert_eq!(put(json!({ "asleep": true })).await.json(), shown, "suspending is idempotent");
 
@@ -88,7 +91,7 @@ async fn preview_resumes_with_previous_instance_count() {
 #[tokio::test]
 async fn reports_environment_errors_with_field_paths() {
     let world = staging().await;
-    for (body, status, told) in [
+    for (body, status, reported) in [
         (json!({ "base": "/staging", "tll": "1h" }), 422, vec!["/tll"]),
         (json!({ "base": "/staging", "ttl": "91d", "link": "x" }), 422, vec!["/ttl", "/link"]),
         (json!({ "asleep": true, "full": true, "sleepAfter": "soon" }), 422, vec!["/asleep", "/sleepAfter"]),
@@ -101,17 +104,17 @@ async fn reports_environment_errors_with_field_paths() {
         ),
         (json!({ "base": "/staging", "apps": { "pay/apy": {}, "x": {} } }), 422, vec!["/apps/pay/apy", "/apps/x"]),
     ] {
-        let answer = world.ask("PUT /v3/environments/previews/pr-1", body.clone()).await;
-        assert_eq!(answer.status, status, "{body}: {}", answer.text);
-        for it in told {
-            assert!(answer.text.contains(&format!("\"{it}\"")), "{body}: {}", answer.text);
+        let response = world.call("PUT /v3/environments/previews/pr-1", body.clone()).await;
+        assert_eq!(response.status, status, "{body}: {}", response.text);
+        for it in reported {
+            assert!(response.text.contains(&format!("\"{it}\"")), "{body}: {}", response.text);
         }
     }
-    let taken = world.ask("PUT /v3/environments/staging", json!({})).await;
+    let taken = world.call("PUT /v3/environments/staging", json!({})).await;
     assert_eq!((taken.status, &taken.json()["code"]), (409, &json!("E0220")), "{}", taken.text);
     let mut caller = app("/staging/pay/caller", 1);
     caller["env"] = json!({ "A": "${service.wrker}", "B": "${service.api}" });
-    let named = world.ask("POST /v3/deploy", json!({ "apps": [caller] })).await.json();
+    let named = world.call("POST /v3/deploy", json!({ "apps": [caller] })).await.json();
     assert_eq!(named["code"], "E0148", "{named}");
     let detail = named["detail"].as_str().unwrap();
     assert!(detail.contains("'${service.wrker}'") && detail.contains("write '${service.api.host}'"), "{detail}");

@@ -1,8 +1,8 @@
 //! `/v3/locks`, and how locks affect `/v2` requests.
 
 use crate::server::Limits;
-use crate::tests::transport::served::{Served, post};
-use crate::tests::world::{Answer, World, app};
+use crate::tests::harness::{TestApi, TestResponse, app};
+use crate::tests::transport::server::{TestServer, post};
 use cluster::{Command, DeploymentId, Principal};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -11,23 +11,23 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 /// Sends a request as this user.
-async fn ask(world: &World, who: &str, line: &str, body: impl Into<Value>) -> Answer {
+async fn send_as(world: &TestApi, who: &str, line: &str, body: impl Into<Value>) -> TestResponse {
     let body = body.into();
     let text = if body.is_null() { String::new() } else { body.to_string() };
     world.send(line, &[("content-type", "application/json"), ("ekiden-user", who)], text).await
 }
 
-async fn world() -> World {
-    let world = World::new();
+async fn setup() -> TestApi {
+    let world = TestApi::new();
     world.run(app("/pay/api", 2)).await;
     world
 }
 
 #[tokio::test]
 async fn lock_lifecycle() {
-    let world = world().await;
+    let world = setup().await;
     let body = json!({ "path": "/pay", "reason": "load test", "for": "2h", "link": "https://issues/1423" });
-    let taken = ask(&world, "anna", "POST /v3/locks", body).await;
+    let taken = send_as(&world, "anna", "POST /v3/locks", body).await;
     assert_eq!(taken.status, 201, "{}", taken.text);
     let lock = taken.json();
     let (id, until) = (lock["id"].as_str().unwrap(), lock["until"].as_str().unwrap());
@@ -40,46 +40,46 @@ async fn lock_lifecycle() {
         })
     );
     for (query, n) in [("", 1), ("?path=/pay/api", 1), ("?path=/", 1), ("?path=/pay", 1), ("?path=/web", 0)] {
-        let list = ask(&world, "ben", &format!("GET /v3/locks{query}"), Value::Null).await.json();
+        let list = send_as(&world, "ben", &format!("GET /v3/locks{query}"), Value::Null).await.json();
         assert_eq!(list["locks"].as_array().unwrap().len(), n, "{query}");
     }
-    assert_eq!(ask(&world, "ben", &format!("GET /v3/locks/{id}"), Value::Null).await.json()["owner"], "anna");
+    assert_eq!(send_as(&world, "ben", &format!("GET /v3/locks/{id}"), Value::Null).await.json()["owner"], "anna");
 
     let scaled = json!({ "instances": 3 });
-    let refused = ask(&world, "ben", "PUT /v2/apps/pay/api?force=true", scaled.clone()).await;
+    let refused = send_as(&world, "ben", "PUT /v2/apps/pay/api?force=true", scaled.clone()).await;
     assert_eq!(refused.status, 409);
     let message = refused.json()["message"].as_str().unwrap().to_owned();
     for part in ["'/pay/api' is locked by anna since", "as all of '/pay'", "load test (https://issues/1423)", "--break"]
     {
         assert!(message.contains(part), "{message}");
     }
-    assert_eq!(ask(&world, "anna", "PUT /v2/apps/pay/api?force=true", scaled).await.status, 200);
+    assert_eq!(send_as(&world, "anna", "PUT /v2/apps/pay/api?force=true", scaled).await.status, 200);
     world.fake.settle();
 
-    let again = ask(&world, "anna", "POST /v3/locks", json!({ "path": "/pay", "for": "3h" })).await;
+    let again = send_as(&world, "anna", "POST /v3/locks", json!({ "path": "/pay", "for": "3h" })).await;
     assert_eq!((again.status, &again.json()["id"], &again.json()["reason"]), (200, &lock["id"], &lock["reason"]));
     assert!(again.json()["until"].as_str().unwrap() > until);
 
     let line = format!("DELETE /v3/locks/{id}");
-    assert_eq!(ask(&world, "ben", &line, Value::Null).await.status, 409);
-    assert_eq!(ask(&world, "ben", &format!("{line}?break="), Value::Null).await.status, 422);
-    assert_eq!(ask(&world, "ben", &format!("{line}?break=incident"), Value::Null).await.status, 204);
-    assert_eq!(ask(&world, "anna", &line, Value::Null).await.status, 404);
-    assert_eq!(ask(&world, "anna", "GET /v3/locks/x", Value::Null).await.status, 404);
+    assert_eq!(send_as(&world, "ben", &line, Value::Null).await.status, 409);
+    assert_eq!(send_as(&world, "ben", &format!("{line}?break="), Value::Null).await.status, 422);
+    assert_eq!(send_as(&world, "ben", &format!("{line}?break=incident"), Value::Null).await.status, 204);
+    assert_eq!(send_as(&world, "anna", &line, Value::Null).await.status, 404);
+    assert_eq!(send_as(&world, "anna", "GET /v3/locks/x", Value::Null).await.status, 404);
 }
 
 #[tokio::test]
 async fn rollback_pins_restored_version() {
-    let world = world().await;
-    let version = |answer: &Answer| answer.json()["version"].as_str().unwrap().to_owned();
-    let good = ask(&world, "ci", "GET /v2/apps/pay/api", Value::Null).await.json()["app"]["version"].clone();
+    let world = setup().await;
+    let version = |response: &TestResponse| response.json()["version"].as_str().unwrap().to_owned();
+    let good = send_as(&world, "ci", "GET /v2/apps/pay/api", Value::Null).await.json()["app"]["version"].clone();
     let update = json!({ "container": { "docker": { "image": "nginx:bad" } } });
-    let bad = version(&ask(&world, "ci", "PATCH /v2/apps/pay/api", update.clone()).await);
+    let bad = version(&send_as(&world, "ci", "PATCH /v2/apps/pay/api", update.clone()).await);
     world.fake.settle();
-    ask(&world, "ci", "PUT /v2/apps/pay/api", json!({ "instances": 4 })).await;
+    send_as(&world, "ci", "PUT /v2/apps/pay/api", json!({ "instances": 4 })).await;
     world.fake.settle();
 
-    let back = ask(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "reason": "answers 500" })).await;
+    let back = send_as(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "reason": "answers 500" })).await;
     assert_eq!(back.status, 202, "{}", back.text);
     let body = back.json();
     assert_eq!((&body["to"], &body["lock"]["kind"], &body["lock"]["version"]), (&good, &json!("pin"), &good));
@@ -89,26 +89,26 @@ async fn rollback_pins_restored_version() {
     );
     assert_eq!(body["lock"].get("until"), None);
     world.fake.settle();
-    let now = ask(&world, "anna", "GET /v2/apps/pay/api", Value::Null).await.json()["app"].clone();
+    let now = send_as(&world, "anna", "GET /v2/apps/pay/api", Value::Null).await.json()["app"].clone();
     assert_eq!((&now["container"]["docker"]["image"], &now["instances"]), (&json!("nginx:1.25"), &json!(4)));
-    let refused = ask(&world, "ci", "PATCH /v2/apps/pay/api", update).await;
+    let refused = send_as(&world, "ci", "PATCH /v2/apps/pay/api", update).await;
     assert_eq!(refused.status, 409);
     let message = refused.json()["message"].as_str().unwrap().to_owned();
     assert!(message.contains(&format!("pinned to version {} by anna", good.as_str().unwrap())), "{message}");
 
     // The body is optional. There is no version before the pinned one.
-    assert_eq!(ask(&world, "anna", "POST /v3/apps/pay/api/rollback", Value::Null).await.status, 404);
-    let there = ask(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "to": bad, "pin": false })).await;
+    assert_eq!(send_as(&world, "anna", "POST /v3/apps/pay/api/rollback", Value::Null).await.status, 404);
+    let there = send_as(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "to": bad, "pin": false })).await;
     assert_eq!(there.status, 409, "a pin must be removed explicitly");
     let id = body["lock"]["id"].as_str().unwrap();
-    assert_eq!(ask(&world, "ci", &format!("DELETE /v3/locks/{id}"), Value::Null).await.status, 204);
-    let there = ask(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "to": bad, "pin": false })).await;
+    assert_eq!(send_as(&world, "ci", &format!("DELETE /v3/locks/{id}"), Value::Null).await.status, 204);
+    let there = send_as(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "to": bad, "pin": false })).await;
     assert_eq!((there.status, there.json().get("lock")), (202, None));
 }
 
 #[tokio::test]
 async fn reports_lock_errors_with_field_paths() {
-    let world = world().await;
+    let world = setup().await;
     for (body, places) in [
         (json!({}), &["/path"][..]),
         (json!({ "path": "/pay" }), &["/reason"]),
@@ -119,10 +119,10 @@ async fn reports_lock_errors_with_field_paths() {
         (json!({ "path": "/pay", "reason": "a\nb" }), &["/reason"]),
         (json!({ "path": "/pay", "reason": "x", "untli": "2h" }), &["/untli"]),
     ] {
-        let answer = ask(&world, "anna", "POST /v3/locks", body.clone()).await;
-        let violations = answer.json()["violations"].clone();
+        let response = send_as(&world, "anna", "POST /v3/locks", body.clone()).await;
+        let violations = response.json()["violations"].clone();
         let found: Vec<_> = violations.as_array().unwrap().iter().map(|it| it["path"].as_str().unwrap()).collect();
-        assert_eq!((answer.status, &found[..]), (422, places), "{body}");
+        assert_eq!((response.status, &found[..]), (422, places), "{body}");
     }
     for (line, body, status) in [
         ("POST /v3/locks", json!({ "path": "/nowhere", "reason": "x" }), 404),
@@ -132,25 +132,25 @@ async fn reports_lock_errors_with_field_paths() {
         ("POST /v3/apps/pay/api/rollback", json!({ "pin": false, "reason": "x" }), 422),
         ("POST /v3/apps/pay/api/rollback", json!({ "to": "2020-01-01T00:00:00.000Z" }), 404),
     ] {
-        let answer = ask(&world, "anna", line, body).await;
-        assert_eq!(answer.status, status, "{line}: {}", answer.text);
+        let response = send_as(&world, "anna", line, body).await;
+        assert_eq!(response.status, status, "{line}: {}", response.text);
     }
     let nobody = world.send("GET /v2/apps", &[("ekiden-user", "a%0ab")], "").await;
     assert_eq!(nobody.status, 400, "{}", nobody.text);
 }
 
 /// Starts a deployment that does not finish on its own.
-async fn hold(world: &World) -> DeploymentId {
-    let answer = ask(world, "anna", "PUT /v2/apps/pay/api", json!({ "env": { "HELD": "1" } })).await;
-    assert_eq!(answer.status, 200, "{}", answer.text);
-    answer.json()["deploymentId"].as_str().unwrap().parse().unwrap()
+async fn start_blocking_deployment(world: &TestApi) -> DeploymentId {
+    let response = send_as(world, "anna", "PUT /v2/apps/pay/api", json!({ "env": { "HELD": "1" } })).await;
+    assert_eq!(response.status, 200, "{}", response.text);
+    response.json()["deploymentId"].as_str().unwrap().parse().unwrap()
 }
 
 /// Waits until `n` requests are queued, judging by the position that a new request gets.
-async fn until_waiting(world: &World, n: usize) {
+async fn wait_for_queue_length(world: &TestApi, n: usize) {
     let one_more = (n + 1).to_string();
     for _ in 0..500 {
-        let refused = ask(world, "zoe", "PUT /v2/apps/pay/api?waitForLock=0", json!({ "instances": 9 })).await;
+        let refused = send_as(world, "zoe", "PUT /v2/apps/pay/api?waitForLock=0", json!({ "instances": 9 })).await;
         assert_eq!(refused.status, 409, "{}", refused.text);
         if refused.header("ekiden-position") == one_more {
             return;
@@ -162,30 +162,31 @@ async fn until_waiting(world: &World, n: usize) {
 
 #[tokio::test]
 async fn waiting_requests_proceed_in_arrival_order() {
-    let world = Arc::new(world().await);
-    let first = hold(&world).await;
+    let world = Arc::new(setup().await);
+    let first = start_blocking_deployment(&world).await;
     let waits = |who: &'static str| {
         let world = Arc::clone(&world);
         let body = json!({ "labels": { "by": who } });
-        tokio::spawn(async move { ask(&world, who, "PUT /v2/apps/pay/api?waitForLock=1m", body).await.status })
+        tokio::spawn(async move { send_as(&world, who, "PUT /v2/apps/pay/api?waitForLock=1m", body).await.status })
     };
     let ben = waits("ben");
-    until_waiting(&world, 1).await;
+    wait_for_queue_length(&world, 1).await;
     let eve = waits("eve");
-    until_waiting(&world, 2).await;
-    let others = ask(&world, "zoe", "DELETE /v2/apps/pay/api?force=false", Value::Null).await;
+    wait_for_queue_length(&world, 2).await;
+    let others = send_as(&world, "zoe", "DELETE /v2/apps/pay/api?force=false", Value::Null).await;
     assert_eq!(
         (others.status, others.header("ekiden-place")),
         (409, ""),
         "a request that does not wait gets no ticket"
     );
 
-    let by =
-        async || ask(&world, "zoe", "GET /v2/apps/pay/api", Value::Null).await.json()["app"]["labels"]["by"].clone();
+    let by = async || {
+        send_as(&world, "zoe", "GET /v2/apps/pay/api", Value::Null).await.json()["app"]["labels"]["by"].clone()
+    };
     world.fake.apply(Principal::Leader, Command::Cancel { deployment: first }).unwrap();
     assert_eq!(ben.await.unwrap(), 200);
     assert_eq!(by().await, "ben");
-    until_waiting(&world, 1).await;
+    wait_for_queue_length(&world, 1).await;
     world.fake.settle();
     assert_eq!(eve.await.unwrap(), 200);
     assert_eq!(by().await, "eve");
@@ -193,54 +194,54 @@ async fn waiting_requests_proceed_in_arrival_order() {
 
 #[tokio::test]
 async fn timeout_keeps_ticket_and_user_locks_need_opt_in() {
-    let world = world().await;
-    let held = hold(&world).await;
+    let world = setup().await;
+    let held = start_blocking_deployment(&world).await;
     let body = json!({ "labels": { "by": "ben" } });
-    let refused = ask(&world, "ben", "PUT /v2/apps/pay/api?waitForLock=10ms", body.clone()).await;
+    let refused = send_as(&world, "ben", "PUT /v2/apps/pay/api?waitForLock=10ms", body.clone()).await;
     let place = refused.header("ekiden-place").to_owned();
     assert_eq!((refused.status, refused.header("ekiden-position")), (409, "1"), "{}", refused.text);
     assert!(refused.text.contains("locked by one or more deployments"), "{}", refused.text);
     let again = format!("PUT /v2/apps/pay/api?waitForLock=10ms&place={place}");
-    assert_eq!(ask(&world, "ben", &again, body.clone()).await.header("ekiden-place"), place);
+    assert_eq!(send_as(&world, "ben", &again, body.clone()).await.header("ekiden-place"), place);
     world.fake.apply(Principal::Leader, Command::Cancel { deployment: held }).unwrap();
 
-    let lock = ask(&world, "anna", "POST /v3/locks", json!({ "path": "/pay", "reason": "x" })).await.json();
+    let lock = send_as(&world, "anna", "POST /v3/locks", json!({ "path": "/pay", "reason": "x" })).await.json();
     let line = "PUT /v2/apps/pay/api?waitForLock=1m";
-    let at_once = ask(&world, "ben", line, body.clone()).await;
+    let at_once = send_as(&world, "ben", line, body.clone()).await;
     assert_eq!((at_once.status, at_once.header("ekiden-place")), (409, ""));
     let unlock = async {
-        until_waiting_for_people(&world).await;
+        wait_for_user_lock_waiter(&world).await;
         let id = lock["id"].as_str().unwrap();
-        assert_eq!(ask(&world, "anna", &format!("DELETE /v3/locks/{id}"), Value::Null).await.status, 204);
+        assert_eq!(send_as(&world, "anna", &format!("DELETE /v3/locks/{id}"), Value::Null).await.status, 204);
     };
     let line = format!("{line}&waitForManual=true");
-    let (done, ()) = tokio::join!(ask(&world, "ben", &line, body), unlock);
+    let (done, ()) = tokio::join!(send_as(&world, "ben", &line, body), unlock);
     assert_eq!(done.status, 200, "{}", done.text);
 
     for query in ["waitForLock=soon", "waitForLock=1s&place=x", "waitForManual=true", "waitForLock=1s&waitForManual=2"]
     {
-        let wrong = ask(&world, "ben", &format!("PUT /v2/apps/pay/api?{query}"), json!({})).await;
+        let wrong = send_as(&world, "ben", &format!("PUT /v2/apps/pay/api?{query}"), json!({})).await;
         assert_eq!(wrong.status, 422, "{query}: {}", wrong.text);
     }
 }
 
-async fn until_waiting_for_people(world: &World) {
+async fn wait_for_user_lock_waiter(world: &TestApi) {
     let line = "PUT /v2/apps/pay/api?waitForLock=0&waitForManual=true";
-    while ask(world, "zoe", line, json!({ "instances": 9 })).await.header("ekiden-position") != "2" {
+    while send_as(world, "zoe", line, json!({ "instances": 9 })).await.header("ekiden-position") != "2" {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
 #[tokio::test]
 async fn disconnect_leaves_queue() {
-    let served = Served::start(world().await, Limits::default()).await;
-    served.leads();
-    hold(&served.world).await;
+    let served = TestServer::start(setup().await, Limits::default()).await;
+    served.become_leader();
+    start_blocking_deployment(&served.world).await;
     let body = json!({ "labels": { "by": "ben" } }).to_string();
     let request = post("/v2/apps/pay/api?waitForLock=1m", &body, "").replace("POST", "PUT");
     let mut waiting = TcpStream::connect(served.address).await.unwrap();
     waiting.write_all(request.as_bytes()).await.unwrap();
-    until_waiting(&served.world, 1).await;
+    wait_for_queue_length(&served.world, 1).await;
     drop(waiting);
-    until_waiting(&served.world, 0).await;
+    wait_for_queue_length(&served.world, 0).await;
 }

@@ -3,8 +3,8 @@
 
 #![expect(clippy::needless_pass_by_value, reason = "callers pass json! values directly")]
 
-use super::bad_input::{all_are_refused, with};
-use crate::tests::world::World;
+use super::bad_input::{assert_all_rejected, with};
+use crate::tests::harness::TestApi;
 use serde_json::{Value, json};
 
 fn docker(fields: &Value) -> Value {
@@ -38,7 +38,7 @@ fn host(definitions: Value) -> Value {
     body
 }
 
-fn and(mut body: Value, fields: &Value) -> Value {
+fn merged(mut body: Value, fields: &Value) -> Value {
     body.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
     body
 }
@@ -48,7 +48,7 @@ async fn rejects_invalid_containers() {
     let table: Vec<(Value, &str, &str)> = vec![
         (with("/container", Value::Null), "/", "AppDefinition must either contain one of 'cmd' or 'args'"),
         (
-            and(with("/container", Value::Null), &json!({ "cmd": "x" })),
+            merged(with("/container", Value::Null), &json!({ "cmd": "x" })),
             "/container",
             "let the operator set 'command_image'",
         ),
@@ -112,7 +112,7 @@ async fn rejects_invalid_containers() {
             "'shm-size'",
         ),
     ];
-    all_are_refused(&World::new(), table).await;
+    assert_all_rejected(&TestApi::new(), table).await;
 }
 
 #[tokio::test]
@@ -197,17 +197,17 @@ async fn rejects_invalid_volumes() {
             "Constraints on root volumes",
         ),
         (
-            and(persistent(json!({ "size": 1 })), &json!({ "upgradeStrategy": { "maximumOverCapacity": 0.5 } })),
+            merged(persistent(json!({ "size": 1 })), &json!({ "upgradeStrategy": { "maximumOverCapacity": 0.5 } })),
             "/upgradeStrategy/maximumOverCapacity",
             "must be 0 for an app with persistent volumes",
         ),
         (
-            and(persistent(json!({ "size": 1 })), &json!({ "unreachableStrategy": { "expungeAfterSeconds": 1 } })),
+            merged(persistent(json!({ "size": 1 })), &json!({ "unreachableStrategy": { "expungeAfterSeconds": 1 } })),
             "/unreachableStrategy",
             "must be disabled for resident tasks",
         ),
         (
-            and(persistent(json!({ "size": 1 })), &json!({ "residency": { "taskLostBehavior": "PANIC" } })),
+            merged(persistent(json!({ "size": 1 })), &json!({ "residency": { "taskLostBehavior": "PANIC" } })),
             "/residency/taskLostBehavior",
             "must be one of WAIT_FOREVER",
         ),
@@ -238,20 +238,20 @@ async fn rejects_invalid_volumes() {
             "Docker containers have the option",
         ),
         (
-            and(external(&json!({})), &json!({ "instances": 2 })),
+            merged(external(&json!({})), &json!({ "instances": 2 })),
             "/instances",
             "Number of instances is limited to 1 when declaring DVDI volumes in app [/a]",
         ),
     ];
-    all_are_refused(&World::new(), table).await;
+    assert_all_rejected(&TestApi::new(), table).await;
 }
 
 #[tokio::test]
 async fn rejects_invalid_networks_and_ports() {
     let named = |name: &str| with("/networks", json!([{ "mode": "container", "name": name }]));
     let by_address = |fields: &Value, address: Value| {
-        let body = and(with("/networks", json!([])), &json!({ "ipAddress": address, "healthChecks": [] }));
-        and(body, fields)
+        let body = merged(with("/networks", json!([])), &json!({ "ipAddress": address, "healthChecks": [] }));
+        merged(body, fields)
     };
     let table: Vec<(Value, &str, &str)> = vec![
         (
@@ -301,12 +301,12 @@ async fn rejects_invalid_networks_and_ports() {
             "use 'container.portMappings'",
         ),
         (
-            and(docker(&json!({ "network": "USER" })), &json!({ "networks": null })),
+            merged(docker(&json!({ "network": "USER" })), &json!({ "networks": null })),
             "/container/docker/network",
             "must be named",
         ),
         (
-            and(docker(&json!({ "network": "NONE" })), &json!({ "networks": null })),
+            merged(docker(&json!({ "network": "NONE" })), &json!({ "networks": null })),
             "/container/docker/network",
             "unsupported docker network type",
         ),
@@ -341,13 +341,13 @@ async fn rejects_invalid_networks_and_ports() {
         (host(json!([{ "port": 8080 }, { "port": 8080 }])), "/portDefinitions", "Ports must be unique"),
         (host(json!([{ "port": 70_000 }])), "/portDefinitions(0)/port", "must be 65535 or less"),
         (
-            and(host(json!([{ "port": 1 }])), &json!({ "ports": [2] })),
+            merged(host(json!([{ "port": 1 }])), &json!({ "ports": [2] })),
             "/ports",
             "must be equal to the ports of 'portDefinitions'",
         ),
         (with("/ports", json!([65_536])), "/ports(0)", "must be between 0 and 65535"),
     ];
-    all_are_refused(&World::new(), table).await;
+    assert_all_rejected(&TestApi::new(), table).await;
 }
 
 #[tokio::test]
@@ -380,7 +380,7 @@ async fn rejects_other_invalid_fields() {
         (file(json!({ "uri": "http://x", "extract": 1 })), "/fetch(0)/extract", "error.expected.jsboolean"),
         (with("/uris", json!(["hdfs://x"])), "/uris(0)", "must start with 'http://'"),
         (
-            and(file(json!({ "uri": "http://x" })), &json!({ "uris": ["http://y"] })),
+            merged(file(json!({ "uri": "http://x" })), &json!({ "uris": ["http://y"] })),
             "/",
             "cannot specify both uris and fetch fields",
         ),
@@ -454,5 +454,5 @@ async fn rejects_other_invalid_fields() {
             "acceptedResourceRoles can only contain *",
         ),
     ];
-    all_are_refused(&World::new(), table).await;
+    assert_all_rejected(&TestApi::new(), table).await;
 }

@@ -1,7 +1,7 @@
 //! Table-driven tests of invalid input. Each case gets the right status and field path, changes nothing and never
 //! causes a 5xx.
 
-use crate::tests::world::{World, app};
+use crate::tests::harness::{TestApi, app};
 use serde_json::{Map, Value, json};
 
 /// Returns a small valid app with the field at this JSON pointer set.
@@ -206,38 +206,38 @@ async fn rejects_invalid_values_with_field_path() {
             "must be 0 or 1",
         ),
     ];
-    all_are_refused(&World::new(), table).await;
+    assert_all_rejected(&TestApi::new(), table).await;
 }
 
 /// Posts each app and checks the error and its path.
-pub(crate) async fn all_are_refused(world: &World, table: Vec<(Value, &str, &str)>) {
+pub(crate) async fn assert_all_rejected(world: &TestApi, table: Vec<(Value, &str, &str)>) {
     let before = world.fake.state();
     for (body, path, error) in table {
-        let answer = world.ask("POST /v2/apps", body).await;
-        assert_eq!(answer.status, 422, "{path} {error}: {}", answer.text);
-        let details = answer.json()["details"].as_array().unwrap().clone();
+        let response = world.call("POST /v2/apps", body).await;
+        assert_eq!(response.status, 422, "{path} {error}: {}", response.text);
+        let details = response.json()["details"].as_array().unwrap().clone();
         let there: Vec<_> = details.iter().filter(|it| it["path"] == path).collect();
         let found = there.iter().any(|it| it["errors"].to_string().contains(&error.replace('\\', "\\\\")));
-        assert!(found, "{path} {error}: {}", answer.text);
+        assert!(found, "{path} {error}: {}", response.text);
         let misshapen = error.starts_with("error.");
         let message = if misshapen { "Invalid JSON" } else { "Object is not valid" };
-        assert_eq!(answer.json()["message"], message, "{path} {error}");
+        assert_eq!(response.json()["message"], message, "{path} {error}");
     }
     assert_eq!(world.fake.state(), before, "an error changes nothing");
 }
 
 #[tokio::test]
 async fn reports_all_violations_together() {
-    let world = World::new();
+    let world = TestApi::new();
     let body = json!({
         "id": "/A", "cpus": 0, "instances": -1, "container": { "docker": { "image": "" } },
         "healthChecks": [{ "protocol": "GRPC" }], "constraints": [["x", "y"]],
     });
-    let answer = world.ask("PUT /v2/apps/a", body).await;
-    let paths: Vec<_> = answer.json()["details"].as_array().unwrap().iter().map(|it| it["path"].clone()).collect();
+    let response = world.call("PUT /v2/apps/a", body).await;
+    let paths: Vec<_> = response.json()["details"].as_array().unwrap().iter().map(|it| it["path"].clone()).collect();
     let expect =
         ["/id", "/container/docker/image", "/constraints(0)", "/healthChecks(0)/protocol", "/instances", "/cpus"];
-    assert_eq!((answer.status, paths), (422, expect.map(Value::from).to_vec()));
+    assert_eq!((response.status, paths), (422, expect.map(Value::from).to_vec()));
 }
 
 #[tokio::test]
@@ -248,21 +248,21 @@ async fn accepts_neutral_values_of_unsupported_fields() {
         "role": "*", "acceptedResourceRoles": [], "ipAddress": null, "args": [], "env": {}, "labels": {}, "constraints": [],
         "user": null, "cmd": null, "ports": null, "instances": 1.0, "version": null, "unknown": 1,
     });
-    let world = World::new();
+    let world = TestApi::new();
     let mut body = app("/a", 1);
     body.as_object_mut().unwrap().extend(neutral.as_object().unwrap().clone());
     body["container"]["docker"]["privileged"] = json!(false);
     body["container"]["docker"]["pullConfig"] = Value::Null;
     body["container"]["linuxInfo"] = json!({ "seccomp": { "unconfined": false }, "ipcInfo": { "mode": "PRIVATE" } });
     body["resourceLimits"] = json!({ "cpus": "unlimited", "mem": 32 });
-    let answer = world.ask("POST /v2/apps", body).await;
-    assert_eq!(answer.status, 201, "{}", answer.text);
-    assert_eq!(answer.header("x-ekiden-warnings"), "/unknown: unknown field, it has no effect");
+    let response = world.call("POST /v2/apps", body).await;
+    assert_eq!(response.status, 201, "{}", response.text);
+    assert_eq!(response.header("x-ekiden-warnings"), "/unknown: unknown field, it has no effect");
 }
 
 #[tokio::test]
 async fn rejects_malformed_json() {
-    let world = World::new();
+    let world = TestApi::new();
     let json = [("content-type", "application/json")];
     for text in [
         "{",
@@ -275,29 +275,29 @@ async fn rejects_malformed_json() {
         "/* no */ {}",
         "{\"a\":\"\\ud800\"}",
     ] {
-        let answer = world.send("POST /v2/apps", &json, text.to_owned()).await;
-        assert_eq!((answer.status, &answer.json()["message"]), (400, &json!("Invalid JSON")), "{text}");
-        assert!(answer.json()["details"].as_str().unwrap().contains(" at line 1 column "), "{}", answer.text);
+        let response = world.send("POST /v2/apps", &json, text.to_owned()).await;
+        assert_eq!((response.status, &response.json()["message"]), (400, &json!("Invalid JSON")), "{text}");
+        assert!(response.json()["details"].as_str().unwrap().contains(" at line 1 column "), "{}", response.text);
     }
     let deep = world.send("POST /v2/apps", &json, "[".repeat(100_000)).await;
     assert_eq!(deep.status, 400);
     let binary = world.send("POST /v2/apps", &json, vec![0xff, 0xfe]).await;
     assert_eq!(binary.status, 400);
     for text in ["", "  \n"] {
-        let answer = world.send("POST /v2/apps", &json, text).await;
-        assert_eq!((answer.status, &answer.json()["message"]), (400, &json!("Please specify data in JSON format")));
+        let response = world.send("POST /v2/apps", &json, text).await;
+        assert_eq!((response.status, &response.json()["message"]), (400, &json!("Please specify data in JSON format")));
     }
     for text in ["[]", "7", "\"x\"", "null"] {
-        let answer = world.send("POST /v2/apps", &json, text).await;
-        assert_eq!(answer.status, 422, "{text}");
-        assert_eq!(answer.json()["details"], json!([{ "path": "/", "errors": ["error.expected.jsobject"] }]));
+        let response = world.send("POST /v2/apps", &json, text).await;
+        assert_eq!(response.status, 422, "{text}");
+        assert_eq!(response.json()["details"], json!([{ "path": "/", "errors": ["error.expected.jsobject"] }]));
     }
-    assert_eq!(world.ask("PUT /v2/apps", json!({})).await.status, 422);
+    assert_eq!(world.call("PUT /v2/apps", json!({})).await.status, 422);
 }
 
 #[tokio::test]
 async fn enforces_content_type_and_body_size() {
-    let world = World::new();
+    let world = TestApi::new();
     let body = app("/a", 0).to_string();
     for (content_type, status) in [
         ("text/plain", 415),
@@ -306,29 +306,29 @@ async fn enforces_content_type_and_body_size() {
         ("application/json; charset=utf-8", 201),
         ("application/merge-patch+json", 409),
     ] {
-        let answer = world.send("POST /v2/apps", &[("content-type", content_type)], body.clone()).await;
-        assert_eq!(answer.status, status, "{content_type}");
+        let response = world.send("POST /v2/apps", &[("content-type", content_type)], body.clone()).await;
+        assert_eq!(response.status, status, "{content_type}");
         if status == 415 {
             let details = "send JSON, with Content-Type: application/json";
-            assert_eq!(answer.json(), json!({ "message": "Unsupported Media Type", "details": details }));
+            assert_eq!(response.json(), json!({ "message": "Unsupported Media Type", "details": details }));
         }
     }
     assert_eq!(world.send("POST /v2/apps", &[], body.clone()).await.status, 409, "no type means JSON");
     for (encoding, status) in [("gzip", 415), ("br", 415), ("identity", 409)] {
-        let answer = world.send("POST /v2/apps", &[("content-encoding", encoding)], body.clone()).await;
-        assert_eq!(answer.status, status, "{encoding}");
+        let response = world.send("POST /v2/apps", &[("content-encoding", encoding)], body.clone()).await;
+        assert_eq!(response.status, status, "{encoding}");
     }
     let large = app("/large", 0).to_string() + &" ".repeat(1024 * 1024);
-    let answer = world.send("POST /v2/apps", &[], large).await;
-    assert_eq!(answer.status, 413);
-    assert!(answer.json()["message"].as_str().unwrap().starts_with("Request Entity Too Large"));
+    let response = world.send("POST /v2/apps", &[], large).await;
+    assert_eq!(response.status, 413);
+    assert!(response.json()["message"].as_str().unwrap().starts_with("Request Entity Too Large"));
     let many = json!([app("/large", 0)]).to_string() + &" ".repeat(1024 * 1024);
     assert_eq!(world.send("PUT /v2/apps", &[], many).await.status, 201, "a list has a higher size limit");
 }
 
 #[tokio::test]
 async fn rejects_ambiguous_paths() {
-    let world = World::new();
+    let world = TestApi::new();
     for (line, status) in [
         ("GET /v2/apps/a//b", 400),
         ("GET /v2/apps/a/../b", 400),
@@ -359,15 +359,15 @@ async fn rejects_ambiguous_paths() {
         ("POST /v2/tasks", 405),
         ("DELETE /v2/info", 405),
     ] {
-        let answer = world.ask(line, Value::Null).await;
-        assert_eq!(answer.status, status, "{line}: {}", answer.text);
-        assert!(answer.json()["message"].is_string(), "{line}: {}", answer.text);
+        let response = world.call(line, Value::Null).await;
+        assert_eq!(response.status, status, "{line}: {}", response.text);
+        assert!(response.json()["message"].is_string(), "{line}: {}", response.text);
     }
-    let long = world.ask(&format!("GET /v2/apps/{}", "a".repeat(1000)), Value::Null).await;
+    let long = world.call(&format!("GET /v2/apps/{}", "a".repeat(1000)), Value::Null).await;
     assert_eq!(long.status, 422);
-    let method = world.ask("POST /v2/tasks", Value::Null).await;
+    let method = world.call("POST /v2/tasks", Value::Null).await;
     assert_eq!((method.header("allow"), method.json()), ("GET", json!({ "message": "Method Not Allowed" })));
-    let mismatch = world.ask("PUT /v2/apps/a", json!({ "id": "/b" })).await;
+    let mismatch = world.call("PUT /v2/apps/a", json!({ "id": "/b" })).await;
     assert_eq!(mismatch.status, 422);
     assert_eq!(mismatch.json()["details"][0]["path"], "/id");
 }
@@ -417,14 +417,14 @@ async fn unusual_app_values_never_cause_server_error() {
     let mut pointers = Vec::new();
     collect(&whole, "", &mut pointers);
     assert!(pointers.len() > 30, "{pointers:?}");
-    let world = World::new();
+    let world = TestApi::new();
     for pointer in pointers {
         for value in &odd {
             let mut body = whole.clone();
             *body.pointer_mut(&pointer).unwrap() = value.clone();
             for line in ["PUT /v2/apps/a?force=true&partialUpdate=false", "PATCH /v2/apps/a?force=true"] {
-                let answer = world.ask(line, body.clone()).await;
-                assert!(answer.status < 500, "{line} {pointer} {value}: {}", answer.text);
+                let response = world.call(line, body.clone()).await;
+                assert!(response.status < 500, "{line} {pointer} {value}: {}", response.text);
             }
         }
     }
@@ -450,7 +450,7 @@ async fn unusual_group_values_never_cause_server_error() {
     });
     let mut pointers = Vec::new();
     collect(&whole, "", &mut pointers);
-    let world = World::new();
+    let world = TestApi::new();
     for pointer in pointers {
         for value in &odd {
             let mut body = whole.clone();
@@ -458,8 +458,8 @@ async fn unusual_group_values_never_cause_server_error() {
             for line in
                 ["PUT /v2/groups/g?force=true", "PUT /v2/groups?dryRun=true", "POST /v2/groups", "PATCH /v2/groups/g"]
             {
-                let answer = world.ask(line, body.clone()).await;
-                assert!(answer.status < 500, "{line} {pointer} {value}: {}", answer.text);
+                let response = world.call(line, body.clone()).await;
+                assert!(response.status < 500, "{line} {pointer} {value}: {}", response.text);
             }
         }
     }

@@ -1,16 +1,16 @@
 //! Error responses: problem details for `/v3` and Marathon's format for `/v2`.
 
-use crate::tests::world::{Answer, World, app};
+use crate::tests::harness::{TestApi, TestResponse, app};
 use cluster::{Command, NodeId, Principal};
 use control::SubmitError;
 use serde_json::{Value, json};
 use wire::codes::Code;
 
 /// Validates problem details and returns the error code.
-fn code(answer: &Answer) -> String {
-    let problem = answer.json();
-    assert_eq!(answer.header("content-type"), "application/problem+json", "{}", answer.text);
-    assert_eq!(problem["status"], answer.status, "{problem}");
+fn code(response: &TestResponse) -> String {
+    let problem = response.json();
+    assert_eq!(response.header("content-type"), "application/problem+json", "{}", response.text);
+    assert_eq!(problem["status"], response.status, "{problem}");
     let code = Code::parse(problem["code"].as_str().unwrap()).expect("the code is documented");
     assert_eq!(problem["type"], format!("/v3/errors/{}", code.name()));
     assert_eq!((problem["title"].as_str(), problem["hint"].as_str()), (Some(code.title()), Some(code.hint())));
@@ -20,7 +20,7 @@ fn code(answer: &Answer) -> String {
 
 #[tokio::test]
 async fn v3_errors_have_code_and_hint() {
-    let world = World::new();
+    let world = TestApi::new();
     let id = "00e1de40-e1de-8000-8000-000010000000";
     for (line, status, expect) in [
         ("GET /v3/nodes/n%", 400, "E0101"),
@@ -39,25 +39,25 @@ async fn v3_errors_have_code_and_hint() {
         (&format!("DELETE /v3/orphans/{id}"), 404, "E0207"),
         ("GET /v3/errors/E9999", 404, "E0208"),
     ] {
-        let answer = world.ask(line, Value::Null).await;
-        assert_eq!((answer.status, &*code(&answer)), (status, expect), "{line}");
+        let response = world.call(line, Value::Null).await;
+        assert_eq!((response.status, &*code(&response)), (status, expect), "{line}");
     }
     let refused = world.send("GET /v3/nodes", &[("accept", "image/png")], "").await;
     assert_eq!((refused.status, &*code(&refused)), (406, "E0104"));
-    let allowed = world.ask("DELETE /v3/nodes", Value::Null).await;
+    let allowed = world.call("DELETE /v3/nodes", Value::Null).await;
     assert_eq!(allowed.header("allow"), "GET", "the /v2 headers are also set");
 
     world.fake.set_failure(Some(SubmitError::Unavailable { why: "no quorum".to_owned() }));
-    let answer = world.ask("GET /v3/nodes", Value::Null).await;
-    assert_eq!((answer.status, &*code(&answer), answer.header("retry-after")), (503, "E0403", "1"));
+    let response = world.call("GET /v3/nodes", Value::Null).await;
+    assert_eq!((response.status, &*code(&response), response.header("retry-after")), (503, "E0403", "1"));
     world.fake.set_failure(Some(SubmitError::Unknown { why: "the leader is lost".to_owned() }));
-    assert_eq!(code(&world.ask("DELETE /v3/nodes/n1", Value::Null).await), "E0405");
+    assert_eq!(code(&world.call("DELETE /v3/nodes/n1", Value::Null).await), "E0405");
 }
 
 #[tokio::test]
 async fn problem_lists_violations() {
-    let world = World::new();
-    let problem = world.ask("GET /v3/apps/A/explain", Value::Null).await.json();
+    let world = TestApi::new();
+    let problem = world.call("GET /v3/apps/A/explain", Value::Null).await.json();
     let violations = problem["violations"].as_array().unwrap();
     assert_eq!((violations.len(), &violations[0]["path"]), (1, &json!("/id")));
     let detail = format!("/id: {}", violations[0]["message"].as_str().unwrap());
@@ -66,7 +66,7 @@ async fn problem_lists_violations() {
 
 #[tokio::test]
 async fn v2_errors_use_marathon_format() {
-    let world = World::new();
+    let world = TestApi::new();
     world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n2") }).unwrap();
     for (line, body) in [
         ("GET /v2/apps/none", Value::Null),
@@ -75,15 +75,19 @@ async fn v2_errors_use_marathon_format() {
         ("POST /v2/apps", json!({ "id": "/a", "cpus": -1 })),
         ("DELETE /v2/apps", Value::Null),
     ] {
-        let answer = world.ask(line, body).await;
-        assert_eq!(answer.header("content-type"), "application/json", "{line}");
-        assert!(answer.json()["message"].is_string() && answer.json().get("code").is_none(), "{line}: {}", answer.text);
+        let response = world.call(line, body).await;
+        assert_eq!(response.header("content-type"), "application/json", "{line}");
+        assert!(
+            response.json()["message"].is_string() && response.json().get("code").is_none(),
+            "{line}: {}",
+            response.text
+        );
     }
 }
 
 #[tokio::test]
 async fn serves_error_code_page() {
-    let world = World::new();
+    let world = TestApi::new();
     world.run(app("/a", 1)).await;
     for path in ["/v3/errors/E0142", "/v3/errors/e0142"] {
         let page = world.send(&format!("GET {path}"), &[("accept", "*/*")], "").await;

@@ -2,38 +2,38 @@
 
 use crate::Config;
 use crate::context::NOTICES_WAITING_MAX;
-use crate::testing::Fake;
-use crate::tests::world::{World, app};
+use crate::testing::FakeControlPlane;
+use crate::tests::harness::{TestApi, app};
 use axum::body::{Body, BodyDataStream};
-use cluster::{Command, End, EndKind, NodeId, Principal};
+use cluster::{Command, NodeId, Principal, Termination, TerminationKind};
 use futures::StreamExt;
 use http::Request;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tower::ServiceExt;
 
 /// An open stream.
-pub(crate) struct Reader {
+pub(crate) struct EventReader {
     body: BodyDataStream,
     text: String,
 }
 
 /// A received event.
 #[derive(Debug)]
-pub(crate) struct Sent {
+pub(crate) struct ReceivedEvent {
     pub(crate) name: String,
     pub(crate) id: Option<String>,
     pub(crate) data: Value,
 }
 
-impl Reader {
-    async fn open(world: &World, query: &str, last_event_id: Option<&str>) -> Self {
-        Self::of(world, &format!("/v2/events{query}"), last_event_id).await
+impl EventReader {
+    async fn open(world: &TestApi, query: &str, last_event_id: Option<&str>) -> Self {
+        Self::open_path(world, &format!("/v2/events{query}"), last_event_id).await
     }
 
     /// Opens the event stream at `path`.
-    pub(crate) async fn of(world: &World, path: &str, last_event_id: Option<&str>) -> Self {
+    pub(crate) async fn open_path(world: &TestApi, path: &str, last_event_id: Option<&str>) -> Self {
         let mut request = Request::get(path).header("accept", "text/event-stream");
         if let Some(id) = last_event_id {
             request = request.header("last-event-id", id);
@@ -45,7 +45,7 @@ impl Reader {
     }
 
     /// Returns the next event, skipping comments and heartbeats, or `None` at the end.
-    pub(crate) async fn next(&mut self) -> Option<Sent> {
+    pub(crate) async fn next(&mut self) -> Option<ReceivedEvent> {
         loop {
             if let Some((block, rest)) = self.text.split_once("\r\n\r\n") {
                 let block = block.to_owned();
@@ -54,7 +54,7 @@ impl Reader {
                     |name: &str| block.lines().find_map(|it| it.strip_prefix(&format!("{name}: "))).map(str::to_owned);
                 let Some(name) = field("event") else { continue };
                 let data = serde_json::from_str(&field("data").unwrap()).unwrap();
-                return Some(Sent { name, id: field("id"), data });
+                return Some(ReceivedEvent { name, id: field("id"), data });
             }
             let chunk = tokio::time::timeout(Duration::from_secs(5), self.body.next())
                 .await
@@ -64,7 +64,7 @@ impl Reader {
     }
 
     /// Returns the next `n` events.
-    async fn take(&mut self, n: usize) -> Vec<Sent> {
+    async fn take(&mut self, n: usize) -> Vec<ReceivedEvent> {
         let mut events = Vec::new();
         for _ in 0..n {
             events.push(self.next().await.expect("the stream ended early"));
@@ -73,14 +73,14 @@ impl Reader {
     }
 }
 
-fn names(events: &[Sent]) -> Vec<&str> {
+fn names(events: &[ReceivedEvent]) -> Vec<&str> {
     events.iter().map(|it| it.name.as_str()).collect()
 }
 
 #[tokio::test]
 async fn app_lifecycle_emits_marathon_events() {
-    let world = World::new();
-    let mut reader = Reader::open(&world, "", None).await;
+    let world = TestApi::new();
+    let mut reader = EventReader::open(&world, "", None).await;
     world.run(app("/pay/api", 1)).await;
     let events = reader.take(13).await;
     assert_eq!(
@@ -136,9 +136,10 @@ async fn app_lifecycle_emits_marathon_events() {
 
 #[tokio::test]
 async fn filters_events_by_type() {
-    let world = World::new();
+    let world = TestApi::new();
     let mut reader =
-        Reader::open(&world, "?event_type=deployment_info&event_type=deployment_success&plan-format=light", None).await;
+        EventReader::open(&world, "?event_type=deployment_info&event_type=deployment_success&plan-format=light", None)
+            .await;
     world.run(app("/a", 1)).await;
     let events = reader.take(2).await;
     assert_eq!(names(&events), ["deployment_info", "deployment_success"]);
@@ -148,12 +149,12 @@ async fn filters_events_by_type() {
 
 #[tokio::test]
 async fn emits_events_for_failures_and_kills() {
-    let world = World::new();
+    let world = TestApi::new();
     world.run(app("/a", 1)).await;
-    let mut reader = Reader::open(&world, "", None).await;
+    let mut reader = EventReader::open(&world, "", None).await;
     reader.take(1).await;
     let instance = world.fake.state().instances().next().unwrap().clone();
-    world.fake.report(&instance, Fake::seen_running(false));
+    world.fake.report(&instance, FakeControlPlane::seen_running(false));
     let events = reader.take(3).await;
     assert_eq!(
         names(&events),
@@ -162,13 +163,14 @@ async fn emits_events_for_failures_and_kills() {
     assert_eq!(events[0].data["healthCheck"]["path"], "/health");
     assert_eq!(events[1].data["alive"], false);
 
-    let end = End { kind: EndKind::Failed, exit_code: Some(1), message: "exited with code 1".to_owned() };
-    world.fake.report(&instance, Seen::Ended(end));
+    let end =
+        Termination { kind: TerminationKind::Failed, exit_code: Some(1), message: "exited with code 1".to_owned() };
+    world.fake.report(&instance, ObservedState::Ended(end));
     let events = reader.take(2).await;
     assert_eq!(events[0].data["taskStatus"], "TASK_FAILED");
     assert_eq!(events[0].data["message"], "exited with code 1");
 
-    world.ask("DELETE /v2/apps/a", Value::Null).await;
+    world.call("DELETE /v2/apps/a", Value::Null).await;
     world.fake.settle();
     loop {
         let event = reader.next().await.unwrap();
@@ -181,12 +183,12 @@ async fn emits_events_for_failures_and_kills() {
 
 #[tokio::test]
 async fn emits_task_events_for_node_loss_and_return() {
-    let world = World::new();
+    let world = TestApi::new();
     let mut body = app("/a", 2);
     body["unreachableStrategy"] = json!("disabled");
     body["constraints"] = json!([["hostname", "UNIQUE"]]);
     world.run(body).await;
-    let mut reader = Reader::open(&world, "?event_type=status_update_event", None).await;
+    let mut reader = EventReader::open(&world, "?event_type=status_update_event", None).await;
     let _ = world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n1") });
     let lost = reader.next().await.unwrap();
     assert_eq!((&lost.data["taskStatus"], &lost.data["slaveId"]), (&json!("TASK_UNREACHABLE"), &json!("n1")));
@@ -197,72 +199,72 @@ async fn emits_task_events_for_node_loss_and_return() {
 
 #[tokio::test]
 async fn resumes_from_last_event_id() {
-    let world = World::new();
-    let mut reader = Reader::open(&world, "", None).await;
+    let world = TestApi::new();
+    let mut reader = EventReader::open(&world, "", None).await;
     world.run(app("/a", 1)).await;
     let all = reader.take(12).await;
     for (n, event) in all.iter().enumerate() {
         let Some(id) = &event.id else { continue };
-        let mut resumed = Reader::open(&world, "", Some(id)).await;
+        let mut resumed = EventReader::open(&world, "", Some(id)).await;
         let rest = resumed.take(12 - n).await;
         assert_eq!(rest[0].name, "event_stream_attached");
         let expect: Vec<&str> = all[n + 1..].iter().map(|it| it.name.as_str()).collect();
         assert_eq!(names(&rest[1..]), expect, "from {id}");
     }
     assert!(all[1..].iter().all(|it| it.id.is_some()), "every event except the attachment has an ID");
-    let mut from_the_beginning = Reader::open(&world, "", Some("0-0-0")).await;
+    let mut from_the_beginning = EventReader::open(&world, "", Some("0-0-0")).await;
     assert_eq!(names(&from_the_beginning.take(12).await), names(&all), "`ekiden events` replays from 0-0-0");
 }
 
 #[tokio::test]
 async fn slow_subscriber_receives_identical_events() {
-    let world = World::new();
+    let world = TestApi::new();
     let mut body = app("/a", 2);
     body["unreachableStrategy"] = json!("disabled");
     world.run(body).await;
-    let mut quick = Reader::open(&world, "?event_type=status_update_event", None).await;
-    let mut slow = Reader::open(&world, "?event_type=status_update_event", None).await;
+    let mut quick = EventReader::open(&world, "?event_type=status_update_event", None).await;
+    let mut slow = EventReader::open(&world, "?event_type=status_update_event", None).await;
     let _ = world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n1") });
-    let told = quick.next().await.unwrap();
-    assert_eq!(told.data["host"], "n1.example");
+    let reported = quick.next().await.unwrap();
+    assert_eq!(reported.data["host"], "n1.example");
     // The node's address is no longer in the state.
     world.fake.restore(cluster::State::new());
     let same = slow.next().await.unwrap();
-    assert_eq!((same.id, same.data), (told.id, told.data));
+    assert_eq!((same.id, same.data), (reported.id, reported.data));
 }
 
 #[tokio::test]
 async fn sends_reset_when_events_are_missing() {
-    let world = World::new();
-    let mut reader = Reader::open(&world, "", None).await;
+    let world = TestApi::new();
+    let mut reader = EventReader::open(&world, "", None).await;
     world.run(app("/a", 1)).await;
     let first = reader.take(2).await.remove(1).id.unwrap();
-    world.fake.forget_events();
-    let mut resumed = Reader::open(&world, "", Some(&first)).await;
+    world.fake.discard_events();
+    let mut resumed = EventReader::open(&world, "", Some(&first)).await;
     let events = resumed.take(2).await;
     assert_eq!(names(&events), ["event_stream_attached", "reset"]);
     assert!(events[1].data["missingThrough"].as_u64().unwrap() > 3);
     // An ID from the future must come from another cluster.
-    let mut lost = Reader::open(&world, "", Some("900-0-0")).await;
+    let mut lost = EventReader::open(&world, "", Some("900-0-0")).await;
     assert_eq!(names(&lost.take(2).await), ["event_stream_attached", "reset"]);
     world.run(app("/b", 1)).await;
     assert_eq!(names(&lost.take(1).await), ["api_post_event"]);
     for id in ["", "x", "../", "1", "1-0", "-1-0-0", "99999999999999999999-0-0"] {
         let headers = [("accept", "text/event-stream"), ("last-event-id", id)];
-        let answer = world.send("GET /v2/events", &headers, "").await;
-        assert_eq!(answer.status, 400, "{id:?}: {}", answer.text);
+        let response = world.send("GET /v2/events", &headers, "").await;
+        assert_eq!(response.status, 400, "{id:?}: {}", response.text);
     }
     assert_eq!(world.send("GET /v2/events", &[("accept", "application/json")], "").await.status, 406);
 }
 
 #[tokio::test]
 async fn disconnects_slow_subscriber() {
-    let world = World::new();
+    let world = TestApi::new();
     world.run(app("/a", 1)).await;
-    let mut reader = Reader::open(&world, "", None).await;
+    let mut reader = EventReader::open(&world, "", None).await;
     let instance = world.fake.state().instances().next().unwrap().clone();
     for n in 0..1500 {
-        world.fake.report(&instance, Fake::seen_running(n % 2 == 1));
+        world.fake.report(&instance, FakeControlPlane::seen_running(n % 2 == 1));
     }
     while reader.next().await.is_some() {}
     assert!(reader.text.is_empty() || reader.text.starts_with(':'), "{}", reader.text);
@@ -270,8 +272,8 @@ async fn disconnects_slow_subscriber() {
 
 #[tokio::test]
 async fn streams_end_with_the_server() {
-    let world = World::new();
-    let mut reader = Reader::open(&world, "", None).await;
+    let world = TestApi::new();
+    let mut reader = EventReader::open(&world, "", None).await;
     reader.take(1).await;
     world.shutdown.cancel();
     assert!(reader.next().await.is_none());
@@ -280,8 +282,8 @@ async fn streams_end_with_the_server() {
 #[tokio::test]
 async fn idle_stream_sends_heartbeats() {
     let config = Config { heartbeat: Duration::from_millis(50), ..Config::default() };
-    let world = World::with(Fake::new(), config);
-    let mut reader = Reader::open(&world, "?event_type=none", None).await;
+    let world = TestApi::with(FakeControlPlane::new(), config);
+    let mut reader = EventReader::open(&world, "?event_type=none", None).await;
     for _ in 0..3 {
         let chunk = tokio::time::timeout(Duration::from_secs(5), reader.body.next()).await.unwrap();
         assert_eq!(&chunk.unwrap().unwrap()[..], b"\r\n");
@@ -290,9 +292,9 @@ async fn idle_stream_sends_heartbeats() {
 
 #[tokio::test]
 async fn emits_subscriber_and_health_check_events() {
-    let world = World::new();
-    let mut first = Reader::open(&world, "", None).await;
-    let second = Reader::open(&world, "?event_type=none", None).await;
+    let world = TestApi::new();
+    let mut first = EventReader::open(&world, "", None).await;
+    let second = EventReader::open(&world, "?event_type=none", None).await;
     drop(second);
     assert_eq!(
         names(&first.take(3).await),
@@ -301,28 +303,29 @@ async fn emits_subscriber_and_health_check_events() {
     drop(first);
 
     // A lagging subscriber receives the backlog without waiting for a new event.
-    let mut behind = Reader::open(&world, "", None).await;
+    let mut behind = EventReader::open(&world, "", None).await;
     for _ in 0..NOTICES_WAITING_MAX {
-        drop(Reader::open(&world, "", None).await);
+        drop(EventReader::open(&world, "", None).await);
     }
     assert_eq!(behind.take(1 + NOTICES_WAITING_MAX).await.len(), 1 + NOTICES_WAITING_MAX);
     drop(behind);
 
     let types = "?event_type=add_health_check_event&event_type=remove_health_check_event";
-    let mut reader = Reader::open(&world, types, None).await;
+    let mut reader = EventReader::open(&world, types, None).await;
     world.run(app("/a", 1)).await;
-    world.ask("PUT /v2/apps/a", json!({ "labels": { "x": "y" } })).await;
+    world.call("PUT /v2/apps/a", json!({ "labels": { "x": "y" } })).await;
     world.fake.settle();
     let put =
-        world.ask("PUT /v2/apps/a", json!({ "healthChecks": [{ "path": "/other" }, { "protocol": "TCP" }] })).await;
+        world.call("PUT /v2/apps/a", json!({ "healthChecks": [{ "path": "/other" }, { "protocol": "TCP" }] })).await;
     world.fake.settle();
-    world.ask("PUT /v2/apps/a", json!({ "healthChecks": [] })).await;
+    world.call("PUT /v2/apps/a", json!({ "healthChecks": [] })).await;
     world.fake.settle();
-    world.ask("PUT /v2/apps/a", json!({ "healthChecks": [{ "path": "/" }] })).await;
+    world.call("PUT /v2/apps/a", json!({ "healthChecks": [{ "path": "/" }] })).await;
     world.fake.settle();
-    world.ask("DELETE /v2/apps/a", Value::Null).await;
+    world.call("DELETE /v2/apps/a", Value::Null).await;
     let events = reader.take(7).await;
-    let told: Vec<_> = events.iter().map(|it| (it.name.as_str(), it.data["healthCheck"]["path"].as_str())).collect();
+    let reported: Vec<_> =
+        events.iter().map(|it| (it.name.as_str(), it.data["healthCheck"]["path"].as_str())).collect();
     let (add, remove) = ("add_health_check_event", "remove_health_check_event");
     let expect = [
         (add, Some("/health")),
@@ -333,7 +336,7 @@ async fn emits_subscriber_and_health_check_events() {
         (add, Some("/")),
         (remove, None),
     ];
-    assert_eq!(told, expect);
+    assert_eq!(reported, expect);
     assert_eq!(events[2].data["version"], put.json()["version"]);
     assert_eq!(events[6].data["appId"], "/a");
 }

@@ -1,8 +1,8 @@
 //! Exec sessions: authorization, the WebSocket protocol and events.
 
 use crate::server::Limits;
-use crate::tests::transport::served::{Served, get};
-use crate::tests::world::{World, app};
+use crate::tests::harness::{TestApi, app};
+use crate::tests::transport::server::{TestServer, get};
 use cluster::{Grants, NodeDescription, NodeId, Principal};
 use futures::{SinkExt, StreamExt};
 use serde_json::Value;
@@ -13,31 +13,31 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 type Socket = WebSocketStream<TcpStream>;
 
 /// Starts an app with one instance and returns its task ID.
-async fn world() -> (World, String) {
-    let world = World::new();
+async fn setup() -> (TestApi, String) {
+    let world = TestApi::new();
     world.run(app("/web", 1)).await;
     let task = world.tasks("/web").await.remove(0);
     (world, task)
 }
 
-async fn open(served: &Served, target: &str) -> Result<Socket, (u16, Value)> {
+async fn open(served: &TestServer, target: &str) -> Result<Socket, (u16, Value)> {
     let stream = TcpStream::connect(served.address).await.unwrap();
     match client_async(format!("ws://{}{target}", served.address), stream).await {
         Ok((socket, _)) => Ok(socket),
-        Err(Error::Http(answer)) => {
-            let body = serde_json::from_slice(answer.body().as_deref().unwrap_or_default()).unwrap_or_default();
-            Err((answer.status().as_u16(), body))
+        Err(Error::Http(response)) => {
+            let body = serde_json::from_slice(response.body().as_deref().unwrap_or_default()).unwrap_or_default();
+            Err((response.status().as_u16(), body))
         }
         Err(error) => panic!("{error}"),
     }
 }
 
-async fn say(socket: &mut Socket, bytes: &[u8]) {
+async fn send(socket: &mut Socket, bytes: &[u8]) {
     socket.send(Message::Binary(bytes.to_vec().into())).await.unwrap();
 }
 
 /// Returns the next binary message, or `None` once the socket closes.
-async fn hear(socket: &mut Socket) -> Option<String> {
+async fn receive(socket: &mut Socket) -> Option<String> {
     loop {
         match socket.next().await?.unwrap() {
             Message::Binary(bytes) => return Some(String::from_utf8(bytes.to_vec()).unwrap()),
@@ -49,36 +49,36 @@ async fn hear(socket: &mut Socket) -> Option<String> {
 
 #[tokio::test]
 async fn exec_works_directly_and_through_follower() {
-    let (world, task) = world().await;
-    let leader = Served::start(world, Limits::default()).await;
-    leader.leads();
-    let follower = Served::start(World::new(), Limits::default()).await;
-    follower.follows(Some(leader.address.to_string()));
+    let (world, task) = setup().await;
+    let leader = TestServer::start(world, Limits::default()).await;
+    leader.become_leader();
+    let follower = TestServer::start(TestApi::new(), Limits::default()).await;
+    follower.become_follower(Some(leader.address.to_string()));
     for served in [&leader, &follower] {
         let target = format!("/v3/instances/{task}/exec?command=sh&command=-c&command=echo+it%27s&tty=true");
         let mut socket = open(served, &target).await.unwrap();
-        say(&mut socket, b"\0hello").await;
-        assert_eq!(hear(&mut socket).await.unwrap(), "\x01hello");
+        send(&mut socket, b"\0hello").await;
+        assert_eq!(receive(&mut socket).await.unwrap(), "\x01hello");
         // Invalid and unknown messages are ignored.
         for odd in [&b""[..], b"\x07x", b"\x04{}", b"\x04{\"width\":0,\"height\":1}", b"\xff\x01"] {
-            say(&mut socket, odd).await;
+            send(&mut socket, odd).await;
         }
-        say(&mut socket, b"\x04{\"width\":100,\"height\":30}").await;
-        assert_eq!(hear(&mut socket).await.unwrap(), "\x02100x30");
-        say(&mut socket, b"\xff\0").await;
-        assert_eq!(hear(&mut socket).await.unwrap(), "\x03{\"exitCode\":7}");
-        assert_eq!(hear(&mut socket).await, None, "the server closes the connection");
+        send(&mut socket, b"\x04{\"width\":100,\"height\":30}").await;
+        assert_eq!(receive(&mut socket).await.unwrap(), "\x02100x30");
+        send(&mut socket, b"\xff\0").await;
+        assert_eq!(receive(&mut socket).await.unwrap(), "\x03{\"exitCode\":7}");
+        assert_eq!(receive(&mut socket).await, None, "the server closes the connection");
     }
-    let events = leader.world.ask("GET /v3/events?type=instance-entered&app=/web", Value::Null).await.text;
+    let events = leader.world.call("GET /v3/events?type=instance-entered&app=/web", Value::Null).await.text;
     assert_eq!(events.lines().count(), 2, "{events}");
     assert!(events.contains(r"a user ran `sh -c 'echo it'\\''s'` in the container"), "{events}");
 }
 
 #[tokio::test]
 async fn rejects_invalid_exec_before_upgrade() {
-    let (world, task) = world().await;
-    let served = Served::start(world, Limits::default()).await;
-    served.leads();
+    let (world, task) = setup().await;
+    let served = TestServer::start(world, Limits::default()).await;
+    served.become_leader();
     let target = format!("/v3/instances/{task}/exec");
     for (query, status, code) in [
         ("?width=0&height=x", 422, "E0110"),

@@ -2,8 +2,8 @@
 
 use crate::Config;
 use crate::shared::logging::{Level, Logging};
-use crate::testing::Fake;
-use crate::tests::world::World;
+use crate::testing::FakeControlPlane;
+use crate::tests::harness::TestApi;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -11,9 +11,9 @@ use std::time::Duration;
 
 /// A fake that only records the levels.
 #[derive(Debug, Default)]
-pub(crate) struct Levels(Mutex<BTreeMap<String, (String, Option<Duration>)>>);
+pub(crate) struct FakeLogging(Mutex<BTreeMap<String, (String, Option<Duration>)>>);
 
-impl Logging for Levels {
+impl Logging for FakeLogging {
     fn levels(&self) -> BTreeMap<String, String> {
         self.0.lock().unwrap().iter().map(|(logger, (level, _))| (logger.clone(), level.clone())).collect()
     }
@@ -29,17 +29,17 @@ impl Logging for Levels {
 
 #[tokio::test]
 async fn gets_and_sets_levels() {
-    let levels = Arc::new(Levels::default());
-    let config = Config { logging: Some(Arc::<Levels>::clone(&levels)), ..Config::default() };
-    let world = World::with(Fake::new(), config);
-    assert_eq!(world.ask("GET /logging", Value::Null).await.json(), json!({}));
+    let levels = Arc::new(FakeLogging::default());
+    let config = Config { logging: Some(Arc::<FakeLogging>::clone(&levels)), ..Config::default() };
+    let world = TestApi::with(FakeControlPlane::new(), config);
+    assert_eq!(world.call("GET /logging", Value::Null).await.json(), json!({}));
     let change = json!({ "level": "DEBUG", "logger": "scheduler", "durationSeconds": 60 });
-    let set = world.ask("POST /logging", change).await;
-    let answer = json!({ "level": "debug", "logger": "scheduler", "durationSeconds": 60 });
-    assert_eq!((set.status, set.json()), (200, answer));
-    let set = world.ask("POST /logging", json!({ "level": "off", "logger": "ROOT", "durationSeconds": null })).await;
+    let set = world.call("POST /logging", change).await;
+    let response = json!({ "level": "debug", "logger": "scheduler", "durationSeconds": 60 });
+    assert_eq!((set.status, set.json()), (200, response));
+    let set = world.call("POST /logging", json!({ "level": "off", "logger": "ROOT", "durationSeconds": null })).await;
     assert_eq!((set.status, set.json()), (200, json!({ "level": "off", "logger": "ROOT" })));
-    let shown = world.ask("GET /logging", Value::Null).await.json();
+    let shown = world.call("GET /logging", Value::Null).await.json();
     assert_eq!(shown, json!({ "ROOT": "off", "scheduler": "debug" }));
     assert_eq!(levels.0.lock().unwrap()["scheduler"].1, Some(Duration::from_mins(1)));
 
@@ -54,19 +54,19 @@ async fn gets_and_sets_levels() {
         (json!({ "level": "info", "logger": "a", "durationSeconds": 1.5 }), "/durationSeconds"),
         (json!({ "level": "info", "logger": "a", "durationSeconds": "1" }), "/durationSeconds"),
     ] {
-        let refused = world.ask("POST /logging", body.clone()).await;
+        let refused = world.call("POST /logging", body.clone()).await;
         assert_eq!(refused.status, 422, "{body}");
         assert_eq!(refused.json()["details"][0]["path"], path, "{body}");
     }
-    assert_eq!(world.ask("GET /logging", Value::Null).await.json(), shown, "invalid requests change nothing");
+    assert_eq!(world.call("GET /logging", Value::Null).await.json(), shown, "invalid requests change nothing");
 }
 
 #[tokio::test]
 async fn returns_404_without_logging_support() {
-    let world = World::new();
+    let world = TestApi::new();
     for line in ["GET /logging", "POST /logging"] {
-        let answer = world.ask(line, Value::Null).await;
-        assert_eq!(answer.status, 404, "{line}");
-        assert!(answer.text.contains("cannot be changed"), "{}", answer.text);
+        let response = world.call(line, Value::Null).await;
+        assert_eq!(response.status, 404, "{line}");
+        assert!(response.text.contains("cannot be changed"), "{}", response.text);
     }
 }

@@ -1,9 +1,9 @@
 //! Container logs: merging across nodes, output formats and notices about missing lines.
 
-use crate::tests::world::World;
+use crate::tests::harness::TestApi;
 use cluster::{AppId, InstanceId, Stream};
 use flate2::read::GzDecoder;
-use model::protocol::{LogAnswer, LogFrom, LogLines, LogPlace, LogSkipped, LogSource, LoggedLine};
+use model::protocol::{AppLogSource, LogLines, LogPosition, LogResponse, LogSkipped, LogSource, LoggedLine};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -27,13 +27,13 @@ fn lines(n: u64, lines: &[(u64, &str)]) -> LogLines {
         time_ns: NOON_NS + after * SECOND_NS,
         stream: if text.starts_with("err") { Stream::Stderr } else { Stream::Stdout },
         text: (*text).to_owned(),
-        place: LogPlace { born_ns: NOON_NS, inode: n, offset: 100 * (at as u64 + 1), told: 0 },
+        place: LogPosition { born_ns: NOON_NS, inode: n, offset: 100 * (at as u64 + 1), told: 0 },
         data: None,
         last: false,
     };
     let until_ns = lines.last().map_or(0, |it| NOON_NS + it.0 * SECOND_NS);
     LogLines {
-        sources: vec![LogFrom { app: AppId::parse("/web").unwrap(), source: source(n) }],
+        sources: vec![AppLogSource { app: AppId::parse("/web").unwrap(), source: source(n) }],
         lines: lines.iter().enumerate().map(line).collect(),
         until_ns,
         ..LogLines::default()
@@ -41,13 +41,13 @@ fn lines(n: u64, lines: &[(u64, &str)]) -> LogLines {
 }
 
 /// Sets up two nodes whose log lines interleave.
-fn world() -> World {
-    let world = World::new();
+fn setup() -> TestApi {
+    let world = TestApi::new();
     let first = lines(1, &[(0, "one"), (2, "three"), (4, "err five")]);
     let more = lines(1, &[(6, "seven")]);
-    world.fake.set_logs("n1", vec![LogAnswer::Lines(first), LogAnswer::Lines(more), LogAnswer::End]);
+    world.fake.set_logs("n1", vec![LogResponse::Lines(first), LogResponse::Lines(more), LogResponse::End]);
     let other = LogLines { caught_up: true, ..lines(2, &[(1, "two"), (3, "four"), (5, "six")]) };
-    world.fake.set_logs("n2", vec![LogAnswer::Lines(other), LogAnswer::End]);
+    world.fake.set_logs("n2", vec![LogResponse::Lines(other), LogResponse::End]);
     world
 }
 
@@ -55,15 +55,15 @@ const TEXT: [(&str, &str); 1] = [("accept", "text/plain")];
 
 #[tokio::test]
 async fn merges_nodes_in_time_order() {
-    let world = world();
-    let answer = world.send("GET /v3/logs?app=/web", &TEXT, "").await;
-    assert_eq!((answer.status, answer.text.as_str()), (200, "one\ntwo\nthree\nfour\nerr five\nsix\nseven\n"));
-    assert!(answer.header("content-type").starts_with("text/plain"));
+    let world = setup();
+    let response = world.send("GET /v3/logs?app=/web", &TEXT, "").await;
+    assert_eq!((response.status, response.text.as_str()), (200, "one\ntwo\nthree\nfour\nerr five\nsix\nseven\n"));
+    assert!(response.header("content-type").starts_with("text/plain"));
     // curl accepts any type.
-    assert_eq!(world.send("GET /v3/logs?app=/web", &[("accept", "*/*")], "").await.text, answer.text);
+    assert_eq!(world.send("GET /v3/logs?app=/web", &[("accept", "*/*")], "").await.text, response.text);
 
-    let told = world.send("GET /v3/logs?app=/web&times=true&names=true", &TEXT, "").await.text;
-    let first = told.lines().next().unwrap();
+    let reported = world.send("GET /v3/logs?app=/web&times=true&names=true", &TEXT, "").await.text;
+    let first = reported.lines().next().unwrap();
     assert_eq!(first, "2026-11-28T12:00:00.000000000Z web.00000000-0000-8000-8000-000000000001 one");
 
     let rows = world.send("GET /v3/logs?app=/web", &[("accept", "application/x-ndjson")], "").await.text;
@@ -80,7 +80,7 @@ async fn merges_nodes_in_time_order() {
 
 #[tokio::test]
 async fn tail_spans_all_nodes() {
-    let world = world();
+    let world = setup();
     assert_eq!(world.send("GET /v3/logs?app=/web&tail=3", &TEXT, "").await.text, "err five\nsix\nseven\n");
     assert_eq!(world.send("GET /v3/logs?app=/web&tail=0", &TEXT, "").await.text, "");
     assert_eq!(world.fake.log_queries()[0].tail, Some(3), "each node is queried with the same tail");
@@ -88,13 +88,13 @@ async fn tail_spans_all_nodes() {
 
 #[tokio::test]
 async fn resumes_from_last_event_id() {
-    let world = world();
+    let world = setup();
     let accept = ("accept", "text/event-stream");
-    let told = world.send("GET /v3/logs?app=/web", &[accept], "").await;
-    let ids: Vec<_> = told.text.lines().filter_map(|it| it.strip_prefix("id: ")).collect();
+    let reported = world.send("GET /v3/logs?app=/web", &[accept], "").await;
+    let ids: Vec<_> = reported.text.lines().filter_map(|it| it.strip_prefix("id: ")).collect();
     world.send("GET /v3/logs?app=/web&tail=1", &[accept, ("last-event-id", ids.last().unwrap())], "").await;
     let asked = world.fake.log_queries().pop().unwrap();
-    let place = |n, offset| (source(n), LogPlace { born_ns: NOON_NS, inode: n, offset, told: 0 });
+    let place = |n, offset| (source(n), LogPosition { born_ns: NOON_NS, inode: n, offset, told: 0 });
     assert_eq!(asked.after, BTreeMap::from([place(1, 100), place(2, 300)]), "resumes after each container's last line");
 
     let wrong = world.send("GET /v3/logs?app=/web", &[accept, ("last-event-id", "42")], "").await;
@@ -104,16 +104,16 @@ async fn resumes_from_last_event_id() {
 
 #[tokio::test]
 async fn reports_missing_lines() {
-    let world = world();
-    world.fake.set_logs("n3", vec![LogAnswer::Failed { reason: "it is not connected".to_owned() }]);
+    let world = setup();
+    world.fake.set_logs("n3", vec![LogResponse::Failed { reason: "it is not connected".to_owned() }]);
     let gap = LogSkipped { source: source(4), lines: Some(120), reason: "they came too fast".to_owned() };
     let cut = LogLines { skipped: vec![gap], ..LogLines::default() };
-    world.fake.set_logs("n4", vec![LogAnswer::Lines(cut), LogAnswer::End]);
-    let told = world.send("GET /v3/logs?app=/web", &TEXT, "").await.text;
-    assert!(told.contains("one\ntwo\n"), "other nodes' lines are still sent: {told}");
-    assert!(told.contains("[ekiden] lines from node n3 may be missing: it is not connected\n"), "{told}");
+    world.fake.set_logs("n4", vec![LogResponse::Lines(cut), LogResponse::End]);
+    let reported = world.send("GET /v3/logs?app=/web", &TEXT, "").await.text;
+    assert!(reported.contains("one\ntwo\n"), "other nodes' lines are still sent: {reported}");
+    assert!(reported.contains("[ekiden] lines from node n3 may be missing: it is not connected\n"), "{reported}");
     let skipped = "[ekiden] skipped 120 lines of 00000000-0000-8000-8000-000000000004: they came too fast\n";
-    assert!(told.contains(skipped), "{told}");
+    assert!(reported.contains(skipped), "{reported}");
     let rows = world.send("GET /v3/logs?app=/web", &[("accept", "application/json")], "").await.text;
     let notices: Vec<Value> =
         rows.lines().filter_map(|it| serde_json::from_str::<Value>(it).unwrap().get("notice").cloned()).collect();
@@ -122,7 +122,7 @@ async fn reports_missing_lines() {
 
 #[tokio::test]
 async fn download_is_named_attachment() {
-    let world = world();
+    let world = setup();
     let (headers, plain) = world.bytes("GET /v3/logs?app=/web&download=plain", &TEXT).await;
     assert_eq!(headers["content-disposition"], "attachment; filename=\"web.log\"");
     let (headers, packed) =
@@ -136,7 +136,7 @@ async fn download_is_named_attachment() {
 
 #[tokio::test]
 async fn reports_all_invalid_parameters() {
-    let world = world();
+    let world = setup();
     let line = "GET /v3/logs?app=/A%20b&instance=x&since=yesterday&until=5x&tail=-1&stream=both&grep=(";
     let refused = world.send(line, &TEXT, "").await;
     assert_eq!(refused.status, 422);
@@ -153,7 +153,7 @@ async fn reports_all_invalid_parameters() {
 
 #[tokio::test]
 async fn forwards_query_to_agents() {
-    let world = world();
+    let world = setup();
     let task = "web.00000000-0000-8000-8000-000000000001";
     let line = format!(
         "GET /v3/logs?group=/g&instance={task}&container=c&since=2026-11-28T12:00:00.5Z&until=2026-11-28T13:00:00Z\
@@ -173,32 +173,32 @@ async fn forwards_query_to_agents() {
 
 #[tokio::test]
 async fn buffers_and_tail_are_bounded() {
-    let world = World::new();
+    let world = TestApi::new();
     // Later than all of the other node's lines, and larger than the buffer.
     let long = "x".repeat(60 << 10);
-    let much: Vec<LogAnswer> = (0..40).map(|n| LogAnswer::Lines(lines(1, &[(1_000 + n, long.as_str())]))).collect();
+    let much: Vec<LogResponse> = (0..40).map(|n| LogResponse::Lines(lines(1, &[(1_000 + n, long.as_str())]))).collect();
     world.fake.set_logs("n1", much);
-    let few = (0..40).map(|n| LogAnswer::Lines(lines(2, &[(n, "early")]))).chain([LogAnswer::End]).collect();
+    let few = (0..40).map(|n| LogResponse::Lines(lines(2, &[(n, "early")]))).chain([LogResponse::End]).collect();
     world.fake.set_logs("n2", few);
-    let told = world.send("GET /v3/logs?app=/web", &TEXT, "").await.text;
-    let told: Vec<_> = told.lines().collect();
-    assert!(told.len() == 80 && told[..40].iter().all(|it| *it == "early"), "{} lines", told.len());
+    let reported = world.send("GET /v3/logs?app=/web", &TEXT, "").await.text;
+    let reported: Vec<_> = reported.lines().collect();
+    assert!(reported.len() == 80 && reported[..40].iter().all(|it| *it == "early"), "{} lines", reported.len());
 
     // The tail is bounded too, and dropped lines are reported.
-    let huge: Vec<LogAnswer> = (0..400).map(|n| LogAnswer::Lines(lines(1, &[(n, long.as_str())]))).collect();
+    let huge: Vec<LogResponse> = (0..400).map(|n| LogResponse::Lines(lines(1, &[(n, long.as_str())]))).collect();
     world.fake.set_logs("n1", huge);
-    let told = world.send("GET /v3/logs?app=/web&tail=1000", &TEXT, "").await.text;
-    assert!(told.len() <= 17 << 20, "{} bytes", told.len());
-    let said = told.lines().filter(|it| it.contains("exceed 16 MiB in total")).count();
-    assert_eq!(said, 1, "reported exactly once");
+    let reported = world.send("GET /v3/logs?app=/web&tail=1000", &TEXT, "").await.text;
+    assert!(reported.len() <= 17 << 20, "{} bytes", reported.len());
+    let output = reported.lines().filter(|it| it.contains("exceed 16 MiB in total")).count();
+    assert_eq!(output, 1, "reported exactly once");
 }
 
 #[tokio::test]
 async fn exact_output_is_sent_in_base64() {
-    let world = World::new();
+    let world = TestApi::new();
     let mut chunk = lines(1, &[(0, "")]);
     (chunk.lines[0].data, chunk.lines[0].last) = (Some(vec![0xff, 0, b'\t']), true);
-    world.fake.set_logs("n1", vec![LogAnswer::Lines(chunk), LogAnswer::End]);
+    world.fake.set_logs("n1", vec![LogResponse::Lines(chunk), LogResponse::End]);
     let json = [("accept", "application/x-ndjson")];
     let row = world.send("GET /v3/logs?app=/web&exact=true", &json, "").await.text;
     let row: Value = serde_json::from_str(&row).unwrap();

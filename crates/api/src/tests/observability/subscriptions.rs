@@ -1,8 +1,8 @@
 //! HTTP event callbacks.
 
 use crate::Config;
-use crate::testing::Fake;
-use crate::tests::world::{World, app};
+use crate::testing::FakeControlPlane;
+use crate::tests::harness::{TestApi, app};
 use axum::Router;
 use axum::body::Body;
 use http::{Request, Response};
@@ -32,9 +32,9 @@ async fn callback(status: u16) -> (String, mpsc::UnboundedReceiver<Value>) {
     (place, receiver)
 }
 
-fn world(places: &[&str]) -> World {
+fn setup(places: &[&str]) -> TestApi {
     let event_callbacks = places.iter().map(|&it| it.to_owned()).collect();
-    World::with(Fake::new(), Config { event_callbacks, ..Config::default() })
+    TestApi::with(FakeControlPlane::new(), Config { event_callbacks, ..Config::default() })
 }
 
 /// Returns the types of the events received, up to and including `through`.
@@ -51,22 +51,22 @@ async fn posted(receiver: &mut mpsc::UnboundedReceiver<Value>, through: &str) ->
     names
 }
 
-async fn urls(world: &World) -> Value {
-    world.ask("GET /v2/eventSubscriptions", Value::Null).await.json()["callbackUrls"].clone()
+async fn urls(world: &TestApi) -> Value {
+    world.call("GET /v2/eventSubscriptions", Value::Null).await.json()["callbackUrls"].clone()
 }
 
 #[tokio::test]
 async fn broken_callback_does_not_block_others() {
-    let (good, mut told) = callback(200).await;
+    let (good, mut reported) = callback(200).await;
     let (bad, mut asked) = callback(302).await;
     // Accepts connections but never responds.
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let silent_place = silent.local_addr().unwrap().to_string();
-    let world = world(&[&good, &bad, &silent_place, "127.0.0.1:1"]);
+    let world = setup(&[&good, &bad, &silent_place, "127.0.0.1:1"]);
     assert_eq!(urls(&world).await, json!([]));
     for place in [&silent_place, &bad, "127.0.0.1:1", &good, &good] {
         let line = format!("POST /v2/eventSubscriptions?callbackUrl=http%3A%2F%2F{place}/hook");
-        let added = world.ask(&line, Value::Null).await;
+        let added = world.call(&line, Value::Null).await;
         assert_eq!(added.status, 200, "{}", added.text);
         let body = added.json();
         assert_eq!((&body["eventType"], &body["clientIp"]), (&json!("subscribe_event"), &json!("unknown")));
@@ -74,22 +74,22 @@ async fn broken_callback_does_not_block_others() {
     }
     assert_eq!(urls(&world).await.as_array().unwrap().len(), 4, "duplicates are merged");
 
-    world.ask("POST /v2/apps", app("/a", 0)).await;
-    let names = posted(&mut told, "deployment_info").await;
+    world.call("POST /v2/apps", app("/a", 0)).await;
+    let names = posted(&mut reported, "deployment_info").await;
     assert!(names.contains(&"api_post_event".to_owned()), "{names:?}");
     let names = posted(&mut asked, "deployment_info").await;
     assert!(names.contains(&"api_post_event".to_owned()), "deliveries continue and ignore the redirect: {names:?}");
 
     let line = format!("DELETE /v2/eventSubscriptions?callbackUrl=http://{bad}/hook");
-    let removed = world.ask(&line, Value::Null).await;
+    let removed = world.call(&line, Value::Null).await;
     assert_eq!((removed.status, &removed.json()["eventType"]), (200, &json!("unsubscribe_event")));
-    posted(&mut told, "unsubscribe_event").await;
+    posted(&mut reported, "unsubscribe_event").await;
     assert_eq!(urls(&world).await.as_array().unwrap().len(), 3);
 }
 
 #[tokio::test]
 async fn rejects_callbacks_outside_allow_list() {
-    let world = world(&["hooks.example:8080"]);
+    let world = setup(&["hooks.example:8080"]);
     for (url, status) in [
         ("http://127.0.0.1:8080/", 403),
         ("http://169.254.169.254/latest", 403),
@@ -99,12 +99,12 @@ async fn rejects_callbacks_outside_allow_list() {
         ("nonsense", 422),
         ("", 422),
     ] {
-        let refused = world.ask(&format!("POST /v2/eventSubscriptions?callbackUrl={url}"), Value::Null).await;
+        let refused = world.call(&format!("POST /v2/eventSubscriptions?callbackUrl={url}"), Value::Null).await;
         assert_eq!(refused.status, status, "{url}: {}", refused.text);
         if status == 403 {
             assert!(refused.text.contains("event_callbacks"), "the error names the setting: {}", refused.text);
         }
     }
-    assert_eq!(world.ask("DELETE /v2/eventSubscriptions", Value::Null).await.status, 422);
+    assert_eq!(world.call("DELETE /v2/eventSubscriptions", Value::Null).await.status, 422);
     assert_eq!(urls(&world).await, json!([]));
 }

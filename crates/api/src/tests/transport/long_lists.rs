@@ -1,6 +1,6 @@
 //! Large responses are streamed in chunks, complete, in order and without duplicates.
 
-use crate::tests::world::{World, app};
+use crate::tests::harness::{TestApi, app};
 use axum::body::Body;
 use cluster::{Command, Expect, Principal};
 use http::Request;
@@ -13,8 +13,8 @@ const N_APPS: usize = 3_000;
 const CHUNK_BYTES_MAX: usize = 80 * 1024;
 
 /// A cluster with many apps in two levels of groups.
-fn large() -> World {
-    let world = World::new();
+fn large() -> TestApi {
+    let world = TestApi::new();
     for node in 0..40 {
         world.fake.add_node(&format!("large{node}"), 64, 65_536);
     }
@@ -23,7 +23,7 @@ fn large() -> World {
         .map(|n| {
             let id = cluster::AppId::parse(&format!("/g{}/h{}/app{n}", n % 7, n % 5)).unwrap();
             let definition = app(id.as_str(), 1).as_object().unwrap().clone();
-            (wire::from_wire::app(&id, &definition, &settings).unwrap().0, Expect::Any)
+            (wire::parse::app(&id, &definition, &settings).unwrap().0, Expect::Any)
         })
         .collect();
     world.fake.apply(Principal::Leader, Command::PutApps { apps, force: false }).unwrap();
@@ -32,7 +32,7 @@ fn large() -> World {
 }
 
 /// Returns the chunks of a response.
-async fn chunks(world: &World, uri: &str) -> Vec<Vec<u8>> {
+async fn chunks(world: &TestApi, uri: &str) -> Vec<Vec<u8>> {
     let request = Request::builder().uri(uri).body(Body::empty()).unwrap();
     let response = world.router.clone().oneshot(request).await.unwrap();
     assert_eq!(response.status(), 200);
@@ -70,7 +70,7 @@ async fn long_lists_come_in_chunks() {
         assert!(chunks.len() > bytes / CHUNK_BYTES_MAX, "{uri}: {} chunks of {bytes} bytes", chunks.len());
         assert!(chunks.iter().all(|it| it.len() <= CHUNK_BYTES_MAX), "{uri}");
         let text = String::from_utf8(chunks.concat()).unwrap();
-        crate::tests::raml::check_answer(&format!("GET {uri}"), 200, &text);
+        crate::tests::raml::check_response(&format!("GET {uri}"), 200, &text);
         let read: Value = serde_json::from_str(&text).unwrap();
         let mut found = Vec::new();
         ids(&read, &mut found);
@@ -94,11 +94,11 @@ async fn streamed_list_survives_disconnect_and_is_consistent() {
     let request = Request::builder().uri("/v2/apps").body(Body::empty()).unwrap();
     let mut body = world.router.clone().oneshot(request).await.unwrap().into_body();
     let mut text = body.frame().await.unwrap().unwrap().into_data().unwrap().to_vec();
-    assert_eq!(world.ask("DELETE /v2/groups?force=true", Value::Null).await.status, 200);
+    assert_eq!(world.call("DELETE /v2/groups?force=true", Value::Null).await.status, 200);
     while let Some(frame) = body.frame().await {
         text.extend(frame.unwrap().into_data().unwrap());
     }
     let read: Value = serde_json::from_slice(&text).unwrap();
     assert_eq!(read["apps"].as_array().unwrap().len(), N_APPS);
-    assert_eq!(world.ask("GET /v2/apps", Value::Null).await.json(), json!({ "apps": [] }));
+    assert_eq!(world.call("GET /v2/apps", Value::Null).await.json(), json!({ "apps": [] }));
 }

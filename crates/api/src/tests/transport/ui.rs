@@ -1,11 +1,11 @@
 //! Serving the web UI to browsers, without affecting other clients.
 
-use super::served::{Served, get};
+use super::server::{TestServer, get};
 use crate::Config;
 use crate::server::Limits;
-use crate::testing::Fake;
-use crate::tests::world::{Answer, World, app};
-use crate::transport::ui::{Asset, PAGE};
+use crate::testing::FakeControlPlane;
+use crate::tests::harness::{TestApi, TestResponse, app};
+use crate::transport::ui::{Asset, INDEX_PAGE};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::io::Write as _;
@@ -14,68 +14,68 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 const BROWSER: (&str, &str) = ("accept", "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8");
-const PACKED: (&str, &str) = ("accept-encoding", "gzip, deflate, br");
+const ACCEPT_GZIP: (&str, &str) = ("accept-encoding", "gzip, deflate, br");
 const SCRIPT: &str = "console.log('a script of the UI');";
 const TEXT: &str = "<!doctype html><title>Ekiden</title><script type=module src=/ui/assets/main-1a2b.js></script>";
 
-fn pack(text: &str) -> &'static [u8] {
+fn gzip(text: &str) -> &'static [u8] {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
     encoder.write_all(text.as_bytes()).unwrap();
     encoder.finish().unwrap().leak()
 }
 
 /// Returns an API with a UI of two files.
-fn built() -> World {
+fn with_ui() -> TestApi {
     let assets = vec![
-        Asset { name: PAGE, hash: "0123456789abcdef", gzip: pack(TEXT) },
-        Asset { name: "main-1a2b.js", hash: "fedcba9876543210", gzip: pack(SCRIPT) },
+        Asset { name: INDEX_PAGE, hash: "0123456789abcdef", gzip: gzip(TEXT) },
+        Asset { name: "main-1a2b.js", hash: "fedcba9876543210", gzip: gzip(SCRIPT) },
     ];
-    World::with(Fake::new(), Config { ui: assets.leak(), ..Config::default() })
+    TestApi::with(FakeControlPlane::new(), Config { ui: assets.leak(), ..Config::default() })
 }
 
-async fn see(world: &World, line: &str) -> Answer {
+async fn browse(world: &TestApi, line: &str) -> TestResponse {
     world.send(line, &[BROWSER], "").await
 }
 
 #[tokio::test]
 async fn serves_index_page_for_every_ui_path() {
-    let world = built();
+    let world = with_ui();
     for line in ["GET /", "GET /ui", "GET /ui/", "GET /ui/apps", "GET /ui/app/pay/api", "GET /ui/nodes?view=table"] {
-        let answer = see(&world, line).await;
-        assert_eq!((answer.status, answer.text.as_str()), (200, TEXT), "{line}");
-        assert_eq!(answer.header("content-type"), "text/html; charset=utf-8", "{line}");
-        assert_eq!(answer.header("cache-control"), "no-cache", "{line}");
+        let response = browse(&world, line).await;
+        assert_eq!((response.status, response.text.as_str()), (200, TEXT), "{line}");
+        assert_eq!(response.header("content-type"), "text/html; charset=utf-8", "{line}");
+        assert_eq!(response.header("cache-control"), "no-cache", "{line}");
     }
-    assert_eq!(see(&world, "HEAD /").await.status, 200);
-    assert_eq!(see(&world, "POST /ui/apps").await.status, 405);
+    assert_eq!(browse(&world, "HEAD /").await.status, 200);
+    assert_eq!(browse(&world, "POST /ui/apps").await.status, 405);
 }
 
 #[tokio::test]
 async fn non_ui_requests_are_unaffected() {
-    let world = built();
+    let world = with_ui();
     for accept in ["*/*", "application/json", "text/plain", "application/json, */*;q=0.5"] {
-        let answer = world.send("GET /", &[("accept", accept)], "").await;
-        assert_eq!((answer.status, answer.header("location")), (302, "/ui/"), "{accept}");
+        let response = world.send("GET /", &[("accept", accept)], "").await;
+        assert_eq!((response.status, response.header("location")), (302, "/ui/"), "{accept}");
     }
     for line in ["GET /none", "GET /v2", "GET /v2/none", "GET /uix", "GET /apps"] {
-        let answer = see(&world, line).await;
-        assert_eq!((answer.status, answer.header("content-type")), (404, "application/json"), "{line}");
-        assert!(answer.json()["message"].is_string(), "{line}: {}", answer.text);
+        let response = browse(&world, line).await;
+        assert_eq!((response.status, response.header("content-type")), (404, "application/json"), "{line}");
+        assert!(response.json()["message"].is_string(), "{line}: {}", response.text);
     }
-    assert_eq!(see(&world, "GET /help").await.header("content-type"), "text/html; charset=utf-8");
+    assert_eq!(browse(&world, "GET /help").await.header("content-type"), "text/html; charset=utf-8");
 }
 
 #[tokio::test]
 async fn assets_are_immutable_and_page_is_revalidated() {
-    let world = built();
-    let script = see(&world, "GET /ui/assets/main-1a2b.js").await;
+    let world = with_ui();
+    let script = browse(&world, "GET /ui/assets/main-1a2b.js").await;
     assert_eq!((script.status, script.text.as_str()), (200, SCRIPT));
     assert_eq!(script.header("content-type"), "text/javascript; charset=utf-8");
     assert_eq!(script.header("cache-control"), "public, max-age=31536000, immutable");
     assert!(script.headers.get("pragma").is_none() && script.headers.get("expires").is_none(), "{:?}", script.headers);
 
     for (line, hash) in [("GET /ui/", "0123456789abcdef"), ("GET /ui/assets/main-1a2b.js", "fedcba9876543210")] {
-        let (headers, body) = world.bytes(line, &[BROWSER, PACKED]).await;
+        let (headers, body) = world.bytes(line, &[BROWSER, ACCEPT_GZIP]).await;
         assert_eq!(headers["content-encoding"], "gzip", "{line}");
         assert!(body.starts_with(&[0x1f, 0x8b]), "{line}: {body:?}");
         assert_eq!(headers["etag"], format!("W/\"{hash}\""), "{line}");
@@ -93,45 +93,45 @@ async fn assets_are_immutable_and_page_is_revalidated() {
         ("GET /ui/assets/index.html", 404),
         ("GET /ui/assets/..%2Findex.html", 400),
     ] {
-        let answer = see(&world, missing).await;
-        assert_eq!((answer.status, answer.header("content-type")), (status, "application/json"), "{missing}");
+        let response = browse(&world, missing).await;
+        assert_eq!((response.status, response.header("content-type")), (status, "application/json"), "{missing}");
     }
 }
 
 #[tokio::test]
 async fn sets_strict_security_headers() {
-    let world = built();
+    let world = with_ui();
     for line in ["GET /", "GET /ui/apps", "GET /ui/assets/main-1a2b.js"] {
-        let answer = see(&world, line).await;
-        let policy = answer.header("content-security-policy");
+        let response = browse(&world, line).await;
+        let policy = response.header("content-security-policy");
         for part in ["default-src 'none'", "script-src 'self'", "style-src 'self'", "frame-ancestors 'none'"] {
             assert!(policy.contains(part), "{line}: {policy}");
         }
         assert!(!policy.contains("unsafe") && !policy.contains("http"), "{line}: {policy}");
-        assert_eq!(answer.header("x-content-type-options"), "nosniff", "{line}");
-        assert_eq!(answer.header("referrer-policy"), "no-referrer", "{line}");
-        assert_eq!(answer.header("x-frame-options"), "DENY", "{line}");
+        assert_eq!(response.header("x-content-type-options"), "nosniff", "{line}");
+        assert_eq!(response.header("referrer-policy"), "no-referrer", "{line}");
+        assert_eq!(response.header("x-frame-options"), "DENY", "{line}");
     }
 }
 
 #[tokio::test]
 async fn binary_without_ui_explains_how_to_build_it() {
-    let world = World::new();
+    let world = TestApi::new();
     for line in ["GET /", "GET /ui/", "GET /ui/apps"] {
-        let answer = see(&world, line).await;
-        assert_eq!((answer.status, answer.header("content-type")), (200, "text/html; charset=utf-8"), "{line}");
-        assert!(answer.text.contains("<code>make ui</code>"), "{line}: {}", answer.text);
-        assert!(!answer.text.contains("<script") && !answer.text.contains("style="), "{}", answer.text);
+        let response = browse(&world, line).await;
+        assert_eq!((response.status, response.header("content-type")), (200, "text/html; charset=utf-8"), "{line}");
+        assert!(response.text.contains("<code>make ui</code>"), "{line}: {}", response.text);
+        assert!(!response.text.contains("<script") && !response.text.contains("style="), "{}", response.text);
     }
-    assert_eq!(see(&world, "GET /ui/assets/main-1a2b.js").await.status, 404);
+    assert_eq!(browse(&world, "GET /ui/assets/main-1a2b.js").await.status, 404);
 }
 
 #[tokio::test]
 async fn serves_ui_without_leader() {
-    let served = Served::start(built(), Limits::default()).await;
-    served.follows(None);
-    let answer = served.exchange(&get("/", "Accept: text/html\r\n")).await;
-    assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with(TEXT), "{answer}");
+    let served = TestServer::start(with_ui(), Limits::default()).await;
+    served.become_follower(None);
+    let response = served.exchange(&get("/", "Accept: text/html\r\n")).await;
+    assert!(response.starts_with("HTTP/1.1 200") && response.ends_with(TEXT), "{response}");
 }
 
 #[tokio::test]
@@ -141,7 +141,7 @@ async fn same_origin_writes_work_for_any_host_name() {
         ("localhost:8080", "http://localhost:8080"),
         ("ekiden.internal", "https://ekiden.internal"),
     ] {
-        let world = World::new();
+        let world = TestApi::new();
         let headers = [
             ("origin", origin),
             ("sec-fetch-site", "same-origin"),
@@ -150,8 +150,8 @@ async fn same_origin_writes_work_for_any_host_name() {
         ];
         // An absolute request URL takes precedence over `Host`.
         let line = format!("POST http://{host}/v2/apps");
-        let answer = world.send(&line, &headers, app("/a", 1).to_string()).await;
-        assert_eq!(answer.status, 201, "{origin}: {}", answer.text);
+        let response = world.send(&line, &headers, app("/a", 1).to_string()).await;
+        assert_eq!(response.status, 201, "{origin}: {}", response.text);
         world.fake.settle();
         let line = format!("DELETE http://{host}/v2/apps/a");
         assert_eq!(world.send(&line, &headers[..2], "").await.status, 200, "{origin}");
@@ -160,10 +160,10 @@ async fn same_origin_writes_work_for_any_host_name() {
 
 #[tokio::test]
 async fn follower_proxies_event_stream_for_browsers() {
-    let leader = Served::start(World::new(), Limits::default()).await;
-    let follower = Served::start(World::new(), Limits::default()).await;
-    leader.leads();
-    follower.follows(Some(leader.address.to_string()));
+    let leader = TestServer::start(TestApi::new(), Limits::default()).await;
+    let follower = TestServer::start(TestApi::new(), Limits::default()).await;
+    leader.become_leader();
+    follower.become_follower(Some(leader.address.to_string()));
     let page = "Accept: text/event-stream\r\nSec-Fetch-Site: same-origin\r\n";
     let events = follower.exchange(&get("/v2/events", page)).await;
     assert!(events.starts_with("HTTP/1.1 200") && events.contains("event_stream_attached"), "{events}");
@@ -175,12 +175,12 @@ async fn follower_proxies_event_stream_for_browsers() {
 
 #[tokio::test]
 async fn proxied_stream_does_not_block_shutdown() {
-    let leader = Served::start(World::new(), Limits::default()).await;
-    let world = World::new();
+    let leader = TestServer::start(TestApi::new(), Limits::default()).await;
+    let world = TestApi::new();
     let end = world.shutdown.clone();
-    let follower = Served::start(world, Limits::default()).await;
-    leader.leads();
-    follower.follows(Some(leader.address.to_string()));
+    let follower = TestServer::start(world, Limits::default()).await;
+    leader.become_leader();
+    follower.become_follower(Some(leader.address.to_string()));
     let page = "Accept: text/event-stream\r\nSec-Fetch-Site: same-origin\r\n";
     let request = get("/v2/events", page);
     let mut stream = TcpStream::connect(follower.address).await.unwrap();

@@ -28,70 +28,70 @@ enum Phase {
 
 /// Shared between a connection's stream, its service and its watchdog.
 #[derive(Clone, Debug)]
-pub(crate) struct Watch(Arc<Watching>);
+pub(crate) struct Watch(Arc<WatchInner>);
 
 #[derive(Debug)]
-struct Watching {
-    doing: Mutex<Doing>,
+struct WatchInner {
+    activity: Mutex<Activity>,
     /// Wakes the watchdog on eviction.
-    dismissed: Notify,
+    evicted: Notify,
 }
 
 #[derive(Debug)]
-struct Doing {
+struct Activity {
     phase: Phase,
     /// When writes to the client started to block.
     blocked: Option<Instant>,
-    is_dismissed: bool,
+    is_evicted: bool,
 }
 
 impl Watch {
     pub(crate) fn new() -> Self {
-        let doing = Doing { phase: Phase::Idle(Instant::now()), blocked: None, is_dismissed: false };
-        Self(Arc::new(Watching { doing: Mutex::new(doing), dismissed: Notify::new() }))
+        let doing = Activity { phase: Phase::Idle(Instant::now()), blocked: None, is_evicted: false };
+        Self(Arc::new(WatchInner { activity: Mutex::new(doing), evicted: Notify::new() }))
     }
 
     /// Evicts the connection, whatever its phase.
-    pub(crate) fn dismiss(&self) {
-        self.doing().is_dismissed = true;
-        self.0.dismissed.notify_one();
+    pub(crate) fn evict(&self) {
+        self.activity().is_evicted = true;
+        self.0.evicted.notify_one();
     }
 
     #[cfg(test)]
-    pub(crate) fn is_dismissed(&self) -> bool {
-        self.doing().is_dismissed
+    pub(crate) fn is_evicted(&self) -> bool {
+        self.activity().is_evicted
     }
 
     /// Returns a watch in the busy phase.
     #[cfg(test)]
     pub(crate) fn busy() -> Self {
         let watch = Self::new();
-        watch.doing().phase = Phase::Busy;
+        watch.activity().phase = Phase::Busy;
         watch
     }
 
     /// Waits until the connection is evicted.
-    pub(crate) async fn dismissed(&self) {
-        self.0.dismissed.notified().await;
+    pub(crate) async fn evicted(&self) {
+        self.0.evicted.notified().await;
     }
 
     /// Returns when the server started waiting for the client, or `None` if it is not waiting.
-    pub(crate) fn lazy_since(&self) -> Option<Instant> {
-        let doing = self.doing();
+    pub(crate) fn idle_since(&self) -> Option<Instant> {
+        let doing = self.activity();
         match doing.phase {
-            _ if doing.is_dismissed => None,
+            _ if doing.is_evicted => None,
             Phase::Idle(since) | Phase::Head(since) | Phase::Body(since) => Some(since),
             Phase::Busy => doing.blocked,
         }
     }
 
-    fn doing(&self) -> MutexGuard<'_, Doing> {
-        self.0.doing.lock().unwrap_or_else(PoisonError::into_inner)
+    fn activity(&self) -> MutexGuard<'_, Activity> {
+        self.0.activity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The first byte after a response starts the next request's headers.
     fn bytes_arrived(&self) {
-        let mut doing = self.doing();
+        let mut doing = self.activity();
         if matches!(doing.phase, Phase::Idle(_)) {
             doing.phase = Phase::Head(Instant::now());
         }
@@ -99,7 +99,7 @@ impl Watch {
 
     /// Records whether a write made progress.
     pub(crate) fn wrote(&self, took: bool) {
-        let mut doing = self.doing();
+        let mut doing = self.activity();
         if took {
             doing.blocked = None;
         } else if doing.blocked.is_none() {
@@ -108,14 +108,14 @@ impl Watch {
     }
 
     /// Marks the headers as complete and wraps the body.
-    pub(crate) fn begin_request(&self, body: Incoming) -> (Arriving, Busy) {
+    pub(crate) fn begin_request(&self, body: Incoming) -> (TrackedRequestBody, Busy) {
         let is_whole = hyper::body::Body::is_end_stream(&body);
-        self.doing().phase = if is_whole { Phase::Busy } else { Phase::Body(Instant::now()) };
-        (Arriving { body, watch: self.clone() }, Busy(self.clone()))
+        self.activity().phase = if is_whole { Phase::Busy } else { Phase::Body(Instant::now()) };
+        (TrackedRequestBody { body, watch: self.clone() }, Busy(self.clone()))
     }
 
-    fn body_is_there(&self) {
-        let mut doing = self.doing();
+    fn body_complete(&self) {
+        let mut doing = self.activity();
         if matches!(doing.phase, Phase::Body(_)) {
             doing.phase = Phase::Busy;
         }
@@ -123,8 +123,8 @@ impl Watch {
 
     /// Returns when to close or recheck the connection if nothing happens.
     pub(crate) fn deadline(&self, limits: &Limits) -> Instant {
-        let doing = self.doing();
-        if doing.is_dismissed {
+        let doing = self.activity();
+        if doing.is_evicted {
             return Instant::now();
         }
         let of_phase = match doing.phase {
@@ -143,25 +143,25 @@ pub(crate) struct Busy(Watch);
 
 impl Drop for Busy {
     fn drop(&mut self) {
-        self.0.doing().phase = Phase::Idle(Instant::now());
+        self.0.activity().phase = Phase::Idle(Instant::now());
     }
 }
 
 /// A request body that reports when it is complete.
 #[derive(Debug)]
-pub(crate) struct Arriving {
+pub(crate) struct TrackedRequestBody {
     body: Incoming,
     watch: Watch,
 }
 
-impl hyper::body::Body for Arriving {
+impl hyper::body::Body for TrackedRequestBody {
     type Data = Bytes;
     type Error = hyper::Error;
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
         if frame.is_none() || self.body.is_end_stream() {
-            self.watch.body_is_there();
+            self.watch.body_complete();
         }
         Poll::Ready(frame)
     }
@@ -176,18 +176,18 @@ impl hyper::body::Body for Arriving {
 }
 
 /// A response body that keeps its connection busy until it is sent.
-pub(crate) struct Answer {
+pub(crate) struct TrackedResponseBody {
     body: Body,
     _busy: Busy,
 }
 
-impl Answer {
+impl TrackedResponseBody {
     pub(crate) const fn new(body: Body, busy: Busy) -> Self {
         Self { body, _busy: busy }
     }
 }
 
-impl hyper::body::Body for Answer {
+impl hyper::body::Body for TrackedResponseBody {
     type Data = Bytes;
     type Error = axum::Error;
 

@@ -1,15 +1,15 @@
 //! Starts deployments, carries over work from superseded ones and advances their steps.
 
 use super::versions::held_at;
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::apply::job_runs::job_plan::JobPlan;
-use crate::command::{Expect, Rejected, Scaling, Terms};
+use crate::command::{DeploymentOptions, Expect, Rejected, Scaling};
 use crate::event::Event;
+use crate::state::format_version::{GROUP_ROLLBACKS, PHASE_TIMINGS};
 use crate::state::layers::{self, CHAIN_MAX, Overlay};
-use crate::state::level::{GROUP_ROLLBACKS, PACES};
 use model::{
-    AppId, AppSpec, Arrival, Change, Closeness, Deployment, DeploymentId, GroupSpec, Instance, Outcome, PathId, Policy,
-    Provenance, Version,
+    AppId, AppSpec, Change, ChangeProgress, Deployment, DeploymentId, GroupSpec, Instance, Outcome, PathId, Policy,
+    Provenance, Version, VersionOrigin,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -60,8 +60,8 @@ pub(crate) struct Targets {
     /// This undoes another deployment, and is not rolled back if it fails too.
     pub(crate) undo: bool,
     /// The deployment succeeds only when all apps reach their desired state, including unchanged ones.
-    pub(crate) is_order: bool,
-    pub(crate) terms: Terms,
+    pub(crate) is_deploy_request: bool,
+    pub(crate) terms: DeploymentOptions,
     /// The app is pinned again, so its existing pin does not block the change.
     pub(crate) repins: bool,
     /// This restores earlier definitions, so jobs that already succeeded for them do not run again.
@@ -88,12 +88,12 @@ pub(crate) struct Inherited {
     /// Unfinished changes.
     pub(crate) changes: Vec<(AppId, Change)>,
     /// The version that each app is currently converging to, if any.
-    pub(crate) aims: BTreeMap<AppId, Option<Version>>,
+    pub(crate) target_versions: BTreeMap<AppId, Option<Version>>,
     /// The deployments that hand over their apps and keep observing.
     pub(crate) predecessors: Vec<DeploymentId>,
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(crate) fn put_apps(&mut self, apps: Vec<(AppSpec, Expect)>, force: bool) -> Result<(), Rejected> {
         for (spec, expect) in &apps {
             self.check_expectation(&spec.id, *expect)?;
@@ -144,7 +144,7 @@ impl Changing<'_> {
     pub(crate) fn deploy(&mut self, mut targets: Targets, force: bool) -> Result<(), Rejected> {
         self.keep_service_ports(&mut targets);
         self.keep_digests(&mut targets);
-        self.keep_addresses(&mut targets)?;
+        self.resolve_addresses(&mut targets)?;
         self.sync_release_jobs(&mut targets)?;
         let scaled_while_blocked = self.scaled_while_blocked(&targets);
         self.plan_jobs(&mut targets)?;
@@ -157,12 +157,12 @@ impl Changing<'_> {
         self.check_service_ports(&targets)?;
         self.check_locks(&targets)?;
         let held = targets.apps.iter().filter_map(|it| Some((it, self.state.apps.get(it.app())?.deployment?)));
-        let matters = |it: &Target| targets.is_order || self.is_change(it);
+        let matters = |it: &Target| targets.is_deploy_request || self.is_change(it);
         let holders: BTreeSet<DeploymentId> = held.filter(|it| matters(it.0)).map(|it| it.1).collect();
         let observers: BTreeMap<DeploymentId, _> =
             holders.iter().filter(|_| !force).filter_map(|it| Some((*it, self.min_live_ends(*it)?))).collect();
         let yields = |it: DeploymentId| {
-            observers.contains_key(&it) || self.is_sleep(it) || self.fixes_port_conflict(it, &targets)
+            observers.contains_key(&it) || self.only_suspends(it) || self.fixes_port_conflict(it, &targets)
         };
         if !force && !holders.iter().copied().all(yields) {
             return Err(Rejected::Locked { deployments: holders.into_iter().collect() });
@@ -174,10 +174,10 @@ impl Changing<'_> {
         let mut inherited = Inherited { predecessors: observers.keys().copied().collect(), ..Inherited::default() };
         for holder in holders.iter().filter_map(|it| self.state.deployments.get(it)) {
             inherited.changes.extend(self.unfinished(holder));
-            inherited.aims.extend(self.aims_of(holder));
+            inherited.target_versions.extend(self.target_versions_of(holder));
         }
         let steps = self.steps(&targets, &inherited.changes)?;
-        self.put_off_sleep(&targets.apps.iter().map(|it| it.app().clone()).collect());
+        self.postpone_suspension(&targets.apps.iter().map(|it| it.app().clone()).collect());
         let id = self.next_deployment();
         for holder in holders {
             match observers.get(&holder) {
@@ -187,14 +187,14 @@ impl Changing<'_> {
         }
         for (app, instances) in scaled_while_blocked.iter().filter(|it| !targets.jobs.unblocks(&it.0)) {
             self.scale_fallback(app, *instances);
-            inherited.aims.remove(app);
+            inherited.target_versions.remove(app);
         }
         self.deploy_as(id, targets, inherited, &steps);
         Ok(())
     }
 
     /// Returns whether a deployment only suspends apps. Later changes may supersede it without waiting.
-    fn is_sleep(&self, holder: DeploymentId) -> bool {
+    fn only_suspends(&self, holder: DeploymentId) -> bool {
         let sleeps = |app: &AppId| {
             let is_down = self.state.live_app(app).is_some_and(|it| it.current.spec.instances == 0);
             let around = self.state.environment_of(&PathId::from(app)).filter(|_| is_down);
@@ -229,10 +229,10 @@ impl Changing<'_> {
     }
 
     /// Returns the version that each app locked by a deployment is converging to.
-    pub(crate) fn aims_of(&self, holder: &Deployment) -> BTreeMap<AppId, Option<Version>> {
+    pub(crate) fn target_versions_of(&self, holder: &Deployment) -> BTreeMap<AppId, Option<Version>> {
         let held = holder.changes.keys().filter_map(|it| self.state.apps.get(it));
         let held = held.filter(|it| it.deployment == Some(holder.id));
-        held.map(|it| (it.id.clone(), it.aim().map(|it| it.version))).collect()
+        held.map(|it| (it.id.clone(), it.target_version().map(|it| it.version))).collect()
     }
 
     /// Returns each app's step, starting at 1. Removals come before all steps.
@@ -250,7 +250,8 @@ impl Changing<'_> {
         }
         let overlay = self.overlay(targets, carried, &targets.jobs.awaited);
         let depths = layers::depths(self.state, &overlay).map_err(|layers::Cycle| Rejected::Cyclic)?;
-        if let Some((app, length)) = depths.longest.filter(|it| it.1 > CHAIN_MAX && self.changes_chains(targets)) {
+        if let Some((app, length)) = depths.longest.filter(|it| it.1 > CHAIN_MAX && self.changes_dependencies(targets))
+        {
             return Err(Rejected::TooDeep { app, length, max: CHAIN_MAX });
         }
         let apps = depths.apps;
@@ -289,7 +290,7 @@ impl Changing<'_> {
     }
 
     /// Returns whether the targets change any dependency. Only then is the chain length limit enforced.
-    fn changes_chains(&self, targets: &Targets) -> bool {
+    fn changes_dependencies(&self, targets: &Targets) -> bool {
         let app = |it: &Target| match it {
             Target::Spec(spec, _) => {
                 let before = self.state.live_app(&spec.id).map(|it| &it.current.spec.policy.dependencies);
@@ -312,10 +313,10 @@ impl Changing<'_> {
         steps: &BTreeMap<AppId, u32>,
     ) {
         let version = self.new_version();
-        let Terms { deadline_ms, rolls_back, provenance } = targets.terms;
-        let provenance = Arc::new(Provenance { by: self.principal.asker(), ..provenance });
-        let arrival = Arrival { deployment: id, provenance: Arc::clone(&provenance), failed: None };
-        let aims = inherited.aims;
+        let DeploymentOptions { deadline_ms, rolls_back, provenance } = targets.terms;
+        let provenance = Arc::new(Provenance { by: self.principal.requester(), ..provenance });
+        let arrival = VersionOrigin { deployment: id, provenance: Arc::clone(&provenance), failed: None };
+        let aims = inherited.target_versions;
         let (undo, mut groups) = (targets.undo, targets.groups);
         let unmade = |(path, spec): &(PathId, Option<GroupSpec>)| {
             *spec == Some(GroupSpec::default()) && self.state.group(path).is_none() && self.state.has_group(path)
@@ -323,10 +324,10 @@ impl Changing<'_> {
         let unmade: BTreeSet<PathId> = groups.iter().filter(|it| unmade(it)).map(|it| it.0.clone()).collect();
         let mut changes: BTreeMap<AppId, Change> = BTreeMap::new();
         for target in targets.apps {
-            let insists = targets.is_order && !inherited.changes.iter().any(|(app, _)| app == target.app());
+            let insists = targets.is_deploy_request && !inherited.changes.iter().any(|(app, _)| app == target.app());
             let app = (insists && !targets.jobs.runs.contains_key(target.app())).then(|| target.app().clone());
             let changed = self.retarget(target, &arrival, version, &aims);
-            changes.extend(changed.or_else(|| self.bring_again(&app?, &arrival)));
+            changes.extend(changed.or_else(|| self.redeploy(&app?, &arrival)));
         }
         for (app, change) in &mut changes {
             // Rerunning a job's previous version would not undo its effects.
@@ -347,7 +348,7 @@ impl Changing<'_> {
                     (app.deployment, app.held) = (Some(id), held);
                     app.take_over(&arrival);
                 });
-                changes.insert(app, Change { carried: true, closeness: Closeness::default(), ..change });
+                changes.insert(app, Change { carried: true, closeness: ChangeProgress::default(), ..change });
             }
         }
         let differs = |(path, spec): &(PathId, Option<GroupSpec>)| {
@@ -357,19 +358,19 @@ impl Changing<'_> {
             // Writing implicit groups back unchanged does not make them explicit.
             groups.retain(|(path, _)| !unmade.contains(path));
         }
-        let groups = self.regroup(groups, version);
-        number(&mut changes, steps);
+        let groups = self.update_groups(groups, version);
+        number_steps(&mut changes, steps);
         let unchanged = changes.is_empty();
         // Environments are temporary, so they must not push other versions out of the group history.
         let is_apart = |it: &PathId| self.state.environment_of(it).is_some();
         let is_passing =
             changes.keys().all(|it| is_apart(&PathId::from(it))) && groups.iter().all(|(path, _)| is_apart(path));
         if (!unchanged || !groups.is_empty()) && !is_passing {
-            self.remember_tree(version);
+            self.record_tree_version(version);
         }
-        let patience = self.patience(&changes);
-        let (deadline_ms, rolls_back) = (deadline_ms.unwrap_or(patience.0), rolls_back.unwrap_or(patience.1));
-        let live_ms = self.longest_trial(&changes);
+        let timeout = self.failure_policy(&changes);
+        let (deadline_ms, rolls_back) = (deadline_ms.unwrap_or(timeout.0), rolls_back.unwrap_or(timeout.1));
+        let live_ms = self.max_min_healthy_ms(&changes);
         let deployment = Deployment {
             id,
             version,
@@ -413,7 +414,7 @@ impl Changing<'_> {
         let turn: Vec<(AppId, bool, bool)> = turn.map(|(app, it)| (app.clone(), it.replaces, it.runs)).collect();
         deployment.open = turn.len() as u32;
         for (app, replaces, runs) in turn {
-            if let Some(change) = deployment.changes.get_mut(&app).filter(|_| self.state.level() >= PACES) {
+            if let Some(change) = deployment.changes.get_mut(&app).filter(|_| self.state.level() >= PHASE_TIMINGS) {
                 change.began = Some(self.now());
             }
             if let Some(held) = self.state.apps.get(&app).and_then(|it| it.held) {
@@ -428,7 +429,7 @@ impl Changing<'_> {
                     }
                     if replaces {
                         // Failures of the previous version do not count against the new one.
-                        app.begin_anew();
+                        app.reset_failures();
                     }
                 });
                 if runs && self.state.app(&app).is_some_and(|it| !it.is_blocked()) {
@@ -443,7 +444,7 @@ impl Changing<'_> {
 
     /// Returns the progress deadline and whether to roll back on failure. The strictest app label wins; the cluster
     /// settings are the default.
-    fn patience(&self, changes: &BTreeMap<AppId, Change>) -> (u64, bool) {
+    fn failure_policy(&self, changes: &BTreeMap<AppId, Change>) -> (u64, bool) {
         let policies: Vec<&Policy> = changes
             .keys()
             .filter_map(|it| self.state.apps.get(it))
@@ -457,19 +458,19 @@ impl Changing<'_> {
             None if given.is_empty() => self.state.settings.deployment_deadline_ms,
             None => 0,
         };
-        let said = |text: &str| policies.iter().any(|it| it.labels.get(ROLLBACK_LABEL).is_some_and(|it| it == text));
-        (deadline_ms, said("true") || (self.state.settings.deployment_rollback && !said("false")))
+        let output = |text: &str| policies.iter().any(|it| it.labels.get(ROLLBACK_LABEL).is_some_and(|it| it == text));
+        (deadline_ms, output("true") || (self.state.settings.deployment_rollback && !output("false")))
     }
 
     /// Returns the longest minimum healthy time among the changed apps.
-    fn longest_trial(&self, changes: &BTreeMap<AppId, Change>) -> u64 {
+    fn max_min_healthy_ms(&self, changes: &BTreeMap<AppId, Change>) -> u64 {
         let apps = changes.keys().filter_map(|it| self.state.apps.get(it));
-        apps.map(|it| self.state.min_live_ms(&it.current.spec.policy)).max().unwrap_or(0)
+        apps.map(|it| self.state.min_healthy_time_ms(&it.current.spec.policy)).max().unwrap_or(0)
     }
 }
 
 /// Numbers the steps consecutively from 1.
-fn number(changes: &mut BTreeMap<AppId, Change>, steps: &BTreeMap<AppId, u32>) {
+fn number_steps(changes: &mut BTreeMap<AppId, Change>, steps: &BTreeMap<AppId, u32>) {
     let of = |app: &AppId| steps.get(app).copied().unwrap_or(1);
     let mut distinct: Vec<u32> = changes.keys().map(of).collect();
     distinct.sort_unstable();

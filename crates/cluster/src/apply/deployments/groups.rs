@@ -1,13 +1,13 @@
 //! Groups: put, scaled, restored, removed. Each is a change of the apps inside, in one deployment.
 
 use super::deploy::{Target, Targets};
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::command::Rejected;
-use crate::state::level::LONE_JOBS;
+use crate::state::format_version::SINGLE_INSTANCE_JOBS;
 use model::{AppId, AppSpec, GroupSpec, GroupUpdate, PathId, Version};
 use std::collections::BTreeSet;
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(crate) fn put_group(&mut self, update: GroupUpdate, absent: bool, force: bool) -> Result<(), Rejected> {
         let path = update.id.clone();
         if absent && !path.is_root() && self.state.live_app(&path.as_app()).is_some() {
@@ -17,12 +17,12 @@ impl Changing<'_> {
             return Err(Rejected::GroupExists { group: path });
         }
         let mut targets = Targets::default();
-        self.collect(update, &mut targets);
+        self.collect_targets(update, &mut targets);
         self.deploy(targets, force)
     }
 
     /// Collects the targets for the apps and groups in an update.
-    fn collect(&self, update: GroupUpdate, targets: &mut Targets) {
+    fn collect_targets(&self, update: GroupUpdate, targets: &mut Targets) {
         let GroupUpdate { id, apps, groups, dependencies } = update;
         if let Some(apps) = &apps {
             let given: BTreeSet<&AppId> = apps.iter().map(|it| &it.id).collect();
@@ -34,7 +34,7 @@ impl Changing<'_> {
             let given: BTreeSet<&PathId> = groups.iter().map(|it| &it.id).collect();
             let listed = |path: &PathId| given.contains(path) || path.ancestors().any(|it| given.contains(&it));
             // Replacing a group's contents must not remove the environments in it.
-            let is_apart = |it: &PathId| self.state.is_apart(&id, it);
+            let is_apart = |it: &PathId| self.state.is_in_nested_environment(&id, it);
             let deeper = self.state.apps_in(&id).filter(|it| !it.removing && it.id.group() != id);
             let deeper = deeper.filter(|it| !is_apart(&PathId::from(&it.id)));
             let unlisted = deeper.filter(|it| !listed(&it.id.group()));
@@ -48,7 +48,7 @@ impl Changing<'_> {
         targets.groups.push((id, Some(spec)));
         targets.apps.extend(apps.into_iter().flatten().map(|it| Target::Spec(Box::new(it), None)));
         for group in groups.into_iter().flatten() {
-            self.collect(group, targets);
+            self.collect_targets(group, targets);
         }
     }
 
@@ -56,11 +56,13 @@ impl Changing<'_> {
         self.check_group(group)?;
         let scaled = |it: &AppSpec| {
             let product = (u128::from(it.instances) * u128::from(factor_ppm)).div_ceil(1_000_000);
-            let most = if it.policy.is_job() && self.state.level() >= LONE_JOBS { 1 } else { u32::MAX };
+            let most = if it.policy.is_job() && self.state.level() >= SINGLE_INSTANCE_JOBS { 1 } else { u32::MAX };
             u32::try_from(product).map_or(most, |it| it.min(most))
         };
-        let apps =
-            self.state.apps_in(group).filter(|it| !it.removing && !self.state.is_apart(group, &PathId::from(&it.id)));
+        let apps = self
+            .state
+            .apps_in(group)
+            .filter(|it| !it.removing && !self.state.is_in_nested_environment(group, &PathId::from(&it.id)));
         let targets = apps.map(|it| Target::Scaled(it.id.clone(), scaled(&it.current.spec))).collect();
         self.deploy(Targets::of(targets), force)
     }
@@ -72,7 +74,7 @@ impl Changing<'_> {
         }
         let then = self.state.apps_at(group, version);
         let kept: BTreeSet<&AppId> = then.iter().map(|it| &it.spec.id).collect();
-        let is_apart = |it: &PathId| self.state.is_apart(group, it);
+        let is_apart = |it: &PathId| self.state.is_in_nested_environment(group, it);
         let later = self.state.apps_in(group).filter(|it| !it.removing && !kept.contains(&it.id));
         let later = later.filter(|it| !is_apart(&PathId::from(&it.id)));
         let mut targets = Targets::of(later.map(|it| Target::Removed(it.id.clone())).collect());
@@ -85,13 +87,13 @@ impl Changing<'_> {
 
     pub(crate) fn remove_group(&mut self, group: &PathId, force: bool) -> Result<(), Rejected> {
         self.check_group(group)?;
-        self.deploy(self.without(group), force)?;
+        self.deploy(self.removal_targets(group), force)?;
         self.end_environments_in(group);
         Ok(())
     }
 
     /// Returns targets that remove a group and its contents.
-    pub(crate) fn without(&self, group: &PathId) -> Targets {
+    pub(crate) fn removal_targets(&self, group: &PathId) -> Targets {
         let apps = self.state.apps_in(group).filter(|it| !it.removing);
         let mut targets = Targets::of(apps.map(|it| Target::Removed(it.id.clone())).collect());
         let inside = self.state.groups().filter(|it| group.covers(it.id.as_str()));

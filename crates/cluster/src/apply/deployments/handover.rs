@@ -4,20 +4,20 @@
 //! keeps observing those instances until the time is up, so that a client that waits for it still learns of a crash.
 
 use super::deploy::Targets;
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::scheduling::rollout;
-use crate::state::level::HANDOVERS;
-use model::{Deployment, DeploymentId, Instance, Moment, Outcome};
+use crate::state::format_version::HANDOVERS;
+use model::{ClusterTime, Deployment, DeploymentId, Instance, Outcome};
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Returns when `min_live` ends for all new instances of a deployment that has nothing else left to wait for.
-    pub(crate) fn min_live_ends(&self, id: DeploymentId) -> Option<Moment> {
+    pub(crate) fn min_live_ends(&self, id: DeploymentId) -> Option<ClusterTime> {
         let deployment = self.state.deployment(id).filter(|_| self.state.level() >= HANDOVERS)?;
         let mut ends = self.now();
         for (app, change) in deployment.changes.iter().filter(|(_, it)| !it.settled) {
-            let app = self.state.live_app(app).filter(|it| it.deployment == Some(id) && it.is_turning())?;
-            let app_ends = rollout::min_live_ends(self.state, app)?;
+            let app = self.state.live_app(app).filter(|it| it.deployment == Some(id) && it.is_rolling_out())?;
+            let app_ends = rollout::min_healthy_time_ends(self.state, app)?;
             // A deployment that only stops surplus instances is not waiting for `min_live`.
             if app_ends <= self.now() && !change.replaces && !rollout::is_settled(self.state, app) {
                 return None;
@@ -37,7 +37,7 @@ impl Changing<'_> {
     }
 
     /// Makes a deployment only observe its instances until `until`. The caller takes over its apps.
-    pub(crate) fn hand_over(&mut self, id: DeploymentId, until: Moment) {
+    pub(crate) fn hand_over(&mut self, id: DeploymentId, until: ClusterTime) {
         let Some(deployment) = self.state.deployment(id) else { return };
         let observing = Deployment { observes_until: Some(until), rolls_back: false, ..Deployment::clone(deployment) };
         self.state.deployments.insert(id, Arc::new(observing));

@@ -5,25 +5,25 @@
 //! maintained.
 
 use super::versions::held_at;
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::event::Event;
 use model::{App, AppId, Change, Deployment, DeploymentId, Held, Pause};
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Pauses a deployment. Does nothing if it is already paused.
     pub(crate) fn pause(&mut self, id: DeploymentId) -> Result<(), Rejected> {
         let deployment = self.active(id)?;
         if deployment.paused.is_some() {
             return Ok(());
         }
-        for (app, change) in self.turning(&deployment) {
+        for (app, change) in self.current_step_apps(&deployment) {
             let Some(record) = self.state.apps.get(&app) else { continue };
-            let held = self.stay(record, &change);
+            let held = self.paused_hold(record, &change);
             self.change_app(&app, |app| app.held = Some(held));
         }
-        let paused = Some(Pause { by: self.principal.asker(), at: self.time(), since: self.now() });
+        let paused = Some(Pause { by: self.principal.requester(), at: self.time(), since: self.now() });
         let deployment = Arc::new(Deployment { paused, ..Deployment::clone(&deployment) });
         self.state.deployments.insert(id, Arc::clone(&deployment));
         self.event(Event::DeploymentPaused { deployment });
@@ -31,21 +31,21 @@ impl Changing<'_> {
     }
 
     /// Resumes a deployment. The pause does not count toward its deadline.
-    pub(crate) fn go_on(&mut self, id: DeploymentId) -> Result<(), Rejected> {
+    pub(crate) fn resume(&mut self, id: DeploymentId) -> Result<(), Rejected> {
         let deployment = self.active(id)?;
         let Some(pause) = &deployment.paused else { return Ok(()) };
         let progress_at = deployment.progress_at.plus_ms(self.now().since_ms(pause.since));
-        for (app, _) in self.turning(&deployment) {
+        for (app, _) in self.current_step_apps(&deployment) {
             self.change_app(&app, |app| app.held = None);
         }
         let deployment = Arc::new(Deployment { paused: None, progress_at, ..Deployment::clone(&deployment) });
         self.state.deployments.insert(id, Arc::clone(&deployment));
-        self.event(Event::DeploymentContinued { deployment });
+        self.event(Event::DeploymentResumed { deployment });
         Ok(())
     }
 
     /// Returns the unfinished apps of the current step.
-    fn turning(&self, deployment: &Deployment) -> Vec<(AppId, Change)> {
+    fn current_step_apps(&self, deployment: &Deployment) -> Vec<(AppId, Change)> {
         let turn = deployment.changes.iter().filter(|(_, it)| it.step == deployment.step && !it.settled);
         let own =
             turn.filter(|(app, _)| self.state.apps.get(*app).is_some_and(|it| it.deployment == Some(deployment.id)));
@@ -53,8 +53,8 @@ impl Changing<'_> {
     }
 
     /// Returns the version and count that an app keeps while paused.
-    fn stay(&self, app: &App, change: &Change) -> Held {
-        let there = self.state.kinds(&app.id).filter(|(.., one)| one.is_wanted());
+    fn paused_hold(&self, app: &App, change: &Change) -> Held {
+        let there = self.state.kinds(&app.id).filter(|(.., one)| one.is_desired());
         let n = there.map(|(_, members, _)| members.ids().len() as u32).sum();
         // A pruned version has no instances left, so it can be skipped.
         let before = change.before.filter(|it| app.versions.contains_key(it));

@@ -1,6 +1,6 @@
 //! Version history of the tree of groups and apps.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::event::Event;
 use model::{Group, GroupSpec, PathId, Version};
 use std::sync::Arc;
@@ -8,9 +8,9 @@ use std::sync::Arc;
 /// Number of tree versions retained, like Marathon's `zk_max_versions`.
 pub const KEPT_TREE_VERSIONS: usize = 50;
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Applies new group definitions and returns the previous ones.
-    pub(crate) fn regroup(
+    pub(crate) fn update_groups(
         &mut self,
         groups: Vec<(PathId, Option<GroupSpec>)>,
         version: Version,
@@ -38,17 +38,17 @@ impl Changing<'_> {
     }
 
     /// Records a new tree version and prunes data that only dropped versions need.
-    pub(crate) fn remember_tree(&mut self, version: Version) {
+    pub(crate) fn record_tree_version(&mut self, version: Version) {
         self.state.tree.insert(version);
         if self.state.tree.len() <= KEPT_TREE_VERSIONS {
             return;
         }
         self.state.tree.remove_min();
         let Some(oldest) = self.state.tree.get_min().copied() else { return };
-        for app in self.state.lookups.take_graves(oldest) {
+        for app in self.state.lookups.take_deleted_apps(oldest) {
             let graves = self.state.graves.get(&app).and_then(|it| it.get_prev(&oldest)).map(|(removed, _)| *removed);
             if let Some(removed) = graves {
-                self.remember_removal(&PathId::from(&app), removed);
+                self.record_removal(&PathId::from(&app), removed);
             }
             let kept = self.state.graves.get(&app).map(|it| it.split(&oldest).1).unwrap_or_default();
             if kept.is_empty() {
@@ -57,19 +57,19 @@ impl Changing<'_> {
                 self.state.graves.insert(app, kept);
             }
         }
-        for group in self.state.lookups.take_gone(oldest) {
+        for group in self.state.lookups.take_removed_groups(oldest) {
             let is_gone =
                 |it: &&Arc<Group>| it.versions.get_max().is_some_and(|(at, it)| it.is_none() && *at <= oldest);
             let Some(record) = self.state.groups.get(&group).filter(is_gone).map(Arc::clone) else { continue };
             self.state.groups.remove(&group);
             if let Some((removed, _)) = record.versions.get_max() {
-                self.remember_removal(&group, *removed);
+                self.record_removal(&group, *removed);
             }
         }
     }
 
     /// Records the removal time of a pruned path on its existing ancestors.
-    pub(crate) fn remember_removal(&mut self, path: &PathId, removed: Version) {
+    pub(crate) fn record_removal(&mut self, path: &PathId, removed: Version) {
         self.state.removals.remove(path);
         for around in path.ancestors().filter(|it| !it.is_root()) {
             if self.state.has_group(&around) {

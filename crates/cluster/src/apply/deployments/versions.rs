@@ -1,14 +1,14 @@
 //! Creates app versions, matches them to running instances and prunes old ones.
 
 use super::deploy::Target;
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::event::Event;
-use crate::state::level::{GROUP_ROLLBACKS, JOB_GATES};
+use crate::state::format_version::{GROUP_ROLLBACKS, JOB_GATES};
 use imbl::{OrdMap, OrdSet};
 use model::pattern::Patterns;
 use model::{
-    App, AppId, AppSpec, AppVersion, Arrival, Backoff, Change, Closeness, Failing, Held, JobGate, SCHEDULE_LABEL,
-    ShunnedNodes, Standing, Version,
+    App, AppId, AppSpec, AppVersion, AvoidedNodes, Backoff, Change, ChangeProgress, Held, JobGate, SCHEDULE_LABEL,
+    StatusHistory, Version, VersionFailure, VersionOrigin,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,13 +16,13 @@ use std::sync::Arc;
 /// Versions retained per app in addition to those in use, like Marathon's `zk_max_versions`.
 pub const KEPT_VERSIONS: usize = 50;
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Returns whether the target differs from the app's desired state. Only then does a running deployment block it.
     pub(crate) fn is_change(&self, target: &Target) -> bool {
         let Some(app) = self.state.live_app(target.app()) else { return true };
         match target {
             Target::Spec(spec, run) => {
-                let run = run.or_else(|| self.run_of(app, spec)).unwrap_or(self.time());
+                let run = run.or_else(|| self.matching_run_version(app, spec)).unwrap_or(self.time());
                 Difference::of(app, spec, run).is_some()
             }
             Target::Scaled(_, instances) => app.current.spec.instances != *instances,
@@ -34,13 +34,13 @@ impl Changing<'_> {
     pub(crate) fn retarget(
         &mut self,
         target: Target,
-        arrival: &Arrival,
+        arrival: &VersionOrigin,
         version: Version,
         aims: &BTreeMap<AppId, Option<Version>>,
     ) -> Option<(AppId, Change)> {
         let deployment = arrival.deployment;
         let before = self.state.apps.get(target.app()).map(Arc::clone);
-        let from = before.as_ref().and_then(|it| it.wanted().map(|_| it.current.version));
+        let from = before.as_ref().and_then(|it| it.desired().map(|_| it.current.version));
         let change = |from, to, pod, replaces| Change {
             from,
             to,
@@ -53,7 +53,7 @@ impl Changing<'_> {
             began: None,
             step: 0,
             settled: false,
-            closeness: Closeness::default(),
+            closeness: ChangeProgress::default(),
             pace: None,
         };
         let is_restart = matches!(target, Target::Restart(_));
@@ -62,7 +62,7 @@ impl Changing<'_> {
                 let app = before?;
                 let from = Some(app.current.version);
                 for instance in &app.instances {
-                    self.hurry(*instance);
+                    self.expedite_stop(*instance);
                 }
                 self.change_app(&id, |app| {
                     (app.removing, app.held, app.deployment) = (true, None, Some(deployment));
@@ -77,7 +77,9 @@ impl Changing<'_> {
             Target::Spec(spec, run) => (*spec, run),
         };
         self.choose_service_ports(&mut spec);
-        let run = run.unwrap_or_else(|| before.as_deref().and_then(|it| self.run_of(it, &spec)).unwrap_or(version));
+        let run = run.unwrap_or_else(|| {
+            before.as_deref().and_then(|it| self.matching_run_version(it, &spec)).unwrap_or(version)
+        });
         let next = Self::next_version(before.as_deref(), spec, run, version);
         let Some(next) = next else {
             self.applied.version = before.map(|it| it.current.version);
@@ -110,14 +112,14 @@ impl Changing<'_> {
                     Arc::make_mut(app.runs.get_or_insert_default()).ticked = time;
                 }
                 if app.current.configured != next.configured {
-                    app.begin_anew();
+                    app.reset_failures();
                 }
                 app.versions.insert(version, Arc::clone(&next));
                 Arc::make_mut(&mut app.arrivals).insert(version, arrival.clone());
                 (app.current, app.gate.fallback) = (Arc::clone(&next), None);
                 (app.deployment, app.held, app.removing) = (Some(deployment), Some(held), false);
             });
-            self.forget_old_versions(&id);
+            self.prune_versions(&id);
         } else {
             self.put_app(App {
                 id: id.clone(),
@@ -132,8 +134,8 @@ impl Changing<'_> {
                 removing: false,
                 backoff: Backoff::default(),
                 last_failure: None,
-                shunned: ShunnedNodes::default(),
-                standing: Standing::default(),
+                shunned: AvoidedNodes::default(),
+                standing: StatusHistory::default(),
                 runs: None,
                 gate: JobGate::default(),
             });
@@ -145,18 +147,18 @@ impl Changing<'_> {
 
     /// Rolls out an app's desired version again, after a failed or cancelled deployment or when instances are
     /// unhealthy. Returns `None` if the app has converged.
-    pub(crate) fn bring_again(&mut self, id: &AppId, arrival: &Arrival) -> Option<(AppId, Change)> {
-        let app = self.state.live_app(id).filter(|it| !self.state.runs_as_wanted(it))?;
+    pub(crate) fn redeploy(&mut self, id: &AppId, arrival: &VersionOrigin) -> Option<(AppId, Change)> {
+        let app = self.state.live_app(id).filter(|it| !self.state.is_converged(it))?;
         let (version, run) = (app.current.version, app.current.run);
-        let last = app.arrivals.get(&version).filter(|it| it.failed == Some(Failing::Failed));
+        let last = app.arrivals.get(&version).filter(|it| it.failed == Some(VersionFailure::Failed));
         // If it fails again, roll back to the version before the original failure.
         let from = last.and_then(|it| self.state.deployments.get(&it.deployment)?.changes.get(id)?.from);
-        let replaces = self.state.kinds(id).any(|(kind, _, one)| one.is_wanted() && kind.run != run);
+        let replaces = self.state.kinds(id).any(|(kind, _, one)| one.is_desired() && kind.run != run);
         let pod = app.current.spec.run.pod.is_some();
         let runs = app.is_job();
         self.change_app(id, |app| {
             (app.deployment, app.held) = (Some(arrival.deployment), Some(held_at(app, None)));
-            app.begin_anew();
+            app.reset_failures();
             app.take_over(arrival);
         });
         let change = Change {
@@ -171,7 +173,7 @@ impl Changing<'_> {
             began: None,
             step: 0,
             settled: false,
-            closeness: Closeness::default(),
+            closeness: ChangeProgress::default(),
             pace: None,
         };
         Some((id.clone(), change))
@@ -179,12 +181,12 @@ impl Changing<'_> {
 
     /// Returns the run version that matches `spec`: the desired one, or another that still has instances. A rollback
     /// thus keeps the remaining old instances.
-    fn run_of(&self, app: &App, spec: &AppSpec) -> Option<Version> {
+    fn matching_run_version(&self, app: &App, spec: &AppSpec) -> Option<Version> {
         if app.current.spec.run == spec.run {
             let restart = self.state.settings.restart_on_policy_change && app.current.spec.policy != spec.policy;
             return (!restart).then_some(app.current.run);
         }
-        let wanted = self.state.kinds(&app.id).filter(|(_, _, one)| one.is_wanted());
+        let wanted = self.state.kinds(&app.id).filter(|(_, _, one)| one.is_desired());
         let running: BTreeSet<Version> = wanted.map(|(kind, ..)| kind.run).collect();
         let same = |it: &Version| app.versions.get(it).is_some_and(|version| version.spec.run == spec.run);
         running.into_iter().rev().find(same)
@@ -211,11 +213,11 @@ impl Changing<'_> {
     }
 
     /// Prunes an app's oldest versions, except those still in use.
-    fn forget_old_versions(&mut self, id: &AppId) {
+    fn prune_versions(&mut self, id: &AppId) {
         let Some(app) = self.state.apps.get(id) else { return };
         let Some(surplus) = app.versions.len().checked_sub(KEPT_VERSIONS).filter(|it| *it > 0) else { return };
         let held_at = app.held.and_then(|it| it.at);
-        let aimed_at = app.aim().map(|it| it.run);
+        let aimed_at = app.target_version().map(|it| it.run);
         let is_named = |it: &Version| {
             *it == app.current.run || *it == app.current.version || Some(*it) == held_at || Some(*it) == aimed_at
         };

@@ -1,12 +1,12 @@
 //! Blocks and unblocks versions of apps that wait for jobs. `job_plan` decides which apps wait.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::apply::deployments::deploy::{Target, Targets};
-use model::{AppId, AppSpec, AppVersion, Failing, Run};
+use model::{AppId, AppSpec, AppVersion, Run, VersionFailure};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Blocks the version that a deployment has just created, until `jobs` have succeeded.
     ///
     /// `is_rolled_out` is false if the deployment does not run the jobs, so that the version counts as failed from the start.
@@ -16,7 +16,7 @@ impl Changing<'_> {
             app.gate.blocked.insert(version, jobs.clone());
             app.gate.fallback = app.held.and_then(|it| it.at);
             if !is_rolled_out && let Some(arrival) = Arc::make_mut(&mut app.arrivals).get_mut(&version) {
-                arrival.failed = Some(Failing::Failed);
+                arrival.failed = Some(VersionFailure::Failed);
             }
         });
     }

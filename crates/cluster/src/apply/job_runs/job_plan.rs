@@ -3,11 +3,11 @@
 //! An app waits for its own release job, for the release job of another app in the deployment with the same image, and for
 //! unscheduled jobs in the deployment that it depends on. `gates` enforces the result.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::apply::deployments::deploy::{Target, Targets};
 use crate::command::Rejected;
+use crate::state::format_version::JOB_GATES;
 use crate::state::layers;
-use crate::state::level::JOB_GATES;
 use model::{App, AppId, AppSpec, ReleaseCommand};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ impl JobPlan {
     }
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Fills in [`Targets::jobs`], and adds the jobs that have to run again.
     pub(crate) fn plan_jobs(&self, targets: &mut Targets) -> Result<(), Rejected> {
         if self.state.level() < JOB_GATES || !targets.apps.iter().any(|it| self.involves_jobs(it)) {
@@ -89,7 +89,7 @@ impl Changing<'_> {
             (Target::Spec(spec, _), _) if spec.instances == 0 || !spec.is_unscheduled_job() => false,
             (Target::Spec(..), None) => true,
             (Target::Spec(spec, _), Some(job)) => {
-                let is_asked_again = targets.is_order || is_suspended;
+                let is_asked_again = targets.is_deploy_request || is_suspended;
                 job.current.spec.run != spec.run
                     || (is_asked_again && job.owes_run())
                     || (is_in_progress(job) && self.is_change(target))
@@ -133,7 +133,7 @@ impl Changing<'_> {
             let (Some(app), Some(spec)) = (self.state.live_app(target.app()), self.spec_after(target)) else {
                 continue;
             };
-            if app.deployment.is_some() && !targets.is_order && !self.is_change(target) {
+            if app.deployment.is_some() && !targets.is_deploy_request && !self.is_change(target) {
                 continue;
             }
             let retries = !targets.undo && !plan.incidental.contains(&app.id) && self.retries(app, target);

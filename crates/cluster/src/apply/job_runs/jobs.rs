@@ -1,16 +1,16 @@
 //! Job runs. A deployment or a schedule starts a run, and its instances' results finish it.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::event::Event;
-use crate::state::level::JOB_GATES;
+use crate::state::format_version::JOB_GATES;
 use model::{
-    App, AppId, DeploymentId, End, EndKind, Goal, Instance, JobTerms, RunCause, RunEnd, RunOutcome, StopReason,
-    Timestamp, Version,
+    App, AppId, DeploymentId, Goal, Instance, JobOptions, RunCause, RunEnd, RunOutcome, StopReason, Termination,
+    TerminationKind, Timestamp, Version,
 };
 use std::sync::Arc;
 
 /// The result of one attempt of a run.
-pub(crate) struct Tried {
+pub(crate) struct AttemptResult {
     pub(crate) outcome: RunOutcome,
     /// Whether the container ran. A failed start does not count as an attempt and is retried.
     pub(crate) has_run: bool,
@@ -18,7 +18,7 @@ pub(crate) struct Tried {
     pub(crate) message: String,
 }
 
-impl Tried {
+impl AttemptResult {
     /// An attempt that was stopped.
     pub(crate) const fn stopped(message: String) -> Self {
         Self { outcome: RunOutcome::Stopped, has_run: true, exit_code: None, message }
@@ -30,7 +30,7 @@ impl Tried {
     }
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Starts a job's run for a deployment. Stops any run in progress, unless it has the same run spec and so was
     /// started by a superseded deployment.
     pub(crate) fn run_deployed(&mut self, id: &AppId, deployment: DeploymentId) {
@@ -39,9 +39,9 @@ impl Changing<'_> {
         if app.run().is_some_and(|it| runs_same(&it.version)) {
             return;
         }
-        self.end_run(id, Tried::stopped("another deployment restarted it".to_owned()));
+        self.end_run(id, AttemptResult::stopped("another deployment restarted it".to_owned()));
         let there = app.instances.iter().filter_map(|it| self.state.instances.get(it));
-        let there: Vec<Arc<Instance>> = there.filter(|it| it.is_wanted()).map(Arc::clone).collect();
+        let there: Vec<Arc<Instance>> = there.filter(|it| it.is_desired()).map(Arc::clone).collect();
         for instance in there {
             self.stop(&instance, StopReason::Replaced);
         }
@@ -53,7 +53,8 @@ impl Changing<'_> {
     pub(crate) fn tick(&mut self, id: &AppId, tick: Timestamp) -> bool {
         let clock = self.time();
         // Only the leader evaluates schedules, because other servers may have different calendar rules.
-        let Some(app) = self.state.live_app(id).filter(|it| it.has_schedule() && tick > it.ticked(clock)) else {
+        let Some(app) = self.state.live_app(id).filter(|it| it.has_schedule() && tick > it.schedule_cursor(clock))
+        else {
             return false;
         };
         let busy = app.run().map(|it| it.number);
@@ -73,7 +74,7 @@ impl Changing<'_> {
         if busy.is_none() {
             self.begin_run(id, RunCause::Scheduled(tick));
         } else {
-            self.tell_last_run(id);
+            self.emit_last_run(id);
         }
         true
     }
@@ -82,9 +83,9 @@ impl Changing<'_> {
         let now = (self.time(), self.now());
         self.change_app(id, |app| {
             // A scheduled job that is blocked keeps running its previous version.
-            let version = app.aim().filter(|_| app.is_blocked()).unwrap_or(&app.current).version;
+            let version = app.target_version().filter(|_| app.is_blocked()).unwrap_or(&app.current).version;
             Arc::make_mut(app.runs.get_or_insert_default()).begin(cause, version, now);
-            app.begin_anew();
+            app.reset_failures();
         });
         if let Some(run) = self.state.apps.get(id).and_then(|it| it.run()).cloned() {
             self.event(Event::RunChanged { app: id.clone(), run: Arc::new(run) });
@@ -92,7 +93,7 @@ impl Changing<'_> {
     }
 
     /// Emits an event for the job's latest finished run.
-    fn tell_last_run(&mut self, id: &AppId) {
+    fn emit_last_run(&mut self, id: &AppId) {
         let runs = self.state.apps.get(id).and_then(|it| it.runs.as_ref());
         if let Some(run) = runs.and_then(|it| it.past.back()).cloned() {
             self.event(Event::RunChanged { app: id.clone(), run });
@@ -100,11 +101,11 @@ impl Changing<'_> {
     }
 
     /// Records the result of an attempt when a job's instance exits or is abandoned.
-    pub(crate) fn end_try(&mut self, instance: &Instance, tried: Tried) {
+    pub(crate) fn finish_attempt(&mut self, instance: &Instance, tried: AttemptResult) {
         let Some(app) = self.state.apps.get(&instance.app).filter(|it| it.is_job()) else { return };
         let Some(run) = app.run().filter(|it| it.instance == Some(instance.id)) else { return };
         let failures = run.failures + u32::from(tried.outcome == RunOutcome::Failed && tried.has_run);
-        let attempts = JobTerms::of(&app.current.spec.policy.labels).attempts;
+        let attempts = JobOptions::of(&app.current.spec.policy.labels).attempts;
         let goes_on = tried.outcome == RunOutcome::Failed && (!tried.has_run || failures < attempts);
         let id = app.id.clone();
         self.change_app(&id, |app| {
@@ -118,23 +119,23 @@ impl Changing<'_> {
     }
 
     /// Finishes the current run. Unless it succeeded, fails the deployment that waits for it.
-    pub(crate) fn end_run(&mut self, id: &AppId, tried: Tried) {
+    pub(crate) fn end_run(&mut self, id: &AppId, tried: AttemptResult) {
         let Some(app) = self.state.apps.get(id) else { return };
         let Some(run) = app.run().cloned() else { return };
-        let Tried { outcome, exit_code, message, .. } = tried;
+        let AttemptResult { outcome, exit_code, message, .. } = tried;
         let waits = |it: &DeploymentId| {
-            let deployment = self.state.deployments.get(it).filter(|it| it.is_active() && it.is_turn_of(id));
+            let deployment = self.state.deployments.get(it).filter(|it| it.is_active() && it.is_in_current_step(id));
             deployment.and_then(|it| it.changes.get(id)).is_some_and(|it| it.runs && !it.settled)
         };
         let deployment = app.deployment.filter(|_| outcome != RunOutcome::Succeeded).filter(waits);
-        let reason = format!("run {} of job {id} {}: {message}", run.number, outcome.words());
+        let reason = format!("run {} of job {id} {}: {message}", run.number, outcome.phrase());
         let end = RunEnd { outcome, at: self.time(), exit_code, message };
         self.change_app(id, |app| {
             if let Some(runs) = &mut app.runs {
                 Arc::make_mut(runs).end(end);
             }
         });
-        self.tell_last_run(id);
+        self.emit_last_run(id);
         if outcome == RunOutcome::Succeeded {
             self.unblock_after(id, &run);
         }
@@ -145,14 +146,14 @@ impl Changing<'_> {
 }
 
 /// Returns the attempt result for a job instance that exited on its own.
-pub(crate) fn tried(app: &App, instance: &Instance, end: &End, level: u32) -> Option<Tried> {
-    if level >= JOB_GATES && end.kind == EndKind::NotStarted && can_never_start(&end.message) {
-        return (app.is_job() && instance.goal == Goal::Run).then(|| Tried::failed(end.message.clone()));
+pub(crate) fn attempt_result(app: &App, instance: &Instance, end: &Termination, level: u32) -> Option<AttemptResult> {
+    if level >= JOB_GATES && end.kind == TerminationKind::NotStarted && can_never_start(&end.message) {
+        return (app.is_job() && instance.goal == Goal::Run).then(|| AttemptResult::failed(end.message.clone()));
     }
     let by_itself = app.is_job() && instance.goal == Goal::Run;
-    by_itself.then(|| Tried {
-        outcome: if end.kind == EndKind::Finished { RunOutcome::Succeeded } else { RunOutcome::Failed },
-        has_run: end.kind != EndKind::NotStarted,
+    by_itself.then(|| AttemptResult {
+        outcome: if end.kind == TerminationKind::Finished { RunOutcome::Succeeded } else { RunOutcome::Failed },
+        has_run: end.kind != TerminationKind::NotStarted,
         exit_code: end.exit_code,
         message: end.message.clone(),
     })

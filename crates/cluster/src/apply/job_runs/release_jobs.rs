@@ -1,13 +1,13 @@
 //! Keeps each app's `APP-release` job in step with the app.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::apply::deployments::deploy::{Target, Targets};
 use crate::command::Rejected;
-use crate::state::level::JOB_GATES;
+use crate::state::format_version::JOB_GATES;
 use model::{AppId, AppSpec, ReleaseCommand};
 use std::collections::BTreeMap;
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Adds the release job of every app that the change defines, and removes the jobs of apps that lose their release
     /// command. A job that the request supplies is replaced by the generated one. Calling it twice changes nothing.
     pub(crate) fn sync_release_jobs(&self, targets: &mut Targets) -> Result<(), Rejected> {

@@ -3,42 +3,42 @@
 //! Their definition becomes the app's definition unless the app has a newer one. A cluster restored from an older
 //! backup thus catches up with the running containers.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::apply::deployments::deploy::{Target, Targets};
-use crate::apply::execute::Seat;
-use crate::command::{Adopted, Adoption, Rejected, Terms};
+use crate::apply::execute::Allocation;
+use crate::command::{Adoption, DeploymentOptions, OrphanToAdopt, Rejected};
 use model::pattern::Patterns;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 use model::{AppId, AppSpec, AppVersion, Instance, InstanceId, Node, Timestamp, VolumeRole};
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(crate) fn adopt(&mut self, id: &AppId, adoptions: Vec<Adoption>) -> Result<(), Rejected> {
         for (spec, it) in adoptions.iter().flat_map(|all| all.orphans.iter().map(|it| (&all.spec, it))) {
             let refuse = |why: String| Rejected::Unadoptable { instance: it.seen.instance, why };
             self.check_adoptable(id, spec, it)?.map_or(Ok(()), |why| Err(refuse(why)))?;
         }
-        let newest = adoptions.iter().max_by_key(|it| it.version).ok_or(Rejected::Nothing)?;
-        let target = Target::Spec(Box::new(self.definition_with(id, newest, &adoptions)), None);
+        let newest = adoptions.iter().max_by_key(|it| it.version).ok_or(Rejected::NoChange)?;
+        let target = Target::Spec(Box::new(self.adopted_definition(id, newest, &adoptions)), None);
         if self.is_change(&target) {
             // A rollback would stop the adopted containers.
-            let terms = Terms { rolls_back: Some(false), ..Terms::default() };
+            let terms = DeploymentOptions { rolls_back: Some(false), ..DeploymentOptions::default() };
             let mut targets = Targets { terms, ..Targets::of(vec![target]) };
             // The containers are running, so their release command has already succeeded.
             targets.jobs.incidental.insert(id.clone());
             self.deploy(targets, false)?;
         }
         for Adoption { version, spec, orphans } in adoptions {
-            let Some(run) = self.version_with(id, version, spec) else { continue };
+            let Some(run) = self.adopted_version(id, version, spec) else { continue };
             for orphan in orphans {
-                self.take_in(id, &run, orphan);
+                self.adopt_orphan(id, &run, orphan);
             }
         }
         Ok(())
     }
 
     /// Returns why a container cannot be adopted, or `None` if it can.
-    fn check_adoptable(&self, id: &AppId, spec: &AppSpec, it: &Adopted) -> Result<Option<String>, Rejected> {
+    fn check_adoptable(&self, id: &AppId, spec: &AppSpec, it: &OrphanToAdopt) -> Result<Option<String>, Rejected> {
         let (instance, node) = (it.seen.instance, self.node(&it.node)?);
         let orphan = node.orphans.get(&instance).ok_or(Rejected::NoOrphan { instance })?;
         let runs = |it: &InstanceId| self.state.instances.get(it).is_some_and(|it| it.is_running());
@@ -55,7 +55,7 @@ impl Changing<'_> {
             Some(format!("node {} is lost", node.id()))
         } else if orphan.doomed {
             Some("it is marked for removal".to_owned())
-        } else if !matches!(it.seen.seen, Seen::Running { .. }) {
+        } else if !matches!(it.seen.seen, ObservedState::Running { .. }) {
             Some("it is not running".to_owned())
         } else if orphan.app != id.as_str() || spec.id != *id || it.ports.len() != spec.run.host_ports().count() {
             Some("its agent's saved assignment does not match the container".to_owned())
@@ -68,29 +68,29 @@ impl Changing<'_> {
 
     /// Returns the app's definition after adoption: the newest among the orphans and the app. The count covers the
     /// instances that ran together. Instances launched later were replacements and are not counted.
-    fn definition_with(&self, id: &AppId, newest: &Adoption, all: &[Adoption]) -> AppSpec {
+    fn adopted_definition(&self, id: &AppId, newest: &Adoption, all: &[Adoption]) -> AppSpec {
         let orphans = || all.iter().flat_map(|it| &it.orphans);
         let (n, last) = (orphans().count(), orphans().map(|it| it.seen.instance).max());
         let Some(app) = self.state.live_app(id) else { return AppSpec { instances: n as u32, ..newest.spec.clone() } };
         // Orphans may be adopted in batches, so use the end of the gap if there is one.
-        let gap = self.state.gaps.iter().find(|gap| last.is_some_and(|it| gap.has(it)));
+        let gap = self.state.gaps.iter().find(|gap| last.is_some_and(|it| gap.contains(it)));
         let is_before = |it: InstanceId| gap.map_or(Some(it) < last, |gap| it.index() < gap.until);
-        let ran_beside = |it: &&Arc<Instance>| it.is_wanted() && is_before(it.id);
+        let ran_beside = |it: &&Arc<Instance>| it.is_desired() && is_before(it.id);
         let n = (n + self.state.instances_of(app).filter(ran_beside).count()) as u32;
         let instances = n.max(app.current.spec.instances);
         if app.current.configured >= newest.version {
             return AppSpec { instances, ..app.current.spec.clone() };
         }
-        let same = app.versions.values().rev().find(|it| self.state.told(&it.spec.run) == newest.spec.run);
+        let same = app.versions.values().rev().find(|it| self.state.resolve_run_spec(&it.spec.run) == newest.spec.run);
         let run = same.map_or(&newest.spec.run, |it| &it.spec.run).clone();
         AppSpec { id: id.clone(), instances, run, policy: newest.spec.policy.clone() }
     }
 
     /// Returns the app version with this run spec. An unknown spec is inserted as an older version.
-    fn version_with(&mut self, id: &AppId, version: Timestamp, spec: AppSpec) -> Option<Arc<AppVersion>> {
+    fn adopted_version(&mut self, id: &AppId, version: Timestamp, spec: AppSpec) -> Option<Arc<AppVersion>> {
         let app = self.state.live_app(id)?;
         let known = std::iter::once(&app.current).chain(app.versions.values().rev());
-        if let Some(known) = known.into_iter().find(|it| self.state.told(&it.spec.run) == spec.run) {
+        if let Some(known) = known.into_iter().find(|it| self.state.resolve_run_spec(&it.spec.run) == spec.run) {
             return Some(Arc::clone(known));
         }
         let mut name = version;
@@ -103,8 +103,8 @@ impl Changing<'_> {
         Some(known)
     }
 
-    fn take_in(&mut self, id: &AppId, version: &AppVersion, orphan: Adopted) {
-        let Adopted { node, ports, reservation, seen } = orphan;
+    fn adopt_orphan(&mut self, id: &AppId, version: &AppVersion, orphan: OrphanToAdopt) {
+        let OrphanToAdopt { node, ports, reservation, seen } = orphan;
         let instance = seen.instance;
         // Nodes that share a Docker daemon all list the orphan.
         let listed: Vec<Arc<Node>> =
@@ -115,7 +115,7 @@ impl Changing<'_> {
         let (Some(app), Some(node)) = (self.state.apps.get(id), self.state.nodes.get(&node)) else { return };
         let (app, node) = (app.as_ref().clone(), node.as_ref().clone());
         let extra_bytes = version.spec.volume_bytes();
-        let instance = self.seat(app, version, node, Seat { id: instance, ports, reservation, extra_bytes });
+        let instance = self.allocate(app, version, node, Allocation { id: instance, ports, reservation, extra_bytes });
         self.observe(&instance, seen);
     }
 }

@@ -1,16 +1,16 @@
 //! Control plane membership. The state records it, and the Raft configuration follows one change at a time.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::command::{Principal, Rejected};
 use crate::event::Event;
 use model::{MEMBERS_MAX, Member};
 use std::collections::BTreeMap;
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Reserves an ID for a joining server. IDs are never reused.
-    pub(crate) fn invite_member(&mut self, id: u64) -> Result<(), Rejected> {
+    pub(crate) fn reserve_member_id(&mut self, id: u64) -> Result<(), Rejected> {
         if self.state.next_member() != Some(id) {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         if self.state.members.len() >= MEMBERS_MAX {
             return Err(Rejected::TooManyMembers);
@@ -25,7 +25,7 @@ impl Changing<'_> {
         let news: Vec<_> = members.into_iter().filter(|(id, it)| there.get(id) != Some(it)).collect();
         // The initial servers must be recorded first and together, because Raft ignores servers missing from the state.
         if news.is_empty() || (there.is_empty() && self.principal != Principal::Leader) {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         if let Some((id, _)) = news.iter().find(|(id, _)| *id == 0 || self.state.former_members.contains(id)) {
             return Err(Rejected::FormerMember { member: *id });

@@ -1,9 +1,9 @@
 //! Requested instance moves, and the conditions that block them.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::scheduling::rollout::Moves;
+use crate::scheduling::rollout::MigrationLimits;
 use crate::state::State;
 use model::{App, DeploymentId, Instance, InstanceId, Lock, PathId};
 use std::collections::BTreeSet;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 /// Why an app's instances cannot move, unless their node is drained.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Bond {
+pub enum MoveBlocker {
     /// Their volumes are on the node.
     Volume,
     /// The app is locked or pinned.
@@ -22,11 +22,11 @@ pub enum Bond {
     NoSpare,
 }
 
-impl Bond {
+impl MoveBlocker {
     /// Returns the first blocker for an app, if any.
     pub fn of(state: &State, app: &App) -> Option<Self> {
         let lock = || state.locks_over(&PathId::from(&app.id)).next().map(Arc::clone);
-        let has_spare = Moves::of(&app.current, app.n_wanted()).first_launches;
+        let has_spare = MigrationLimits::of(&app.current, app.desired_count()).launch_first;
         if app.current.spec.is_resident() {
             Some(Self::Volume)
         } else if let Some(deployment) = app.deployment {
@@ -39,29 +39,29 @@ impl Bond {
     }
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Marks exactly these instances to move, skipping those that cannot.
-    pub(crate) fn tell_to_move(&mut self, instances: &[InstanceId]) -> Result<(), Rejected> {
-        let told: BTreeSet<InstanceId> = self.state.moving().collect();
+    pub(crate) fn mark_to_move(&mut self, instances: &[InstanceId]) -> Result<(), Rejected> {
+        let reported: BTreeSet<InstanceId> = self.state.moving().collect();
         let meant: BTreeSet<InstanceId> = instances.iter().copied().filter(|it| self.can_move(*it)).collect();
-        for id in told.symmetric_difference(&meant) {
+        for id in reported.symmetric_difference(&meant) {
             self.set_moves(*id, meant.contains(id));
         }
-        if told == meant { Err(Rejected::Nothing) } else { Ok(()) }
+        if reported == meant { Err(Rejected::NoChange) } else { Ok(()) }
     }
 
     fn can_move(&self, id: InstanceId) -> bool {
-        let Some(instance) = self.state.instances.get(&id).filter(|it| it.is_wanted()) else { return false };
+        let Some(instance) = self.state.instances.get(&id).filter(|it| it.is_desired()) else { return false };
         let app = self.state.live_app(&instance.app);
-        app.is_some_and(|it| Bond::of(self.state, it).is_none()) && !self.state.is_unreachable(instance)
+        app.is_some_and(|it| MoveBlocker::of(self.state, it).is_none()) && !self.state.is_unreachable(instance)
     }
 
     /// Sets whether an instance should move. Returns whether that changed.
     pub(crate) fn set_moves(&mut self, id: InstanceId, moves: bool) -> bool {
-        let is_other = |it: &&Arc<Instance>| it.is_wanted() && it.moves != moves;
+        let is_other = |it: &&Arc<Instance>| it.is_desired() && it.moves != moves;
         let Some(instance) = self.state.instances.get(&id).filter(is_other).map(Arc::clone) else { return false };
         let instance = self.put_instance(Instance { moves, ..Instance::clone(&instance) });
-        self.event(Event::InstanceTold { instance });
+        self.event(Event::InstanceReassigned { instance });
         true
     }
 }

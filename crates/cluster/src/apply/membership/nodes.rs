@@ -1,19 +1,19 @@
 //! Node registration, loss, degradation and removal, and revocation of agent certificates.
 
-use crate::apply::Changing;
-use crate::apply::locks::bounded;
+use crate::apply::Applier;
+use crate::apply::locks::truncate_text;
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::state::level::{CONDITIONS, REVOCATIONS};
+use crate::state::format_version::{CONDITIONS, REVOCATIONS};
 use imbl::{OrdMap, OrdSet};
 use model::{
-    App, Cordon, CordonTerms, Instance, Node, NodeCondition, NodeDescription, NodeId, NodeStatus, Reservation,
+    App, Cordon, CordonOptions, Instance, Node, NodeCondition, NodeDescription, NodeId, NodeStatus, Reservation,
     Resources,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Registers a node. The agent's identity identifies it. Its name can be taken over only while it is lost.
     pub(crate) fn register(&mut self, description: NodeDescription) -> Result<(), Rejected> {
         let named = self.state.nodes.get(&description.id).map(Arc::clone);
@@ -26,7 +26,7 @@ impl Changing<'_> {
             _ => self.state.nodes.values().find(|it| it.description.agent == description.agent).map(Arc::clone),
         };
         if known.as_ref().is_some_and(|it| *it.description == description && it.status == NodeStatus::Ready) {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         if let Some(other) = other {
             // Move the lost node to a unique name, freeing its old one.
@@ -66,7 +66,7 @@ impl Changing<'_> {
                 wrong_since: OrdMap::new(),
             },
         };
-        self.put_node_and_tell(node);
+        self.put_node_with_event(node);
         Ok(())
     }
 
@@ -92,23 +92,23 @@ impl Changing<'_> {
             app.shunned.renamed(from, &to);
             self.put_app(app);
         }
-        self.take_node_out(from);
-        self.put_node_and_tell(node);
+        self.delete_node(from);
+        self.put_node_with_event(node);
     }
 
-    pub(crate) fn lose(&mut self, id: &NodeId) -> Result<(), Rejected> {
+    pub(crate) fn mark_lost(&mut self, id: &NodeId) -> Result<(), Rejected> {
         let node = self.node(id)?;
         if node.is_lost() {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         let (since, moment) = (self.time(), self.now());
-        self.put_node_and_tell(Node { status: NodeStatus::Lost { since, moment }, ..Node::clone(&node) });
+        self.put_node_with_event(Node { status: NodeStatus::Lost { since, moment }, ..Node::clone(&node) });
         Ok(())
     }
 
-    pub(crate) fn hold(&mut self, lost: BTreeSet<NodeId>) -> Result<(), Rejected> {
+    pub(crate) fn set_breaker_nodes(&mut self, lost: BTreeSet<NodeId>) -> Result<(), Rejected> {
         if self.state.lost_together.iter().eq(&lost) {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         self.state.lost_together = lost.into_iter().collect();
         Ok(())
@@ -124,7 +124,7 @@ impl Changing<'_> {
         let node = self.node(id)?;
         let status = reason.map_or(NodeStatus::Ready, |reason| NodeStatus::Degraded { reason });
         if node.is_lost() || (&node.status, &node.mute, &node.clock) == (&status, &mute, &clock) {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         let mut after = Node { status, mute, clock, ..Node::clone(&node) };
         if self.state.level() >= CONDITIONS {
@@ -132,24 +132,30 @@ impl Changing<'_> {
             let had = |it: &NodeCondition| before.iter().any(|(kind, _)| kind == it);
             let since = |it| node.wrong_since.get(&it).copied().filter(|_| had(&it)).unwrap_or(time);
             // Start failures have their own timestamps.
-            let told = after.conditions().into_iter().map(|it| it.0).filter(|it| *it != NodeCondition::StartsFail);
-            after.wrong_since = told.map(|it| (it, since(it))).collect();
+            let reported = after.conditions().into_iter().map(|it| it.0).filter(|it| *it != NodeCondition::StartsFail);
+            after.wrong_since = reported.map(|it| (it, since(it))).collect();
         }
-        self.put_node_and_tell(after);
+        self.put_node_with_event(after);
         Ok(())
     }
 
     /// Cordons a node and optionally drains it. `None` uncordons it.
-    pub(crate) fn cordon(&mut self, id: &NodeId, terms: Option<CordonTerms>) -> Result<(), Rejected> {
+    pub(crate) fn cordon(&mut self, id: &NodeId, terms: Option<CordonOptions>) -> Result<(), Rejected> {
         let node = self.node(id)?;
         if terms.is_none() && node.cordon.is_none() {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
-        let (by, since, now) = (self.principal.who().to_owned(), self.time(), self.now());
-        let cordon = terms.map(|CordonTerms { drains, reason, for_ms }| {
-            Arc::new(Cordon { drains, by, reason: bounded(reason), since, until: for_ms.map(|it| now.plus_ms(it)) })
+        let (by, since, now) = (self.principal.display_name().to_owned(), self.time(), self.now());
+        let cordon = terms.map(|CordonOptions { drains, reason, for_ms }| {
+            Arc::new(Cordon {
+                drains,
+                by,
+                reason: truncate_text(reason),
+                since,
+                until: for_ms.map(|it| now.plus_ms(it)),
+            })
         });
-        self.put_node_and_tell(Node { cordon, ..Node::clone(&node) });
+        self.put_node_with_event(Node { cordon, ..Node::clone(&node) });
         Ok(())
     }
 
@@ -158,7 +164,7 @@ impl Changing<'_> {
         let now = self.now();
         let is_over = |it: &&Arc<Node>| it.cordon.as_ref().and_then(|it| it.until).is_some_and(|it| it <= now);
         let Some(node) = self.state.nodes.get(id).filter(is_over).map(Arc::clone) else { return false };
-        self.put_node_and_tell(Node { cordon: None, ..Node::clone(&node) });
+        self.put_node_with_event(Node { cordon: None, ..Node::clone(&node) });
         true
     }
 
@@ -172,10 +178,10 @@ impl Changing<'_> {
             self.remove_instance(&instance);
         }
         for reservation in &node.reservations {
-            self.doom(*reservation);
+            self.mark_reservation_for_deletion(*reservation);
             self.forget_reservation(*reservation);
         }
-        self.take_node_out(id);
+        self.delete_node(id);
         if self.state.level() >= REVOCATIONS {
             self.revoke(node.description.agent);
         }
@@ -188,7 +194,7 @@ impl Changing<'_> {
         self.state.revoked.add(agent, entry, now);
     }
 
-    fn take_node_out(&mut self, id: &NodeId) {
+    fn delete_node(&mut self, id: &NodeId) {
         self.state.capacity.replace(self.state.nodes.get(id).map(AsRef::as_ref), None);
         self.state.nodes.remove(id);
         self.state.lookups.remove_node(id);
@@ -199,7 +205,7 @@ impl Changing<'_> {
         self.state.nodes.get(id).map(Arc::clone).ok_or_else(|| Rejected::NoNode { node: id.clone() })
     }
 
-    fn put_node_and_tell(&mut self, node: Node) {
+    fn put_node_with_event(&mut self, node: Node) {
         self.put_node(node.clone());
         self.event(Event::NodeChanged { node: Arc::new(node) });
     }

@@ -1,13 +1,15 @@
 //! Tracks orphans (containers without an assignment) and removes them on request.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::event::Event;
 use crate::state::{KILL_GRACE_MS, State};
 use imbl::OrdMap;
-use model::catalog::{Gone, Writer};
+use model::catalog::{GoneWriters, Writer};
 use model::protocol::{Assignment, Secrets};
-use model::{AppId, Footprint, InstanceId, Node, NodeId, Orphan, OrphanReason, Stranger, Timestamp, Version};
+use model::{
+    AppId, Footprint, InstanceId, Node, NodeId, Orphan, OrphanReason, Timestamp, UnassignedContainer, Version,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -23,18 +25,18 @@ const MAX_PORTS: usize = 256;
 
 impl State {
     /// Returns the orphans among a node's unassigned containers, preserving what is already recorded.
-    pub fn orphans_among(&self, node: &Node, strangers: &[Stranger]) -> OrdMap<InstanceId, Orphan> {
-        let found = strangers.iter().filter_map(|it| Some((it, self.why_orphan(node, it)?))).take(MAX_ORPHANS);
-        let orphan = |(it, reason): (&Stranger, OrphanReason)| {
+    pub fn orphans_among(&self, node: &Node, unknown: &[UnassignedContainer]) -> OrdMap<InstanceId, Orphan> {
+        let found = unknown.iter().filter_map(|it| Some((it, self.orphan_reason(node, it)?))).take(MAX_ORPHANS);
+        let orphan = |(it, reason): (&UnassignedContainer, OrphanReason)| {
             let known = node.orphans.get(&it.instance);
             let orphan = Orphan {
-                app: label(&it.app),
-                made_by: label(&it.node),
+                app: sanitize_label(&it.app),
+                made_by: sanitize_label(&it.node),
                 running: it.running,
                 reason,
                 since: known.map_or(self.time, |it| it.since),
                 doomed: known.is_some_and(|it| it.doomed),
-                footprint: it.footprint.as_ref().filter(|_| it.running).map(|it| bounded(it, node)),
+                footprint: it.footprint.as_ref().filter(|_| it.running).map(|it| clamp_footprint(it, node)),
             };
             (it.instance, orphan)
         };
@@ -50,17 +52,17 @@ impl State {
     }
 
     /// Returns the writers that have no node in the cluster.
-    pub fn gone_among(&self, mut writers: BTreeSet<Writer>) -> Gone {
+    pub fn departed_writers(&self, mut writers: BTreeSet<Writer>) -> GoneWriters {
         for node in self.nodes.values() {
             writers.remove(&Writer::Agent(node.description.agent));
         }
         writers.retain(|it| !matches!(it, Writer::Named(name) if self.nodes.contains_key(name)));
-        Gone { as_of: self.index, writers }
+        GoneWriters { as_of: self.index, writers }
     }
 
     /// Returns why a container is an orphan, or `None` if this node or another on the same Docker daemon is responsible
     /// for it.
-    fn why_orphan(&self, node: &Node, it: &Stranger) -> Option<OrphanReason> {
+    fn orphan_reason(&self, node: &Node, it: &UnassignedContainer) -> Option<OrphanReason> {
         // The instance's node already has the assignment or is about to receive it.
         if self.instances.contains_key(&it.instance) {
             return None;
@@ -76,12 +78,12 @@ impl State {
             Some(_) => OrphanReason::NodeLost,
             None => OrphanReason::NodeGone,
         };
-        let is_unsaved = self.gaps.iter().any(|gap| gap.has(it.instance));
+        let is_unsaved = self.gaps.iter().any(|gap| gap.contains(it.instance));
         Some(if is_unsaved { OrphanReason::Unsaved } else { reason })
     }
 
     /// Returns stop assignments for a node's orphans that are marked for removal.
-    pub fn removals_of_orphans<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = Assignment> + 'a {
+    pub fn orphan_removals<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = Assignment> + 'a {
         node.orphans.iter().filter(|(_, it)| it.doomed).map(|(instance, it)| Assignment {
             instance: *instance,
             app: AppId::parse(&it.app).unwrap_or_else(|_| unknown_app()),
@@ -106,25 +108,25 @@ fn unknown_app() -> AppId {
 }
 
 /// Clamps a footprint. It comes from a label, which anyone who can create containers can set.
-fn bounded(footprint: &Footprint, node: &Node) -> Footprint {
+fn clamp_footprint(footprint: &Footprint, node: &Node) -> Footprint {
     Footprint {
         resources: footprint.resources.at_most(&node.description.capacity),
         ports: footprint.ports.iter().copied().take(MAX_PORTS).collect(),
     }
 }
 
-fn label(text: &str) -> String {
+fn sanitize_label(text: &str) -> String {
     let end = (0..=MAX_LABEL_BYTES.min(text.len())).rev().find(|it| text.is_char_boundary(*it)).unwrap_or(0);
     text[..end].chars().map(|it| if it.is_control() { '?' } else { it }).collect()
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     /// Replaces a node's orphans, given the full list of its unassigned containers.
-    pub(crate) fn find_strangers(&mut self, id: &NodeId, strangers: &[Stranger]) -> Result<(), Rejected> {
+    pub(crate) fn update_orphans(&mut self, id: &NodeId, unknown: &[UnassignedContainer]) -> Result<(), Rejected> {
         let node = self.node(id)?;
-        let orphans = self.state.orphans_among(&node, strangers);
+        let orphans = self.state.orphans_among(&node, unknown);
         if orphans == node.orphans {
-            return Err(Rejected::Nothing);
+            return Err(Rejected::NoChange);
         }
         self.put_orphans(&node, orphans);
         Ok(())

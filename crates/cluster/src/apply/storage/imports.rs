@@ -1,16 +1,16 @@
 //! Imports: new volumes are loaded while the old ones are kept, and replace them once the app is healthy on all of them.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::event::Event;
 use model::{
-    App, AppId, Baseline, Condition, DATA_LABEL, EndKind, Goal, Import, ImportOutcome, ImportSource, Instance,
-    InstanceId, PathId, Reservation, RetentionReason, StopReason, VolumeRole,
+    App, AppId, Baseline, Condition, DATA_LABEL, Goal, Import, ImportOutcome, ImportSource, Instance, InstanceId,
+    PathId, Reservation, RetentionReason, StopReason, TerminationKind, VolumeRole,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(crate) fn check_no_import(app: &App) -> Result<(), Rejected> {
         let id = &app.id;
         match app.running_import() {
@@ -33,8 +33,8 @@ impl Changing<'_> {
             self.stop_volume_user(old);
             self.set_volume_role(old.id, VolumeRole::Fallback);
             // If the node accepts no instances, placement creates the new volume on another one.
-            if self.state.nodes.get(&old.node).is_some_and(|it| it.is_open()) {
-                self.add_volume_beside(old);
+            if self.state.nodes.get(&old.node).is_some_and(|it| it.is_schedulable()) {
+                self.add_replacement_volume(old);
             }
         }
         let import = Import {
@@ -52,7 +52,7 @@ impl Changing<'_> {
     }
 
     /// Creates a volume on the node of `old`. It takes over the disk reservation of `old` when the import succeeds.
-    fn add_volume_beside(&mut self, old: &Reservation) {
+    fn add_replacement_volume(&mut self, old: &Reservation) {
         let ordinal = self.next_ordinal();
         let id = InstanceId::derive(self.state.cluster, self.state.index, ordinal);
         self.change_node(&old.node, |node| {
@@ -103,7 +103,7 @@ impl Changing<'_> {
         }
         let new: Vec<InstanceId> =
             self.state.active_volumes(&app).map(|it| it.id).filter(|it| import.loads(*it)).collect();
-        let is_complete = self.state.active_volumes(&app).count() >= app.n_wanted() as usize;
+        let is_complete = self.state.active_volumes(&app).count() >= app.desired_count() as usize;
         if is_complete && !new.is_empty() && new.iter().all(|it| import.loaded.contains(it)) {
             self.commit_import(&app, import);
         } else if import != *before {
@@ -156,7 +156,7 @@ impl Changing<'_> {
 
     /// Resets the backoff, because failures on other data do not predict the next instance.
     fn launch_without_delay(&mut self, id: &AppId) {
-        self.change_app(id, App::begin_anew);
+        self.change_app(id, App::reset_failures);
         self.event(Event::BackoffReset { app: id.clone() });
     }
 }
@@ -171,9 +171,9 @@ enum Progress {
 /// An instance stopped by a user or a deployment is not a failure. Its replacement continues the import.
 fn progress(app: &App, instance: &Instance) -> Progress {
     match (instance.goal, &instance.condition) {
-        (Goal::Run, Condition::Ended(end)) if end.kind == EndKind::Finished && app.is_job() => Progress::Loaded,
+        (Goal::Run, Condition::Ended(end)) if end.kind == TerminationKind::Finished && app.is_job() => Progress::Loaded,
         (Goal::Run, Condition::Ended(end)) if end.kind.is_failure() => Progress::Failed(end.message.clone()),
-        (Goal::Run, _) if app.is_served_by(instance) => Progress::Loaded,
+        (Goal::Run, _) if app.is_instance_healthy(instance) => Progress::Loaded,
         (Goal::Stop(StopReason::Stuck), _) => {
             Progress::Failed(format!("the instance did not start in time; last status: {}", instance.message))
         }

@@ -1,6 +1,6 @@
 //! Restoring volumes: retained or spare volumes become an app's active ones.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::apply::deployments::deploy::{Target, Targets};
 use crate::command::Rejected;
 use model::{App, AppId, AppSpec, Deployment, InstanceId, NodeId, PathId, Reservation, RetentionReason, VolumeRole};
@@ -14,7 +14,7 @@ fn conflict<T>(why: String) -> Result<T, Rejected> {
     Err(Rejected::VolumeConflict(why))
 }
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(crate) fn restore_volumes(
         &mut self,
         ids: &[InstanceId],
@@ -23,7 +23,7 @@ impl Changing<'_> {
     ) -> Result<(), Rejected> {
         let ids: BTreeSet<InstanceId> = ids.iter().copied().collect();
         let volumes = with_roles(ids.into_iter().map(|it| self.restorable(it)).collect::<Result<_, _>>()?);
-        let (first, _) = volumes.first().ok_or(Rejected::Nothing)?;
+        let (first, _) = volumes.first().ok_or(Rejected::NoChange)?;
         let n_active = volumes.iter().filter(|it| it.1.is_active()).count();
         self.check_lock(&PathId::from(id))?;
         let app = self.state.apps.get(id).map(Arc::clone);
@@ -162,7 +162,7 @@ impl Changing<'_> {
             });
             self.change_app(app, |it| {
                 it.reservations.insert(id);
-                it.begin_anew();
+                it.reset_failures();
             });
             self.put_volume(Reservation { app: app.clone(), role, disk_bytes, ..Reservation::clone(&volume) });
         }

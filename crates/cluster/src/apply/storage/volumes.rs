@@ -4,10 +4,10 @@
 //! instances are launched only on active volumes. A replacement therefore waits for the volume of the instance that it
 //! replaces.
 
-use crate::apply::Changing;
+use crate::apply::Applier;
 use crate::command::{Rejected, VolumeNotice};
 use crate::event::Event;
-use crate::state::level::VOLUMES;
+use crate::state::format_version::VOLUMES;
 use model::{
     App, AppId, Change, Environment, Goal, ImportOutcome, InstanceId, PathId, Reservation, Retention, RetentionReason,
     StopReason, VolumeChange, VolumeRole,
@@ -15,10 +15,10 @@ use model::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-impl Changing<'_> {
+impl Applier<'_> {
     pub(crate) fn change_volumes(&mut self, change: VolumeChange) -> Result<(), Rejected> {
         if self.state.level() < VOLUMES {
-            return Err(Rejected::NotYet);
+            return Err(Rejected::FormatNotEnabled);
         }
         match change {
             VolumeChange::Remove { volume } => self.remove_volume(volume),
@@ -53,9 +53,9 @@ impl Changing<'_> {
     /// Makes surplus volumes spare, newest first, or makes spare volumes active again in the reverse order.
     pub(crate) fn match_volumes_to_instances(&mut self, id: &AppId) {
         let Some(app) = self.state.apps.get(id).map(Arc::clone) else { return };
-        let desired = app.n_wanted();
+        let desired = app.desired_count();
         // A stopped app keeps its roles, so that it starts on the volumes that it stopped on.
-        if desired == 0 || app.aim().is_none_or(|it| !it.spec.is_resident()) {
+        if desired == 0 || app.target_version().is_none_or(|it| !it.spec.is_resident()) {
             return;
         }
         let is_held = |it: &Reservation| {
@@ -86,7 +86,7 @@ impl Changing<'_> {
     pub(crate) fn release_volumes(&mut self, app: &App) {
         if self.state.level() < VOLUMES {
             for volume in &app.reservations {
-                self.doom(*volume);
+                self.mark_reservation_for_deletion(*volume);
             }
             return;
         }
@@ -106,7 +106,7 @@ impl Changing<'_> {
         let retention_ms = self.state.volume_retention_ms();
         let is_empty = volume.unused && volume.holder.is_none();
         if retention_ms == 0 || is_empty {
-            self.doom(id);
+            self.mark_reservation_for_deletion(id);
             return;
         }
         let Some(app) = self.state.apps.get(&volume.app) else { return };
@@ -133,7 +133,7 @@ impl Changing<'_> {
         let until = self.state.reservations.get(&id).and_then(|it| it.retention()).map(|it| it.until);
         let has_expired = until.is_some_and(|it| it <= self.now());
         if has_expired {
-            self.doom(id);
+            self.mark_reservation_for_deletion(id);
         }
         has_expired
     }
@@ -145,7 +145,7 @@ impl Changing<'_> {
         };
         let volumes: Vec<InstanceId> = self.state.reservations.values().filter(is_its).map(|it| it.id).collect();
         for volume in volumes {
-            self.doom(volume);
+            self.mark_reservation_for_deletion(volume);
         }
     }
 
@@ -162,7 +162,7 @@ impl Changing<'_> {
             )));
         }
         self.stop_volume_user(&volume);
-        self.doom(id);
+        self.mark_reservation_for_deletion(id);
         Ok(())
     }
 

@@ -1,9 +1,9 @@
 //! Evaluates one constraint against nodes.
 
-use crate::state::roster::Members;
+use crate::state::instance_index::KindInstances;
 use crate::work;
 use imbl::OrdMap;
-use model::pattern::{Pattern, Unusable};
+use model::pattern::{Pattern, PatternError};
 use model::{Constraint, Node, NodeId, Operator};
 use std::collections::BTreeMap;
 
@@ -11,44 +11,44 @@ use std::collections::BTreeMap;
 pub(super) struct Rule<'a> {
     pub(super) constraint: &'a Constraint,
     /// The compiled pattern of LIKE or UNLIKE.
-    pub(super) pattern: Option<&'a Result<Pattern, Unusable>>,
+    pub(super) pattern: Option<&'a Result<Pattern, PatternError>>,
     /// The number of MAX_PER or GROUP_BY.
     number: Option<u32>,
     /// For limits by host name: instance counts by node, one map per kind of instance.
-    pub(super) there: Vec<&'a OrdMap<NodeId, u32>>,
+    pub(super) node_counts: Vec<&'a OrdMap<NodeId, u32>>,
     /// All other instance counts, by field value.
     pub(super) counts: BTreeMap<String, u32>,
 }
 
 impl<'a> Rule<'a> {
-    pub(super) fn of((constraint, pattern): (&'a Constraint, &'a Option<Result<Pattern, Unusable>>)) -> Self {
+    pub(super) fn of((constraint, pattern): (&'a Constraint, &'a Option<Result<Pattern, PatternError>>)) -> Self {
         let number = constraint.value.as_deref().and_then(|it| it.parse().ok());
-        Self { constraint, pattern: pattern.as_ref(), number, there: Vec::new(), counts: BTreeMap::new() }
+        Self { constraint, pattern: pattern.as_ref(), number, node_counts: Vec::new(), counts: BTreeMap::new() }
     }
 
     /// Returns whether it limits the instances per value.
-    pub(super) fn is_a_limit(&self) -> bool {
+    pub(super) fn is_limit(&self) -> bool {
         matches!(self.constraint.operator, Operator::Unique | Operator::MaxPer)
     }
 
     /// Returns whether its result depends only on a node's attributes.
-    pub(super) fn is_of_class(&self) -> bool {
+    pub(super) fn is_attribute_only(&self) -> bool {
         !self.constraint.is_counted() && !self.constraint.is_by_name()
     }
 
     /// Counts the app's instances of one kind. Limits by host name are looked up lazily per node.
-    pub(super) fn count_all(&mut self, members: &'a Members) {
+    pub(super) fn count_all(&mut self, members: &'a KindInstances) {
         let field = &self.constraint.field;
         if !self.constraint.is_by_name() {
             for (value, n) in members.values(field).into_iter().flatten() {
-                work::did(1);
+                work::record(1);
                 self.count(value, *n);
             }
-        } else if self.is_a_limit() {
-            self.there.push(members.places());
+        } else if self.is_limit() {
+            self.node_counts.push(members.per_node());
         } else {
-            for (id, n) in members.places() {
-                work::did(1);
+            for (id, n) in members.per_node() {
+                work::record(1);
                 self.count(id.as_str(), *n);
             }
         }
@@ -66,11 +66,11 @@ impl<'a> Rule<'a> {
 
     /// Returns the instance count for a node's value.
     fn count_on(&self, node: &NodeId, value: &str) -> u32 {
-        self.there.iter().filter_map(|it| it.get(node)).chain(self.counts.get(value)).sum()
+        self.node_counts.iter().filter_map(|it| it.get(node)).chain(self.counts.get(value)).sum()
     }
 
     /// Returns whether one more instance on the node satisfies the constraint.
-    pub(super) fn holds(&self, node: &Node) -> bool {
+    pub(super) fn is_satisfied_by(&self, node: &Node) -> bool {
         if self.pattern.is_some_and(Result::is_err) {
             // An invalid pattern matches no node, for LIKE and UNLIKE alike.
             return false;
@@ -100,7 +100,7 @@ impl<'a> Rule<'a> {
         count == 0 || (enough && self.counts.values().all(|it| *it >= count))
     }
 
-    pub(super) fn why(&self, node: &Node) -> String {
+    pub(super) fn describe_violation(&self, node: &Node) -> String {
         let Constraint { field, operator, value } = self.constraint;
         if let Some(Err(unusable)) = self.pattern {
             return format!("constraint {field}:{} cannot be met: {unusable}", operator.name());

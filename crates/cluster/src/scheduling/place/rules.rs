@@ -4,11 +4,11 @@ use super::Reason;
 use super::rule::Rule;
 use crate::scheduling::rollout;
 use crate::state::State;
-use crate::state::capacity::{self, Load, Order};
+use crate::state::capacity::{self, Load, NodesByLoad};
 use imbl::OrdMap;
 use model::{
-    App, Ask, Constraint, InstanceId, Moment, Node, NodeId, NodeStatus, Operator, Protocol, Resources, ShunnedNodes,
-    Trust, WantedHostPort, attribute,
+    App, AvoidedNodes, ClusterTime, Constraint, HostPortSpec, InstanceId, Node, NodeId, NodeStatus, Operator, Protocol,
+    RequiredGrant, Resources, Trust, attribute,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,68 +16,68 @@ use std::collections::{BTreeMap, BTreeSet};
 const ROLE: &str = "role";
 
 /// An app's placement requirements and the locations of its instances.
-pub struct Rules<'a> {
+pub struct PlacementRules<'a> {
     /// A node must have one of these roles. Empty allows any.
     roles: Vec<&'a str>,
     /// The grants that a node must have.
-    pub(super) asks: Vec<Ask>,
-    pub(super) wanted: Resources,
+    pub(super) required_grants: Vec<RequiredGrant>,
+    pub(super) needed: Resources,
     /// For resident apps: the free reservations by node.
-    pub(super) homes: BTreeMap<NodeId, Vec<InstanceId>>,
-    pub(super) wanted_at_home: Resources,
+    pub(super) free_reservations: BTreeMap<NodeId, Vec<InstanceId>>,
+    pub(super) needed_on_reservation: Resources,
     /// For resident apps: how many new reservations may be created.
-    pub(super) fresh: Option<usize>,
+    pub(super) n_new_reservations: Option<usize>,
     pub(super) fixed_ports: Vec<(u16, Protocol)>,
-    pub(super) n_drawn_ports: usize,
-    host_ports: Vec<(WantedHostPort, Protocol)>,
+    pub(super) n_dynamic_ports: usize,
+    host_ports: Vec<(HostPortSpec, Protocol)>,
     pub(super) constraints: Vec<Rule<'a>>,
     /// The app's relevant instance counts by node, one map per kind of instance.
-    pub(super) there: Vec<&'a OrdMap<NodeId, u32>>,
+    pub(super) node_counts: Vec<&'a OrdMap<NodeId, u32>>,
     /// Instances placed during this plan.
     pub(super) placed: BTreeMap<NodeId, u32>,
     /// The app's custom container name, if any.
     name: Option<&'a str>,
-    pub(super) named: BTreeSet<NodeId>,
+    pub(super) name_in_use: BTreeSet<NodeId>,
     /// The nodes on which the app recently failed.
-    shunned: &'a ShunnedNodes,
+    avoided: &'a AvoidedNodes,
     /// The time at which `shunned` is evaluated. It excludes the backoff delay, or an app with a long backoff would
     /// keep returning to the same node.
-    remembers_as_of: Moment,
-    now: Moment,
+    avoided_as_of: ClusterTime,
+    now: ClusterTime,
 }
 
 /// A node's rank for the next instance. Lower is better.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rank {
     /// The app's recent failures on the node.
-    pub(super) shunned: u32,
+    pub(super) app_failures: u32,
     /// The app's instances in the node's GROUP_BY group.
     group: u32,
     /// The app's instances on the node.
-    pub(super) there: u32,
+    pub(super) on_node: u32,
     /// Recent start failures of any app on the node.
     pub(super) failures: u32,
     /// The node's load.
     pub(super) load: Load,
 }
 
-impl<'a> Rules<'a> {
+impl<'a> PlacementRules<'a> {
     /// Builds the rules for placing an instance of the app's desired version.
     ///
     /// Only instances of that version that are not lost count, so an instance never blocks its own replacement.
     /// Stopping instances count only toward UNIQUE and MAX_PER, while they still run.
-    pub fn of(state: &'a State, app: &'a App, now: Moment) -> Self {
-        let aim = app.aim().unwrap_or(&app.current);
+    pub fn of(state: &'a State, app: &'a App, now: ClusterTime) -> Self {
+        let aim = app.target_version().unwrap_or(&app.current);
         let spec = &aim.spec;
         let patterns = aim.patterns.of(spec.policy.constraints.iter().map(Constraint::pattern));
         let host_ports: Vec<_> = spec.run.host_ports().collect();
-        let fixed = |it: &(WantedHostPort, Protocol)| match it {
-            (WantedHostPort::Fixed(port), protocol) => Some((*port, *protocol)),
+        let fixed = |it: &(HostPortSpec, Protocol)| match it {
+            (HostPortSpec::Fixed(port), protocol) => Some((*port, *protocol)),
             _ => None,
         };
         let fixed_ports: Vec<_> = host_ports.iter().filter_map(fixed).collect();
-        let mut wanted = spec.run.resources;
-        wanted.disk_bytes = wanted.disk_bytes.saturating_add(spec.volume_bytes());
+        let mut needed = spec.run.resources;
+        needed.disk_bytes = needed.disk_bytes.saturating_add(spec.volume_bytes());
         let mut homes: BTreeMap<NodeId, Vec<InstanceId>> = BTreeMap::new();
         for reservation in state.active_volumes(app).filter(|it| it.holder.is_none()) {
             homes.entry(reservation.node.clone()).or_default().push(reservation.id);
@@ -86,42 +86,43 @@ impl<'a> Rules<'a> {
         // While a scale-up is paused, a replacement must not get one of the volumes that are still to be created.
         let n_volumes = app.held.and_then(|it| it.keeps).map_or(spec.instances, |it| it.min(spec.instances));
         let mut rules = Self {
-            roles: spec.policy.wanted_roles(),
-            asks: spec.run.asks().collect(),
-            wanted,
-            homes: if resident { homes } else { BTreeMap::new() },
-            wanted_at_home: spec.run.resources,
-            fresh: resident.then(|| (n_volumes as usize).saturating_sub(state.active_volumes(app).count())),
-            n_drawn_ports: host_ports.len() - fixed_ports.len(),
+            roles: spec.policy.required_roles(),
+            required_grants: spec.run.required_grants().collect(),
+            needed,
+            free_reservations: if resident { homes } else { BTreeMap::new() },
+            needed_on_reservation: spec.run.resources,
+            n_new_reservations: resident
+                .then(|| (n_volumes as usize).saturating_sub(state.active_volumes(app).count())),
+            n_dynamic_ports: host_ports.len() - fixed_ports.len(),
             fixed_ports,
             host_ports,
             constraints: spec.policy.constraints.iter().zip(patterns).map(Rule::of).collect(),
-            there: Vec::new(),
+            node_counts: Vec::new(),
             placed: BTreeMap::new(),
             name: spec.run.container_name(),
-            named: BTreeSet::new(),
-            shunned: &app.shunned,
-            remembers_as_of: Moment(now.0.saturating_sub(app.backoff.delay_ms)),
+            name_in_use: BTreeSet::new(),
+            avoided: &app.shunned,
+            avoided_as_of: ClusterTime(now.0.saturating_sub(app.backoff.delay_ms)),
             now,
         };
         for (kind, members, one) in state.kinds(&app.id) {
             // A container keeps its name until it is removed.
             let launched = || app.versions.get(&kind.run).map(|it| it.spec.run.container_name());
             if rules.name.is_some() && launched().is_none_or(|it| it == rules.name) {
-                rules.named.extend(members.places().keys().cloned());
+                rules.name_in_use.extend(members.per_node().keys().cloned());
             }
             if !app.is_current(one) {
                 continue;
             }
-            let is_leaving = !one.is_wanted() && !one.has_ended() && !state.is_unreachable(one);
-            let is_replaced = rollout::is_given_up(state, app, one, now) || state.is_to_move(one);
-            let is_counted = one.is_wanted() && !is_replaced;
+            let is_leaving = !one.is_desired() && !one.has_ended() && !state.is_unreachable(one);
+            let is_replaced = rollout::is_due_for_replacement(state, app, one, now) || state.must_move(one);
+            let is_counted = one.is_desired() && !is_replaced;
             // An instance marked to move still counts against its node's rank.
-            if is_counted || (one.moves && one.is_wanted()) {
-                rules.there.push(members.places());
+            if is_counted || (one.moves && one.is_desired()) {
+                rules.node_counts.push(members.per_node());
             }
             let asking = |it: &&mut Rule<'_>| {
-                if is_counted { it.constraint.is_counted() } else { is_leaving && it.is_a_limit() }
+                if is_counted { it.constraint.is_counted() } else { is_leaving && it.is_limit() }
             };
             for rule in rules.constraints.iter_mut().filter(asking) {
                 rule.count_all(members);
@@ -131,17 +132,17 @@ impl<'a> Rules<'a> {
     }
 
     /// Returns the first reason why a node rejects another instance, if any.
-    pub fn refusal(&self, node: &Node) -> Option<Reason> {
-        if self.homes.contains_key(node.id()) {
-            self.lacks(node, &self.wanted_at_home)
+    pub fn rejection(&self, node: &Node) -> Option<Reason> {
+        if self.free_reservations.contains_key(node.id()) {
+            self.lacks(node, &self.needed_on_reservation)
         } else if !self.has_role(node) {
             Some(Reason::UnfulfilledRole)
-        } else if !self.constraints.iter().all(|it| it.holds(node)) {
+        } else if !self.constraints.iter().all(|it| it.is_satisfied_by(node)) {
             Some(Reason::UnfulfilledConstraint)
-        } else if self.fresh == Some(0) {
+        } else if self.n_new_reservations == Some(0) {
             Some(Reason::NoCorrespondingReservationFound)
         } else {
-            self.lacks(node, &self.wanted)
+            self.lacks(node, &self.needed)
         }
     }
 
@@ -150,15 +151,15 @@ impl<'a> Rules<'a> {
     }
 
     /// Returns a required grant that the node lacks.
-    fn denied(&self, node: &Node) -> Option<&Ask> {
-        self.asks.iter().find(|it| !node.description.grants.cover(it))
+    fn denied(&self, node: &Node) -> Option<&RequiredGrant> {
+        self.required_grants.iter().find(|it| !node.description.grants.allows(it))
     }
 
     pub(super) fn lacks(&self, node: &Node, wanted: &Resources) -> Option<Reason> {
         let free = node.free();
-        if self.denied(node).is_some() || self.named.contains(node.id()) {
+        if self.denied(node).is_some() || self.name_in_use.contains(node.id()) {
             Some(Reason::UnfulfilledConstraint)
-        } else if !node.is_open() || !self.may_try(node) {
+        } else if !node.is_schedulable() || !self.may_try(node) {
             Some(Reason::AgentMaintenance)
         } else if free.cpu_milli < wanted.cpu_milli {
             Some(Reason::InsufficientCpus)
@@ -178,16 +179,16 @@ impl<'a> Rules<'a> {
     pub(super) fn may_try(&self, node: &Node) -> bool {
         match node.trust(self.now) {
             Trust::Full => true,
-            Trust::Rests(_) | Trust::Trial { taken: true } => false,
-            Trust::Trial { taken: false } => !self.shunned.any_but(node.id(), self.now),
+            Trust::Cooldown(_) | Trust::Trial { taken: true } => false,
+            Trust::Trial { taken: false } => !self.avoided.avoids_other_than(node.id(), self.now),
         }
     }
 
-    fn why_not_tried(&self, node: &Node) -> String {
+    fn describe_cooldown(&self, node: &Node) -> String {
         let reason = node.degraded().unwrap_or_default();
         let then = match node.trust(self.now) {
             Trust::Full => return String::new(),
-            Trust::Rests(until) => format!("next attempt in {} s", until.since_ms(self.now).div_ceil(1000)),
+            Trust::Cooldown(until) => format!("next attempt in {} s", until.since_ms(self.now).div_ceil(1000)),
             Trust::Trial { taken: true } => "a trial instance is starting".to_owned(),
             Trust::Trial { taken: false } => "waiting for a trial instance of another app".to_owned(),
         };
@@ -196,11 +197,11 @@ impl<'a> Rules<'a> {
 
     /// Describes why a node rejects the instance.
     pub fn detail(&self, node: &Node, reason: Reason) -> String {
-        let lack = |what: &str, of: fn(&Resources) -> u64, told: fn(u64) -> String| {
-            let lack = format!("needs {} {what}, {} are free", told(of(&self.wanted)), told(of(&node.free())));
+        let lack = |what: &str, of: fn(&Resources) -> u64, reported: fn(u64) -> String| {
+            let lack = format!("needs {} {what}, {} are free", reported(of(&self.needed)), reported(of(&node.free())));
             match of(&node.used_by_orphans()) {
                 0 => lack,
-                taken => format!("{lack}, and orphans use {} (ekiden orphan list)", told(taken)),
+                taken => format!("{lack}, and orphans use {} (ekiden orphan list)", reported(taken)),
             }
         };
         let mebibytes = |bytes: u64| (bytes / (1024 * 1024)).to_string();
@@ -212,22 +213,22 @@ impl<'a> Rules<'a> {
                 node.field(ROLE).map_or("has none".to_owned(), |it| format!("is {it}"))
             ),
             Reason::UnfulfilledConstraint => {
-                let broken = self.constraints.iter().find(|it| !it.holds(node));
+                let broken = self.constraints.iter().find(|it| !it.is_satisfied_by(node));
                 let denied = || Some(format!("'{}' is not in its agent's parameters_allowed", self.denied(node)?));
                 let named = || {
-                    let name = self.name.filter(|_| self.named.contains(node.id()))?;
+                    let name = self.name.filter(|_| self.name_in_use.contains(node.id()))?;
                     Some(format!(
                         "another instance of the app on this node uses the container name '{name}' (Docker parameter \
                          'name')"
                     ))
                 };
-                broken.map(|it| it.why(node)).or_else(denied).or_else(named).unwrap_or_default()
+                broken.map(|it| it.describe_violation(node)).or_else(denied).or_else(named).unwrap_or_default()
             }
             Reason::NoCorrespondingReservationFound => "the app's volumes are on other nodes".to_owned(),
             Reason::AgentMaintenance => match &node.status {
                 NodeStatus::Ready => match &node.cordon {
-                    Some(cordon) => format!("the node {}", cordon.told()),
-                    None => self.why_not_tried(node),
+                    Some(cordon) => format!("the node {}", cordon.describe()),
+                    None => self.describe_cooldown(node),
                 },
                 NodeStatus::Degraded { reason } => format!("the node is degraded: {reason}"),
                 NodeStatus::Lost { .. } => "the node is lost: heartbeat timed out".to_owned(),
@@ -235,19 +236,19 @@ impl<'a> Rules<'a> {
             Reason::InsufficientCpus => lack("cpus", |it| it.cpu_milli, cores),
             Reason::InsufficientMemory => lack("MiB of memory", |it| it.memory_bytes, mebibytes),
             Reason::InsufficientDisk => lack("MiB of disk", |it| it.disk_bytes, mebibytes),
-            Reason::InsufficientPorts => self.why_no_ports(node),
+            Reason::InsufficientPorts => self.describe_port_shortage(node),
         }
     }
 
     /// Chooses the host ports for an instance on a node that accepts it.
-    pub(super) fn draw_ports(&self, node: &Node) -> Vec<u16> {
+    pub(super) fn choose_ports(&self, node: &Node) -> Vec<u16> {
         let range = node.description.ports;
         let start = node.next_port.clamp(range.first, range.last);
         let mut drawn = (start..=range.last)
             .chain(range.first..start)
             .filter(|it| !node.ports.contains_key(it) && !self.fixed_ports.iter().any(|(fixed, _)| fixed == it));
-        let draw = |(wanted, _): &(WantedHostPort, Protocol)| match wanted {
-            WantedHostPort::Fixed(port) => Some(*port),
+        let draw = |(wanted, _): &(HostPortSpec, Protocol)| match wanted {
+            HostPortSpec::Fixed(port) => Some(*port),
             _ => drawn.next(),
         };
         self.host_ports.iter().filter_map(draw).collect()
@@ -262,29 +263,29 @@ impl<'a> Rules<'a> {
         if self.fixed_ports.iter().any(|(port, protocol)| node.port_holder(*port, *protocol).is_some()) {
             return false;
         }
-        if self.n_drawn_ports == 0 {
+        if self.n_dynamic_ports == 0 {
             return true;
         }
         let range = node.description.ports;
         let size = usize::from(range.last.saturating_sub(range.first)) + 1;
-        let needed = self.n_drawn_ports + self.fixed_ports.len();
+        let needed = self.n_dynamic_ports + self.fixed_ports.len();
         // Count exactly only when the estimate is close.
         node.ports.len() + needed <= size || {
             let taken = node.ports.range(range.first..=range.last).count();
             let fixed: BTreeSet<u16> = self.fixed_ports.iter().map(|(port, _)| *port).collect();
             let own = fixed.range(range.first..=range.last).filter(|it| !node.ports.contains_key(*it)).count();
-            taken + own + self.n_drawn_ports <= size
+            taken + own + self.n_dynamic_ports <= size
         }
     }
 
-    fn why_no_ports(&self, node: &Node) -> String {
+    fn describe_port_shortage(&self, node: &Node) -> String {
         let taken = self.fixed_ports.iter().find_map(|(port, it)| Some((port, node.port_holder(*port, *it)?)));
         match taken {
             Some((port, holder)) if node.orphans.contains_key(&holder) => {
                 format!("host port {port} is held by orphan {holder} (ekiden orphan list)")
             }
             Some((port, holder)) => format!("host port {port} is held by instance {holder}"),
-            None => format!("needs {} ports from the node's range, but fewer are free", self.n_drawn_ports),
+            None => format!("needs {} ports from the node's range, but fewer are free", self.n_dynamic_ports),
         }
     }
 
@@ -296,10 +297,10 @@ impl<'a> Rules<'a> {
         let group = self.constraints.iter().filter_map(group).max().unwrap_or(0);
         Rank {
             // Prefer nodes that can register the instance in Consul, but do not require it.
-            shunned: self.shunned.failures_on(node.id(), self.remembers_as_of) + u32::from(node.mute.is_some()),
+            app_failures: self.avoided.failures_on(node.id(), self.avoided_as_of) + u32::from(node.mute.is_some()),
             group,
-            there: self.on_node(node.id()),
-            failures: node.trouble.as_ref().map_or(0, |it| it.remembered(self.now)),
+            on_node: self.on_node(node.id()),
+            failures: node.trouble.as_ref().map_or(0, |it| it.decayed_total(self.now)),
             load: capacity::load(node),
         }
     }
@@ -307,14 +308,14 @@ impl<'a> Rules<'a> {
     /// Returns the number of the app's relevant instances on a node.
     fn on_node(&self, id: &NodeId) -> u32 {
         let placed = if self.placed.is_empty() { None } else { self.placed.get(id) };
-        self.there.iter().filter_map(|it| it.get(id)).chain(placed).sum()
+        self.node_counts.iter().filter_map(|it| it.get(id)).chain(placed).sum()
     }
 
     /// Records a placement on a node.
     pub(super) fn count(&mut self, node: &Node) {
         *self.placed.entry(node.id().clone()).or_default() += 1;
         if self.name.is_some() {
-            self.named.insert(node.id().clone());
+            self.name_in_use.insert(node.id().clone());
         }
         for rule in self.constraints.iter_mut().filter(|it| it.constraint.is_counted()) {
             if let Some(value) = node.field(&rule.constraint.field) {
@@ -324,7 +325,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Returns the best possible rank for a node with these attributes, or `None` if a GROUP_BY attribute is missing.
-    pub(super) fn best_of(&self, attributes: &BTreeMap<String, String>, order: &Order) -> Option<Rank> {
+    pub(super) fn best_of(&self, attributes: &BTreeMap<String, String>, order: &NodesByLoad) -> Option<Rank> {
         let (load, _) = order.get_min()?;
         let mut group = 0;
         for rule in self
@@ -335,7 +336,7 @@ impl<'a> Rules<'a> {
             let value = attribute(attributes, &rule.constraint.field)?;
             group = rule.counts.get(value).copied().unwrap_or(0).max(group);
         }
-        Some(Rank { shunned: 0, group, there: 0, failures: 0, load: *load })
+        Some(Rank { app_failures: 0, group, on_node: 0, failures: 0, load: *load })
     }
 
     /// Returns whether every class must be searched, because a constraint counts instances by attribute.
@@ -345,11 +346,12 @@ impl<'a> Rules<'a> {
 
     /// Returns whether some classes may be ruled out.
     pub(super) fn chooses_class(&self) -> bool {
-        !self.roles.is_empty() || self.constraints.iter().any(Rule::is_of_class)
+        !self.roles.is_empty() || self.constraints.iter().any(Rule::is_attribute_only)
     }
 
     /// Returns whether the node's class passes the filters that depend only on attributes.
     pub(super) fn admits_class_of(&self, node: &Node) -> bool {
-        self.has_role(node) && self.constraints.iter().filter(|it| it.is_of_class()).all(|it| it.holds(node))
+        self.has_role(node)
+            && self.constraints.iter().filter(|it| it.is_attribute_only()).all(|it| it.is_satisfied_by(node))
     }
 }

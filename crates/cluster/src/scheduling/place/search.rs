@@ -1,8 +1,8 @@
 //! The bounded search for candidate nodes.
 
-use super::room::Room;
-use super::rules::{Rank, Rules};
-use crate::state::capacity::{Load, Order};
+use super::planned_capacity::PlannedCapacity;
+use super::rules::{PlacementRules, Rank};
+use crate::state::capacity::{Load, NodesByLoad};
 use crate::work;
 use model::NodeId;
 use std::cmp::Reverse;
@@ -24,7 +24,7 @@ pub(super) struct Search {
 
 /// A cursor over nodes in order of increasing load.
 struct Source {
-    order: Order,
+    order: NodesByLoad,
     last: Option<(Load, NodeId)>,
     exhausted: bool,
 }
@@ -34,18 +34,18 @@ const SPARE_CANDIDATES: usize = 16;
 
 /// Bounds the search for nodes without an instance of the app, as a multiple of the quota. Spreading is only a
 /// preference.
-const LOOKED_AT: usize = 8;
+const SCAN_FACTOR: usize = 8;
 
 /// With more classes than this, a single placement scans nodes directly. Filtering classes saves nothing when most
 /// nodes have unique attributes.
-const CLASSES_TO_CHOOSE_FROM: usize = 1_000;
+const MAX_CLASSES_TO_FILTER: usize = 1_000;
 
 impl Search {
-    pub(super) fn new(room: &Room, rules: &Rules<'_>, n: usize) -> Self {
-        let source = |order: &Order| Source { order: order.clone(), last: None, exhausted: false };
+    pub(super) fn new(room: &PlannedCapacity, rules: &PlacementRules<'_>, n: usize) -> Self {
+        let source = |order: &NodesByLoad| Source { order: order.clone(), last: None, exhausted: false };
         let (single, mut unopened) = (n == 1, Vec::new());
         let by_class = rules.by_class();
-        let chooses = || single && rules.chooses_class() && room.capacity.n_classes() <= CLASSES_TO_CHOOSE_FROM;
+        let chooses = || single && rules.chooses_class() && room.capacity.n_classes() <= MAX_CLASSES_TO_FILTER;
         let sources: Vec<Source> = if by_class || chooses() {
             let classes = room.capacity.classes().enumerate();
             let classes = classes.map(|(at, (attributes, order))| {
@@ -64,14 +64,14 @@ impl Search {
     }
 
     /// Visits each source that may contain a better candidate than those found.
-    pub(super) fn open(&mut self, room: &Room, rules: &Rules<'_>) {
+    pub(super) fn open(&mut self, room: &PlannedCapacity, rules: &PlacementRules<'_>) {
         while let Some(Reverse((best, _))) = self.unopened.peek()
             && self.heap.peek().is_none_or(|Reverse((known, _))| best <= known)
         {
             let Some(Reverse((_, at))) = self.unopened.pop() else { return };
             let first = self.sources[at].order.get_min().and_then(|(_, id)| room.nodes.get(id));
             if first.is_some_and(|it| rules.admits_class_of(it)) {
-                self.look_into(at, room, rules);
+                self.scan(at, room, rules);
             } else {
                 self.sources[at].exhausted = true;
             }
@@ -79,37 +79,37 @@ impl Search {
     }
 
     /// Looks for more candidates. Returns `false` if there are none.
-    pub(super) fn gather(&mut self, room: &Room, rules: &Rules<'_>) -> bool {
+    pub(super) fn gather(&mut self, room: &PlannedCapacity, rules: &PlacementRules<'_>) -> bool {
         self.sources.retain(|it| !it.exhausted);
         let before = self.heap.len();
         for at in 0..self.sources.len() {
-            self.look_into(at, room, rules);
+            self.scan(at, room, rules);
         }
         self.heap.len() > before
     }
 
-    fn look_into(&mut self, at: usize, room: &Room, rules: &Rules<'_>) {
+    fn scan(&mut self, at: usize, room: &PlannedCapacity, rules: &PlacementRules<'_>) {
         let source = &mut self.sources[at];
         let (mut fresh, mut looked_at, mut fitting) = (0, 0, 0);
         let start = source.last.take().map_or(Bound::Unbounded, Bound::Excluded);
         let mut nodes = source.order.range((start, Bound::Unbounded));
-        while fresh < self.quota && (fitting == 0 || looked_at < LOOKED_AT * self.quota) {
+        while fresh < self.quota && (fitting == 0 || looked_at < SCAN_FACTOR * self.quota) {
             let Some((load, id)) = nodes.next() else {
                 source.exhausted = true;
                 break;
             };
             looked_at += 1;
-            work::did(1);
+            work::record(1);
             source.last = Some((*load, id.clone()));
             let Some(node) = room.nodes.get(id) else { continue };
-            if rules.refusal(node).is_some() || !self.seen.insert(id.clone()) {
+            if rules.rejection(node).is_some() || !self.seen.insert(id.clone()) {
                 continue;
             }
             let rank = rules.rank(node);
-            fresh += usize::from(rank.there == 0 && rank.shunned == 0);
-            fitting += usize::from(rank.shunned == 0);
+            fresh += usize::from(rank.on_node == 0 && rank.app_failures == 0);
+            fitting += usize::from(rank.app_failures == 0);
             self.heap.push(Reverse((rank, id.clone())));
-            if self.single && (rank.shunned, rank.there, rank.failures) == (0, 0, 0) {
+            if self.single && (rank.app_failures, rank.on_node, rank.failures) == (0, 0, 0) {
                 break;
             }
         }

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::plan;
-use crate::testing::histories::{self, Dice};
-use crate::{Agenda, ClusterId, Command, Entry, Principal, Settings};
+use crate::testing::histories::{self, SeededRng};
+use crate::{ClusterId, Command, Entry, Principal, Settings, WorkQueue};
 use std::collections::BTreeSet;
 
 /// Facts about an app, counted instance by instance.
@@ -17,13 +17,13 @@ struct Counted {
     has_place: bool,
 }
 
-fn count(state: &State, app: &App, now: Moment) -> Counted {
-    let shall_run: Vec<_> = state.instances().filter(|it| it.app == app.id && it.is_wanted()).collect();
+fn count(state: &State, app: &App, now: ClusterTime) -> Counted {
+    let shall_run: Vec<_> = state.instances().filter(|it| it.app == app.id && it.is_desired()).collect();
     let on_lost = |it: &Instance| state.node(&it.node).is_some_and(|it| it.is_lost());
-    let serves = |it: &Instance| !on_lost(it) && app.is_served_by(it);
-    let mut room = crate::scheduling::place::Room::of(state);
+    let serves = |it: &Instance| !on_lost(it) && app.is_instance_healthy(it);
+    let mut room = crate::scheduling::place::PlannedCapacity::of(state);
     Counted {
-        wanted: match app.aim().filter(|_| !app.removing) {
+        wanted: match app.target_version().filter(|_| !app.removing) {
             Some(it) if it.spec.policy.is_job() => usize::from(it.spec.instances > 0 && app.run().is_some()),
             Some(it) => it.spec.instances as usize,
             None => 0,
@@ -38,16 +38,16 @@ fn count(state: &State, app: &App, now: Moment) -> Counted {
 }
 
 /// Returns whether a status is consistent with the counts.
-fn fits(word: Word, it: &Counted) -> bool {
+fn fits(word: StatusKind, it: &Counted) -> bool {
     let misses = it.serving < it.wanted;
     match word {
-        Word::Lost => misses && it.on_lost_nodes > 0,
-        Word::CrashLooping | Word::Delayed => it.any_failed && it.wanted > 0,
-        Word::Waiting => it.wanted > 0 && !it.has_place,
-        Word::Deploying => it.changes,
-        Word::Suspended | Word::Failed | Word::Idle => it.wanted == 0 && !it.changes,
-        Word::Degraded => misses && !it.changes,
-        Word::Running => it.wanted > 0 && (!misses || it.is_job) && !it.changes,
+        StatusKind::Lost => misses && it.on_lost_nodes > 0,
+        StatusKind::CrashLooping | StatusKind::Delayed => it.any_failed && it.wanted > 0,
+        StatusKind::Waiting => it.wanted > 0 && !it.has_place,
+        StatusKind::Deploying => it.changes,
+        StatusKind::Suspended | StatusKind::Failed | StatusKind::Idle => it.wanted == 0 && !it.changes,
+        StatusKind::Degraded => misses && !it.changes,
+        StatusKind::Running => it.wanted > 0 && (!misses || it.is_job) && !it.changes,
     }
 }
 
@@ -55,14 +55,15 @@ fn fits(word: Word, it: &Counted) -> bool {
 fn status_always_matches_naive_count() {
     let mut seen = BTreeSet::new();
     for seed in 200..280 {
-        let (mut dice, mut agenda, mut state, mut now) = (Dice(seed), Agenda::default(), State::new(), 1_000_u64);
+        let (mut dice, mut agenda, mut state, mut now) =
+            (SeededRng(seed), WorkQueue::default(), State::new(), 1_000_u64);
         let settings = Settings { min_live_ms: 2_000, launch_timeout_ms: 15_000, ..Settings::default() };
         let mut before: BTreeMap<_, Status> = BTreeMap::new();
-        let apply = |state: &mut State, agenda: &mut Agenda, now, command| {
-            let (time, moment) = (Timestamp(now), Moment(now));
+        let apply = |state: &mut State, agenda: &mut WorkQueue, now, command| {
+            let (time, moment) = (Timestamp(now), ClusterTime(now));
             let entry = Entry { index: state.index() + 1, time, moment, principal: Principal::Leader, command };
             if let Ok(applied) = state.apply(entry) {
-                agenda.note(state, &applied.events);
+                agenda.on_events(state, &applied.events);
             }
         };
         apply(&mut state, &mut agenda, now, Command::Found { cluster: ClusterId(1) });
@@ -71,17 +72,17 @@ fn status_always_matches_naive_count() {
             now += [0, 0, dice.roll(4_000)][dice.roll(3)] as u64;
             let command = histories::next(&state, &mut dice);
             apply(&mut state, &mut agenda, now, command);
-            let steps = plan(&state, &mut agenda, Moment(now)).steps;
+            let steps = plan(&state, &mut agenda, ClusterTime(now)).steps;
             apply(&mut state, &mut agenda, now, Command::Execute { steps });
             for app in state.apps() {
-                let status = of(&state, app, Moment(now));
+                let status = of(&state, app, ClusterTime(now));
                 let place = format!("seed {seed}, entry {}, {}: {status:?}", state.index(), app.id);
-                assert!(fits(status.word, &count(&state, app, Moment(now))), "{place}");
+                assert!(fits(status.word, &count(&state, app, ClusterTime(now))), "{place}");
                 assert!(status.since <= state.time().max(state.newest_version), "{place}");
                 assert!(status.next_retry.is_none_or(|it| it.0 >= now), "{place}");
-                assert_eq!(app.standing.whole, state.is_whole(app), "{place}");
+                assert_eq!(app.standing.whole, state.is_fully_healthy(app), "{place}");
                 // A crash loop keeps its start time unless the app was changed.
-                let loops = |it: &&Status| it.word == Word::CrashLooping && it.word == status.word;
+                let loops = |it: &&Status| it.word == StatusKind::CrashLooping && it.word == status.word;
                 if let Some(last) = before.get(&app.id).filter(loops) {
                     assert!(last.since == status.since || last.restarts > status.restarts, "{place}, was {last:?}");
                 }
@@ -90,5 +91,5 @@ fn status_always_matches_naive_count() {
             }
         }
     }
-    assert_eq!(seen.len(), Word::ALL.len(), "too little coverage: {seen:?}");
+    assert_eq!(seen.len(), StatusKind::ALL.len(), "too little coverage: {seen:?}");
 }

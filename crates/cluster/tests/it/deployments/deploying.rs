@@ -7,10 +7,10 @@ use cluster::*;
 
 /// Returns a summary of `/web` after each round of an update. In each round, all agents act once.
 fn rounds(cluster: &mut Cluster) -> Vec<String> {
-    let mut pictures = vec![cluster.picture("/web")];
+    let mut pictures = vec![cluster.summary("/web")];
     while cluster.is_deploying() && pictures.len() < 30 {
-        cluster.obey(Health::Healthy);
-        pictures.push(cluster.picture("/web"));
+        cluster.run_agents(Health::Healthy);
+        pictures.push(cluster.summary("/web"));
     }
     pictures
 }
@@ -19,18 +19,18 @@ fn rounds(cluster: &mut Cluster) -> Vec<String> {
 fn deployment_succeeds_when_all_instances_are_healthy() {
     let mut cluster = Cluster::with_nodes(3);
     let applied = cluster.put(app("/web", 3)).unwrap();
-    assert_eq!(cluster.picture("/web"), "3 new staging");
-    cluster.obey(Health::Unknown);
-    assert_eq!(cluster.picture("/web"), "3 new running");
+    assert_eq!(cluster.summary("/web"), "3 new staging");
+    cluster.run_agents(Health::Unknown);
+    assert_eq!(cluster.summary("/web"), "3 new running");
     assert!(cluster.is_deploying(), "running is not healthy");
     for instance in cluster.wanted("/web") {
-        let seen = model::protocol::Seen::Running {
+        let seen = model::protocol::ObservedState::Running {
             ip: None,
             health: Health::Healthy,
             checks: Vec::new(),
             readiness: Readiness::default(),
         };
-        cluster.see(instance, seen);
+        cluster.report(instance, seen);
     }
     let deployment = cluster.state.deployment(applied.deployment.unwrap()).unwrap();
     assert_eq!(deployment.outcome, Some(Outcome::Succeeded));
@@ -43,14 +43,15 @@ fn app_without_health_checks_is_deployed_once_running() {
     let mut spec = app("/web", 2);
     spec.policy.health_checks.clear();
     cluster.put(spec).unwrap();
-    cluster.obey(Health::Unknown);
+    cluster.run_agents(Health::Unknown);
     assert!(!cluster.is_deploying());
 }
 
 #[test]
 fn changed_health_checks_must_pass_before_deployment_ends() {
-    use model::protocol::Seen;
-    let seen = |health| Seen::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() };
+    use model::protocol::ObservedState;
+    let seen =
+        |health| ObservedState::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() };
     let mut cluster = Cluster::with_nodes(1);
     let mut spec = app("/web", 1);
     let first = cluster.put(spec.clone()).unwrap().version.unwrap();
@@ -63,15 +64,18 @@ fn changed_health_checks_must_pass_before_deployment_ends() {
     cluster.put(spec).unwrap();
     let [instance] = cluster.wanted("/web")[..] else { panic!("expected the same instance") };
     let message = "have not passed their new health checks yet";
-    let waits =
-        explain::deployment(&cluster.state, cluster.state.active_deployments().next().unwrap(), Moment(cluster.now));
+    let waits = explain::deployment(
+        &cluster.state,
+        cluster.state.active_deployments().next().unwrap(),
+        ClusterTime(cluster.now),
+    );
     assert!(waits.iter().any(|it| it.contains(message)), "{waits:?}");
-    cluster.see_judged_by(first, instance, seen(Health::Healthy));
+    cluster.report_with_checks(first, instance, seen(Health::Healthy));
     assert!(cluster.is_deploying(), "that result is for the old check");
-    cluster.see(instance, seen(Health::Unknown));
-    cluster.see(instance, seen(Health::Unhealthy));
+    cluster.report(instance, seen(Health::Unknown));
+    cluster.report(instance, seen(Health::Unhealthy));
     assert!(cluster.is_deploying());
-    cluster.see(instance, seen(Health::Healthy));
+    cluster.report(instance, seen(Health::Healthy));
     assert!(!cluster.is_deploying());
 }
 
@@ -123,13 +127,13 @@ fn unhealthy_update_keeps_old_instances_and_can_be_rolled_back() {
     let before = cluster.wanted("/web");
     let update = cluster.put(image(app("/web", 4), "broken")).unwrap();
     for _ in 0..5 {
-        cluster.obey(Health::Unhealthy);
+        cluster.run_agents(Health::Unhealthy);
     }
-    assert_eq!(cluster.picture("/web"), "4 new running, 4 old healthy");
+    assert_eq!(cluster.summary("/web"), "4 new running, 4 old healthy");
 
-    let back = cluster.ask(Command::RollBack { deployment: update.deployment.unwrap() }).unwrap();
+    let back = cluster.submit(Command::RollBack { deployment: update.deployment.unwrap() }).unwrap();
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "4 new healthy");
+    assert_eq!(cluster.summary("/web"), "4 new healthy");
     assert_eq!(cluster.wanted("/web"), before, "the surviving instances are kept");
     let ended = cluster.state.deployment(update.deployment.unwrap()).unwrap();
     assert_eq!(ended.outcome, Some(Outcome::RolledBack { by: back.deployment.unwrap() }));
@@ -141,11 +145,11 @@ fn unhealthy_update_keeps_old_instances_and_can_be_rolled_back() {
 fn rolling_back_a_creation_removes_the_app() {
     let mut cluster = Cluster::with_nodes(1);
     let deployment = cluster.put(app("/web", 2)).unwrap().deployment.unwrap();
-    cluster.ask(Command::RollBack { deployment }).unwrap();
+    cluster.submit(Command::RollBack { deployment }).unwrap();
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "gone");
+    assert_eq!(cluster.summary("/web"), "gone");
     assert_eq!(cluster.state.n_instances(), 0);
-    assert_eq!(cluster.ask(Command::RollBack { deployment }), Err(Rejected::NoDeployment { deployment }));
+    assert_eq!(cluster.submit(Command::RollBack { deployment }), Err(Rejected::NoDeployment { deployment }));
 }
 
 #[test]
@@ -163,7 +167,7 @@ fn scaling_replaces_no_instances() {
     assert_eq!(cluster.wanted("/web"), before, "the youngest are stopped first");
     cluster.put(app("/web", 0)).unwrap();
     cluster.settle();
-    assert_eq!((cluster.picture("/web"), cluster.is_deploying()), (String::new(), false), "suspended");
+    assert_eq!((cluster.summary("/web"), cluster.is_deploying()), (String::new(), false), "suspended");
 }
 
 #[test]
@@ -172,9 +176,9 @@ fn scaling_down_stops_unhealthy_instances_first() {
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
     let [eldest, ..] = cluster.wanted("/web")[..] else { panic!("three instances") };
-    cluster.see(
+    cluster.report(
         eldest,
-        model::protocol::Seen::Running {
+        model::protocol::ObservedState::Running {
             ip: None,
             health: Health::Unhealthy,
             checks: Vec::new(),
@@ -192,11 +196,11 @@ fn a_restart_replaces_every_instance() {
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
     let before = cluster.wanted("/web");
-    cluster.ask(Command::RestartApp { app: id("/web"), force: false }).unwrap();
-    assert_eq!(cluster.picture("/web"), "2 new staging, 2 old healthy");
+    cluster.submit(Command::RestartApp { app: id("/web"), force: false }).unwrap();
+    assert_eq!(cluster.summary("/web"), "2 new staging, 2 old healthy");
     cluster.settle();
     assert!(cluster.wanted("/web").iter().all(|it| !before.contains(it)));
-    assert_eq!(cluster.picture("/web"), "2 new healthy");
+    assert_eq!(cluster.summary("/web"), "2 new healthy");
 }
 
 #[test]
@@ -220,7 +224,7 @@ fn policy_change_restarts_nothing() {
 fn app_without_image_uses_command_image() {
     let mut cluster = Cluster::with_nodes(1);
     let settings = Settings { command_image: "shell:1".to_owned(), ..settings() };
-    cluster.ask(Command::Configure { settings }).unwrap();
+    cluster.submit(Command::Configure { settings }).unwrap();
     let assigned = |cluster: &mut Cluster, image: &str, cmd: Option<&str>| {
         let mut spec = app("/web", 1);
         spec.run.image = image.to_owned();
@@ -263,11 +267,11 @@ fn an_app_under_deployment_is_locked_unless_forced() {
     assert_eq!(cluster.put(app("/web", 2)), Err(Rejected::Locked { deployments: vec![first] }));
     assert_eq!(cluster.state.app(&id("/web")), state.app(&id("/web")), "a rejected command changes nothing");
     let apps = vec![(app("/web", 2), Expect::Any)];
-    let second = cluster.ask(Command::PutApps { apps, force: true }).unwrap().deployment.unwrap();
+    let second = cluster.submit(Command::PutApps { apps, force: true }).unwrap().deployment.unwrap();
     let outcome = cluster.state.deployment(first).unwrap().outcome.clone();
     assert_eq!(outcome, Some(Outcome::Superseded { by: second }));
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "2 new healthy");
+    assert_eq!(cluster.summary("/web"), "2 new healthy");
 }
 
 #[test]
@@ -276,22 +280,22 @@ fn forced_deployment_finishes_superseded_work() {
     let both =
         |a: AppSpec, b: AppSpec, force| Command::PutApps { apps: vec![(a, Expect::Any), (b, Expect::Any)], force };
     // Rolling back a creation removes both apps.
-    let created = cluster.ask(both(app("/a", 1), app("/b", 1), false)).unwrap().deployment.unwrap();
-    let removal = cluster.ask(Command::RollBack { deployment: created }).unwrap().deployment.unwrap();
+    let created = cluster.submit(both(app("/a", 1), app("/b", 1), false)).unwrap().deployment.unwrap();
+    let removal = cluster.submit(Command::RollBack { deployment: created }).unwrap().deployment.unwrap();
     let apps = vec![(app("/a", 2), Expect::Any)];
-    let forced = cluster.ask(Command::PutApps { apps, force: true }).unwrap().deployment.unwrap();
+    let forced = cluster.submit(Command::PutApps { apps, force: true }).unwrap().deployment.unwrap();
     let outcome = cluster.state.deployment(removal).unwrap().outcome.clone();
     assert_eq!(outcome, Some(Outcome::Superseded { by: forced }));
     cluster.settle();
-    assert_eq!((cluster.picture("/a").as_str(), cluster.picture("/b").as_str()), ("2 new healthy", "gone"));
+    assert_eq!((cluster.summary("/a").as_str(), cluster.summary("/b").as_str()), ("2 new healthy", "gone"));
     assert!(!cluster.is_deploying());
 
     // Forcing the same definition again does not leave an update half done.
     cluster.put(image(app("/a", 2), "web:2")).unwrap();
     let apps = vec![(image(app("/a", 2), "web:2"), Expect::Any)];
-    cluster.ask(Command::PutApps { apps, force: true }).unwrap();
+    cluster.submit(Command::PutApps { apps, force: true }).unwrap();
     cluster.settle();
-    assert_eq!((cluster.picture("/a").as_str(), cluster.is_deploying()), ("2 new healthy", false));
+    assert_eq!((cluster.summary("/a").as_str(), cluster.is_deploying()), ("2 new healthy", false));
 }
 
 #[test]
@@ -302,7 +306,7 @@ fn rolling_back_forced_deployment_reverts_only_its_own_changes() {
         cluster.settle();
     }
     let apps = ["/a", "/b"].map(|it| (image(app(it, 1), "web:2"), Expect::Any)).to_vec();
-    cluster.ask(Command::PutApps { apps, force: false }).unwrap();
+    cluster.submit(Command::PutApps { apps, force: false }).unwrap();
     let update = GroupUpdate {
         id: PathId::root(),
         apps: Some(vec![image(app("/a", 1), "web:3"), image(app("/b", 1), "web:2")]),
@@ -310,13 +314,13 @@ fn rolling_back_forced_deployment_reverts_only_its_own_changes() {
         dependencies: None,
     };
     let forced = Command::PutGroup { update, absent: false, force: true };
-    let deployment = cluster.ask(forced).unwrap().deployment.unwrap();
-    cluster.ask(Command::RollBack { deployment }).unwrap();
+    let deployment = cluster.submit(forced).unwrap().deployment.unwrap();
+    cluster.submit(Command::RollBack { deployment }).unwrap();
     let images = |cluster: &Cluster| ["/a", "/b", "/c"].map(|it| cluster.app(it).current.spec.run.image.clone());
     assert_eq!(images(&cluster), ["web:2", "web:2", "web:1"]);
     cluster.settle();
     assert_eq!(images(&cluster), ["web:2", "web:2", "web:1"]);
-    assert!(["/a", "/b", "/c"].iter().all(|it| cluster.picture(it) == "1 new healthy"));
+    assert!(["/a", "/b", "/c"].iter().all(|it| cluster.summary(it) == "1 new healthy"));
     assert!(!cluster.is_deploying());
 }
 
@@ -328,13 +332,13 @@ fn rollback_and_cancel_skip_apps_changed_since() {
         let mut wide = app("/wide", 1);
         wide.run.resources.cpu_milli = 1 << 40;
         let apps = vec![(app("/a", 1), Expect::Any), (wide, Expect::Any)];
-        let first = cluster.ask(Command::PutApps { apps, force: false }).unwrap().deployment.unwrap();
+        let first = cluster.submit(Command::PutApps { apps, force: false }).unwrap().deployment.unwrap();
         cluster.settle();
-        let second = cluster.ask(Command::RemoveApp { app: id("/a"), force: false }).unwrap().deployment.unwrap();
+        let second = cluster.submit(Command::RemoveApp { app: id("/a"), force: false }).unwrap().deployment.unwrap();
         let end = if cancel { Command::Cancel { deployment: first } } else { Command::RollBack { deployment: first } };
-        cluster.ask(end).unwrap();
+        cluster.submit(end).unwrap();
         cluster.settle();
-        assert_eq!(cluster.picture("/a"), "gone", "cancel: {cancel}");
+        assert_eq!(cluster.summary("/a"), "gone", "cancel: {cancel}");
         assert_eq!(cluster.state.deployment(second).unwrap().outcome, Some(Outcome::Succeeded), "cancel: {cancel}");
     }
 }
@@ -345,12 +349,12 @@ fn stale_plan_does_not_stop_replacements_as_surplus() {
     cluster.put(upgrade(app("/web", 2), 100, 100)).unwrap();
     cluster.settle();
     cluster.put(image(upgrade(app("/web", 2), 100, 100), "web:2")).unwrap();
-    assert_eq!(cluster.picture("/web"), "2 new staging, 2 old healthy");
+    assert_eq!(cluster.summary("/web"), "2 new staging, 2 old healthy");
     // A plan made for an earlier set of instances.
     let late = cluster.wanted("/web").into_iter().map(|it| Step::Stop { instance: it, reason: StopReason::Surplus });
-    assert_eq!(cluster.apply(Command::Execute { steps: late.collect() }), Err(Rejected::Nothing));
+    assert_eq!(cluster.apply(Command::Execute { steps: late.collect() }), Err(Rejected::NoChange));
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "2 new healthy");
+    assert_eq!(cluster.summary("/web"), "2 new healthy");
 }
 
 #[test]
@@ -359,11 +363,11 @@ fn cancelled_update_keeps_mixed_versions() {
     cluster.put(upgrade(app("/web", 4), 50, 0)).unwrap();
     cluster.settle();
     let update = cluster.put(image(upgrade(app("/web", 4), 50, 0), "web:2")).unwrap();
-    cluster.obey(Health::Healthy);
-    assert_eq!(cluster.picture("/web"), "2 new staging, 2 old healthy");
-    cluster.ask(Command::Cancel { deployment: update.deployment.unwrap() }).unwrap();
+    cluster.run_agents(Health::Healthy);
+    assert_eq!(cluster.summary("/web"), "2 new staging, 2 old healthy");
+    cluster.submit(Command::Cancel { deployment: update.deployment.unwrap() }).unwrap();
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "2 new healthy, 2 old healthy");
+    assert_eq!(cluster.summary("/web"), "2 new healthy, 2 old healthy");
 }
 
 #[test]
@@ -373,14 +377,14 @@ fn killed_instance_is_replaced_unless_scaling() {
     cluster.settle();
     let victim = cluster.wanted("/web")[1];
     let kill = |scale| Command::Kill { instances: vec![victim], scale, force: false, wipe: false };
-    assert_eq!(cluster.ask(kill(false)).unwrap().killed, [victim]);
+    assert_eq!(cluster.submit(kill(false)).unwrap().killed, [victim]);
     cluster.settle();
     assert_eq!((cluster.wanted("/web").len(), cluster.is_deploying()), (3, false));
-    assert_eq!(cluster.ask(kill(false)).unwrap().killed, [], "it is already gone");
+    assert_eq!(cluster.submit(kill(false)).unwrap().killed, [], "it is already gone");
 
     let victim = cluster.wanted("/web")[0];
     let applied =
-        cluster.ask(Command::Kill { instances: vec![victim], scale: true, force: false, wipe: false }).unwrap();
+        cluster.submit(Command::Kill { instances: vec![victim], scale: true, force: false, wipe: false }).unwrap();
     assert!(applied.deployment.is_some());
     cluster.settle();
     assert_eq!(cluster.wanted("/web").len(), 2);
@@ -393,14 +397,14 @@ fn deleted_app_disappears_after_its_instances_stop() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
-    cluster.ask(Command::RemoveApp { app: id("/web"), force: false }).unwrap();
-    assert_eq!(cluster.picture("/web"), "2 new stopping");
+    cluster.submit(Command::RemoveApp { app: id("/web"), force: false }).unwrap();
+    assert_eq!(cluster.summary("/web"), "2 new stopping");
     assert!(cluster.state.live_app(&id("/web")).is_none(), "it is hidden from users");
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "gone");
+    assert_eq!(cluster.summary("/web"), "gone");
     assert!(cluster.state.nodes().all(|it| it.used == Resources::default() && it.ports.is_empty()));
     let missing = Rejected::NoApp { app: id("/web") };
-    assert_eq!(cluster.ask(Command::RemoveApp { app: id("/web"), force: false }), Err(missing));
+    assert_eq!(cluster.submit(Command::RemoveApp { app: id("/web"), force: false }), Err(missing));
 }
 
 #[test]
@@ -419,8 +423,8 @@ fn rejects_nested_app_ids() {
 fn enforces_preconditions() {
     let mut cluster = Cluster::with_nodes(1);
     let mut put = |n, expect| {
-        let answer = cluster.apply(Command::PutApps { apps: vec![(app("/web", n), expect)], force: true });
-        answer.map(|it| it.version.unwrap())
+        let response = cluster.apply(Command::PutApps { apps: vec![(app("/web", n), expect)], force: true });
+        response.map(|it| it.version.unwrap())
     };
     assert_eq!(put(1, Expect::Version(Timestamp(5))), Err(Rejected::NoApp { app: id("/web") }));
     let version = put(1, Expect::Absent).unwrap();
@@ -450,18 +454,18 @@ fn deletion_cannot_be_undone_after_conflicting_creation() {
             cluster.put(shared.clone()).unwrap();
             cluster.settle();
             let removal = Command::RemoveApp { app: id("/a"), force: false };
-            let deployment = cluster.ask(removal).unwrap().deployment.unwrap();
+            let deployment = cluster.submit(removal).unwrap().deployment.unwrap();
             cluster.put(since.clone()).unwrap();
             let end = if cancel { Command::Cancel { deployment } } else { Command::RollBack { deployment } };
-            let refused = cluster.ask(end);
+            let refused = cluster.submit(end);
             assert!(
                 matches!(refused, Err(Rejected::Nested { .. } | Rejected::VolumeTaken { .. })),
                 "{} {cancel}: {refused:?}",
                 since.id
             );
             cluster.settle();
-            assert_eq!(cluster.picture("/a"), "gone");
-            assert_eq!(cluster.picture(since.id.as_str()), "1 new healthy");
+            assert_eq!(cluster.summary("/a"), "gone");
+            assert_eq!(cluster.summary(since.id.as_str()), "1 new healthy");
         }
     }
 }
@@ -472,11 +476,11 @@ fn unchanged_app_stays_with_its_deployment() {
     let first = cluster.put(app("/a", 1)).unwrap().deployment.unwrap();
     for force in [false, true] {
         let apps = vec![(app("/a", 1), Expect::Any), (app(&format!("/b{force}"), 1), Expect::Any)];
-        cluster.ask(Command::PutApps { apps, force }).unwrap();
+        cluster.submit(Command::PutApps { apps, force }).unwrap();
         assert_eq!(cluster.app("/a").deployment, Some(first), "it is not taken over");
     }
     let apps = vec![(app("/a", 2), Expect::Any), (app("/c", 1), Expect::Any)];
-    let refused = cluster.ask(Command::PutApps { apps, force: false });
+    let refused = cluster.submit(Command::PutApps { apps, force: false });
     assert_eq!(refused, Err(Rejected::Locked { deployments: vec![first] }));
 }
 
@@ -486,15 +490,15 @@ fn plan_size_is_bounded_for_large_apps() {
     let mut big = node("n1", &[]);
     big.capacity = Resources { cpu_milli: 1 << 40, memory_bytes: 1 << 50, disk_bytes: 0 };
     big.ports.last = 60_000;
-    cluster.ask(Command::Register { node: big }).unwrap();
+    cluster.submit(Command::Register { node: big }).unwrap();
     cluster.put(app("/many", 6_000)).unwrap();
     cluster.settle();
     cluster.apply(Command::RemoveApp { app: id("/many"), force: false }).unwrap();
-    let steps = plan(&cluster.state, &mut cluster.agenda, Moment(cluster.now)).steps;
+    let steps = plan(&cluster.state, &mut cluster.work_queue, ClusterTime(cluster.now)).steps;
     assert_eq!(steps.len(), plan::MAX_STEPS);
     cluster.apply(Command::Execute { steps }).unwrap();
     cluster.plan();
     // Twelve thousand reports, none of which may scan all instances.
     cluster.settle();
-    assert_eq!(cluster.picture("/many"), "gone");
+    assert_eq!(cluster.summary("/many"), "gone");
 }

@@ -12,7 +12,7 @@ fn group(id: &str, apps: Vec<AppSpec>) -> GroupUpdate {
 }
 
 fn put(cluster: &mut Cluster, update: GroupUpdate) -> Result<Applied, Rejected> {
-    cluster.ask(Command::PutGroup { update, absent: false, force: false })
+    cluster.submit(Command::PutGroup { update, absent: false, force: false })
 }
 
 fn apps(cluster: &Cluster) -> Vec<String> {
@@ -58,15 +58,15 @@ fn explicit_group_survives_when_empty() {
     cluster.put(app("/implied/web", 1)).unwrap();
     cluster.settle();
     for app in ["/made/web", "/implied/web"] {
-        cluster.ask(Command::RemoveApp { app: id(app), force: false }).unwrap();
+        cluster.submit(Command::RemoveApp { app: id(app), force: false }).unwrap();
     }
     cluster.settle();
     assert!(cluster.state.has_group(&path("/made")));
     assert!(!cluster.state.has_group(&path("/implied")));
     let remove = |group| Command::RemoveGroup { group, force: false };
-    cluster.ask(remove(path("/made"))).unwrap();
+    cluster.submit(remove(path("/made"))).unwrap();
     assert!(!cluster.state.has_group(&path("/made")));
-    let err = cluster.ask(remove(path("/made"))).unwrap_err();
+    let err = cluster.submit(remove(path("/made"))).unwrap_err();
     assert_eq!(err, Rejected::NoGroup { group: path("/made") });
 }
 
@@ -78,9 +78,9 @@ fn a_group_and_an_app_never_share_a_path() {
     put(&mut cluster, group("/shop", vec![])).unwrap();
     let before = cluster.state.clone();
     let create = |update| Command::PutGroup { update, absent: true, force: false };
-    assert_eq!(cluster.ask(create(group("/web", vec![]))), Err(Rejected::PathIsApp { path: path("/web") }));
+    assert_eq!(cluster.submit(create(group("/web", vec![]))), Err(Rejected::PathIsApp { path: path("/web") }));
     assert_eq!(put(&mut cluster, group("/web/in", vec![])), Err(Rejected::PathIsApp { path: path("/web") }));
-    assert_eq!(cluster.ask(create(group("/shop", vec![]))), Err(Rejected::GroupExists { group: path("/shop") }));
+    assert_eq!(cluster.submit(create(group("/shop", vec![]))), Err(Rejected::GroupExists { group: path("/shop") }));
     assert_eq!(cluster.put(app("/shop", 1)), Err(Rejected::PathIsGroup { path: path("/shop") }));
     assert_eq!(
         cluster.put(app("/web/in", 1)),
@@ -100,12 +100,12 @@ fn scaling_a_group_rounds_up_and_restarts_nothing() {
     cluster.settle();
     let before = cluster.wanted("/shop/web");
     let scale = |factor_ppm| Command::ScaleGroup { group: path("/shop"), factor_ppm, force: false };
-    cluster.ask(scale(1_500_000)).unwrap();
+    cluster.submit(scale(1_500_000)).unwrap();
     cluster.settle();
     let counts = ["/shop/web", "/shop/db", "/shop/off"].map(|it| cluster.wanted(it).len());
     assert_eq!(counts, [5, 2, 0]);
     assert!(before.iter().all(|it| cluster.wanted("/shop/web").contains(it)));
-    cluster.ask(scale(0)).unwrap();
+    cluster.submit(scale(0)).unwrap();
     cluster.settle();
     assert_eq!(["/shop/web", "/shop/db"].map(|it| cluster.wanted(it).len()), [0, 0]);
 }
@@ -123,19 +123,19 @@ fn restores_group_to_a_tree_version() {
     put(&mut cluster, GroupUpdate { apps: Some(vec![web, app("/shop/new", 1), app("/shop/db", 1)]), ..dependent })
         .unwrap();
     cluster.settle();
-    cluster.ask(Command::RemoveApp { app: id("/shop/web"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/shop/web"), force: false }).unwrap();
     cluster.settle();
     assert_eq!(apps(&cluster), ["/other", "/shop/db", "/shop/new"]);
 
     let restore = |version| Command::RestoreGroup { group: path("/shop"), version, force: false };
     let then = first.version.unwrap();
-    cluster.ask(restore(then)).unwrap();
+    cluster.submit(restore(then)).unwrap();
     cluster.settle();
     assert_eq!(apps(&cluster), ["/other", "/shop/db", "/shop/web"]);
     assert_eq!(cluster.app("/shop/web").current.spec.run.image, "web:1");
     assert_eq!(cluster.wanted("/shop/db"), db, "unchanged apps are not restarted");
     assert!(cluster.state.group(&path("/shop")).unwrap().current().unwrap().dependencies.is_empty());
-    assert_eq!(cluster.ask(restore(Timestamp(7))), Err(Rejected::NoGroupVersion { group: path("/shop") }));
+    assert_eq!(cluster.submit(restore(Timestamp(7))), Err(Rejected::NoGroupVersion { group: path("/shop") }));
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn prunes_tree_versions_and_their_tombstones() {
     cluster.put(app("/gone", 1)).unwrap();
     let with = cluster.state.tree_versions().next_back().unwrap();
     cluster.settle();
-    cluster.ask(Command::RemoveApp { app: id("/gone"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/gone"), force: false }).unwrap();
     cluster.settle();
     assert_eq!(cluster.state.apps_at(&PathId::root(), with).len(), 1, "it can still be restored");
     for n in 0..60 {
@@ -170,7 +170,7 @@ fn rollback_restores_only_what_the_deployment_changed() {
     };
     let deployment = put(&mut cluster, update).unwrap().deployment.unwrap();
     cluster.put(app("/else", 1)).unwrap();
-    cluster.ask(Command::RollBack { deployment }).unwrap();
+    cluster.submit(Command::RollBack { deployment }).unwrap();
     cluster.settle();
     assert_eq!(apps(&cluster), ["/else", "/shop/db", "/shop/web"]);
     assert_eq!([cluster.wanted("/shop/web"), cluster.wanted("/shop/db")], before, "the old instances stayed");

@@ -7,19 +7,19 @@ use std::sync::Arc;
 const HOUR_MS: u64 = 3_600_000;
 
 /// Builds a command for a cluster.
-type Ask = Box<dyn Fn(&Cluster) -> Command>;
+type CommandFactory = Box<dyn Fn(&Cluster) -> Command>;
 
 fn path(text: &str) -> PathId {
     PathId::parse(text).expect("a valid path")
 }
 
-fn terms(reason: &str, for_ms: Option<u64>) -> LockTerms {
-    LockTerms { reason: reason.to_owned(), link: String::new(), for_ms }
+fn terms(reason: &str, for_ms: Option<u64>) -> LockOptions {
+    LockOptions { reason: reason.to_owned(), link: String::new(), for_ms }
 }
 
 fn lock(cluster: &mut Cluster, who: &str, at: &str, for_ms: Option<u64>) -> Result<Arc<Lock>, Rejected> {
     let command = Command::Lock { path: path(at), terms: terms("load test", for_ms) };
-    cluster.ask_as(who, command).map(|it| it.lock.expect("a lock"))
+    cluster.submit_as(who, command).map(|it| it.lock.expect("a lock"))
 }
 
 fn put(spec: AppSpec) -> Command {
@@ -27,10 +27,10 @@ fn put(spec: AppSpec) -> Command {
 }
 
 /// Returns the lock that blocked a command, if any.
-fn guard(result: Result<Applied, Rejected>) -> Option<Guard> {
+fn guard(result: Result<Applied, Rejected>) -> Option<LockConflict> {
     match result {
-        Err(Rejected::Guarded(guard)) => Some(guard),
-        Ok(_) | Err(Rejected::Nothing) => None,
+        Err(Rejected::LockConflict(guard)) => Some(guard),
+        Ok(_) | Err(Rejected::NoChange) => None,
         Err(other) => panic!("{other:?}"),
     }
 }
@@ -56,7 +56,7 @@ fn lock_blocks_definition_changes_but_not_recovery() {
     let kill =
         |scale| move |it: &Cluster| Command::Kill { instances: it.wanted("/pay/api"), scale, force: true, wipe: false };
     let always = |command: Command| move |_: &Cluster| command.clone();
-    let refused: Vec<Ask> = vec![
+    let refused: Vec<CommandFactory> = vec![
         Box::new(always(put(image(app("/pay/api", 2), "web:2")))),
         Box::new(always(put(app("/pay/new", 1)))),
         Box::new(always(Command::ScaleApps {
@@ -68,7 +68,7 @@ fn lock_blocks_definition_changes_but_not_recovery() {
         Box::new(always(Command::RestoreApp {
             app: api(),
             version: before,
-            pin: Some(LockTerms::default()),
+            pin: Some(LockOptions::default()),
             force: true,
         })),
         Box::new(always(Command::PutGroup { update: unlisted, absent: false, force: true })),
@@ -77,15 +77,15 @@ fn lock_blocks_definition_changes_but_not_recovery() {
         Box::new(always(Command::RestoreGroup { group: pay(), version: tree, force: true })),
         Box::new(always(Command::RemoveGroup { group: pay(), force: true })),
         Box::new(kill(true)),
-        Box::new(always(Command::Pin { app: api(), terms: LockTerms::default() })),
-        Box::new(always(Command::Lock { path: path("/"), terms: LockTerms::default() })),
-        Box::new(always(Command::Lock { path: path("/pay/api"), terms: LockTerms::default() })),
+        Box::new(always(Command::Pin { app: api(), terms: LockOptions::default() })),
+        Box::new(always(Command::Lock { path: path("/"), terms: LockOptions::default() })),
+        Box::new(always(Command::Lock { path: path("/pay/api"), terms: LockOptions::default() })),
     ];
-    let taken: Vec<Ask> = vec![
+    let taken: Vec<CommandFactory> = vec![
         Box::new(always(put(app("/pay/api", 2)))),
         Box::new(always(put(image(app("/web", 2), "web:2")))),
         Box::new(always(Command::ResetBackoff { app: api() })),
-        Box::new(always(Command::Lock { path: path("/web"), terms: LockTerms::default() })),
+        Box::new(always(Command::Lock { path: path("/web"), terms: LockOptions::default() })),
         Box::new(kill(false)),
     ];
     for (commands, is_refused) in [(refused, true), (taken, false)] {
@@ -94,7 +94,7 @@ fn lock_blocks_definition_changes_but_not_recovery() {
             let held = lock(&mut cluster, "anna", "/pay", None).unwrap();
             let command = command(&cluster);
             let before = cluster.state.clone();
-            let guard = guard(cluster.ask_as("ben", command.clone()));
+            let guard = guard(cluster.submit_as("ben", command.clone()));
             assert_eq!(guard.as_ref().map(|it| &it.lock), is_refused.then_some(&held), "{command:?}");
             if is_refused {
                 assert!(before.apps().eq(cluster.state.apps()), "{command:?}");
@@ -102,10 +102,10 @@ fn lock_blocks_definition_changes_but_not_recovery() {
             // The lock's owner and the control plane are never blocked.
             let mut cluster = running();
             lock(&mut cluster, "anna", "/pay", None).unwrap();
-            assert_eq!(self::guard(cluster.ask_as("anna", command.clone())), None, "{command:?}");
+            assert_eq!(self::guard(cluster.submit_as("anna", command.clone())), None, "{command:?}");
             let mut cluster = running();
             lock(&mut cluster, "anna", "/pay", None).unwrap();
-            assert_eq!(self::guard(cluster.ask(command.clone())), None, "{command:?}");
+            assert_eq!(self::guard(cluster.submit(command.clone())), None, "{command:?}");
         }
     }
 }
@@ -115,9 +115,9 @@ fn active_deployment_continues_under_lock_and_others_cannot_end_it() {
     for command in [|deployment| Command::RollBack { deployment }, |deployment| Command::Cancel { deployment }] {
         let mut cluster = running();
         let update = put(image(app("/pay/api", 2), "web:2"));
-        let deployment = cluster.ask_as("ben", update).unwrap().deployment.unwrap();
+        let deployment = cluster.submit_as("ben", update).unwrap().deployment.unwrap();
         lock(&mut cluster, "anna", "/pay/api", None).unwrap();
-        assert!(guard(cluster.ask_as("ben", command(deployment))).is_some());
+        assert!(guard(cluster.submit_as("ben", command(deployment))).is_some());
         cluster.settle();
         assert!(!cluster.is_deploying());
         assert_eq!(cluster.app("/pay/api").current.spec.run.image, "web:2");
@@ -141,20 +141,20 @@ fn data_is_not_destroyed_under_a_lock() {
         wipe,
     };
     let wipe = kill(&cluster, true);
-    assert!(guard(cluster.ask_as("ben", wipe)).is_some());
+    assert!(guard(cluster.submit_as("ben", wipe)).is_some());
     let replace = kill(&cluster, false);
-    assert_eq!(guard(cluster.ask_as("ben", replace)), None);
+    assert_eq!(guard(cluster.submit_as("ben", replace)), None);
 }
 
 #[test]
 fn rejection_names_owner_reason_and_fix() {
     let mut cluster = running();
     let link = "https://issues/1423".to_owned();
-    let terms = LockTerms { reason: "load test".to_owned(), link, for_ms: Some(HOUR_MS) };
-    cluster.ask_as("anna", Command::Lock { path: path("/pay"), terms }).unwrap();
+    let terms = LockOptions { reason: "load test".to_owned(), link, for_ms: Some(HOUR_MS) };
+    cluster.submit_as("anna", Command::Lock { path: path("/pay"), terms }).unwrap();
     let since = cluster.state.time();
     cluster.wait(HOUR_MS / 2);
-    let refused = cluster.ask_as("ben", put(image(app("/pay/api", 2), "web:2"))).unwrap_err();
+    let refused = cluster.submit_as("ben", put(image(app("/pay/api", 2), "web:2"))).unwrap_err();
     let until = since.plus_ms(HOUR_MS);
     assert_eq!(
         refused.to_string(),
@@ -177,22 +177,22 @@ fn lock_ends_by_release_expiry_or_break() {
 
     let mut cluster = running();
     let held = lock(&mut cluster, "anna", "/pay", None).unwrap();
-    assert!(guard(cluster.ask_as("ben", unlock(&held, None))).is_some());
-    let how = ended(cluster.ask_as("ben", unlock(&held, Some("incident"))).unwrap());
+    assert!(guard(cluster.submit_as("ben", unlock(&held, None))).is_some());
+    let how = ended(cluster.submit_as("ben", unlock(&held, Some("incident"))).unwrap());
     assert_eq!(how, LockEnd::Broken { by: "ben".to_owned(), reason: "incident".to_owned() });
-    assert_eq!(cluster.ask_as("ben", unlock(&held, None)).unwrap_err(), Rejected::NoLock { lock: held.id });
-    assert_eq!(guard(cluster.ask_as("ben", update())), None);
+    assert_eq!(cluster.submit_as("ben", unlock(&held, None)).unwrap_err(), Rejected::NoLock { lock: held.id });
+    assert_eq!(guard(cluster.submit_as("ben", update())), None);
 
     let held = lock(&mut cluster, "anna", "/pay", None).unwrap();
-    let how = ended(cluster.ask_as("anna", unlock(&held, Some("not needed"))).unwrap());
+    let how = ended(cluster.submit_as("anna", unlock(&held, Some("not needed"))).unwrap());
     assert_eq!(how, LockEnd::Released { by: "anna".to_owned() });
 
     lock(&mut cluster, "anna", "/pay", None).unwrap();
     cluster.wait(LOCK_MS - 10);
-    assert!(guard(cluster.ask_as("ben", put(image(app("/pay/api", 2), "web:3")))).is_some());
+    assert!(guard(cluster.submit_as("ben", put(image(app("/pay/api", 2), "web:3")))).is_some());
     cluster.wait(20);
     assert_eq!(cluster.state.locks().count(), 0);
-    assert_eq!(guard(cluster.ask_as("ben", put(image(app("/pay/api", 2), "web:3")))), None);
+    assert_eq!(guard(cluster.submit_as("ben", put(image(app("/pay/api", 2), "web:3")))), None);
 }
 
 #[test]
@@ -201,12 +201,12 @@ fn lock_survives_leader_change_and_expires_on_time() {
     lock(&mut cluster, "anna", "/pay", Some(HOUR_MS)).unwrap();
     // Simulate a server that starts from a snapshot.
     cluster.state = cluster.state.clone().indexed();
-    cluster.agenda = Agenda::everything(&cluster.state);
+    cluster.work_queue = WorkQueue::everything(&cluster.state);
     cluster.wait(HOUR_MS - 100);
-    assert!(guard(cluster.ask_as("ben", put(image(app("/pay/api", 2), "web:2")))).is_some());
+    assert!(guard(cluster.submit_as("ben", put(image(app("/pay/api", 2), "web:2")))).is_some());
     cluster.wait(200);
     assert_eq!(cluster.state.locks().count(), 0, "the new leader expires it");
-    assert_eq!(cluster.agenda.n_timers(), Agenda::everything(&cluster.state).n_timers());
+    assert_eq!(cluster.work_queue.n_timers(), WorkQueue::everything(&cluster.state).n_timers());
 }
 
 #[test]
@@ -215,8 +215,8 @@ fn owner_can_extend_lock_up_to_a_week() {
     let first = lock(&mut cluster, "anna", "/pay", Some(HOUR_MS)).unwrap();
     cluster.wait(HOUR_MS / 2);
     let again =
-        Command::Lock { path: path("/pay"), terms: LockTerms { for_ms: Some(u64::MAX), ..LockTerms::default() } };
-    let extended = cluster.ask_as("anna", again).unwrap().lock.unwrap();
+        Command::Lock { path: path("/pay"), terms: LockOptions { for_ms: Some(u64::MAX), ..LockOptions::default() } };
+    let extended = cluster.submit_as("anna", again).unwrap().lock.unwrap();
     assert_eq!((extended.id, &extended.reason, extended.since), (first.id, &first.reason, first.since));
     assert_eq!(extended.until, Some(cluster.state.moment().plus_ms(LOCK_MS_MAX)));
     cluster.wait(HOUR_MS);
@@ -228,7 +228,7 @@ fn limits_lock_count_and_text_length() {
     let mut cluster = running();
     for n in 0..LOCKS_MAX {
         cluster
-            .ask(Command::PutGroup {
+            .submit(Command::PutGroup {
                 update: GroupUpdate { id: path(&format!("/g{n}")), apps: None, groups: None, dependencies: None },
                 absent: false,
                 force: true,
@@ -238,21 +238,21 @@ fn limits_lock_count_and_text_length() {
     }
     assert_eq!(lock(&mut cluster, "ben", "/web", None).unwrap_err(), Rejected::TooManyLocks { max: LOCKS_MAX });
     lock(&mut cluster, "anna", "/g0", Some(HOUR_MS)).unwrap();
-    let long = LockTerms { reason: "é".repeat(LOCK_TEXT_BYTES_MAX), link: "x".repeat(1 << 20), for_ms: None };
-    let pin = cluster.ask_as("ben", Command::Pin { app: id("/web"), terms: long }).unwrap().lock.unwrap();
+    let long = LockOptions { reason: "é".repeat(LOCK_TEXT_BYTES_MAX), link: "x".repeat(1 << 20), for_ms: None };
+    let pin = cluster.submit_as("ben", Command::Pin { app: id("/web"), terms: long }).unwrap().lock.unwrap();
     assert_eq!((pin.reason.len(), pin.link.len()), (LOCK_TEXT_BYTES_MAX, LOCK_TEXT_BYTES_MAX));
-    let nowhere = Command::Lock { path: path("/nowhere"), terms: LockTerms::default() };
-    assert_eq!(cluster.ask_as("ben", nowhere).unwrap_err(), Rejected::NoPath { path: path("/nowhere") });
+    let nowhere = Command::Lock { path: path("/nowhere"), terms: LockOptions::default() };
+    assert_eq!(cluster.submit_as("ben", nowhere).unwrap_err(), Rejected::NoPath { path: path("/nowhere") });
 }
 
 #[test]
 fn rollback_pins_and_blocks_next_deploy() {
     let mut cluster = running();
     let good = cluster.app("/pay/api").current.version;
-    cluster.ask_as("ci", put(image(app("/pay/api", 2), "web:2"))).unwrap();
+    cluster.submit_as("ci", put(image(app("/pay/api", 2), "web:2"))).unwrap();
     cluster.settle();
     cluster
-        .ask_as(
+        .submit_as(
             "ben",
             Command::ScaleApps {
                 apps: vec![Scaling { app: id("/pay/api"), instances: 5, expect: Expect::Any }],
@@ -262,14 +262,14 @@ fn rollback_pins_and_blocks_next_deploy() {
         .unwrap();
     cluster.settle();
     let pin = Some(terms("answers 500", None));
-    cluster.ask_as("anna", Command::RestoreApp { app: id("/pay/api"), version: good, pin, force: false }).unwrap();
+    cluster.submit_as("anna", Command::RestoreApp { app: id("/pay/api"), version: good, pin, force: false }).unwrap();
     cluster.settle();
     let now = &cluster.app("/pay/api").current.spec;
     assert_eq!((now.run.image.as_str(), now.instances), ("web:1", 5), "a rollback keeps the instance count");
 
     // The pin blocks its owner too, because CI jobs run under users' names.
     for who in ["ci", "anna"] {
-        let refused = cluster.ask_as(who, put(image(app("/pay/api", 5), "web:3"))).unwrap_err();
+        let refused = cluster.submit_as(who, put(image(app("/pay/api", 5), "web:3"))).unwrap_err();
         let since = cluster.state.pin(&id("/pay/api")).unwrap().since;
         assert_eq!(
             refused.to_string(),
@@ -279,39 +279,39 @@ fn rollback_pins_and_blocks_next_deploy() {
             )
         );
     }
-    assert!(guard(cluster.ask_as("ci", Command::RemoveApp { app: id("/pay/api"), force: true })).is_some());
+    assert!(guard(cluster.submit_as("ci", Command::RemoveApp { app: id("/pay/api"), force: true })).is_some());
     // Scaling and restarting are still allowed.
-    assert_eq!(guard(cluster.ask_as("ci", put(app("/pay/api", 3)))), None);
+    assert_eq!(guard(cluster.submit_as("ci", put(app("/pay/api", 3)))), None);
     cluster.settle();
-    assert_eq!(guard(cluster.ask_as("ci", Command::RestartApp { app: id("/pay/api"), force: false })), None);
+    assert_eq!(guard(cluster.submit_as("ci", Command::RestartApp { app: id("/pay/api"), force: false })), None);
     cluster.settle();
 
     // Another rollback replaces the pin.
     let older = cluster.app("/pay/api").current.version;
     let back = |pin| Command::RestoreApp { app: id("/pay/api"), version: older, pin, force: false };
-    cluster.ask_as("ben", back(Some(LockTerms::default()))).unwrap();
+    cluster.submit_as("ben", back(Some(LockOptions::default()))).unwrap();
     let pin = Arc::clone(cluster.state.pin(&id("/pay/api")).unwrap());
     assert_eq!((pin.pinned, pin.owner.as_str(), cluster.state.locks().count()), (Some(older), "ben", 1));
     cluster.wait(100 * LOCK_MS_MAX);
-    assert!(guard(cluster.ask_as("ci", put(image(app("/pay/api", 3), "web:3")))).is_some(), "a pin does not expire");
-    cluster.ask_as("ci", Command::Unlock { lock: pin.id, broken: None }).unwrap();
-    assert_eq!(guard(cluster.ask_as("ci", put(image(app("/pay/api", 3), "web:3")))), None);
+    assert!(guard(cluster.submit_as("ci", put(image(app("/pay/api", 3), "web:3")))).is_some(), "a pin does not expire");
+    cluster.submit_as("ci", Command::Unlock { lock: pin.id, broken: None }).unwrap();
+    assert_eq!(guard(cluster.submit_as("ci", put(image(app("/pay/api", 3), "web:3")))), None);
     let never = Command::RestoreApp { app: id("/web"), version: Timestamp(1), pin: None, force: false };
-    let refused = cluster.ask_as("ci", never).unwrap_err();
+    let refused = cluster.submit_as("ci", never).unwrap_err();
     assert_eq!(refused, Rejected::NoAppVersion { app: id("/web"), version: Timestamp(1) });
 }
 
 #[test]
 fn pin_is_removed_with_app_but_lock_stays() {
     let mut cluster = running();
-    cluster.ask_as("anna", Command::Pin { app: id("/web"), terms: LockTerms::default() }).unwrap();
+    cluster.submit_as("anna", Command::Pin { app: id("/web"), terms: LockOptions::default() }).unwrap();
     lock(&mut cluster, "anna", "/web", None).unwrap();
-    cluster.ask(Command::RemoveApp { app: id("/web"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/web"), force: false }).unwrap();
     cluster.settle();
     let left: Vec<_> = cluster.state.locks().map(|it| it.pinned).collect();
     assert_eq!(left, [None]);
-    assert!(guard(cluster.ask_as("ben", put(app("/web", 1)))).is_some());
-    assert_eq!(guard(cluster.ask_as("anna", put(app("/web", 1)))), None);
+    assert!(guard(cluster.submit_as("ben", put(app("/web", 1)))).is_some());
+    assert_eq!(guard(cluster.submit_as("anna", put(app("/web", 1)))), None);
 }
 
 #[test]
@@ -320,12 +320,12 @@ fn automatic_rollback_pins_if_configured() {
         let mut cluster = running();
         let settings =
             Settings { deployment_rollback: true, deployment_pin: pins, deployment_deadline_ms: 10_000, ..settings() };
-        cluster.ask(Command::Configure { settings }).unwrap();
+        cluster.submit(Command::Configure { settings }).unwrap();
         let good = cluster.app("/web").current.version;
-        let bad = cluster.ask_as("ci", put(image(app("/web", 2), "web:2"))).unwrap().deployment.unwrap();
+        let bad = cluster.submit_as("ci", put(image(app("/web", 2), "web:2"))).unwrap().deployment.unwrap();
         cluster.wait(11_000);
         cluster.settle();
-        let again = guard(cluster.ask_as("ci", put(image(app("/web", 2), "web:2"))));
+        let again = guard(cluster.submit_as("ci", put(image(app("/web", 2), "web:2"))));
         assert_eq!(again.as_ref().and_then(|it| it.lock.pinned), pins.then_some(good));
         if let Some(guard) = again {
             let why = format!("deployment {bad} to version");

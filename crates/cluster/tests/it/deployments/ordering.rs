@@ -6,9 +6,9 @@ use cluster::scheduling::explain;
 use cluster::scheduling::plan;
 use cluster::state::layers;
 use cluster::*;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 
-fn after(mut spec: AppSpec, dependencies: &[&str]) -> AppSpec {
+fn depending_on(mut spec: AppSpec, dependencies: &[&str]) -> AppSpec {
     spec.policy.dependencies = dependencies.iter().map(|it| PathId::parse(it).unwrap()).collect();
     spec
 }
@@ -20,11 +20,11 @@ fn labelled(mut spec: AppSpec, name: &str, value: &str) -> AppSpec {
 
 fn put_all(cluster: &mut Cluster, apps: &[AppSpec]) -> Result<Applied, Rejected> {
     let apps = apps.iter().map(|it| (it.clone(), Expect::Any)).collect();
-    cluster.ask(Command::PutApps { apps, force: false })
+    cluster.submit(Command::PutApps { apps, force: false })
 }
 
 /// Returns the apps in the order in which they get their first new instance.
-fn order(cluster: &mut Cluster, apps: &[&str]) -> Vec<Vec<String>> {
+fn start_order(cluster: &mut Cluster, apps: &[&str]) -> Vec<Vec<String>> {
     let mut order: Vec<Vec<String>> = Vec::new();
     for _ in 0..50 {
         let started: Vec<String> = order.concat();
@@ -40,7 +40,7 @@ fn order(cluster: &mut Cluster, apps: &[&str]) -> Vec<Vec<String>> {
         if !fresh.is_empty() {
             order.push(fresh);
         }
-        cluster.obey(Health::Healthy);
+        cluster.run_agents(Health::Healthy);
         cluster.plan();
     }
     order
@@ -50,17 +50,17 @@ fn order(cluster: &mut Cluster, apps: &[&str]) -> Vec<Vec<String>> {
 fn apps_are_deployed_after_those_they_depend_on() {
     let mut cluster = Cluster::with_nodes(3);
     let apps = [
-        after(app("/a/front", 1), &["/a/api", "/b"]),
-        after(app("/a/api", 1), &["/db/main"]),
+        depending_on(app("/a/front", 1), &["/a/api", "/b"]),
+        depending_on(app("/a/api", 1), &["/db/main"]),
         app("/b/one", 1),
-        after(app("/b/two", 1), &["/b/one"]),
+        depending_on(app("/b/two", 1), &["/b/one"]),
         app("/db/main", 1),
-        after(app("/free", 1), &["/nowhere"]),
+        depending_on(app("/free", 1), &["/nowhere"]),
     ];
     put_all(&mut cluster, &apps).unwrap();
     let names = ["/a/front", "/a/api", "/b/one", "/b/two", "/db/main", "/free"];
     let expect = [vec!["/b/one", "/db/main", "/free"], vec!["/a/api", "/b/two"], vec!["/a/front"]];
-    assert_eq!(order(&mut cluster, &names), expect);
+    assert_eq!(start_order(&mut cluster, &names), expect);
     assert!(!cluster.is_deploying());
 }
 
@@ -82,21 +82,21 @@ fn a_group_that_depends_on_another_waits_with_all_its_apps() {
         ]),
         dependencies: None,
     };
-    cluster.ask(Command::PutGroup { update, absent: false, force: false }).unwrap();
+    cluster.submit(Command::PutGroup { update, absent: false, force: false }).unwrap();
     let names = ["/first/x", "/first/y", "/second/z"];
-    assert_eq!(order(&mut cluster, &names), [vec!["/second/z"], vec!["/first/x", "/first/y"]]);
+    assert_eq!(start_order(&mut cluster, &names), [vec!["/second/z"], vec!["/first/x", "/first/y"]]);
 }
 
 #[test]
 fn rejects_dependency_cycles() {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.put(after(app("/g/a", 1), &["/b"])).unwrap();
+    cluster.put(depending_on(app("/g/a", 1), &["/b"])).unwrap();
     let before = cluster.state.clone();
     for circle in [
-        vec![after(app("/b", 1), &["/g/a"])],
-        vec![after(app("/b", 1), &["/g"])],
-        vec![after(app("/b", 1), &["/c"]), after(app("/c", 1), &["/b"])],
-        vec![after(app("/b", 1), &["/b"])],
+        vec![depending_on(app("/b", 1), &["/g/a"])],
+        vec![depending_on(app("/b", 1), &["/g"])],
+        vec![depending_on(app("/b", 1), &["/c"]), depending_on(app("/c", 1), &["/b"])],
+        vec![depending_on(app("/b", 1), &["/b"])],
     ] {
         assert_eq!(put_all(&mut cluster, &circle), Err(Rejected::Cyclic), "{circle:?}");
     }
@@ -106,10 +106,11 @@ fn rejects_dependency_cycles() {
 #[test]
 fn waiting_app_keeps_its_old_version() {
     let mut cluster = Cluster::with_nodes(3);
-    put_all(&mut cluster, &[app("/db", 1), after(app("/web", 2), &["/db"])]).unwrap();
+    put_all(&mut cluster, &[app("/db", 1), depending_on(app("/web", 2), &["/db"])]).unwrap();
     cluster.settle();
     let old = cluster.wanted("/web");
-    put_all(&mut cluster, &[image(app("/db", 1), "db:2"), after(image(app("/web", 3), "web:2"), &["/db"])]).unwrap();
+    put_all(&mut cluster, &[image(app("/db", 1), "db:2"), depending_on(image(app("/web", 3), "web:2"), &["/db"])])
+        .unwrap();
     assert_eq!(cluster.wanted("/web"), old);
     cluster.crash(old[0]);
     cluster.wait(5_000);
@@ -118,22 +119,23 @@ fn waiting_app_keeps_its_old_version() {
     let replacement = cluster.state.instance(now[1]).unwrap();
     assert_eq!(cluster.state.spec_of(replacement).unwrap().run.image, "web:1", "the old image");
     let deployment = cluster.state.active_deployments().next().unwrap().clone();
-    let why = explain::deployment(&cluster.state, &deployment, Moment(cluster.now)).join("; ");
+    let why = explain::deployment(&cluster.state, &deployment, ClusterTime(cluster.now)).join("; ");
     assert!(why.ends_with("/web wait for those that they depend on"), "{why}");
     cluster.settle();
     assert_eq!(cluster.wanted("/web").len(), 3);
-    assert_eq!(cluster.picture("/web"), "3 new healthy");
+    assert_eq!(cluster.summary("/web"), "3 new healthy");
 }
 
 #[test]
 fn forced_change_of_waiting_app_skips_intermediate_version() {
     let mut cluster = Cluster::with_nodes(3);
-    put_all(&mut cluster, &[app("/db", 1), after(app("/web", 2), &["/db"])]).unwrap();
+    put_all(&mut cluster, &[app("/db", 1), depending_on(app("/web", 2), &["/db"])]).unwrap();
     cluster.settle();
     let old = cluster.wanted("/web");
-    put_all(&mut cluster, &[image(app("/db", 1), "db:2"), after(image(app("/web", 2), "web:2"), &["/db"])]).unwrap();
-    let third = after(image(app("/web", 2), "web:3"), &["/db"]);
-    cluster.ask(Command::PutApps { apps: vec![(third, Expect::Any)], force: true }).unwrap();
+    put_all(&mut cluster, &[image(app("/db", 1), "db:2"), depending_on(image(app("/web", 2), "web:2"), &["/db"])])
+        .unwrap();
+    let third = depending_on(image(app("/web", 2), "web:3"), &["/db"]);
+    cluster.submit(Command::PutApps { apps: vec![(third, Expect::Any)], force: true }).unwrap();
     assert_eq!(cluster.wanted("/web"), old, "/db is not done, so it still waits");
     cluster.settle();
     assert!(cluster.state.instances().all(|it| cluster.state.spec_of(it).unwrap().run.image != "web:2"));
@@ -147,9 +149,9 @@ fn removals_come_first() {
     let group =
         |apps| GroupUpdate { id: PathId::parse("/g").unwrap(), apps: Some(apps), groups: None, dependencies: None };
     let put = |update| Command::PutGroup { update, absent: false, force: false };
-    cluster.ask(put(group(vec![app("/g/old", 1)]))).unwrap();
+    cluster.submit(put(group(vec![app("/g/old", 1)]))).unwrap();
     cluster.settle();
-    cluster.ask(put(group(vec![app("/g/new", 1)]))).unwrap();
+    cluster.submit(put(group(vec![app("/g/new", 1)]))).unwrap();
     assert_eq!(cluster.wanted("/g/new").len(), 0);
     let deployment = cluster.state.active_deployments().next().unwrap();
     assert_eq!((deployment.step, deployment.n_steps()), (1, 2));
@@ -171,10 +173,10 @@ fn readiness_check() -> ReadinessCheck {
 }
 
 /// Deploys an app that never becomes healthy, and waits `seconds`.
-fn hopeless(cluster: &mut Cluster, spec: AppSpec, seconds: u64) -> DeploymentId {
+fn deploy_unhealthy(cluster: &mut Cluster, spec: AppSpec, seconds: u64) -> DeploymentId {
     let deployment = cluster.put(spec).unwrap().deployment.unwrap();
     for _ in 0..seconds {
-        cluster.obey(Health::Unhealthy);
+        cluster.run_agents(Health::Unhealthy);
         cluster.wait(1_000);
     }
     deployment
@@ -187,7 +189,7 @@ fn stalled_deployment_fails_with_reason() {
     cluster.settle();
     let old = cluster.wanted("/web");
     let spec = image(app("/web", 2), "bad:1");
-    let id = hopeless(&mut cluster, spec.clone(), 599);
+    let id = deploy_unhealthy(&mut cluster, spec.clone(), 599);
     assert!(cluster.is_deploying(), "the ten-minute deadline has not passed");
     cluster.wait(5_000);
     let Some(Outcome::Failed { reason, rolled_back_by: None }) = &cluster.state.deployment(id).unwrap().outcome else {
@@ -198,20 +200,20 @@ fn stalled_deployment_fails_with_reason() {
     assert!(!cluster.is_deploying());
     // Zero means no deadline, as in Marathon.
     let patient = labelled(image(spec, "bad:2"), DEADLINE_LABEL, "0");
-    hopeless(&mut cluster, patient, 2_000);
+    deploy_unhealthy(&mut cluster, patient, 2_000);
     assert!(cluster.is_deploying());
 }
 
 #[test]
 fn failed_deployment_rolls_back_if_configured() {
     let mut cluster = Cluster::with_nodes(3);
-    put_all(&mut cluster, &[app("/db", 1), after(app("/web", 2), &["/db"])]).unwrap();
+    put_all(&mut cluster, &[app("/db", 1), depending_on(app("/web", 2), &["/db"])]).unwrap();
     cluster.settle();
     let before = [cluster.wanted("/db"), cluster.wanted("/web")];
     let bad = labelled(labelled(image(app("/db", 1), "bad:1"), DEADLINE_LABEL, "30"), ROLLBACK_LABEL, "true");
-    let put = put_all(&mut cluster, &[bad, after(image(app("/web", 2), "web:2"), &["/db"])]).unwrap();
+    let put = put_all(&mut cluster, &[bad, depending_on(image(app("/web", 2), "web:2"), &["/db"])]).unwrap();
     for _ in 0..40 {
-        cluster.obey(Health::Unhealthy);
+        cluster.run_agents(Health::Unhealthy);
         cluster.wait(1_000);
     }
     cluster.settle();
@@ -228,17 +230,17 @@ fn deleted_app_returns_only_by_rollback() {
         |apps| GroupUpdate { id: PathId::parse("/g").unwrap(), apps: Some(apps), groups: None, dependencies: None };
     let put = |update| Command::PutGroup { update, absent: false, force: false };
     let mut cluster = Cluster::with_nodes(2);
-    cluster.ask(put(group(vec![app("/g/old", 1)]))).unwrap();
+    cluster.submit(put(group(vec![app("/g/old", 1)]))).unwrap();
     cluster.settle();
     let home = cluster.state.instance(cluster.wanted("/g/old")[0]).unwrap().node.clone();
     cluster.apply(Command::Degrade { node: home, reason: Some("stuck".to_owned()), mute: None, clock: None }).unwrap();
     let update = labelled(app("/g/new", 1), DEADLINE_LABEL, "5");
-    let deployment = cluster.ask(put(group(vec![update]))).unwrap().deployment.unwrap();
+    let deployment = cluster.submit(put(group(vec![update]))).unwrap().deployment.unwrap();
     cluster.wait(60_000);
     assert!(cluster.is_deploying(), "it waits for the old one's container");
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     assert!(cluster.state.app(&id("/g/old")).is_none());
-    cluster.ask(Command::RollBack { deployment }).unwrap();
+    cluster.submit(Command::RollBack { deployment }).unwrap();
     cluster.settle();
     assert_eq!((cluster.wanted("/g/old").len(), cluster.wanted("/g/new").len()), (1, 0));
 }
@@ -254,7 +256,7 @@ fn crash_loop_is_not_progress() {
         for instance in cluster.wanted("/web") {
             cluster.crash(instance);
         }
-        cluster.obey(Health::Unknown);
+        cluster.run_agents(Health::Unknown);
         cluster.wait(1_000);
         if cluster.state.deployment(id).unwrap().outcome.is_some() {
             break;
@@ -274,23 +276,23 @@ fn a_new_instance_takes_over_only_when_it_is_ready() {
     let mut spec = image(app("/web", 1), "web:2");
     spec.policy.readiness_checks = vec![readiness_check()];
     cluster.put(spec).unwrap();
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     let [_, new] = cluster.wanted("/web")[..] else { panic!("expected both instances") };
     assert!(cluster.wanted("/web").contains(&old), "healthy, but not ready");
     let running = |ready, status| {
         let response = ReadinessResponse { status, content_type: String::new(), body: String::new() };
         let readiness = Readiness { ready, response: Some(Box::new(response)) };
-        Seen::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness }
+        ObservedState::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness }
     };
-    cluster.see(new, running(false, 503));
+    cluster.report(new, running(false, 503));
     let deployment = cluster.state.active_deployments().next().unwrap().clone();
-    let why = explain::deployment(&cluster.state, &deployment, Moment(cluster.now)).join("; ");
+    let why = explain::deployment(&cluster.state, &deployment, ClusterTime(cluster.now)).join("; ");
     assert!(why.contains("their readiness check answers 503"), "{why}");
-    cluster.see(new, running(true, 200));
+    cluster.report(new, running(true, 200));
     assert_eq!(cluster.wanted("/web"), [new]);
     cluster.settle();
     assert!(!cluster.is_deploying());
-    cluster.see(new, running(false, 503));
+    cluster.report(new, running(false, 503));
     assert!(cluster.app("/web").is_ready(cluster.state.instance(new).unwrap()), "once ready, always ready");
 }
 
@@ -300,16 +302,16 @@ fn old_instances_use_their_own_health_checks() {
     let mut unchecked = app("/web", 3);
     unchecked.policy.health_checks.clear();
     cluster.put(unchecked).unwrap();
-    cluster.obey(Health::Unknown);
+    cluster.run_agents(Health::Unknown);
     cluster.put(image(app("/web", 3), "web:2")).unwrap();
-    assert_eq!(cluster.picture("/web"), "3 new staging, 3 old running", "none counts as unhealthy");
+    assert_eq!(cluster.summary("/web"), "3 new staging, 3 old running", "none counts as unhealthy");
 }
 
 #[test]
 fn rejects_too_many_concurrent_deployments() {
     let mut cluster = Cluster::with_nodes(1);
     let settings = Settings { max_deployments: 2, ..settings() };
-    cluster.ask(Command::Configure { settings }).unwrap();
+    cluster.submit(Command::Configure { settings }).unwrap();
     cluster.put(app("/a", 1)).unwrap();
     cluster.put(app("/b", 1)).unwrap();
     assert_eq!(cluster.put(app("/c", 1)), Err(Rejected::TooManyDeployments { max: 2 }));
@@ -323,7 +325,7 @@ fn launch_timeout_replaces_instance_and_resets_on_progress() {
     cluster.put(app("/web", 1)).unwrap();
     let first = cluster.wanted("/web")[0];
     cluster.wait(200_000);
-    cluster.see(first, Seen::Staging { message: "pulling image web:1".to_owned() });
+    cluster.report(first, ObservedState::Staging { message: "pulling image web:1".to_owned() });
     cluster.wait(200_000);
     assert_eq!(cluster.wanted("/web"), [first], "it reported progress");
     cluster.wait(100_000);
@@ -337,7 +339,7 @@ fn restart_on_policy_change_matches_marathon() {
     for (restart, replaced) in [(false, false), (true, true)] {
         let mut cluster = Cluster::with_nodes(1);
         let settings = Settings { restart_on_policy_change: restart, ..settings() };
-        let _ = cluster.ask(Command::Configure { settings });
+        let _ = cluster.submit(Command::Configure { settings });
         cluster.put(app("/web", 1)).unwrap();
         cluster.settle();
         let before = cluster.wanted("/web");
@@ -369,10 +371,10 @@ fn scaling_down_keeps_groups_even() {
 fn failed_rollback_is_not_rolled_back() {
     let mut cluster = Cluster::with_nodes(2);
     let settings = Settings { deployment_rollback: true, deployment_deadline_ms: 10_000, ..settings() };
-    cluster.ask(Command::Configure { settings }).unwrap();
+    cluster.submit(Command::Configure { settings }).unwrap();
     cluster.put(upgrade(app("/web", 1), 0, 0)).unwrap();
     cluster.settle();
-    let bad = hopeless(&mut cluster, image(upgrade(app("/web", 1), 0, 0), "bad:1"), 60);
+    let bad = deploy_unhealthy(&mut cluster, image(upgrade(app("/web", 1), 0, 0), "bad:1"), 60);
     let Some(Outcome::Failed { rolled_back_by: Some(back), .. }) = cluster.state.deployment(bad).unwrap().outcome
     else {
         panic!("{:?}", cluster.state.deployment(bad));
@@ -386,19 +388,23 @@ fn failed_rollback_is_not_rolled_back() {
 #[test]
 fn backoff_resets_when_app_starts_its_turn() {
     let mut cluster = Cluster::with_nodes(2);
-    put_all(&mut cluster, &[app("/db", 1), after(app("/web", 1), &["/db"])]).unwrap();
+    put_all(&mut cluster, &[app("/db", 1), depending_on(app("/web", 1), &["/db"])]).unwrap();
     cluster.settle();
-    put_all(&mut cluster, &[image(app("/db", 1), "db:2"), after(image(app("/web", 1), "web:2"), &["/db"])]).unwrap();
+    put_all(&mut cluster, &[image(app("/db", 1), "db:2"), depending_on(image(app("/web", 1), "web:2"), &["/db"])])
+        .unwrap();
     let old = cluster.wanted("/web")[0];
     cluster.crash(old);
     assert_ne!(cluster.app("/web").backoff, Backoff::default());
     let (db, web) = (cluster.wanted("/db"), cluster.wanted("/web"));
     for instance in db.into_iter().chain(web) {
         let health = Health::Healthy;
-        cluster.see(instance, Seen::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() });
+        cluster.report(
+            instance,
+            ObservedState::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() },
+        );
     }
-    cluster.obey(Health::Healthy);
-    assert!(cluster.app("/web").is_turning());
+    cluster.run_agents(Health::Healthy);
+    assert!(cluster.app("/web").is_rolling_out());
     assert_eq!(cluster.app("/web").backoff, Backoff::default());
 }
 
@@ -408,13 +414,13 @@ fn scaling_down_during_update_keeps_ready_instances() {
     let mut spec = upgrade(app("/web", 3), 0, 0);
     spec.policy.readiness_checks = vec![readiness_check()];
     cluster.put(spec.clone()).unwrap();
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     let first = cluster.wanted("/web")[0];
     let readiness = Readiness { ready: true, response: None };
-    cluster.see(first, Seen::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness });
+    cluster.report(first, ObservedState::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness });
     spec.policy.kill_selection = KillSelection::OldestFirst;
     spec.instances = 1;
-    cluster.ask(Command::PutApps { apps: vec![(spec, Expect::Any)], force: true }).unwrap();
+    cluster.submit(Command::PutApps { apps: vec![(spec, Expect::Any)], force: true }).unwrap();
     assert_eq!(cluster.wanted("/web"), [first]);
 }
 
@@ -427,9 +433,9 @@ fn stale_plan_counts_only_ready_replacements() {
     let mut spec = image(upgrade(app("/web", 1), 100, 0), "web:2");
     spec.policy.readiness_checks = vec![readiness_check()];
     cluster.put(spec).unwrap();
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     let late = Step::Stop { instance: old, reason: StopReason::Replaced };
-    assert_eq!(cluster.apply(Command::Execute { steps: vec![late] }), Err(Rejected::Nothing));
+    assert_eq!(cluster.apply(Command::Execute { steps: vec![late] }), Err(Rejected::NoChange));
 }
 
 #[test]
@@ -441,9 +447,9 @@ fn impossible_rollback_is_explained() {
     let apps = Some(vec![patient]);
     let update = GroupUpdate { id: PathId::parse("/g").unwrap(), apps, groups: None, dependencies: None };
     let put = Command::PutGroup { update, absent: false, force: false };
-    let deployment = cluster.ask(put).unwrap().deployment.unwrap();
-    cluster.obey(Health::Unhealthy);
-    assert_eq!(cluster.picture("/g/old"), "gone");
+    let deployment = cluster.submit(put).unwrap().deployment.unwrap();
+    cluster.run_agents(Health::Unhealthy);
+    assert_eq!(cluster.summary("/g/old"), "gone");
     cluster.put(app("/g/old/inside", 0)).unwrap();
     cluster.wait(10_000);
     let Some(Outcome::Failed { reason, rolled_back_by: None }) = &cluster.state.deployment(deployment).unwrap().outcome
@@ -474,7 +480,7 @@ fn long_dependency_chain_does_not_overflow_the_stack() {
 #[test]
 fn rejects_dependency_chain_over_limit() {
     let max = layers::CHAIN_MAX as usize;
-    let link = |n: usize| after(app(&format!("/chain/app-{n:04}"), 0), &[&format!("/chain/app-{:04}", n + 1)]);
+    let link = |n: usize| depending_on(app(&format!("/chain/app-{n:04}"), 0), &[&format!("/chain/app-{:04}", n + 1)]);
     let chain = |n: usize| -> Vec<AppSpec> {
         (0..n - 1).map(link).chain([app(&format!("/chain/app-{:04}", n - 1), 0)]).collect()
     };
@@ -490,23 +496,23 @@ fn rejects_dependency_chain_over_limit() {
     cluster.settle();
 
     // Prepend one more, through an app's or a group's dependencies.
-    let before = after(app("/first", 0), &["/chain/app-0000"]);
+    let before = depending_on(app("/first", 0), &["/chain/app-0000"]);
     assert_eq!(cluster.put(before), too_deep("/first", max + 1));
     cluster.put(app("/g/first", 0)).unwrap();
     cluster.settle();
     let dependencies = Some(vec![PathId::parse("/chain").unwrap()]);
     let update = GroupUpdate { id: PathId::parse("/g").unwrap(), apps: None, groups: None, dependencies };
     let put = Command::PutGroup { update, absent: false, force: false };
-    assert_eq!(cluster.ask(put).map(drop), too_deep("/g/first", max + 1).map(|_: Applied| ()));
+    assert_eq!(cluster.submit(put).map(drop), too_deep("/g/first", max + 1).map(|_: Applied| ()));
 
     // A chain may grow at its far end. Apps whose dependencies are unchanged are not rejected for that.
     let last = format!("/chain/app-{:04}", max - 1);
-    cluster.put(after(app(&last, 0), &["/tail"])).unwrap();
+    cluster.put(depending_on(app(&last, 0), &["/tail"])).unwrap();
     cluster.put(app("/tail", 0)).unwrap();
     cluster.settle();
     cluster.put(AppSpec { instances: 1, ..link(0) }).unwrap();
     cluster.settle();
-    let more = after(link(0), &["/chain/app-0001", "/tail"]);
+    let more = depending_on(link(0), &["/chain/app-0001", "/tail"]);
     assert_eq!(cluster.put(more), too_deep("/chain/app-0000", max + 1));
 }
 
@@ -516,10 +522,10 @@ fn failure_text_is_bounded() {
     let apps: Vec<AppSpec> = (0..60).map(|n| labelled(app(&format!("/app-{n}"), 1), DEADLINE_LABEL, "60")).collect();
     put_all(&mut cluster, &apps).unwrap();
     for instance in cluster.state.instances().map(|it| it.id).collect::<Vec<_>>() {
-        cluster.see(instance, Seen::Staging { message: "ö".repeat(100_000) });
+        cluster.report(instance, ObservedState::Staging { message: "ö".repeat(100_000) });
     }
     let deployment = cluster.state.active_deployments().next().unwrap().clone();
-    let sentences = explain::deployment(&cluster.state, &deployment, Moment(cluster.now));
+    let sentences = explain::deployment(&cluster.state, &deployment, ClusterTime(cluster.now));
     assert!(sentences.len() <= 2 * explain::SENTENCES, "{} sentences", sentences.len());
     assert!(sentences.iter().all(|it| it.len() < 1_000), "{sentences:?}");
     assert_eq!(sentences.last().unwrap(), "and 40 more apps");
@@ -538,7 +544,7 @@ fn plan_fits_in_a_log_entry() {
     cluster.apply(Command::PutApps { apps, force: false }).unwrap();
     let mut settled = 0;
     while settled < n {
-        let steps = plan(&cluster.state, &mut cluster.agenda, Moment(cluster.now)).steps;
+        let steps = plan(&cluster.state, &mut cluster.work_queue, ClusterTime(cluster.now)).steps;
         let bytes: usize = steps.iter().map(Step::bytes_max).sum();
         assert!(bytes < plan::MAX_BYTES + 1_000 && !steps.is_empty(), "{} steps, {bytes} bytes", steps.len());
         settled += steps.iter().filter(|it| matches!(it, Step::Settle { .. })).count();
@@ -552,23 +558,23 @@ fn app_that_is_ready_early_settles_only_on_its_turn() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.put(app("/db", 1)).unwrap();
     cluster.settle();
-    let web = after(app("/web", 1), &["/db"]);
+    let web = depending_on(app("/web", 1), &["/db"]);
     cluster.put(web.clone()).unwrap();
     // This deployment takes over `/web`, but is stuck on `/db`, which cannot be placed.
     let mut large = app("/db", 1);
     large.run.resources.cpu_milli = 1_000_000;
     let apps = vec![(large, Expect::Any), (web, Expect::Any)];
-    let deployment = cluster.ask(Command::PutApps { apps, force: true }).unwrap().deployment.unwrap();
-    cluster.obey(Health::Healthy);
-    cluster.obey(Health::Healthy);
-    let steps = plan(&cluster.state, &mut Agenda::everything(&cluster.state), Moment(cluster.now)).steps;
+    let deployment = cluster.submit(Command::PutApps { apps, force: true }).unwrap().deployment.unwrap();
+    cluster.run_agents(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
+    let steps = plan(&cluster.state, &mut WorkQueue::everything(&cluster.state), ClusterTime(cluster.now)).steps;
     assert!(
         !steps.iter().any(|it| matches!(it, Step::Settle { .. })),
         "this step would be rejected and proposed forever: {steps:?}"
     );
-    assert_eq!(cluster.picture("/web"), "1 new healthy");
+    assert_eq!(cluster.summary("/web"), "1 new healthy");
 
-    cluster.ask(Command::PutApps { apps: vec![(app("/db", 1), Expect::Any)], force: true }).unwrap();
+    cluster.submit(Command::PutApps { apps: vec![(app("/db", 1), Expect::Any)], force: true }).unwrap();
     cluster.settle();
     assert!(!cluster.is_deploying() && !cluster.state.deployment(deployment).unwrap().is_active());
 }

@@ -7,7 +7,9 @@ use cluster::*;
 /// Rolls `/shop` back, and returns the apps that it had to leave.
 fn roll_back(cluster: &mut Cluster) -> Vec<AppId> {
     let plan = cluster.state.group_rollback(&PathId::parse("/shop").unwrap(), None);
-    cluster.ask(Command::RestoreApps { apps: plan.restored, pin: Some(LockTerms::default()), force: false }).unwrap();
+    cluster
+        .submit(Command::RestoreApps { apps: plan.restored, pin: Some(LockOptions::default()), force: false })
+        .unwrap();
     cluster.settle();
     plan.newer
 }
@@ -28,7 +30,7 @@ fn group_goes_back_one_change_at_a_time() {
     release(&mut cluster, "shop:2", "db:2", 0);
     deploy(&mut cluster, vec![web("shop:3"), worker("shop:3"), app("/shop/new", 1)]);
     exit(&mut cluster, JOB, 0);
-    cluster.ask(scale("/shop/web", 3)).unwrap();
+    cluster.submit(scale("/shop/web", 3)).unwrap();
     cluster.settle();
 
     assert_eq!(roll_back(&mut cluster), [id("/shop/new")]);
@@ -46,7 +48,7 @@ fn group_skips_failed_deployments_together() {
     release(&mut cluster, "shop:2", "db:1", 1);
     deploy(&mut cluster, vec![web("shop:3")]);
     exit(&mut cluster, JOB, 1);
-    cluster.ask(scale("/shop/web", 3)).unwrap();
+    cluster.submit(scale("/shop/web", 3)).unwrap();
     cluster.settle();
     roll_back(&mut cluster);
     for app in ["/shop/web", "/shop/worker"] {
@@ -58,7 +60,7 @@ fn group_skips_failed_deployments_together() {
 fn healthy_app_of_a_failed_deployment_is_a_rollback_target() {
     let mut cluster = cluster();
     let apps = vec![image(app("/cart", 1), "cart:1"), job("/migrate", (JOB_LABEL, "true"))];
-    cluster.ask(Command::Deploy { order: crate::job_runs::release_commands::order(apps) }).unwrap();
+    cluster.submit(Command::Deploy { order: crate::job_runs::release_commands::order(apps) }).unwrap();
     cluster.crash(cluster.wanted("/migrate")[0]);
     cluster.settle();
     assert!(cluster.state.has_recovered(cluster.app("/cart")) && !cluster.state.has_recovered(cluster.app("/migrate")));

@@ -13,7 +13,7 @@ fn keeps_fifty_versions_plus_those_in_use() {
     let first = cluster.app("/web").current.version;
     for n in 0..80 {
         let apps = vec![(image(slow.clone(), &format!("broken:{n}")), Expect::Any)];
-        cluster.ask(Command::PutApps { apps, force: true }).unwrap();
+        cluster.submit(Command::PutApps { apps, force: true }).unwrap();
     }
     let versions = &cluster.app("/web").versions;
     assert!(versions.contains_key(&first), "an instance runs it");
@@ -38,8 +38,8 @@ fn scaling_equals_putting_a_new_count() {
     for n in [3, 3, 1, 2] {
         let wanted = image(app("/web", n), "web:2");
         let apps = vec![(wanted, Expect::Any)];
-        let as_put = put.ask(Command::PutApps { apps, force: true }).unwrap();
-        assert_eq!(scaled.ask(scale("/web", n, Expect::Any)).unwrap(), as_put);
+        let as_put = put.submit(Command::PutApps { apps, force: true }).unwrap();
+        assert_eq!(scaled.submit(scale("/web", n, Expect::Any)).unwrap(), as_put);
         assert_eq!(scaled.state, put.state, "{n}");
         put.settle();
         scaled.settle();
@@ -141,7 +141,7 @@ fn a_replayed_log_gives_the_same_state() {
             let entry = Entry {
                 index,
                 time: Timestamp(index * 10),
-                moment: Moment(index * 10),
+                moment: ClusterTime(index * 10),
                 principal: Principal::Leader,
                 command: command.clone(),
             };
@@ -160,12 +160,12 @@ fn app_leaves_the_tree_when_its_removal_starts() {
     let before = cluster.put(app("/g/a", 1)).unwrap().version.unwrap();
     cluster.settle();
     let remove = Command::RemoveApp { app: crate::support::id("/g/a"), force: false };
-    let removed = cluster.ask(remove).unwrap().version.unwrap();
+    let removed = cluster.submit(remove).unwrap().version.unwrap();
     let root = PathId::root();
     let at = |cluster: &Cluster, version| cluster.state.apps_at(&root, version).len();
-    assert_eq!((at(&cluster, before), at(&cluster, removed)), (1, 0), "{}", cluster.picture("/g/a"));
+    assert_eq!((at(&cluster, before), at(&cluster, removed)), (1, 0), "{}", cluster.summary("/g/a"));
     cluster.settle();
-    assert_eq!((at(&cluster, before), at(&cluster, removed)), (1, 0), "{}", cluster.picture("/g/a"));
+    assert_eq!((at(&cluster, before), at(&cluster, removed)), (1, 0), "{}", cluster.summary("/g/a"));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::support::{Cluster, app, id, image};
 use cluster::dry_run::evacuation;
 use cluster::scheduling::status;
 use cluster::*;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 
 const MINUTE_MS: u64 = 60_000;
 
@@ -18,22 +18,22 @@ fn job(name: &str, labels: &[(&str, &str)]) -> AppSpec {
 
 /// Returns a job's only instance.
 fn instance(cluster: &Cluster, job: &str) -> InstanceId {
-    let [one] = cluster.wanted(job)[..] else { panic!("{job} has {}", cluster.picture(job)) };
+    let [one] = cluster.wanted(job)[..] else { panic!("{job} has {}", cluster.summary(job)) };
     one
 }
 
 /// Starts a job's instance and makes it exit with this code.
 fn end(cluster: &mut Cluster, job: &str, exit_code: i64) {
     let one = instance(cluster, job);
-    cluster.obey(Health::Healthy);
-    let kind = if exit_code == 0 { EndKind::Finished } else { EndKind::Failed };
-    let end = End { kind, exit_code: Some(exit_code), message: format!("exit code {exit_code}") };
-    cluster.see(one, Seen::Ended(end));
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
+    let kind = if exit_code == 0 { TerminationKind::Finished } else { TerminationKind::Failed };
+    let end = Termination { kind, exit_code: Some(exit_code), message: format!("exit code {exit_code}") };
+    cluster.report(one, ObservedState::Ended(end));
+    cluster.run_agents(Health::Healthy);
 }
 
 /// Returns a job's finished runs, each as `cause outcome`.
-fn past(cluster: &Cluster, job: &str) -> Vec<String> {
+fn past_runs(cluster: &Cluster, job: &str) -> Vec<String> {
     let runs = cluster.app(job).runs.as_ref().unwrap();
     let cause = |it: &Run| match it.cause {
         RunCause::Deployed(_) => "deployed",
@@ -42,8 +42,8 @@ fn past(cluster: &Cluster, job: &str) -> Vec<String> {
     runs.past.iter().map(|it| format!("{} {:?}", cause(it), it.end.as_ref().unwrap().outcome).to_lowercase()).collect()
 }
 
-fn word(cluster: &Cluster, app: &str) -> &'static str {
-    status::of(&cluster.state, cluster.app(app), Moment(cluster.now)).word.name()
+fn status_name(cluster: &Cluster, app: &str) -> &'static str {
+    status::of(&cluster.state, cluster.app(app), ClusterTime(cluster.now)).word.name()
 }
 
 fn outcome(cluster: &Cluster, of: &Applied) -> Option<Outcome> {
@@ -57,20 +57,20 @@ fn runs_once_per_deployment_that_changes_it() {
     assert_eq!(outcome(&cluster, &first), None, "the deployment waits for the run");
     end(&mut cluster, "/migrate", 0);
     assert_eq!(outcome(&cluster, &first), Some(Outcome::Succeeded));
-    assert_eq!((cluster.picture("/migrate"), word(&cluster, "/migrate")), (String::new(), "idle"));
+    assert_eq!((cluster.summary("/migrate"), status_name(&cluster, "/migrate")), (String::new(), "idle"));
 
     // Neither the same definition nor a label change triggers a run.
     for spec in [job("/migrate", &[]), job("/migrate", &[("team", "pay")])] {
         let applied = cluster.put(spec).unwrap();
         assert_eq!(outcome(&cluster, &applied), Some(Outcome::Succeeded));
-        assert_eq!(cluster.picture("/migrate"), "");
+        assert_eq!(cluster.summary("/migrate"), "");
     }
 
     cluster.put(image(job("/migrate", &[("team", "pay")]), "web:2")).unwrap();
     end(&mut cluster, "/migrate", 0);
-    cluster.ask(Command::RestartApp { app: id("/migrate"), force: false }).unwrap();
+    cluster.submit(Command::RestartApp { app: id("/migrate"), force: false }).unwrap();
     end(&mut cluster, "/migrate", 0);
-    assert_eq!(past(&cluster, "/migrate"), ["deployed succeeded"; 3]);
+    assert_eq!(past_runs(&cluster, "/migrate"), ["deployed succeeded"; 3]);
 }
 
 #[test]
@@ -81,13 +81,13 @@ fn dependents_deploy_only_after_success() {
         api.policy.dependencies = vec![PathId::parse("/migrate").unwrap()];
         Command::PutApps { apps: vec![(api, Expect::Any), (migrate, Expect::Any)], force: false }
     };
-    cluster.ask(both("web:1")).unwrap();
-    assert_eq!(cluster.picture("/api"), "");
+    cluster.submit(both("web:1")).unwrap();
+    assert_eq!(cluster.summary("/api"), "");
     end(&mut cluster, "/migrate", 0);
     cluster.settle();
-    assert_eq!(cluster.picture("/api"), "2 new healthy");
+    assert_eq!(cluster.summary("/api"), "2 new healthy");
 
-    let second = cluster.ask(both("web:2")).unwrap();
+    let second = cluster.submit(both("web:2")).unwrap();
     end(&mut cluster, "/migrate", 3);
     let Some(Outcome::Failed { reason, rolled_back_by: None }) = outcome(&cluster, &second) else {
         panic!("the deployment should have failed: {:?}", outcome(&cluster, &second))
@@ -99,7 +99,7 @@ fn dependents_deploy_only_after_success() {
         there.into_iter().all(|it| cluster.app("/api").versions[&it].spec.run.image == "web:1"),
         "nothing is replaced"
     );
-    assert_eq!(word(&cluster, "/migrate"), "failed");
+    assert_eq!(status_name(&cluster, "/migrate"), "failed");
     let failure = &cluster.state.deployment(second.deployment.unwrap()).unwrap().failures[&id("/migrate")];
     assert_eq!(failure.exit_code, Some(3), "the deployment records the exit code");
 }
@@ -115,7 +115,7 @@ fn rollback_does_not_run_previous_version() {
     cluster.settle();
     assert!(matches!(outcome(&cluster, &second), Some(Outcome::Failed { rolled_back_by: Some(_), .. })));
     assert_eq!(cluster.app("/migrate").current.spec.run.image, "web:1");
-    assert_eq!(past(&cluster, "/migrate"), ["deployed succeeded", "deployed failed"]);
+    assert_eq!(past_runs(&cluster, "/migrate"), ["deployed succeeded", "deployed failed"]);
     assert!(!cluster.is_deploying());
 }
 
@@ -124,24 +124,24 @@ fn schedule_triggers_one_run_each_time() {
     let mut cluster = Cluster::with_nodes(2);
     let applied = cluster.put(job("/tidy", &[(SCHEDULE_LABEL, "*/10 * * * *")])).unwrap();
     assert_eq!(outcome(&cluster, &applied), Some(Outcome::Succeeded), "it does not run now");
-    assert_eq!((cluster.picture("/tidy"), word(&cluster, "/tidy")), (String::new(), "idle"));
+    assert_eq!((cluster.summary("/tidy"), status_name(&cluster, "/tidy")), (String::new(), "idle"));
     cluster.wait(9 * MINUTE_MS);
-    assert_eq!(cluster.picture("/tidy"), "");
+    assert_eq!(cluster.summary("/tidy"), "");
     cluster.wait(MINUTE_MS);
-    assert_eq!(cluster.picture("/tidy"), "1 new staging");
+    assert_eq!(cluster.summary("/tidy"), "1 new staging");
 
     // New leaders know about the run in progress.
     for _ in 0..3 {
-        cluster = Cluster::going_on(cluster.state);
+        cluster = Cluster::with_new_leader(cluster.state);
     }
     end(&mut cluster, "/tidy", 0);
     cluster.wait(MINUTE_MS);
-    assert_eq!(past(&cluster, "/tidy"), ["scheduled succeeded"]);
+    assert_eq!(past_runs(&cluster, "/tidy"), ["scheduled succeeded"]);
 
     // There was no leader at the scheduled time.
     cluster.now += 9 * MINUTE_MS + 2_000;
-    cluster = Cluster::going_on(cluster.state.clone()).at(cluster.now);
-    cluster.obey(Health::Healthy);
+    cluster = Cluster::with_new_leader(cluster.state.clone()).at(cluster.now);
+    cluster.run_agents(Health::Healthy);
 
     // Runs do not overlap, and a new definition applies from the next run.
     cluster.wait(10 * MINUTE_MS);
@@ -150,19 +150,19 @@ fn schedule_triggers_one_run_each_time() {
     assert!(!cluster.is_deploying());
     assert_eq!(instance(&cluster, "/tidy"), one);
     end(&mut cluster, "/tidy", 1);
-    assert_eq!(past(&cluster, "/tidy"), ["scheduled succeeded", "scheduled skipped", "scheduled failed"]);
-    assert_eq!((cluster.picture("/tidy"), word(&cluster, "/tidy")), (String::new(), "failed"));
+    assert_eq!(past_runs(&cluster, "/tidy"), ["scheduled succeeded", "scheduled skipped", "scheduled failed"]);
+    assert_eq!((cluster.summary("/tidy"), status_name(&cluster, "/tidy")), (String::new(), "failed"));
 
     // A user triggers a run.
-    let by_hand = cluster.ask(Command::RestartApp { app: id("/tidy"), force: false }).unwrap();
+    let by_hand = cluster.submit(Command::RestartApp { app: id("/tidy"), force: false }).unwrap();
     end(&mut cluster, "/tidy", 0);
     assert_eq!(outcome(&cluster, &by_hand), Some(Outcome::Succeeded));
 
     // A suspended job never runs.
     let scaling = Scaling { app: id("/tidy"), instances: 0, expect: Expect::Any };
-    cluster.ask(Command::ScaleApps { apps: vec![scaling], force: false }).unwrap();
+    cluster.submit(Command::ScaleApps { apps: vec![scaling], force: false }).unwrap();
     cluster.wait(60 * MINUTE_MS);
-    assert_eq!((cluster.picture("/tidy"), word(&cluster, "/tidy")), (String::new(), "suspended"));
+    assert_eq!((cluster.summary("/tidy"), status_name(&cluster, "/tidy")), (String::new(), "suspended"));
 }
 
 #[test]
@@ -170,39 +170,42 @@ fn retries_up_to_limit_without_overlap() {
     let mut cluster = Cluster::with_nodes(2);
     let applied = cluster.put(job("/load", &[(ATTEMPTS_LABEL, "3"), (TIMEOUT_LABEL, "600")])).unwrap();
     end(&mut cluster, "/load", 1);
-    assert_eq!((cluster.picture("/load"), word(&cluster, "/load")), (String::new(), "delayed"));
+    assert_eq!((cluster.summary("/load"), status_name(&cluster, "/load")), (String::new(), "delayed"));
     cluster.wait(MINUTE_MS);
 
     // An attempt that never started does not count.
     let one = instance(&cluster, "/load");
-    let end_of = |kind| End { kind, exit_code: None, message: "no such image".to_owned() };
-    cluster.see(one, Seen::Ended(end_of(EndKind::NotStarted)));
-    cluster.obey(Health::Healthy);
+    let end_of = |kind| Termination { kind, exit_code: None, message: "no such image".to_owned() };
+    cluster.report(one, ObservedState::Ended(end_of(TerminationKind::NotStarted)));
+    cluster.run_agents(Health::Healthy);
     cluster.wait(MINUTE_MS);
 
     // An attempt that times out is stopped before the next begins.
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     cluster.wait(600_000);
-    assert_eq!(cluster.picture("/load"), "1 new stopping");
-    cluster.obey(Health::Healthy);
+    assert_eq!(cluster.summary("/load"), "1 new stopping");
+    cluster.run_agents(Health::Healthy);
     cluster.wait(MINUTE_MS);
 
     // The node is lost during the last attempt, so its result is unknown.
     let node = cluster.state.instance(instance(&cluster, "/load")).unwrap().node.clone();
-    cluster.obey(Health::Healthy);
-    cluster.ask(Command::Lose { node }).unwrap();
+    cluster.run_agents(Health::Healthy);
+    cluster.submit(Command::Lose { node }).unwrap();
     let Some(Outcome::Failed { reason, .. }) = outcome(&cluster, &applied) else {
         panic!("the deployment should have failed")
     };
     assert!(reason.starts_with("run 1 of job /load failed: node n"), "{reason}");
-    assert_eq!((cluster.wanted("/load"), past(&cluster, "/load")), (Vec::new(), vec!["deployed failed".to_owned()]));
+    assert_eq!(
+        (cluster.wanted("/load"), past_runs(&cluster, "/load")),
+        (Vec::new(), vec!["deployed failed".to_owned()])
+    );
 }
 
 #[test]
 fn run_may_outlast_deployment_deadline() {
     let mut cluster = Cluster::with_nodes(1);
     let applied = cluster.put(job("/import", &[(apply::DEADLINE_LABEL, "60")])).unwrap();
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     cluster.wait(60 * MINUTE_MS);
     assert_eq!(outcome(&cluster, &applied), None);
     end(&mut cluster, "/import", 0);
@@ -222,25 +225,31 @@ fn kill_or_cancel_stops_the_run() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(job("/a", &[])).unwrap();
     let kill = |it| Command::Kill { instances: vec![it], scale: false, force: false, wipe: false };
-    cluster.obey(Health::Healthy);
-    cluster.ask(kill(instance(&cluster, "/a"))).unwrap();
+    cluster.run_agents(Health::Healthy);
+    cluster.submit(kill(instance(&cluster, "/a"))).unwrap();
     cluster.settle();
-    assert_eq!((cluster.picture("/a"), past(&cluster, "/a")), (String::new(), vec!["deployed stopped".to_owned()]));
+    assert_eq!(
+        (cluster.summary("/a"), past_runs(&cluster, "/a")),
+        (String::new(), vec!["deployed stopped".to_owned()])
+    );
     assert!(!cluster.is_deploying());
 
-    let applied = cluster.ask(Command::RestartApp { app: id("/a"), force: false }).unwrap();
-    cluster.obey(Health::Healthy);
-    cluster.ask(Command::Cancel { deployment: applied.deployment.unwrap() }).unwrap();
+    let applied = cluster.submit(Command::RestartApp { app: id("/a"), force: false }).unwrap();
+    cluster.run_agents(Health::Healthy);
+    cluster.submit(Command::Cancel { deployment: applied.deployment.unwrap() }).unwrap();
     cluster.settle();
-    assert_eq!((cluster.picture("/a"), past(&cluster, "/a")), (String::new(), vec!["deployed stopped".to_owned(); 2]));
+    assert_eq!(
+        (cluster.summary("/a"), past_runs(&cluster, "/a")),
+        (String::new(), vec!["deployed stopped".to_owned(); 2])
+    );
 
     // A forced restart replaces the run.
-    cluster.ask(Command::RestartApp { app: id("/a"), force: false }).unwrap();
-    cluster.obey(Health::Healthy);
+    cluster.submit(Command::RestartApp { app: id("/a"), force: false }).unwrap();
+    cluster.run_agents(Health::Healthy);
     let before = instance(&cluster, "/a");
-    let restart = cluster.ask(Command::RestartApp { app: id("/a"), force: true }).unwrap();
-    assert_eq!(cluster.picture("/a"), "1 new stopping", "the previous run stops first");
-    cluster.obey(Health::Healthy);
+    let restart = cluster.submit(Command::RestartApp { app: id("/a"), force: true }).unwrap();
+    assert_eq!(cluster.summary("/a"), "1 new stopping", "the previous run stops first");
+    cluster.run_agents(Health::Healthy);
     assert_ne!(instance(&cluster, "/a"), before);
     end(&mut cluster, "/a", 0);
     assert_eq!(outcome(&cluster, &restart), Some(Outcome::Succeeded));
@@ -252,41 +261,41 @@ fn converts_between_app_and_job() {
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
     cluster.put(job("/web", &[])).unwrap();
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     end(&mut cluster, "/web", 0);
     cluster.settle();
-    assert_eq!((cluster.picture("/web"), cluster.is_deploying()), (String::new(), false));
+    assert_eq!((cluster.summary("/web"), cluster.is_deploying()), (String::new(), false));
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "3 new healthy");
-    assert_eq!(word(&cluster, "/web"), "running");
+    assert_eq!(cluster.summary("/web"), "3 new healthy");
+    assert_eq!(status_name(&cluster, "/web"), "running");
 
     // A run that is interrupted by conversion to an app is not resumed later.
     cluster.put(image(job("/web", &[]), "web:2")).unwrap();
     cluster.settle();
     assert!(cluster.app("/web").run().is_some());
-    cluster.ask(Command::PutApps { apps: vec![(app("/web", 3), Expect::Any)], force: true }).unwrap();
+    cluster.submit(Command::PutApps { apps: vec![(app("/web", 3), Expect::Any)], force: true }).unwrap();
     cluster.settle();
     cluster.put(job("/web", &[(SCHEDULE_LABEL, "@daily")])).unwrap();
     cluster.settle();
-    assert_eq!((cluster.picture("/web"), cluster.app("/web").run()), (String::new(), None));
+    assert_eq!((cluster.summary("/web"), cluster.app("/web").run()), (String::new(), None));
 }
 
 #[test]
 fn drain_waits_for_job_to_finish() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(job("/import", &[])).unwrap();
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     let one = instance(&cluster, "/import");
     let node = cluster.state.instance(one).unwrap().node.clone();
-    let said = evacuation::evacuate(&cluster.state, &node, Moment(cluster.now)).unwrap();
-    assert!(matches!(said.stays[0].why, evacuation::Why::Job), "{said:?}");
-    let terms = CordonTerms { drains: true, ..CordonTerms::default() };
-    cluster.ask(Command::Cordon { node, terms: Some(terms) }).unwrap();
+    let output = evacuation::preview_drain(&cluster.state, &node, ClusterTime(cluster.now)).unwrap();
+    assert!(matches!(output.stays[0].why, evacuation::UnmovableReason::Job), "{output:?}");
+    let terms = CordonOptions { drains: true, ..CordonOptions::default() };
+    cluster.submit(Command::Cordon { node, terms: Some(terms) }).unwrap();
     cluster.wait(MINUTE_MS);
     assert_eq!(instance(&cluster, "/import"), one);
     end(&mut cluster, "/import", 0);
-    assert_eq!(past(&cluster, "/import"), ["deployed succeeded"]);
+    assert_eq!(past_runs(&cluster, "/import"), ["deployed succeeded"]);
 }
 
 #[test]
@@ -297,8 +306,8 @@ fn group_scaling_skips_jobs() {
     let twice = || Command::ScaleGroup { group: PathId::parse("/pay").unwrap(), factor_ppm: 2_000_000, force: true };
     // Entries of older format versions keep their old meaning.
     for (level, expect) in [(6, 2), (7, 1)] {
-        cluster.ask(Command::Raise { level }).unwrap();
-        cluster.ask(twice()).unwrap();
+        cluster.submit(Command::Raise { level }).unwrap();
+        cluster.submit(twice()).unwrap();
         assert_eq!(cluster.app("/pay/tidy").current.spec.instances, expect, "at level {level}");
     }
 }

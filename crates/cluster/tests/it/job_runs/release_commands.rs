@@ -2,15 +2,15 @@
 
 use crate::support::{Cluster, app, id, image};
 use cluster::scheduling::status;
-use cluster::state::level::LEVEL;
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::*;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 
 pub(crate) const JOB: &str = "/shop/web-release";
 
 pub(crate) fn cluster() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.ask(Command::Raise { level: LEVEL }).unwrap();
+    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
     cluster
 }
 
@@ -30,14 +30,14 @@ pub(crate) fn job(name: &str, label: (&str, &str)) -> AppSpec {
     spec
 }
 
-pub(crate) fn order(apps: Vec<AppSpec>) -> Box<Order> {
+pub(crate) fn order(apps: Vec<AppSpec>) -> Box<DeployCommand> {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    Box::new(Order { apps, force: false, once: None, terms: Terms::default() })
+    Box::new(DeployCommand { apps, force: false, once: None, terms: DeploymentOptions::default() })
 }
 
 /// Deploys as `ekiden deploy` does, and lets everything start that can.
 pub(crate) fn deploy(cluster: &mut Cluster, apps: Vec<AppSpec>) -> Applied {
-    let applied = cluster.ask(Command::Deploy { order: order(apps) }).unwrap();
+    let applied = cluster.submit(Command::Deploy { order: order(apps) }).unwrap();
     cluster.settle();
     applied
 }
@@ -45,9 +45,12 @@ pub(crate) fn deploy(cluster: &mut Cluster, apps: Vec<AppSpec>) -> Applied {
 /// Makes the job's only instance exit with this code.
 pub(crate) fn exit(cluster: &mut Cluster, job: &str, code: i64) {
     cluster.settle();
-    let [instance] = cluster.wanted(job)[..] else { panic!("{job} has '{}'", cluster.picture(job)) };
-    let kind = if code == 0 { EndKind::Finished } else { EndKind::Failed };
-    cluster.see(instance, Seen::Ended(End { kind, exit_code: Some(code), message: format!("exit code {code}") }));
+    let [instance] = cluster.wanted(job)[..] else { panic!("{job} has '{}'", cluster.summary(job)) };
+    let kind = if code == 0 { TerminationKind::Finished } else { TerminationKind::Failed };
+    cluster.report(
+        instance,
+        ObservedState::Ended(Termination { kind, exit_code: Some(code), message: format!("exit code {code}") }),
+    );
     cluster.settle();
 }
 
@@ -106,10 +109,10 @@ fn failed_first_release_starts_nothing() {
     deploy(&mut cluster, vec![web("shop:1")]);
     exit(&mut cluster, JOB, 1);
     cluster.wait(600_000);
-    let status = status::of(&cluster.state, cluster.app("/shop/web"), Moment(cluster.now));
+    let status = status::of(&cluster.state, cluster.app("/shop/web"), ClusterTime(cluster.now));
     assert_eq!((status.word.name(), images(&cluster, "/shop/web").len()), ("failed", 0));
 
-    cluster.ask(scale("/shop/web", 3)).unwrap();
+    cluster.submit(scale("/shop/web", 3)).unwrap();
     assert_eq!(images(&cluster, "/shop/web").len(), 0);
     exit(&mut cluster, JOB, 0);
     assert_eq!(images(&cluster, "/shop/web"), ["shop:1"; 3]);
@@ -124,12 +127,14 @@ fn previous_version_survives_crash_drain_scale_and_leader_change() {
     cluster.wait(60_000);
     cluster.settle();
     let node = cluster.state.instance(cluster.wanted("/shop/web")[0]).unwrap().node.clone();
-    cluster.ask(Command::Cordon { node, terms: Some(CordonTerms { drains: true, ..CordonTerms::default() }) }).unwrap();
+    cluster
+        .submit(Command::Cordon { node, terms: Some(CordonOptions { drains: true, ..CordonOptions::default() }) })
+        .unwrap();
     cluster.settle();
     let encoded = serde_json::to_string(&cluster.state).unwrap();
-    cluster = Cluster::going_on(serde_json::from_str::<State>(&encoded).unwrap().indexed());
+    cluster = Cluster::with_new_leader(serde_json::from_str::<State>(&encoded).unwrap().indexed());
     for n in [4, 0, 3] {
-        let scaled = cluster.ask(scale("/shop/web", n)).unwrap();
+        let scaled = cluster.submit(scale("/shop/web", n)).unwrap();
         cluster.settle();
         assert_eq!(images(&cluster, "/shop/web"), vec!["shop:1"; n as usize]);
         assert_eq!(outcome(&cluster, &scaled), Some(Outcome::Succeeded));
@@ -149,7 +154,7 @@ fn every_kind_of_retry_reruns_the_release_command() {
     ] {
         let mut cluster = after_failed_release();
         for (code, expect) in [(1, "shop:1"), (0, "shop:2")] {
-            let applied = cluster.ask(retry.clone()).unwrap();
+            let applied = cluster.submit(retry.clone()).unwrap();
             exit(&mut cluster, JOB, code);
             assert!(images(&cluster, app).iter().all(|it| it == expect), "{retry:?}");
             assert_eq!(outcome(&cluster, &applied) == Some(Outcome::Succeeded), code == 0, "{retry:?}");
@@ -166,7 +171,7 @@ fn release_command_runs_only_for_new_containers() {
     labelled.policy.labels.insert("team".to_owned(), "shop".to_owned());
     let redeploy = Command::Deploy { order: order(vec![labelled]) };
     for command in [redeploy, scale("/shop/web", 3), restart("/shop/web"), scale(JOB, 0), scale(JOB, 1)] {
-        cluster.ask(command.clone()).unwrap();
+        cluster.submit(command.clone()).unwrap();
         cluster.settle();
         assert_eq!((n_runs(&cluster, JOB), cluster.is_deploying()), (1, false), "{command:?}");
     }
@@ -181,14 +186,14 @@ fn rollback_runs_the_release_command_only_for_a_version_that_never_started() {
     let good = cluster.state.good_version_before(cluster.app("/shop/web")).unwrap().version;
     let restore = |version| Command::RestoreApp { app: id("/shop/web"), version, pin: None, force: false };
     let before = cluster.wanted("/shop/web");
-    cluster.ask(restore(good)).unwrap();
+    cluster.submit(restore(good)).unwrap();
     cluster.settle();
     assert_eq!((cluster.wanted("/shop/web"), n_runs(&cluster, JOB), cluster.is_deploying()), (before, 2, false));
 
-    let rejected = cluster.ask(restart("/shop/worker"));
+    let rejected = cluster.submit(restart("/shop/worker"));
     assert!(matches!(rejected, Err(Rejected::ReleaseCommand { .. })), "no migration ran for its image: {rejected:?}");
 
-    cluster.ask(restore(failed)).unwrap();
+    cluster.submit(restore(failed)).unwrap();
     exit(&mut cluster, JOB, 1);
     assert_eq!(images(&cluster, "/shop/web"), ["shop:1"; 2]);
 }
@@ -204,7 +209,7 @@ fn cancelling_or_tampering_does_not_unblock() {
             1 => Command::RemoveApp { app: id(JOB), force: true },
             _ => Command::PutApps { apps: vec![(edited.clone(), Expect::Any)], force: true },
         };
-        cluster.ask(command).unwrap();
+        cluster.submit(command).unwrap();
         if n == 2 {
             exit(&mut cluster, JOB, 0);
         }
@@ -223,12 +228,12 @@ fn job_from_an_earlier_cli_is_recognized_across_the_upgrade() {
         vec![web, job]
     };
     let mut cluster = Cluster::with_nodes(2);
-    cluster.ask(Command::Raise { level: 10 }).unwrap();
+    cluster.submit(Command::Raise { level: 10 }).unwrap();
     deploy(&mut cluster, pair("shop:1"));
     exit(&mut cluster, JOB, 0);
     deploy(&mut cluster, pair("shop:2"));
     exit(&mut cluster, JOB, 1);
-    cluster.ask(Command::Raise { level: LEVEL }).unwrap();
+    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
     cluster.crash(cluster.wanted("/shop/web")[0]);
     cluster.wait(60_000);
     assert_eq!(images(&cluster, "/shop/web"), ["shop:1"; 2]);
@@ -245,18 +250,18 @@ fn release_job_comes_and_goes_with_its_app_and_replaces_no_other() {
     let mut cluster = cluster();
     deploy(&mut cluster, vec![app(JOB, 1)]);
     assert!(matches!(cluster.put(web("shop:1")), Err(Rejected::ReleaseCommand { .. })));
-    cluster.ask(Command::RemoveApp { app: id(JOB), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id(JOB), force: false }).unwrap();
     cluster.settle();
 
     deploy(&mut cluster, vec![web("shop:1")]);
     exit(&mut cluster, JOB, 0);
     let group = PathId::parse("/shop").unwrap();
     let update = GroupUpdate { id: group, apps: Some(vec![web("shop:1")]), groups: None, dependencies: None };
-    cluster.ask(Command::PutGroup { update, absent: false, force: false }).unwrap();
+    cluster.submit(Command::PutGroup { update, absent: false, force: false }).unwrap();
     assert_eq!(n_runs(&cluster, JOB), 1, "a Marathon client does not list the job");
-    cluster.ask(Command::RemoveApp { app: id("/shop/web"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/shop/web"), force: false }).unwrap();
     cluster.settle();
-    assert_eq!(cluster.picture(JOB), "gone");
+    assert_eq!(cluster.summary(JOB), "gone");
 }
 
 #[test]
@@ -278,7 +283,7 @@ fn dependency_on_a_failed_job_blocks_in_the_same_way() {
 fn release_of_a_newer_image_does_not_unblock_an_older_one() {
     let mut cluster = cluster();
     deploy(&mut cluster, vec![web("shop:1"), worker("shop:1")]);
-    let newer = cluster.ask(Command::PutApps { apps: vec![(web("shop:2"), Expect::Any)], force: true }).unwrap();
+    let newer = cluster.submit(Command::PutApps { apps: vec![(web("shop:2"), Expect::Any)], force: true }).unwrap();
     exit(&mut cluster, JOB, 0);
     assert_eq!((images(&cluster, "/shop/web").len(), images(&cluster, "/shop/worker").len()), (2, 0));
     assert_eq!(outcome(&cluster, &newer), Some(Outcome::Succeeded));

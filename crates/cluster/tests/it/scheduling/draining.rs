@@ -1,31 +1,31 @@
 //! Cordoning and draining nodes.
 
 use crate::support::*;
-use cluster::dry_run::evacuation::{Evacuation, Why, evacuate};
-use cluster::dry_run::remedy::Fix;
+use cluster::dry_run::evacuation::{DrainPreview, UnmovableReason, preview_drain};
+use cluster::dry_run::suggestion::Fix;
 use cluster::scheduling::explain;
 use cluster::*;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 use std::collections::BTreeMap;
 
-fn close(cluster: &mut Cluster, node: &str, drains: bool, for_ms: Option<u64>) {
-    let terms = Some(CordonTerms { drains, reason: "kernel update".to_owned(), for_ms });
-    cluster.ask_as("anna", Command::Cordon { node: NodeId::new(node), terms }).unwrap();
+fn cordon_node(cluster: &mut Cluster, node: &str, drains: bool, for_ms: Option<u64>) {
+    let terms = Some(CordonOptions { drains, reason: "kernel update".to_owned(), for_ms });
+    cluster.submit_as("anna", Command::Cordon { node: NodeId::new(node), terms }).unwrap();
 }
 
-fn open(cluster: &mut Cluster, node: &str) -> Result<Applied, Rejected> {
-    cluster.ask(Command::Cordon { node: NodeId::new(node), terms: None })
+fn uncordon_node(cluster: &mut Cluster, node: &str) -> Result<Applied, Rejected> {
+    cluster.submit(Command::Cordon { node: NodeId::new(node), terms: None })
 }
 
-fn foreseen(cluster: &Cluster, node: &str) -> Evacuation {
+fn drain_dry_run(cluster: &Cluster, node: &str) -> DrainPreview {
     let before = cluster.state.clone();
-    let seen = evacuate(&cluster.state, &NodeId::new(node), Moment(cluster.now)).unwrap();
+    let seen = preview_drain(&cluster.state, &NodeId::new(node), ClusterTime(cluster.now)).unwrap();
     assert_eq!(cluster.state, before, "the dry run changes nothing");
     seen
 }
 
 /// Counts an app's desired instances per node.
-fn places(cluster: &Cluster, app: &str) -> BTreeMap<String, u32> {
+fn instances_per_node(cluster: &Cluster, app: &str) -> BTreeMap<String, u32> {
     let mut places = BTreeMap::new();
     for it in cluster.wanted(app) {
         *places.entry(cluster.state.instance(it).unwrap().node.to_string()).or_default() += 1;
@@ -37,9 +37,13 @@ fn places(cluster: &Cluster, app: &str) -> BTreeMap<String, u32> {
 fn one_step(cluster: &mut Cluster) -> bool {
     let todo = cluster.state.instances().find(|it| it.goal != Goal::Run || it.condition == Condition::Staging).cloned();
     let Some(todo) = todo else { return false };
-    let running =
-        Seen::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness: Readiness::default() };
-    cluster.see(todo.id, if todo.goal == Goal::Run { running } else { Seen::Removed });
+    let running = ObservedState::Running {
+        ip: None,
+        health: Health::Healthy,
+        checks: Vec::new(),
+        readiness: Readiness::default(),
+    };
+    cluster.report(todo.id, if todo.goal == Goal::Run { running } else { ObservedState::Removed });
     true
 }
 
@@ -52,28 +56,28 @@ fn drain_moves_instances_within_upgrade_limits() {
         let mut cluster = Cluster::with_nodes(4);
         cluster.put(upgrade(app("/web", 8), min_health, max_over)).unwrap();
         cluster.settle();
-        assert_eq!(places(&cluster, "/web")["n1"], 2);
-        let seen = foreseen(&cluster, "n1");
+        assert_eq!(instances_per_node(&cluster, "/web")["n1"], 2);
+        let seen = drain_dry_run(&cluster, "n1");
         assert_eq!(seen.stays, [], "{min_health} {max_over}");
 
-        let before = places(&cluster, "/web");
-        close(&mut cluster, "n1", true, None);
+        let before = instances_per_node(&cluster, "/web");
+        cordon_node(&mut cluster, "n1", true, None);
         loop {
             let all: Vec<_> = cluster.state.instances().collect();
-            let serving = all.iter().filter(|it| it.is_wanted() && it.health == Health::Healthy).count();
-            assert!(serving >= floor && all.len() <= most, "{min_health} {max_over}: {}", cluster.picture("/web"));
+            let serving = all.iter().filter(|it| it.is_desired() && it.health == Health::Healthy).count();
+            assert!(serving >= floor && all.len() <= most, "{min_health} {max_over}: {}", cluster.summary("/web"));
             if !one_step(&mut cluster) {
                 break;
             }
         }
-        let after = places(&cluster, "/web");
+        let after = instances_per_node(&cluster, "/web");
         assert_eq!((after.get("n1"), after.values().sum::<u32>()), (None, 8), "{min_health} {max_over}");
         let came = after.iter().map(|(node, n)| (NodeId::new(node), n - before.get(node).copied().unwrap_or(0)));
         let came: BTreeMap<NodeId, u32> = came.filter(|(_, n)| *n > 0).collect();
         if floor == 8 {
             assert_eq!(seen.moves[&id("/web")], came, "they move where the dry run predicted");
         }
-        assert!(!cluster.is_deploying() && foreseen(&cluster, "n1") == Evacuation::default());
+        assert!(!cluster.is_deploying() && drain_dry_run(&cluster, "n1") == DrainPreview::default());
     }
 }
 
@@ -95,28 +99,28 @@ fn unmovable_instances_stay_with_reason_and_suggestions() {
     cluster.put(large("/larger", 50)).unwrap();
     cluster.put(app("/small", 2)).unwrap();
     cluster.settle();
-    let seen = foreseen(&cluster, "n1");
+    let seen = drain_dry_run(&cluster, "n1");
     let stays: Vec<_> = seen.stays.iter().map(|it| (it.app.as_str(), it.n)).collect();
     assert_eq!(stays, [("/db", 1), ("/large", 1), ("/larger", 1)]);
-    assert_eq!(seen.stays[0].why, Why::Volume);
+    assert_eq!(seen.stays[0].why, UnmovableReason::Volume);
     for stay in &seen.stays[1..] {
-        let Why::NoPlace(refused, remedies) = &stay.why else { panic!("{stay:?}") };
+        let UnmovableReason::NoCapacity(refused, suggestions) = &stay.why else { panic!("{stay:?}") };
         assert_eq!(refused.n_declining, 2, "{refused:?}");
-        assert!(remedies.iter().any(|it| matches!(it.fixes[..], [Fix::Constraint(_)])), "{remedies:?}");
+        assert!(suggestions.iter().any(|it| matches!(it.fixes[..], [Fix::Constraint(_)])), "{suggestions:?}");
     }
 
-    close(&mut cluster, "n1", true, None);
+    cordon_node(&mut cluster, "n1", true, None);
     cluster.settle();
     for app in ["/db", "/large", "/larger"] {
-        assert_eq!(places(&cluster, app)["n1"], 1, "{app}");
+        assert_eq!(instances_per_node(&cluster, app)["n1"], 1, "{app}");
     }
-    assert_eq!(places(&cluster, "/small"), BTreeMap::from([("n2".to_owned(), 2)]));
-    assert_eq!(foreseen(&cluster, "n1").stays.len(), 3, "the dry run also works during a drain");
+    assert_eq!(instances_per_node(&cluster, "/small"), BTreeMap::from([("n2".to_owned(), 2)]));
+    assert_eq!(drain_dry_run(&cluster, "n1").stays.len(), 3, "the dry run also works during a drain");
     // Add capacity.
     cluster.register("n3", &[("rack", "a")]).unwrap();
     cluster.settle();
-    assert_eq!(places(&cluster, "/large").get("n1"), None);
-    assert_eq!(cluster.picture("/large"), "2 new healthy");
+    assert_eq!(instances_per_node(&cluster, "/large").get("n1"), None);
+    assert_eq!(cluster.summary("/large"), "2 new healthy");
 }
 
 #[test]
@@ -124,28 +128,28 @@ fn cordoned_node_keeps_instances_accepts_none_and_expires() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
-    close(&mut cluster, "n1", false, Some(60_000));
+    cordon_node(&mut cluster, "n1", false, Some(60_000));
     cluster.put(app("/web", 6)).unwrap();
     cluster.settle();
-    assert_eq!(places(&cluster, "/web"), BTreeMap::from([("n1".to_owned(), 1), ("n2".to_owned(), 5)]));
+    assert_eq!(instances_per_node(&cluster, "/web"), BTreeMap::from([("n1".to_owned(), 1), ("n2".to_owned(), 5)]));
     // The cordon survives a reconnect.
-    cluster.ask(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
     cluster.register("n1", &[("rack", "a")]).unwrap();
     cluster.put(app("/web", 7)).unwrap();
     cluster.settle();
-    assert!(places(&cluster, "/web").get("n1").is_none_or(|it| *it <= 1));
+    assert!(instances_per_node(&cluster, "/web").get("n1").is_none_or(|it| *it <= 1));
     let cordon = cluster.state.node(&NodeId::new("n1")).unwrap().cordon.clone().unwrap();
-    assert_eq!(cordon.told(), "is cordoned by anna: kernel update");
+    assert_eq!(cordon.describe(), "is cordoned by anna: kernel update");
     let mut large = app("/large", 1);
     large.run.resources.memory_bytes = 8_100 * MIB;
     cluster.put(large).unwrap();
-    let waiting = explain::app(&cluster.state, cluster.app("/large"), Moment(cluster.now)).unwrap();
+    let waiting = explain::app(&cluster.state, cluster.app("/large"), ClusterTime(cluster.now)).unwrap();
     assert!(waiting.nodes.iter().any(|it| it.2 == "the node is cordoned by anna: kernel update"), "{waiting:?}");
 
     cluster.wait(60_000);
     assert_eq!(cluster.state.node(&NodeId::new("n1")).unwrap().cordon, None);
-    assert_eq!(open(&mut cluster, "n1"), Err(Rejected::Nothing));
-    assert!(matches!(open(&mut cluster, "n9"), Err(Rejected::NoNode { .. })));
+    assert_eq!(uncordon_node(&mut cluster, "n1"), Err(Rejected::NoChange));
+    assert!(matches!(uncordon_node(&mut cluster, "n9"), Err(Rejected::NoNode { .. })));
 }
 
 #[test]
@@ -153,20 +157,20 @@ fn drain_can_be_cancelled_and_does_not_block_deployments() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 4)).unwrap();
     cluster.settle();
-    close(&mut cluster, "n1", true, None);
-    open(&mut cluster, "n1").unwrap();
+    cordon_node(&mut cluster, "n1", true, None);
+    uncordon_node(&mut cluster, "n1").unwrap();
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "4 new healthy");
-    assert!(places(&cluster, "/web")["n1"] > 0, "instances without a replacement stay");
+    assert_eq!(cluster.summary("/web"), "4 new healthy");
+    assert!(instances_per_node(&cluster, "/web")["n1"] > 0, "instances without a replacement stay");
 
-    close(&mut cluster, "n1", true, None);
+    cordon_node(&mut cluster, "n1", true, None);
     cluster.put(image(app("/web", 4), "web:2")).unwrap();
     cluster.settle();
-    assert_eq!((cluster.picture("/web"), cluster.is_deploying()), ("4 new healthy".to_owned(), false));
-    assert_eq!(places(&cluster, "/web"), BTreeMap::from([("n2".to_owned(), 4)]));
+    assert_eq!((cluster.summary("/web"), cluster.is_deploying()), ("4 new healthy".to_owned(), false));
+    assert_eq!(instances_per_node(&cluster, "/web"), BTreeMap::from([("n2".to_owned(), 4)]));
     // Instances stay on the last node, and a deployment still finishes.
-    close(&mut cluster, "n2", true, None);
-    cluster.ask(Command::ScaleApps { apps: Vec::new(), force: false }).ok();
+    cordon_node(&mut cluster, "n2", true, None);
+    cluster.submit(Command::ScaleApps { apps: Vec::new(), force: false }).ok();
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "4 new healthy");
+    assert_eq!(cluster.summary("/web"), "4 new healthy");
 }

@@ -2,9 +2,9 @@
 
 use crate::support::{Cluster, app, constrained, id, image, node};
 use cluster::scheduling::explain;
-use cluster::state::level;
+use cluster::state::format_version;
 use cluster::*;
-use model::protocol::{Observation, Seen};
+use model::protocol::{Observation, ObservedState};
 
 #[test]
 fn crashed_instance_is_replaced_and_recorded() {
@@ -15,14 +15,14 @@ fn crashed_instance_is_replaced_and_recorded() {
     let victim = cluster.wanted("/web")[0];
     cluster.crash(victim);
     assert_eq!(
-        cluster.picture("/web"),
+        cluster.summary("/web"),
         "1 new healthy, 1 new staging, 1 new stopping",
         "a long-lived instance is replaced immediately"
     );
     let failure = cluster.app("/web").last_failure.clone().unwrap();
-    assert_eq!((failure.instance, failure.kind, &*failure.message), (victim, EndKind::Failed, "exit code 1"));
+    assert_eq!((failure.instance, failure.kind, &*failure.message), (victim, TerminationKind::Failed, "exit code 1"));
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "2 new healthy");
+    assert_eq!(cluster.summary("/web"), "2 new healthy");
 }
 
 #[test]
@@ -31,11 +31,11 @@ fn crashing_app_backs_off() {
     cluster.put(app("/web", 1)).unwrap();
     let mut delays = Vec::new();
     for _ in 0..6 {
-        cluster.obey(Health::Unknown);
+        cluster.run_agents(Health::Unknown);
         let launched = cluster.now;
         let victim = cluster.wanted("/web")[0];
         cluster.crash(victim);
-        cluster.obey(Health::Unknown);
+        cluster.run_agents(Health::Unknown);
         while cluster.wanted("/web").is_empty() {
             cluster.wait(100);
         }
@@ -45,17 +45,17 @@ fn crashing_app_backs_off() {
     let victim = cluster.wanted("/web")[0];
     cluster.crash(victim);
     assert_eq!(cluster.wanted("/web").len(), 0);
-    let waits = explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).unwrap();
+    let waits = explain::app(&cluster.state, cluster.app("/web"), ClusterTime(cluster.now)).unwrap();
     assert!(waits.backoff_until.is_some());
-    cluster.ask(Command::ResetBackoff { app: id("/web") }).unwrap();
+    cluster.submit(Command::ResetBackoff { app: id("/web") }).unwrap();
     assert_eq!(cluster.wanted("/web").len(), 1, "reset by a user");
 }
 
 #[test]
 fn simultaneous_exits_count_as_one_failure() {
-    for (level, failures) in [(3, 20), (level::LEVEL, 1)] {
+    for (level, failures) in [(3, 20), (format_version::FORMAT_VERSION, 1)] {
         let mut cluster = Cluster::with_nodes(2);
-        let _ = cluster.ask(Command::Raise { level });
+        let _ = cluster.submit(Command::Raise { level });
         cluster.put(app("/web", 20)).unwrap();
         cluster.settle();
         cluster.wait(20_000);
@@ -65,9 +65,9 @@ fn simultaneous_exits_count_as_one_failure() {
     }
     // Instances that fail on every launch count individually, so that the backoff holds back many starts.
     let mut cluster = Cluster::with_nodes(2);
-    let _ = cluster.ask(Command::Raise { level: level::LEVEL });
+    let _ = cluster.submit(Command::Raise { level: format_version::FORMAT_VERSION });
     cluster.put(app("/web", 5)).unwrap();
-    cluster.obey(Health::Unknown);
+    cluster.run_agents(Health::Unknown);
     cluster.wanted("/web").into_iter().for_each(|it| cluster.crash(it));
     assert_eq!(cluster.app("/web").backoff.failures, 5);
 }
@@ -76,26 +76,33 @@ fn simultaneous_exits_count_as_one_failure() {
 fn repeated_power_cuts_cause_no_backoff() {
     let after_cuts = |level, life_ms| {
         let mut cluster = Cluster::with_nodes(2);
-        let _ = cluster.ask(Command::Raise { level });
+        let _ = cluster.submit(Command::Raise { level });
         cluster.put(app("/web", 3)).unwrap();
         for _ in 0..5 {
             while cluster.wanted("/web").len() < 3 {
                 cluster.wait(100);
             }
-            cluster.obey(Health::Healthy);
+            cluster.run_agents(Health::Healthy);
             cluster.wait(life_ms);
             for instance in cluster.wanted("/web") {
-                let end = End { kind: EndKind::Vanished, exit_code: Some(255), message: "found dead".to_owned() };
-                cluster.see(instance, Seen::Ended(end));
+                let end = Termination {
+                    kind: TerminationKind::Vanished,
+                    exit_code: Some(255),
+                    message: "found dead".to_owned(),
+                };
+                cluster.report(instance, ObservedState::Ended(end));
             }
-            cluster.obey(Health::Healthy);
+            cluster.run_agents(Health::Healthy);
         }
         assert!(cluster.app("/web").last_failure.is_some(), "the failure is still recorded");
         cluster.app("/web").backoff.failures
     };
-    assert_eq!(after_cuts(level::LEVEL, 9_000), 0);
+    assert_eq!(after_cuts(format_version::FORMAT_VERSION, 9_000), 0);
     assert!(after_cuts(9, 9_000) >= 5, "older format versions count them");
-    assert!(after_cuts(level::LEVEL, 0) >= 5, "an instance that vanishes right after each start backs off");
+    assert!(
+        after_cuts(format_version::FORMAT_VERSION, 0) >= 5,
+        "an instance that vanishes right after each start backs off"
+    );
 }
 
 #[test]
@@ -109,7 +116,7 @@ fn new_version_resets_backoff() {
         cluster.wait(3_000);
     }
     let apps = vec![(image(app("/web", 1), "web:2"), Expect::Any)];
-    cluster.ask(Command::PutApps { apps, force: true }).unwrap();
+    cluster.submit(Command::PutApps { apps, force: true }).unwrap();
     assert_eq!(cluster.app("/web").backoff, Backoff::default());
     assert!(cluster.wanted("/web").iter().any(|it| {
         let instance = cluster.state.instance(*it).unwrap();
@@ -124,19 +131,29 @@ fn replaces_instance_after_too_many_check_failures() {
     cluster.settle();
     cluster.wait(5_000);
     let victim = cluster.wanted("/web")[0];
-    cluster.see(
+    cluster.report(
         victim,
-        Seen::Running { ip: None, health: Health::Unhealthy, checks: Vec::new(), readiness: Readiness::default() },
+        ObservedState::Running {
+            ip: None,
+            health: Health::Unhealthy,
+            checks: Vec::new(),
+            readiness: Readiness::default(),
+        },
     );
     assert_eq!(cluster.wanted("/web").len(), 2, "unhealthy is not yet failed");
-    cluster.see(
+    cluster.report(
         victim,
-        Seen::Running { ip: None, health: Health::Failed, checks: Vec::new(), readiness: Readiness::default() },
+        ObservedState::Running {
+            ip: None,
+            health: Health::Failed,
+            checks: Vec::new(),
+            readiness: Readiness::default(),
+        },
     );
     assert_eq!(cluster.state.instance(victim).unwrap().goal, Goal::Stop(StopReason::Unhealthy));
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "2 new healthy");
-    assert_eq!(cluster.app("/web").last_failure.as_ref().unwrap().kind, EndKind::Unhealthy);
+    assert_eq!(cluster.summary("/web"), "2 new healthy");
+    assert_eq!(cluster.app("/web").last_failure.as_ref().unwrap().kind, TerminationKind::Unhealthy);
 }
 
 #[test]
@@ -150,7 +167,7 @@ fn node_loss_replaces_only_its_instances() {
     };
     let before = cluster.wanted("/web");
     assert_eq!(on_n1(&cluster).len(), 2);
-    cluster.ask(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
     cluster.settle();
     let after = cluster.wanted("/web");
     assert_eq!(after.len(), 6);
@@ -171,13 +188,13 @@ fn a_node_that_returns_in_time_keeps_its_instances() {
     cluster.put(spec).unwrap();
     cluster.settle();
     let before = cluster.wanted("/web");
-    cluster.ask(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    cluster.submit(Command::Lose { node: NodeId::new("n2") }).unwrap();
     cluster.wait(59_000);
     assert_eq!(cluster.wanted("/web"), before);
     cluster.register("n2", &[("rack", "b")]).unwrap();
     cluster.wait(60_000);
     assert_eq!(cluster.wanted("/web"), before);
-    cluster.ask(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    cluster.submit(Command::Lose { node: NodeId::new("n2") }).unwrap();
     cluster.wait(61_000);
     assert_ne!(cluster.wanted("/web"), before, "too long: replaced");
 }
@@ -187,9 +204,9 @@ fn an_app_can_be_deleted_while_its_node_is_lost() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();
     cluster.settle();
-    cluster.ask(Command::Lose { node: NodeId::new("n1") }).unwrap();
-    cluster.ask(Command::RemoveApp { app: id("/web"), force: true }).unwrap();
-    assert_eq!(cluster.picture("/web"), "gone");
+    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/web"), force: true }).unwrap();
+    assert_eq!(cluster.summary("/web"), "gone");
     assert!(!cluster.is_deploying());
     cluster.register("n1", &[("rack", "a")]).unwrap();
     assert_eq!(cluster.state.n_instances(), 1, "its container is to be removed");
@@ -204,13 +221,18 @@ fn instance_conditions_never_regress() {
     cluster.settle();
     cluster.wait(5_000);
     let victim = cluster.wanted("/web")[0];
-    let staging = Seen::Staging { message: "late".to_owned() };
-    cluster.see(victim, staging);
+    let staging = ObservedState::Staging { message: "late".to_owned() };
+    cluster.report(victim, staging);
     assert_eq!(cluster.state.instance(victim).unwrap().condition, Condition::Running);
     cluster.crash(victim);
-    cluster.see(
+    cluster.report(
         victim,
-        Seen::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness: Readiness::default() },
+        ObservedState::Running {
+            ip: None,
+            health: Health::Healthy,
+            checks: Vec::new(),
+            readiness: Readiness::default(),
+        },
     );
     assert!(cluster.state.instance(victim).unwrap().has_ended());
 }
@@ -225,20 +247,20 @@ fn agent_can_report_only_its_own_instances() {
         instance: foreign,
         judged_by: Version::default(),
         trial: None,
-        seen: Seen::Removed,
+        seen: ObservedState::Removed,
         evidence: None,
     }];
     let report = Command::Report { node: NodeId::new("n2"), observations, destroyed: Vec::new() };
-    assert_eq!(cluster.ask(report), Err(Rejected::Nothing));
+    assert_eq!(cluster.submit(report), Err(Rejected::NoChange));
     assert!(cluster.state.instance(foreign).is_some());
 }
 
 #[test]
 fn lost_node_must_register_before_reporting() {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.ask(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
     let report = Command::Report { node: NodeId::new("n1"), observations: Vec::new(), destroyed: Vec::new() };
-    assert_eq!(cluster.ask(report), Err(Rejected::NoNode { node: NodeId::new("n1") }));
+    assert_eq!(cluster.submit(report), Err(Rejected::NoNode { node: NodeId::new("n1") }));
 }
 
 #[test]
@@ -248,14 +270,14 @@ fn only_lost_nodes_can_be_removed() {
     cluster.settle();
     let node = NodeId::new("n1");
     assert_eq!(
-        cluster.ask(Command::RemoveNode { node: node.clone() }),
+        cluster.submit(Command::RemoveNode { node: node.clone() }),
         Err(Rejected::NodeAlive { node: node.clone() })
     );
-    cluster.ask(Command::Lose { node: node.clone() }).unwrap();
-    cluster.ask(Command::RemoveNode { node: node.clone() }).unwrap();
+    cluster.submit(Command::Lose { node: node.clone() }).unwrap();
+    cluster.submit(Command::RemoveNode { node: node.clone() }).unwrap();
     cluster.settle();
     assert!(cluster.state.node(&node).is_none());
-    assert_eq!(cluster.picture("/web"), "2 new healthy");
+    assert_eq!(cluster.summary("/web"), "2 new healthy");
 }
 
 #[test]
@@ -263,31 +285,31 @@ fn nothing_is_placed_on_a_degraded_node() {
     let mut cluster = Cluster::with_nodes(1);
     let node = NodeId::new("n1");
     let reason = Some("Docker does not answer".to_owned());
-    cluster.ask(Command::Degrade { node: node.clone(), reason, mute: None, clock: None }).unwrap();
+    cluster.submit(Command::Degrade { node: node.clone(), reason, mute: None, clock: None }).unwrap();
     cluster.put(app("/web", 1)).unwrap();
-    assert_eq!(cluster.picture("/web"), "");
+    assert_eq!(cluster.summary("/web"), "");
     let deployment = cluster.state.deployments().next().unwrap().clone();
-    let why = explain::deployment(&cluster.state, &deployment, Moment(cluster.now));
+    let why = explain::deployment(&cluster.state, &deployment, ClusterTime(cluster.now));
     assert_eq!(
         why,
         [
             "/web: 1 to launch; no node takes one: AgentMaintenance on 1; n1: the node is degraded: Docker does not answer"
         ]
     );
-    cluster.ask(Command::Degrade { node, reason: None, mute: None, clock: None }).unwrap();
-    assert_eq!(cluster.picture("/web"), "1 new staging");
+    cluster.submit(Command::Degrade { node, reason: None, mute: None, clock: None }).unwrap();
+    assert_eq!(cluster.summary("/web"), "1 new staging");
 }
 
 #[test]
 fn heartbeat_timeout_never_loses_most_nodes_at_once() {
     let cluster = Cluster::with_nodes(5);
     let names: Vec<NodeId> = cluster.state.nodes().map(|it| it.id().clone()).collect();
-    let mut liveness = liveness::Liveness::new(&cluster.state, 10_000, 7_000, Timestamp(0), Moment(0));
+    let mut liveness = liveness::Liveness::new(&cluster.state, 10_000, 7_000, Timestamp(0), ClusterTime(0));
     let mut lost = |heard: &[usize], from: u64, to: u64| {
         let mut lost = Vec::new();
         for now in (from..to).step_by(500) {
             for n in heard {
-                liveness.hear(names[*n].clone(), Timestamp(now));
+                liveness.record_heartbeat(names[*n].clone(), Timestamp(now));
             }
             lost = liveness.lost(&cluster.state, Timestamp(now));
         }
@@ -307,13 +329,13 @@ fn heartbeat_timeout_never_loses_most_nodes_at_once() {
 fn new_leader_gives_every_node_a_grace_period() {
     let cluster = Cluster::with_nodes(3);
     let names: Vec<NodeId> = cluster.state.nodes().map(|it| it.id().clone()).collect();
-    let mut liveness = liveness::Liveness::new(&cluster.state, 2_000, 5_000, Timestamp(0), Moment(0));
+    let mut liveness = liveness::Liveness::new(&cluster.state, 2_000, 5_000, Timestamp(0), ClusterTime(0));
     for now in (0..5_000).step_by(100) {
         if now % 200 == 0 && now > 500 {
-            liveness.hear(names[0].clone(), Timestamp(now));
+            liveness.record_heartbeat(names[0].clone(), Timestamp(now));
         }
         if now == 1_000 {
-            liveness.hear(names[1].clone(), Timestamp(now));
+            liveness.record_heartbeat(names[1].clone(), Timestamp(now));
         }
         // A node that has reached this leader gets only the normal timeout.
         let expect = if now >= 3_000 { &names[1..2] } else { &[] };
@@ -326,10 +348,10 @@ fn new_leader_gives_every_node_a_grace_period() {
 fn suspected_nodes_are_lost_sooner_unless_they_heartbeat() {
     let cluster = Cluster::with_nodes(3);
     let names: Vec<NodeId> = cluster.state.nodes().map(|it| it.id().clone()).collect();
-    let mut liveness = liveness::Liveness::new(&cluster.state, 2_500, 3_000, Timestamp(0), Moment(0));
+    let mut liveness = liveness::Liveness::new(&cluster.state, 2_500, 3_000, Timestamp(0), ClusterTime(0));
     liveness.suspect(names[0].clone(), Timestamp(1_500));
     liveness.suspect(names[1].clone(), Timestamp(1_500));
-    liveness.hear(names[1].clone(), Timestamp(400));
+    liveness.record_heartbeat(names[1].clone(), Timestamp(400));
     for now in (100..3_000).step_by(100) {
         let expect: &[_] = match now {
             ..1_500 => &[],
@@ -347,10 +369,10 @@ fn suspected_nodes_are_lost_sooner_unless_they_heartbeat() {
 fn short_leader_stall_loses_no_nodes() {
     let cluster = Cluster::with_nodes(3);
     let names: Vec<NodeId> = cluster.state.nodes().map(|it| it.id().clone()).collect();
-    let mut liveness = liveness::Liveness::new(&cluster.state, 2_000, 3_000, Timestamp(0), Moment(0));
+    let mut liveness = liveness::Liveness::new(&cluster.state, 2_000, 3_000, Timestamp(0), ClusterTime(0));
     for now in (100..=10_000).step_by(100) {
         for node in &names {
-            liveness.hear(node.clone(), Timestamp(now));
+            liveness.record_heartbeat(node.clone(), Timestamp(now));
         }
         assert_eq!(liveness.lost(&cluster.state, Timestamp(now)), []);
     }
@@ -367,23 +389,23 @@ fn unreplaced_instances_resume_when_their_node_returns() {
     cluster.put(spec.clone()).unwrap();
     cluster.settle();
     let before = cluster.wanted("/web");
-    cluster.ask(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    cluster.submit(Command::Lose { node: NodeId::new("n2") }).unwrap();
     cluster.wait(3_600_000);
     assert_eq!(cluster.wanted("/web"), before, "there is no capacity for replacements");
     let waiting =
-        explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).expect("the wait is explained");
+        explain::app(&cluster.state, cluster.app("/web"), ClusterTime(cluster.now)).expect("the wait is explained");
     assert_eq!(waiting.count, 2);
     // Capacity for one of the two.
     let mut third = node("n3", &[]);
     third.capacity.cpu_milli = 2_000;
-    cluster.ask(Command::Register { node: third }).unwrap();
+    cluster.submit(Command::Register { node: third }).unwrap();
     cluster.settle();
     let kept = |cluster: &Cluster| cluster.wanted("/web").iter().filter(|it| before.contains(it)).count();
     assert_eq!((cluster.wanted("/web").len(), kept(&cluster)), (4, 3));
     cluster.register("n2", &[("rack", "b")]).unwrap();
     cluster.settle();
     assert_eq!((cluster.wanted("/web").len(), kept(&cluster)), (4, 3), "only the replaced instance stopped");
-    assert_eq!(cluster.picture("/web"), "4 new healthy");
+    assert_eq!(cluster.summary("/web"), "4 new healthy");
 }
 
 #[test]
@@ -400,12 +422,12 @@ fn lost_instance_does_not_block_its_replacement() {
         if !rack_a && operator != Operator::Cluster {
             // The other instance is in the rack with two nodes.
             let other = cluster.state.instance(cluster.wanted("/web")[1]).unwrap().node.clone();
-            cluster.ask(Command::Lose { node: other }).unwrap();
+            cluster.submit(Command::Lose { node: other }).unwrap();
         } else {
-            cluster.ask(Command::Lose { node }).unwrap();
+            cluster.submit(Command::Lose { node }).unwrap();
         }
         cluster.settle();
-        assert!(cluster.picture("/web").contains(&format!("{n} new healthy")), "{operator:?}");
+        assert!(cluster.summary("/web").contains(&format!("{n} new healthy")), "{operator:?}");
     }
 }
 
@@ -422,7 +444,7 @@ fn lost_instances_follow_current_unreachable_strategy() {
     let mut patient = app("/web", 2);
     patient.policy.unreachable = Unreachable::Disabled;
     cluster.apply(Command::PutApps { apps: vec![(patient, Expect::Any)], force: false }).unwrap();
-    assert_eq!(cluster.apply(Command::Execute { steps: vec![late] }), Err(Rejected::Nothing));
+    assert_eq!(cluster.apply(Command::Execute { steps: vec![late] }), Err(Rejected::NoChange));
     cluster.wait(3_600_000);
     assert_eq!(cluster.wanted("/web"), before);
 }
@@ -439,6 +461,6 @@ fn definition_change_resets_backoff_but_scaling_does_not() {
     assert_eq!(cluster.app("/web").backoff, delayed, "scaled");
     let mut patient = app("/web", 2);
     patient.policy.backoff_ms = 2_000;
-    cluster.ask(Command::PutApps { apps: vec![(patient, Expect::Any)], force: true }).unwrap();
+    cluster.submit(Command::PutApps { apps: vec![(patient, Expect::Any)], force: true }).unwrap();
     assert_eq!(cluster.app("/web").backoff, Backoff::default());
 }

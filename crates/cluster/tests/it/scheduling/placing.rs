@@ -3,7 +3,7 @@
 use crate::support::{Cluster, MIB, app, constrained, node, port};
 use cluster::scheduling::explain;
 use cluster::scheduling::place::Reason;
-use cluster::state::level;
+use cluster::state::format_version;
 use cluster::*;
 use std::collections::BTreeMap;
 
@@ -59,7 +59,7 @@ fn enforces_constraints() {
 fn invalid_pattern_is_reported_for_every_node() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(constrained(app("/web", 1), &[("rack", Operator::Unlike, Some("a(?=b)"))])).unwrap();
-    let waits = explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).unwrap();
+    let waits = explain::app(&cluster.state, cluster.app("/web"), ClusterTime(cluster.now)).unwrap();
     let details: Vec<&str> = waits.nodes.iter().map(|it| it.2.as_str()).collect();
     let why = "constraint rack:UNLIKE cannot be met: 'a(?=b)' is not a valid regular expression: look-around is not \
                supported";
@@ -72,25 +72,25 @@ fn counts_all_rejecting_nodes_and_names_some() {
     let mut spec = app("/big", 1);
     spec.run.resources.cpu_milli = 64_000;
     cluster.put(spec).unwrap();
-    let waits = explain::app(&cluster.state, cluster.app("/big"), Moment(cluster.now)).unwrap();
-    assert_eq!((waits.n_declining, waits.nodes.len()), (50, explain::NODES_NAMED));
+    let waits = explain::app(&cluster.state, cluster.app("/big"), ClusterTime(cluster.now)).unwrap();
+    assert_eq!((waits.n_declining, waits.nodes.len()), (50, explain::NODES_LISTED));
     assert!(waits.reasons.contains(&(Reason::InsufficientCpus, 50, 50)));
 }
 
 #[test]
 fn placement_failure_is_reported_once() {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.ask(Command::Raise { level: level::LEVEL }).unwrap();
+    cluster.submit(Command::Raise { level: format_version::FORMAT_VERSION }).unwrap();
     let large = |memory: u64| {
         let mut spec = app("/big", 1);
         spec.run.resources.memory_bytes = memory * MIB;
         spec
     };
     // Applies each plan separately to collect the failure events, which `ask` discards.
-    let said = |cluster: &mut Cluster, command: Command| {
+    let output = |cluster: &mut Cluster, command: Command| {
         let mut events = cluster.apply(command).unwrap().events;
         loop {
-            let steps = plan(&cluster.state, &mut cluster.agenda, Moment(cluster.now)).steps;
+            let steps = plan(&cluster.state, &mut cluster.work_queue, ClusterTime(cluster.now)).steps;
             if steps.is_empty() {
                 break;
             }
@@ -102,17 +102,17 @@ fn placement_failure_is_reported_once() {
         })
     };
     let put = |spec: AppSpec| Command::PutApps { apps: vec![(spec, Expect::Any)], force: true };
-    let first: Vec<_> = said(&mut cluster, put(large(9_000))).collect();
+    let first: Vec<_> = output(&mut cluster, put(large(9_000))).collect();
     assert_eq!(first.len(), 1, "{first:?}");
     assert!(first[0].starts_with("/big: 1 to launch; no node takes one: "), "{first:?}");
 
     // Another small node causes no new event, but a new definition does.
-    assert_eq!(said(&mut cluster, Command::Register { node: node("n3", &[]) }).count(), 0);
-    assert_eq!(said(&mut cluster, put(large(10_000))).count(), 1);
+    assert_eq!(output(&mut cluster, Command::Register { node: node("n3", &[]) }).count(), 0);
+    assert_eq!(output(&mut cluster, put(large(10_000))).count(), 1);
     // It is reported again after the app was healthy in between.
-    assert_eq!(said(&mut cluster, put(large(100))).count(), 0);
+    assert_eq!(output(&mut cluster, put(large(100))).count(), 0);
     cluster.settle();
-    assert_eq!(said(&mut cluster, put(large(10_000))).count(), 1);
+    assert_eq!(output(&mut cluster, put(large(10_000))).count(), 1);
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn outdated_instance_does_not_block_its_replacement() {
     cluster.put(spec.clone()).unwrap();
     cluster.settle();
     cluster.put(crate::support::image(spec, "web:2")).unwrap();
-    assert_eq!(cluster.picture("/web"), "2 new staging, 2 old healthy");
+    assert_eq!(cluster.summary("/web"), "2 new staging, 2 old healthy");
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn stopping_instance_counts_toward_unique_and_max_per() {
         cluster.put(constrained(app("/web", 1), &[("hostname", operator, value)])).unwrap();
         cluster.settle();
         let first = cluster.wanted("/web");
-        cluster.ask(Command::Kill { instances: first, scale: false, force: false, wipe: false }).unwrap();
+        cluster.submit(Command::Kill { instances: first, scale: false, force: false, wipe: false }).unwrap();
         assert_eq!(cluster.wanted("/web"), [], "{operator:?}: it may still run");
         cluster.settle();
         assert_eq!(cluster.wanted("/web").len(), 1, "{operator:?}: it is gone");
@@ -164,7 +164,7 @@ fn never_overcommits_resources() {
     spec.run.resources = Resources { cpu_milli: 1_000, memory_bytes: 1_024 * MIB, disk_bytes: 0 };
     cluster.put(spec).unwrap();
     assert_eq!(cluster.wanted("/big").len(), 8, "two nodes of four cores");
-    let waiting = explain::waiting(&cluster.state, Moment(cluster.now));
+    let waiting = explain::waiting(&cluster.state, ClusterTime(cluster.now));
     let [waiting] = &waiting[..] else { panic!("expected one waiting app") };
     assert_eq!((waiting.count, waiting.nodes.len()), (1, 2));
     assert_eq!(waiting.nodes[0].1, Reason::InsufficientCpus);
@@ -180,7 +180,7 @@ fn never_overcommits_resources() {
 fn host_ports_are_exclusive_until_the_container_is_gone() {
     let mut cluster = Cluster::with_nodes(1);
     let mut spec = app("/web", 1);
-    spec.run.ports = vec![port(WantedHostPort::Fixed(8080)), port(WantedHostPort::Any)];
+    spec.run.ports = vec![port(HostPortSpec::Fixed(8080)), port(HostPortSpec::Any)];
     cluster.put(spec.clone()).unwrap();
     cluster.settle();
     let first = cluster.state.instance(cluster.wanted("/web")[0]).unwrap().clone();
@@ -188,14 +188,14 @@ fn host_ports_are_exclusive_until_the_container_is_gone() {
 
     spec.id = crate::support::id("/other");
     cluster.put(spec).unwrap();
-    assert_eq!(cluster.picture("/other"), "");
-    let waits = explain::app(&cluster.state, cluster.app("/other"), Moment(cluster.now)).unwrap();
+    assert_eq!(cluster.summary("/other"), "");
+    let waits = explain::app(&cluster.state, cluster.app("/other"), ClusterTime(cluster.now)).unwrap();
     assert_eq!(waits.nodes[0].2, format!("host port 8080 is held by instance {}", first.id));
 
-    cluster.ask(Command::RemoveApp { app: crate::support::id("/web"), force: false }).unwrap();
-    assert_eq!(cluster.picture("/other"), "", "a stopping instance still holds the port");
-    cluster.obey(Health::Healthy);
-    assert_eq!(cluster.picture("/other"), "1 new staging");
+    cluster.submit(Command::RemoveApp { app: crate::support::id("/web"), force: false }).unwrap();
+    assert_eq!(cluster.summary("/other"), "", "a stopping instance still holds the port");
+    cluster.run_agents(Health::Healthy);
+    assert_eq!(cluster.summary("/other"), "1 new staging");
     let second = cluster.state.instance(cluster.wanted("/other")[0]).unwrap();
     assert_eq!(second.ports, [8080, 31_001], "a freed port is not reused right away");
 }
@@ -205,7 +205,7 @@ fn tcp_and_udp_ports_are_held_separately() {
     let mut cluster = Cluster::with_nodes(1);
     let dns = |id: &str, protocols: &[Protocol]| {
         let mut spec = app(id, 1);
-        let port = |it: &Protocol| PortSpec { protocol: *it, ..port(WantedHostPort::Fixed(53)) };
+        let port = |it: &Protocol| PortSpec { protocol: *it, ..port(HostPortSpec::Fixed(53)) };
         spec.run.ports = protocols.iter().map(port).collect();
         spec
     };
@@ -214,18 +214,18 @@ fn tcp_and_udp_ports_are_held_separately() {
     cluster.put(dns("/both", &[Protocol::Both])).unwrap();
     cluster.put(dns("/pair", &[Protocol::Udp, Protocol::Tcp])).unwrap();
     cluster.settle();
-    let pictures = |cluster: &Cluster| ["/tcp", "/udp", "/both", "/pair"].map(|it| cluster.picture(it).is_empty());
+    let pictures = |cluster: &Cluster| ["/tcp", "/udp", "/both", "/pair"].map(|it| cluster.summary(it).is_empty());
     assert_eq!(pictures(&cluster), [false, false, true, true]);
-    let waits = explain::app(&cluster.state, cluster.app("/both"), Moment(cluster.now)).unwrap();
+    let waits = explain::app(&cluster.state, cluster.app("/both"), ClusterTime(cluster.now)).unwrap();
     assert_eq!(waits.nodes[0].1, Reason::InsufficientPorts);
 
     for id in ["/tcp", "/udp"] {
         assert!(
-            cluster.picture("/both").is_empty() && cluster.picture("/pair").is_empty(),
+            cluster.summary("/both").is_empty() && cluster.summary("/pair").is_empty(),
             "only one protocol is free"
         );
-        cluster.ask(Command::RemoveApp { app: crate::support::id(id), force: false }).unwrap();
-        cluster.obey(Health::Healthy);
+        cluster.submit(Command::RemoveApp { app: crate::support::id(id), force: false }).unwrap();
+        cluster.run_agents(Health::Healthy);
     }
     cluster.settle();
     assert_eq!(pictures(&cluster).iter().filter(|it| **it).count(), 1, "one of the two remaining apps has both");
@@ -237,25 +237,25 @@ fn placement_checks_node_roles_and_allowed_parameters() {
     let mut spec = app("/web", 1);
     spec.policy.role = "edge".into();
     cluster.put(spec.clone()).unwrap();
-    let waits = explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).unwrap();
+    let waits = explain::app(&cluster.state, cluster.app("/web"), ClusterTime(cluster.now)).unwrap();
     let why = (waits.nodes[0].1, waits.nodes[0].2.as_str());
     assert_eq!(why, (Reason::UnfulfilledRole, "its attribute 'role' must be edge: it has none"));
     cluster.register("n2", &[("role", "edge")]).unwrap();
-    assert_eq!(cluster.picture("/web"), "1 new staging");
+    assert_eq!(cluster.summary("/web"), "1 new staging");
 
     let mut any = app("/any", 1);
     any.policy = Policy { accepted_roles: vec!["edge".into(), "*".into()], ..Policy::clone(&spec.policy) }.into();
-    assert!(any.policy.wanted_roles().is_empty(), "any node will do");
+    assert!(any.policy.required_roles().is_empty(), "any node will do");
 
     let mut asking = app("/asking", 1);
     asking.run.parameters = vec![("cap-add".into(), "NET_ADMIN".into())];
     cluster.put(asking).unwrap();
-    let waits = explain::app(&cluster.state, cluster.app("/asking"), Moment(cluster.now)).unwrap();
+    let waits = explain::app(&cluster.state, cluster.app("/asking"), ClusterTime(cluster.now)).unwrap();
     assert_eq!(waits.nodes[0].2, "'cap-add=NET_ADMIN' is not in its agent's parameters_allowed");
     let mut node = crate::support::node("n3", &[]);
     node.grants = Grants(["cap-add".to_owned()].into());
-    cluster.ask(Command::Register { node }).unwrap();
-    assert_eq!(cluster.picture("/asking"), "1 new staging");
+    cluster.submit(Command::Register { node }).unwrap();
+    assert_eq!(cluster.summary("/asking"), "1 new staging");
     let id = cluster.wanted("/asking")[0];
     assert_eq!(cluster.state.instance(id).unwrap().node.as_str(), "n3");
 }
@@ -269,7 +269,7 @@ fn named_container_runs_once_per_node() {
         Command::Register { node }
     };
     for name in ["n1", "n2"] {
-        cluster.ask(allowing(name)).unwrap();
+        cluster.submit(allowing(name)).unwrap();
     }
     let mut spec = app("/web", 3);
     spec.run.parameters = vec![("name".into(), "web".into())];
@@ -281,10 +281,10 @@ fn named_container_runs_once_per_node() {
     };
     assert_eq!(nodes(&cluster), ["n1", "n2"], "two in one plan, on two nodes; the third one waits");
     cluster.settle();
-    let waits = explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).unwrap();
+    let waits = explain::app(&cluster.state, cluster.app("/web"), ClusterTime(cluster.now)).unwrap();
     let why = "an instance of the app is there, and has the container name 'web' (Docker parameter 'name')";
     assert!(waits.nodes.iter().all(|it| it.2 == why), "{:?}", waits.nodes);
-    cluster.ask(allowing("n3")).unwrap();
+    cluster.submit(allowing("n3")).unwrap();
     assert_eq!(nodes(&cluster), ["n1", "n2", "n3"]);
     cluster.settle();
 
@@ -292,16 +292,16 @@ fn named_container_runs_once_per_node() {
     spec.run.image = "web:2".into();
     spec.policy.upgrade = UpgradeStrategy { min_health_ppm: 1_000_000, max_over_ppm: 1_000_000 };
     cluster.put(spec.clone()).unwrap();
-    assert_eq!(cluster.picture("/web"), "3 old healthy");
+    assert_eq!(cluster.summary("/web"), "3 old healthy");
     spec.policy.upgrade = UpgradeStrategy { min_health_ppm: 0, max_over_ppm: 0 };
-    cluster.ask(Command::PutApps { apps: vec![(spec.clone(), Expect::Any)], force: true }).unwrap();
+    cluster.submit(Command::PutApps { apps: vec![(spec.clone(), Expect::Any)], force: true }).unwrap();
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "3 new healthy");
+    assert_eq!(cluster.summary("/web"), "3 new healthy");
     spec.run.parameters[0].1 = "web-3".into();
     spec.policy.upgrade = UpgradeStrategy { min_health_ppm: 1_000_000, max_over_ppm: 1_000_000 };
     cluster.put(spec).unwrap();
     cluster.settle();
-    assert_eq!(cluster.picture("/web"), "3 new healthy");
+    assert_eq!(cluster.summary("/web"), "3 new healthy");
 }
 
 #[test]
@@ -312,7 +312,7 @@ fn dynamic_ports_can_be_exhausted() {
     let ports: std::collections::BTreeSet<u16> =
         cluster.state.instances().flat_map(|it| it.ports.iter().copied()).collect();
     assert_eq!(ports.len(), 10);
-    let waits = explain::app(&cluster.state, cluster.app("/web"), Moment(cluster.now)).unwrap();
+    let waits = explain::app(&cluster.state, cluster.app("/web"), ClusterTime(cluster.now)).unwrap();
     assert_eq!(waits.nodes[0].1, Reason::InsufficientPorts);
 }
 
@@ -359,7 +359,7 @@ fn ignores_stale_steps() {
         ("no surplus", Step::Stop { instance: cluster.wanted("/web")[0], reason: StopReason::Surplus }),
         ("not out of date", Step::Stop { instance: cluster.wanted("/web")[0], reason: StopReason::Replaced }),
     ] {
-        assert_eq!(cluster.apply(Command::Execute { steps: vec![step] }), Err(Rejected::Nothing), "{what}");
+        assert_eq!(cluster.apply(Command::Execute { steps: vec![step] }), Err(Rejected::NoChange), "{what}");
     }
 }
 
@@ -370,7 +370,7 @@ fn service_ports_are_unique_kept_and_freed() {
         cluster.app(app).current.spec.run.ports.iter().map(|it| it.service_port).collect()
     };
     let mut two = app("/two", 0);
-    two.run.ports = vec![port(WantedHostPort::Any), port(WantedHostPort::Any)];
+    two.run.ports = vec![port(HostPortSpec::Any), port(HostPortSpec::Any)];
     cluster.put(app("/one", 0)).unwrap();
     cluster.put(two.clone()).unwrap();
     assert_eq!(service_ports(&cluster, "/one"), [10_000]);
@@ -384,7 +384,7 @@ fn an_app_that_keeps_its_service_ports_needs_no_new_ones() {
     let mut cluster = Cluster::with_nodes(1);
     let many = |n: usize| {
         let mut spec = app("/many", 0);
-        spec.run.ports = vec![port(WantedHostPort::None); n];
+        spec.run.ports = vec![port(HostPortSpec::None); n];
         spec
     };
     cluster.put(many(10_000)).unwrap();
@@ -401,7 +401,7 @@ fn explicit_service_port_is_not_assigned_twice() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 0)).unwrap();
     let mut two = app("/web", 0);
-    two.run.ports = vec![port(WantedHostPort::Any), PortSpec { service_port: 10_000, ..port(WantedHostPort::Any) }];
+    two.run.ports = vec![port(HostPortSpec::Any), PortSpec { service_port: 10_000, ..port(HostPortSpec::Any) }];
     cluster.put(two).unwrap();
     let ports: Vec<u16> = cluster.app("/web").current.spec.run.ports.iter().map(|it| it.service_port).collect();
     assert_eq!(ports, [10_001, 10_000]);
@@ -413,7 +413,7 @@ fn service_port_range_is_configurable() {
     let chosen = |cluster: &Cluster, id: &str| cluster.app(id).current.spec.run.ports[0].service_port;
     cluster.put(app("/old", 0)).unwrap();
     let settings = Settings { service_ports: PortRange { first: 20_000, last: 20_002 }, ..Settings::default() };
-    cluster.ask(Command::Configure { settings }).unwrap();
+    cluster.submit(Command::Configure { settings }).unwrap();
     let mut fixed = app("/fixed", 0);
     fixed.run.ports[0].service_port = 20_001;
     cluster.put(fixed).unwrap();
@@ -426,7 +426,7 @@ fn service_port_range_is_configurable() {
     // The count rebuilt from a snapshot matches the incremental one.
     cluster.state = cluster.state.clone().indexed();
     assert_eq!(cluster.put(app("/c", 0)), Err(Rejected::NoServicePort));
-    cluster.ask(Command::RemoveApp { app: crate::support::id("/a"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: crate::support::id("/a"), force: false }).unwrap();
     cluster.settle();
     cluster.put(app("/c", 0)).unwrap();
     assert_eq!(chosen(&cluster, "/c"), 20_000);

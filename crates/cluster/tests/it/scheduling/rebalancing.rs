@@ -1,22 +1,22 @@
 //! Rebalancing instances on request.
 
 use crate::support::*;
-use cluster::apply::Bond;
-use cluster::dry_run::rebalancing::{Rebalancing, Why, rebalance};
+use cluster::apply::MoveBlocker;
+use cluster::dry_run::rebalancing::{Rebalancing, StayReason, rebalance};
 use cluster::scheduling::gain::Gain;
 use cluster::*;
 use std::collections::BTreeMap;
 
-fn foreseen(cluster: &Cluster) -> Rebalancing {
+fn rebalance_dry_run(cluster: &Cluster) -> Rebalancing {
     let before = cluster.state.clone();
-    let seen = rebalance(&cluster.state, Moment(cluster.now));
+    let seen = rebalance(&cluster.state, ClusterTime(cluster.now));
     assert_eq!(cluster.state, before, "the dry run changes nothing");
     seen
 }
 
-fn tell(cluster: &mut Cluster, seen: &Rebalancing) -> Result<Applied, Rejected> {
+fn request_moves(cluster: &mut Cluster, seen: &Rebalancing) -> Result<Applied, Rejected> {
     let instances = seen.moves.iter().map(|it| it.instance).collect();
-    cluster.ask_as("anna", Command::Move { instances })
+    cluster.submit_as("anna", Command::Move { instances })
 }
 
 /// Sets the memory per instance. A node has 8192 MiB.
@@ -26,16 +26,16 @@ fn sized(mut spec: AppSpec, mib: u64) -> AppSpec {
 }
 
 /// Counts the desired instances per app and node.
-fn places(cluster: &Cluster) -> BTreeMap<(String, String), i64> {
+fn instance_counts(cluster: &Cluster) -> BTreeMap<(String, String), i64> {
     let mut places = BTreeMap::new();
-    for it in cluster.state.instances().filter(|it| it.is_wanted()) {
+    for it in cluster.state.instances().filter(|it| it.is_desired()) {
         *places.entry((it.app.to_string(), it.node.to_string())).or_default() += 1;
     }
     places
 }
 
 fn lose(cluster: &mut Cluster, node: &str) {
-    cluster.ask(Command::Lose { node: NodeId::new(node) }).unwrap();
+    cluster.submit(Command::Lose { node: NodeId::new(node) }).unwrap();
     cluster.settle();
 }
 
@@ -46,13 +46,13 @@ fn step_by_step(cluster: &mut Cluster, mut look: impl FnMut(&Cluster)) {
     loop {
         let todo = cluster.state.instances().find(is_due).cloned();
         let Some(todo) = todo else { return };
-        let running = protocol::Seen::Running {
+        let running = protocol::ObservedState::Running {
             ip: None,
             health: Health::Healthy,
             checks: Vec::new(),
             readiness: Readiness::default(),
         };
-        cluster.see(todo.id, if todo.goal == Goal::Run { running } else { protocol::Seen::Removed });
+        cluster.report(todo.id, if todo.goal == Goal::Run { running } else { protocol::ObservedState::Removed });
         look(cluster);
     }
 }
@@ -65,36 +65,36 @@ fn refills_returned_node_as_planned_without_losing_capacity() {
         cluster.put(sized(app(name, n), mib)).unwrap();
     }
     cluster.settle();
-    assert_eq!(foreseen(&cluster), Rebalancing::default(), "a balanced cluster needs no moves");
+    assert_eq!(rebalance_dry_run(&cluster), Rebalancing::default(), "a balanced cluster needs no moves");
     lose(&mut cluster, "n3");
     cluster.register("n3", &[("rack", "a")]).unwrap();
     cluster.settle();
-    let before = places(&cluster);
+    let before = instance_counts(&cluster);
     assert!(before.keys().all(|it| it.1 != "n3"), "nothing moves automatically: {before:?}");
 
-    let seen = foreseen(&cluster);
+    let seen = rebalance_dry_run(&cluster);
     assert!((3..=6).contains(&seen.moves.len()), "few moves: {seen:?}");
     assert!(seen.moves.iter().all(|it| it.to.as_str() == "n3"), "{seen:?}");
-    assert!(seen.moves.iter().any(|it| it.app.as_str() == "/api" && matches!(it.gain, Gain::Apart(2))), "{seen:?}");
-    let mut said = before.clone();
+    assert!(seen.moves.iter().any(|it| it.app.as_str() == "/api" && matches!(it.gain, Gain::Spread(2))), "{seen:?}");
+    let mut output = before.clone();
     for it in &seen.moves {
-        *said.entry((it.app.to_string(), it.from.to_string())).or_default() -= 1;
-        *said.entry((it.app.to_string(), it.to.to_string())).or_default() += 1;
+        *output.entry((it.app.to_string(), it.from.to_string())).or_default() -= 1;
+        *output.entry((it.app.to_string(), it.to.to_string())).or_default() += 1;
     }
-    said.retain(|_, n| *n > 0);
+    output.retain(|_, n| *n > 0);
 
-    tell(&mut cluster, &seen).unwrap();
+    request_moves(&mut cluster, &seen).unwrap();
     assert_eq!(cluster.state.moving().count(), seen.moves.len());
     step_by_step(&mut cluster, |cluster| {
         for (name, n, _) in apps {
             let all: Vec<_> = cluster.state.instances().filter(|it| it.app == id(name)).collect();
-            let serving = all.iter().filter(|it| it.is_wanted() && it.health == Health::Healthy).count();
-            assert!(serving >= n as usize && all.len() <= 2 * n as usize, "{}", cluster.picture(name));
+            let serving = all.iter().filter(|it| it.is_desired() && it.health == Health::Healthy).count();
+            assert!(serving >= n as usize && all.len() <= 2 * n as usize, "{}", cluster.summary(name));
         }
     });
-    assert_eq!(places(&cluster), said, "they move where the dry run predicted");
+    assert_eq!(instance_counts(&cluster), output, "they move where the dry run predicted");
     assert_eq!((cluster.state.moving().count(), cluster.is_deploying()), (0, false));
-    assert_eq!(foreseen(&cluster), Rebalancing::default(), "one pass is enough");
+    assert_eq!(rebalance_dry_run(&cluster), Rebalancing::default(), "one pass is enough");
 }
 
 #[test]
@@ -110,23 +110,23 @@ fn unmovable_instances_stay_with_reason() {
     cluster.put(constrained(sized(app("/here", 1), 1_000), &[("hostname", Operator::Like, Some("n1"))])).unwrap();
     cluster.put(sized(app("/free", 1), 1_000)).unwrap();
     cluster.settle();
-    let terms = LockTerms { reason: "incident".to_owned(), link: String::new(), for_ms: None };
-    cluster.ask_as("anna", Command::Lock { path: PathId::from(&id("/held")), terms }).unwrap();
+    let terms = LockOptions { reason: "incident".to_owned(), link: String::new(), for_ms: None };
+    cluster.submit_as("anna", Command::Lock { path: PathId::from(&id("/held")), terms }).unwrap();
     cluster.register("n2", &[("rack", "b")]).unwrap();
 
-    let seen = foreseen(&cluster);
+    let seen = rebalance_dry_run(&cluster);
     assert_eq!(seen.moves.iter().map(|it| it.app.as_str()).collect::<Vec<_>>(), ["/free"], "{seen:?}");
     let why = |app: &str| seen.stays.get(&id(app));
-    assert_eq!(why("/db"), Some(&Why::Bound(Bond::Volume)));
-    assert_eq!(why("/tight"), Some(&Why::Bound(Bond::NoSpare)));
-    assert!(matches!(why("/held"), Some(Why::Bound(Bond::Lock(it))) if it.owner == "anna"), "{seen:?}");
-    assert!(matches!(why("/here"), Some(Why::Refused(_, it)) if it.contains("hostname:LIKE:n1")), "{seen:?}");
+    assert_eq!(why("/db"), Some(&StayReason::Blocked(MoveBlocker::Volume)));
+    assert_eq!(why("/tight"), Some(&StayReason::Blocked(MoveBlocker::NoSpare)));
+    assert!(matches!(why("/held"), Some(StayReason::Blocked(MoveBlocker::Lock(it))) if it.owner == "anna"), "{seen:?}");
+    assert!(matches!(why("/here"), Some(StayReason::Rejected(_, it)) if it.contains("hostname:LIKE:n1")), "{seen:?}");
     assert_eq!(seen.stays.len(), 4, "{seen:?}");
     // Requesting more moves has no further effect.
     let all = cluster.state.instances().map(|it| it.id).collect();
-    cluster.ask(Command::Move { instances: all }).unwrap();
+    cluster.submit(Command::Move { instances: all }).unwrap();
     cluster.settle();
-    let moved: Vec<_> = places(&cluster).into_keys().filter(|it| it.1 == "n2").map(|it| it.0).collect();
+    let moved: Vec<_> = instance_counts(&cluster).into_keys().filter(|it| it.1 == "n2").map(|it| it.0).collect();
     assert_eq!((moved, cluster.state.moving().count()), (vec!["/free".to_owned()], 0));
 }
 
@@ -137,32 +137,36 @@ fn pending_move_is_dropped_when_obsolete() {
         cluster.put(sized(app("/web", 4), 1_000)).unwrap();
         cluster.settle();
         cluster.register("n2", &[("rack", "b")]).unwrap();
-        let seen = foreseen(&cluster);
+        let seen = rebalance_dry_run(&cluster);
         assert_eq!(seen.moves.len(), 2, "{seen:?}");
         (cluster, seen)
     };
     let at_home = BTreeMap::from([(("/web".to_owned(), "n1".to_owned()), 4)]);
 
     let (mut cluster, seen) = filled();
-    tell(&mut cluster, &seen).unwrap();
-    cluster.ask(Command::Move { instances: Vec::new() }).unwrap();
+    request_moves(&mut cluster, &seen).unwrap();
+    cluster.submit(Command::Move { instances: Vec::new() }).unwrap();
     cluster.settle();
-    assert_eq!((places(&cluster), cluster.picture("/web")), (at_home.clone(), "4 new healthy".to_owned()), "cancelled");
-    assert_eq!(cluster.ask(Command::Move { instances: Vec::new() }), Err(Rejected::Nothing));
+    assert_eq!(
+        (instance_counts(&cluster), cluster.summary("/web")),
+        (at_home.clone(), "4 new healthy".to_owned()),
+        "cancelled"
+    );
+    assert_eq!(cluster.submit(Command::Move { instances: Vec::new() }), Err(Rejected::NoChange));
 
     let (mut cluster, seen) = filled();
     lose(&mut cluster, "n2");
-    tell(&mut cluster, &seen).unwrap();
+    request_moves(&mut cluster, &seen).unwrap();
     cluster.settle();
-    assert_eq!((places(&cluster), cluster.state.moving().count()), (at_home, 0), "the other node is gone");
+    assert_eq!((instance_counts(&cluster), cluster.state.moving().count()), (at_home, 0), "the other node is gone");
     cluster.register("n2", &[("rack", "b")]).unwrap();
     cluster.settle();
-    assert!(places(&cluster).keys().all(|it| it.1 == "n1"), "nothing moves later");
+    assert!(instance_counts(&cluster).keys().all(|it| it.1 == "n1"), "nothing moves later");
 
     let (mut cluster, seen) = filled();
-    tell(&mut cluster, &seen).unwrap();
+    request_moves(&mut cluster, &seen).unwrap();
     cluster.put(image(sized(app("/web", 4), 1_000), "web:2")).unwrap();
     cluster.settle();
-    assert_eq!((cluster.picture("/web"), cluster.is_deploying()), ("4 new healthy".to_owned(), false));
+    assert_eq!((cluster.summary("/web"), cluster.is_deploying()), ("4 new healthy".to_owned(), false));
     assert_eq!(cluster.state.moving().count(), 0);
 }

@@ -2,26 +2,30 @@
 
 use crate::support::{Cluster, MIB, app, id, image};
 use cluster::scheduling::explain;
-use cluster::scheduling::status::{self, RULES, Status, Word};
+use cluster::scheduling::status::{self, RULES, Status, StatusKind};
 use cluster::*;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 
-fn of(cluster: &Cluster, name: &str) -> Status {
-    status::of(&cluster.state, cluster.app(name), Moment(cluster.now))
+fn status_of(cluster: &Cluster, name: &str) -> Status {
+    status::of(&cluster.state, cluster.app(name), ClusterTime(cluster.now))
 }
 
 /// Returns the status followed by its reason.
-fn said(cluster: &Cluster, name: &str) -> String {
-    let Status { word, reason, .. } = of(cluster, name);
+fn status_line(cluster: &Cluster, name: &str) -> String {
+    let Status { word, reason, .. } = status_of(cluster, name);
     format!("{} {reason}", word.name()).trim_end().to_owned()
 }
 
-fn running(health: Health) -> Seen {
-    Seen::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() }
+fn running(health: Health) -> ObservedState {
+    ObservedState::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() }
 }
 
-fn not_started(message: &str) -> Seen {
-    Seen::Ended(End { kind: EndKind::NotStarted, exit_code: None, message: message.to_owned() })
+fn not_started(message: &str) -> ObservedState {
+    ObservedState::Ended(Termination {
+        kind: TerminationKind::NotStarted,
+        exit_code: None,
+        message: message.to_owned(),
+    })
 }
 
 #[test]
@@ -29,27 +33,30 @@ fn healthy_app_alternates_between_deploying_and_running() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 2)).unwrap();
     let accepted = cluster.app("/web").current.version;
-    assert_eq!((said(&cluster, "/web"), of(&cluster, "/web").since), ("deploying 0 of 2".to_owned(), accepted));
+    assert_eq!(
+        (status_line(&cluster, "/web"), status_of(&cluster, "/web").since),
+        ("deploying 0 of 2".to_owned(), accepted)
+    );
     cluster.settle();
-    let since = of(&cluster, "/web").since;
-    assert_eq!(said(&cluster, "/web"), "running");
+    let since = status_of(&cluster, "/web").since;
+    assert_eq!(status_line(&cluster, "/web"), "running");
     assert!(since > accepted, "it dates from when all instances became healthy");
     cluster.wait(60_000);
-    assert_eq!(of(&cluster, "/web").since, since);
+    assert_eq!(status_of(&cluster, "/web").since, since);
     cluster.put(image(app("/web", 2), "web:2")).unwrap();
-    cluster.obey(Health::Unknown);
-    assert_eq!(said(&cluster, "/web"), "deploying 0 of 2");
+    cluster.run_agents(Health::Unknown);
+    assert_eq!(status_line(&cluster, "/web"), "deploying 0 of 2");
     cluster.settle();
-    assert_eq!(said(&cluster, "/web"), "deploying 0 of 2", "not healthy yet");
+    assert_eq!(status_line(&cluster, "/web"), "deploying 0 of 2", "not healthy yet");
     for it in cluster.wanted("/web") {
-        cluster.see(it, running(Health::Healthy));
+        cluster.report(it, running(Health::Healthy));
     }
     cluster.settle();
-    assert_eq!(said(&cluster, "/web"), "running");
+    assert_eq!(status_line(&cluster, "/web"), "running");
     cluster.put(image(app("/web", 0), "web:2")).unwrap();
-    assert_eq!(said(&cluster, "/web"), "deploying stopping");
+    assert_eq!(status_line(&cluster, "/web"), "deploying stopping");
     cluster.settle();
-    assert_eq!(said(&cluster, "/web"), "suspended");
+    assert_eq!(status_line(&cluster, "/web"), "suspended");
 }
 
 #[test]
@@ -59,15 +66,15 @@ fn unplaceable_app_waits_with_most_common_reason() {
     large.run.resources.memory_bytes = 16_384 * MIB;
     cluster.put(large.clone()).unwrap();
     let accepted = cluster.app("/large").current.version;
-    assert_eq!(said(&cluster, "/large"), "waiting memory");
+    assert_eq!(status_line(&cluster, "/large"), "waiting memory");
     cluster.wait(300_000);
-    assert_eq!(of(&cluster, "/large").since, accepted);
-    let queued = explain::app(&cluster.state, cluster.app("/large"), Moment(cluster.now)).unwrap();
+    assert_eq!(status_of(&cluster, "/large").since, accepted);
+    let queued = explain::app(&cluster.state, cluster.app("/large"), ClusterTime(cluster.now)).unwrap();
     assert_eq!((queued.since, queued.count), (accepted, 1), "the queue agrees");
 
     let mut alone = Cluster::with_nodes(0);
     alone.put(app("/web", 1)).unwrap();
-    assert_eq!(said(&alone, "/web"), "waiting no node");
+    assert_eq!(status_line(&alone, "/web"), "waiting no node");
 }
 
 #[test]
@@ -78,29 +85,29 @@ fn repeated_crashes_are_one_crash_loop() {
     cluster.put(spec).unwrap();
     let mut first = None;
     for n in 1..=6 {
-        cluster.obey(Health::Unknown);
+        cluster.run_agents(Health::Unknown);
         // It is briefly healthy.
         cluster.wait(100);
-        let word = of(&cluster, "/web").word;
-        assert_eq!(word == Word::CrashLooping, n > 2, "try {n}: {word:?}");
+        let word = status_of(&cluster, "/web").word;
+        assert_eq!(word == StatusKind::CrashLooping, n > 2, "try {n}: {word:?}");
         cluster.crash(cluster.wanted("/web")[0]);
-        let Status { since, restarts, next_retry, reason, word } = of(&cluster, "/web");
+        let Status { since, restarts, next_retry, reason, word } = status_of(&cluster, "/web");
         let first = *first.get_or_insert(since);
-        assert_eq!((word == Word::CrashLooping, restarts, &*reason), (n > 1, n, "exit code 1"), "failure {n}");
+        assert_eq!((word == StatusKind::CrashLooping, restarts, &*reason), (n > 1, n, "exit code 1"), "failure {n}");
         assert_eq!(since, first, "failure {n}");
         assert!(next_retry.is_some_and(|it| it.0 > cluster.now), "failure {n}");
-        cluster.obey(Health::Unknown);
+        cluster.run_agents(Health::Unknown);
         while cluster.wanted("/web").is_empty() {
             cluster.wait(100);
         }
     }
-    cluster.obey(Health::Unknown);
-    assert_eq!(of(&cluster, "/web").word, Word::CrashLooping, "it may still crash again");
+    cluster.run_agents(Health::Unknown);
+    assert_eq!(status_of(&cluster, "/web").word, StatusKind::CrashLooping, "it may still crash again");
     cluster.wait(5_000);
-    let Status { word, restarts, next_retry, .. } = of(&cluster, "/web");
-    assert_eq!((word, restarts, next_retry), (Word::Running, 6, None));
+    let Status { word, restarts, next_retry, .. } = status_of(&cluster, "/web");
+    assert_eq!((word, restarts, next_retry), (StatusKind::Running, 6, None));
     cluster.put(image(app("/web", 1), "web:2")).unwrap();
-    assert_eq!(of(&cluster, "/web").restarts, 0, "a new definition resets the count");
+    assert_eq!(status_of(&cluster, "/web").restarts, 0, "a new definition resets the count");
 }
 
 #[test]
@@ -112,11 +119,11 @@ fn simultaneous_crashes_are_not_a_loop() {
     // As in a reboot, all instances exit together.
     for it in cluster.wanted("/web") {
         cluster.crash(it);
-        assert!(said(&cluster, "/web").starts_with("degraded"), "{}", said(&cluster, "/web"));
+        assert!(status_line(&cluster, "/web").starts_with("degraded"), "{}", status_line(&cluster, "/web"));
     }
     cluster.settle();
-    let Status { word, restarts, .. } = of(&cluster, "/web");
-    assert_eq!((word, restarts), (Word::Running, 10));
+    let Status { word, restarts, .. } = status_of(&cluster, "/web");
+    assert_eq!((word, restarts), (StatusKind::Running, 10));
 }
 
 #[test]
@@ -124,21 +131,21 @@ fn start_failure_is_delayed_until_it_starts() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();
     for n in 1..4 {
-        cluster.see(cluster.wanted("/web")[0], not_started("image web:1 cannot be pulled: no such host"));
-        assert_eq!(said(&cluster, "/web"), "delayed image");
-        cluster.obey(Health::Unknown);
+        cluster.report(cluster.wanted("/web")[0], not_started("image web:1 cannot be pulled: no such host"));
+        assert_eq!(status_line(&cluster, "/web"), "delayed image");
+        cluster.run_agents(Health::Unknown);
         while cluster.wanted("/web").is_empty() {
             cluster.wait(100);
         }
         assert_eq!(
-            (said(&cluster, "/web"), of(&cluster, "/web").restarts),
+            (status_line(&cluster, "/web"), status_of(&cluster, "/web").restarts),
             ("delayed image".to_owned(), n),
             "during a retry"
         );
     }
     cluster.settle();
     cluster.wait(5_000);
-    assert_eq!(said(&cluster, "/web"), "running");
+    assert_eq!(status_line(&cluster, "/web"), "running");
 }
 
 #[test]
@@ -146,10 +153,10 @@ fn unhealthy_instance_degrades_the_app() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/web", 3)).unwrap();
     cluster.settle();
-    cluster.see(cluster.wanted("/web")[0], running(Health::Unhealthy));
-    assert_eq!(said(&cluster, "/web"), "degraded 2 of 3");
-    cluster.see(cluster.wanted("/web")[0], running(Health::Healthy));
-    assert_eq!(said(&cluster, "/web"), "running");
+    cluster.report(cluster.wanted("/web")[0], running(Health::Unhealthy));
+    assert_eq!(status_line(&cluster, "/web"), "degraded 2 of 3");
+    cluster.report(cluster.wanted("/web")[0], running(Health::Healthy));
+    assert_eq!(status_line(&cluster, "/web"), "running");
 }
 
 #[test]
@@ -160,14 +167,17 @@ fn app_waiting_for_lost_node_is_lost() {
     cluster.put(spec).unwrap();
     cluster.put(app("/other", 2)).unwrap();
     cluster.settle();
-    cluster.ask(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    cluster.submit(Command::Lose { node: NodeId::new("n2") }).unwrap();
     let lost = cluster.state.time();
     cluster.settle();
     cluster.wait(60_000);
-    assert_eq!((said(&cluster, "/web"), said(&cluster, "/other")), ("lost node n2".to_owned(), "running".to_owned()));
-    assert!(of(&cluster, "/web").since <= lost);
+    assert_eq!(
+        (status_line(&cluster, "/web"), status_line(&cluster, "/other")),
+        ("lost node n2".to_owned(), "running".to_owned())
+    );
+    assert!(status_of(&cluster, "/web").since <= lost);
     cluster.register("n2", &[("rack", "b")]).unwrap();
-    assert_eq!(said(&cluster, "/web"), "running");
+    assert_eq!(status_line(&cluster, "/web"), "running");
 }
 
 #[test]
@@ -176,18 +186,18 @@ fn app_waiting_for_its_turn_is_deploying() {
     let mut web = app("/web", 1);
     web.policy.dependencies = vec![PathId::from(&id("/db"))];
     let apps = vec![(app("/db", 1), Expect::Any), (web, Expect::Any)];
-    cluster.ask(Command::PutApps { apps, force: false }).unwrap();
-    assert_eq!(said(&cluster, "/web"), "deploying waiting for its turn");
-    cluster.ask(Command::RemoveApp { app: id("/web"), force: true }).unwrap();
+    cluster.submit(Command::PutApps { apps, force: false }).unwrap();
+    assert_eq!(status_line(&cluster, "/web"), "deploying waiting for its turn");
+    cluster.submit(Command::RemoveApp { app: id("/web"), force: true }).unwrap();
     cluster.settle();
-    assert_eq!(said(&cluster, "/db"), "running");
+    assert_eq!(status_line(&cluster, "/db"), "running");
 }
 
 #[test]
 fn documented_table_matches_rules() {
     let text = include_str!("../../../../../docs/reference/events-and-statuses.md");
     let rows: Vec<&str> = text.lines().filter(|it| it.starts_with("| `")).collect();
-    let rules = RULES.iter().map(|it| format!("| `{}` | {} |", it.word.name(), it.holds_while));
+    let rules = RULES.iter().map(|it| format!("| `{}` | {} |", it.word.name(), it.description));
     assert_eq!(rows, rules.collect::<Vec<_>>());
-    assert_eq!(RULES.map(|it| it.word), Word::ALL);
+    assert_eq!(RULES.map(|it| it.word), StatusKind::ALL);
 }

@@ -3,7 +3,7 @@
 use crate::storage::volumes::{change, database, in_use, reserved_mib, restore, retained, with_database};
 use crate::support::*;
 use cluster::*;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 
 const SNAPSHOT: &str = "/nightly@1970-01-01T00:00:00.005Z";
 
@@ -22,12 +22,16 @@ fn assigned_snapshot(cluster: &Cluster) -> Option<String> {
     cluster.state.assignment(instance).spec.unwrap().policy.labels.get(DATA_LABEL).cloned()
 }
 
-fn running(health: Health) -> Seen {
-    Seen::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() }
+fn running(health: Health) -> ObservedState {
+    ObservedState::Running { ip: None, health, checks: Vec::new(), readiness: Readiness::default() }
 }
 
-fn ended(kind: EndKind) -> Seen {
-    Seen::Ended(End { kind, exit_code: None, message: "restore command exited with code 1".to_owned() })
+fn ended(kind: TerminationKind) -> ObservedState {
+    ObservedState::Ended(Termination {
+        kind,
+        exit_code: None,
+        message: "restore command exited with code 1".to_owned(),
+    })
 }
 
 #[test]
@@ -42,9 +46,9 @@ fn import_swaps_volumes_when_the_new_instance_is_healthy() {
     assert!(matches!(start(&mut cluster), Err(Rejected::VolumeConflict(_))));
     assert!(matches!(change(&mut cluster, VolumeChange::Remove { volume: old[0] }), Err(Rejected::VolumeConflict(_))));
 
-    cluster.obey(Health::Unknown);
+    cluster.run_agents(Health::Unknown);
     assert_eq!((outcome(&cluster), retained(&cluster)), (None, vec![]));
-    cluster.see(cluster.wanted("/db")[0], running(Health::Healthy));
+    cluster.report(cluster.wanted("/db")[0], running(Health::Healthy));
     assert_eq!(outcome(&cluster), Some(ImportOutcome::Succeeded));
     assert_eq!((in_use(&cluster), retained(&cluster), reserved_mib(&cluster)), (new, old.clone(), 100));
     assert_eq!((cluster.app("/db").current.version, assigned_snapshot(&cluster)), (version, None));
@@ -60,10 +64,10 @@ fn every_failure_returns_the_app_to_its_old_volumes() {
     // Each failure, with the text of its error and the number of new volumes that may have been written to.
     type Failure = (fn(&mut Cluster, InstanceId), &'static str, usize);
     let failures: [Failure; 5] = [
-        (|it, new| it.see(new, ended(EndKind::NotStarted)), "exited with code 1", 0),
-        (|it, new| it.see(new, ended(EndKind::Failed)), "exited with code 1", 1),
-        (|it, new| it.see(new, Seen::Removed), "container is gone", 1),
-        (|it, new| it.see(new, running(Health::Failed)), "health checks", 1),
+        (|it, new| it.report(new, ended(TerminationKind::NotStarted)), "exited with code 1", 0),
+        (|it, new| it.report(new, ended(TerminationKind::Failed)), "exited with code 1", 1),
+        (|it, new| it.report(new, ObservedState::Removed), "container is gone", 1),
+        (|it, new| it.report(new, running(Health::Failed)), "health checks", 1),
         (|it, _| it.wait(300_000), "did not start in time", 1),
     ];
     for (n, (fail, text, written)) in [1, 2].into_iter().flat_map(|n| failures.map(|it| (n, it))) {
@@ -72,7 +76,7 @@ fn every_failure_returns_the_app_to_its_old_volumes() {
         start(&mut cluster).unwrap();
         let new = cluster.wanted("/db");
         if n == 2 {
-            cluster.see(new[1], running(Health::Healthy));
+            cluster.report(new[1], running(Health::Healthy));
         }
         fail(&mut cluster, new[0]);
         assert!(matches!(outcome(&cluster), Some(ImportOutcome::Failed(why)) if why.contains(text)), "{text}");
@@ -90,9 +94,9 @@ fn import_survives_a_redeploy_and_a_leader_change() {
     start(&mut cluster).unwrap();
     let first = cluster.wanted("/db")[0];
     cluster.put(image(database(1), "db:2")).unwrap();
-    let mut cluster = Cluster::going_on(cluster.state.indexed());
+    let mut cluster = Cluster::with_new_leader(cluster.state.indexed());
     for instance in cluster.app("/db").instances.clone() {
-        cluster.see(instance, Seen::Removed);
+        cluster.report(instance, ObservedState::Removed);
     }
     assert_ne!(cluster.wanted("/db"), [first]);
     assert_eq!((outcome(&cluster), assigned_snapshot(&cluster).as_deref()), (None, Some(SNAPSHOT)));
@@ -118,7 +122,7 @@ fn import_leaves_a_lost_node() {
     let mut cluster = with_database(2, 1);
     let old = in_use(&cluster);
     let node = cluster.state.reservation(old[0]).unwrap().node.clone();
-    cluster.ask(Command::Lose { node }).unwrap();
+    cluster.submit(Command::Lose { node }).unwrap();
     start(&mut cluster).unwrap();
     cluster.settle();
     assert_eq!((outcome(&cluster), retained(&cluster)), (Some(ImportOutcome::Succeeded), old));
@@ -149,7 +153,7 @@ fn cancel_and_removal_keep_the_old_volume() {
     assert_eq!((outcome(&cluster), in_use(&cluster)), (Some(ImportOutcome::Cancelled), old.clone()));
 
     start(&mut cluster).unwrap();
-    cluster.ask(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
     cluster.settle();
     let retention = cluster.state.reservation(old[0]).unwrap().retention().unwrap();
     assert_eq!((retention.reason, reserved_mib(&cluster)), (RetentionReason::AppRemoved, 0));
@@ -158,8 +162,8 @@ fn cancel_and_removal_keep_the_old_volume() {
 #[test]
 fn lock_of_another_user_blocks_volume_changes() {
     let mut cluster = with_database(1, 1);
-    let terms = LockTerms { reason: "audit".to_owned(), link: String::new(), for_ms: None };
-    cluster.ask_as("ada", Command::Lock { path: PathId::parse("/db").unwrap(), terms }).unwrap();
+    let terms = LockOptions { reason: "audit".to_owned(), link: String::new(), for_ms: None };
+    cluster.submit_as("ada", Command::Lock { path: PathId::parse("/db").unwrap(), terms }).unwrap();
     let volume = in_use(&cluster)[0];
     for change in [
         VolumeChange::Import { app: id("/db"), source: None },
@@ -167,6 +171,6 @@ fn lock_of_another_user_blocks_volume_changes() {
         VolumeChange::Remove { volume },
         VolumeChange::Restore { volumes: vec![volume], app: id("/db"), replace: Vec::new() },
     ] {
-        assert!(matches!(cluster.ask_as("bob", Command::ChangeVolumes { change }), Err(Rejected::Guarded(_))));
+        assert!(matches!(cluster.submit_as("bob", Command::ChangeVolumes { change }), Err(Rejected::LockConflict(_))));
     }
 }

@@ -4,7 +4,7 @@ use crate::support::*;
 use cluster::scheduling::explain;
 use cluster::scheduling::place::Reason;
 use cluster::*;
-use model::protocol::Seen;
+use model::protocol::ObservedState;
 
 fn resident(n: u32) -> AppSpec {
     let mut spec = app("/db", n);
@@ -36,7 +36,7 @@ fn keeps_volumes_across_restart_update_and_crash() {
     cluster.put(image(resident(2), "db:2")).unwrap();
     cluster.settle();
     assert_eq!(places(&cluster), before, "across an update");
-    cluster.ask(Command::RestartApp { app: id("/db"), force: false }).unwrap();
+    cluster.submit(Command::RestartApp { app: id("/db"), force: false }).unwrap();
     cluster.settle();
     assert_eq!(places(&cluster), before, "across a restart");
     let victim = cluster.wanted("/db")[0];
@@ -59,9 +59,9 @@ fn never_exceeds_desired_count_or_shares_a_volume() {
         let mut distinct = held.clone();
         distinct.sort();
         distinct.dedup();
-        assert_eq!(held.len(), distinct.len(), "{}", cluster.picture("/db"));
+        assert_eq!(held.len(), distinct.len(), "{}", cluster.summary("/db"));
         assert!(held.len() <= 3);
-        cluster.obey(Health::Healthy);
+        cluster.run_agents(Health::Healthy);
     }
     assert!(!cluster.is_deploying());
 }
@@ -86,18 +86,18 @@ fn resident_waits_for_its_node_with_a_reason() {
     cluster.put(resident(1)).unwrap();
     cluster.settle();
     let (_, home) = places(&cluster).remove(0);
-    cluster.ask(Command::Lose { node: home.clone() }).unwrap();
+    cluster.submit(Command::Lose { node: home.clone() }).unwrap();
     cluster.wait(3_600_000);
     assert_eq!(places(&cluster).len(), 1, "it counts until its node is back");
-    cluster.ask(Command::Register { node: node(home.as_str(), &[("rack", "a")]) }).unwrap();
+    cluster.submit(Command::Register { node: node(home.as_str(), &[("rack", "a")]) }).unwrap();
     let victim = cluster.wanted("/db")[0];
     cluster
-        .ask(Command::Degrade { node: home.clone(), reason: Some("full".to_owned()), mute: None, clock: None })
+        .submit(Command::Degrade { node: home.clone(), reason: Some("full".to_owned()), mute: None, clock: None })
         .unwrap();
     cluster.crash(victim);
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     cluster.wait(60_000);
-    let waiting = explain::app(&cluster.state, cluster.app("/db"), Moment(cluster.now)).unwrap();
+    let waiting = explain::app(&cluster.state, cluster.app("/db"), ClusterTime(cluster.now)).unwrap();
     let reasons: Vec<_> = waiting.nodes.iter().map(|it| it.1).collect();
     assert!(reasons.contains(&Reason::NoCorrespondingReservationFound), "{reasons:?}");
     assert!(reasons.contains(&Reason::AgentMaintenance), "{reasons:?}");
@@ -113,19 +113,21 @@ fn destroys_volumes_only_on_request_and_when_unused() {
     assert_eq!(disk(&cluster), 100 * MIB);
     let victim = cluster.wanted("/db")[0];
     let wipe = Command::Kill { instances: vec![victim], scale: false, force: false, wipe: true };
-    cluster.ask(wipe).unwrap();
-    let doomed = |cluster: &Cluster| cluster.state.doomed_on(cluster.state.node(&home).unwrap()).collect::<Vec<_>>();
+    cluster.submit(wipe).unwrap();
+    let doomed = |cluster: &Cluster| {
+        cluster.state.pending_volume_deletes(cluster.state.node(&home).unwrap()).collect::<Vec<_>>()
+    };
     assert!(doomed(&cluster).is_empty(), "an instance still holds it");
-    cluster.see(victim, Seen::Removed);
+    cluster.report(victim, ObservedState::Removed);
     assert_eq!(doomed(&cluster), [reservation]);
     let destroyed = |id| Command::Report { node: home.clone(), observations: vec![], destroyed: vec![id] };
-    cluster.ask(destroyed(reservation)).unwrap();
+    cluster.submit(destroyed(reservation)).unwrap();
     assert!(cluster.state.reservation(reservation).is_none());
     cluster.settle();
     assert_ne!(places(&cluster)[0].0, reservation, "the replacement gets a new volume");
     let (second, _) = places(&cluster).remove(0);
-    assert_eq!(cluster.ask(destroyed(second)), Err(Rejected::Nothing), "its deletion was not requested");
-    cluster.ask(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
+    assert_eq!(cluster.submit(destroyed(second)), Err(Rejected::NoChange), "its deletion was not requested");
+    cluster.submit(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
     cluster.settle();
     assert!(cluster.state.reservation(second).unwrap().doomed, "removing the app deletes its data");
 }
@@ -150,10 +152,10 @@ fn persistent_volumes_cannot_be_redefined() {
     cluster.settle();
 
     let (before, _) = places(&cluster).remove(0);
-    cluster.ask(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
     for spec in [bigger.clone(), app("/db", 1)] {
         let put = Command::PutApps { apps: vec![(spec, Expect::Any)], force: true };
-        assert!(matches!(cluster.ask(put), Err(Rejected::Resident { .. })), "the old volumes still exist");
+        assert!(matches!(cluster.submit(put), Err(Rejected::Resident { .. })), "the old volumes still exist");
     }
     cluster.settle();
     cluster.put(bigger).unwrap();
@@ -193,13 +195,15 @@ fn an_external_volume_has_one_app_unless_it_is_shared() {
         volume.name = "other".to_owned();
         spec
     };
-    let refused = cluster.ask(both(vec![other("/d"), other("/e")]));
+    let refused = cluster.submit(both(vec![other("/d"), other("/e")]));
     assert_eq!(refused.unwrap_err(), Rejected::VolumeTaken { volume: "other".to_owned(), app: id("/d") });
-    cluster.ask(both(vec![other("/a"), with("/b", false)])).expect("one app releases the volume as the other takes it");
+    cluster
+        .submit(both(vec![other("/a"), with("/b", false)]))
+        .expect("one app releases the volume as the other takes it");
     cluster.settle();
     cluster.state = cluster.state.clone().indexed();
     assert!(matches!(cluster.put(with("/a", false)), Err(Rejected::VolumeTaken { app, .. }) if app == id("/b")));
-    cluster.ask(Command::RemoveApp { app: id("/b"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/b"), force: false }).unwrap();
     cluster.put(with("/a", false)).expect("an app that is being removed holds no volume");
 }
 
@@ -209,10 +213,10 @@ fn rollback_keeps_volumes_created_by_the_update() {
     cluster.put(upgrade(app("/db", 1), 0, 0)).unwrap();
     cluster.settle();
     let deployment = cluster.put(resident(1)).unwrap().deployment.unwrap();
-    cluster.obey(Health::Healthy);
+    cluster.run_agents(Health::Healthy);
     let kept = cluster.app("/db").reservations.clone();
     assert_eq!(kept.len(), 1);
-    cluster.ask(Command::RollBack { deployment }).unwrap();
+    cluster.submit(Command::RollBack { deployment }).unwrap();
     cluster.settle();
     assert_eq!(cluster.app("/db").reservations, kept, "their deletion was not requested");
     let mut other = resident(1);

@@ -1,7 +1,7 @@
 //! Persistent volumes: which one a replacement gets, and what is retained, restored and destroyed.
 
 use crate::support::*;
-use cluster::state::level::LEVEL;
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::*;
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -18,7 +18,7 @@ pub(crate) fn database(n: u32) -> AppSpec {
 /// A cluster at the current format version that runs [`database`].
 pub(crate) fn with_database(nodes: usize, n: u32) -> Cluster {
     let mut cluster = Cluster::with_nodes(nodes);
-    cluster.ask(Command::Raise { level: LEVEL }).unwrap();
+    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
     scale(&mut cluster, n);
     cluster
 }
@@ -40,7 +40,7 @@ pub(crate) fn reserved_mib(cluster: &Cluster) -> u64 {
 }
 
 pub(crate) fn change(cluster: &mut Cluster, change: VolumeChange) -> Result<Applied, Rejected> {
-    cluster.ask(Command::ChangeVolumes { change })
+    cluster.submit(Command::ChangeVolumes { change })
 }
 
 pub(crate) fn restore(cluster: &mut Cluster, volumes: &[InstanceId]) -> Result<Applied, Rejected> {
@@ -54,7 +54,7 @@ fn scale(cluster: &mut Cluster, n: u32) -> Applied {
 }
 
 fn remove_app(cluster: &mut Cluster) {
-    cluster.ask(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
     cluster.settle();
 }
 
@@ -70,13 +70,13 @@ fn assert_conflict(result: Result<Applied, Rejected>, text: &str) {
 /// Every way in which the newest instance of `/db` is replaced.
 fn replacements() -> [fn(&mut Cluster); 5] {
     [
-        |it| drop(it.ask(Command::RestartApp { app: id("/db"), force: false }).unwrap()),
+        |it| drop(it.submit(Command::RestartApp { app: id("/db"), force: false }).unwrap()),
         |it| drop(it.put(image(it.app("/db").current.spec.clone(), &format!("db:{}", it.now))).unwrap()),
         |it| it.crash(*it.wanted("/db").last().unwrap()),
-        |it| it.see(*it.wanted("/db").last().unwrap(), protocol::Seen::Removed),
+        |it| it.report(*it.wanted("/db").last().unwrap(), protocol::ObservedState::Removed),
         |it| {
             let instances = vec![*it.wanted("/db").last().unwrap()];
-            it.ask(Command::Kill { instances, scale: false, force: false, wipe: false }).unwrap();
+            it.submit(Command::Kill { instances, scale: false, force: false, wipe: false }).unwrap();
         },
     ]
 }
@@ -123,7 +123,7 @@ fn scale_down_keeps_the_oldest_volume_after_any_replacement() {
 fn app_stays_on_the_volume_that_a_kill_with_scale_left() {
     let mut cluster = with_database(2, 2);
     let instances = vec![cluster.wanted("/db")[0]];
-    cluster.ask(Command::Kill { instances, scale: true, force: false, wipe: false }).unwrap();
+    cluster.submit(Command::Kill { instances, scale: true, force: false, wipe: false }).unwrap();
     cluster.settle();
     let left = in_use(&cluster);
     scale(&mut cluster, 0);
@@ -136,7 +136,7 @@ fn wiped_instance_starts_empty_although_a_spare_volume_exists() {
     let mut cluster = with_database(1, 2);
     let all = in_use(&cluster);
     scale(&mut cluster, 1);
-    cluster.ask(Command::Kill { instances: cluster.wanted("/db"), scale: false, force: false, wipe: true }).unwrap();
+    cluster.submit(Command::Kill { instances: cluster.wanted("/db"), scale: false, force: false, wipe: true }).unwrap();
     cluster.settle();
     assert!(!all.contains(&in_use(&cluster)[0]));
 }
@@ -148,8 +148,8 @@ fn upgrade_marks_existing_surplus_volumes_as_spare() {
     scale(&mut cluster, 1);
     let original = in_use(&cluster);
     assert!(cluster.state.reservations().all(|it| it.is_active()), "older servers do not know roles");
-    assert_eq!(restore(&mut cluster, &original), Err(Rejected::NotYet));
-    cluster.ask(Command::Raise { level: LEVEL }).unwrap();
+    assert_eq!(restore(&mut cluster, &original), Err(Rejected::FormatNotEnabled));
+    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
     replace(&mut cluster, replacements()[4]);
     assert_eq!(in_use(&cluster), original);
 }
@@ -174,17 +174,17 @@ fn every_removal_retains_volumes_until_they_expire() {
     ];
     for removal in removals {
         let mut cluster = Cluster::with_nodes(1);
-        cluster.ask(Command::Raise { level: LEVEL }).unwrap();
+        cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
         cluster.put(database(1)).unwrap();
-        cluster.obey(Health::Unknown);
+        cluster.run_agents(Health::Unknown);
         let volumes = in_use(&cluster);
-        cluster.ask(removal(&cluster)).unwrap();
+        cluster.submit(removal(&cluster)).unwrap();
         cluster.settle();
         assert_eq!((retained(&cluster), reserved_mib(&cluster)), (volumes.clone(), 0));
         let early = Command::Execute { steps: vec![Step::ExpireVolume { volume: volumes[0] }] };
-        assert_eq!(cluster.ask(early), Err(Rejected::Nothing));
+        assert_eq!(cluster.submit(early), Err(Rejected::NoChange));
 
-        let mut cluster = Cluster::going_on(cluster.state.indexed());
+        let mut cluster = Cluster::with_new_leader(cluster.state.indexed());
         cluster.wait(7 * DAY_MS - 1_000);
         assert_eq!(retained(&cluster), volumes);
         cluster.wait(1_000);
@@ -198,7 +198,7 @@ fn zero_retention_destroys_volumes_with_the_app() {
     let mut cluster = with_database(1, 1);
     let configure = Command::Configure { settings: Settings { volume_retention_ms: 0, ..settings() } };
     assert_eq!((configure.level(), Command::Configure { settings: settings() }.level()), (11, 1));
-    cluster.ask(configure).unwrap();
+    cluster.submit(configure).unwrap();
     let volume = in_use(&cluster)[0];
     remove_app(&mut cluster);
     assert!(is_destroyed(&cluster, volume));
@@ -249,8 +249,8 @@ fn restore_rejects_what_would_not_work_and_changes_nothing() {
     cluster.put(large).unwrap();
     cluster.settle();
     assert_conflict(restore(&mut cluster, &old), "needs 100 MiB");
-    assert_eq!(cluster.picture("/db"), "gone");
-    cluster.ask(Command::RemoveApp { app: id("/large"), force: false }).unwrap();
+    assert_eq!(cluster.summary("/db"), "gone");
+    cluster.submit(Command::RemoveApp { app: id("/large"), force: false }).unwrap();
     cluster.settle();
 
     scale(&mut cluster, 2);
@@ -260,7 +260,7 @@ fn restore_rejects_what_would_not_work_and_changes_nothing() {
         .unwrap();
     cluster.settle();
     assert_eq!(in_use(&cluster), [old[0], new[1]]);
-    cluster.ask(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
     assert_conflict(restore(&mut cluster, &new[..1]), "is lost");
 }
 
@@ -270,10 +270,10 @@ fn rollback_of_a_removal_returns_the_volumes() {
     let volumes = in_use(&cluster);
     let update = GroupUpdate { id: PathId::root(), apps: Some(vec![app("/web", 1)]), groups: None, dependencies: None };
     let deployment =
-        cluster.ask(Command::PutGroup { update, absent: false, force: false }).unwrap().deployment.unwrap();
-    cluster.obey(Health::Unknown);
+        cluster.submit(Command::PutGroup { update, absent: false, force: false }).unwrap().deployment.unwrap();
+    cluster.run_agents(Health::Unknown);
     assert_eq!(retained(&cluster), volumes);
-    cluster.ask(Command::RollBack { deployment }).unwrap();
+    cluster.submit(Command::RollBack { deployment }).unwrap();
     cluster.settle();
     assert_eq!(in_use(&cluster), volumes);
 }
@@ -286,7 +286,7 @@ fn remove_destroys_only_volumes_that_no_instance_needs() {
     let remove = |cluster: &mut Cluster, volume| change(cluster, VolumeChange::Remove { volume });
     assert_conflict(remove(&mut cluster, all[0]), "in use");
     remove(&mut cluster, all[1]).unwrap();
-    cluster.ask(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
+    cluster.submit(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
     remove(&mut cluster, all[0]).unwrap();
     cluster.settle();
     assert!(all.iter().all(|it| is_destroyed(&cluster, *it)));
@@ -299,7 +299,7 @@ fn end_of_an_environment_destroys_its_volumes_only() {
     let named = |name: &str| AppSpec { id: id(name), ..database(1) };
     let remove = |cluster: &mut Cluster, name: &str| {
         cluster.settle();
-        cluster.ask(Command::RemoveApp { app: id(name), force: false }).unwrap();
+        cluster.submit(Command::RemoveApp { app: id(name), force: false }).unwrap();
         cluster.settle();
     };
     cluster.put(named("/pr/earlier")).unwrap();
@@ -307,11 +307,13 @@ fn end_of_an_environment_destroys_its_volumes_only() {
     let earlier = retained(&cluster);
     let path = PathId::parse("/pr").unwrap();
     let apps = vec![(named("/pr/a"), Expect::Any), (named("/pr/b"), Expect::Any)];
-    let order = Box::new(Order { apps, force: false, once: None, terms: Terms::default() });
-    cluster.ask(Command::PutEnvironment { path: path.clone(), terms: EnvironmentTerms::default(), order }).unwrap();
+    let order = Box::new(DeployCommand { apps, force: false, once: None, terms: DeploymentOptions::default() });
+    cluster
+        .submit(Command::PutEnvironment { path: path.clone(), terms: EnvironmentOptions::default(), order })
+        .unwrap();
     remove(&mut cluster, "/pr/a");
     assert_eq!(retained(&cluster).len(), 2);
-    cluster.ask(Command::EndEnvironment { path }).unwrap();
+    cluster.submit(Command::EndEnvironment { path }).unwrap();
     cluster.settle();
     assert_eq!(retained(&cluster), earlier);
 }

@@ -1,14 +1,14 @@
 //! Extracts the apps from each supported file layout.
 
-use super::expand::{expand, refused};
-use super::fault::Fault;
+use super::diagnostic::Diagnostic;
+use super::expand::{expand, unsupported_field};
 use super::names;
 use super::ports::unpublished;
 use super::release::release;
-use super::tree::{Data, Field, Node, Place};
+use super::tree::{Data, Field, Node, Position};
 use crate::text;
 use std::collections::BTreeSet;
-use wire::definition::{BESIDE, nearest};
+use wire::definition::{READ_ONLY_FIELDS, nearest};
 
 /// An app from a file, as a Marathon definition.
 #[derive(Clone, Debug)]
@@ -18,12 +18,12 @@ pub(crate) struct App {
     /// The definition, with source positions.
     pub(crate) definition: Node,
     /// Valid settings that probably do not do what the user expects.
-    pub(crate) warnings: Vec<Fault>,
+    pub(crate) warnings: Vec<Diagnostic>,
 }
 
 /// Overrides to apply when reading a file.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Wish {
+pub(crate) struct Overrides {
     /// The environment to apply.
     pub(crate) environment: Option<String>,
     /// Image overrides by app name or ID. The name is optional if the file has one app.
@@ -31,26 +31,26 @@ pub(crate) struct Wish {
 }
 
 /// Returns the apps in a file, and collects the errors that need no server-side rules.
-pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App> {
-    let named = named(root, wish, faults);
+pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -> Vec<App> {
+    let named = named_apps(root, requested, faults);
     let mut apps: Vec<App> = Vec::new();
     let mut ids = BTreeSet::new();
     let mut releases = Vec::new();
     for (group, name, mut app) in named {
         let Data::Map(fields) = &mut app.data else {
             let what = format!("an app must be a map, but this is {}", app.kind());
-            faults.push(Fault::new(app.at, what).hint(FORM));
+            faults.push(Diagnostic::new(app.at, what).hint(APP_EXAMPLE));
             continue;
         };
         // Drop the status fields that the API returns with a definition.
-        fields.retain(|it| !BESIDE.contains(&it.name.as_str()));
+        fields.retain(|it| !READ_ONLY_FIELDS.contains(&it.name.as_str()));
         let release = fields.iter().position(|it| it.name == "release").map(|it| fields.remove(it));
         let Some(id) = id(&app, &group, name.as_ref()) else {
-            faults.push(Fault::new(app.at, "the app has no id").hint(FORM));
+            faults.push(Diagnostic::new(app.at, "the app has no id").hint(APP_EXAMPLE));
             continue;
         };
         if !ids.insert(id.clone()) {
-            faults.push(Fault::new(app.at, format!("{id} is defined twice")));
+            faults.push(Diagnostic::new(app.at, format!("{id} is defined twice")));
             continue;
         }
         let warnings = unpublished(&app);
@@ -59,13 +59,13 @@ pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App>
         releases.extend(release.filter(|it| !it.node.is_null()).map(|it| (apps.len(), it)));
         apps.push(App { id, definition, warnings });
     }
-    for (app, image) in &wish.images {
+    for (app, image) in &requested.images {
         choose_image(&mut apps, app.as_deref(), image, faults);
     }
     for (n, field) in releases {
         let id = format!("{}-release", apps[n].id);
         if !ids.insert(id.clone()) {
-            faults.push(Fault::new(field.at, format!("{id} is defined twice: `release` also creates it")));
+            faults.push(Diagnostic::new(field.at, format!("{id} is defined twice: `release` also creates it")));
             continue;
         }
         let mut definition = release(&mut apps[n].definition, &id, &field, faults);
@@ -75,37 +75,39 @@ pub(super) fn apps(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Vec<App>
     apps
 }
 
-const FORM: &str = "an app looks like { id: /demo/web, image: nginx, instances: 3 }";
+const APP_EXAMPLE: &str = "an app looks like { id: /demo/web, image: nginx, instances: 3 }";
 
 /// Apps with their group and name, before short forms are expanded.
-type Named = Vec<(String, Option<Field>, Node)>;
+type NamedApps = Vec<(String, Option<Field>, Node)>;
 
-fn named(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
+fn named_apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -> NamedApps {
     let alone = |app| vec![("/".to_owned(), None, app)];
     let fields = match root.data {
         Data::List(items) if items.is_empty() => {
-            faults.push(Fault::new(root.at, "the list of apps is empty"));
-            return Named::new();
+            faults.push(Diagnostic::new(root.at, "the list of apps is empty"));
+            return NamedApps::new();
         }
         Data::List(items) => return items.into_iter().flat_map(alone).collect(),
         Data::Map(ref fields) => fields,
         _ => {
-            faults
-                .push(Fault::new(root.at, format!("expected apps, but the file contains {}", root.kind())).hint(FORM));
-            return Named::new();
+            faults.push(
+                Diagnostic::new(root.at, format!("expected apps, but the file contains {}", root.kind()))
+                    .hint(APP_EXAMPLE),
+            );
+            return NamedApps::new();
         }
     };
     let has = |name: &str| fields.iter().any(|it| it.name == name);
     match root.get("apps").or_else(|| root.get("app")).map(|it| &it.data) {
         Some(Data::List(_)) if has("id") || has("groups") => {
             let hint = "use `ekiden group update ID --file FILE` to apply a group definition";
-            faults.push(Fault::new(root.at, "this file defines a group, not apps").hint(hint));
-            Named::new()
+            faults.push(Diagnostic::new(root.at, "this file defines a group, not apps").hint(hint));
+            NamedApps::new()
         }
         None if has("services") && !has("id") && !has("project") => {
             let hint = "convert it with `ekiden init --from FILE`";
-            faults.push(Fault::new(root.at, "this looks like a Compose file").hint(hint));
-            Named::new()
+            faults.push(Diagnostic::new(root.at, "this looks like a Compose file").hint(hint));
+            NamedApps::new()
         }
         // The responses of `GET /v2/apps` and `GET /v2/apps/{id}`.
         Some(Data::List(apps)) if !has("project") => apps.iter().cloned().flat_map(alone).collect(),
@@ -113,25 +115,28 @@ fn named(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
             root.get("app").cloned().into_iter().flat_map(alone).collect()
         }
         _ if has("id") || !fields.iter().any(|it| names::FILE.iter().any(|name| name.0 == it.name)) => alone(root),
-        _ => project(root, wish, faults),
+        _ => project(root, requested, faults),
     }
 }
 
 /// Returns the apps of an app file, with the defaults and the environment applied.
-fn project(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
+fn project(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -> NamedApps {
     let at = root.at;
-    let root = with_environment(root, wish, faults);
+    let root = with_environment(root, requested, faults);
     let known = names::of(names::FILE);
     for field in root.fields().unwrap_or_default() {
         if !known.contains(&field.name.as_str()) && !field.name.starts_with("x-") && field.name != "$schema" {
-            faults.push(refused(field, &known));
+            faults.push(unsupported_field(field, &known));
         }
     }
     let group = match root.get("project") {
         None => "/".to_owned(),
         Some(project) => project.as_written().map_or_else(
             || {
-                faults.push(Fault::new(project.at, "`project` must be the name of the group that contains the apps"));
+                faults.push(Diagnostic::new(
+                    project.at,
+                    "`project` must be the name of the group that contains the apps",
+                ));
                 "/".to_owned()
             },
             text::app_id,
@@ -139,13 +144,13 @@ fn project(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
     };
     let defaults = root.get("defaults").cloned();
     let Some(apps) = root.get("apps") else {
-        faults.push(Fault::new(at, "the file defines no apps").hint("write `apps: { web: { image: nginx } }`"));
-        return Named::new();
+        faults.push(Diagnostic::new(at, "the file defines no apps").hint("write `apps: { web: { image: nginx } }`"));
+        return NamedApps::new();
     };
     let Some(fields) = apps.fields().filter(|it| !it.is_empty()) else {
         let what = format!("`apps` must be a map of apps by name, but is {}", apps.kind());
-        faults.push(Fault::new(apps.at, what).hint("write `apps: { web: { image: nginx } }`"));
-        return Named::new();
+        faults.push(Diagnostic::new(apps.at, what).hint("write `apps: { web: { image: nginx } }`"));
+        return NamedApps::new();
     };
     let app = |field: &Field| {
         let app = field.node.clone();
@@ -160,16 +165,16 @@ fn project(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Named {
     fields.iter().filter(|it| !it.node.is_null()).map(app).collect()
 }
 
-fn with_environment(root: Node, wish: &Wish, faults: &mut Vec<Fault>) -> Node {
-    let Some(name) = &wish.environment else { return root };
+fn with_environment(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -> Node {
+    let Some(name) = &requested.environment else { return root };
     let environments = root.get("environments").and_then(Node::fields).unwrap_or_default();
     if let Some(it) = environments.iter().find(|it| it.name == *name) {
         let over = it.node.clone();
         return if over.is_null() { root } else { root.merged(over) };
     }
     let known: Vec<&str> = environments.iter().map(|it| it.name.as_str()).collect();
-    let fault = Fault::new(
-        root.get("environments").map_or(Place::default(), |it| it.at),
+    let fault = Diagnostic::new(
+        root.get("environments").map_or(Position::default(), |it| it.at),
         format!("unknown environment `{name}`"),
     );
     faults.push(match (nearest(name, &known), &known[..]) {
@@ -200,7 +205,7 @@ fn set_id(definition: &mut Node, id: &str) {
     }
 }
 
-fn choose_image(apps: &mut [App], app: Option<&str>, image: &str, faults: &mut Vec<Fault>) {
+fn choose_image(apps: &mut [App], app: Option<&str>, image: &str, faults: &mut Vec<Diagnostic>) {
     let is_meant = |it: &App| match app {
         None => true,
         Some(name) => it.id == text::app_id(name) || it.id.ends_with(&format!("/{}", name.trim_matches('/'))),
@@ -214,7 +219,7 @@ fn choose_image(apps: &mut [App], app: Option<&str>, image: &str, faults: &mut V
             Some(name) => format!("`{name}` matches {} apps", found.len()),
         };
         let hint = format!("write `--image APP={image}`; the apps are {}", names());
-        faults.push(Fault::new(Place::default(), what).hint(hint));
+        faults.push(Diagnostic::new(Position::default(), what).hint(hint));
         return;
     };
     set_image(&mut apps[at], image);
@@ -222,7 +227,7 @@ fn choose_image(apps: &mut [App], app: Option<&str>, image: &str, faults: &mut V
 
 /// Replaces an app's image.
 pub(crate) fn set_image(app: &mut App, image: &str) {
-    let definition = std::mem::replace(&mut app.definition, Node::new(Place::default(), Data::Null));
+    let definition = std::mem::replace(&mut app.definition, Node::new(Position::default(), Data::Null));
     let place = definition.at;
     let docker = Node::map(place, [("image", Node::text(place, image))]);
     let over = Node::map(place, [("container", Node::map(place, [("docker", docker)]))]);
@@ -237,7 +242,7 @@ pub(crate) fn has_environments(text: &str) -> bool {
 /// Returns the file's project, after applying `environment`.
 pub(crate) fn project_of(text: &str, environment: Option<&str>) -> Option<String> {
     let root = super::parse(text).ok()?;
-    let wish = Wish { environment: environment.map(str::to_owned), ..Wish::default() };
-    let root = with_environment(root, &wish, &mut Vec::new());
+    let requested = Overrides { environment: environment.map(str::to_owned), ..Overrides::default() };
+    let root = with_environment(root, &requested, &mut Vec::new());
     root.get("project")?.as_written().map(str::to_owned)
 }

@@ -1,16 +1,16 @@
 //! Expands short forms into Marathon fields. An app can mix both, but cannot set a short form and the field that it
 //! expands to.
 
-use super::fault::Fault;
-use super::names::{self, Name};
+use super::diagnostic::Diagnostic;
+use super::names::{self, KeyDoc};
 use super::ports::is_on_named_network;
-use super::tree::{Data, Field, Node, Place};
-use super::units::{self, Of};
+use super::tree::{Data, Field, Node, Position};
+use super::units::{self, CapacityKind};
 use std::collections::BTreeMap;
 use wire::definition::{FIELDS, nearest};
 
 /// Unsupported keys that users may expect, with an alternative for each.
-const INSTEAD: [(&str, &str); 9] = [
+const UNSUPPORTED: [(&str, &str); 9] = [
     ("autoscale", "set `instances`, or run `ekiden app scale`"),
     ("budget", "remove it"),
     ("build", "build the image first and set `image`"),
@@ -30,7 +30,7 @@ const MIN_LIVE: &str = "EKIDEN_MIN_LIVE";
 /// The labels that mark and configure a job.
 pub(super) const JOB: &str = "EKIDEN_JOB";
 pub(crate) const SCHEDULE: &str = "EKIDEN_SCHEDULE";
-pub(super) const JOB_TERMS: [(&str, &str); 4] = [
+pub(super) const JOB_LABELS: [(&str, &str); 4] = [
     ("schedule", SCHEDULE),
     ("zone", "EKIDEN_TIME_ZONE"),
     ("attempts", "EKIDEN_ATTEMPTS"),
@@ -41,17 +41,17 @@ pub(super) const JOB_TERMS: [(&str, &str); 4] = [
 const DATA: [(&str, &str); 3] = [("snapshot", "EKIDEN_DATA"), ("dump", "EKIDEN_DUMP"), ("restore", "EKIDEN_RESTORE")];
 
 /// Expands an app's short forms, keeping source positions.
-pub(super) fn expand(app: Node, faults: &mut Vec<Fault>) -> Node {
+pub(super) fn expand(app: Node, faults: &mut Vec<Diagnostic>) -> Node {
     let at = app.at;
     let Data::Map(mut fields) = app.data else { return app };
     // Null means unset, and `x-` keys are user extensions.
     fields.retain(|it| !it.node.is_null() && !it.name.starts_with("x-"));
-    let mut app = App { fields, faults };
+    let mut app = Expander { fields, faults };
     app.check_names();
-    app.texts_of("env");
-    app.texts_of("labels");
-    app.amount("mem");
-    app.amount("disk");
+    app.stringify_values("env");
+    app.stringify_values("labels");
+    app.expand_size("mem");
+    app.expand_size("disk");
     app.run();
     app.image_and_ports();
     app.volumes();
@@ -70,19 +70,19 @@ pub(crate) fn is_job(labels: &BTreeMap<String, String>) -> bool {
 }
 
 /// An app being expanded.
-struct App<'a> {
+struct Expander<'a> {
     fields: Vec<Field>,
-    faults: &'a mut Vec<Fault>,
+    faults: &'a mut Vec<Diagnostic>,
 }
 
-impl App<'_> {
-    fn fault(&mut self, at: Place, what: impl Into<String>) {
-        self.faults.push(Fault::new(at, what));
+impl Expander<'_> {
+    fn report(&mut self, at: Position, what: impl Into<String>) {
+        self.faults.push(Diagnostic::new(at, what));
     }
 
     /// Returns the value, or records the error.
-    fn read<T>(&mut self, at: Place, read: Result<T, String>) -> Option<T> {
-        read.map_err(|what| self.fault(at, what)).ok()
+    fn read<T>(&mut self, at: Position, read: Result<T, String>) -> Option<T> {
+        read.map_err(|what| self.report(at, what)).ok()
     }
 
     fn get(&self, name: &str) -> Option<&Node> {
@@ -95,10 +95,10 @@ impl App<'_> {
     }
 
     /// Sets the Marathon field at `path`, or reports a conflict if it is already set.
-    fn put(&mut self, short: &str, at: Place, path: &[&str], node: Node) {
-        if !put_in(&mut self.fields, at, path, node) {
+    fn put(&mut self, short: &str, at: Position, path: &[&str], node: Node) {
+        if !insert_at(&mut self.fields, at, path, node) {
             let what = format!("`{short}` conflicts with `{}`; remove one of them", path.join("."));
-            self.fault(at, what);
+            self.report(at, what);
         }
     }
 
@@ -107,29 +107,29 @@ impl App<'_> {
         let mut faults = Vec::new();
         self.fields.retain(|field| {
             let is_known = known.contains(&field.name.as_str());
-            faults.extend((!is_known).then(|| refused(field, &known)));
+            faults.extend((!is_known).then(|| unsupported_field(field, &known)));
             is_known
         });
         self.faults.append(&mut faults);
     }
 
     /// Returns the fields of a short form's map, and reports unknown ones.
-    fn fields_of(&mut self, short: &Field, known: &[Name]) -> Vec<Field> {
+    fn fields_of(&mut self, short: &Field, known: &[KeyDoc]) -> Vec<Field> {
         let known = &names::of(known)[..];
         let Data::Map(fields) = &short.node.data else {
             let what = format!("`{}` must be a map of {}, but is {}", short.name, known.join(", "), short.node.kind());
-            self.fault(short.node.at, what);
+            self.report(short.node.at, what);
             return Vec::new();
         };
         let (good, bad): (Vec<_>, Vec<_>) = fields.iter().cloned().partition(|it| known.contains(&it.name.as_str()));
-        self.faults.extend(bad.iter().map(|it| unknown(it, known)));
+        self.faults.extend(bad.iter().map(|it| unknown_field(it, known)));
         good.into_iter().filter(|it| !it.node.is_null()).collect()
     }
 
     fn text(&mut self, field: &Field) -> Option<Node> {
         let text = field.node.as_written().map(|it| Node::text(field.node.at, it));
         if text.is_none() {
-            self.fault(field.node.at, format!("`{}` must be a string, but is {}", field.name, field.node.kind()));
+            self.report(field.node.at, format!("`{}` must be a string, but is {}", field.name, field.node.kind()));
         }
         text
     }
@@ -140,7 +140,7 @@ impl App<'_> {
     }
 
     /// Treats all scalar values in the map as strings, including `NO: no` and `VERSION: 1.10`.
-    fn texts_of(&mut self, name: &str) {
+    fn stringify_values(&mut self, name: &str) {
         let Some(field) = self.fields.iter_mut().find(|it| it.name == name) else { return };
         let Data::Map(fields) = &mut field.node.data else { return };
         let mut empty = Vec::new();
@@ -149,7 +149,8 @@ impl App<'_> {
                 Some(text) => it.node = Node::text(it.node.at, text),
                 None if it.node.is_null() => {
                     empty.push(
-                        Fault::new(it.at, format!("`{}` has no value", it.name)).hint("write \"\" for an empty value"),
+                        Diagnostic::new(it.at, format!("`{}` has no value", it.name))
+                            .hint("write \"\" for an empty value"),
                     );
                 }
                 None => {}
@@ -158,7 +159,7 @@ impl App<'_> {
         self.faults.append(&mut empty);
     }
 
-    fn amount(&mut self, name: &str) {
+    fn expand_size(&mut self, name: &str) {
         let Some(Field { node, .. }) = self.fields.iter().find(|it| it.name == name).cloned() else { return };
         // Marathon's validation handles values that are not strings.
         if node.as_text().is_some()
@@ -177,7 +178,7 @@ impl App<'_> {
             let words: Option<Vec<Node>> = items.iter().map(|it| Some(Node::text(it.at, it.as_written()?))).collect();
             match words {
                 Some(words) => self.put("run", run.at, &["args"], Node::list(at, words)),
-                None => self.fault(at, "`run` must be a list of arguments or a shell command"),
+                None => self.report(at, "`run` must be a list of arguments or a shell command"),
             }
         } else if let Some(line) = self.text(&run) {
             self.put("run", run.at, &["cmd"], line);
@@ -196,8 +197,9 @@ impl App<'_> {
         {
             if let Some(list) = self.get("ports").map(|it| it.at) {
                 let hint = "write `ports: { http: 8080 }`";
-                self.faults
-                    .push(Fault::new(list, "`ports` must be a map of named ports when `image` is used").hint(hint));
+                self.faults.push(
+                    Diagnostic::new(list, "`ports` must be a map of named ports when `image` is used").hint(hint),
+                );
             }
             self.put("image", image.at, &["container", "docker", "image"], name);
             if self.get("container").and_then(|it| it.get("type")).is_none() {
@@ -215,7 +217,7 @@ impl App<'_> {
             .filter_map(|it| self.port(it, is_named))
             .collect();
         if is_on_host == Some(true) {
-            let is_fixed = specs.iter().any(|it| it.inside != 0);
+            let is_fixed = specs.iter().any(|it| it.number != 0);
             let definitions = specs.into_iter().map(Port::definition).collect();
             if let Some(ports) = &ports {
                 self.put("ports", ports.at, &["portDefinitions"], Node::list(ports.at, definitions));
@@ -235,7 +237,7 @@ impl App<'_> {
     }
 
     /// Sets the network and returns whether it is the host network, or `None` if that is unknown.
-    fn network(&mut self, at: Place, network: Option<&Field>) -> Option<bool> {
+    fn network(&mut self, at: Position, network: Option<&Field>) -> Option<bool> {
         let Some(network) = network else {
             let docker = self.get("container").and_then(|it| it.get("docker"));
             let is_said = docker.is_some_and(|it| it.get("network").is_some() || it.get("portMappings").is_some())
@@ -264,35 +266,36 @@ impl App<'_> {
 
     /// Parses `http: 8080`, `dns: 53/udp` or a map.
     fn port(&mut self, field: &Field, is_on_named_network: bool) -> Option<Port> {
-        let mut port = Port { name: field.name.clone(), at: field.at, inside: 0, more: Vec::new() };
+        let mut port = Port { name: field.name.clone(), at: field.at, number: 0, extra: Vec::new() };
         if field.node.fields().is_none() {
             let written = field.node.as_written().unwrap_or_default();
             let (number, protocol) = written.split_once('/').map_or((written, None), |(it, rest)| (it, Some(rest)));
             let Ok(number) = number.parse() else {
                 let what = format!("`{}` must be a port such as 8080 or 53/udp", field.name);
-                self.fault(field.node.at, what);
+                self.report(field.node.at, what);
                 return None;
             };
-            port.inside = number;
-            port.more.extend(protocol.map(|it| ("protocol", Node::text(field.node.at, it))));
+            port.number = number;
+            port.extra.extend(protocol.map(|it| ("protocol", Node::text(field.node.at, it))));
             return Some(port);
         }
         for it in self.fields_of(field, names::PORT) {
             match it.name.as_str() {
                 "port" => match it.node.as_written().and_then(|it| it.parse().ok()) {
-                    Some(number) => port.inside = number,
-                    None => self.fault(it.node.at, "a port must be a number up to 65535"),
+                    Some(number) => port.number = number,
+                    None => self.report(it.node.at, "a port must be a number up to 65535"),
                 },
                 "host" if it.node.data == Data::Bool(false) => {
                     if !is_on_named_network {
                         let what = "`host: false` needs a named network: `bridge` and `host` publish every port";
-                        self.faults.push(Fault::new(it.node.at, what).hint("set `network: NAME`, or remove the port"));
+                        self.faults
+                            .push(Diagnostic::new(it.node.at, what).hint("set `network: NAME`, or remove the port"));
                     }
                 }
-                "host" => port.more.push(("hostPort", it.node)),
-                "service" => port.more.push(("servicePort", it.node)),
-                "protocol" => port.more.push(("protocol", it.node)),
-                _ => port.more.push(("labels", it.node)),
+                "host" => port.extra.push(("hostPort", it.node)),
+                "service" => port.extra.push(("servicePort", it.node)),
+                "protocol" => port.extra.push(("protocol", it.node)),
+                _ => port.extra.push(("labels", it.node)),
             }
         }
         Some(port)
@@ -303,7 +306,7 @@ impl App<'_> {
         let Some(volumes) = self.take("volumes") else { return };
         let Data::Map(fields) = &volumes.node.data else {
             let hint = "write `volumes: { data: { path: /data, size: 1GiB } }`";
-            self.faults.push(Fault::new(volumes.node.at, "`volumes` must be a map of named volumes").hint(hint));
+            self.faults.push(Diagnostic::new(volumes.node.at, "`volumes` must be a map of named volumes").hint(hint));
             return;
         };
         let list = fields.iter().flat_map(|it| self.volume(it)).collect();
@@ -324,11 +327,11 @@ impl App<'_> {
                 }
                 _ if it.node.data == Data::Bool(true) => mode = "RO",
                 _ if it.node.data == Data::Bool(false) => {}
-                _ => self.fault(it.node.at, "`readOnly` must be true or false"),
+                _ => self.report(it.node.at, "`readOnly` must be true or false"),
             }
         }
         let Some(path) = path else {
-            self.fault(at, format!("`{}` needs a `path` to mount it at", volume.name));
+            self.report(at, format!("`{}` needs a `path` to mount it at", volume.name));
             return Vec::new();
         };
         let mode = Node::text(at, mode);
@@ -358,7 +361,7 @@ impl App<'_> {
                 let what = format!("`{}` must have exactly one of `size`, `from`, `driver` and `secret`", volume.name);
                 let hint = "`size` creates a persistent volume, `from` mounts a host path, `driver` uses a Docker \
                          volume plugin, and `secret` mounts one of the app's `secrets`";
-                self.faults.push(Fault::new(at, what).hint(hint));
+                self.faults.push(Diagnostic::new(at, what).hint(hint));
                 Vec::new()
             }
         }
@@ -446,7 +449,7 @@ impl App<'_> {
         }
         if kinds != 1 {
             let what = "a health check must have exactly one of `http`, `https`, `tcp` and `command`";
-            self.faults.push(Fault::new(health.at, what).hint("write `health: { http: /healthz }`"));
+            self.faults.push(Diagnostic::new(health.at, what).hint("write `health: { http: /healthz }`"));
             return None;
         }
         Some(Node::new(at, Data::Map(check)))
@@ -462,7 +465,7 @@ impl App<'_> {
                 "unknown port `{typed}`; `ports` has {}",
                 if names.is_empty() { "none".into() } else { names.join(", ") }
             );
-            self.fault(field.node.at, what);
+            self.report(field.node.at, what);
         }
         index.map(|it| Node::number(field.node.at, it as u64))
     }
@@ -488,7 +491,7 @@ impl App<'_> {
                         let among = words(&value.node);
                         let (operator, text) = match (name, &among[..]) {
                             (_, []) => {
-                                self.fault(
+                                self.report(
                                     value.node.at,
                                     format!("`{}` must be a value or a list of values", value.name),
                                 );
@@ -503,7 +506,7 @@ impl App<'_> {
                     }
                     if it.node.fields().is_none() {
                         let value = if name == "max" { "2" } else { "r1" };
-                        self.fault(it.node.at, format!("`{name}` must be a map such as {{ rack: {value} }}"));
+                        self.report(it.node.at, format!("`{name}` must be a map such as {{ rack: {value} }}"));
                     }
                 }
             }
@@ -531,7 +534,7 @@ impl App<'_> {
                     && let Some(time) = self.read(at, units::whole_seconds(text.trim()))
                 {
                     if time.as_u64() < before {
-                        self.fault(
+                        self.report(
                             at,
                             format!(
                                 "the maximum in `{written}` is less than the minimum; write a range such as 1s..5m"
@@ -554,10 +557,10 @@ impl App<'_> {
             match it.name.as_str() {
                 name @ ("minHealthy" | "maxExtra") => {
                     let (field, of) = match name {
-                        "minHealthy" => ("minimumHealthCapacity", Of::Kept),
-                        _ => ("maximumOverCapacity", Of::Added),
+                        "minHealthy" => ("minimumHealthCapacity", CapacityKind::MinHealthy),
+                        _ => ("maximumOverCapacity", CapacityKind::MaxExtra),
                     };
-                    if let Some(share) = self.read(at, units::share(&it.node, of, instances)) {
+                    if let Some(share) = self.read(at, units::fraction(&it.node, of, instances)) {
                         self.put("update", it.at, &["upgradeStrategy", field], Node::number(at, share));
                     }
                 }
@@ -565,7 +568,7 @@ impl App<'_> {
                     Data::Bool(wanted) => {
                         self.put("update", it.at, &["labels", ROLLBACK], Node::text(at, wanted.to_string()));
                     }
-                    _ => self.fault(at, "`autoRollback` must be true or false"),
+                    _ => self.report(at, "`autoRollback` must be true or false"),
                 },
                 name => {
                     let label = if name == "deadline" { DEADLINE } else { MIN_LIVE };
@@ -578,7 +581,7 @@ impl App<'_> {
     }
 }
 
-impl App<'_> {
+impl Expander<'_> {
     /// Expands `job: true` or a map of job options.
     fn job(&mut self) {
         let Some(job) = self.take("job") else { return };
@@ -596,7 +599,7 @@ impl App<'_> {
                         self.text(&it)
                     };
                     if let Some(value) = value
-                        && let Some((_, label)) = JOB_TERMS.iter().find(|(name, _)| *name == it.name)
+                        && let Some((_, label)) = JOB_LABELS.iter().find(|(name, _)| *name == it.name)
                     {
                         self.put("job", it.at, &["labels", label], value);
                     }
@@ -607,7 +610,7 @@ impl App<'_> {
     }
 }
 
-impl App<'_> {
+impl Expander<'_> {
     /// Expands `data: /staging-db` or a map with dump and restore commands.
     fn data(&mut self) {
         let Some(data) = self.take("data") else { return };
@@ -627,10 +630,10 @@ impl App<'_> {
 /// A port in short form.
 struct Port {
     name: String,
-    at: Place,
+    at: Position,
     /// The container port, or the host port on the host network.
-    inside: u16,
-    more: Vec<(&'static str, Node)>,
+    number: u16,
+    extra: Vec<(&'static str, Node)>,
 }
 
 impl Port {
@@ -643,15 +646,15 @@ impl Port {
     }
 
     fn fields(self, number: &str) -> Node {
-        let Self { name, at, inside, more } = self;
+        let Self { name, at, number: inside, extra } = self;
         let own = [("name", Node::text(at, name)), (number, Node::number(at, inside))];
-        let fields = own.into_iter().chain(more);
+        let fields = own.into_iter().chain(extra);
         Node::new(at, Data::Map(fields.map(|(name, node)| Field { name: name.to_owned(), at, node }).collect()))
     }
 }
 
 /// Inserts `node` at `path` unless that is already set. Returns whether it did.
-pub(super) fn put_in(fields: &mut Vec<Field>, at: Place, path: &[&str], node: Node) -> bool {
+pub(super) fn insert_at(fields: &mut Vec<Field>, at: Position, path: &[&str], node: Node) -> bool {
     let [name, rest @ ..] = path else { return false };
     let index = fields.iter().position(|it| it.name == *name).unwrap_or_else(|| {
         fields.push(Field { name: (*name).to_owned(), at, node: Node::new(at, Data::Null) });
@@ -669,22 +672,22 @@ pub(super) fn put_in(fields: &mut Vec<Field>, at: Place, path: &[&str], node: No
         *there = Node::new(at, Data::Map(Vec::new()));
     }
     match &mut there.data {
-        Data::Map(inner) => put_in(inner, at, rest, node),
+        Data::Map(inner) => insert_at(inner, at, rest, node),
         _ => false,
     }
 }
 
 /// Reports an unsupported or unknown field.
-pub(super) fn refused(field: &Field, known: &[&str]) -> Fault {
-    match INSTEAD.iter().find(|it| it.0 == field.name) {
-        Some((name, instead)) => Fault::new(field.at, format!("`{name}` is not supported here")).hint(*instead),
-        None => unknown(field, known),
+pub(super) fn unsupported_field(field: &Field, known: &[&str]) -> Diagnostic {
+    match UNSUPPORTED.iter().find(|it| it.0 == field.name) {
+        Some((name, instead)) => Diagnostic::new(field.at, format!("`{name}` is not supported here")).hint(*instead),
+        None => unknown_field(field, known),
     }
 }
 
 /// Reports an unknown field, suggesting the closest match.
-fn unknown(field: &Field, known: &[&str]) -> Fault {
-    let fault = Fault::new(field.at, format!("unknown field `{}`", field.name)).void();
+fn unknown_field(field: &Field, known: &[&str]) -> Diagnostic {
+    let fault = Diagnostic::new(field.at, format!("unknown field `{}`", field.name)).ignorable();
     match nearest(&field.name, known) {
         Some(it) => fault.hint(format!("did you mean `{it}`?")),
         None => fault,
@@ -697,7 +700,7 @@ fn words(node: &Node) -> Vec<String> {
     items.iter().filter_map(Node::as_written).map(str::to_owned).collect()
 }
 
-fn constraint(at: Place, words: &[&str]) -> Node {
+fn constraint(at: Position, words: &[&str]) -> Node {
     Node::list(at, words.iter().map(|it| Node::text(at, *it)).collect())
 }
 

@@ -2,10 +2,10 @@
 //! test.
 
 /// A key and its description.
-pub(crate) type Name = (&'static str, &'static str);
+pub(crate) type KeyDoc = (&'static str, &'static str);
 
 /// Top-level keys.
-pub(super) const FILE: &[Name] = &[
+pub(super) const FILE: &[KeyDoc] = &[
     ("project", "The group that contains the apps: with `project: pay`, the app `api` is `/pay/api`."),
     ("defaults", "Default settings for every app."),
     ("apps", "The apps, by name."),
@@ -13,7 +13,7 @@ pub(super) const FILE: &[Name] = &[
 ];
 
 /// An app's short forms. `ports` is one only as a map, and `mem` and `disk` only with a unit.
-pub(super) const APP: &[Name] = &[
+pub(super) const APP: &[KeyDoc] = &[
     ("image", "The container image. The app uses bridge networking unless `network` is set."),
     ("run", "Overrides the image's command: a shell command or a list of arguments."),
     ("network", "`bridge`, `host`, or the name of a Docker network."),
@@ -33,7 +33,7 @@ pub(super) const APP: &[Name] = &[
 ];
 
 /// The keys of a port.
-pub(super) const PORT: &[Name] = &[
+pub(super) const PORT: &[KeyDoc] = &[
     ("port", "The container port."),
     ("host", "The host port: 0 for any free port, `false` to keep it unpublished on a named network."),
     ("protocol", "`tcp`, `udp` or `udp,tcp`."),
@@ -42,7 +42,7 @@ pub(super) const PORT: &[Name] = &[
 ];
 
 /// A health check.
-pub(super) const HEALTH: &[Name] = &[
+pub(super) const HEALTH: &[KeyDoc] = &[
     ("http", "The path to request over HTTP."),
     ("https", "The path to request over HTTPS."),
     ("tcp", "The name of the port to connect to, or `true` for the first port."),
@@ -56,7 +56,7 @@ pub(super) const HEALTH: &[Name] = &[
 ];
 
 /// A volume.
-pub(super) const VOLUME: &[Name] = &[
+pub(super) const VOLUME: &[KeyDoc] = &[
     ("path", "The mount path in the container."),
     ("size", "The size of a persistent volume on the node, which replacement instances reuse: `10GiB`."),
     ("from", "A host directory or file to mount."),
@@ -66,7 +66,7 @@ pub(super) const VOLUME: &[Name] = &[
 ];
 
 /// Placement constraints, which refer to `hostname` or a node attribute.
-pub(super) const PLACE: &[Name] = &[
+pub(super) const PLACE: &[KeyDoc] = &[
     ("spread", "Spreads instances evenly over the values of this attribute."),
     ("unique", "No two instances share a value of this attribute."),
     ("together", "All instances share a value of this attribute."),
@@ -76,7 +76,7 @@ pub(super) const PLACE: &[Name] = &[
 ];
 
 /// Rolling update settings.
-pub(super) const UPDATE: &[Name] = &[
+pub(super) const UPDATE: &[KeyDoc] = &[
     ("minHealthy", "How many instances must stay healthy: `50%`, or a number."),
     ("maxExtra", "How many instances may run above the desired count: `25%`, or a number."),
     ("deadline", "The deployment fails if it makes no progress for this long."),
@@ -85,20 +85,20 @@ pub(super) const UPDATE: &[Name] = &[
 ];
 
 /// The launch backoff.
-pub(super) const RESTART: &[Name] = &[
+pub(super) const RESTART: &[KeyDoc] = &[
     ("backoff", "The initial and maximum delay: `1s..5m`."),
     ("factor", "The factor by which the delay grows after each failure."),
 ];
 
 /// Data snapshot settings.
-pub(super) const DATA: &[Name] = &[
+pub(super) const DATA: &[KeyDoc] = &[
     ("snapshot", "The snapshot that new volumes start from: `/staging-db@latest`."),
     ("dump", "A shell command in the container that writes the app's data to stdout: `pg_dump app`."),
     ("restore", "A shell command in the container that reads the output of `dump` from stdin: `psql app`."),
 ];
 
 /// A job.
-pub(super) const JOB: &[Name] = &[
+pub(super) const JOB: &[KeyDoc] = &[
     ("schedule", "A cron schedule: `30 3 * * *`. Without one, the job runs when it is deployed."),
     ("zone", "The schedule's time zone: `Europe/Berlin`. Defaults to UTC."),
     ("attempts", "The number of attempts before a run fails. Defaults to one."),
@@ -106,7 +106,7 @@ pub(super) const JOB: &[Name] = &[
 ];
 
 /// Returns every table with its heading.
-pub(crate) fn all() -> [(&'static str, &'static [Name]); 10] {
+pub(crate) fn all() -> [(&'static str, &'static [KeyDoc]); 10] {
     [
         ("Top level:", FILE),
         ("An app:", APP),
@@ -122,7 +122,7 @@ pub(crate) fn all() -> [(&'static str, &'static [Name]); 10] {
 }
 
 /// Returns the keys of a table.
-pub(super) fn of(table: &[Name]) -> Vec<&'static str> {
+pub(super) fn of(table: &[KeyDoc]) -> Vec<&'static str> {
     table.iter().map(|it| it.0).collect()
 }
 

@@ -1,6 +1,6 @@
 //! Warnings about ports on a named network, where a port is published on the node only if it has a `host`.
 
-use super::fault::Fault;
+use super::diagnostic::Diagnostic;
 use super::tree::{Field, Node};
 
 /// Returns whether an unexpanded app joins a named Docker network.
@@ -16,7 +16,7 @@ pub(super) fn is_on_named_network(fields: &[Field]) -> bool {
 }
 
 /// Returns a warning for each short-form port that is implicitly unpublished.
-pub(super) fn unpublished(app: &Node) -> Vec<Fault> {
+pub(super) fn unpublished(app: &Node) -> Vec<Diagnostic> {
     if !is_on_named_network(app.fields().unwrap_or_default()) {
         return Vec::new();
     }
@@ -44,19 +44,19 @@ pub(super) fn unpublished(app: &Node) -> Vec<Fault> {
         let what =
             format!("port `{name}` is not published on the node, so only containers on its network can reach it");
         let hint = format!("to publish it, {publish}{variable}; to keep it internal, use `host: false`");
-        Some(Fault::new(port.at, what).hint(hint))
+        Some(Diagnostic::new(port.at, what).hint(hint))
     };
     ports.iter().enumerate().filter_map(warning).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::manifest::appfile::{Wish, check, read, shorten};
+    use crate::manifest::appfile::{Overrides, check, read, shorten};
     use serde_json::{Value, json};
 
     /// Returns the warnings and port mappings of an app with these fields.
     fn read_app(fields: &str) -> (Vec<String>, Value) {
-        let (apps, faults) = read(&format!("apps: {{ web: {{ image: x, {fields} }} }}"), &Wish::default());
+        let (apps, faults) = read(&format!("apps: {{ web: {{ image: x, {fields} }} }}"), &Overrides::default());
         assert_eq!((faults, check(&apps[0])), (vec![], vec![]), "{fields}");
         let warnings = apps[0].warnings.iter().map(|it| it.line("f")).collect();
         (warnings, apps[0].definition.to_json()["container"]["portMappings"].clone())
@@ -101,8 +101,8 @@ mod tests {
     fn host_false_is_rejected_where_every_port_is_published() {
         for network in ["bridge", "host"] {
             let text = format!("id: web\nimage: x\nnetwork: {network}\nports: {{ db: {{ port: 1, host: false }} }}");
-            let (_, faults) = read(&text, &Wish::default());
-            assert!(faults[0].what.contains("needs a named network"), "{faults:?}");
+            let (_, faults) = read(&text, &Overrides::default());
+            assert!(faults[0].message.contains("needs a named network"), "{faults:?}");
         }
     }
 

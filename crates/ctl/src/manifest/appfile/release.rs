@@ -1,12 +1,12 @@
 //! Generates the release job, which runs before each new version of an app.
 
-use super::expand::{expand, put_in};
-use super::fault::Fault;
-use super::tree::{Data, Field, Node, Place};
+use super::diagnostic::Diagnostic;
+use super::expand::{expand, insert_at};
+use super::tree::{Data, Field, Node, Position};
 use wire::definition::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
 /// Fields that the job does not inherit from the app.
-const OWN: [&str; 11] = [
+const APP_ONLY_FIELDS: [&str; 11] = [
     "args",
     "cmd",
     "healthChecks",
@@ -25,30 +25,30 @@ const OWN: [&str; 11] = [
 ///
 /// The app also gets the command as a label, from which servers generate the job themselves. The job in the request is
 /// for servers that ignore the label.
-pub(super) fn release(app: &mut Node, id: &str, release: &Field, faults: &mut Vec<Fault>) -> Node {
+pub(super) fn release(app: &mut Node, id: &str, release: &Field, faults: &mut Vec<Diagnostic>) -> Node {
     let (job, at) = (job(app, release, faults), release.at);
     if let Data::Map(fields) = &mut app.data {
         add(fields, at, "dependencies", Node::text(at, id));
         if let Some((label, value)) = parse_command(&release.node).as_ref().and_then(ReleaseCommand::to_label)
-            && !put_in(fields, at, &["labels", label], Node::text(at, value))
+            && !insert_at(fields, at, &["labels", label], Node::text(at, value))
         {
-            faults.push(Fault::new(at, format!("`release` conflicts with the label {label}; remove one of them")));
+            faults.push(Diagnostic::new(at, format!("`release` conflicts with the label {label}; remove one of them")));
         }
     }
     job
 }
 
 /// Returns a job that runs `command` with the app's image, environment and secrets.
-pub(super) fn job(app: &Node, command: &Field, faults: &mut Vec<Fault>) -> Node {
+pub(super) fn job(app: &Node, command: &Field, faults: &mut Vec<Diagnostic>) -> Node {
     let at = command.at;
     let Data::Map(mut fields) = app.data.clone() else { return app.clone() };
-    fields.retain(|it| !OWN.contains(&it.name.as_str()));
-    if let Some(container) = inside(&mut fields, "container") {
+    fields.retain(|it| !APP_ONLY_FIELDS.contains(&it.name.as_str()));
+    if let Some(container) = nested_fields(&mut fields, "container") {
         for it in container {
             match it.name.as_str() {
                 "portMappings" => it.node = Node::list(at, Vec::new()),
-                "volumes" => leave_out_kept(&mut it.node),
-                "docker" => leave_out_app_parameters(&mut it.node),
+                "volumes" => remove_persistent_volumes(&mut it.node),
+                "docker" => remove_app_parameters(&mut it.node),
                 _ => {}
             }
         }
@@ -56,11 +56,11 @@ pub(super) fn job(app: &Node, command: &Field, faults: &mut Vec<Fault>) -> Node 
     let mut command = command.node.clone();
     if let Data::List(words) = &mut command.data
         && !words.is_empty()
-        && let Some(docker) = inside(&mut fields, "container").and_then(|it| inside(it, "docker"))
+        && let Some(docker) = nested_fields(&mut fields, "container").and_then(|it| nested_fields(it, "docker"))
     {
         // The command replaces the image's entrypoint instead of being passed to it.
         let program = words.remove(0).as_written().unwrap_or_default().to_owned();
-        set_program(docker, at, program);
+        set_entrypoint(docker, at, program);
     }
     let run = Field { name: "run".to_owned(), at, node: command };
     let job = Field { name: "job".to_owned(), at, node: Node::new(at, Data::Bool(true)) };
@@ -76,7 +76,7 @@ fn parse_command(node: &Node) -> Option<ReleaseCommand> {
 }
 
 /// Removes the Docker parameters that would route the app's traffic to the job or collide with the app's container.
-fn leave_out_app_parameters(docker: &mut Node) {
+fn remove_app_parameters(docker: &mut Node) {
     let Data::Map(fields) = &mut docker.data else { return };
     let Some(Data::List(parameters)) = fields.iter_mut().find(|it| it.name == "parameters").map(|it| &mut it.node.data)
     else {
@@ -87,7 +87,7 @@ fn leave_out_app_parameters(docker: &mut Node) {
 }
 
 /// Removes persistent volumes and their mounts.
-fn leave_out_kept(volumes: &mut Node) {
+fn remove_persistent_volumes(volumes: &mut Node) {
     let Data::List(items) = &mut volumes.data else { return };
     let is_kept = |it: &Node| it.get("persistent").is_some();
     let path = |it: &Node, name: &str| it.get(name).and_then(Node::as_written).map(str::to_owned);
@@ -96,21 +96,21 @@ fn leave_out_kept(volumes: &mut Node) {
 }
 
 /// Overrides the image's entrypoint.
-fn set_program(docker: &mut Vec<Field>, at: Place, program: String) {
+fn set_entrypoint(docker: &mut Vec<Field>, at: Position, program: String) {
     let program = Node::map(at, [("key", Node::text(at, "entrypoint")), ("value", Node::text(at, program))]);
     add(docker, at, "parameters", program);
 }
 
 /// Appends to a list, creating it if needed.
-fn add(fields: &mut Vec<Field>, at: Place, name: &str, item: Node) {
+fn add(fields: &mut Vec<Field>, at: Position, name: &str, item: Node) {
     match fields.iter_mut().find(|it| it.name == name).map(|it| &mut it.node.data) {
         Some(Data::List(there)) => there.push(item),
-        _ => drop(put_in(fields, at, &[name], Node::list(at, vec![item]))),
+        _ => drop(insert_at(fields, at, &[name], Node::list(at, vec![item]))),
     }
 }
 
 /// Returns the fields of the nested map `name`.
-fn inside<'a>(fields: &'a mut [Field], name: &str) -> Option<&'a mut Vec<Field>> {
+fn nested_fields<'a>(fields: &'a mut [Field], name: &str) -> Option<&'a mut Vec<Field>> {
     let field = fields.iter_mut().find(|it| it.name == name)?;
     if let Data::Map(fields) = &mut field.node.data { Some(fields) } else { None }
 }

@@ -1,6 +1,6 @@
 //! The JSON Schema of app files, for completion and validation in editors.
 
-use super::names::{self, Name};
+use super::names::{self, KeyDoc};
 use serde_json::{Map, Value, json};
 use wire::definition;
 
@@ -102,8 +102,8 @@ fn short(name: &str) -> Value {
 }
 
 /// Returns the schema of a map with these keys and any `x-` extensions.
-fn object(table: &[Name], of: &dyn Fn(&str) -> Value) -> Value {
-    let described = |(name, what): &Name| {
+fn object(table: &[KeyDoc], of: &dyn Fn(&str) -> Value) -> Value {
+    let described = |(name, what): &KeyDoc| {
         let mut schema = of(name);
         schema["description"] = (*what).into();
         ((*name).to_owned(), schema)
@@ -132,7 +132,7 @@ fn either(schemas: &[Value]) -> Value {
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
-    use wire::definition::{BESIDE, FIELDS};
+    use wire::definition::{FIELDS, READ_ONLY_FIELDS};
 
     /// Returns all property names in a schema, at any depth.
     fn names_in(schema: &Value) -> BTreeSet<&str> {
@@ -149,7 +149,7 @@ mod tests {
         assert!(names::APP.iter().all(|it| app[it.0]["description"] == it.1));
         // Legacy and unsupported fields are not suggested.
         let unproposed = ["check", "executorResources", "ipAddress", "resourceLimits", "storeUrls", "uris"];
-        let missing = FIELDS.iter().filter(|it| !app.contains_key(**it) && !BESIDE.contains(it));
+        let missing = FIELDS.iter().filter(|it| !app.contains_key(**it) && !READ_ONLY_FIELDS.contains(it));
         assert_eq!(missing.copied().collect::<Vec<_>>(), unproposed);
     }
 

@@ -3,14 +3,14 @@
 //! Each rule proposes a shorter form, which is accepted only if it parses back to the same definition. A faulty rule
 //! therefore cannot lose information.
 
-use super::expand::{JOB, JOB_TERMS, expand};
+use super::expand::{JOB, JOB_LABELS, expand};
 use super::ports::unpublished;
-use super::tree::{Node, Place};
+use super::tree::{Node, Position};
 use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
 use serde_json::{Map, Value, json};
 use serde_saphyr::{FlowMap, FlowSeq};
 use wire::definition;
-use wire::from_wire::Problems;
+use wire::parse::Problems;
 use wire::v2;
 
 type Fields = Map<String, Value>;
@@ -41,7 +41,7 @@ const ORDER: [&str; 21] = [
 ];
 
 /// Fields whose entries have no defaults to prune.
-const OWN: [&str; 3] = ["args", "env", "labels"];
+const UNPRUNED_FIELDS: [&str; 3] = ["args", "env", "labels"];
 
 /// Converts a definition to short forms, keeping its ID.
 ///
@@ -68,7 +68,7 @@ pub(crate) fn shorten(definition: &Fields) -> Result<Fields, Problems> {
 
 fn read(app: &Fields) -> Option<v2::App> {
     let mut faults = Vec::new();
-    let app = expand(Node::of(Place::default(), &Value::Object(app.clone())), &mut faults);
+    let app = expand(Node::from_json(Position::default(), &Value::Object(app.clone())), &mut faults);
     let Value::Object(app) = app.to_json() else { return None };
     if faults.is_empty() { definition::check(&app).ok().map(|it| it.0) } else { None }
 }
@@ -103,7 +103,7 @@ fn paths(value: &Value, at: &str) -> Vec<String> {
         Value::Object(fields) => {
             let inside = |(name, it): (&String, &Value)| {
                 let path = format!("{at}/{}", name.replace('~', "~0").replace('/', "~1"));
-                let below = if OWN.contains(&name.as_str()) { Vec::new() } else { paths(it, &path) };
+                let below = if UNPRUNED_FIELDS.contains(&name.as_str()) { Vec::new() } else { paths(it, &path) };
                 std::iter::once(path).chain(below).collect::<Vec<_>>()
             };
             fields.iter().flat_map(inside).collect()
@@ -116,7 +116,7 @@ fn paths(value: &Value, at: &str) -> Vec<String> {
 /// Returns whether deploying this app would print a warning.
 fn has_warnings(app: &Fields) -> bool {
     let has_short_ports = app.get("ports").is_some_and(Value::is_object);
-    has_short_ports && !unpublished(&Node::of(Place::default(), &Value::Object(app.clone()))).is_empty()
+    has_short_ports && !unpublished(&Node::from_json(Position::default(), &Value::Object(app.clone()))).is_empty()
 }
 
 /// Shortens the image, network and ports, which depend on each other.
@@ -387,7 +387,7 @@ fn job(app: &Fields) -> Option<Fields> {
     let Some(Value::Object(labels)) = app.get_mut("labels") else { return None };
     let is_job = labels.shift_remove(JOB)? == "true";
     let mut job = Fields::new();
-    for (name, label) in JOB_TERMS {
+    for (name, label) in JOB_LABELS {
         if let Some(it) = labels.shift_remove(label) {
             let number = || it.as_str()?.parse::<u64>().ok();
             let short = match name {
@@ -408,23 +408,23 @@ fn job(app: &Fields) -> Option<Fields> {
 /// Formats an app file as YAML, with small values inside an app in flow style.
 pub(crate) fn to_yaml(file: &Value) -> String {
     // JSON is valid YAML, so it works as a fallback.
-    serde_saphyr::to_string(&Shown(file, 0)).unwrap_or_else(|_| format!("{file}\n"))
+    serde_saphyr::to_string(&YamlValue(file, 0)).unwrap_or_else(|_| format!("{file}\n"))
 }
 
 /// Longer collections use block style.
 const LINE_MAX: usize = 76;
 
 /// Block style is always used down to this depth: the file, `apps` and each app.
-const LINES_TO: u32 = 2;
+const BLOCK_STYLE_DEPTH: u32 = 2;
 
 /// A value and its nesting depth.
-struct Shown<'a>(&'a Value, u32);
+struct YamlValue<'a>(&'a Value, u32);
 
-impl Serialize for Shown<'_> {
+impl Serialize for YamlValue<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Self(value, depth) = *self;
         let is_flat = |it: &Value| !it.is_object() && !it.is_array();
-        let is_short = depth > LINES_TO && value.to_string().len() <= LINE_MAX;
+        let is_short = depth > BLOCK_STYLE_DEPTH && value.to_string().len() <= LINE_MAX;
         match value {
             Value::Object(fields) if is_short && !fields.is_empty() && fields.values().all(is_flat) => {
                 FlowMap(value).serialize(serializer)
@@ -434,12 +434,12 @@ impl Serialize for Shown<'_> {
             }
             Value::Object(fields) => {
                 let mut map = serializer.serialize_map(Some(fields.len()))?;
-                fields.iter().try_for_each(|(name, it)| map.serialize_entry(name, &Shown(it, depth + 1)))?;
+                fields.iter().try_for_each(|(name, it)| map.serialize_entry(name, &YamlValue(it, depth + 1)))?;
                 map.end()
             }
             Value::Array(items) => {
                 let mut list = serializer.serialize_seq(Some(items.len()))?;
-                items.iter().try_for_each(|it| list.serialize_element(&Shown(it, depth + 1)))?;
+                items.iter().try_for_each(|it| list.serialize_element(&YamlValue(it, depth + 1)))?;
                 list.end()
             }
             other => other.serialize(serializer),

@@ -4,8 +4,8 @@ use super::*;
 use serde_json::json;
 
 /// Returns the definitions that a file expands to.
-fn apps(text: &str, wish: &Wish) -> Vec<Value> {
-    let (apps, faults) = read(text, wish);
+fn apps(text: &str, requested: &Overrides) -> Vec<Value> {
+    let (apps, faults) = read(text, requested);
     assert_eq!(faults, [], "{text}");
     apps.iter().map(|it| it.definition.to_json()).collect()
 }
@@ -15,12 +15,12 @@ fn check_app(fields: &str, expect: &Value) {
     let indented = format!("    {}\n", fields.replace('\n', "\n    "));
     let mut whole = json!({ "id": "/web" });
     whole.as_object_mut().unwrap().extend(expect.as_object().unwrap().clone());
-    assert_eq!(apps(&format!("apps:\n  web:\n{indented}"), &Wish::default()), [whole], "{fields}");
+    assert_eq!(apps(&format!("apps:\n  web:\n{indented}"), &Overrides::default()), [whole], "{fields}");
 }
 
 /// Returns the errors in a file, one line each.
 fn faults(text: &str) -> Vec<String> {
-    let (apps, mut faults) = read(text, &Wish::default());
+    let (apps, mut faults) = read(text, &Overrides::default());
     if faults.is_empty() {
         faults = apps.iter().flat_map(check).collect();
     }
@@ -83,7 +83,7 @@ fn short_forms_expand_to_marathon_fields() {
 fn expands_health_check_short_forms() {
     let check = |health: &str, expect: Value| {
         let text = format!("id: a\nports: {{ http: 80, admin: 90 }}\nhealth: {health}");
-        assert_eq!(apps(&text, &Wish::default())[0]["healthChecks"], expect, "{text}");
+        assert_eq!(apps(&text, &Overrides::default())[0]["healthChecks"], expect, "{text}");
     };
     check("/ok", json!([{ "protocol": "HTTP", "path": "/ok" }]));
     check(
@@ -150,36 +150,36 @@ environments:
   staging:
   production: { apps: { api: { instances: 6 }, db: null }, defaults: { cpus: 4 } }
 ";
-    let wish = |name: Option<&str>| Wish { environment: name.map(str::to_owned), ..Wish::default() };
+    let requested = |name: Option<&str>| Overrides { environment: name.map(str::to_owned), ..Overrides::default() };
     let api = json!({ "id": "/pay/api", "cmd": "run", "cpus": 1, "env": { "A": "1", "TEAM": "pay" }, "labels": {} });
     let db = json!({ "id": "/other/db", "cmd": "run", "cpus": 2, "env": { "A": "1", "B": "2" } });
-    assert_eq!(apps(text, &wish(None)), [api.clone(), db.clone()]);
-    assert_eq!(apps(text, &wish(Some("staging"))), [api.clone(), db]);
+    assert_eq!(apps(text, &requested(None)), [api.clone(), db.clone()]);
+    assert_eq!(apps(text, &requested(Some("staging"))), [api.clone(), db]);
     let mut scaled = api;
     (scaled["instances"], scaled["cpus"]) = (json!(6), json!(4));
-    assert_eq!(apps(text, &wish(Some("production"))), [scaled]);
-    let (_, faults) = read(text, &wish(Some("prodution")));
+    assert_eq!(apps(text, &requested(Some("production"))), [scaled]);
+    let (_, faults) = read(text, &requested(Some("prodution")));
     assert_eq!(faults[0].line("f"), "f:9:3: there is no environment `prodution`; did you mean `production`?");
 }
 
 #[test]
 fn image_option_overrides_file() {
-    let images = |images: &[(Option<&str>, &str)]| Wish {
+    let images = |images: &[(Option<&str>, &str)]| Overrides {
         images: images.iter().map(|it| (it.0.map(str::to_owned), it.1.to_owned())).collect(),
-        ..Wish::default()
+        ..Overrides::default()
     };
     let text = "apps: { a: { image: x }, b: { image: y } }";
     let two = apps(text, &images(&[(Some("b"), "y:2"), (Some("/a"), "x:2")]));
     assert_eq!([&two[0], &two[1]].map(|it| &it["container"]["docker"]["image"]), ["x:2", "y:2"]);
     assert_eq!(apps("{\"id\": \"a\"}", &images(&[(None, "x")]))[0]["container"]["docker"]["image"], "x");
-    for (wish, expect) in [
+    for (requested, expect) in [
         (images(&[(None, "x")]), "f: the image x may be that of 2 apps; write `--image APP=x`; there are /a, /b"),
         (
             images(&[(Some("c"), "x")]),
             "f: there is no app `c` for the image x; write `--image APP=x`; there are /a, /b",
         ),
     ] {
-        assert_eq!(read(text, &wish).1[0].line("f"), expect);
+        assert_eq!(read(text, &requested).1[0].line("f"), expect);
     }
 }
 
@@ -189,7 +189,7 @@ fn accepts_api_output_as_app_file() {
         json!({ "id": "/a", "cmd": "x", "version": "2026-11-21T05:19:52.000Z", "tasksRunning": 3, "deployments": [] });
     let expect = json!({ "id": "/a", "cmd": "x" });
     for printed in [json!({ "apps": [app] }), json!({ "app": app }), json!([app]), app] {
-        assert_eq!(apps(&printed.to_string(), &Wish::default()), std::slice::from_ref(&expect));
+        assert_eq!(apps(&printed.to_string(), &Overrides::default()), std::slice::from_ref(&expect));
     }
 }
 
@@ -220,8 +220,8 @@ apps:
       conf: { path: /conf, from: /srv/conf, readOnly: true }
     dependencies: [db]
 ";
-    let wish = Wish { images: vec![(Some("api".to_owned()), "api:2".to_owned())], ..Wish::default() };
-    let (apps, faults) = read(text, &wish);
+    let requested = Overrides { images: vec![(Some("api".to_owned()), "api:2".to_owned())], ..Overrides::default() };
+    let (apps, faults) = read(text, &requested);
     assert!(faults.is_empty(), "{faults:?}");
     assert!(apps.iter().all(|it| check(it).is_empty()));
     let [api, release] = &apps[..] else { panic!("{apps:?}") };
@@ -341,13 +341,13 @@ fn every_example_of_the_documentation_is_valid() {
 }
 
 /// Asserts that a definition keeps its meaning when shortened and parsed again.
-fn goes_and_comes(definition: &Value) {
+fn assert_round_trips(definition: &Value) {
     let definition = definition.as_object().unwrap();
     let Ok((meant, _)) = definition::check(definition) else { return };
     let mut short = shorten(definition).unwrap();
     let id = short.shift_remove("id").unwrap();
     let file = to_yaml(&json!({ "apps": { id.as_str().unwrap(): short } }));
-    let (apps, faults) = read(&file, &Wish::default());
+    let (apps, faults) = read(&file, &Overrides::default());
     assert_eq!(faults, [], "{file}");
     let again = apps[0].definition.to_json();
     assert_eq!(definition::check(again.as_object().unwrap()).unwrap().0, meant, "{file}");
@@ -357,7 +357,7 @@ fn goes_and_comes(definition: &Value) {
 fn all_test_definitions_round_trip_through_short_forms() {
     let definitions = wire::testing::definitions();
     assert!(definitions.len() > 500);
-    definitions.iter().for_each(goes_and_comes);
+    definitions.iter().for_each(assert_round_trips);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 mod limits;
 
-use super::fault::Fault;
+use super::diagnostic::Diagnostic;
 use crate::text::input::{self, MAX_DEPTH, MAX_VALUES};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 
 /// A source position. Lines and columns count characters from 1, and 0 means unknown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct Position {
     pub(crate) line: usize,
     pub(crate) column: usize,
     /// The length in characters on that line, if known.
@@ -23,7 +23,7 @@ pub(crate) struct Place {
 /// A value and its position.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Node {
-    pub(crate) at: Place,
+    pub(crate) at: Position,
     pub(crate) data: Data,
     /// The source text of a number or boolean, so that `1.10` survives where a string is expected.
     written: String,
@@ -45,44 +45,45 @@ pub(crate) enum Data {
 pub(crate) struct Field {
     pub(crate) name: String,
     /// The position of the key.
-    pub(crate) at: Place,
+    pub(crate) at: Position,
     pub(crate) node: Node,
 }
 
 impl Node {
-    pub(crate) fn new(at: Place, data: Data) -> Self {
+    pub(crate) fn new(at: Position, data: Data) -> Self {
         Self { at, data, written: String::new() }
     }
 
-    pub(crate) fn text(at: Place, text: impl Into<String>) -> Self {
+    pub(crate) fn text(at: Position, text: impl Into<String>) -> Self {
         Self::new(at, Data::Text(text.into()))
     }
 
-    pub(crate) fn number(at: Place, number: impl Into<Number>) -> Self {
+    pub(crate) fn number(at: Position, number: impl Into<Number>) -> Self {
         let number = number.into();
         Self { at, written: number.to_string(), data: Data::Number(number) }
     }
 
-    pub(crate) fn list(at: Place, items: Vec<Self>) -> Self {
+    pub(crate) fn list(at: Position, items: Vec<Self>) -> Self {
         Self::new(at, Data::List(items))
     }
 
     /// Creates a map whose fields share its position.
-    pub(crate) fn map<const N: usize>(at: Place, fields: [(&str, Self); N]) -> Self {
+    pub(crate) fn map<const N: usize>(at: Position, fields: [(&str, Self); N]) -> Self {
         let field = |(name, node): (&str, Self)| Field { name: name.to_owned(), at, node };
         Self::new(at, Data::Map(fields.into_iter().map(field).collect()))
     }
 
     /// Converts a JSON value, giving every node the position `at`.
-    pub(crate) fn of(at: Place, value: &Value) -> Self {
+    pub(crate) fn from_json(at: Position, value: &Value) -> Self {
         let data = match value {
             Value::Null => Data::Null,
             Value::Bool(it) => Data::Bool(*it),
             Value::Number(it) => Data::Number(it.clone()),
             Value::String(it) => Data::Text(it.clone()),
-            Value::Array(items) => Data::List(items.iter().map(|it| Self::of(at, it)).collect()),
+            Value::Array(items) => Data::List(items.iter().map(|it| Self::from_json(at, it)).collect()),
             Value::Object(fields) => {
-                let field = |(name, it): (&String, &Value)| Field { name: name.clone(), at, node: Self::of(at, it) };
+                let field =
+                    |(name, it): (&String, &Value)| Field { name: name.clone(), at, node: Self::from_json(at, it) };
                 Data::Map(fields.iter().map(field).collect())
             }
         };
@@ -150,7 +151,7 @@ impl Node {
 
     /// Returns the position of a Marathon error path such as `/container/portMappings(0)/hostPort`, or of its closest
     /// existing ancestor.
-    pub(crate) fn place_of(&self, path: &str) -> Place {
+    pub(crate) fn position_of(&self, path: &str) -> Position {
         let parts = path.split(['/', '(', ')']).filter(|it| !it.is_empty());
         let (mut node, mut place) = (self, self.at);
         for part in parts {
@@ -167,9 +168,9 @@ impl Node {
 
     /// Rejects a file that is valid YAML only by accident: a character that looks like a space has become part of a key,
     /// or has turned `key: value` into a single string.
-    pub(crate) fn check_spaces(&self, text: &str) -> Result<(), Fault> {
+    pub(crate) fn check_spaces(&self, text: &str) -> Result<(), Diagnostic> {
         let line = self.line_with_false_space(&text.lines().collect::<Vec<_>>());
-        line.and_then(|it| Fault::false_space(text, it..=it)).map_or(Ok(()), Err)
+        line.and_then(|it| Diagnostic::false_space(text, it..=it)).map_or(Ok(()), Err)
     }
 
     fn line_with_false_space(&self, lines: &[&str]) -> Option<usize> {
@@ -206,7 +207,7 @@ impl Node {
     }
 }
 
-impl Fault {
+impl Diagnostic {
     /// Finds a character that looks like a space where the syntax needs a real one: in the indentation, after a list dash,
     /// or next to the colon of a key. Parsers report these on a later line, or as something else.
     pub(crate) fn false_space(text: &str, lines: RangeInclusive<usize>) -> Option<Self> {
@@ -220,7 +221,8 @@ impl Fault {
                 let touches_colon = colon.is_some_and(|it| offset == it + 1 || offset + character.len_utf8() == it);
                 (indent.contains(&offset) || touches_colon).then(|| {
                     let what = format!("this line has {name} (U+{:04X})", u32::from(character));
-                    Self::new(Place { line: number, column, length: 1 }, what).hint("replace it with an ordinary space")
+                    Self::new(Position { line: number, column, length: 1 }, what)
+                        .hint("replace it with an ordinary space")
                 })
             })
         };
@@ -232,17 +234,17 @@ impl Fault {
 const NAME_MAX: usize = 64 * 1024;
 
 /// Parses a file as JSON if it starts with a brace or bracket, and as YAML otherwise.
-pub(crate) fn parse(text: &str) -> Result<Node, Fault> {
-    Fault::exceeded_limit(text).map_or(Ok(()), Err)?;
-    let root = parse_syntax(text).map_err(|fault| Fault::false_space(text, 1..=fault.at.line).unwrap_or(fault))?;
+pub(crate) fn parse(text: &str) -> Result<Node, Diagnostic> {
+    Diagnostic::exceeded_limit(text).map_or(Ok(()), Err)?;
+    let root = parse_syntax(text).map_err(|fault| Diagnostic::false_space(text, 1..=fault.at.line).unwrap_or(fault))?;
     root.check_spaces(text)?;
     Ok(root)
 }
 
-fn parse_syntax(text: &str) -> Result<Node, Fault> {
+fn parse_syntax(text: &str) -> Result<Node, Diagnostic> {
     if text.trim_start().starts_with(['{', '[']) {
         let value: Result<Value, _> = serde_json::from_str(text);
-        value.map_err(|err| not_json(&err))?;
+        value.map_err(|err| json_error(&err))?;
     }
     let options = serde_saphyr::options! {
         with_snippet: false,
@@ -259,18 +261,18 @@ fn parse_syntax(text: &str) -> Result<Node, Fault> {
             simple_key_max_lookahead: NAME_MAX,
         },
     };
-    let tree: Spanned<Tree> = serde_saphyr::from_str_with_options(text, options).map_err(|err| not_yaml(&err))?;
+    let tree: Spanned<Tree> = serde_saphyr::from_str_with_options(text, options).map_err(|err| yaml_error(&err))?;
     Ok(node(text, tree))
 }
 
-fn not_json(err: &serde_json::Error) -> Fault {
+fn json_error(err: &serde_json::Error) -> Diagnostic {
     let (line, column) = (err.line(), err.column());
     let why = err.to_string();
     let why = why.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&why);
-    Fault::new(Place { line, column, length: 1 }, format!("invalid JSON: {why}"))
+    Diagnostic::new(Position { line, column, length: 1 }, format!("invalid JSON: {why}"))
 }
 
-fn not_yaml(err: &serde_saphyr::Error) -> Fault {
+fn yaml_error(err: &serde_saphyr::Error) -> Diagnostic {
     let place = err.location().map(|it| place(&it)).unwrap_or_default();
     let why = err.to_string();
     let (why, _) = why.rsplit_once(" at line ").unwrap_or((&why, ""));
@@ -284,11 +286,11 @@ fn not_yaml(err: &serde_saphyr::Error) -> Fault {
         }
         _ => format!("invalid YAML: {why}"),
     };
-    Fault::new(Place { length: place.length.max(1), ..place }, what)
+    Diagnostic::new(Position { length: place.length.max(1), ..place }, what)
 }
 
-fn place(it: &Location) -> Place {
-    Place { line: it.line() as usize, column: it.column() as usize, length: it.span().len() as usize }
+fn place(it: &Location) -> Position {
+    Position { line: it.line() as usize, column: it.column() as usize, length: it.span().len() as usize }
 }
 
 /// A value with the parser's own spans.
@@ -322,13 +324,13 @@ fn node(text: &str, tree: Spanned<Tree>) -> Node {
 
 impl<'de> Deserialize<'de> for Tree {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(Reader)
+        deserializer.deserialize_any(TreeVisitor)
     }
 }
 
-struct Reader;
+struct TreeVisitor;
 
-impl<'de> Visitor<'de> for Reader {
+impl<'de> Visitor<'de> for TreeVisitor {
     type Value = Tree;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -409,7 +411,7 @@ mod tests {
         assert!(thread.spawn(move || parse(&json(MAX_DEPTH)).is_ok()).unwrap().join().unwrap());
         for depth in [MAX_DEPTH + 1, 200, 20_000] {
             for text in [json(depth), format!("a: {}", json(depth)), "- ".repeat(depth)] {
-                let what = parse(&text).unwrap_err().what;
+                let what = parse(&text).unwrap_err().message;
                 assert_eq!(what, "lists and maps are nested deeper than the limit of 64 levels", "{depth}");
             }
         }
@@ -428,7 +430,7 @@ mod tests {
         ] {
             let fault = parse(&text.replace('~', "\u{a0}")).unwrap_err();
             let expected = ("this line has a no-break space (U+00A0)", line, column);
-            assert_eq!((&*fault.what, fault.at.line, fault.at.column), expected, "{text}");
+            assert_eq!((&*fault.message, fault.at.line, fault.at.column), expected, "{text}");
         }
         let text = "# a:~b\na: prix~:~5\nb: |\n  c:~d\ne:\n- \"f:~g\"\n".replace('~', "\u{a0}");
         assert!(parse(&text).is_ok(), "values and comments may contain them");
@@ -452,14 +454,14 @@ mod tests {
         let env = tree.get("apps").and_then(|it| it.get("web")).and_then(|it| it.get("env")).unwrap();
         assert_eq!(env.get("V").and_then(Node::as_written), Some("1.10"));
         assert_eq!(env.get("ON").and_then(Node::as_written), Some("true"));
-        assert_eq!(tree.place_of("/apps/web/env/V"), Place { line: 3, column: 12, length: 1 });
-        assert_eq!(tree.place_of("/apps/web/none/of/it").line, 2, "the closest existing ancestor");
+        assert_eq!(tree.position_of("/apps/web/env/V"), Position { line: 3, column: 12, length: 1 });
+        assert_eq!(tree.position_of("/apps/web/none/of/it").line, 2, "the closest existing ancestor");
     }
 
     #[test]
     fn resolves_marathon_error_paths() {
         let tree = parse("[{\"a\": [\n1,\n2]}]").unwrap();
-        assert_eq!(tree.place_of("(0)/a(1)").line, 3);
+        assert_eq!(tree.position_of("(0)/a(1)").line, 3);
     }
 
     #[test]
@@ -472,7 +474,7 @@ mod tests {
             ("a: 1\n---\nb: 1\n", "multiple YAML documents are not supported; use one file for each", 3, 1),
         ] {
             let fault = parse(text).unwrap_err();
-            assert_eq!((&*fault.what, fault.at.line, fault.at.column), (what, line, column), "{text}");
+            assert_eq!((&*fault.message, fault.at.line, fault.at.column), (what, line, column), "{text}");
         }
     }
 
@@ -483,7 +485,7 @@ mod tests {
             let aliases = vec![format!("*a{}", n - 1); 10].join(", ");
             bomb.extend([format!("a{n}: &a{n} ["), aliases, "]\n".to_owned()]);
         }
-        assert_eq!(parse(&bomb).unwrap_err().what, input::too_many_values());
+        assert_eq!(parse(&bomb).unwrap_err().message, input::too_many_values());
     }
 
     #[test]

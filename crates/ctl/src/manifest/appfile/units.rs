@@ -29,7 +29,7 @@ pub(super) fn mebibytes(node: &Node) -> Result<Number, String> {
     let factor = UNITS.iter().find(|(name, _)| *name == unit).map(|it| it.1);
     let amount: Option<f64> = amount.parse().ok();
     match (amount, factor) {
-        (Some(amount), Some(factor)) => whole_or_not(amount * factor).ok_or_else(|| format!("`{text}` is too large")),
+        (Some(amount), Some(factor)) => json_number(amount * factor).ok_or_else(|| format!("`{text}` is too large")),
         (Some(amount), None)
             if matches!(unit.to_lowercase().as_str(), "k" | "kb" | "m" | "mb" | "g" | "gb" | "t" | "tb") =>
         {
@@ -62,18 +62,18 @@ pub(super) fn whole_seconds(text: &str) -> Result<Number, String> {
 
 /// How to round when converting an instance count to a fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Of {
+pub(super) enum CapacityKind {
     /// The minimum healthy capacity. The fraction is rounded down, because the scheduler rounds the count up.
-    Kept,
+    MinHealthy,
     /// The maximum over capacity, which rounds the other way.
-    Added,
+    MaxExtra,
 }
 
 /// Converts `50%` or a number of instances to a fraction.
-pub(super) fn share(node: &Node, of: Of, instances: u64) -> Result<Number, String> {
+pub(super) fn fraction(node: &Node, of: CapacityKind, instances: u64) -> Result<Number, String> {
     const WHOLE: u64 = 1_000_000;
     let wrong = || "expected a percentage such as 50%, or a number of instances".to_owned();
-    let part = |millionths: u64| whole_or_not(millionths as f64 / WHOLE as f64).ok_or_else(wrong);
+    let part = |millionths: u64| json_number(millionths as f64 / WHOLE as f64).ok_or_else(wrong);
     if let Some(percent) = node.as_text().and_then(|it| it.trim().strip_suffix('%')) {
         let percent: f64 = percent.trim().parse().map_err(|_| wrong())?;
         if !(0.0..=100.0).contains(&percent) {
@@ -89,13 +89,13 @@ pub(super) fn share(node: &Node, of: Of, instances: u64) -> Result<Number, Strin
         ));
     }
     if instances == 0 {
-        return part(if of == Of::Kept { 0 } else { WHOLE });
+        return part(if of == CapacityKind::MinHealthy { 0 } else { WHOLE });
     }
-    part(if of == Of::Kept { n * WHOLE / instances } else { (n * WHOLE).div_ceil(instances) })
+    part(if of == CapacityKind::MinHealthy { n * WHOLE / instances } else { (n * WHOLE).div_ceil(instances) })
 }
 
 /// Returns a JSON integer if the value is whole, and a float otherwise.
-fn whole_or_not(it: f64) -> Option<Number> {
+fn json_number(it: f64) -> Option<Number> {
     const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
     if it.fract() == 0.0 && it.abs() < EXACT_MAX { Some((it as u64).into()) } else { Number::from_f64(it) }
 }
@@ -135,20 +135,26 @@ mod tests {
     fn instance_counts_round_trip_through_fractions() {
         for instances in 1..60_u64 {
             for n in 0..=instances {
-                let part = |of| read(|it| share(it, of, instances), &n.to_string()).unwrap();
+                let part = |of| read(|it| fraction(it, of, instances), &n.to_string()).unwrap();
                 // `UpgradeStrategy` rounds the minimum up and the surplus down.
                 let millionths = |it: f64| (it * 1e6).round() as u64;
                 assert_eq!(
-                    (instances * millionths(part(Of::Kept))).div_ceil(1_000_000),
+                    (instances * millionths(part(CapacityKind::MinHealthy))).div_ceil(1_000_000),
                     n,
                     "minimum {n} of {instances}"
                 );
-                assert_eq!(instances * millionths(part(Of::Added)) / 1_000_000, n, "surplus {n} of {instances}");
+                assert_eq!(
+                    instances * millionths(part(CapacityKind::MaxExtra)) / 1_000_000,
+                    n,
+                    "surplus {n} of {instances}"
+                );
             }
         }
-        assert_eq!(read(|it| share(it, Of::Kept, 3), "50%"), Ok(0.5));
-        assert!(read(|it| share(it, Of::Kept, 3), "4").unwrap_err().contains("the app's 3 instances"));
-        assert!(read(|it| share(it, Of::Kept, 3), "120%").is_err());
-        assert!(read(|it| share(it, Of::Kept, 3), "half").is_err());
+        assert_eq!(read(|it| fraction(it, CapacityKind::MinHealthy, 3), "50%"), Ok(0.5));
+        assert!(
+            read(|it| fraction(it, CapacityKind::MinHealthy, 3), "4").unwrap_err().contains("the app's 3 instances")
+        );
+        assert!(read(|it| fraction(it, CapacityKind::MinHealthy, 3), "120%").is_err());
+        assert!(read(|it| fraction(it, CapacityKind::MinHealthy, 3), "half").is_err());
     }
 }

@@ -1,20 +1,20 @@
 //! Converts a service's `deploy` section: replicas, resources, placement and updates.
 
 use super::forms::{amount, seconds, time};
-use super::service::App;
+use super::service::AppBuilder;
 use crate::manifest::appfile::{Field, Node};
 use serde_json::{Map, Value, json};
 
-impl App<'_> {
+impl AppBuilder<'_> {
     /// Converts the keys of `deploy`.
     pub(super) fn deploy(&mut self, node: &Node) {
         for key in node.fields().unwrap_or_default() {
-            self.log.taken(key);
+            self.log.imported(key);
             match key.name.as_str() {
                 "replicas" => self.instances(key),
                 "mode" if key.node.as_written() == Some("global") => {
                     self.place("unique", "hostname", None);
-                    self.ask(
+                    self.flag_for_review(
                         key.at,
                         "instances",
                         "Compose runs one instance on each node; set `instances` to the number of nodes",
@@ -32,7 +32,7 @@ impl App<'_> {
                 // Handled later, because they depend on the other keys.
                 "mode" | "update_config" => {}
                 name if name.starts_with("x-") => {}
-                _ => self.not_understood(key),
+                _ => self.invalid_value(key),
             }
         }
     }
@@ -40,7 +40,7 @@ impl App<'_> {
     pub(super) fn instances(&mut self, key: &Field) {
         match key.node.as_written().and_then(|it| it.parse::<u32>().ok()) {
             Some(n) => self.put("instances", n),
-            None => self.not_understood(key),
+            None => self.invalid_value(key),
         }
     }
 
@@ -48,7 +48,7 @@ impl App<'_> {
         // Reservations come last so that they win: the scheduler counts reserved resources.
         for (kind, keys) in [("limits", node.get("limits")), ("reservations", node.get("reservations"))] {
             for key in keys.and_then(Node::fields).unwrap_or_default() {
-                self.log.taken(key);
+                self.log.imported(key);
                 match (key.name.as_str(), kind) {
                     ("cpus", _) => self.cpus(key),
                     ("memory", "limits") => self.memory(key),
@@ -57,9 +57,9 @@ impl App<'_> {
                     ("devices" | "generic_resources", _) => {
                         let what = "devices are not scheduled; restrict the app to nodes that have them with `place: { \
                          only: { gpu: … } }`";
-                        self.left(key, what);
+                        self.skip(key, what);
                     }
-                    _ => self.not_understood(key),
+                    _ => self.invalid_value(key),
                 }
             }
         }
@@ -73,7 +73,7 @@ impl App<'_> {
                 self.put("cpus", cpus);
             }
             Some(_) => {}
-            None => self.not_understood(key),
+            None => self.invalid_value(key),
         }
     }
 
@@ -82,7 +82,7 @@ impl App<'_> {
             // Zero means no limit.
             _ if key.node.as_written() == Some("0") => {}
             Some(amount) => self.put("mem", amount),
-            None => self.not_understood(key),
+            None => self.invalid_value(key),
         }
     }
 
@@ -98,14 +98,14 @@ impl App<'_> {
 
     fn placement(&mut self, node: &Node) {
         for key in node.fields().unwrap_or_default() {
-            self.log.taken(key);
+            self.log.imported(key);
             match key.name.as_str() {
                 "constraints" => super::forms::items(&key.node).iter().for_each(|it| self.constraint(it)),
                 "preferences" => {
                     for it in super::forms::items(&key.node) {
                         match it.get("spread").and_then(Node::as_written).and_then(attribute) {
                             Some(attribute) => self.place("spread", attribute, None),
-                            None => self.not_understood(&Field { name: "preferences".to_owned(), at: it.at, node: it }),
+                            None => self.invalid_value(&Field { name: "preferences".to_owned(), at: it.at, node: it }),
                         }
                     }
                 }
@@ -113,7 +113,7 @@ impl App<'_> {
                     let n = key.node.as_written().and_then(|it| it.parse::<u32>().ok());
                     self.place("max", "hostname", Some(json!(n.unwrap_or(1))));
                 }
-                _ => self.not_understood(key),
+                _ => self.invalid_value(key),
             }
         }
     }
@@ -127,9 +127,9 @@ impl App<'_> {
         match split.map(|(name, value)| (name, attribute(name), value)) {
             Some((_, Some(attribute), value)) => self.place(kind, attribute, Some(json!(value))),
             Some(("node.role" | "node.platform.os" | "node.platform.arch" | "node.id", ..)) => {
-                self.left(&key, "set an attribute on those nodes and use it in `place`: `{ only: { disk: ssd } }`");
+                self.skip(&key, "set an attribute on those nodes and use it in `place`: `{ only: { disk: ssd } }`");
             }
-            _ => self.not_understood(&key),
+            _ => self.invalid_value(&key),
         }
     }
 
@@ -151,7 +151,7 @@ impl App<'_> {
 
     fn restart_policy(&mut self, node: &Node) {
         for key in node.fields().unwrap_or_default() {
-            self.log.taken(key);
+            self.log.imported(key);
             match (key.name.as_str(), key.node.as_written()) {
                 ("condition", Some("any")) => {}
                 ("condition" | "max_attempts", _) => {
@@ -162,7 +162,7 @@ impl App<'_> {
                 }
                 ("delay", _) => match time(&key.node) {
                     Some(delay) => self.put("restart", json!({ "backoff": delay })),
-                    None => self.not_understood(key),
+                    None => self.invalid_value(key),
                 },
                 ("window", _) => {
                     self.log.differs(
@@ -170,7 +170,7 @@ impl App<'_> {
                         "the delay resets once an instance has run for as long as the delay; see `restart`",
                     );
                 }
-                _ => self.not_understood(key),
+                _ => self.invalid_value(key),
             }
         }
     }
@@ -193,7 +193,7 @@ impl App<'_> {
             update.insert("maxExtra".to_owned(), 0.into());
         }
         for key in node.fields().unwrap_or_default() {
-            self.log.taken(key);
+            self.log.imported(key);
             match (key.name.as_str(), key.node.as_written()) {
                 ("order", Some("start-first")) if has_data => {
                     self.log.differs(
@@ -208,13 +208,13 @@ impl App<'_> {
                 }
                 ("monitor", _) => match time(&key.node) {
                     Some(it) => drop(update.insert("minLive".to_owned(), it.into())),
-                    None => self.not_understood(key),
+                    None => self.invalid_value(key),
                 },
                 ("delay", _) if seconds(&key.node) == Some(0) => {}
                 ("delay", _) => {
                     self.log.differs(key.at, "the update continues once the new instances have been up for `minLive`");
                 }
-                _ => self.not_understood(key),
+                _ => self.invalid_value(key),
             }
         }
         self.put("update", Value::Object(update));

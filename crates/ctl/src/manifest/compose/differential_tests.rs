@@ -2,8 +2,8 @@
 //!
 //! Set `EKIDEN_COMPOSE_SEEDS` to try more seeds than the default.
 
-use super::{Around, Fate, Import, SecretSource, import};
-use crate::manifest::appfile::{self, Wish};
+use super::{Import, ImportContext, KeyOutcome, SecretSource, import};
+use crate::manifest::appfile::{self, Overrides};
 use crate::text::input;
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;
@@ -134,7 +134,7 @@ impl Random {
 }
 
 fn run_importer(dir: &Path, bytes: &[u8]) -> Option<Import> {
-    let around = Around {
+    let around = ImportContext {
         file: "compose.yaml",
         dir,
         name: None,
@@ -146,7 +146,7 @@ fn run_importer(dir: &Path, bytes: &[u8]) -> Option<Import> {
         read: &|path| std::fs::read(path),
     };
     let import = import(&input::decode(bytes).text, &around).ok()?;
-    import.remarks.iter().all(|it| it.fate != Fate::Left).then_some(import)
+    import.remarks.iter().all(|it| it.outcome != KeyOutcome::Skipped).then_some(import)
 }
 
 fn run_compose(program: &Path, dir: &Path, bytes: &[u8]) -> Result<Value, String> {
@@ -240,8 +240,8 @@ fn compare(program: &Path, seed: u64) {
     };
     let config = run_compose(program, dir, &bytes).unwrap_or_else(|err| panic!("seed {seed}: {err}\n{text}"));
     let import = run_importer(dir, &bytes).unwrap();
-    assert!(import.faults.is_empty(), "seed {seed}: {:?}\n{}", import.faults, import.text);
-    let (apps, _) = appfile::read(&import.text, &Wish::default());
+    assert!(import.diagnostics.is_empty(), "seed {seed}: {:?}\n{}", import.diagnostics, import.text);
+    let (apps, _) = appfile::read(&import.text, &Overrides::default());
     assert_eq!(apps.len(), accepted.len() + 1);
     for (app, (yaml, name)) in apps[1..].iter().zip(&accepted) {
         let ours = summarize_app(&app.definition.to_json(), &import);

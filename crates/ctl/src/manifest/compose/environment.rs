@@ -3,23 +3,23 @@
 use super::dotenv::EnvFiles;
 use super::forms::{boolean, items, name};
 use super::secrets::SecretSource;
-use super::service::App;
+use super::service::AppBuilder;
 use super::variables::{Definitions, Variable, is_sensitive};
-use crate::manifest::appfile::{Fault, Field, Node, Place};
+use crate::manifest::appfile::{Diagnostic, Field, Node, Position};
 use serde_json::{Map, Value, json};
 use std::io::ErrorKind;
 
 /// A variable of the container.
 struct Entry {
     name: String,
-    at: Place,
+    at: Position,
     value: String,
     /// The outside variables that the value is made of. Empty for a value that is written in the Compose file.
     parts: Vec<Variable>,
 }
 
 impl Entry {
-    fn of(variable: Variable, at: Place) -> Self {
+    fn of(variable: Variable, at: Position) -> Self {
         Self { name: variable.name.clone(), at, value: variable.value.clone(), parts: vec![variable] }
     }
 
@@ -28,13 +28,13 @@ impl Entry {
     }
 }
 
-/// Keys whose values are never copied to the app file, or that [`App::environment`] handles.
+/// Keys whose values are never copied to the app file, or that [`AppBuilder::environment`] handles.
 const NOT_COPIED: [&str; 5] = ["annotations", "build", "develop", "env_file", "environment"];
 
 /// Keys whose values are strings, so that `1.10` and `1.1` differ.
 const STRINGS: [&str; 7] = ["command", "entrypoint", "environment", "image", "labels", "logging", "user"];
 
-impl App<'_> {
+impl AppBuilder<'_> {
     /// Writes `env`. Confidential values from outside the Compose file become secrets.
     pub(super) fn environment(&mut self, service: &Node) {
         let mut inline = Definitions::new();
@@ -69,7 +69,7 @@ impl App<'_> {
             return None;
         };
         if let Err(message) = self.project.budget.spend(0, variable.value.len()) {
-            self.log.faults.push(Fault::new(field.at, message));
+            self.log.faults.push(Diagnostic::new(field.at, message));
             return None;
         }
         Some(Entry::of(variable, field.at))
@@ -82,20 +82,20 @@ impl App<'_> {
             (project.get)(name).or_else(|| {
                 let entry = inline.get(name)?.1.as_ref()?;
                 let is_sensitive = entry.is_sensitive();
-                Some(Variable { is_sensitive, ..Variable::new(name, &entry.value, project.around.file) })
+                Some(Variable { is_sensitive, ..Variable::new(name, &entry.value, project.context.file) })
             })
         };
-        let mut files = EnvFiles::new(&lookup, project.around.secret_names, project.budget);
+        let mut files = EnvFiles::new(&lookup, project.context.secret_names, project.budget);
         for item in items(node) {
             let path = item.get("path").unwrap_or(&item).as_written().unwrap_or_default();
             let is_raw = item.get("format").and_then(Node::as_written) == Some("raw");
             let is_required = item.get("required").and_then(boolean) != Some(false);
-            let result = match (project.around.read)(&project.path(path)) {
+            let result = match (project.context.read)(&project.path(path)) {
                 Ok(bytes) => files.read(path, &bytes, is_raw),
                 Err(err) if err.kind() != ErrorKind::NotFound => Err(format!("cannot read {path}: {err}")),
                 Err(_) if is_required => {
                     let key = Field { name: "env_file".to_owned(), at: item.at, node: item.clone() };
-                    self.left(
+                    self.skip(
                         &key,
                         format!("{path} does not exist; create it and import again, or add its variables to `env`"),
                     );
@@ -105,7 +105,7 @@ impl App<'_> {
                 Err(_) => Ok(()),
             };
             if let Err(message) = result {
-                self.log.faults.push(Fault::new(item.at, message));
+                self.log.faults.push(Diagnostic::new(item.at, message));
                 break;
             }
         }
@@ -115,7 +115,7 @@ impl App<'_> {
 
     fn env_value(&mut self, entry: &Entry) -> Value {
         let Entry { name: variable, value, parts, .. } = entry;
-        let is_requested = self.project.around.secret_names.contains(variable);
+        let is_requested = self.project.context.secret_names.contains(variable);
         if value.is_empty() {
             return json!("");
         }
@@ -135,7 +135,7 @@ impl App<'_> {
                 self.project.name,
                 name(variable)
             );
-            self.ask(entry.at, "env", message);
+            self.flag_for_review(entry.at, "env", message);
         }
         for part in parts {
             self.log.copied(part);
@@ -164,7 +164,7 @@ impl App<'_> {
                      replace it before you commit the app file",
                     variable.name, variable.origin
                 );
-                self.ask(node.at, "", message);
+                self.flag_for_review(node.at, "", message);
             } else {
                 self.log.copied(variable);
             }

@@ -2,21 +2,21 @@
 
 use super::budget::Budget;
 use super::forms::{items, pairs};
-use super::log::Log;
+use super::log::ImportLog;
 use super::variables::Definitions;
 use super::yaml::Annotations;
-use crate::manifest::appfile::{Data, Fault, Field, Node};
+use crate::manifest::appfile::{Data, Diagnostic, Field, Node};
 use crate::text::input::{self, MAX_DEPTH};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Keys that are replaced whole.
-const WHOLE: [&str; 3] = ["command", "entrypoint", "test"];
+const REPLACED_KEYS: [&str; 3] = ["command", "entrypoint", "test"];
 
 /// Keys that are a list or a map and are merged by name.
-const NAMED: [&str; 7] = ["annotations", "depends_on", "environment", "labels", "networks", "sysctls", "ulimits"];
+const MERGED_KEYS: [&str; 7] = ["annotations", "depends_on", "environment", "labels", "networks", "sysctls", "ulimits"];
 
 /// Keys that are a string or a list and are appended.
-const LISTED: [&str; 5] = ["dns", "dns_search", "env_file", "profiles", "tmpfs"];
+const APPENDED_KEYS: [&str; 5] = ["dns", "dns_search", "env_file", "profiles", "tmpfs"];
 
 /// Resolves `extends` among the services of one file.
 pub(super) struct Resolver<'a> {
@@ -27,12 +27,12 @@ pub(super) struct Resolver<'a> {
 
 impl Resolver<'_> {
     /// Returns a service with everything that it inherits.
-    pub(super) fn resolve(&self, service: &Field, log: &mut Log) -> Result<Node, Fault> {
+    pub(super) fn resolve(&self, service: &Field, log: &mut ImportLog) -> Result<Node, Diagnostic> {
         let mut chain = vec![(service.name.as_str(), &service.node)];
         let mut current = &service.node;
         while let Some(extends) = current.fields().unwrap_or_default().iter().find(|it| it.name == "extends") {
             if extends.node.get("file").is_some() {
-                log.left(
+                log.skipped(
                     extends.at,
                     "it refers to another file; merge the files with `docker compose config` and import the result",
                 );
@@ -40,14 +40,14 @@ impl Resolver<'_> {
             }
             let name = extends.node.get("service").unwrap_or(&extends.node).as_written().unwrap_or_default();
             let Some(base) = self.services.get(name).filter(|_| chain.iter().all(|it| it.0 != name)) else {
-                log.left(extends.at, "the service does not exist, or the references form a cycle");
+                log.skipped(extends.at, "the service does not exist, or the references form a cycle");
                 break;
             };
             if chain.len() > MAX_DEPTH {
-                return Err(Fault::new(extends.at, input::too_deep("`extends` references")));
+                return Err(Diagnostic::new(extends.at, input::too_deep("`extends` references")));
             }
-            self.budget.spend_on_copy(base).map_err(|message| Fault::new(extends.at, message))?;
-            log.taken(extends);
+            self.budget.spend_on_copy(base).map_err(|message| Diagnostic::new(extends.at, message))?;
+            log.imported(extends);
             chain.push((name, base));
             current = base;
         }
@@ -75,21 +75,21 @@ impl Resolver<'_> {
     fn merge(&self, name: &str, base: Node, over: Node) -> Node {
         let at = over.at;
         let is_other_driver = || base.get("driver").zip(over.get("driver")).is_some_and(|(a, b)| a.data != b.data);
-        if WHOLE.contains(&name) || base.is_null() || (name == "logging" && is_other_driver()) {
+        if REPLACED_KEYS.contains(&name) || base.is_null() || (name == "logging" && is_other_driver()) {
             return over;
         }
         let (base, over) = match name {
             _ if over.is_null() => return base,
             "extra_hosts" => (Data::List(super::forms::hosts(&base)), Data::List(super::forms::hosts(&over))),
-            _ if NAMED.contains(&name) => (Data::Map(pairs(&base)), Data::Map(pairs(&over))),
-            _ if LISTED.contains(&name) => (Data::List(items(&base)), Data::List(items(&over))),
+            _ if MERGED_KEYS.contains(&name) => (Data::Map(pairs(&base)), Data::Map(pairs(&over))),
+            _ if APPENDED_KEYS.contains(&name) => (Data::List(items(&base)), Data::List(items(&over))),
             _ => (base.data, over.data),
         };
         let data = match (base, over) {
             (Data::Map(base), Data::Map(over)) => Data::Map(self.merge_fields(name, base, over)),
             (Data::List(mut base), Data::List(over)) => {
-                let replaced: BTreeSet<String> = over.iter().map(|it| identity(name, it)).collect();
-                base.retain(|it| !replaced.contains(&identity(name, it)));
+                let replaced: BTreeSet<String> = over.iter().map(|it| merge_key(name, it)).collect();
+                base.retain(|it| !replaced.contains(&merge_key(name, it)));
                 base.extend(over);
                 Data::List(base)
             }
@@ -116,7 +116,7 @@ impl Resolver<'_> {
 }
 
 /// Returns the merge key of a list entry: the target of a mount, or else the whole entry.
-fn identity(name: &str, entry: &Node) -> String {
+fn merge_key(name: &str, entry: &Node) -> String {
     let target = entry.get("target").or_else(|| entry.get("source")).unwrap_or(entry).as_written();
     match (name, target) {
         ("volumes", Some(text)) => text.split(':').nth(1).unwrap_or(text).to_owned(),

@@ -2,57 +2,57 @@
 
 use super::forms::list;
 use super::variables::Variable;
-use crate::manifest::appfile::{Fault, Field, Node, Place};
+use crate::manifest::appfile::{Diagnostic, Field, Node, Position};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The outcome of importing a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Fate {
+pub(crate) enum KeyOutcome {
     /// Imported with the same meaning.
-    Taken,
+    Imported,
     /// Imported, but behaves differently.
     Differs,
     /// Not imported.
-    Left,
+    Skipped,
 }
 
 /// The report entry for a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Remark {
-    pub(crate) at: Place,
+    pub(crate) at: Position,
     /// Its path, such as `services.web.privileged`.
     pub(crate) key: String,
-    pub(crate) fate: Fate,
+    pub(crate) outcome: KeyOutcome,
     /// The difference or the alternative. Empty if the key was imported unchanged.
-    pub(crate) what: String,
+    pub(crate) message: String,
 }
 
 /// The remarks collected so far.
 #[derive(Debug, Default)]
-pub(super) struct Log {
+pub(super) struct ImportLog {
     /// A set, because several services can share a key through an anchor.
-    remarks: BTreeSet<(Place, Fate, String)>,
+    remarks: BTreeSet<(Position, KeyOutcome, String)>,
     /// Errors that stop the import.
-    pub(super) faults: Vec<Fault>,
+    pub(super) faults: Vec<Diagnostic>,
     pub(super) warnings: BTreeSet<String>,
     pub(super) copied: BTreeMap<String, BTreeSet<String>>,
     pub(super) missing_env_files: BTreeSet<String>,
 }
 
-impl Log {
+impl ImportLog {
     /// Records a key as imported unchanged.
-    pub(super) fn taken(&mut self, key: &Field) {
-        self.add(key.at, Fate::Taken, "");
+    pub(super) fn imported(&mut self, key: &Field) {
+        self.add(key.at, KeyOutcome::Imported, "");
     }
 
     /// Records a difference in behavior.
-    pub(super) fn differs(&mut self, at: Place, what: impl Into<String>) {
-        self.add(at, Fate::Differs, what);
+    pub(super) fn differs(&mut self, at: Position, what: impl Into<String>) {
+        self.add(at, KeyOutcome::Differs, what);
     }
 
     /// Records a skipped key and its alternative.
-    pub(super) fn left(&mut self, at: Place, instead: impl Into<String>) {
-        self.add(at, Fate::Left, instead);
+    pub(super) fn skipped(&mut self, at: Position, instead: impl Into<String>) {
+        self.add(at, KeyOutcome::Skipped, instead);
     }
 
     /// Records that the value of an outside variable is in the app file.
@@ -62,28 +62,29 @@ impl Log {
         }
     }
 
-    fn add(&mut self, at: Place, fate: Fate, what: impl Into<String>) {
+    fn add(&mut self, at: Position, fate: KeyOutcome, what: impl Into<String>) {
         self.remarks.insert((at, fate, what.into()));
     }
 
     /// Returns the remarks in file order. A key with another remark is not also listed as imported.
     pub(super) fn remarks(&self, root: &Node) -> Vec<Remark> {
-        let has_more: BTreeSet<Place> = self.remarks.iter().filter(|it| it.1 != Fate::Taken).map(|it| it.0).collect();
+        let has_more: BTreeSet<Position> =
+            self.remarks.iter().filter(|it| it.1 != KeyOutcome::Imported).map(|it| it.0).collect();
         let mut paths = self.remarks.iter().map(|it| (it.0, String::new())).collect();
         find_paths(root, &mut String::new(), &mut paths);
-        let shown = self.remarks.iter().filter(|it| it.1 != Fate::Taken || !has_more.contains(&it.0));
+        let shown = self.remarks.iter().filter(|it| it.1 != KeyOutcome::Imported || !has_more.contains(&it.0));
         shown
-            .map(|(at, fate, what)| Remark { at: *at, key: paths[at].clone(), fate: *fate, what: what.clone() })
+            .map(|(at, fate, what)| Remark { at: *at, key: paths[at].clone(), outcome: *fate, message: what.clone() })
             .collect()
     }
 }
 
 /// Fills in the first path that leads to each of the given positions.
-fn find_paths(node: &Node, path: &mut String, paths: &mut BTreeMap<Place, String>) {
+fn find_paths(node: &Node, path: &mut String, paths: &mut BTreeMap<Position, String>) {
     /// Keeps a very long key from being repeated in every remark below it.
     const SHOWN: usize = 100;
     let fields =
-        node.fields().unwrap_or_default().iter().map(|it| (crate::text::cut(&it.name, SHOWN), it.at, &it.node));
+        node.fields().unwrap_or_default().iter().map(|it| (crate::text::truncate(&it.name, SHOWN), it.at, &it.node));
     let items = list(node).iter().enumerate().map(|(index, it)| (index.to_string(), it.at, it));
     let length = path.len();
     for (name, at, child) in fields.chain(items) {

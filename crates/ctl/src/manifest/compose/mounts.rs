@@ -2,35 +2,35 @@
 
 use super::forms::{is_true, items, list, name};
 use super::secrets::SecretSource;
-use super::service::App;
+use super::service::AppBuilder;
 use super::variables::Definitions;
-use crate::manifest::appfile::{Field, Node, Place};
+use crate::manifest::appfile::{Field, Node, Position};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 /// The reason for not importing a mount of the Docker socket.
-pub(super) const SOCKET: &str = "access to the Docker socket gives full control of the host; run this service outside Ekiden, or inspect \
+pub(super) const DOCKER_SOCKET_WARNING: &str = "access to the Docker socket gives full control of the host; run this service outside Ekiden, or inspect \
          containers with `ekiden status` and `ekiden logs`";
 
 /// A mount in short or long syntax.
 struct Mount {
-    at: Place,
+    at: Position,
     kind: String,
     source: Option<String>,
     target: String,
     read_only: bool,
 }
 
-impl App<'_> {
+impl AppBuilder<'_> {
     /// Converts named volumes and bind mounts.
     pub(super) fn volumes(&mut self, node: &Node) {
         // The last mount of a path replaces earlier ones.
         let mut mounts = Definitions::new();
         for it in items(node) {
             match self.mount(&it) {
-                Some(mount) => mounts.set(&plain(Path::new(&mount.target)).to_string_lossy(), (mount, it)),
-                None => self.not_understood(&Field { name: "volumes".to_owned(), at: it.at, node: it }),
+                Some(mount) => mounts.set(&normalize_path(Path::new(&mount.target)).to_string_lossy(), (mount, it)),
+                None => self.invalid_value(&Field { name: "volumes".to_owned(), at: it.at, node: it }),
             }
         }
         for (mount, it) in mounts.into_entries() {
@@ -41,12 +41,12 @@ impl App<'_> {
                         format!("{} is an anonymous volume, so its data is removed with the container", mount.target);
                     self.log.differs(mount.at, what);
                 }
-                ("bind", Some(source)) => self.directory(&mount, source),
+                ("bind", Some(source)) => self.bind_mount(&mount, source),
                 ("tmpfs", _) => self.parameters.push(("tmpfs", mount.target)),
                 (kind, _) => {
                     let key = Field { name: "volumes".to_owned(), at: mount.at, node: it.clone() };
                     let what = format!("mounts of type `{kind}` are not supported; add {} to the image", mount.target);
-                    self.left(&key, what);
+                    self.skip(&key, what);
                 }
             }
         }
@@ -67,11 +67,11 @@ impl App<'_> {
                                     self.log
                                         .differs(it.at, "Ekiden mounts the source as it is and copies nothing into it");
                                 }
-                                _ => self.left(it, "a volume is always mounted whole, and only for its own container"),
+                                _ => self.skip(it, "a volume is always mounted whole, and only for its own container"),
                             }
                         }
                     }
-                    _ => self.not_understood(it),
+                    _ => self.invalid_value(it),
                 }
             }
             let read_only = node.get("read_only").is_some_and(is_true);
@@ -112,7 +112,7 @@ impl App<'_> {
             volume["driver"] = driver.into();
         } else {
             volume["size"] = "1GiB".into();
-            let others = self.sharing(source);
+            let others = self.other_volume_users(source);
             let what = if others.is_empty() {
                 format!(
                     "`{source}` starts empty on one node, which reserves its size; the app is then tied to that node"
@@ -124,13 +124,13 @@ impl App<'_> {
                     others.join(", ")
                 )
             };
-            self.ask(mount.at, "volumes", what);
+            self.flag_for_review(mount.at, "volumes", what);
         }
         self.add_volume(&name(source), volume, mount.read_only);
     }
 
     /// Returns the first few other services that mount a volume.
-    fn sharing(&self, source: &str) -> Vec<String> {
+    fn other_volume_users(&self, source: &str) -> Vec<String> {
         const SHOWN: usize = 5;
         let Some(users) = self.project.volume_users.get(source) else { return Vec::new() };
         let others = users.iter().filter(|it| **it != self.service).take(SHOWN).map(|it| format!("`{it}`"));
@@ -139,10 +139,10 @@ impl App<'_> {
     }
 
     /// Converts a bind mount.
-    fn directory(&mut self, mount: &Mount, source: &str) {
+    fn bind_mount(&mut self, mount: &Mount, source: &str) {
         if source.ends_with("/docker.sock") {
             let key = Field { name: source.to_owned(), at: mount.at, node: Node::text(mount.at, source) };
-            return self.left(&key, SOCKET);
+            return self.skip(&key, DOCKER_SOCKET_WARNING);
         }
         let path = self.project.path(source);
         let what = format!(
@@ -151,7 +151,7 @@ impl App<'_> {
             mount.target,
             path.display()
         );
-        self.ask(mount.at, "volumes", what);
+        self.flag_for_review(mount.at, "volumes", what);
         let last = mount.target.rsplit('/').find(|it| !it.is_empty()).unwrap_or("root");
         let volume = json!({ "path": mount.target, "from": path.display().to_string() });
         self.add_volume(&name(last), volume, mount.read_only);
@@ -175,7 +175,7 @@ impl App<'_> {
             let declared = self.project.declared[key.name.as_str()].get(source.as_str()).copied();
             let Some(declared) = declared else {
                 let what = format!("`{source}` is not declared in the file");
-                self.left(&Field { name: key.name.clone(), at: it.at, node: it }, what);
+                self.skip(&Field { name: key.name.clone(), at: it.at, node: it }, what);
                 continue;
             };
             let of = |name| declared.get(name).and_then(Node::as_written);
@@ -217,7 +217,7 @@ pub(super) fn volume_users<'a>(services: &[(&'a Field, Node)]) -> BTreeMap<Strin
 }
 
 /// Removes `.` and `..` from a path without accessing the file system.
-pub(super) fn plain(path: &Path) -> PathBuf {
+pub(super) fn normalize_path(path: &Path) -> PathBuf {
     let mut plain = PathBuf::new();
     for it in path.components() {
         match it {

@@ -1,8 +1,8 @@
 //! Converts a service's ports, networks and health check.
 
 use super::forms::{is_true, items, pairs, texts};
-use super::service::App;
-use crate::manifest::appfile::{self, Field, Node, Place};
+use super::service::AppBuilder;
+use crate::manifest::appfile::{self, Field, Node, Position};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
@@ -12,16 +12,16 @@ const RANGE_MAX: u16 = 100;
 /// A container port.
 #[derive(Debug, Default)]
 struct Port {
-    at: Place,
+    at: Position,
     name: Option<String>,
-    inside: u16,
+    target: u16,
     /// The host port in the Compose file, if it is fixed.
     published: Option<String>,
     is_published: bool,
     protocol: Option<String>,
 }
 
-impl App<'_> {
+impl AppBuilder<'_> {
     /// Converts the network, host name and ports.
     pub(super) fn network(&mut self, service: &Node) {
         let key =
@@ -47,9 +47,9 @@ impl App<'_> {
         let published = key("ports").map(|it| items(&it.node)).unwrap_or_default();
         let exposed = key("expose").map(|it| items(&it.node)).unwrap_or_default();
         let mut ports: Vec<Port> = published.iter().flat_map(|it| self.port(it)).collect();
-        let mut seen: BTreeSet<_> = ports.iter().map(|it| (it.inside, it.protocol.clone())).collect();
+        let mut seen: BTreeSet<_> = ports.iter().map(|it| (it.target, it.protocol.clone())).collect();
         for it in exposed.iter().flat_map(|it| self.port(it)) {
-            if seen.insert((it.inside, it.protocol.clone())) {
+            if seen.insert((it.target, it.protocol.clone())) {
                 ports.push(Port { is_published: false, ..it });
             }
         }
@@ -59,9 +59,9 @@ impl App<'_> {
     fn mode(&mut self, key: &Field) {
         match key.node.as_written().unwrap_or_default() {
             "bridge" | "default" => self.put("network", "bridge"),
-            "host" => self.left(key, "set `network: host` to use the host network, where `ports` are host ports"),
-            "none" => self.left(key, "every app has a network; omit `ports` to keep it unreachable"),
-            _ => self.left(key, "containers that share a network namespace must be in one pod; see `ekiden help pod`"),
+            "host" => self.skip(key, "set `network: host` to use the host network, where `ports` are host ports"),
+            "none" => self.skip(key, "every app has a network; omit `ports` to keep it unreachable"),
+            _ => self.skip(key, "containers that share a network namespace must be in one pod; see `ekiden help pod`"),
         }
     }
 
@@ -82,10 +82,10 @@ impl App<'_> {
                         self.service,
                         others.join(", ")
                     );
-                    self.left(it, what);
+                    self.skip(it, what);
                 }
             } else {
-                self.left(it, "Docker assigns container addresses");
+                self.skip(it, "Docker assigns container addresses");
             }
         }
     }
@@ -95,13 +95,13 @@ impl App<'_> {
         let wrong = || Field { name: "ports".to_owned(), at: node.at, node: node.clone() };
         let mut port = Port { at: node.at, is_published: true, ..Port::default() };
         let address;
-        let inside = if let Some(fields) = node.fields() {
+        let target = if let Some(fields) = node.fields() {
             let of = |name| node.get(name).and_then(Node::as_written).map(str::to_owned);
             for it in fields {
                 match it.name.as_str() {
                     // `mode` selects Swarm's ingress routing, which a load balancer replaces here.
                     "target" | "published" | "host_ip" | "protocol" | "name" | "mode" | "app_protocol" => {}
-                    _ => self.not_understood(it),
+                    _ => self.invalid_value(it),
                 }
             }
             (port.name, port.published, port.protocol, address) =
@@ -111,14 +111,14 @@ impl App<'_> {
             let text = node.as_written().unwrap_or_default();
             let (text, protocol) = text.split_once('/').map_or((text, None), |(it, rest)| (it, Some(rest.to_owned())));
             port.protocol = protocol;
-            let (outside, inside) = text.rsplit_once(':').map_or((None, text), |(it, rest)| (Some(it), rest));
+            let (outside, target) = text.rsplit_once(':').map_or((None, text), |(it, rest)| (Some(it), rest));
             let (ip, published) = outside.map_or((None, None), |it| match it.rsplit_once(':') {
                 Some((ip, published)) => (Some(ip.to_owned()), Some(published)),
                 None => (None, Some(it)),
             });
             port.published = published.filter(|it| !it.is_empty()).map(str::to_owned);
             address = ip;
-            inside.to_owned()
+            target.to_owned()
         };
         port.protocol = port.protocol.map(|it| it.to_ascii_lowercase()).filter(|it| it != "tcp");
         let address = address.unwrap_or_default();
@@ -135,13 +135,13 @@ impl App<'_> {
                 "the address {address} is dropped, and the port is published on every address of the node; on a \
                  named network, `host: false` keeps it private"
             );
-            self.ask(node.at, "ports", message);
+            self.flag_for_review(node.at, "ports", message);
         }
-        let (first, last) = inside.split_once('-').unwrap_or((&inside, &inside));
+        let (first, last) = target.split_once('-').unwrap_or((&target, &target));
         match (first.parse::<u16>(), last.parse::<u16>()) {
             (Ok(first), Ok(last)) if first > 0 && last >= first && last - first < RANGE_MAX => {
-                let one = |inside| Port {
-                    inside,
+                let one = |target| Port {
+                    target,
                     at: port.at,
                     name: port.name.clone(),
                     published: port.published.clone(),
@@ -151,7 +151,7 @@ impl App<'_> {
                 (first..=last).map(one).collect()
             }
             _ => {
-                self.not_understood(&wrong());
+                self.invalid_value(&wrong());
                 Vec::new()
             }
         }
@@ -161,24 +161,24 @@ impl App<'_> {
         let mut named = Map::new();
         let mut fixed = Vec::new();
         for port in ports {
-            let kind = match port.inside {
+            let kind = match port.target {
                 80 | 3000 | 5000 | 8000 | 8080 => "http".to_owned(),
                 443 | 8443 => "https".to_owned(),
                 other => format!("port-{other}"),
             };
             let name = port.name.as_deref().map_or(kind, super::forms::name);
             let name = if named.contains_key(&name) {
-                format!("{name}-{}{}", port.inside, port.protocol.as_deref().unwrap_or_default())
+                format!("{name}-{}{}", port.target, port.protocol.as_deref().unwrap_or_default())
             } else {
                 name
             };
             // On a named network, a port is published only if it has a host port.
             let host = if port.is_published { json!(0) } else { json!(false) };
             let value = match (&port.protocol, is_named) {
-                (None, false) => json!(port.inside),
-                (None, true) => json!({ "port": port.inside, "host": host }),
-                (Some(protocol), false) => json!(format!("{}/{protocol}", port.inside)),
-                (Some(protocol), true) => json!({ "port": port.inside, "host": host, "protocol": protocol }),
+                (None, false) => json!(port.target),
+                (None, true) => json!({ "port": port.target, "host": host }),
+                (Some(protocol), false) => json!(format!("{}/{protocol}", port.target)),
+                (Some(protocol), true) => json!({ "port": port.target, "host": host, "protocol": protocol }),
             };
             named.insert(name, value);
             fixed.extend(port.published.clone().filter(|_| port.is_published).map(|it| (port.at, it)));
@@ -191,24 +191,24 @@ impl App<'_> {
                  {first}` for a fixed port, which limits the app to one instance per node",
                 all.join(", ")
             );
-            self.ask(*at, "ports", what);
+            self.flag_for_review(*at, "ports", what);
         }
         if !fixed.is_empty() && !self.fields.contains_key("health") {
             let what = "Without a health check, an instance counts as healthy as soon as it starts. Add `health: \
                  { http: / }` to check it first.";
-            self.words.push(("ports", what.to_owned()));
+            self.comments.push(("ports", what.to_owned()));
         }
         // Many programs listen on $PORT, which would otherwise be the host port.
         if let Some(first) = ports.first().filter(|it| it.is_published) {
             let env = self.fields.entry("env").or_insert_with(|| json!({}));
             if env.get("PORT").is_none() {
-                env["PORT"] = first.inside.to_string().into();
+                env["PORT"] = first.target.to_string().into();
                 let message = format!(
                     "`PORT` is set to {}, the first container port; Compose does not set it, and Ekiden would otherwise set it \
                      to the node's port",
-                    first.inside
+                    first.target
                 );
-                self.ask(first.at, "env", message);
+                self.flag_for_review(first.at, "env", message);
             }
         }
         if !named.is_empty() {
@@ -220,7 +220,7 @@ impl App<'_> {
     pub(super) fn health(&mut self, node: &Node) {
         let mut health = Map::new();
         for key in node.fields().unwrap_or_default() {
-            self.log.taken(key);
+            self.log.imported(key);
             let (name, value) = match key.name.as_str() {
                 "disable" if is_true(&key.node) => return,
                 "disable" => continue,
@@ -248,14 +248,14 @@ impl App<'_> {
             };
             match value {
                 Some(value) => drop(health.insert(name.to_owned(), value)),
-                None => self.not_understood(key),
+                None => self.invalid_value(key),
             }
         }
         if health.contains_key("command") {
             self.put("health", Value::Object(health));
         } else if node.get("test").is_none() {
             let key = Field { name: "healthcheck".to_owned(), at: node.at, node: node.clone() };
-            self.left(
+            self.skip(
                 &key,
                 "it has no `test`, and Ekiden does not run the image's own check; add `health: { command: ... }`",
             );
@@ -276,7 +276,7 @@ impl App<'_> {
             (None, ["CMD-SHELL", parts @ ..]) if !parts.is_empty() => {
                 let message =
                     "`CMD-SHELL` takes one line, and Docker runs only the first item; the items are joined with spaces";
-                self.ask(test.at, "health", message);
+                self.flag_for_review(test.at, "health", message);
                 Some(parts.join(" "))
             }
             (None, ["CMD", rest @ ..]) if !rest.is_empty() => shlex::try_join(rest.iter().copied()).ok(),

@@ -1,12 +1,12 @@
 //! A service's `entrypoint` and `command`.
 
 use super::forms::list;
-use super::service::App;
+use super::service::AppBuilder;
 use super::words::split;
 use crate::manifest::appfile::{Data, Field, Node};
 use crate::text::input::false_space;
 
-impl App<'_> {
+impl AppBuilder<'_> {
     /// Converts `entrypoint` and `command`.
     pub(super) fn run(&mut self, service: &Node) {
         let key =
@@ -22,7 +22,7 @@ impl App<'_> {
             if run.first().is_some_and(|it| !it.is_empty()) {
                 self.parameters.push(("entrypoint", run.remove(0)));
             } else {
-                self.left(
+                self.skip(
                     key,
                     "the image's entrypoint is not cleared, because there is no `command` to run in its place",
                 );
@@ -44,7 +44,7 @@ impl App<'_> {
                      use `sh -c '...'` to run all of it",
                     key.name
                 );
-                self.ask(key.at, "", message);
+                self.flag_for_review(key.at, "", message);
             }
             if let Some(space) = key.node.as_written().and_then(|it| it.chars().find_map(false_space)) {
                 self.log.differs(key.at, format!("it contains {space}, which does not separate arguments"));
@@ -52,7 +52,7 @@ impl App<'_> {
             split.map(|it| it.words)
         };
         if words.is_none() {
-            self.left(
+            self.skip(
                 key,
                 "expected a list of strings, or one string with balanced quotes and no unquoted parentheses",
             );

@@ -1,14 +1,14 @@
 //! Converts a Compose service to an app, key by key.
 
-use super::Around;
+use super::ImportContext;
 use super::budget::Budget;
 use super::forms::{amount, boolean, duration, hosts, is_true, items, name, pairs, seconds, texts};
-use super::log::Log;
-use super::mounts::{SOCKET, plain};
+use super::log::ImportLog;
+use super::mounts::{DOCKER_SOCKET_WARNING, normalize_path};
 use super::secrets::Secrets;
 use super::variables::{Lookup, Variable};
 use super::yaml::Annotations;
-use crate::manifest::appfile::{Data, Field, Node, Place};
+use crate::manifest::appfile::{Data, Field, Node, Position};
 use serde_json::{Map, Value, json};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,8 +20,8 @@ pub(super) struct Project<'a> {
     /// The name of the apps' group and of their Docker network.
     pub(super) name: String,
     /// Compose's project name, as used in the names of built images.
-    pub(super) own_name: &'a str,
-    pub(super) around: &'a Around<'a>,
+    pub(super) compose_name: &'a str,
+    pub(super) context: &'a ImportContext<'a>,
     pub(super) annotations: &'a Annotations,
     /// The top-level `volumes`, `secrets` and `configs`, by kind and name.
     pub(super) declared: BTreeMap<&'a str, BTreeMap<&'a str, &'a Node>>,
@@ -32,7 +32,7 @@ pub(super) struct Project<'a> {
     /// The services that run once and exit.
     pub(super) jobs: BTreeSet<String>,
     /// The variables that were interpolated into each string.
-    pub(super) used: &'a BTreeMap<Place, Vec<Variable>>,
+    pub(super) used: &'a BTreeMap<Position, Vec<Variable>>,
     pub(super) get: Lookup<'a>,
     pub(super) budget: &'a Budget,
     pub(super) secrets: RefCell<Secrets>,
@@ -41,22 +41,23 @@ pub(super) struct Project<'a> {
 impl Project<'_> {
     /// Resolves a path of the Compose file, which may be relative or start with `~`.
     pub(super) fn path(&self, written: &str) -> PathBuf {
-        let in_home = written.strip_prefix('~').and_then(|rest| Some(format!("{}/{rest}", (self.around.var)("HOME")?)));
-        plain(&self.around.dir.join(in_home.as_deref().unwrap_or(written)))
+        let in_home =
+            written.strip_prefix('~').and_then(|rest| Some(format!("{}/{rest}", (self.context.var)("HOME")?)));
+        normalize_path(&self.context.dir.join(in_home.as_deref().unwrap_or(written)))
     }
 }
 
 /// An app being built from a service.
-pub(super) struct App<'a> {
+pub(super) struct AppBuilder<'a> {
     /// The Compose service name.
     pub(super) service: &'a str,
     pub(super) project: &'a Project<'a>,
-    pub(super) log: &'a mut Log,
+    pub(super) log: &'a mut ImportLog,
     pub(super) fields: Map<String, Value>,
     /// Docker parameters.
     pub(super) parameters: Vec<(&'static str, String)>,
     /// Comments for the app file, by the field that they precede. An empty name means the app itself.
-    pub(super) words: Vec<(&'static str, String)>,
+    pub(super) comments: Vec<(&'static str, String)>,
 }
 
 /// Keys that map to a repeatable Docker parameter.
@@ -71,10 +72,10 @@ const OPTIONS: [(&str, &str); 7] = [
 ];
 
 /// Keys that do not affect how an app runs.
-const SILENT: [&str; 5] = ["attach", "develop", "extends", "profiles", "version"];
+const IGNORED_KEYS: [&str; 5] = ["attach", "develop", "extends", "profiles", "version"];
 
 /// Unsupported keys, with an alternative for each.
-const LEFT: [(&str, &str); 32] = [
+const UNSUPPORTED_KEYS: [(&str, &str); 32] = [
     ("annotations", "use `labels` instead"),
     ("blkio_config", "use `place` to run disk-heavy apps on dedicated nodes"),
     ("cgroup", "each container has its own cgroup"),
@@ -162,24 +163,25 @@ const KNOWN: [&str; 48] = [
 ];
 
 /// Keys that weaken isolation, with the Docker parameter that an operator must allow.
-const GRANTED: [(&str, &str); 3] = [("cap_add", "cap-add"), ("devices", "device"), ("security_opt", "security-opt")];
+const PRIVILEGED_KEYS: [(&str, &str); 3] =
+    [("cap_add", "cap-add"), ("devices", "device"), ("security_opt", "security-opt")];
 
-impl<'a> App<'a> {
+impl<'a> AppBuilder<'a> {
     /// Converts a service whose `extends` is already resolved.
-    pub(super) fn read(service: &'a Field, node: &Node, project: &'a Project<'a>, log: &'a mut Log) -> Self {
+    pub(super) fn read(service: &'a Field, node: &Node, project: &'a Project<'a>, log: &'a mut ImportLog) -> Self {
         let mut app = Self {
             service: &service.name,
             project,
             log,
             fields: Map::new(),
             parameters: Vec::new(),
-            words: Vec::new(),
+            comments: Vec::new(),
         };
         for key in node.fields().unwrap_or_default() {
             if !key.name.starts_with("x-") {
-                app.log.taken(key);
+                app.log.imported(key);
                 app.key(key, node);
-                if LEFT.iter().all(|it| it.0 != key.name) {
+                if UNSUPPORTED_KEYS.iter().all(|it| it.0 != key.name) {
                     app.report_values(&key.name, &key.node);
                 }
             }
@@ -199,9 +201,9 @@ impl<'a> App<'a> {
         let node = &key.node;
         match key.name.as_str() {
             _ if node.is_null() => {}
-            "tty" | "init" | "read_only" | "privileged" if boolean(node).is_none() => self.not_understood(key),
-            "deploy" | "healthcheck" | "logging" | "ulimits" if node.fields().is_none() => self.not_understood(key),
-            "image" | "user" | "working_dir" if node.as_written().is_none() => self.not_understood(key),
+            "tty" | "init" | "read_only" | "privileged" if boolean(node).is_none() => self.invalid_value(key),
+            "deploy" | "healthcheck" | "logging" | "ulimits" if node.fields().is_none() => self.invalid_value(key),
+            "image" | "user" | "working_dir" if node.as_written().is_none() => self.invalid_value(key),
             "user" | "working_dir" | "stop_signal" if node.as_written() == Some("") => {}
             "image" => self.put_text("image", node),
             "build" => self.build(key, service),
@@ -227,7 +229,7 @@ impl<'a> App<'a> {
             "logging" => self.logging(node),
             "stop_grace_period" => match self.whole_seconds(key) {
                 Some(it) => self.put("taskKillGracePeriodSeconds", it),
-                None => self.not_understood(key),
+                None => self.invalid_value(key),
             },
             "working_dir" => self.option("workdir", node),
             "init" | "read_only" | "privileged" if !is_true(node) => {}
@@ -240,7 +242,7 @@ impl<'a> App<'a> {
             },
             "oom_score_adj" => match node.as_written() {
                 Some(it) if it.starts_with('-') => {
-                    self.left(
+                    self.skip(
                         key,
                         "negative values are not supported; the node decides what to protect from the OOM killer",
                     );
@@ -259,20 +261,20 @@ impl<'a> App<'a> {
             "platform" => self.log.differs(key.at, "images run on the node's platform; select nodes with `place`"),
             "pull_policy" | "pull_refresh_after" => self.pull(key),
             "privileged" => {
-                self.left(
+                self.skip(
                     key,
                     "it gives full control of the node; if an operator allows `privileged`, set `container: { \
                          docker: { privileged: true } }`",
                 );
             }
             "pid" | "ipc" => {
-                self.left(
+                self.skip(
                     key,
                     "each container has its own namespace; run programs that must see each other in one pod",
                 );
             }
-            "use_api_socket" => self.left(key, SOCKET),
-            name if SILENT.contains(&name) => {}
+            "use_api_socket" => self.skip(key, DOCKER_SOCKET_WARNING),
+            name if IGNORED_KEYS.contains(&name) => {}
             name => self.other(name, key),
         }
     }
@@ -284,21 +286,21 @@ impl<'a> App<'a> {
             for it in items(&key.node) {
                 self.option(option, &it);
             }
-        } else if let Some(option) = known(&GRANTED) {
+        } else if let Some(option) = known(&PRIVILEGED_KEYS) {
             let value = texts(&key.node).into_iter().next().unwrap_or_else(|| "…".to_owned());
-            self.left(
+            self.skip(
                 key,
                 format!(
                     "it weakens container isolation; if an operator allows `{option}`, set it as a Docker parameter: \
                      `container: {{ docker: {{ parameters: [{{ key: {option}, value: \"{value}\" }}] }} }}`"
                 ),
             );
-        } else if let Some(instead) = known(&LEFT) {
-            self.left(key, instead);
+        } else if let Some(instead) = known(&UNSUPPORTED_KEYS) {
+            self.skip(key, instead);
         } else {
-            let known: Vec<&str> = KNOWN.iter().copied().chain(LEFT.iter().map(|it| it.0)).collect();
+            let known: Vec<&str> = KNOWN.iter().copied().chain(UNSUPPORTED_KEYS.iter().map(|it| it.0)).collect();
             let meant = nearest(name, &known).map(|it| format!("; did you mean `{it}`?")).unwrap_or_default();
-            self.log.left(key.at, format!("not a Compose key{meant}"));
+            self.log.skipped(key.at, format!("not a Compose key{meant}"));
         }
     }
 
@@ -320,7 +322,7 @@ impl<'a> App<'a> {
 
     /// Returns the entries of a string map or a `NAME=value` list, and reports malformed ones.
     pub(super) fn strings(&mut self, name: &str, node: &Node) -> Vec<Field> {
-        let mut wrong: Vec<Place> = match &node.data {
+        let mut wrong: Vec<Position> = match &node.data {
             Data::List(items) => items.iter().filter(|it| it.as_written().is_none()).map(|it| it.at).collect(),
             _ => Vec::new(),
         };
@@ -329,8 +331,8 @@ impl<'a> App<'a> {
         wrong.extend(invalid.iter().map(|it| it.at));
         for at in wrong {
             let message = "expected `NAME: value` in a map or `NAME=value` in a list";
-            self.words.push(("", format!("An entry of `{name}` was skipped: {message}.")));
-            self.log.left(at, message);
+            self.comments.push(("", format!("An entry of `{name}` was skipped: {message}.")));
+            self.log.skipped(at, message);
         }
         valid
     }
@@ -345,36 +347,36 @@ impl<'a> App<'a> {
     }
 
     /// Records a skipped key, in the report and as a comment in the app file.
-    pub(super) fn left(&mut self, key: &Field, instead: impl Into<String>) {
+    pub(super) fn skip(&mut self, key: &Field, instead: impl Into<String>) {
         let instead = instead.into();
-        self.words.push(("", format!("`{}` was skipped: {instead}.", key.name)));
-        self.log.left(key.at, instead);
+        self.comments.push(("", format!("`{}` was skipped: {instead}.", key.name)));
+        self.log.skipped(key.at, instead);
     }
 
     /// Flags a field for review, in the report and as a comment in the app file.
-    pub(super) fn ask(&mut self, at: Place, field: &'static str, what: impl Into<String>) {
+    pub(super) fn flag_for_review(&mut self, at: Position, field: &'static str, what: impl Into<String>) {
         let what = what.into();
         let mut sentence = what.clone();
         if let Some(first) = sentence.get_mut(..1) {
             first.make_ascii_uppercase();
         }
-        self.words.push((field, format!("{sentence}.")));
+        self.comments.push((field, format!("{sentence}.")));
         self.log.differs(at, what);
     }
 
-    pub(super) fn not_understood(&mut self, key: &Field) {
+    pub(super) fn invalid_value(&mut self, key: &Field) {
         let what = format!("invalid value `{}`", key.node.as_written().unwrap_or(key.node.kind()));
-        self.left(key, what);
+        self.skip(key, what);
     }
 
     fn build(&mut self, key: &Field, service: &Node) {
-        let own = format!("{}-{}", self.project.own_name, self.service);
+        let own = format!("{}-{}", self.project.compose_name, self.service);
         if service.get("image").is_none() {
             self.put("image", own);
         }
         let what = "`docker compose build` builds the image on this host only; for other nodes, build and push it in CI \
                  and pass it to `ekiden deploy --image`";
-        self.ask(key.at, "image", what);
+        self.flag_for_review(key.at, "image", what);
     }
 
     fn dependencies(&mut self, node: &Node) {
@@ -413,7 +415,7 @@ impl<'a> App<'a> {
 
     fn logging(&mut self, node: &Node) {
         for key in node.fields().unwrap_or_default() {
-            self.log.taken(key);
+            self.log.imported(key);
             match key.name.as_str() {
                 "driver" => self.option("log-driver", &key.node),
                 "options" => {
@@ -436,7 +438,7 @@ impl<'a> App<'a> {
                 let text = written.to_ascii_lowercase();
                 self.parameters.push((option, text.trim_end_matches('b').trim_end_matches('i').to_owned()));
             }
-            _ => self.not_understood(key),
+            _ => self.invalid_value(key),
         }
     }
 
@@ -445,7 +447,7 @@ impl<'a> App<'a> {
             if it.name.starts_with("net.") {
                 self.parameters.push(("sysctl", format!("{}={}", it.name, it.node.as_written().unwrap_or_default())));
             } else {
-                self.left(&it, "only `net.*` can be set per container; set this one on the nodes");
+                self.skip(&it, "only `net.*` can be set per container; set this one on the nodes");
             }
         }
     }
@@ -458,7 +460,7 @@ impl<'a> App<'a> {
                 (_, Some(soft), Some(hard)) => format!("{soft}:{hard}"),
                 (_, Some(one), None) | (_, None, Some(one)) => one.to_owned(),
                 _ => {
-                    self.not_understood(it);
+                    self.invalid_value(it);
                     continue;
                 }
             };
@@ -482,7 +484,7 @@ impl<'a> App<'a> {
 
     fn finish(&mut self) {
         if !self.fields.contains_key("image") {
-            self.words.push(("", "This app has no image. Set one.".to_owned()));
+            self.comments.push(("", "This app has no image. Set one.".to_owned()));
         }
         let mut parameters = std::mem::take(&mut self.parameters);
         // `deploy` can repeat some parameters.

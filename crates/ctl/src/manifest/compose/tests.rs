@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 /// Other files in the Compose file's directory, as name and content.
 type Files<'a> = &'a [(&'a str, &'a str)];
 
-fn import_of(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import, Vec<Fault>> {
+fn try_import(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import, Vec<Diagnostic>> {
     let profiles: Vec<String> = profiles.iter().map(|it| (*it).to_owned()).collect();
-    let around = Around {
+    let around = ImportContext {
         file: "compose.yaml",
         dir: Path::new("/home/anna/shop"),
         name: None,
@@ -28,20 +28,20 @@ fn import_of(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import, 
 /// Imports a Compose file and asserts that the resulting app file is valid.
 #[track_caller]
 fn imported(text: &str, files: Files<'_>, profiles: &[&str]) -> Import {
-    let import = import_of(text, files, profiles).unwrap_or_else(|faults| panic!("{faults:#?}\n{text}"));
-    assert_eq!(import.faults, [], "{}", import.text);
+    let import = try_import(text, files, profiles).unwrap_or_else(|faults| panic!("{faults:#?}\n{text}"));
+    assert_eq!(import.diagnostics, [], "{}", import.text);
     import
 }
 
 /// Returns one line for each key that was not imported as is.
-fn said(import: &Import) -> Vec<String> {
-    let said = import.remarks.iter().filter(|it| it.fate != Fate::Taken);
-    said.map(|it| format!("{}:{} {:?} {}: {}", it.at.line, it.at.column, it.fate, it.key, it.what)).collect()
+fn remark_lines(import: &Import) -> Vec<String> {
+    let output = import.remarks.iter().filter(|it| it.outcome != KeyOutcome::Imported);
+    output.map(|it| format!("{}:{} {:?} {}: {}", it.at.line, it.at.column, it.outcome, it.key, it.message)).collect()
 }
 
 /// Returns the app file's definitions as `ekiden deploy` reads them.
 fn apps(import: &Import) -> Vec<Value> {
-    appfile::read(&import.text, &Wish::default()).0.iter().map(|it| it.definition.to_json()).collect()
+    appfile::read(&import.text, &Overrides::default()).0.iter().map(|it| it.definition.to_json()).collect()
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn secrets(import: &Import) -> Vec<String> {
 }
 
 /// Compose keys that have no app file equivalent.
-const LEFT: &str = "annotations blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota \
+const UNSUPPORTED_KEYS: &str = "annotations blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota \
     cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices domainname external_links gpus \
     ipc isolation label_file links mac_address mem_swappiness models network_mode oom_kill_disable pid post_start pre_stop \
     privileged provider runtime security_opt storage_opt use_api_socket userns_mode uts volumes_from";
@@ -86,16 +86,16 @@ fn every_compose_key_is_imported_or_reported_with_its_line() {
         assert!(!remarks.is_empty() || key.starts_with("x-"), "no remark for `{key}`");
         for it in remarks.iter().filter(|it| it.key == way) {
             assert_eq!((it.at.line, it.at.column), (number, 5), "{key}");
-            assert!(!it.what.contains("no such key"), "{key}");
+            assert!(!it.message.contains("no such key"), "{key}");
             assert_eq!(
-                it.what.is_empty(),
-                it.fate == Fate::Taken,
+                it.message.is_empty(),
+                it.outcome == KeyOutcome::Imported,
                 "`{key}` needs advice exactly if it is not imported as is"
             );
-            left.extend((it.fate == Fate::Left).then_some(key));
+            left.extend((it.outcome == KeyOutcome::Skipped).then_some(key));
         }
     }
-    assert_eq!(left, LEFT.split_whitespace().collect::<Vec<_>>());
+    assert_eq!(left, UNSUPPORTED_KEYS.split_whitespace().collect::<Vec<_>>());
     // The app file lists the omitted keys in comments too.
     for key in left {
         assert!(import.text.contains(&format!("# `{key}` is left out: ")), "{key}");
@@ -232,13 +232,13 @@ services:
   admin: { image: admin, profiles: [tools] }
 ";
     let import = imported(text, &[], &[]);
-    let said = said(&import);
+    let output = remark_lines(&import);
     for expect in [
         "5:14 Differs services.web.labels.0: `BUILD` is set nowhere",
         "8:35 Differs services.db.environment.POSTGRES_PASSWORD: `POSTGRES_PASSWORD` is in plain text",
         "9:3 Left services.admin: it is in the profile tools: `--profile tools` takes it over",
     ] {
-        assert!(said.iter().any(|it| it.starts_with(expect)), "expected {expect}\nseen {said:#?}");
+        assert!(output.iter().any(|it| it.starts_with(expect)), "expected {expect}\nseen {output:#?}");
     }
     let apps = apps(&import);
     assert_eq!(apps.iter().map(|it| &it["id"]).collect::<Vec<_>>(), ["/shop/web", "/shop/migrate", "/shop/db"]);
@@ -256,7 +256,7 @@ fn rejects_invalid_files_with_position() {
         ("web: { image: x }", "f:1:1: there are no services; a compose file has `services: { web: { image: nginx } }`"),
         ("services: [", "f:"),
     ] {
-        let faults = import_of(text, &[], &[]).unwrap_err();
+        let faults = try_import(text, &[], &[]).unwrap_err();
         assert!(faults[0].line("f").starts_with(expect), "{faults:#?}");
     }
 }
@@ -294,8 +294,8 @@ fn differences_are_reported_with_their_line() {
         ("volumes: ['/a:/a:z']", "the mount option `z` is not kept"),
         ("env_file: gone.env", "gone.env does not exist"),
     ] {
-        let said = said(&imported(&format!("services:\n  web:\n    image: x\n    {key}\n"), &[], &[]));
-        assert!(said.iter().any(|it| it.starts_with("4:") && it.contains(expected)), "{key}: {said:#?}");
+        let output = remark_lines(&imported(&format!("services:\n  web:\n    image: x\n    {key}\n"), &[], &[]));
+        assert!(output.iter().any(|it| it.starts_with("4:") && it.contains(expected)), "{key}: {output:#?}");
     }
 }
 
@@ -344,7 +344,8 @@ fn no_outside_value_reaches_the_app_file_unannounced() {
         for name in ["DB_PASSWORD", "DERIVED", "PLAIN"] {
             let text = format!("services:\n  web:\n    image: x\n    {}\n", key.replace("$V", &format!("${name}")));
             let import = imported(&text, &dotenv, &[]);
-            let has_remark = said(&import).iter().any(|it| it.contains(&format!("`{name}` from .env is copied")));
+            let has_remark =
+                remark_lines(&import).iter().any(|it| it.contains(&format!("`{name}` from .env is copied")));
             let is_listed = import.copied.get(".env").is_some_and(|it| it.contains(name));
             assert_eq!((has_remark, is_listed), (name != "PLAIN", name == "PLAIN"), "{name} in {key}");
         }
@@ -373,7 +374,7 @@ fn exceeding_a_limit_is_a_plain_error() {
             input::too_deep("`extends` references"),
         ),
     ] {
-        assert_eq!(import_of(&text, &[], &[]).unwrap_err()[0].what, expected);
+        assert_eq!(try_import(&text, &[], &[]).unwrap_err()[0].message, expected);
     }
 }
 

@@ -12,18 +12,18 @@ const DEFAULTS: [(&str, &str); 2] = [("cpus", "0.1"), ("mem", "512MiB")];
 
 /// A converted app.
 #[derive(Debug)]
-pub(super) struct Written {
+pub(super) struct ImportedApp {
     pub(super) name: String,
     pub(super) fields: Map<String, Value>,
     /// Comments, by the field that they precede. An empty name means the app itself.
-    pub(super) words: Vec<(&'static str, String)>,
+    pub(super) comments: Vec<(&'static str, String)>,
 }
 
 /// Returns the text of the app file.
 pub(super) fn write(
     source: &str,
     project: &str,
-    apps: &[Written],
+    apps: &[ImportedApp],
     import_command: Option<&str>,
     left: &[String],
 ) -> String {
@@ -63,10 +63,10 @@ pub(super) fn write(
     text.push_str(&to_yaml(&json!({ "defaults": defaults })));
     text.push_str("\napps:\n");
     for app in apps {
-        words(&mut text, 2, app, "");
+        comments(&mut text, 2, app, "");
         let _ = writeln!(text, "  {}:", name(&app.name));
         for (field, value) in in_order(app.fields.clone()) {
-            words(&mut text, 4, app, &field);
+            comments(&mut text, 4, app, &field);
             text.push_str(&app_field(&field, &value));
         }
         text.push('\n');
@@ -108,8 +108,8 @@ fn app_field(field: &str, value: &Value) -> String {
     line + "\n"
 }
 
-fn words(text: &mut String, indent: usize, app: &Written, field: &str) {
-    app.words.iter().filter(|it| it.0 == field).for_each(|it| comment(text, indent, &it.1));
+fn comments(text: &mut String, indent: usize, app: &ImportedApp, field: &str) {
+    app.comments.iter().filter(|it| it.0 == field).for_each(|it| comment(text, indent, &it.1));
 }
 
 /// Writes a word-wrapped comment, keeping explicit line breaks.

@@ -5,7 +5,7 @@
 //! tags are recorded.
 
 use super::scalar;
-use crate::manifest::appfile::{Data, Fault, Field, Node, Place};
+use crate::manifest::appfile::{Data, Diagnostic, Field, Node, Position};
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, StrInput, Tag};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,20 +13,20 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug, Default)]
 pub(super) struct Annotations {
     /// Warnings about unquoted scalars that YAML does not read as written.
-    pub(super) surprises: BTreeMap<Place, String>,
+    pub(super) surprises: BTreeMap<Position, String>,
     /// Keys whose value is tagged `!reset`.
-    pub(super) resets: BTreeSet<Place>,
+    pub(super) resets: BTreeSet<Position>,
     /// Keys whose value is tagged `!override`.
-    pub(super) overrides: BTreeSet<Place>,
+    pub(super) overrides: BTreeSet<Position>,
 }
 
 /// Parses a Compose file and expands its aliases and merge keys.
-pub(super) fn parse(text: &str) -> Result<(Node, Annotations), Fault> {
+pub(super) fn parse(text: &str) -> Result<(Node, Annotations), Diagnostic> {
     // This also bounds the recursion and the copies below.
-    Fault::exceeded_limit(text).map_or(Ok(()), Err)?;
+    Diagnostic::exceeded_limit(text).map_or(Ok(()), Err)?;
     let mut reader =
         Reader { parser: Parser::new_from_str(text), anchors: BTreeMap::new(), annotations: Annotations::default() };
-    let root = reader.document().map_err(|fault| Fault::false_space(text, 1..=fault.at.line).unwrap_or(fault))?;
+    let root = reader.document().map_err(|fault| Diagnostic::false_space(text, 1..=fault.at.line).unwrap_or(fault))?;
     root.check_spaces(text)?;
     Ok((root, reader.annotations))
 }
@@ -38,7 +38,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn next(&mut self) -> Result<(Event<'a>, Place), Fault> {
+    fn next(&mut self) -> Result<(Event<'a>, Position), Diagnostic> {
         match self.parser.next_event() {
             Some(Ok((event, span))) => {
                 // A block map starts where its first key does; the length tells the two apart.
@@ -46,13 +46,13 @@ impl<'a> Reader<'a> {
                 Ok((event, place(&span, length)))
             }
             Some(Err(err)) => Err(syntax_error(&err)),
-            None => Ok((Event::StreamEnd, Place::default())),
+            None => Ok((Event::StreamEnd, Position::default())),
         }
     }
 
     /// Reads the only document that is not empty.
-    fn document(&mut self) -> Result<Node, Fault> {
-        let mut root = Node::new(Place::default(), Data::Null);
+    fn document(&mut self) -> Result<Node, Diagnostic> {
+        let mut root = Node::new(Position::default(), Data::Null);
         loop {
             match self.next()? {
                 (Event::StreamEnd, _) => return Ok(root),
@@ -61,7 +61,7 @@ impl<'a> Reader<'a> {
                     node if root.is_null() => root = node,
                     _ => {
                         let hint = "merge them with `docker compose config --no-interpolate`, then import the result";
-                        return Err(Fault::new(at, "the file has more than one YAML document").hint(hint));
+                        return Err(Diagnostic::new(at, "the file has more than one YAML document").hint(hint));
                     }
                 },
                 _ => {}
@@ -70,24 +70,24 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the value that starts with `event`.
-    fn node(&mut self, event: Event<'a>, at: Place) -> Result<Node, Fault> {
+    fn node(&mut self, event: Event<'a>, at: Position) -> Result<Node, Diagnostic> {
         let anchor = event.anchor_id();
         let data = match event {
             Event::Alias(anchor) => {
                 let node = self.anchors.get(&anchor).cloned();
-                return node.ok_or_else(|| Fault::new(at, "an alias refers to the value that contains it"));
+                return node.ok_or_else(|| Diagnostic::new(at, "an alias refers to the value that contains it"));
             }
             Event::Scalar(text, style, _, tag) => self.scalar(&text, style, tag.as_deref(), at),
             Event::SequenceStart(..) => self.list()?,
             Event::MappingStart(..) => self.map()?,
-            _ => return Err(Fault::new(at, "invalid YAML: expected a value")),
+            _ => return Err(Diagnostic::new(at, "invalid YAML: expected a value")),
         };
         let node = Node::new(at, data);
         self.anchors.extend(anchor.map(|it| (it, node.clone())));
         Ok(node)
     }
 
-    fn scalar(&mut self, text: &str, style: ScalarStyle, tag: Option<&Tag>, at: Place) -> Data {
+    fn scalar(&mut self, text: &str, style: ScalarStyle, tag: Option<&Tag>, at: Position) -> Data {
         if style != ScalarStyle::Plain || tag.is_some_and(|it| it.is_yaml_core_schema_tag("str")) {
             return Data::Text(text.to_owned());
         }
@@ -96,7 +96,7 @@ impl<'a> Reader<'a> {
         Data::Text(value)
     }
 
-    fn list(&mut self) -> Result<Data, Fault> {
+    fn list(&mut self) -> Result<Data, Diagnostic> {
         let mut items = Vec::new();
         loop {
             let (event, at) = self.next()?;
@@ -109,7 +109,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn map(&mut self) -> Result<Data, Fault> {
+    fn map(&mut self) -> Result<Data, Diagnostic> {
         let (mut fields, mut names, mut merged) = (Vec::new(), BTreeSet::new(), Vec::new());
         loop {
             let (event, at) = self.next()?;
@@ -120,16 +120,17 @@ impl<'a> Reader<'a> {
             let written = event.scalar().map(|it| it.0.to_owned());
             let key = self.node(event, at)?;
             let name = written.or_else(|| key.as_written().map(str::to_owned));
-            let name = name.ok_or_else(|| Fault::new(at, "a key must be a string"))?;
+            let name = name.ok_or_else(|| Diagnostic::new(at, "a key must be a string"))?;
             if !names.insert(name.clone()) {
-                return Err(Fault::new(at, format!("duplicate key `{name}`")));
+                return Err(Diagnostic::new(at, format!("duplicate key `{name}`")));
             }
             let (event, value_at) = self.next()?;
             self.annotations.resets.extend(has_tag(&event, "!reset").then_some(at));
             self.annotations.overrides.extend(has_tag(&event, "!override").then_some(at));
             let node = self.node(event, value_at)?;
             if is_merge {
-                merged = merged_fields(node).ok_or_else(|| Fault::new(at, "`<<` takes a map or a list of maps"))?;
+                merged =
+                    merged_fields(node).ok_or_else(|| Diagnostic::new(at, "`<<` takes a map or a list of maps"))?;
             } else {
                 fields.push(Field { name, at, node });
             }
@@ -154,10 +155,10 @@ fn has_tag(event: &Event<'_>, name: &str) -> bool {
     event.tag().is_some_and(|it| it.original() == name)
 }
 
-fn place(span: &Span, length: usize) -> Place {
-    Place { line: span.start.line(), column: span.start.col() + 1, length }
+fn place(span: &Span, length: usize) -> Position {
+    Position { line: span.start.line(), column: span.start.col() + 1, length }
 }
 
-fn syntax_error(err: &ScanError) -> Fault {
-    Fault::new(place(&Span::empty(*err.marker()), 1), format!("invalid YAML: {}", err.info()))
+fn syntax_error(err: &ScanError) -> Diagnostic {
+    Diagnostic::new(place(&Span::empty(*err.marker()), 1), format!("invalid YAML: {}", err.info()))
 }

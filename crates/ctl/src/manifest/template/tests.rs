@@ -3,15 +3,15 @@
 use super::*;
 use crate::manifest::appfile;
 
-fn wish(template: Template, ci: Ci) -> Wish {
-    Wish { template, name: "hello".to_owned(), ci }
+fn template_options(template: Template, ci: Ci) -> ProjectSpec {
+    ProjectSpec { template, name: "hello".to_owned(), ci }
 }
 
 #[test]
 fn every_template_renders_a_valid_app() {
     for template in Template::value_variants() {
         for ci in Ci::value_variants() {
-            let files = render(&wish(*template, *ci)).unwrap();
+            let files = render(&template_options(*template, *ci)).unwrap();
             for (path, text) in &files {
                 assert!(!text.contains("[=") && !text.contains("[%"), "{path} was not rendered:\n{text}");
                 assert!(text.ends_with('\n') && !text.contains("\n\n\n"), "{path}:\n{text}");
@@ -24,7 +24,7 @@ fn every_template_renders_a_valid_app() {
             }
             for environment in [None, Some("production".to_owned())] {
                 let (apps, faults) =
-                    appfile::read(&files["ekiden.yaml"], &appfile::Wish { environment, ..Default::default() });
+                    appfile::read(&files["ekiden.yaml"], &appfile::Overrides { environment, ..Default::default() });
                 assert_eq!(faults, []);
                 assert_eq!(apps.iter().flat_map(appfile::check).collect::<Vec<_>>(), []);
                 assert_eq!(apps[0].id, "/hello");

@@ -1,7 +1,7 @@
 //! Tests of `ekiden app`.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check, check_started};
+use crate::fake::{FakeServer, User, check, check_started};
 use serde_json::json;
 
 #[tokio::test]
@@ -12,7 +12,7 @@ async fn app_list_shows_status() {
         summary("/demo/web", "running", "", [3, 3, 3]), summary("/demo/crash", "crash-looping", "exit code 1", [1, 0, 0]), off,
         summary("/a\u{1b}]0;x\u{7}", "degraded", "1 of 2", [2, 2, 1]),
     ] });
-    let fake = Fake::new().on("GET /v3/apps?kind=app", 200, &apps);
+    let fake = FakeServer::new().on("GET /v3/apps?kind=app", 200, &apps);
     check(
         &fake.run("app list").await,
         r"
@@ -41,7 +41,7 @@ async fn app_list_wide_adds_columns() {
     web["labels"] = json!({ "team": "demo" });
     web["deployment"] = json!(ID);
     let apps = json!({ "apps": [web, summary("/demo/off", "suspended", "", [0, 0, 0])] });
-    let fake = Fake::new().on("GET /v3/apps?kind=app", 200, apps);
+    let fake = FakeServer::new().on("GET /v3/apps?kind=app", 200, apps);
     check(&fake.run("app list -o wide").await, "
 -- stdout
 ID         RUNNING  HEALTHY  CPUS  MEM  IMAGE          STATUS     VERSION                   SINCE  RESTARTS  DEPLOYMENT                            LABELS
@@ -53,7 +53,7 @@ ID         RUNNING  HEALTHY  CPUS  MEM  IMAGE          STATUS     VERSION       
 
 #[tokio::test]
 async fn app_list_filters_labels_on_server_and_prints_definitions_as_json() {
-    let fake = Fake::new().on("GET /v3/apps?kind=app&label=team%3D%3Dpay", 200, json!({ "apps": [] })).on(
+    let fake = FakeServer::new().on("GET /v3/apps?kind=app&label=team%3D%3Dpay", 200, json!({ "apps": [] })).on(
         "GET /v2/apps?id=web&label=team%3D%3Dpay",
         200,
         json!({ "apps": [] }),
@@ -81,7 +81,7 @@ async fn app_show_prints_status_failure_and_instances() {
     let mut how = summary("/demo/web", "delayed", "out of memory", [3, 3, 2]);
     how["restarts"] = json!(4);
     how["nextRetryAt"] = json!("2026-11-21T05:25:00.000Z");
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&app)).on("GET /v3/apps/demo/web", 200, how);
+    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app)).on("GET /v3/apps/demo/web", 200, how);
     let fake = fake.on("GET /v3/apps/demo/web/versions", 200, json!({ "versions": [version(V1, "succeeded", true)] }));
     check(
         &fake.run("app show demo/web").await,
@@ -108,7 +108,7 @@ ID            APP        NODE  PORTS  STATE    HEALTH   VERSION         AGE
 async fn app_show_suggests_rollback_after_failed_deployment() {
     let fake = |before: &str| {
         let versions = json!({ "versions": [version(V2, "failed", true), version(V1, before, false)] });
-        Fake::new()
+        FakeServer::new()
             .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V2)))
             .on("GET /v3/apps/demo/web", 200, summary("/demo/web", "degraded", "0 of 3", [3, 0, 0]))
             .on("GET /v3/apps/demo/web/versions", 200, versions)
@@ -134,7 +134,7 @@ async fn app_versions_show_author_and_outcome() {
     new["requestedBy"] = json!({ "name": "anna" });
     new["git"] = json!({ "sha": "4be1a0de4be1a0de4be1a0de4be1a0de4be1a0de", "branch": "main" });
     let versions = json!({ "versions": [new, version(V1, "succeeded", false)] });
-    let fake = Fake::new().on("GET /v3/apps/demo/web/versions", 200, versions);
+    let fake = FakeServer::new().on("GET /v3/apps/demo/web/versions", 200, versions);
     check(
         &fake.run("app versions /demo/web").await,
         "
@@ -158,7 +158,7 @@ VERSION                   AGE  INSTANCES  IMAGE          BY    COMMIT           
 
 #[tokio::test]
 async fn a_change_prints_its_deployment() {
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)))
         .on("PUT /v2/apps/demo/web", 200, accepted(V2))
         .on("POST /v2/apps/demo/web/restart?force=true", 200, accepted(V2))
@@ -208,7 +208,7 @@ DELETE /v2/apps/demo/web"#,
 async fn app_update_sends_only_assigned_fields_and_their_siblings() {
     let mut before = app("/demo/web", 3, V1);
     before["env"] = json!({ "A": "1", "B": "2" });
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&before)).on(
+    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&before)).on(
         "PUT /v2/apps/demo/web?strict=true",
         200,
         accepted(V2),
@@ -229,7 +229,7 @@ PUT /v2/apps/demo/web?strict=true {"mem":64}"#,
 
 #[tokio::test]
 async fn app_start_and_stop_scale_the_app() {
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)))
         .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 0, V1)))
         .on("PUT /v2/apps/demo/web", 200, accepted(V2));
@@ -268,7 +268,7 @@ PUT /v2/apps/demo/web {"instances":0}"#,
 #[tokio::test]
 async fn app_add_rejects_empty_stdin() {
     check(
-        &Fake::new().run("app add").await,
+        &FakeServer::new().run("app add").await,
         "
 -- stderr
 error: stdin is empty

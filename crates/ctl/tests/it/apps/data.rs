@@ -1,7 +1,7 @@
 //! Commands that import data, restore volumes or destroy them.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User};
+use crate::fake::{FakeServer, User};
 use serde_json::{Value, json};
 
 const OLD: &str = "12345678-9abc-8000-8000-00000c000001";
@@ -47,7 +47,7 @@ async fn import_waits_through_a_leader_change() {
         ("reset demo/db", r#"{"reset":true}"#),
         ("clear demo/db", r#"{"empty":true}"#),
     ] {
-        let fake = Fake::new()
+        let fake = FakeServer::new()
             .on(LIST, 200, list(&[volume(OLD, "in-use")]))
             .on("POST /v3/imports/demo/db", 202, import("running"))
             .once("GET /v3/imports/demo/db", 502, json!({ "message": "no leader" }))
@@ -70,7 +70,7 @@ async fn import_that_does_not_succeed_exits_with_an_error() {
         (newer, "a newer import"),
         (import("running"), "data cancel /demo/db"),
     ] {
-        let fake = Fake::new()
+        let fake = FakeServer::new()
             .on(LIST, 200, list(&[volume(OLD, "in-use")]))
             .on("POST /v3/imports/demo/db", 202, import("running"))
             .on("GET /v3/imports/demo/db", 200, result);
@@ -82,7 +82,7 @@ async fn import_that_does_not_succeed_exits_with_an_error() {
 #[tokio::test]
 async fn app_remove_reports_what_it_keeps_or_destroys() {
     let fake = |volumes: Value| {
-        Fake::new().on(LIST, 200, volumes).on("DELETE /v2/apps/demo/db", 200, accepted(V2)).on(
+        FakeServer::new().on(LIST, 200, volumes).on("DELETE /v2/apps/demo/db", 200, accepted(V2)).on(
             &format!("DELETE /v3/volumes/{OLD}"),
             204,
             "",
@@ -106,7 +106,7 @@ async fn app_remove_reports_what_it_keeps_or_destroys() {
 async fn every_destructive_command_warns_before_it_asks() {
     let user = User { stdin: "n\n".to_owned(), ..User::at_terminal() };
     let in_use = list(&[volume(OLD, "in-use")]);
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on(LIST, 200, &in_use)
         .on("GET /v3/volumes", 200, &in_use)
         .on("GET /v3/volumes?node=n1", 200, &in_use)
@@ -132,7 +132,8 @@ async fn restore_of_an_app_picks_its_most_recently_retained_volumes() {
     let failed = retained("12345678-9abc-8000-8000-00000c000003", "import-failed", V2);
     let volumes = list(&[retained(OLD, "replaced", V1), retained(NEW, "app-removed", V2), failed]);
     let restored = json!({ "app": "/demo/db", "volumes": [NEW], "replaced": [], "deploymentId": "d" });
-    let fake = Fake::new().on("GET /v3/volumes?app=/", 200, volumes).on("POST /v3/volumes/restore", 200, restored);
+    let fake =
+        FakeServer::new().on("GET /v3/volumes?app=/", 200, volumes).on("POST /v3/volumes/restore", 200, restored);
     assert_has(&fake.run("volume restore demo/db").await, &["re-created", "00000c000002  restored", "-- exit 0"]);
     assert_eq!(fake.changes(), [format!(r#"POST /v3/volumes/restore {{"volumes":["{NEW}"]}}"#)]);
     assert_has(&fake.run("volume restore 1").await, &["neither a volume nor an app", "-- exit 66"]);

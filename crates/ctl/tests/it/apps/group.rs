@@ -1,7 +1,7 @@
 //! Tests of `ekiden group`.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check, check_started};
+use crate::fake::{FakeServer, User, check, check_started};
 use serde_json::{Value, json};
 
 /// A group with an app, a pod and a subgroup.
@@ -21,7 +21,7 @@ const EMBED: &str =
 async fn groups_are_listed_and_shown() {
     let root = json!({ "id": "/", "version": V2, "apps": [], "pods": [], "groups": [group("/demo")] });
     let bare = json!({ "id": "/", "groups": [{ "id": "/a", "groups": [{ "id": "/a/b", "later": 1 }] }] });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once(&format!("GET /v2/groups?{EMBED}"), 200, root)
         .on(&format!("GET /v2/groups?{EMBED}"), 200, bare)
         .on(&format!("GET /v2/groups/demo?{EMBED}"), 200, group("/demo"))
@@ -102,7 +102,7 @@ async fn groups_are_changed() {
         { "actions": [{ "action": "StopPod", "pod": "/demo/pod" }] },
         { "actions": [{ "action": "ScaleApplication", "app": "/demo/web" }, { "action": "RestartApplication", "app": "/demo/db" }] },
     ] });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("POST /v2/groups?force=true&strict=true", 201, accepted(V2))
         .on("POST /v2/groups/demo?strict=true", 201, accepted(V2))
         .on("GET /v2/groups/demo", 200, group("/demo"))
@@ -215,7 +215,11 @@ fn tree(n_apps: u32) -> Value {
 #[tokio::test]
 async fn removing_several_apps_requires_confirmation() {
     let fake = |n_apps: u32| {
-        Fake::new().on(&format!("GET /v2/groups?{EMBED}"), 200, tree(n_apps)).on("DELETE /v2/groups", 200, accepted(V2))
+        FakeServer::new().on(&format!("GET /v2/groups?{EMBED}"), 200, tree(n_apps)).on(
+            "DELETE /v2/groups",
+            200,
+            accepted(V2),
+        )
     };
     let careless = fake(7);
     check(
@@ -256,7 +260,7 @@ Remove /? It removes 2 apps with all instances: /pay/app-1, /pay/app-2. [y/N] er
 #[tokio::test]
 async fn update_that_omits_apps_requires_confirmation() {
     let stop = |id: &str| json!({ "action": "StopApplication", "app": id });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on(
             "PUT /v2/groups/pay?strict=true&dryRun=true",
             200,
@@ -282,7 +286,7 @@ error: Update /pay removes 2 apps, and there is nobody to ask: nothing was done
 #[tokio::test]
 async fn a_group_under_deployment_is_locked() {
     let locked = json!({ "message": "App is locked", "deployments": [{ "id": ID }] });
-    let fake = Fake::new().on(&format!("GET /v2/groups/demo?{EMBED}"), 200, json!({ "id": "/demo" })).on(
+    let fake = FakeServer::new().on(&format!("GET /v2/groups/demo?{EMBED}"), 200, json!({ "id": "/demo" })).on(
         "DELETE /v2/groups/demo",
         409,
         locked,
@@ -311,8 +315,8 @@ Stop all instances of all apps in /demo? [y/N] error: nothing was done
 async fn reports_update_without_effect() {
     let mut empty = deployment("succeeded", 0, 0, &[]);
     empty["changes"] = json!([]);
-    let fake = Fake::new().on("PUT /v2/groups/pay?strict=true", 200, accepted(V1));
+    let fake = FakeServer::new().on("PUT /v2/groups/pay?strict=true", 200, accepted(V1));
     let fake = fake.on(&format!("GET /v3/deployments/{ID}"), 200, empty);
-    let said = fake.run_as(&User { stdin: "{}".to_owned(), ..User::default() }, "group update /pay").await;
-    assert!(said.contains("nothing changes") && said.ends_with("-- exit 0\n"), "{said}");
+    let output = fake.run_as(&User { stdin: "{}".to_owned(), ..User::default() }, "group update /pay").await;
+    assert!(output.contains("nothing changes") && output.ends_with("-- exit 0\n"), "{output}");
 }

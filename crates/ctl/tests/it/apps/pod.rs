@@ -1,7 +1,7 @@
 //! Tests of `ekiden pod`.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check, check_started};
+use crate::fake::{FakeServer, User, check, check_started};
 use serde_json::json;
 
 #[tokio::test]
@@ -16,7 +16,7 @@ async fn pods_are_listed_and_shown() {
         "instanceID": instance_id(9), "startedAt": V2, "terminatedAt": V2, "message": "web: exit code 1\u{1b}[2J", "containers": [],
     }]);
     let other = pod_status("/demo/off", "STABLE", 0, &[]);
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v2/pods::status", 200, json!([other, sick]))
         .on("GET /v2/pods/demo/pod::status", 200, &sick)
         .on("GET /v2/pods/demo/off::status", 200, &other)
@@ -113,7 +113,7 @@ It has no instances; `ekiden queue` says what it waits for, if it does.
 #[tokio::test]
 async fn pods_are_changed() {
     let header = format!("marathon-deployment-id: {ID}");
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .with_header("POST /v2/pods?strict=true", 201, &header, pod("/demo/pod", 1, V1))
         .on("GET /v2/pods/demo/pod", 200, pod("/demo/pod", 1, V1))
         .with_header("PUT /v2/pods/demo/pod?strict=true", 200, &header, pod("/demo/pod", 1, V1))
@@ -182,7 +182,7 @@ async fn kills_pod_instances_by_id_suffix() {
             "state": { "condition": "Killing", "since": V1, "goal": "Decommissioned" },
         })
     };
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v2/pods/demo/pod::status", 200, two)
         .on("DELETE /v2/pods/demo/pod::instances", 200, json!([killed(1), killed(2)]))
         .on("DELETE /v2/pods/demo/pod::instances?wipe=true", 200, json!([killed(2)]));
@@ -236,7 +236,7 @@ Kill all instances of /demo/pod? [y/N] error: nothing was done
 
 #[tokio::test]
 async fn pod_versions_mark_current_version() {
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v2/pods/demo/pod::versions", 200, json!([V2, V1]))
         .on("GET /v2/pods/demo/pod", 200, pod("/demo/pod", 2, V2))
         .on(&format!("GET /v2/pods/demo/pod::versions/{V2}"), 200, pod("/demo/pod", 2, V2))
@@ -271,7 +271,7 @@ async fn watches_pod_deployment() {
     done["changes"][0]["app"] = json!("/demo/pod");
     let two =
         pod_status("/demo/pod", "STABLE", 2, &[pod_instance(1, "STABLE", "true"), pod_instance(2, "STABLE", "true")]);
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v2/apps/demo/pod", 404, json!({ "message": "App '/demo/pod' does not exist" }))
         .on("GET /v2/pods/demo/pod::status", 200, two)
         .on(&format!("GET /v3/deployments/{ID}"), 200, running)

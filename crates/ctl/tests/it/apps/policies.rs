@@ -1,6 +1,6 @@
 //! Tests of `ekiden policy`.
 
-use crate::fake::{Fake, check};
+use crate::fake::{FakeServer, check};
 use serde_json::json;
 
 #[tokio::test]
@@ -9,15 +9,15 @@ async fn sets_policy_from_flags_and_shows_usage() {
         "path": "/pay", "registries": ["registry.example"], "parameters": [], "noRoot": true,
         "quota": { "instances": 20, "mem": 4096 }, "used": { "instances": 3, "cpus": 1.5, "mem": 768, "disk": 0 },
     });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("PUT /v3/policies/pay", 200, policy.clone())
         .on("GET /v3/policies/pay", 200, policy.clone())
         .on("GET /v3/policies", 200, json!({ "policies": [policy] }))
         .on("DELETE /v3/policies/pay", 204, "");
-    let said = fake
+    let output = fake
         .run("policy set pay --registry registry.example --parameter none --no-root --instances 20 --mem 4096")
         .await;
-    check(&said, "-- stderr\n/pay  has a run policy\n-- exit 0\n");
+    check(&output, "-- stderr\n/pay  has a run policy\n-- exit 0\n");
     let shown = fake.run("policy show pay").await;
     check(
         &shown,

@@ -1,7 +1,7 @@
 //! Tests of the commands that explain waiting apps: `queue`, `delay` and `debug`.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, check};
+use crate::fake::{FakeServer, check};
 use serde_json::json;
 
 #[tokio::test]
@@ -19,7 +19,7 @@ async fn queue_shows_reasons_and_suggestions() {
         { "what": "instances 1 instead of 3", "set": { "instances": 1 }, "command": "ekiden app update /demo/web instances=1 --force" },
     ]);
     let all = json!({ "apps": [summary("/demo/db", "running", "", [1, 1, 1]), how] });
-    let fake = Fake::new().on("GET /v3/apps", 200, &all).on("GET /v3/apps/demo/web/explain", 200, why);
+    let fake = FakeServer::new().on("GET /v3/apps", 200, &all).on("GET /v3/apps/demo/web/explain", 200, why);
     check(
         &fake.run("queue").await,
         "
@@ -39,7 +39,7 @@ APP        MISSING  SINCE  STATUS           RESTARTS
 -- exit 0
 ",
     );
-    let fake = Fake::new().on("GET /v3/apps", 200, json!({ "apps": [] }));
+    let fake = FakeServer::new().on("GET /v3/apps", 200, json!({ "apps": [] }));
     check(
         &fake.run("waiting").await,
         "
@@ -57,7 +57,8 @@ async fn queue_shows_crash_looping_app_during_retry() {
     how["restarts"] = json!(14);
     let mut why = explained(&how);
     why["waiting"] = json!(["/demo/crash: last failure on vm-1: exited with code 1"]);
-    let fake = Fake::new().on("GET /v3/apps/demo/crash", 200, &how).on("GET /v3/apps/demo/crash/explain", 200, why);
+    let fake =
+        FakeServer::new().on("GET /v3/apps/demo/crash", 200, &how).on("GET /v3/apps/demo/crash/explain", 200, why);
     check(
         &fake.run("queue demo/crash").await,
         "
@@ -83,7 +84,7 @@ async fn explain_accepts_any_kind_of_id() {
     };
     let none = json!({ "message": "none" });
     let task = format!("demo_web.{ID}");
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v3/nodes/vm-1/explain", 200, account("node", "vm-1", "degraded"))
         .on(&format!("GET /v3/deployments/{ID}/explain"), 200, account("deployment", ID, "failed"))
         .on(&format!("GET /v3/deployments/{task}/explain"), 404, &none)
@@ -126,7 +127,7 @@ error: there is no error code E9999
 
 #[tokio::test]
 async fn resets_backoff() {
-    let fake = Fake::new().on("DELETE /v2/queue/demo/web/delay", 204, "").on(
+    let fake = FakeServer::new().on("DELETE /v2/queue/demo/web/delay", 204, "").on(
         "DELETE /v2/queue/demo/db/delay",
         404,
         json!({ "message": "Application /demo/db not found in tasks queue." }),
@@ -183,7 +184,7 @@ async fn debug_prints_list_summary_and_details() {
         why
     };
     let pod = summary("/demo/pod", "waiting", "ports", [2, 0, 0]);
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v3/apps", 200, json!({ "apps": [&how, pod] }))
         .on("GET /v2/queue", 200, json!({ "queue": [] }))
         .on("GET /v3/apps/demo/web/explain", 200, why(2))

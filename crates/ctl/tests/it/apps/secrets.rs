@@ -1,7 +1,7 @@
 //! Tests of `ekiden secret`. Values never appear on the command line.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check, check_started};
+use crate::fake::{FakeServer, User, check, check_started};
 use serde_json::{Value, json};
 
 fn secret(more: &Value) -> Value {
@@ -15,9 +15,9 @@ fn secret(more: &Value) -> Value {
 async fn reads_value_from_stdin_or_file_without_echoing_it() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("db"), "horse\n").unwrap();
-    let fake = Fake::new().on("PUT /v3/secrets/pay/db", 200, secret(&json!({})));
+    let fake = FakeServer::new().on("PUT /v3/secrets/pay/db", 200, secret(&json!({})));
     let user = User { stdin: "horse\n".to_owned(), dir: dir.path().to_owned(), ..User::default() };
-    let said = format!(
+    let output = format!(
         "
 -- stderr
 /pay/db  set, version {V2}
@@ -25,8 +25,8 @@ until it is deployed or restarted, the value from before is had by /pay/api
 -- exit 0
 "
     );
-    check(&fake.run_as(&user, "secret set pay/db").await, &said);
-    check(&fake.run_as(&user, "secret set /pay/db --file db").await, &said);
+    check(&fake.run_as(&user, "secret set pay/db").await, &output);
+    check(&fake.run_as(&user, "secret set /pay/db --file db").await, &output);
     check(
         &fake.changes().join("\n"),
         r#"
@@ -40,7 +40,7 @@ PUT /v3/secrets/pay/db {"base64":"aG9yc2UK","restart":false}"#,
 #[tokio::test]
 async fn one_trailing_line_break_of_either_kind_is_dropped_from_stdin() {
     for (stdin, base64) in [("hush\r\n", "aHVzaA=="), ("hush\r\n\r\n", "aHVzaA0K"), ("hush\r", "aHVzaA0=")] {
-        let fake = Fake::new().on("PUT /v3/secrets/pay/db", 200, secret(&json!({})));
+        let fake = FakeServer::new().on("PUT /v3/secrets/pay/db", 200, secret(&json!({})));
         fake.run_as(&User { stdin: stdin.to_owned(), ..User::default() }, "secret set pay/db").await;
         assert_eq!(fake.changes(), [format!(r#"PUT /v3/secrets/pay/db {{"base64":"{base64}","restart":false}}"#)]);
     }
@@ -49,16 +49,16 @@ async fn one_trailing_line_break_of_either_kind_is_dropped_from_stdin() {
 #[tokio::test]
 async fn restart_flag_restarts_apps_using_secret() {
     let started = secret(&json!({ "deploymentId": ID, "users": [{ "app": "/pay/api" }] }));
-    let fake = Fake::new().on("PUT /v3/secrets/pay/db", 200, started);
+    let fake = FakeServer::new().on("PUT /v3/secrets/pay/db", 200, started);
     let user = User { stdin: "horse".to_owned(), ..User::default() };
-    let said = fake.run_as(&user, "secret set pay/db --restart").await;
-    check_started(&said, &format!("/pay/db  set, version {V2}\n/pay/api  restarted"));
+    let output = fake.run_as(&user, "secret set pay/db --restart").await;
+    check_started(&output, &format!("/pay/db  set, version {V2}\n/pay/api  restarted"));
 }
 
 #[tokio::test]
 async fn secrets_are_listed_and_removed() {
     let versions = json!({ "versions": [{ "version": V2, "by": "anna" }, { "version": V1, "by": "ci" }] });
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v3/secrets", 200, json!({ "secrets": [secret(&json!({}))] }))
         .on("GET /v3/secrets/pay/db", 200, secret(&versions))
         .on("DELETE /v3/secrets/pay/db", 204, "");

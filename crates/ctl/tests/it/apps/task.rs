@@ -1,7 +1,7 @@
 //! Tests of listing and killing tasks.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, check, check_started};
+use crate::fake::{FakeServer, check, check_started};
 use serde_json::json;
 
 #[tokio::test]
@@ -12,7 +12,7 @@ async fn task_list_shortens_ids_unless_wide() {
     // In a dev cluster all nodes share one address.
     (staging["host"], staging["slaveId"]) = (json!("127.0.0.1"), json!("vm-2"));
     let tasks = json!({ "tasks": [task(1), staging] });
-    let fake = Fake::new().on("GET /v2/tasks", 200, &tasks).on("GET /v2/apps/demo/web/tasks", 200, &tasks);
+    let fake = FakeServer::new().on("GET /v2/tasks", 200, &tasks).on("GET /v2/apps/demo/web/tasks", 200, &tasks);
     check(
         &fake.run("task list").await,
         "
@@ -36,7 +36,7 @@ demo_web.12345678-9abc-8000-8000-00000c000002  /demo/web  vm-2  31002  Staging  
 
 #[tokio::test]
 async fn kill_prints_killed_task_ids() {
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v2/tasks", 200, json!({ "tasks": [task(1), task(2)] }))
         .on("POST /v2/tasks/delete", 200, json!({ "tasks": [task(1)] }))
         .on("DELETE /v2/apps/demo/web/tasks?host=vm-1", 200, json!({ "tasks": [task(1), task(2)] }))

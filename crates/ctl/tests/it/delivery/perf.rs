@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// Options that make the noisy metrics warn-only, so that only counted metrics can fail.
-const COUNTED: &str = "--metric wall-time,warn-only --metric cpu-time,warn-only --metric peak-memory,warn-only";
+const WARN_ONLY_FLAGS: &str = "--metric wall-time,warn-only --metric cpu-time,warn-only --metric peak-memory,warn-only";
 
 /// A shell loop that reports its number of steps as a metric.
 fn counting(n_steps: u32) -> String {
@@ -29,7 +29,7 @@ fn read(dir: &Path, file: &str) -> String {
 #[tokio::test]
 async fn exit_7_on_30_percent_regression() {
     let (dir, user) = builds(&counting(1000), &counting(1300));
-    let line = format!("perf compare sh<parent sh<child --name loop --report out/perf {COUNTED}");
+    let line = format!("perf compare sh<parent sh<child --name loop --report out/perf {WARN_ONLY_FLAGS}");
     let seen = user.run("", &line).await;
     assert!(seen.contains("block 5 of 5: ") && !seen.contains("block 6"), "{seen}");
     assert!(seen.contains("steps") && seen.contains("fail: beyond +10.0 %\n"), "{seen}");
@@ -48,7 +48,7 @@ async fn exit_7_on_30_percent_regression() {
 #[tokio::test]
 async fn exit_0_without_regression() {
     let (_dir, user) = builds(&counting(100), &counting(100));
-    let seen = user.run("", &format!("perf compare sh<parent sh<child --name loop -o csv {COUNTED}")).await;
+    let seen = user.run("", &format!("perf compare sh<parent sh<child --name loop -o csv {WARN_ONLY_FLAGS}")).await;
     assert!(seen.contains("\nloop,steps,,,,,100,100,1,1,1,5,1.1,pass\n") && seen.ends_with("-- exit 0\n"), "{seen}");
 }
 
@@ -84,7 +84,7 @@ async fn interrupt_reports_partial_results() {
     let hangs = "echo run >> runs\n[ $(wc -l < runs) -lt 13 ] || { echo $$ > hangs; mv hangs hung; sleep 1000; }\n";
     let (dir, user) = builds(&(counting(100) + hangs), &(counting(200) + hangs));
     let user = User { interrupts_at: Some(dir.path().join("hung")), ..user };
-    let seen = user.run("", &format!("perf compare sh<parent sh<child --warm-up 0 -o csv {COUNTED}")).await;
+    let seen = user.run("", &format!("perf compare sh<parent sh<child --warm-up 0 -o csv {WARN_ONLY_FLAGS}")).await;
     assert!(seen.contains(",steps,,,,,100,200,2,2,2,3,1.1,fail\n"), "{seen}");
     assert!(seen.ends_with("error: interrupted\n-- exit 130\n"), "{seen}");
     // The process is not reaped, so it may remain as a zombie, but it must not keep running.
@@ -123,7 +123,9 @@ async fn prints_reports_in_every_format() {
         ("teamcity", "##teamcity[buildStatisticValue key='x wall-time parent' "),
         ("prometheus", "# HELP ekiden_perf_value "),
     ] {
-        let line = format!("perf compare sh<parent sh<child --name x -q --blocks 2 --max-blocks 2 -o {form} {COUNTED}");
+        let line = format!(
+            "perf compare sh<parent sh<child --name x -q --blocks 2 --max-blocks 2 -o {form} {WARN_ONLY_FLAGS}"
+        );
         let seen = user.run("", &line).await;
         assert!(seen.starts_with(&format!("-- stdout\n{begins}")) && seen.ends_with("-- exit 0\n"), "{form}: {seen}");
     }
@@ -148,7 +150,7 @@ error: there is no metric `p95`
         ("--blocks 1", "1 is not in 2.."),
     ] {
         let line = format!("ekiden perf compare a b {typed}");
-        let err = ctl::grammar("ekiden").try_get_matches_from(line.split(' ')).unwrap_err().to_string();
+        let err = ctl::client_cli("ekiden").try_get_matches_from(line.split(' ')).unwrap_err().to_string();
         assert!(err.contains(why), "{typed}: {err}");
     }
 }

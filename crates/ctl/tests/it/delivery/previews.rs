@@ -1,14 +1,14 @@
 //! Tests of `ekiden preview` and `ekiden env`.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check, check_started};
+use crate::fake::{FakeServer, User, check, check_started};
 use serde_json::{Value, json};
 
 const PATH: &str = "/v3/environments/previews/pr-1423";
 
 /// A cluster with authentication disabled.
-fn cluster() -> Fake {
-    Fake::new().on("GET /v3/session", 200, json!({ "needsToken": false }))
+fn cluster() -> FakeServer {
+    FakeServer::new().on("GET /v3/session", 200, json!({ "needsToken": false }))
 }
 
 fn environment() -> Value {
@@ -31,9 +31,9 @@ fn deployed(action: &str) -> Value {
 async fn preview_up_creates_preview_and_prints_addresses() {
     let fake =
         cluster().on(&format!("PUT {PATH}"), 202, deployed("create")).on(&format!("GET {PATH}"), 200, environment());
-    let said = fake.run("preview up --pr 1423 --base staging --set pay/api=pay-api:pr-1423 --ttl 72h").await;
+    let output = fake.run("preview up --pr 1423 --base staging --set pay/api=pay-api:pr-1423 --ttl 72h").await;
     check(
-        &said,
+        &output,
         &format!(
             "
 -- stdout
@@ -133,9 +133,9 @@ async fn down_fails_if_the_preview_runs_under_a_project() {
         200,
         json!({ "environments": [running] }),
     );
-    let said = fake.run("preview down 1423").await;
+    let output = fake.run("preview down 1423").await;
     assert!(
-        said.contains("`ekiden preview down pr-1423 --in /previews/shop`") && said.ends_with("-- exit 66\n"),
-        "{said}"
+        output.contains("`ekiden preview down pr-1423 --in /previews/shop`") && output.ends_with("-- exit 66\n"),
+        "{output}"
     );
 }

@@ -1,7 +1,7 @@
 //! Tests of `ekiden release`.
 
 use crate::fake::wire::V1;
-use crate::fake::{Fake, check};
+use crate::fake::{FakeServer, check};
 use serde_json::json;
 
 #[tokio::test]
@@ -10,7 +10,7 @@ async fn diff_compares_releases_by_field() {
         let file = format!("project: pay\napps: {{ api: {{ image: pay-api, instances: {instances} }} }}\n");
         json!({ "project": "/pay", "name": name, "at": V1, "content": { "file": file, "images": { "api": image } } })
     };
-    let fake = Fake::new().on("GET /v3/releases/pay/1.3.0", 200, release("1.3.0", "pay-api:1", 3)).on(
+    let fake = FakeServer::new().on("GET /v3/releases/pay/1.3.0", 200, release("1.3.0", "pay-api:1", 3)).on(
         "GET /v3/releases/pay/1.4.0",
         200,
         release("1.4.0", "pay-api:2", 6),

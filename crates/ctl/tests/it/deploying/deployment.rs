@@ -1,14 +1,14 @@
 //! Tests of `ekiden deployment`.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, check};
+use crate::fake::{FakeServer, check};
 use serde_json::json;
 
 #[tokio::test]
 async fn lists_shows_rolls_back_and_cancels_deployments() {
     let mut empty = deployment("succeeded", 0, 0, &[]);
     empty["changes"] = json!([]);
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v3/deployments", 200, json!({ "deployments": [empty, deployment("running", 1, 2, &[])] }))
         .on(
             &format!("GET /v3/deployments/{ID}"),

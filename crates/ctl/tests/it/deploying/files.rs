@@ -1,7 +1,7 @@
 //! Tests of creating, validating, converting and deploying app files.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check, check_started};
+use crate::fake::{FakeServer, User, check, check_started};
 use serde_json::json;
 use std::fs;
 use tempfile::TempDir;
@@ -30,7 +30,7 @@ environments:
 #[tokio::test]
 async fn deploys_default_file_of_directory() {
     let (_dir, user) = user(&[("ekiden.yaml", FILE)]);
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once("GET /v2/apps/demo/web", 404, json!({ "message": "App '/demo/web' does not exist" }))
         .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 1, V2)))
         .on("POST /v3/deploy?strict=true", 202, deployed(&[]));
@@ -59,9 +59,9 @@ error: no file is named, and there is no ekiden.yaml here
 #[tokio::test]
 async fn unknown_field_is_an_error_unless_lenient() {
     let (_dir, user) = user(&[("a.yaml", "id: /demo/web\ncmd: x\ninstnaces: 3\n")]);
-    for verb in ["deploy", "validate", "convert", "app add"] {
+    for command in ["deploy", "validate", "convert", "app add"] {
         check(
-            &user.run("http://nobody", &format!("{verb} a.yaml")).await,
+            &user.run("http://nobody", &format!("{command} a.yaml")).await,
             "
 -- stderr
 error: unknown field `instnaces`
@@ -91,7 +91,7 @@ async fn server_side_errors_show_file_position() {
         ("c.json", "{\n  \"id\": \"/c\",\n  \"cmd\": \"x\"\n}\n"),
     ]);
     let violations = invalid(&[("/apps(1)/cpus", "no node has so many"), ("/apps(2)/cmd", "error.expected.jsstring")]);
-    let mut fake = Fake::new().on("POST /v3/deploy?strict=true", 422, violations);
+    let mut fake = FakeServer::new().on("POST /v3/deploy?strict=true", 422, violations);
     for id in ["a", "b", "c"] {
         fake = fake.on(&format!("GET /v2/apps/{id}"), 404, json!({ "message": "no" }));
     }
@@ -174,7 +174,7 @@ async fn a_rejection_is_printed_once_with_the_keys_of_the_file() {
     let (_dir, user) = user(&[("ekiden.yaml", FILE)]);
     let problem = "names '${service.db}': its port varies: give it a 'hostPort', or not";
     let message = format!("app '/demo/web' {problem}; app '/demo/worker' {problem}");
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 404, json!({ "message": "no" })).on(
+    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 404, json!({ "message": "no" })).on(
         "POST /v3/deploy?strict=true",
         422,
         json!({ "message": message }),

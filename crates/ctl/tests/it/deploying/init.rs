@@ -3,7 +3,7 @@
 mod compose_files;
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check, check_started};
+use crate::fake::{FakeServer, User, check, check_started};
 use serde_json::json;
 use std::fs;
 use tempfile::TempDir;
@@ -38,7 +38,7 @@ ekiden.yaml is written, with 1 app; `ekiden deploy --wait` makes it so
 -- exit 0
 ",
     );
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .once("GET /v2/apps/demo/web", 404, json!({ "message": "App '/demo/web' does not exist" }))
         .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 1, V2)))
         .on("POST /v3/deploy?strict=true", 202, deployed(&[]));

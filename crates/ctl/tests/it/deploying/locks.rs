@@ -1,7 +1,7 @@
 //! Tests of locks, pins and rollbacks.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check, check_started};
+use crate::fake::{FakeServer, User, check, check_started};
 use serde_json::{Value, json};
 
 const LOCK: &str = "12345678-9abc-8000-8000-00001c000000";
@@ -22,7 +22,7 @@ fn pin(path: &str) -> Value {
 
 #[tokio::test]
 async fn lock_prints_expiry_and_unlocks_by_path() {
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("POST /v3/locks", 201, lock("/staging"))
         .on("GET /v3/locks?path=/staging", 200, json!({ "locks": [pin("/staging"), lock("/staging")] }))
         .on(&format!("DELETE /v3/locks/{LOCK}"), 204, "")
@@ -46,7 +46,7 @@ DELETE /v3/locks/{LOCK}
 DELETE /v3/locks/{LOCK}?break=incident"#
         ),
     );
-    let empty = ctl::grammar("ekiden").try_get_matches_from(["ekiden", "unlock", "/staging", "--break", " "]);
+    let empty = ctl::client_cli("ekiden").try_get_matches_from(["ekiden", "unlock", "/staging", "--break", " "]);
     assert!(empty.unwrap_err().to_string().contains("a reason is expected"));
 }
 
@@ -54,7 +54,7 @@ DELETE /v3/locks/{LOCK}?break=incident"#
 async fn a_new_lock_needs_a_reason() {
     let violations = invalid(&[("/reason", "must say why: others will wait for it")]);
     check(
-        &Fake::new().on("POST /v3/locks", 422, violations).run("lock /pay").await,
+        &FakeServer::new().on("POST /v3/locks", 422, violations).run("lock /pay").await,
         "
 -- stderr
 error: a lock needs a reason, for whoever meets it
@@ -66,7 +66,7 @@ error: a lock needs a reason, for whoever meets it
 
 #[tokio::test]
 async fn unlock_ignores_lock_on_parent() {
-    let fake = Fake::new().on("GET /v3/locks?path=/staging/api", 200, json!({ "locks": [lock("/staging")] }));
+    let fake = FakeServer::new().on("GET /v3/locks?path=/staging/api", 200, json!({ "locks": [lock("/staging")] }));
     check(
         &fake.run("unlock /staging/api").await,
         "
@@ -89,7 +89,7 @@ error: /staging/api is not pinned
 
 #[tokio::test]
 async fn lists_locks_with_owner_expiry_and_reason() {
-    let fake = Fake::new().on("GET /v3/locks", 200, json!({ "locks": [lock("/staging"), pin("/pay/api")] }));
+    let fake = FakeServer::new().on("GET /v3/locks", 200, json!({ "locks": [lock("/staging"), pin("/pay/api")] }));
     check(
         &fake.run("locks").await,
         "
@@ -100,7 +100,7 @@ PATH      KIND    OWNER  AGE  UNTIL                     WHY
 -- exit 0
 ",
     );
-    let none = Fake::new().on("GET /v3/locks?path=/web", 200, json!({ "locks": [] }));
+    let none = FakeServer::new().on("GET /v3/locks?path=/web", 200, json!({ "locks": [] }));
     check(&none.run("locks /web").await, "-- stderr\nNothing is locked or pinned.\n-- exit 0\n");
 }
 
@@ -108,7 +108,7 @@ PATH      KIND    OWNER  AGE  UNTIL                     WHY
 async fn exit_6_when_locked_by_another_user() {
     let message = "'/demo/web' is locked by anna since 2026-11-21T05:14:52.000Z, until 2026-11-21T07:14:52.000Z: load test. \
                    Ask anna, wait, or break the lock: `ekiden unlock /demo/web --break REASON`";
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1))).on(
+    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1))).on(
         "PUT /v2/apps/demo/web",
         409,
         json!({ "message": message }),
@@ -128,27 +128,25 @@ error: {message}
 
 #[tokio::test]
 async fn rollback_pins_by_default() {
-    let answer = |lock: Option<Value>| {
-        let mut answer = json!({ "to": V1, "version": V2, "deploymentId": ID });
+    let response = |lock: Option<Value>| {
+        let mut response = json!({ "to": V1, "version": V2, "deploymentId": ID });
         if let Some(lock) = lock {
-            answer["lock"] = lock;
+            response["lock"] = lock;
         }
-        answer
+        response
     };
-    for verb in ["rollback", "app rollback"] {
-        let fake = Fake::new().once("POST /v3/apps/demo/web/rollback", 202, answer(Some(pin("/demo/web")))).once(
-            "POST /v3/apps/demo/web/rollback?force=true",
-            202,
-            answer(None),
-        );
+    for command in ["rollback", "app rollback"] {
+        let fake = FakeServer::new()
+            .once("POST /v3/apps/demo/web/rollback", 202, response(Some(pin("/demo/web"))))
+            .once("POST /v3/apps/demo/web/rollback?force=true", 202, response(None));
         check_started(
-            &fake.run(&format!("{verb} /demo/web --reason answers-500")).await,
+            &fake.run(&format!("{command} /demo/web --reason answers-500")).await,
             &format!(
                 "/demo/web: back to version {V1}\n/demo/web  pinned to version {V1} by anna until `ekiden unpin \
                  /demo/web`\n/demo/web  rolled back"
             ),
         );
-        let plain = fake.run(&format!("{verb} /demo/web --to {V1} --no-pin --force")).await;
+        let plain = fake.run(&format!("{command} /demo/web --to {V1} --no-pin --force")).await;
         check_started(&plain, &format!("/demo/web: back to version {V1}\n/demo/web  rolled back"));
         check(
             &fake.changes().join("\n"),
@@ -164,7 +162,7 @@ POST /v3/apps/demo/web/rollback?force=true {{"reason":null,"for":null,"link":nul
 #[tokio::test]
 async fn rollback_to_unknown_version_fails() {
     let message = format!("App '/demo/web' does not exist in version {V1}");
-    let fake = Fake::new().on("POST /v3/apps/demo/web/rollback", 404, json!({ "message": message }));
+    let fake = FakeServer::new().on("POST /v3/apps/demo/web/rollback", 404, json!({ "message": message }));
     check(
         &fake.run(&format!("rollback /demo/web --to {V1}")).await,
         &format!(
@@ -181,12 +179,12 @@ error: {message}
 
 #[tokio::test]
 async fn a_pin_names_its_version() {
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("POST /v3/locks", 201, pin("/demo/web"))
         .on("GET /v3/locks?path=/demo/web", 200, json!({ "locks": [pin("/demo/web")] }))
         .on(&format!("DELETE /v3/locks/{LOCK}"), 204, "");
-    let said = format!("/demo/web  pinned to version {V1} by anna until `ekiden unpin /demo/web`");
-    check(&fake.run_as(&User::at_terminal(), "pin /demo/web").await, &format!("-- stderr\n{said}\n-- exit 0\n"));
+    let output = format!("/demo/web  pinned to version {V1} by anna until `ekiden unpin /demo/web`");
+    check(&fake.run_as(&User::at_terminal(), "pin /demo/web").await, &format!("-- stderr\n{output}\n-- exit 0\n"));
     check(&fake.run("unpin /demo/web").await, "-- stderr\n/demo/web  unpinned\n-- exit 0\n");
     let printed = fake.run("pin /demo/web -o json -q").await;
     assert!(printed.contains(r#""kind": "pin""#), "{printed}");
@@ -197,7 +195,7 @@ async fn change_waits_for_lock_until_timeout() {
     let line = "PUT /v2/apps/demo/web";
     let held = json!({ "message": "App is locked", "deployments": [{ "id": ID }] });
     let place = |position: u32| format!("ekiden-place: 812345-0\r\nekiden-position: {position}");
-    let fake = Fake::new()
+    let fake = FakeServer::new()
         .on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1)))
         .with_header(&format!("{line}?waitForLock=0ms"), 409, &place(2), &held)
         .with_header(&format!("{line}?waitForLock=20000ms&place=812345-0"), 409, &place(1), &held)
@@ -207,7 +205,7 @@ async fn change_waits_for_lock_until_timeout() {
         "05:24:52Z  waits: locked by a deployment that is under way; 2 in the line\n\
          05:24:52Z  waits: locked by a deployment that is under way; 1 in the line\n/demo/web  scaled",
     );
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1))).with_header(
+    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1))).with_header(
         &format!("{line}?waitForLock=0ms&waitForManual=true"),
         409,
         &place(1),

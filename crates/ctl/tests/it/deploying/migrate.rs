@@ -1,12 +1,12 @@
 //! Tests of `ekiden migrate` against a fake Marathon and a fake cluster.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check};
+use crate::fake::{FakeServer, User, check};
 use serde_json::{Value, json};
 use std::fs;
 
 /// An app as Marathon 1.11 lists it.
-fn printed(id: &str, instances: u32) -> Value {
+fn marathon_app(id: &str, instances: u32) -> Value {
     json!({
         "id": id, "backoffFactor": 1.15, "backoffSeconds": 1, "cpus": 0.1, "disk": 0, "executor": "", "gpus": 0,
         "instances": instances, "killSelection": "YOUNGEST_FIRST", "labels": {}, "maxLaunchDelaySeconds": 300, "mem": 64,
@@ -23,10 +23,10 @@ fn printed(id: &str, instances: u32) -> Value {
 }
 
 /// A Marathon server with these apps and pods.
-fn marathon(apps: &[Value], pods: &[Value]) -> Fake {
+fn marathon(apps: &[Value], pods: &[Value]) -> FakeServer {
     let groups =
         json!({ "id": "/", "groups": [{ "id": "/pay", "dependencies": ["/db"], "groups": [] }], "dependencies": [] });
-    Fake::new().on("GET /v2/apps", 200, json!({ "apps": apps })).on("GET /v2/pods", 200, json!(pods)).on(
+    FakeServer::new().on("GET /v2/apps", 200, json!({ "apps": apps })).on("GET /v2/pods", 200, json!(pods)).on(
         "GET /v2/groups?embed=group.groups",
         200,
         groups,
@@ -34,8 +34,8 @@ fn marathon(apps: &[Value], pods: &[Value]) -> Fake {
 }
 
 /// An Ekiden cluster with these apps and pods.
-fn cluster(apps: &[Value], pods: &[Value]) -> Fake {
-    Fake::new().on("GET /v2/apps", 200, json!({ "apps": apps })).on("GET /v2/pods", 200, json!(pods))
+fn cluster(apps: &[Value], pods: &[Value]) -> FakeServer {
+    FakeServer::new().on("GET /v2/apps", 200, json!({ "apps": apps })).on("GET /v2/pods", 200, json!(pods))
 }
 
 fn planned(id: &str, action: &str) -> Value {
@@ -50,7 +50,7 @@ fn plan(apps: &[Value], unchanged: &[&str]) -> Value {
 }
 
 /// Returns each request with its apps and their instance counts.
-fn asked(fake: &Fake) -> Vec<String> {
+fn requested_apps(fake: &FakeServer) -> Vec<String> {
     let one = |line: String| {
         let (request, body) = line.split_at(line.find('{').unwrap());
         let body: Value = serde_json::from_str(body).unwrap();
@@ -63,9 +63,9 @@ fn asked(fake: &Fake) -> Vec<String> {
 
 #[tokio::test]
 async fn requires_confirmation_and_keeps_existing_apps() {
-    let mut gpu = printed("/ml/train", 1);
+    let mut gpu = marathon_app("/ml/train", 1);
     gpu["gpus"] = json!(2);
-    let apps = [printed("/pay/api", 3), printed("/pay/web", 0), printed("/pay/old", 0), gpu];
+    let apps = [marathon_app("/pay/api", 3), marathon_app("/pay/web", 0), marathon_app("/pay/old", 0), gpu];
     let marathon = marathon(&apps, &[pod("/pay/side", 2, V1)]);
     let all = plan(&[planned("/pay/api", "create"), planned("/pay/old", "update")], &["/pay/web"]);
     let rest = plan(&[planned("/pay/api", "create")], &["/pay/web"]);
@@ -96,13 +96,13 @@ async fn requires_confirmation_and_keeps_existing_apps() {
     check(&careful.run(&line).await, &format!("{shown}nothing was changed; `--yes` does it\n{refused}"));
     // Existing apps keep their own instance count instead of Marathon's.
     let planned = ["POST /v3/plan /pay/api=0 /pay/old=1 /pay/web=4", "POST /v3/plan /pay/api=0 /pay/web=4"];
-    assert_eq!(asked(&careful), planned);
+    assert_eq!(requested_apps(&careful), planned);
     let cluster = cluster();
     let yes = User { stdin: "y\n".to_owned(), ..User::at_terminal() };
     let did = cluster.run_as(&yes, &line).await;
     assert!(did.contains("Create 2? [y/N] /pay/side  created\n/pay/api  created\n"), "{did}");
     assert!(did.ends_with(refused), "{did}");
-    let done = asked(&cluster);
+    let done = requested_apps(&cluster);
     assert_eq!(done[done.len() - 1], "POST /v3/deploy /pay/api=0 /pay/web=4");
     let last = cluster.changes().pop().unwrap();
     assert!(last.contains(r#""plan":"f00d""#) && last.contains(r#""dependencies":["/db"]"#), "{last}");
@@ -111,7 +111,7 @@ async fn requires_confirmation_and_keeps_existing_apps() {
 
 #[tokio::test]
 async fn skips_and_reports_rejected_apps() {
-    let marathon = marathon(&["/a", "/b", "/c", "/d"].map(|it| printed(it, 1)), &[]);
+    let marathon = marathon(&["/a", "/b", "/c", "/d"].map(|it| marathon_app(it, 1)), &[]);
     let missing = json!({
         "type": "/v3/errors/E0131", "title": "A secret is missing", "status": 422, "code": "E0131",
         "detail": "App '/b' has the secret '/db', which is not there", "hint": "Set it.",
@@ -141,7 +141,7 @@ error: 2 are not taken, for the reasons above
 ",
     );
     let planned = ["/a=1 /b=1 /c=1 /d=1", "/a=1 /b=1 /d=1", "/a=1", "/b=1", "/d=1", "/a=1 /d=1"];
-    assert_eq!(asked(&cluster), planned.map(|it| format!("POST /v3/plan {it}")));
+    assert_eq!(requested_apps(&cluster), planned.map(|it| format!("POST /v3/plan {it}")));
 }
 
 #[tokio::test]
@@ -149,7 +149,7 @@ async fn update_flag_changes_differing_apps() {
     let theirs = pod("/side", 2, V1);
     let mut ours = pod("/side", 5, V2);
     ours["containers"][0]["resources"]["mem"] = json!(48);
-    let marathon = marathon(&[printed("/web", 0)], &[theirs]);
+    let marathon = marathon(&[marathon_app("/web", 0)], &[theirs]);
     let cluster = cluster(&[app("/web", 3, V1)], &[ours])
         // The second entry belongs to a superseded deployment.
         .on("POST /v3/plan", 200, plan(&[planned("/web", "update"), planned("/else", "finish")], &[]))
@@ -159,20 +159,20 @@ async fn update_flag_changes_differing_apps() {
     assert!(did.contains("/side  update  a pod of 5 instances\n  ~ containers(0).resources.mem 48 → 32\n"), "{did}");
     assert!(did.contains("/side  updated\n/web  updated\n") && !did.contains("/else  updated"), "{did}");
     assert!(did.ends_with("-- exit 0\n"), "{did}");
-    assert_eq!(asked(&cluster), ["POST /v3/plan /web=3", "PUT /v2/pods/side ", "POST /v3/deploy /web=3"]);
+    assert_eq!(requested_apps(&cluster), ["POST /v3/plan /web=3", "PUT /v2/pods/side ", "POST /v3/deploy /web=3"]);
 }
 
 #[tokio::test]
 async fn writes_one_group_to_files() {
     let dir = tempfile::tempdir().unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };
-    let mut odd = printed("/pay/odd", 1);
+    let mut odd = marathon_app("/pay/odd", 1);
     odd["executor"] = json!("/my/executor");
-    let apps = [printed("/pay/api", 3), odd, printed("/payroll", 1)];
+    let apps = [marathon_app("/pay/api", 3), odd, marathon_app("/payroll", 1)];
     let marathon = marathon(&apps, &[pod("/pay/side", 2, V1)]);
-    let said = user.run("", &format!("migrate {} --group pay --to-dir out", marathon.url())).await;
+    let output = user.run("", &format!("migrate {} --group pay --to-dir out", marathon.url())).await;
     check(
-        &said,
+        &output,
         "
 -- stderr
 not taken: /pay/odd.json: /executor: 'executor' is not supported: there are no executors: leave it empty, every app runs in a Docker container
@@ -208,12 +208,12 @@ apps:
 #[tokio::test]
 async fn reports_unexpected_marathon_responses() {
     for (fake, expect) in [
-        (Fake::new().on("GET /v2/apps", 401, json!({ "message": "no" })), "--marathon-login"),
-        (Fake::new().on("GET /v2/apps", 404, ""), "/service/marathon"),
-        (Fake::new().on("GET /v2/apps", 200, "<html>"), "this is not what Marathon answers"),
+        (FakeServer::new().on("GET /v2/apps", 401, json!({ "message": "no" })), "--marathon-login"),
+        (FakeServer::new().on("GET /v2/apps", 404, ""), "/service/marathon"),
+        (FakeServer::new().on("GET /v2/apps", 200, "<html>"), "this is not what Marathon answers"),
         (marathon(&[], &[]), "Marathon has neither an app nor a pod in /"),
     ] {
-        let said = User::default().run("", &format!("migrate {}", fake.url())).await;
-        assert!(said.contains(expect) && !said.contains("ekiden app list"), "{said}");
+        let output = User::default().run("", &format!("migrate {}", fake.url())).await;
+        assert!(output.contains(expect) && !output.contains("ekiden app list"), "{output}");
     }
 }

@@ -1,13 +1,13 @@
 //! `ekiden plan`, and `ekiden deploy --plan`.
 
 use crate::fake::wire::*;
-use crate::fake::{Fake, User, check};
+use crate::fake::{FakeServer, User, check};
 use serde_json::{Value, json};
 use std::os::unix::fs::PermissionsExt;
 
 const FILE: &str = r#"{ "id": "/demo/web", "instances": 4, "container": { "docker": { "image": "web:2" } } }"#;
 
-fn answer() -> Value {
+fn plan_response() -> Value {
     json!({
         "token": "f00d",
         "changes": 1,
@@ -33,7 +33,7 @@ async fn plan_is_printed_saved_and_applied() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("web.json"), FILE).unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };
-    let fake = Fake::new().on("POST /v3/plan?strict=true", 200, answer());
+    let fake = FakeServer::new().on("POST /v3/plan?strict=true", 200, plan_response());
     check(
         &fake.run_as(&user, "plan web.json --out saved --detailed-exit-code").await,
         "
@@ -51,7 +51,7 @@ async fn plan_is_printed_saved_and_applied() {
     );
     let mode = std::fs::metadata(dir.path().join("saved")).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600, "environment variables may contain secrets");
-    let fake = Fake::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 4, V1))).on(
+    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 4, V1))).on(
         "POST /v3/deploy?strict=true",
         412,
         json!({
@@ -59,8 +59,8 @@ async fn plan_is_printed_saved_and_applied() {
             "detail": "the apps are others", "code": "E0218", "hint": "Plan again.",
         }),
     );
-    let said = fake.run_as(&user, "deploy --plan saved").await;
-    assert!(said.contains("E0218") && said.ends_with("-- exit 6\n"), "{said}");
+    let output = fake.run_as(&user, "deploy --plan saved").await;
+    assert!(output.contains("E0218") && output.ends_with("-- exit 6\n"), "{output}");
     let sent = fake.changes().join("\n");
     assert!(sent.contains(r#""plan":"f00d""#) && sent.contains(r#""image":"web:2""#), "{sent}");
     let odd = fake.run_as(&user, "deploy --plan web.json").await;
@@ -71,7 +71,7 @@ async fn plan_is_printed_saved_and_applied() {
 async fn empty_plan_exits_0() {
     let user = User { stdin: FILE.to_owned(), ..User::default() };
     let nothing = json!({ "token": "f00d", "changes": 0, "apps": [], "unchanged": ["/demo/web"] });
-    let fake = Fake::new().on("POST /v3/plan?strict=true", 200, nothing);
+    let fake = FakeServer::new().on("POST /v3/plan?strict=true", 200, nothing);
     check(
         &fake.run_as(&user, "plan - --detailed-exit-code").await,
         "

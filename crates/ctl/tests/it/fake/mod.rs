@@ -3,7 +3,7 @@
 pub(crate) mod wire;
 
 use clap::FromArgMatches as _;
-use ctl::{Args, Global, Io, Pace, Verb};
+use ctl::{Args, CliCommand, Global, Io, PollIntervals};
 use std::collections::VecDeque;
 use std::future::{Future, pending};
 use std::io::{self, BufRead, BufReader, Cursor, Read, Write};
@@ -18,20 +18,20 @@ use std::time::Duration;
 pub(crate) const NOW_MS: u64 = 1_795_238_692_000;
 
 /// A server that returns scripted responses.
-pub(crate) struct Fake {
+pub(crate) struct FakeServer {
     url: String,
     script: Arc<Mutex<Script>>,
 }
 
 #[derive(Default)]
 struct Script {
-    answers: VecDeque<Answer>,
-    asked: Vec<String>,
+    responses: VecDeque<ScriptedResponse>,
+    requests: Vec<String>,
     /// The user names that requests carried.
     users: Vec<String>,
 }
 
-struct Answer {
+struct ScriptedResponse {
     request: String,
     status: u16,
     headers: String,
@@ -43,10 +43,10 @@ struct Answer {
 #[derive(Clone, Copy, PartialEq)]
 enum Times {
     Once,
-    Ever,
+    Repeat,
 }
 
-impl Fake {
+impl FakeServer {
     /// Starts a server with an empty script.
     pub(crate) fn new() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("bind a port");
@@ -64,27 +64,28 @@ impl Fake {
 
     /// Queues a response for this method and path. It repeats if no later one is queued.
     pub(crate) fn on(self, request: &str, status: u16, body: impl std::fmt::Display) -> Self {
-        self.answer(request, status, "", body.to_string(), Times::Ever)
+        self.push_response(request, status, "", body.to_string(), Times::Repeat)
     }
 
     /// Queues a response for this method and path that is served only once.
     pub(crate) fn once(self, request: &str, status: u16, body: impl std::fmt::Display) -> Self {
-        self.answer(request, status, "", body.to_string(), Times::Once)
+        self.push_response(request, status, "", body.to_string(), Times::Once)
     }
 
     /// Like `on`, with an extra response header.
     pub(crate) fn with_header(self, request: &str, status: u16, header: &str, body: impl std::fmt::Display) -> Self {
-        self.answer(request, status, &format!("{header}\r\n"), body.to_string(), Times::Ever)
+        self.push_response(request, status, &format!("{header}\r\n"), body.to_string(), Times::Repeat)
     }
 
     /// Queues a redirect that is served only once.
     pub(crate) fn redirects_once(self, request: &str, location: &str) -> Self {
-        self.answer(request, 302, &format!("location: {location}\r\n"), String::new(), Times::Once)
+        self.push_response(request, 302, &format!("location: {location}\r\n"), String::new(), Times::Once)
     }
 
-    fn answer(self, request: &str, status: u16, headers: &str, body: String, times: Times) -> Self {
-        let answer = Answer { request: request.to_owned(), status, headers: headers.to_owned(), body, times };
-        self.script.lock().expect("lock is not poisoned").answers.push_back(answer);
+    fn push_response(self, request: &str, status: u16, headers: &str, body: String, times: Times) -> Self {
+        let response =
+            ScriptedResponse { request: request.to_owned(), status, headers: headers.to_owned(), body, times };
+        self.script.lock().expect("lock is not poisoned").responses.push_back(response);
         self
     }
 
@@ -95,7 +96,7 @@ impl Fake {
     /// Returns the requests other than `GET`, with their bodies.
     pub(crate) fn changes(&self) -> Vec<String> {
         let script = self.script.lock().expect("lock is not poisoned");
-        script.asked.iter().filter(|it| !it.starts_with("GET ")).cloned().collect()
+        script.requests.iter().filter(|it| !it.starts_with("GET ")).cloned().collect()
     }
 
     /// Returns the user names that requests carried.
@@ -104,8 +105,8 @@ impl Fake {
     }
 
     /// Returns all requests in order, including the `Last-Event-ID` of event subscribers.
-    pub(crate) fn asked(&self) -> Vec<String> {
-        self.script.lock().expect("lock is not poisoned").asked.clone()
+    pub(crate) fn requests(&self) -> Vec<String> {
+        self.script.lock().expect("lock is not poisoned").requests.clone()
     }
 
     /// Runs a command line as a CI job and returns stdout, stderr and the exit code as one string.
@@ -153,25 +154,25 @@ fn serve(stream: &TcpStream, script: &Mutex<Script>) -> io::Result<()> {
         }
         let mut body = vec![0; length];
         reader.read_exact(&mut body)?;
-        let (status, headers, answer) =
+        let (status, headers, response) =
             script.lock().expect("lock is not poisoned").next(&request, &(behind + &String::from_utf8_lossy(&body)));
         let mut writer = stream;
-        let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}\r\n", answer.len());
-        writer.write_all((head + &answer).as_bytes())?;
+        let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}\r\n", response.len());
+        writer.write_all((head + &response).as_bytes())?;
     }
 }
 
 impl Script {
     fn next(&mut self, request: &str, body: &str) -> (u16, String, String) {
-        self.asked.push(if body.is_empty() { request.to_owned() } else { format!("{request} {body}") });
-        let Some(at) = self.answers.iter().position(|it| it.request == request) else {
+        self.requests.push(if body.is_empty() { request.to_owned() } else { format!("{request} {body}") });
+        let Some(at) = self.responses.iter().position(|it| it.request == request) else {
             return (500, String::new(), format!(r#"{{"message":"no scripted response for {request}"}}"#));
         };
-        let is_last = !self.answers.iter().skip(at + 1).any(|it| it.request == request);
-        let answer = &self.answers[at];
-        let given = (answer.status, answer.headers.clone(), answer.body.clone());
-        if !is_last || answer.times == Times::Once {
-            self.answers.remove(at);
+        let is_last = !self.responses.iter().skip(at + 1).any(|it| it.request == request);
+        let response = &self.responses[at];
+        let given = (response.status, response.headers.clone(), response.body.clone());
+        if !is_last || response.times == Times::Once {
+            self.responses.remove(at);
         }
         given
     }
@@ -182,7 +183,7 @@ impl Script {
 pub(crate) struct User {
     pub(crate) stdin: String,
     /// Whether stdin is a terminal.
-    pub(crate) asks: bool,
+    pub(crate) stdin_is_terminal: bool,
     /// Whether stdout and stderr are terminals.
     pub(crate) terminal: bool,
     /// The working and config directory.
@@ -202,7 +203,7 @@ pub(crate) struct User {
 impl User {
     /// An interactive user.
     pub(crate) fn at_terminal() -> Self {
-        Self { terminal: true, asks: true, ..Self::default() }
+        Self { terminal: true, stdin_is_terminal: true, ..Self::default() }
     }
 
     /// Runs a command line against `url`. If `url` is empty, `--url` is not set.
@@ -217,10 +218,10 @@ impl User {
             io.stdout = instead;
         }
         let words = std::iter::once("ekiden").chain(line.split_whitespace());
-        let program = ctl::grammar("ekiden");
+        let program = ctl::client_cli("ekiden");
         let code = match program.clone().try_get_matches_from(words) {
             Ok(matches) => {
-                let verb = Verb::from_arg_matches(&matches).expect("valid command");
+                let verb = CliCommand::from_arg_matches(&matches).expect("valid command");
                 let mut global = Global::from_arg_matches(&matches).expect("options");
                 if !url.is_empty() {
                     global.url = Some(url.to_owned());
@@ -264,7 +265,7 @@ impl User {
             stdin: Box::new(Cursor::new(self.stdin.clone().into_bytes())),
             stdout: Box::new(stdout.clone()),
             stderr: Box::new(stderr.clone()),
-            stdin_is_terminal: self.asks,
+            stdin_is_terminal: self.stdin_is_terminal,
             stdout_is_terminal: self.terminal,
             stderr_is_terminal: self.terminal,
             no_color: true,
@@ -276,7 +277,10 @@ impl User {
             var: self.var(),
             interrupted,
             now_ms: || NOW_MS,
-            pace: Pace { look: Duration::from_millis(1), heartbeat: self.heartbeat.unwrap_or(Duration::from_secs(30)) },
+            intervals: PollIntervals {
+                poll: Duration::from_millis(1),
+                heartbeat: self.heartbeat.unwrap_or(Duration::from_secs(30)),
+            },
         }
     }
 }
@@ -317,7 +321,10 @@ pub(crate) fn check(seen: &str, expect: &str) {
 
 /// Asserts the output of a command that printed `said` and left its deployment running.
 #[track_caller]
-pub(crate) fn check_started(seen: &str, said: &str) {
+pub(crate) fn check_started(seen: &str, output: &str) {
     let id = wire::ID;
-    check(seen, &format!("-- stdout\n{id}\n-- stderr\n{said}\n`ekiden deployment watch {id}` follows it\n-- exit 0\n"));
+    check(
+        seen,
+        &format!("-- stdout\n{id}\n-- stderr\n{output}\n`ekiden deployment watch {id}` follows it\n-- exit 0\n"),
+    );
 }

@@ -1,6 +1,6 @@
 //! `data snapshot`, `data list` and `data rm` report storage errors as errors.
 
-use crate::fake::Fake;
+use crate::fake::FakeServer;
 use serde_json::{Value, json};
 
 const TAKEN: &str = "2026-12-24T13:05:00.000Z";
@@ -17,18 +17,21 @@ async fn a_store_that_cannot_be_listed_is_an_error() {
     let failing = json!({ "snapshots": [], "unreachable": [{ "node": "n1", "reason": "403 Forbidden" }] });
     let remove = format!("data rm db@{TAKEN}");
     for (line, code) in [("data list db", 75), (&remove, 75), ("data snapshot db", 3)] {
-        let fake = Fake::new().on("GET /v3/data?name=/db", 200, &failing);
-        let said = fake.on("POST /v3/data", 202, snapshot(TAKEN, "making")).run(line).await;
-        assert!(said.contains("node n1: 403 Forbidden") && said.ends_with(&format!("-- exit {code}\n")), "{said}");
-        assert!(!said.contains("no snapshot"), "{said}");
+        let fake = FakeServer::new().on("GET /v3/data?name=/db", 200, &failing);
+        let output = fake.on("POST /v3/data", 202, snapshot(TAKEN, "making")).run(line).await;
+        assert!(
+            output.contains("node n1: 403 Forbidden") && output.ends_with(&format!("-- exit {code}\n")),
+            "{output}"
+        );
+        assert!(!output.contains("no snapshot"), "{output}");
     }
 }
 
 #[tokio::test]
 async fn removing_a_snapshot_that_does_not_exist_fails() {
-    let fake = Fake::new().on("GET /v3/data?name=/db", 200, json!({ "snapshots": [snapshot(TAKEN, "kept")] }));
-    let said = fake.run("data rm db@2026-12-24T13:06:00.000Z").await;
-    assert!(said.contains("there is no snapshot") && said.ends_with("-- exit 66\n"), "{said}");
+    let fake = FakeServer::new().on("GET /v3/data?name=/db", 200, json!({ "snapshots": [snapshot(TAKEN, "kept")] }));
+    let output = fake.run("data rm db@2026-12-24T13:06:00.000Z").await;
+    assert!(output.contains("there is no snapshot") && output.ends_with("-- exit 66\n"), "{output}");
     assert!(fake.changes().is_empty());
 }
 
@@ -36,9 +39,12 @@ async fn removing_a_snapshot_that_does_not_exist_fails() {
 async fn warns_when_old_snapshots_were_not_removed() {
     let list = json!({ "snapshots": [snapshot(TAKEN, "kept"), snapshot("2026-12-23T13:05:00.000Z", "kept")] });
     for (keep, warns) in [(1, true), (2, false)] {
-        let fake =
-            Fake::new().on("POST /v3/data", 202, snapshot(TAKEN, "making")).on("GET /v3/data?name=/db", 200, &list);
-        let said = fake.run(&format!("data snapshot db --keep {keep}")).await;
-        assert!(said.contains("warning: 2 snapshots") == warns && said.ends_with("-- exit 0\n"), "{said}");
+        let fake = FakeServer::new().on("POST /v3/data", 202, snapshot(TAKEN, "making")).on(
+            "GET /v3/data?name=/db",
+            200,
+            &list,
+        );
+        let output = fake.run(&format!("data snapshot db --keep {keep}")).await;
+        assert!(output.contains("warning: 2 snapshots") == warns && output.ends_with("-- exit 0\n"), "{output}");
     }
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::peers::tests::identity;
-use crate::recovery::Remains;
+use crate::recovery::StoppedServer;
 use crate::restoring::{self, restore};
 use crate::start;
 use identity::Role;
@@ -10,9 +10,9 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 /// Timeout for each test step.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-struct Running {
+struct TestServer {
     control: Control,
     link: String,
     dir: tempfile::TempDir,
@@ -20,7 +20,7 @@ struct Running {
     ended: oneshot::Receiver<replica::Error>,
 }
 
-impl Running {
+impl TestServer {
     /// Starts a server that bootstraps a cluster alone, or joins the servers in `joined`.
     async fn start(id: u64, joined: Option<BTreeMap<u64, String>>, dir: tempfile::TempDir) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -34,7 +34,7 @@ impl Running {
             data_dir: dir.path().to_owned(),
             tick: Duration::from_millis(100),
             snapshot_entries: 10_000,
-            holds_formats: false,
+            pin_format_version: false,
             enrollment: crate::Enrollment::default(),
             settings: Settings::default(),
         };
@@ -47,31 +47,31 @@ impl Running {
         Self { control, link, dir, shutdown, ended }
     }
 
-    fn told(&self) -> BTreeMap<u64, String> {
+    fn addresses(&self) -> BTreeMap<u64, String> {
         BTreeMap::from([(self.control.inner.id, self.link.clone())])
     }
 
     /// Waits until this server sees these voters.
-    async fn voters(&self, expect: &[u64]) {
-        self.group(expect, &[]).await;
+    async fn wait_for_voters(&self, expect: &[u64]) {
+        self.wait_for_membership(expect, &[]).await;
     }
 
     /// Waits until this server sees these voters and unresponsive members.
-    async fn group(&self, voters: &[u64], silent: &[u64]) {
+    async fn wait_for_membership(&self, voters: &[u64], silent: &[u64]) {
         let mut watch = self.control.inner.replica.watch();
-        let is_so = watch.wait_for(|it| it.group.voters == voters && it.group.silent == silent);
-        let is_so = tokio::time::timeout(PATIENCE, is_so).await.is_ok();
+        let is_so = watch.wait_for(|it| it.group.voters == voters && it.group.unresponsive == silent);
+        let is_so = tokio::time::timeout(TIMEOUT, is_so).await.is_ok();
         let group = self.control.inner.replica.watch().borrow().group.clone();
         assert!(is_so, "expected voters {voters:?} with {silent:?} unresponsive: {group:?}");
     }
 
     async fn remove(&self, member: u64) -> Result<Applied, SubmitError> {
-        self.control.submit(Principal::at("test".to_owned()), Command::RemoveMember { member }).await
+        self.control.submit(Principal::anonymous("test".to_owned()), Command::RemoveMember { member }).await
     }
 
     /// Waits for a fatal error and returns it.
-    async fn reason(self) -> String {
-        tokio::time::timeout(PATIENCE, self.ended).await.expect("the server exits").unwrap().to_string()
+    async fn exit_reason(self) -> String {
+        tokio::time::timeout(TIMEOUT, self.ended).await.expect("the server exits").unwrap().to_string()
     }
 
     /// Stops the server and returns its directory.
@@ -87,122 +87,122 @@ impl Running {
     }
 }
 
-fn new() -> tempfile::TempDir {
+fn temp_dir() -> tempfile::TempDir {
     tempfile::tempdir().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn grows_from_one_server_and_notifies_removed_ones() {
-    let one = Running::start(1, None, new()).await;
-    one.voters(&[1]).await;
+    let one = TestServer::start(1, None, temp_dir()).await;
+    one.wait_for_voters(&[1]).await;
     assert_eq!(
-        [one.control.admit(Invited::Member(None)).await, one.control.admit(Invited::Member(None)).await],
+        [one.control.admit(JoinRole::Member(None)).await, one.control.admit(JoinRole::Member(None)).await],
         [Ok(2), Ok(3)],
         "each ID is assigned once"
     );
-    let two = Running::start(2, Some(one.told()), new()).await;
-    let three = Running::start(3, Some(one.told()), new()).await;
+    let two = TestServer::start(2, Some(one.addresses()), temp_dir()).await;
+    let three = TestServer::start(3, Some(one.addresses()), temp_dir()).await;
     for member in [&one, &two, &three] {
-        member.voters(&[1, 2, 3]).await;
+        member.wait_for_voters(&[1, 2, 3]).await;
         assert_eq!(member.control.members().keys().collect::<Vec<_>>(), [&1, &2, &3]);
     }
 
     // A server that lost its disk cannot rejoin with the same ID.
     drop(two.stop().await);
-    one.group(&[1, 2, 3], &[2]).await;
+    one.wait_for_membership(&[1, 2, 3], &[2]).await;
     let refused = one.remove(3).await.unwrap_err();
     assert!(refused.to_string().contains("these are silent: member 2"), "{refused}");
-    let reason = Running::start(2, Some(one.told()), new()).await.reason().await;
+    let reason = TestServer::start(2, Some(one.addresses()), temp_dir()).await.exit_reason().await;
     assert!(reason.starts_with("member 2 has lost its disk") && reason.ends_with("`ekiden server invite member`"));
-    assert!(one.control.admit(Invited::Member(Some(2))).await.is_err());
+    assert!(one.control.admit(JoinRole::Member(Some(2))).await.is_err());
 
     one.remove(2).await.unwrap();
-    one.voters(&[1, 3]).await;
-    let four = Running::start(4, Some(three.told()), new()).await;
-    four.voters(&[1, 3, 4]).await;
+    one.wait_for_voters(&[1, 3]).await;
+    let four = TestServer::start(4, Some(three.addresses()), temp_dir()).await;
+    four.wait_for_voters(&[1, 3, 4]).await;
     one.remove(3).await.unwrap();
-    let reason = three.reason().await;
+    let reason = three.exit_reason().await;
     assert!(reason.starts_with("member 3 was removed"), "{reason}");
-    one.voters(&[1, 4]).await;
+    one.wait_for_voters(&[1, 4]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn recovers_from_quorum_loss_and_rejects_old_servers() {
-    let one = Running::start(1, None, new()).await;
-    let two = Running::start(2, Some(one.told()), new()).await;
-    let three = Running::start(3, Some(one.told()), new()).await;
+    let one = TestServer::start(1, None, temp_dir()).await;
+    let two = TestServer::start(2, Some(one.addresses()), temp_dir()).await;
+    let three = TestServer::start(3, Some(one.addresses()), temp_dir()).await;
     for it in [&one, &two, &three] {
-        it.voters(&[1, 2, 3]).await;
+        it.wait_for_voters(&[1, 2, 3]).await;
     }
     let cluster = one.control.local().cluster();
-    let mut told = one.told();
+    let mut reported = one.addresses();
     let (left, other) = (three.stop().await, two.stop().await);
     drop(one.stop().await);
 
-    let remains = Remains::read(left.path(), "test", 3).unwrap();
+    let remains = StoppedServer::read(left.path(), "test", 3).unwrap();
     assert_eq!(remains.others().iter().collect::<Vec<_>>(), [&1, &2]);
-    remains.go_on_alone().unwrap();
-    let three = Running::start(3, Some(told.clone()), left).await;
-    three.voters(&[3]).await;
+    remains.force_single_member().unwrap();
+    let three = TestServer::start(3, Some(reported.clone()), left).await;
+    three.wait_for_voters(&[3]).await;
     let view = three.control.view(Freshness::Linearizable).await.expect("it is the leader");
     assert_eq!((view.cluster(), view.members().keys().collect::<Vec<_>>()), (cluster, vec![&3]));
 
-    told.insert(3, three.link.clone());
-    let reason = Running::start(2, Some(told), other).await.reason().await;
+    reported.insert(3, three.link.clone());
+    let reason = TestServer::start(2, Some(reported), other).await.exit_reason().await;
     assert!(reason.starts_with("member 2 was removed"), "{reason}");
-    let new = Running::start(4, Some(three.told()), new()).await;
-    new.voters(&[3, 4]).await;
+    let new = TestServer::start(4, Some(three.addresses()), temp_dir()).await;
+    new.wait_for_voters(&[3, 4]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restores_from_snapshot_with_new_server_id() {
-    let one = Running::start(1, None, new()).await;
-    let two = Running::start(2, Some(one.told()), new()).await;
-    one.voters(&[1, 2]).await;
-    two.voters(&[1, 2]).await;
+    let one = TestServer::start(1, None, temp_dir()).await;
+    let two = TestServer::start(2, Some(one.addresses()), temp_dir()).await;
+    one.wait_for_voters(&[1, 2]).await;
+    two.wait_for_voters(&[1, 2]).await;
     let saved = State::clone(&*one.control.view(Freshness::Linearizable).await.unwrap());
-    let (cluster, mut told) = (saved.cluster(), one.told());
+    let (cluster, mut reported) = (saved.cluster(), one.addresses());
     let other = two.stop().await;
     let first = one.stop().await;
 
     let taken = restore(first.path(), "test", saved.clone(), SystemTime::now()).unwrap_err();
-    assert!(matches!(taken, restoring::Error::Taken { .. }), "{taken}");
-    let dir = new();
+    assert!(matches!(taken, restoring::Error::NotEmpty { .. }), "{taken}");
+    let dir = temp_dir();
     let early = restore(dir.path(), "test", saved.clone(), SystemTime::UNIX_EPOCH).unwrap_err();
     assert!(matches!(early, restoring::Error::Clock), "{early}");
     assert_eq!(restore(dir.path(), "test", saved.clone(), SystemTime::now()).unwrap(), 3);
-    let three = Running::start(3, None, dir).await;
-    three.voters(&[3]).await;
+    let three = TestServer::start(3, None, dir).await;
+    three.wait_for_voters(&[3]).await;
     let view = three.control.view(Freshness::Linearizable).await.expect("it is the leader");
     assert_eq!((view.cluster(), view.members().keys().collect::<Vec<_>>()), (cluster, vec![&3]));
     assert!(view.index() > saved.index() + 1_000_000_000 && view.gaps().len() == 1);
     drop(view);
     // It restarts from its own log.
-    let three = Running::start(3, None, three.stop().await).await;
-    three.voters(&[3]).await;
+    let three = TestServer::start(3, None, three.stop().await).await;
+    three.wait_for_voters(&[3]).await;
 
     // An old server is rejected, and new ones can join.
-    told.insert(3, three.link.clone());
-    let reason = Running::start(2, Some(told), other).await.reason().await;
+    reported.insert(3, three.link.clone());
+    let reason = TestServer::start(2, Some(reported), other).await.exit_reason().await;
     assert!(reason.starts_with("member 2 was removed"), "{reason}");
-    let four = Running::start(4, Some(three.told()), new()).await;
-    three.voters(&[3, 4]).await;
+    let four = TestServer::start(4, Some(three.addresses()), temp_dir()).await;
+    three.wait_for_voters(&[3, 4]).await;
     assert_eq!(four.control.view(Freshness::Linearizable).await.unwrap().cluster(), cluster);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn diverged_server_exits() {
-    let first = Running::start(1, None, tempfile::tempdir().unwrap()).await;
-    first.voters(&[1]).await;
-    let second = Running::start(2, Some(first.told()), tempfile::tempdir().unwrap()).await;
-    let mut third = Running::start(3, Some(first.told()), tempfile::tempdir().unwrap()).await;
-    first.voters(&[1, 2, 3]).await;
+    let first = TestServer::start(1, None, tempfile::tempdir().unwrap()).await;
+    first.wait_for_voters(&[1]).await;
+    let second = TestServer::start(2, Some(first.addresses()), tempfile::tempdir().unwrap()).await;
+    let mut third = TestServer::start(3, Some(first.addresses()), tempfile::tempdir().unwrap()).await;
+    first.wait_for_voters(&[1, 2, 3]).await;
     let compare = || first.control.submit(Principal::Leader, Command::Compare {});
 
     compare().await.unwrap();
     let mut watch = first.control.replica().watch();
-    let all_said = |it: &replica::Seen<Arc<State>>| it.view.comparison().sums.len() == 3;
-    let seen = tokio::time::timeout(PATIENCE, watch.wait_for(all_said))
+    let all_said = |it: &replica::ReplicaState<Arc<State>>| it.view.comparison().sums.len() == 3;
+    let seen = tokio::time::timeout(TIMEOUT, watch.wait_for(all_said))
         .await
         .expect("all servers report a checksum")
         .unwrap()
@@ -213,12 +213,12 @@ async fn diverged_server_exits() {
     // Simulate a bit flip with a forged checksum. The server may report its real one first, so retry.
     loop {
         let index = compare().await.unwrap().index;
-        let lie = Command::Compared { member: 3, index, sum: cluster::Sum(0, 0) };
+        let lie = Command::Compared { member: 3, index, sum: cluster::Hash128(0, 0) };
         if first.control.submit(Principal::Member(3), lie).await.is_ok() {
             break;
         }
     }
-    let error = tokio::time::timeout(PATIENCE, &mut third.ended).await.expect("the server exits").unwrap();
-    assert!(matches!(error, replica::Error::Strayed { member: 3, .. }), "{error}");
+    let error = tokio::time::timeout(TIMEOUT, &mut third.ended).await.expect("the server exits").unwrap();
+    assert!(matches!(error, replica::Error::Diverged { member: 3, .. }), "{error}");
     assert!(second.control.view(Freshness::Linearizable).await.is_ok(), "the other servers continue");
 }

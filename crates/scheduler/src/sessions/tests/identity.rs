@@ -1,22 +1,22 @@
 //! Agent identity: renamed nodes and copied data directories.
 
 use super::*;
-use model::catalog::{Gone, Writer};
+use model::catalog::{GoneWriters, Writer};
 
-impl Desk {
+impl Harness {
     /// Connects as the agent process identified by `life`.
     fn dial_as(&mut self, node: NodeDescription, life: u64, taken_in: bool) -> LinkId {
         self.next_link += 1;
         assert!(self.sessions.open(self.next_link, PROTOCOL, false, Timestamp(self.clock)));
         let hello =
             FromAgent::Hello { protocol: PROTOCOL, cluster: None, node, life, taken_in, relay: false, opens: false };
-        self.say(self.next_link, hello);
+        self.receive(self.next_link, hello);
         self.next_link
     }
 
-    fn is_refused(&mut self, link: LinkId) {
-        let letters = self.letters(link);
-        let Some(Letter::Say(ToAgent::Refused { reason })) = letters.first() else { panic!("{letters:?}") };
+    fn assert_rejected(&mut self, link: LinkId) {
+        let letters = self.actions(link);
+        let Some(LinkAction::Send(ToAgent::Refused { reason })) = letters.first() else { panic!("{letters:?}") };
         assert!(reason.contains("was copied") && reason.contains("n1 (10.0.0.1)"), "{reason}");
         self.sessions.closed(link, Timestamp(self.clock));
     }
@@ -24,53 +24,53 @@ impl Desk {
 
 #[test]
 fn renamed_node_heartbeats_count_before_registration() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     let renamed = NodeDescription { id: NodeId::new("other"), ..node(1) };
     let link = desk.dial(renamed, false);
-    assert_eq!(desk.heard(), ["n1"], "counted under the old name");
-    desk.answer(&Answer::NotNow);
-    desk.say(link, FromAgent::Alive);
-    assert_eq!(desk.heard(), ["n1"]);
-    desk.pass(1_000);
-    desk.answer(&Answer::Done);
-    assert!(matches!(desk.letters(link)[0], Letter::Say(ToAgent::Welcome { .. })));
-    assert_eq!(desk.heard(), ["other"]);
+    assert_eq!(desk.heartbeats(), ["n1"], "counted under the old name");
+    desk.complete_requests(&LogResult::RetryLater);
+    desk.receive(link, FromAgent::Alive);
+    assert_eq!(desk.heartbeats(), ["n1"]);
+    desk.advance(1_000);
+    desk.complete_requests(&LogResult::Done);
+    assert!(matches!(desk.actions(link)[0], LinkAction::Send(ToAgent::Welcome { .. })));
+    assert_eq!(desk.heartbeats(), ["other"]);
 }
 
 #[test]
 fn detects_copied_identity_after_leader_change() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     let original = desk.dial_as(node(1), 10, true);
-    desk.answer(&Answer::Done);
-    assert!(matches!(desk.letters(original)[0], Letter::Say(ToAgent::Welcome { .. })));
+    desk.complete_requests(&LogResult::Done);
+    assert!(matches!(desk.actions(original)[0], LinkAction::Send(ToAgent::Welcome { .. })));
     let copy = desk.dial_as(node(1), 11, false);
-    assert_eq!(desk.letters(copy), elsewhere(None), "the original may have exited without disconnecting");
-    desk.pass(1_000);
-    desk.say(original, FromAgent::Alive);
-    desk.letters(original);
+    assert_eq!(desk.actions(copy), redirected(None), "the original may have exited without disconnecting");
+    desk.advance(1_000);
+    desk.receive(original, FromAgent::Alive);
+    desk.actions(original);
     let copy = desk.dial_as(node(1), 11, false);
-    desk.is_refused(copy);
-    desk.is_refused(original);
+    desk.assert_rejected(copy);
+    desk.assert_rejected(original);
     desk.apply(Command::Lose { node: NodeId::new("n1") });
-    desk.sessions.follow(Some(2));
-    desk.sessions.take_office(Timestamp(desk.clock));
+    desk.sessions.become_follower(Some(2));
+    desk.sessions.become_leader(Timestamp(desk.clock));
 
     let copy = desk.dial_as(node(1), 11, false);
-    assert_eq!(desk.letters(copy), elsewhere(None), "the original may be looking for the new leader");
-    desk.pass(100);
+    assert_eq!(desk.actions(copy), redirected(None), "the original may be looking for the new leader");
+    desk.advance(100);
     let original = desk.dial_as(node(1), 10, true);
-    assert_eq!(desk.letters(original), elsewhere(None), "the copy was seen but may have exited");
-    desk.pass(1_000);
+    assert_eq!(desk.actions(original), redirected(None), "the copy was seen but may have exited");
+    desk.advance(1_000);
     for life in [11, 10] {
         let link = desk.dial_as(node(1), life, life == 10);
-        desk.is_refused(link);
+        desk.assert_rejected(link);
     }
     // Stop the copy.
     for _ in 0..4 {
-        desk.pass(5_000);
+        desk.advance(5_000);
         let link = desk.dial_as(node(1), 10, true);
-        desk.answer(&Answer::Done);
-        if matches!(desk.letters(link)[0], Letter::Say(ToAgent::Welcome { .. })) {
+        desk.complete_requests(&LogResult::Done);
+        if matches!(desk.actions(link)[0], LinkAction::Send(ToAgent::Welcome { .. })) {
             return;
         }
         desk.sessions.closed(link, Timestamp(desk.clock));
@@ -80,36 +80,36 @@ fn detects_copied_identity_after_leader_change() {
 
 #[test]
 fn restarting_agent_is_not_treated_as_copy() {
-    let mut desk = Desk::new();
+    let mut desk = Harness::new();
     let link = desk.dial_as(node(1), 10, true);
-    desk.answer(&Answer::Done);
-    desk.letters(link);
+    desk.complete_requests(&LogResult::Done);
+    desk.actions(link);
     desk.sessions.closed(link, Timestamp(desk.clock));
-    desk.heard();
+    desk.heartbeats();
     for life in 11..15 {
-        desk.pass(500);
+        desk.advance(500);
         let link = desk.dial_as(node(1), life, false);
-        assert_eq!(desk.letters(link), elsewhere(None), "process {life}");
-        assert_eq!(desk.heard(), ["n1"]);
+        assert_eq!(desk.actions(link), redirected(None), "process {life}");
+        assert_eq!(desk.heartbeats(), ["n1"]);
         desk.sessions.closed(link, Timestamp(desk.clock));
     }
-    desk.pass(15_000);
+    desk.advance(15_000);
     let link = desk.dial_as(node(1), 14, false);
-    desk.answer(&Answer::Done);
-    assert!(matches!(desk.letters(link)[0], Letter::Say(ToAgent::Welcome { .. })));
+    desk.complete_requests(&LogResult::Done);
+    assert!(matches!(desk.actions(link)[0], LinkAction::Send(ToAgent::Welcome { .. })));
 }
 
 #[test]
 fn reports_consul_writers_that_left_the_cluster() {
-    let mut desk = Desk::new();
-    let link = desk.joined(1);
+    let mut desk = Harness::new();
+    let link = desk.join(1);
     let named = |it: &str| Writer::Named(NodeId::new(it));
     let gone = BTreeSet::from([Writer::Agent(77), named("before")]);
     let writers = gone.iter().cloned().chain([Writer::Agent(1), named("n1")]).collect();
-    desk.say(link, FromAgent::Writers { writers });
-    let gone = Gone { as_of: desk.state.index(), writers: gone };
-    assert_eq!(desk.letters(link), [Letter::Say(ToAgent::Gone { gone })]);
+    desk.receive(link, FromAgent::Writers { writers });
+    let gone = GoneWriters { as_of: desk.state.index(), writers: gone };
+    assert_eq!(desk.actions(link), [LinkAction::Send(ToAgent::Gone { gone })]);
     let many = (0..=model::catalog::MAX_WRITERS as u64).map(Writer::Agent).collect();
-    desk.say(link, FromAgent::Writers { writers: many });
-    assert_eq!(desk.letters(link), [Letter::End], "the list exceeds the limit");
+    desk.receive(link, FromAgent::Writers { writers: many });
+    assert_eq!(desk.actions(link), [LinkAction::Close], "the list exceeds the limit");
 }

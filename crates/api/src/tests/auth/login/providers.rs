@@ -1,11 +1,11 @@
 //! The device flow and ID token checks, against a mock with the rules of different providers.
 
-use crate::login::{DeviceClient, Fault, Grant, Login, Progress, Provider};
+use crate::login::{DeviceClient, DevicePoll, Grant, LoginError, OidcConfig, Provider};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use cluster::{Role, Sum};
+use cluster::{Hash128, Role};
 use http::{HeaderMap, StatusCode, header};
 use openidconnect::PrivateSigningKey as _;
 use openidconnect::core::{CoreEdDsaPrivateSigningKey, CoreJwsSigningAlgorithm};
@@ -107,13 +107,13 @@ impl Mock {
     }
 
     /// Logs in with the public client `cli`.
-    async fn log_in(self) -> Result<Option<Role>, Fault> {
+    async fn log_in(self) -> Result<Option<Role>, LoginError> {
         log_in(login(self.start().await.0, Some(("cli", None)))).await
     }
 }
 
-fn login(issuer: String, device_client: Option<(&str, Option<&str>)>) -> Login {
-    Login {
+fn login(issuer: String, device_client: Option<(&str, Option<&str>)>) -> OidcConfig {
+    OidcConfig {
         name: "Example ID".to_owned(),
         issuer,
         client_id: "web".to_owned(),
@@ -123,18 +123,18 @@ fn login(issuer: String, device_client: Option<(&str, Option<&str>)>) -> Login {
         scopes: Vec::new(),
         name_claim: "email".to_owned(),
         groups_claim: "groups".to_owned(),
-        lasts: Duration::from_hours(12),
+        session_ttl: Duration::from_hours(12),
         groups: vec![Grant::parse("pay", "deployer", "/").unwrap(), Grant::parse("*", "viewer", "/").unwrap()],
     }
 }
 
 /// Runs the device flow with one poll. Returns `None` while the login is pending.
-async fn log_in(login: Login) -> Result<Option<Role>, Fault> {
+async fn log_in(login: OidcConfig) -> Result<Option<Role>, LoginError> {
     let provider = Provider::new(login);
     let device = provider.begin_device().await?;
-    match provider.look_at_device(device.device_code().secret(), 5).await? {
-        Progress::Done(person) => provider.login.terms(&person, Sum(1, 2)).map(|it| Some(it.role)),
-        Progress::Waits(_) => Ok(None),
+    match provider.poll_device(device.device_code().secret(), 5).await? {
+        DevicePoll::Done(person) => provider.login.token_options(&person, Hash128(1, 2)).map(|it| Some(it.role)),
+        DevicePoll::Pending(_) => Ok(None),
     }
 }
 
@@ -167,7 +167,7 @@ async fn understands_the_polling_errors_of_google_and_entra_id() {
     let poll = |error| Mock { error: Some(error), ..Mock::default() }.log_in();
     assert_eq!(poll("authorization_pending").await, Ok(None));
     for error in ["authorization_declined", "bad_verification_code"] {
-        assert!(matches!(poll(error).await, Err(Fault::Unfinished(_))), "{error}");
+        assert!(matches!(poll(error).await, Err(LoginError::Incomplete(_))), "{error}");
     }
 }
 
@@ -193,8 +193,8 @@ async fn looks_up_groups_after_an_overage_and_never_guesses_a_role() {
         let mock = |graph_status| Mock { claims: claims.clone(), graph_status, ..Mock::default() };
         assert_eq!(mock(StatusCode::OK).log_in().await, Ok(Some(Role::Deployer)));
         let denied = mock(StatusCode::FORBIDDEN).log_in().await;
-        assert!(matches!(&denied, Err(Fault::Unfit(it)) if it.contains("User.Read")), "{denied:?}");
-        assert!(matches!(mock(StatusCode::TOO_MANY_REQUESTS).log_in().await, Err(Fault::Away(_))));
+        assert!(matches!(&denied, Err(LoginError::Misconfigured(it)) if it.contains("User.Read")), "{denied:?}");
+        assert!(matches!(mock(StatusCode::TOO_MANY_REQUESTS).log_in().await, Err(LoginError::Unavailable(_))));
 
         let mut without_groups = login(mock(StatusCode::FORBIDDEN).start().await.0, Some(("cli", None)));
         without_groups.groups.remove(0);

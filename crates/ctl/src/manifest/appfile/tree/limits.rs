@@ -1,6 +1,6 @@
 //! Checks a YAML or JSON file against the limits on nesting and expansion, without expanding its aliases.
 
-use super::{Fault, NAME_MAX, Place};
+use super::{Diagnostic, NAME_MAX, Position};
 use crate::text::input::{self, MAX_BYTES, MAX_DEPTH, MAX_VALUES};
 use serde_saphyr::granit_parser::{ErrorKind, Event, Marker, Options, Parser};
 use std::collections::BTreeMap;
@@ -31,11 +31,11 @@ fn too_deep() -> String {
     input::too_deep("lists and maps")
 }
 
-impl Fault {
+impl Diagnostic {
     /// Returns the first position at which a file exceeds a limit. Syntax errors are left to the parser that builds the
     /// tree.
     pub(crate) fn exceeded_limit(text: &str) -> Option<Self> {
-        let fault = |at: &Marker, what| Self::new(Place { line: at.line(), column: at.col() + 1, length: 1 }, what);
+        let fault = |at: &Marker, what| Self::new(Position { line: at.line(), column: at.col() + 1, length: 1 }, what);
         let mut options = Options::default();
         options.simple_key_max_lookahead = NAME_MAX;
         let mut anchors: BTreeMap<usize, Size> = BTreeMap::new();

@@ -1,7 +1,7 @@
 //! Compose projects as users write them, through `ekiden init --from` and `ekiden secret import`.
 
 use crate::fake::wire::V2;
-use crate::fake::{Fake, User, check};
+use crate::fake::{FakeServer, User, check};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
@@ -49,7 +49,7 @@ impl Project {
     async fn import(&self, options: &str, existing: &[&str], paths: &[&str]) -> (String, Vec<String>) {
         let secret = |path: &&str| json!({ "path": path, "version": V2, "by": "anna", "users": [] });
         let list = json!({ "secrets": existing.iter().map(secret).collect::<Vec<_>>() });
-        let fake = Fake::new().on("GET /v3/secrets", 200, list);
+        let fake = FakeServer::new().on("GET /v3/secrets", 200, list);
         let fake = paths.iter().fold(fake, |fake, it| fake.on(&format!("PUT /v3/secrets{it}"), 200, secret(it)));
         let seen = fake.run_as(&self.user, &format!("secret import --from compose.yaml {options}")).await;
         let sent = |change: &String| {

@@ -1,0 +1,115 @@
+//! Serves queries from servers. Each uses its own connection, so it cannot delay assignments or heartbeats.
+
+use crate::data::Data;
+use crate::docker::Docker;
+use crate::driver::Event;
+use crate::exec;
+use crate::logs::{self, LogStore};
+use crate::stats::Meter;
+use identity::{Identity, Stream};
+use link::{Error, Greeting, Link};
+use model::protocol::{
+    AgentQuery, DataQuery, DataResponse, ImageQuery, ImageResponse, OrphanResponse, StatsQuery, StatsResponse,
+};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::time::timeout;
+
+/// Timeout for connecting to the server and receiving its query.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for sending one short response.
+const SEND_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum number of concurrent queries.
+const QUERIES_MAX: usize = 64;
+
+/// Serves queries. Clones share the concurrency limit.
+#[derive(Clone)]
+pub(crate) struct QueryHandler {
+    identity: Identity,
+    log_store: LogStore,
+    docker: Docker,
+    meter: Meter,
+    data: Data,
+    /// The agent's event loop, which tracks the instances.
+    events: mpsc::UnboundedSender<Event>,
+    permits: Arc<Semaphore>,
+}
+
+impl QueryHandler {
+    pub(crate) fn new(
+        identity: Identity,
+        log_store: LogStore,
+        docker: Docker,
+        meter: Meter,
+        data: Data,
+        events: mpsc::UnboundedSender<Event>,
+    ) -> Self {
+        Self { identity, log_store, docker, meter, data, events, permits: Arc::new(Semaphore::new(QUERIES_MAX)) }
+    }
+
+    /// Serves the query that `server` holds under `ticket`. Queries over the limit are dropped, which the server
+    /// reports to its caller.
+    pub(crate) async fn handle(self, server: String, ticket: u64) {
+        let Ok(_turn) = Arc::clone(&self.permits).try_acquire_owned() else {
+            return tracing::warn!("dropping a query: {QUERIES_MAX} are already in progress");
+        };
+        if let Err(error) = self.serve(&server, ticket).await {
+            tracing::debug!(server, %error, "query connection closed early");
+        }
+    }
+
+    async fn serve(&self, server: &str, ticket: u64) -> Result<(), Error> {
+        let asked = async {
+            let mut link = Link::new(self.identity.connect(server, None).await?);
+            link.send(&Greeting::<()>::Stream { ticket, relay: true, passed_on: None }).await?;
+            let question: AgentQuery = link.receive().await?;
+            Ok::<_, Error>((link, question))
+        };
+        let (link, question) = timeout(QUERY_TIMEOUT, asked).await.map_err(|_| Error::TooSlow)??;
+        match question {
+            AgentQuery::Logs(query) => logs::serve_query(&self.log_store, &self.docker, query, link).await,
+            AgentQuery::Stats(query) => self.send_stats(&query, link).await,
+            AgentQuery::Image(query) => self.send_image(&query, link).await,
+            AgentQuery::Orphans => self.send_orphans(link).await,
+            AgentQuery::Data(query) => self.send_data(query, link).await,
+            AgentQuery::Exec(query) => exec::serve(&self.docker, query, link).await,
+        }
+    }
+
+    async fn send_image(&self, query: &ImageQuery, mut link: Link<Stream>) -> Result<(), Error> {
+        let response =
+            Some(self.docker.resolve(&query.name, query.login.as_ref()).await).filter(|it| *it != ImageResponse::End);
+        for response in response.iter().chain([&ImageResponse::End]) {
+            timeout(SEND_TIMEOUT, link.send(response)).await.map_err(|_| Error::TooSlow)??;
+        }
+        Ok(())
+    }
+
+    async fn send_data(&self, query: DataQuery, mut link: Link<Stream>) -> Result<(), Error> {
+        let responses = self.data.handle(&self.docker, query).await;
+        let responses = responses.unwrap_or_else(|reason| vec![DataResponse::Failed { reason }]);
+        for response in responses.iter().chain([&DataResponse::End]) {
+            timeout(SEND_TIMEOUT, link.send(response)).await.map_err(|_| Error::TooSlow)??;
+        }
+        Ok(())
+    }
+
+    async fn send_orphans(&self, mut link: Link<Stream>) -> Result<(), Error> {
+        let (response, answered) = oneshot::channel();
+        // If the event loop has exited, the agent is shutting down.
+        let _ = self.events.send(Event::OrphanQuery(response));
+        for it in answered.await.unwrap_or_default() {
+            let response = OrphanResponse::Remembered(Box::new(it));
+            timeout(SEND_TIMEOUT, link.send(&response)).await.map_err(|_| Error::TooSlow)??;
+        }
+        timeout(SEND_TIMEOUT, link.send(&OrphanResponse::End)).await.map_err(|_| Error::TooSlow)?
+    }
+
+    async fn send_stats(&self, query: &StatsQuery, mut link: Link<Stream>) -> Result<(), Error> {
+        for some in self.meter.query(query) {
+            timeout(SEND_TIMEOUT, link.send(&StatsResponse::Used(some))).await.map_err(|_| Error::TooSlow)??;
+        }
+        timeout(SEND_TIMEOUT, link.send(&StatsResponse::End)).await.map_err(|_| Error::TooSlow)?
+    }
+}

@@ -1,0 +1,86 @@
+//! Deploy requests: idempotent app changes whose outcome the client waits for.
+//!
+//! A repeated request is applied only once. Its deployment covers every app in the request, including those whose
+//! definition is unchanged but that are not running as desired. A request that matches a deployment in progress returns
+//! that deployment.
+
+use super::deploy::{Target, Targets};
+use crate::apply::Applier;
+use crate::command::{DeployCommand, Rejected};
+use crate::scheduling::rollout;
+use crate::state::State;
+use model::{
+    App, CompletedRequest, DeploymentId, GroupSpec, IDEMPOTENCY_KEYS_MAX, IDEMPOTENCY_TTL_MS, IdempotencyKey, PathId,
+};
+
+impl Applier<'_> {
+    pub(crate) fn apply_deploy_request(
+        &mut self,
+        order: DeployCommand,
+        groups: Vec<(PathId, Option<GroupSpec>)>,
+    ) -> Result<(), Rejected> {
+        let DeployCommand { apps, force, once, terms } = order;
+        if let Some(before) = once.and_then(|it| self.state.completed_request(it)) {
+            if once.is_some_and(|it| it.body != before.once.body) {
+                return Err(Rejected::KeyTaken { deployment: before.deployment });
+            }
+            (self.applied.deployment, self.applied.repeated) = (Some(before.deployment), true);
+            return Ok(());
+        }
+        for (spec, expect) in &apps {
+            self.check_expectation(&spec.id, *expect)?;
+        }
+        let targets = apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)).collect();
+        let mut targets = Targets { terms, groups, is_deploy_request: true, ..Targets::of(targets) };
+        // Normalize first, or a repeated request would differ from the stored definitions.
+        self.keep_service_ports(&mut targets);
+        self.resolve_addresses(&mut targets)?;
+        self.sync_release_jobs(&mut targets)?;
+        if let Some(id) = self.matching_deployment(&targets.apps) {
+            self.applied.deployment = Some(id);
+        } else {
+            self.deploy(targets, force)?;
+        }
+        if let (Some(once), Some(deployment)) = (once, self.applied.deployment) {
+            self.record_idempotency_key(once, deployment);
+        }
+        Ok(())
+    }
+
+    /// Returns the deployment that is already rolling out all of these targets, if any.
+    fn matching_deployment(&self, targets: &[Target]) -> Option<DeploymentId> {
+        let holder = |it: &Target| self.state.live_app(it.app())?.deployment.filter(|_| !self.is_change(it));
+        let first = holder(targets.first()?)?;
+        targets.iter().all(|it| holder(it) == Some(first)).then_some(first)
+    }
+
+    fn record_idempotency_key(&mut self, once: IdempotencyKey, deployment: DeploymentId) {
+        let (now, index, state) = (self.now(), self.state.index, &mut *self.state);
+        state.answered.insert(index, CompletedRequest { once, deployment, at: now });
+        state.lookups.idempotency_keys.insert(once.key, index);
+        while let Some((index, oldest)) = state.answered.get_min().copied()
+            && (state.answered.len() > IDEMPOTENCY_KEYS_MAX || oldest.at.plus_ms(IDEMPOTENCY_TTL_MS) <= now)
+        {
+            state.answered.remove(&index);
+            // The key may have been reused since.
+            if state.lookups.idempotency_keys.get(&oldest.once.key) == Some(&index) {
+                state.lookups.idempotency_keys.remove(&oldest.once.key);
+            }
+        }
+    }
+}
+
+impl State {
+    /// Returns the result of the earlier request with this idempotency key, if it is still retained.
+    pub fn completed_request(&self, once: IdempotencyKey) -> Option<CompletedRequest> {
+        let answered = self.answered.get(self.lookups.idempotency_keys.get(&once.key)?).copied();
+        answered.filter(|it| it.at.plus_ms(IDEMPOTENCY_TTL_MS) > self.moment)
+    }
+
+    /// Returns whether an app runs exactly its desired instances on the desired version.
+    pub(crate) fn is_converged(&self, app: &App) -> bool {
+        // Evaluate it as a deployment would.
+        let turning = App { deployment: Some(DeploymentId::FIRST), held: None, ..app.clone() };
+        rollout::is_settled(self, &turning)
+    }
+}

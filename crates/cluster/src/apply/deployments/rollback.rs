@@ -1,0 +1,97 @@
+//! Rolls back and cancels deployments.
+
+use super::deploy::{Inherited, Target, Targets};
+use crate::apply::Applier;
+use crate::command::Rejected;
+use model::{App, Deployment, DeploymentId, Outcome, PathId};
+use std::sync::Arc;
+
+impl Applier<'_> {
+    pub(crate) fn roll_back(&mut self, id: DeploymentId) -> Result<(), Rejected> {
+        let deployment = self.active(id)?;
+        let targets = self.rollback_targets(&deployment)?;
+        self.check_locks(&targets)?;
+        let by = self.next_deployment();
+        self.revert(&deployment, targets, by, Outcome::RolledBack { by });
+        Ok(())
+    }
+
+    /// Returns the targets that undo a deployment's own changes. Created apps are removed and changed apps get their
+    /// old definition, keeping instances that still run it. Later changes by other deployments are preserved.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a deleted app cannot be restored because its path or external volume is now taken.
+    pub(crate) fn rollback_targets(&self, deployment: &Deployment) -> Result<Targets, Rejected> {
+        let id = deployment.id;
+        let own = deployment.changes.iter().filter(|(_, it)| !it.carried);
+        let targets = own.filter_map(|(app, change)| {
+            let still_ours = |it: &&Arc<App>| {
+                it.deployment.is_none_or(|holder| holder == id)
+                    && change.to.map_or(it.removing, |to| !it.removing && it.current.version == to)
+            };
+            let Some(record) = self.state.apps.get(app) else {
+                // The app was deleted and not recreated.
+                let grave = self.state.graves.get(app)?.get(&deployment.version)?;
+                let before = grave.versions.get(&change.from?)?;
+                return Some(Target::Spec(Box::new(before.spec.clone()), None));
+            };
+            let record = Some(record).filter(still_ours)?;
+            Some(match change.from {
+                None => Target::Removed(app.clone()),
+                Some(version) => {
+                    // Skip versions that never started.
+                    let mut earlier = record.versions.range(..=version).rev().map(|(_, it)| it);
+                    let released = earlier.find(|it| !record.gate.blocked.contains_key(&it.version));
+                    let before = record.versions.get(&version).map(|it| released.unwrap_or(it))?;
+                    Target::Spec(Box::new(before.spec.clone()), Some(before.run))
+                }
+            })
+        });
+        let mut targets = Targets { undo: true, is_rollback: true, ..Targets::of(targets.collect()) };
+        let unchanged_since = |path: &PathId| {
+            self.state
+                .groups
+                .get(path)
+                .and_then(|it| it.versions.get_max())
+                .is_some_and(|it| it.0 == deployment.version)
+        };
+        targets.groups = deployment.groups.iter().filter(|(path, _)| unchanged_since(path)).cloned().collect();
+        self.sync_release_jobs(&mut targets)?;
+        self.plan_jobs(&mut targets)?;
+        self.check_paths(&targets)?;
+        self.check_external_volumes(&targets)?;
+        Ok(targets)
+    }
+
+    /// Ends the deployment and starts a rollback with these targets.
+    pub(crate) fn revert(&mut self, deployment: &Deployment, targets: Targets, by: DeploymentId, outcome: Outcome) {
+        let changes: Vec<_> = self.unfinished(deployment).into_iter().filter(|(_, it)| it.carried).collect();
+        let inherited =
+            Inherited { target_versions: self.target_versions_of(deployment), changes, predecessors: Vec::new() };
+        self.end_deployment(deployment.id, outcome);
+        // The previous state had no cycle. If other changes have added one since, ignore the ordering.
+        let steps = self.steps(&targets, &inherited.changes).unwrap_or_default();
+        self.deploy_as(by, targets, inherited, &steps);
+        self.restore_volumes_removed_by(deployment);
+    }
+
+    /// Cancels a deployment without rolling back. Apps that it was removing are kept.
+    pub(crate) fn cancel(&mut self, id: DeploymentId) -> Result<(), Rejected> {
+        let deployment = self.active(id)?;
+        for (app, _) in deployment.changes.iter().filter(|(_, it)| !it.settled) {
+            self.check_lock(&PathId::from(app))?;
+        }
+        let changed = deployment.changes.keys().filter_map(|it| self.state.apps.get(it));
+        let staying: Vec<Arc<App>> = changed.filter(|it| it.removing && it.deployment == Some(id)).cloned().collect();
+        let spec = |it: &Arc<App>| Target::Spec(Box::new(it.current.spec.clone()), None);
+        let targets = Targets::of(staying.iter().map(spec).collect());
+        self.check_paths(&targets)?;
+        self.check_external_volumes(&targets)?;
+        for app in staying {
+            self.put_app(App { removing: false, ..App::clone(&app) });
+        }
+        self.end_deployment(id, Outcome::Cancelled);
+        Ok(())
+    }
+}

@@ -1,0 +1,247 @@
+//! Format versions, which control what may be written while servers run different releases.
+//!
+//! A binary reads everything that earlier ones wrote. It stops on anything unknown instead of skipping it, because
+//! servers that read an entry differently would diverge. So each new entry type or field belongs to a format version.
+//! Servers announce the version that they can read in the log, and a version is written only once all of them support
+//! it. Until then, any server can be downgraded.
+
+use crate::command::{Command, Step};
+use crate::state::State;
+use model::{AppSpec, GroupUpdate, Settings};
+
+/// The newest format version that this binary reads. It also reads all earlier ones.
+///
+/// | Version | Adds |
+/// |---|---|
+/// | 1 | the initial formats |
+/// | 2 | format versions; servers in the state; tokens and logins; placement failures; secrets; certificate revocation; run policies; state comparisons |
+/// | 3 | cordons; history gaps after a restore |
+/// | 4 | orphan adoption; start times of node conditions; one backoff for simultaneous failures; instance moves |
+/// | 5 | environments; service references in definitions; jobs; releases |
+/// | 6 | node clock skew; performance reports; per-user environment limits; suspended environments |
+/// | 7 | jobs keep one instance when their group is scaled |
+/// | 8 | resources used by orphans; apps avoid nodes on which they never became healthy |
+/// | 9 | the lost nodes counted by the node-loss circuit breaker |
+/// | 10 | no backoff for instances that die with their host |
+/// | 11 | release commands that block launches; retained volumes and staged restores; secrets inherited from a preview's base |
+pub const FORMAT_VERSION: u32 = 11;
+
+/// The format version that stores the servers in the state.
+pub const MEMBERS: u32 = 2;
+
+/// Adds placement failures.
+pub(crate) const PLACEMENT_FAILURES: u32 = 2;
+
+/// Adds certificate revocation.
+pub(crate) const REVOCATIONS: u32 = 2;
+
+/// Adds secrets.
+const SECRETS: u32 = 2;
+
+/// Adds state comparisons between servers.
+pub(crate) const COMPARISONS: u32 = 2;
+
+/// Adds run policies.
+const RUN_POLICIES: u32 = 2;
+
+/// Adds cordons.
+const CORDONS: u32 = 3;
+
+/// Adds the start times of node conditions.
+pub(crate) const CONDITIONS: u32 = 4;
+
+/// Simultaneous failures increase an app's backoff only once.
+pub(crate) const SHARED_BACKOFF: u32 = 4;
+
+/// Adds orphan adoption.
+const ADOPTIONS: u32 = 4;
+
+/// Adds instance moves.
+const MOVES: u32 = 4;
+
+/// Adds environments.
+const ENVIRONMENTS: u32 = 5;
+
+/// Adds releases.
+const RELEASES: u32 = 5;
+
+/// Adds the phase timings of deployments.
+pub(crate) const PHASE_TIMINGS: u32 = 5;
+
+/// Adds jobs.
+const JOBS: u32 = 5;
+
+/// A job has at most one instance, even when its group is scaled.
+pub(crate) const SINGLE_INSTANCE_JOBS: u32 = 7;
+
+/// Adds service references in environment variables.
+pub(crate) const ADDRESSES: u32 = 5;
+
+/// The format version that adds node clock skew.
+pub const CLOCKS: u32 = 6;
+
+/// Adds performance reports.
+const PERF_REPORTS: u32 = 6;
+
+/// Adds per-user environment limits.
+const ENVIRONMENT_LIMITS: u32 = 6;
+
+/// Adds environment suspension and expiry notices.
+pub(crate) const SUSPENSIONS: u32 = 6;
+
+/// The format version that accounts for the resources used by orphans.
+pub const FOOTPRINTS: u32 = 8;
+
+/// An app avoids a node on which an instance never became healthy.
+pub(crate) const NEVER_HEALTHY: u32 = 8;
+
+/// The lost nodes counted by the node-loss circuit breaker survive a leader change.
+pub(crate) const BREAKER_STATE: u32 = 9;
+
+/// An instance that vanished through no fault of its own causes no backoff.
+pub(crate) const NO_BACKOFF_ON_HOST_FAILURE: u32 = 10;
+
+/// Adds spare and retained volumes, and imports.
+pub(crate) const VOLUMES: u32 = 11;
+
+/// Servers maintain release jobs, and block versions until their jobs have succeeded.
+pub(crate) const JOB_GATES: u32 = 11;
+
+/// A deployment that only waits out `min_live` lets the next change proceed.
+pub(crate) const HANDOVERS: u32 = 11;
+
+/// Adds group rollbacks.
+pub(crate) const GROUP_ROLLBACKS: u32 = 11;
+
+/// A preview may use its base's secrets and be inside its base, and deployers may take snapshots.
+pub(crate) const PROJECT_PREVIEWS: u32 = 11;
+
+impl Command {
+    /// Returns the format version required to write this command. Version announcements are readable by every binary
+    /// that has format versions.
+    pub fn level(&self) -> u32 {
+        match self {
+            Self::AddToken { .. }
+            | Self::RevokeToken { .. }
+            | Self::LogOut { .. }
+            | Self::InviteMember { .. }
+            | Self::AddMembers { .. }
+            | Self::RemoveMember { .. } => MEMBERS,
+            Self::Degrade { clock: Some(_), .. } => CLOCKS,
+            Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
+            Self::Hold { .. } => BREAKER_STATE,
+            Self::ChangeVolumes { .. } => VOLUMES,
+            Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
+            Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
+            Self::RestoreApps { .. } => GROUP_ROLLBACKS,
+            Self::PutEnvironment { order, .. } if order.apps.iter().any(|it| required_for_app(&it.0) >= JOB_GATES) => {
+                JOB_GATES
+            }
+            Self::Revoke { .. } => REVOCATIONS,
+            Self::SetSecret { .. } | Self::RemoveSecret { .. } => SECRETS,
+            Self::Cordon { .. } => CORDONS,
+            Self::AdoptOrphans { .. } => ADOPTIONS,
+            Self::Move { .. } => MOVES,
+            Self::SetRunPolicy { policy: Some(it), .. } if it.quota.environments_each.is_some() => ENVIRONMENT_LIMITS,
+            Self::SetRunPolicy { .. } => RUN_POLICIES,
+            Self::AddRelease { .. } => RELEASES,
+            Self::AddPerfReport { .. } => PERF_REPORTS,
+            Self::Compare {} | Self::Compared { .. } => COMPARISONS,
+            Self::PutEnvironment { terms, .. } if terms.sleep_after_ms.is_some() || terms.asleep.is_some() => {
+                SUSPENSIONS
+            }
+            Self::PutEnvironment { .. } | Self::EndEnvironment { .. } => ENVIRONMENTS,
+            Self::PutApps { apps, .. } => apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1),
+            Self::Deploy { order } => order.apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1),
+            Self::PutGroup { update, .. } => required_for_group(update),
+            Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::EndEnvironment { .. })) => ENVIRONMENTS,
+            Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::Tick { .. })) => JOBS,
+            Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::Decline { .. })) => PLACEMENT_FAILURES,
+            Self::Found { .. }
+            | Self::Configure { .. }
+            | Self::ScaleApps { .. }
+            | Self::RestartApp { .. }
+            | Self::RemoveApp { .. }
+            | Self::RestoreApp { .. }
+            | Self::ScaleGroup { .. }
+            | Self::RestoreGroup { .. }
+            | Self::RemoveGroup { .. }
+            | Self::RollBack { .. }
+            | Self::Cancel { .. }
+            | Self::Pause { .. }
+            | Self::Continue { .. }
+            | Self::Kill { .. }
+            | Self::ResetBackoff { .. }
+            | Self::Lock { .. }
+            | Self::Pin { .. }
+            | Self::Unlock { .. }
+            | Self::Enter { .. }
+            | Self::Announce { .. }
+            | Self::Raise { .. }
+            | Self::Register { .. }
+            | Self::Lose { .. }
+            | Self::Degrade { .. }
+            | Self::RemoveNode { .. }
+            | Self::FindStrangers { .. }
+            | Self::RemoveOrphans { .. }
+            | Self::Report { .. }
+            | Self::Execute { .. } => 1,
+        }
+    }
+}
+
+/// Returns the format version that a definition requires.
+fn required_for_app(spec: &AppSpec) -> u32 {
+    // Earlier servers ignore the label, and run the release command only through a job that the app depends on.
+    let has_job = || spec.id.release_job().is_some_and(|it| spec.depends_on(&it));
+    match spec {
+        _ if spec.release_command().is_some() && !has_job() => JOB_GATES,
+        _ if !spec.run.named_services().is_empty() => ADDRESSES,
+        _ if spec.policy.is_job() => JOBS,
+        _ if spec.run.has_secrets() => SECRETS,
+        _ => 1,
+    }
+}
+
+/// Returns the format version that a group update requires.
+fn required_for_group(update: &GroupUpdate) -> u32 {
+    let (apps, groups) =
+        (update.apps.iter().flatten().map(required_for_app), update.groups.iter().flatten().map(required_for_group));
+    apps.chain(groups).max().unwrap_or(1)
+}
+
+impl State {
+    /// Returns the newest format version that may be written.
+    pub fn level(&self) -> u32 {
+        self.level.max(1)
+    }
+
+    /// Returns whether every server has announced its format version. False briefly after bootstrap.
+    pub fn is_announced(&self) -> bool {
+        !self.members.is_empty() && self.members.keys().all(|it| self.readers.contains_key(it))
+    }
+
+    /// Returns the announcement that a server still has to make, if any. With `holds`, it announces only the current
+    /// version, which keeps a downgrade possible.
+    pub fn announcement(&self, member: u64, holds: bool) -> Option<Command> {
+        // A new cluster has no earlier version to downgrade to.
+        let level = if holds && self.level() > 1 { self.level().min(FORMAT_VERSION) } else { FORMAT_VERSION };
+        (self.readers.get(&member) != Some(&level)).then_some(Command::Announce { member, level })
+    }
+
+    /// Returns the command that raises the format version, if all `members` support a newer one.
+    pub fn format_upgrade(&self, members: impl IntoIterator<Item = u64>) -> Option<Command> {
+        let levels = members.into_iter().map(|it| self.readers.get(&it).copied().unwrap_or(1));
+        let level = levels.min()?;
+        (level > self.level()).then_some(Command::Raise { level })
+    }
+}
+
+/// Returns `settings` with defaults for those that cannot be written at `level`.
+pub fn writable_settings(settings: &Settings, level: u32) -> Settings {
+    let mut settings = settings.clone();
+    if level < VOLUMES {
+        settings.volume_retention_ms = Settings::default().volume_retention_ms;
+    }
+    settings
+}

@@ -1,0 +1,59 @@
+//! `ekiden node`.
+
+mod cordon;
+mod drain;
+mod list;
+mod remove;
+mod show;
+
+use crate::client::session::Session;
+use crate::error::Result;
+use crate::output::table::Tone;
+use clap::Subcommand;
+
+/// The subcommands of `ekiden node`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Node {
+    /// List nodes
+    #[command(alias = "ls")]
+    List(list::List),
+    /// Show a node and its instances
+    #[command(alias = "get")]
+    Show(show::Show),
+    /// Cordon a node and move its instances to other nodes
+    Drain(drain::Drain),
+    /// Stop scheduling new instances on a node
+    Cordon(cordon::Cordon),
+    /// Resume scheduling on a cordoned or drained node
+    Uncordon(cordon::Uncordon),
+    /// Remove a lost node and everything that was on it
+    #[command(aliases = ["delete", "remove", "rm"])]
+    Forget(remove::Remove),
+}
+
+impl Node {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        match self {
+            Self::List(it) => it.run(session).await,
+            Self::Show(it) => it.run(session).await,
+            Self::Drain(it) => it.run(session).await,
+            Self::Cordon(it) => it.run(session).await,
+            Self::Uncordon(it) => it.run(session).await,
+            Self::Forget(it) => it.run(session).await,
+        }
+    }
+}
+
+/// Returns the API path of a node.
+fn path(name: &str) -> String {
+    format!("/v3/nodes/{name}")
+}
+
+/// Returns the color of a node status.
+fn tone(status: &str) -> Tone {
+    match status {
+        "ready" => Tone::Good,
+        "degraded" | "cordoned" | "draining" => Tone::Busy,
+        _ => Tone::Bad,
+    }
+}

@@ -1,0 +1,32 @@
+//! `ekiden node remove`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::commands::apps::volume::notice;
+use crate::commands::change;
+use crate::error::{Kind, Result};
+use crate::text;
+use clap::Args;
+
+/// Remove a lost node and everything that was on it. Its agent is rejected until it joins again with a new token, and
+/// its containers are then orphans.
+#[derive(Clone, Debug, Args)]
+pub struct Remove {
+    /// The node name
+    #[arg(value_name = "NODE", value_parser = text::id)]
+    id: String,
+}
+
+impl Remove {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        notice::destruction(session, Request::get("/v3/volumes").with("node", &self.id), |_| true).await;
+        session.confirm(&format!("Remove {} and everything that was on it?", self.id))?;
+        let reported = session.request_empty(Request::delete(super::path(&self.id))).await;
+        reported.map_err(|err| match err.kind {
+            Kind::Locked => err.hint("stop its agent first; if most nodes are unresponsive, see `ekiden breaker show`"),
+            _ => err,
+        })?;
+        session.note(&format!("{} removed", self.id));
+        change::done(session, "forgotten")
+    }
+}

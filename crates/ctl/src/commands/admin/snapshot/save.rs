@@ -1,0 +1,51 @@
+//! `ekiden snapshot save`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::text;
+use clap::Args;
+use control::snapshot;
+
+/// Save the cluster state to a file, including all acknowledged writes. The cluster keeps running.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Save {
+    /// The file to write; `-` writes to stdout
+    #[arg(value_name = "FILE")]
+    file: String,
+}
+
+const AFTER_HELP: &str = "\
+The snapshot does not contain the cluster's keys. Back them up on any server and store them separately:
+  tar -C /var/lib/ekiden/server -cf ekiden-keys.tar secret-keys identity/authority.pem
+Back up the keys again after `ekiden server rekey` and `ekiden server ca rotate`.
+
+To restore the cluster, run `ekiden server restore FILE`.";
+
+impl Save {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let bytes = session.download(&Request::get("/v3/snapshot")).await?;
+        let read = snapshot::read(&bytes);
+        let saved =
+            read.map_err(|err| Error::new(Kind::Unexpected, format!("the server sent an invalid snapshot: {err}")))?;
+        if self.file == "-" {
+            return session.raw(&bytes).map_err(|it| it.fail_on_closed_pipe("the snapshot is incomplete"));
+        }
+        let file = session.path(&self.file);
+        snapshot::write_atomically(&file, &bytes)
+            .map_err(|err| Error::new(Kind::Unexpected, format!("cannot write {}: {err}", file.display())))?;
+        let content = saved.summary();
+        session.note(&format!(
+            "{}: saved cluster `{}` up to entry {}: {}, {}",
+            self.file,
+            content.head.cluster,
+            content.head.index,
+            text::count(content.apps.len(), "app"),
+            text::count(content.n_instances, "instance")
+        ));
+        // Remind the user to back up the keys, which a restore needs.
+        AFTER_HELP.lines().take_while(|it| !it.is_empty()).for_each(|it| session.note(it));
+        Ok(())
+    }
+}

@@ -1,0 +1,38 @@
+//! `ekiden app start`.
+
+use super::scale;
+use crate::client::session::Session;
+use crate::commands::change::{self, Accepted, Wait};
+use crate::error::Result;
+use crate::text;
+use clap::Args;
+use wire::v2::DeploymentResult;
+
+/// Start a stopped app. Does nothing if the app already has instances.
+#[derive(Clone, Debug, Args)]
+pub struct Start {
+    /// The app, such as /demo/web
+    #[arg(value_parser = text::id)]
+    pub(in crate::commands) id: String,
+    /// The desired number of instances
+    #[arg(default_value_t = 1, value_parser = text::instances, allow_negative_numbers = true)]
+    instances: u32,
+    /// Override a running deployment
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Start {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let (info, _) = super::fetch(session, &self.id).await?;
+        if info.app.instances > 0 {
+            let in_progress = info.deployments.first().map(|it| it.id.as_str());
+            let result = DeploymentResult { deployment_id: String::new(), version: info.app.version };
+            let unchanged = Accepted::unchanged(info.app.id, result, in_progress);
+            return change::finish(session, vec![unchanged], &self.wait).await;
+        }
+        scale::scale_to(session, &self.id, self.instances, self.force, &self.wait).await
+    }
+}

@@ -1,0 +1,179 @@
+//! `ekiden data import`, `reset`, `clear` and `cancel`. The server runs the import; these commands start and follow it.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::commands::apps::volume;
+use crate::commands::change;
+use crate::error::{Error, Kind, Result};
+use crate::output::table::Tone;
+use crate::progress::Progress;
+use crate::text;
+use clap::Args;
+use serde_json::json;
+use std::time::{Duration, Instant};
+use wire::v3::{self, ImportRequest};
+
+/// How long to wait, after an import has finished, for the app to be on the right volumes only.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Replace an app's data with a snapshot. If that fails, the app returns to its previous data.
+#[derive(Clone, Debug, Args)]
+pub struct Import {
+    #[command(flatten)]
+    pub(in crate::commands) options: ImportOptions,
+    /// The snapshot: /staging-db for the latest of that name, or /staging-db@2026-12-24T13:05:00.000Z
+    snapshot: String,
+}
+
+/// Replace an app's data with the last imported snapshot, or the one in its definition, or else an empty volume.
+#[derive(Clone, Debug, Args)]
+pub struct Reset {
+    #[command(flatten)]
+    pub(in crate::commands) options: ImportOptions,
+}
+
+/// Replace an app's data with an empty volume.
+#[derive(Clone, Debug, Args)]
+pub struct Clear {
+    #[command(flatten)]
+    pub(in crate::commands) options: ImportOptions,
+}
+
+/// Cancel a running import and return the app to its previous data.
+#[derive(Clone, Debug, Args)]
+pub struct Cancel {
+    /// The app, such as /shop/db
+    #[arg(value_parser = text::id)]
+    pub(in crate::commands) app: String,
+}
+
+/// The arguments that all kinds of import share.
+#[derive(Clone, Debug, Args)]
+pub(in crate::commands) struct ImportOptions {
+    /// The app, such as /shop/db
+    #[arg(value_parser = text::id)]
+    pub(in crate::commands) app: String,
+    /// Do not ask for confirmation
+    #[arg(long, short)]
+    yes: bool,
+    /// Wait until the app is healthy on the new data [default]
+    #[arg(long, overrides_with = "detach")]
+    wait: bool,
+    /// Return as soon as the import has started
+    #[arg(long, overrides_with = "wait")]
+    detach: bool,
+    /// Stop waiting after this time; the import continues
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
+    timeout: Duration,
+}
+
+impl Import {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        self.options
+            .run(session, ImportRequest { snapshot: Some(self.snapshot.clone()), ..ImportRequest::default() })
+            .await
+    }
+}
+
+impl Reset {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        self.options.run(session, ImportRequest { reset: true, ..ImportRequest::default() }).await
+    }
+}
+
+impl Clear {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        self.options.run(session, ImportRequest { empty: true, ..ImportRequest::default() }).await
+    }
+}
+
+impl Cancel {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let app = text::app_id(&self.app);
+        session.request::<v3::Import>(Request::delete(path(&app))).await?;
+        session.note(&format!("{app}  import cancelled; the app returns to its previous data"));
+        change::done(session, "cancelled")
+    }
+}
+
+impl ImportOptions {
+    async fn run(&self, session: &mut Session<'_>, request: ImportRequest) -> Result<()> {
+        let app = text::app_id(&self.app);
+        let list = volume::fetch(session, &app).await?;
+        if list.volumes.iter().any(|it| it.app == app && matches!(it.status.as_str(), "in-use" | "unused")) {
+            volume::notice::replaced(session, &app, list.retention_seconds);
+            if !self.yes {
+                session.confirm(&format!("Replace the data of {app}?"))?;
+            }
+        }
+        let started = Instant::now();
+        let (import, _) = session.request::<v3::Import>(Request::post(path(&app), json!(request).to_string())).await?;
+        let data = import.snapshot.clone().unwrap_or_else(|| "an empty volume".to_owned());
+        if import.waits_for_start {
+            session.note(&format!("{app} is not running; it switches to {data} when it next starts"));
+            return change::done(session, "started");
+        }
+        session.note(&format!("{app}  switching to {data}"));
+        if self.detach && !self.wait {
+            session.note(&format!("`ekiden app show {app}` shows the progress"));
+            return change::done(session, "started");
+        }
+        let import = self.follow(session, import).await?;
+        let is_healthy = volume::wait_until_healthy(session, &app, SETTLE_TIMEOUT.min(self.timeout)).await;
+        if import.status != "succeeded" {
+            return Err(failure(&import, is_healthy.unwrap_or(false)));
+        }
+        session.note_toned("✓ ", Tone::Good, &format!("{app} runs on {data}  {}", text::duration(started.elapsed())));
+        if list.retention_seconds > 0 && !import.previous_volumes.is_empty() {
+            let ids: Vec<&str> = import.previous_volumes.iter().map(|it| volume::short(it)).collect();
+            session.note(&format!("`ekiden volume restore {}` restores the previous data", ids.join(" ")));
+        }
+        change::done(session, "succeeded")
+    }
+
+    /// Polls the import until it has finished. A leader change does not interrupt this.
+    async fn follow(&self, session: &mut Session<'_>, mut import: v3::Import) -> Result<v3::Import> {
+        let (app, started) = (import.app.clone(), Instant::now());
+        let mut progress = Progress::new(session, false);
+        let result = loop {
+            if import.status != "running" {
+                break Ok(import);
+            }
+            if started.elapsed() > self.timeout {
+                let what = format!("the import into {app} is still running after {}", text::duration(self.timeout));
+                let hint = format!("`ekiden app show {app}` shows its progress; `ekiden data cancel {app}` cancels it");
+                break Err(Error::new(Kind::TimedOut, what).hint(hint));
+            }
+            progress.show(session, import.progress.as_slice(), &[]);
+            tokio::time::sleep(session.intervals().poll).await;
+            match session.request::<v3::Import>(Request::get(path(&app))).await {
+                Ok((now, _)) if now.id == import.id => import = now,
+                Ok(_) => break Err(Error::new(Kind::Superseded, format!("a newer import into {app} has started"))),
+                Err(error) if matches!(error.kind, Kind::Unreachable | Kind::Temporary) => {}
+                Err(error) => break Err(error),
+            }
+        };
+        progress.clear(session);
+        result
+    }
+}
+
+/// Returns the error for an import that failed or was cancelled. `is_healthy` is the app's state afterwards.
+fn failure(import: &v3::Import, is_healthy: bool) -> Error {
+    let app = &import.app;
+    let error = match &import.error {
+        Some(error) => Error::new(Kind::Failed, format!("the import into {app} failed: {error}")),
+        None => Error::new(Kind::Superseded, format!("the import into {app} was cancelled")),
+    };
+    match (import.previous_volumes.is_empty(), is_healthy) {
+        (true, _) => error,
+        (false, true) => error.detail(format!("{app} is back on its previous data")),
+        (false, false) => error
+            .detail(format!("{app} has its previous data again, but is not healthy yet"))
+            .hint(format!("run `ekiden explain {app}`")),
+    }
+}
+
+fn path(app: &str) -> String {
+    format!("/v3/imports{app}")
+}

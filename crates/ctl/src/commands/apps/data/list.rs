@@ -1,0 +1,57 @@
+//! `ekiden data list`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::output::table::Cell;
+use crate::text;
+use clap::Args;
+use wire::v3::{DataList, DataSnapshot};
+
+/// List data snapshots, newest first.
+#[derive(Clone, Debug, Args)]
+pub struct List {
+    /// List only snapshots with this name, such as /staging-db
+    #[arg(value_parser = text::id)]
+    name: Option<String>,
+}
+
+impl List {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let request = Request::get("/v3/data");
+        let request = match &self.name {
+            Some(name) => request.with("name", text::app_id(name)),
+            None => request,
+        };
+        let (list, value) = session.request::<DataList>(request).await?;
+        if list.snapshots.is_empty() {
+            require_complete(&list)?;
+        }
+        let row = |session: &Session<'_>, it: &DataSnapshot| -> Vec<Cell> {
+            let status = it.reason.as_ref().map_or(it.status.clone(), |why| format!("{}: {why}", it.status));
+            vec![
+                (&it.id).into(),
+                (&it.app).into(),
+                session.age(&it.taken).into(),
+                text::mebibytes(it.size.0).into(),
+                status.into(),
+                it.nodes.join(", ").into(),
+            ]
+        };
+        let rows = (&["SNAPSHOT", "APP", "AGE", "SIZE", "STATUS", "NODES"][..], row);
+        let nothing = "No snapshots. Take one with `ekiden data snapshot APP`.";
+        session.list((&list.snapshots, &value["snapshots"]), |_| true, rows, nothing)?;
+        require_complete(&list)
+    }
+}
+
+/// Returns an error if the store of any node could not be listed.
+pub(super) fn require_complete(list: &DataList) -> Result<()> {
+    let Some(first) = list.unreachable.first() else { return Ok(()) };
+    let others = match list.unreachable.len() - 1 {
+        0 => String::new(),
+        n => format!(" and {}", text::count(n, "other node")),
+    };
+    let message = format!("cannot list the snapshots on node {}{others}: {}", first.node, first.reason);
+    Err(Error::new(Kind::Temporary, message).hint("check the node's agent and the `[data]` store in its configuration"))
+}

@@ -1,0 +1,93 @@
+//! `ekiden data snapshot`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::text;
+use clap::Args;
+use std::time::Instant;
+use wire::v3::{DataList, DataRequest, DataSnapshot};
+
+/// The number of consecutive polls in which the snapshot's store may be unavailable.
+const FAILED_POLLS_MAX: u32 = 5;
+
+/// Take a snapshot of an app's data and print its name.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Snapshot {
+    /// The app
+    #[arg(value_parser = text::id)]
+    pub(in crate::commands) app: String,
+    /// The snapshot name [default: the app's ID]
+    #[arg(long, value_name = "NAME", value_parser = text::id)]
+    name: Option<String>,
+    /// The instance to snapshot, as `ekiden task list` prints it; required if several have volumes
+    #[arg(long, value_name = "TASK", value_parser = text::id)]
+    instance: Option<String>,
+    /// Keep this many snapshots with this name and remove older ones
+    #[arg(long, value_name = "N", default_value_t = 5)]
+    keep: u32,
+    /// Do not wait until the snapshot is stored
+    #[arg(long)]
+    detach: bool,
+}
+
+const AFTER_HELP: &str = "\
+If the app has a dump command (`data: { dump: \"pg_dump app\" }`), Ekiden runs it while the app keeps running. \
+Otherwise it pauses the container and copies its persistent volumes.
+
+Any app in the same group as the snapshot's name, at any depth, can start from it. A name in the root group, such as \
+`--name staging-db`, is available to all apps.";
+
+impl Snapshot {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let body = DataRequest {
+            app: text::app_id(&self.app),
+            name: self.name.as_deref().map(text::app_id),
+            instance: self.instance.clone(),
+            keep: Some(self.keep),
+        };
+        let begun = Instant::now();
+        let body = serde_json::to_string(&body).map_err(|err| Error::new(Kind::Unexpected, err.to_string()))?;
+        let (mut it, mut value) = session.request::<DataSnapshot>(Request::post("/v3/data", body)).await?;
+        let mut failed_polls = 0;
+        while it.status == "making" && !self.detach {
+            tokio::time::sleep(session.intervals().poll).await;
+            let (list, all) = session.request::<DataList>(Request::get("/v3/data").with("name", &it.name)).await?;
+            let Some(index) = list.snapshots.iter().position(|now| now.id == it.id) else {
+                let Some(store) = list.unreachable.iter().find(|store| it.nodes.contains(&store.node)) else {
+                    let err = Error::new(Kind::Failed, format!("snapshot {} was interrupted", it.id));
+                    return Err(err.hint("its agent may have restarted; take another snapshot"));
+                };
+                failed_polls += 1;
+                if failed_polls < FAILED_POLLS_MAX {
+                    continue;
+                }
+                let message = format!("cannot confirm snapshot {} on node {}: {}", it.id, store.node, store.reason);
+                return Err(Error::new(Kind::Failed, message).hint("`ekiden data list` shows whether it was stored"));
+            };
+            (it, value, failed_polls) = (list.snapshots[index].clone(), all["snapshots"][index].clone(), 0);
+            let is_beside = |other: &&DataSnapshot| other.status == "kept" && other.nodes == it.nodes;
+            let n_kept = list.snapshots.iter().filter(is_beside).count();
+            if it.status == "kept" && n_kept > self.keep as usize {
+                session.note(&format!(
+                    "warning: {n_kept} snapshots of {} remain, because old ones could not be removed; see the agent's log",
+                    it.name
+                ));
+            }
+        }
+        if let Some(why) = &it.reason {
+            let err = Error::new(Kind::Failed, format!("snapshot {} failed: {why}", it.id));
+            return Err(if it.status == "failed" { err.hint("earlier snapshots are unchanged") } else { err });
+        }
+        if session.is_json() {
+            return session.json(&value);
+        }
+        session.data(&format!("{}\n", text::line(&it.id)))?;
+        if !self.detach {
+            let (size, took) = (text::mebibytes(it.size.0), text::duration(begun.elapsed()));
+            session.note(&format!("{size} of {}  {took}", it.app));
+        }
+        Ok(())
+    }
+}

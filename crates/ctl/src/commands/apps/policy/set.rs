@@ -1,0 +1,86 @@
+//! `ekiden policy set`.
+
+use super::path;
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::commands::change;
+use crate::error::Result;
+use crate::text;
+use clap::Args;
+use wire::v2::Number;
+use wire::v3;
+
+/// Set the restrictions and quotas for a group's apps. Replaces the existing policy, and allows anything that you do
+/// not restrict.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Set {
+    /// The group, including its subgroups, such as pay, or / for all apps
+    #[arg(value_parser = text::id)]
+    id: String,
+    /// Allow images from this registry; repeatable
+    #[arg(long = "registry", value_name = "HOST")]
+    registries: Option<Vec<String>>,
+    /// Require a known digest for every image
+    #[arg(long)]
+    digests: bool,
+    /// Allow this network: host, bridge or a Docker network's name; repeatable
+    #[arg(long = "network", value_name = "NAME")]
+    networks: Option<Vec<String>>,
+    /// Allow this Docker parameter, such as cap-add=NET_ADMIN; repeatable, and `none` allows none
+    #[arg(long = "parameter", value_name = "OPTION")]
+    parameters: Option<Vec<String>>,
+    /// Forbid containers that run as root
+    #[arg(long)]
+    no_root: bool,
+    /// Allow host volumes under this directory; repeatable, and `none` allows none
+    #[arg(long = "host-volume", value_name = "DIR")]
+    host_volumes: Option<Vec<String>>,
+    /// The maximum total number of instances
+    #[arg(long, value_name = "N")]
+    instances: Option<u64>,
+    /// The maximum total number of CPUs
+    #[arg(long, value_name = "N")]
+    cpus: Option<f64>,
+    /// The maximum total memory, in MiB
+    #[arg(long, value_name = "MIB")]
+    mem: Option<f64>,
+    /// The maximum total disk space, in MiB
+    #[arg(long, value_name = "MIB")]
+    disk: Option<f64>,
+    /// The maximum number of environments, such as previews, per user
+    #[arg(long, value_name = "N")]
+    environments_each: Option<u64>,
+}
+
+const AFTER_HELP: &str = "\
+Running apps are not affected. An app must comply with the policy the next time it is changed. Scaling that leaves \
+its containers unchanged is always allowed, within the quota.";
+
+impl Set {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let list = |it: &Option<Vec<String>>| {
+            it.as_ref().map(|it| it.iter().filter(|it| *it != "none").cloned().collect::<Vec<_>>())
+        };
+        let policy = v3::RunPolicy {
+            registries: self.registries.clone(),
+            digests: self.digests,
+            networks: self.networks.clone(),
+            parameters: list(&self.parameters),
+            no_root: self.no_root,
+            host_volumes: list(&self.host_volumes),
+            quota: v3::Quota {
+                instances: self.instances,
+                cpus: self.cpus.map(Number),
+                mem: self.mem.map(Number),
+                disk: self.disk.map(Number),
+                environments_each: self.environments_each,
+            },
+            ..v3::RunPolicy::default()
+        };
+        let request = Request::put(path(&self.id), serde_json::json!(policy).to_string());
+        let (policy, _) = session.request::<v3::RunPolicy>(request).await?;
+        session.note(&format!("{}  run policy set", policy.path));
+        change::done(session, "set")
+    }
+}

@@ -1,0 +1,59 @@
+//! `ekiden context add`.
+
+use crate::client::contexts::{Context, Contexts};
+use crate::client::remote::{Remote, tls_error};
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use clap::Args;
+use http_client::tls::{TlsError, Trust};
+
+/// Add a context for a cluster. The first context becomes the current one.
+#[derive(Clone, Debug, Args)]
+pub struct Add {
+    /// The context name
+    name: String,
+    /// The server URLs, comma-separated
+    #[arg(value_name = "URL,…")]
+    servers: String,
+    /// Make it the current context
+    #[arg(long = "use")]
+    is_used: bool,
+    /// Overwrite an existing context with this name
+    #[arg(long)]
+    force: bool,
+}
+
+impl Add {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let path = session.contexts();
+        let mut known = Contexts::read(&path)?;
+        if known.contexts.contains_key(&self.name) && !self.force {
+            let err = Error::new(Kind::Locked, format!("context `{}` already exists", self.name));
+            return Err(err.hint("use `--force` to overwrite it"));
+        }
+        let ca = session.ca().map(std::path::absolute).transpose().unwrap_or_default();
+        let token_file = session.token_file().map(std::path::absolute).transpose().unwrap_or_default();
+        let ca_fingerprint = session.ca_fingerprint();
+        let mut context = Context { url: self.servers.clone(), ca, ca_fingerprint, token_file };
+        // Validates the URLs and the CA.
+        let remote = Remote::new(&self.servers, &context.trust(), None, None)?;
+        if let Some((server, authority)) = remote.untrusted_server().await {
+            let question = format!(
+                "The certificate of {server} is signed by an unknown CA with the fingerprint {authority}. Does \
+                 `ekiden server ca` on a server print the same fingerprint?"
+            );
+            // Do not prompt if the user has already specified a CA.
+            if context.trust() != Trust::System || !session.prompt_yes_no(&question) {
+                return Err(tls_error(&TlsError::UnknownCa(authority)).at(server));
+            }
+            context.ca_fingerprint = Some(authority);
+        }
+        known.contexts.insert(self.name.clone(), context);
+        if self.is_used || known.current.is_none() {
+            known.current = Some(self.name.clone());
+            session.note(&format!("switched to context {}", self.name));
+            session.warn_if_context_overridden();
+        }
+        known.write(&path)
+    }
+}

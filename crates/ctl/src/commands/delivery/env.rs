@@ -1,0 +1,120 @@
+//! `ekiden env`: groups that are created and removed as a unit.
+
+mod create;
+mod list;
+mod remove;
+mod show;
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::commands::change::{self, Accepted, Wait};
+use crate::error::Result;
+use crate::output::table::Cell;
+use crate::text;
+use clap::Subcommand;
+use serde_json::{Value, json};
+use wire::v2::DeploymentResult;
+use wire::v3;
+
+/// The subcommands of `ekiden env`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Env {
+    /// List environments and when they expire
+    #[command(alias = "ls")]
+    List(list::List),
+    /// Show an environment's apps and their addresses
+    Show(show::Show),
+    /// Create an empty environment, or extend an existing one
+    Create(create::Create),
+    /// Remove an environment and everything in it
+    #[command(alias = "rm")]
+    Remove(remove::Remove),
+}
+
+impl Env {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        match self {
+            Self::List(_) => list::List::run(session).await,
+            Self::Show(it) => it.run(session).await,
+            Self::Create(it) => it.run(session).await,
+            Self::Remove(it) => it.run(session).await,
+        }
+    }
+}
+
+/// Returns the API path of an environment.
+pub(crate) fn url(path: &str) -> String {
+    format!("/v3/environments{path}")
+}
+
+/// Prints the environments whose path starts with `inside`.
+pub(crate) async fn list(session: &mut Session<'_>, inside: &str, nothing: &str) -> Result<()> {
+    let (list, value) = session.request::<v3::EnvironmentList>(Request::get("/v3/environments")).await?;
+    let row = |session: &Session<'_>, it: &v3::Environment| -> Vec<Cell> {
+        let until = if it.ending { "being removed" } else { it.until.as_deref().unwrap_or("-") };
+        let apps = it.apps.len().to_string() + if it.asleep { ", suspended" } else { "" };
+        vec![
+            (&it.path).into(),
+            it.base.as_deref().unwrap_or("-").into(),
+            apps.into(),
+            (&it.owner).into(),
+            session.age(&it.since).into(),
+            until.into(),
+            it.link.as_deref().unwrap_or("-").into(),
+        ]
+    };
+    let rows = (&["PATH", "BASE", "APPS", "OWNER", "AGE", "UNTIL", "LINK"][..], row);
+    session.list((&list.environments, &value["environments"]), |it| it.path.starts_with(inside), rows, nothing)
+}
+
+/// Prints an environment's apps and their addresses.
+pub(crate) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
+    let (environment, value) = session.request::<v3::Environment>(Request::get(url(path))).await?;
+    if session.is_json() {
+        return session.json(&value);
+    }
+    let row = |_: &Session<'_>, it: &v3::EnvironmentApp| -> Vec<Cell> {
+        vec![
+            (&it.id).into(),
+            (&it.status).into(),
+            it.image.as_deref().unwrap_or("-").into(),
+            text::list(it.services.iter().cloned()).into(),
+            text::list(it.addresses.iter().cloned()).into(),
+        ]
+    };
+    let rows = (&["ID", "STATUS", "IMAGE", "SERVICE", "ADDRESS"][..], row);
+    session.list((&environment.apps, &value["apps"]), |_| true, rows, "The environment has no apps.")
+}
+
+/// Creates or updates an environment and returns the resulting changes.
+pub(crate) async fn put(session: &Session<'_>, path: &str, body: &v3::EnvironmentRequest) -> Result<Vec<Accepted>> {
+    let (response, _) = session.request::<Value>(Request::put(url(path), json!(body).to_string())).await?;
+    Ok(accepted(&response))
+}
+
+/// Removes an environment, and waits if requested.
+pub(crate) async fn remove_environment(session: &mut Session<'_>, path: &str, wait: &Wait) -> Result<()> {
+    let response = session.download(&Request::delete(url(path))).await?;
+    let accepted = accepted(&serde_json::from_slice(&response).unwrap_or_default());
+    if accepted.is_empty() {
+        session.note(&format!("{path}  removed"));
+        return change::done(session, "removed");
+    }
+    change::finish(session, accepted, wait).await
+}
+
+/// Returns the changes in a deploy response, if it has a deployment.
+pub(crate) fn accepted(response: &Value) -> Vec<Accepted> {
+    let Ok(v3::DeployResponse { deployment, .. }) = serde_json::from_value(response.clone()) else { return Vec::new() };
+    let changes = deployment.changes.into_iter().map(|it| {
+        let did = match it.action.as_str() {
+            "create" => "created",
+            "remove" => "removed",
+            "scale" => "scaled",
+            _ => "updated",
+        };
+        let version = it.to.unwrap_or_default();
+        Accepted::new(it.app, DeploymentResult { deployment_id: deployment.id.clone(), version }, did)
+    });
+    changes.collect()
+}

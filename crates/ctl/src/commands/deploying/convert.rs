@@ -1,0 +1,73 @@
+//! `ekiden convert`.
+
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::manifest::appfile;
+use crate::manifest::file::{self, AppFileOptions};
+use clap::{Args, ValueEnum};
+use serde_json::{Map, Value, json};
+
+/// Convert between app files and Marathon definitions.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Convert {
+    /// An app file or Marathon definitions, in YAML or JSON; `-` reads stdin
+    #[arg(default_value = "-")]
+    file: String,
+    /// The format to convert to
+    #[arg(long, value_enum, default_value_t)]
+    to: Form,
+    #[command(flatten)]
+    reading: AppFileOptions,
+}
+
+/// The target format.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+enum Form {
+    /// An ekiden.yaml, with short forms where possible
+    #[default]
+    Native,
+    /// JSON for Marathon's API
+    Marathon,
+}
+
+const AFTER_HELP: &str = "\
+The output is equivalent to the input. Fields that have their default value, as in the output of `ekiden app show -o \
+json`, are omitted. If the file has `environments`, only the one that --env selects is applied.";
+
+impl Convert {
+    pub(crate) fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let source = file::apps(session, &self.file, &self.reading)?;
+        if self.to == Form::Marathon {
+            return session.json(&source.json());
+        }
+        let mut apps = Vec::new();
+        for app in source.apps() {
+            let Value::Object(definition) = app.definition.to_json() else { continue };
+            let short = appfile::shorten(&definition).map_err(|problems| {
+                let violations = problems.details().into_iter();
+                let violations =
+                    violations.flat_map(|it| it.errors.into_iter().map(move |error| (it.path.clone(), error)));
+                let err = Error::new(Kind::Invalid, format!("{} is not valid", app.id));
+                file::locate_errors(Error { violations: violations.collect(), ..err }, std::slice::from_ref(&source))
+            })?;
+            apps.push((app.id.clone(), short));
+        }
+        let file = appfile::to_yaml(&build_app_file(apps));
+        session.data(&file)
+    }
+}
+
+/// Builds an app file from shortened apps. If they share a group, it becomes the project.
+pub(crate) fn build_app_file(apps: Vec<(String, Map<String, Value>)>) -> Value {
+    let group = |id: &str| id.rsplit_once('/').map(|it| it.0.to_owned()).unwrap_or_default();
+    let first = apps.first().map(|it| group(&it.0)).unwrap_or_default();
+    let is_project = !first.is_empty() && apps.iter().all(|it| group(&it.0) == first);
+    let named = apps.into_iter().map(|(id, mut app)| {
+        app.shift_remove("id");
+        let name = if is_project { id[first.len() + 1..].to_owned() } else { id };
+        (name, Value::Object(app))
+    });
+    let apps: Map<String, Value> = named.collect();
+    if is_project { json!({ "project": first.trim_start_matches('/'), "apps": apps }) } else { json!({ "apps": apps }) }
+}

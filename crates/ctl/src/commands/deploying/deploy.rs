@@ -1,0 +1,124 @@
+//! `ekiden deploy`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::commands::change::{self, Accepted, Wait};
+use crate::diff;
+use crate::error::{Kind, Result};
+use crate::manifest::deploy_request::{DeployOptions, PreparedDeploy};
+use clap::Args;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use wire::v2::{AppSingle, DeploymentResult};
+use wire::v3::DeployResponse;
+
+/// Create or update apps from app files.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Deploy {
+    #[command(flatten)]
+    order: DeployOptions,
+    /// Apply exactly the plan saved by `ekiden plan --out FILE`, or fail if it is stale
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["files", "env", "images", "comment", "deadline", "rollback", "refresh"])]
+    plan: Option<String>,
+    /// Override running deployments
+    #[arg(long)]
+    force: bool,
+    /// Apply the change only once, even if the command is repeated with this key within 24 hours
+    #[arg(long, value_name = "KEY")]
+    idempotency_key: Option<String>,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+const AFTER_HELP: &str = "\
+The file is an app's complete definition: omitted fields revert to their defaults. All apps go into one deployment, \
+and either all are accepted or none.
+
+Ekiden records the commit and build, which it detects from the variables of CircleCI, GitHub Actions, GitLab CI, \
+Buildkite and Jenkins, and from the Git work tree. `ekiden app versions ID` shows them.";
+
+impl Deploy {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let mut wanted = match &self.plan {
+            Some(file) => PreparedDeploy::from_saved_plan(session, file)?,
+            None => self.order.read(session)?,
+        };
+        if self.force {
+            wanted.body.insert("force".to_owned(), true.into());
+        }
+        let before = fetch_existing(session, &wanted.ids).await?;
+        let deployed = self.send(session, &wanted).await?;
+        let id_of_it = &deployed.deployment.id;
+        let after = fetch_existing(session, &wanted.ids).await?;
+
+        let mut accepted = Vec::new();
+        for id in wanted.ids {
+            let version = after.get(&id).and_then(|it| it["version"].as_str()).unwrap_or(&deployed.deployment.version);
+            let result = DeploymentResult { deployment_id: id_of_it.clone(), version: version.to_owned() };
+            let did = match (before.get(&id), after.get(&id)) {
+                _ if deployed.unchanged.contains(&id) => {
+                    accepted.push(Accepted::unchanged(id, result, None));
+                    continue;
+                }
+                (None, _) => "created",
+                // The definition is unchanged, but the running instances do not match it.
+                (Some(before), Some(after)) if before["version"] == after["version"] => {
+                    accepted.push(Accepted::unchanged(id, result, Some(id_of_it)));
+                    continue;
+                }
+                (Some(before), Some(after)) => {
+                    Self::print_diff(session, &id, before, after);
+                    "updated"
+                }
+                (Some(_), None) => "updated",
+            };
+            accepted.push(Accepted::new(id, result, did));
+        }
+        change::finish(session, accepted, &self.wait).await
+    }
+
+    async fn send(&self, session: &Session<'_>, wanted: &PreparedDeploy) -> Result<DeployResponse> {
+        let key = self.idempotency_key.clone().unwrap_or_else(random_key);
+        let request = self.order.reading.care.apply_to(request(&wanted.body, key));
+        let response = session.request::<DeployResponse>(request).await;
+        Ok(response.map_err(|err| wanted.locate_errors(err))?.0)
+    }
+
+    fn print_diff(session: &mut Session<'_>, id: &str, before: &Value, after: &Value) {
+        for line in diff::between(before, after) {
+            session.note(&format!("{id}  {line}"));
+        }
+    }
+}
+
+/// Builds an idempotent deploy request.
+pub(crate) fn request(body: &Map<String, Value>, key: String) -> Request {
+    Request::post("/v3/deploy", Value::Object(body.clone()).to_string()).idempotency_key(key)
+}
+
+/// Returns a unique idempotency key, so that a failed request can be retried safely.
+pub(crate) fn random_key() -> String {
+    // The standard library seeds these from the system's random source.
+    let half = || RandomState::new().hash_one(());
+    format!("{:016x}{:016x}", half(), half())
+}
+
+/// Fetches the apps that exist, as raw JSON. Invalid IDs are skipped; the deploy request reports them along with any
+/// other errors.
+async fn fetch_existing(session: &Session<'_>, ids: &[String]) -> Result<BTreeMap<String, Value>> {
+    let mut found = BTreeMap::new();
+    for id in ids {
+        let request = Request::get(format!("/v2/apps{id}"));
+        match session.request_optional::<AppSingle>(request).await {
+            Ok(None) => {}
+            Ok(Some((_, mut value))) => {
+                found.insert(id.clone(), value["app"].take());
+            }
+            Err(err) if err.kind == Kind::Invalid => {}
+            Err(err) => return Err(err),
+        }
+    }
+    Ok(found)
+}

@@ -1,0 +1,104 @@
+//! `ekiden plan`.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::diff;
+use crate::error::{Error, Kind, Result};
+use crate::manifest::deploy_request::DeployOptions;
+use crate::output::table::Tone;
+use crate::text;
+use clap::Args;
+use serde_json::Value;
+use std::fmt::Write as _;
+use wire::v3::{Plan as Answer, PlannedApp};
+
+/// Show what a deploy would change, without changing anything.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Plan {
+    #[command(flatten)]
+    order: DeployOptions,
+    /// Save the plan to this file, for `ekiden deploy --plan FILE`
+    #[arg(long, value_name = "FILE")]
+    out: Option<String>,
+    /// Exit with code 2 if there are changes, and 0 if there are none
+    #[arg(long, alias = "detailed-exitcode")]
+    detailed_exit_code: bool,
+}
+
+const AFTER_HELP: &str = "\
+The server simulates the deployment on a copy of the cluster state, using the real scheduling rules. The plan shows \
+where instances would be placed, how many are replaced at a time, and what the deployment would wait for.";
+
+impl Plan {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let wanted = self.order.read(session)?;
+        let request = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
+        let response = session.request::<Answer>(self.order.reading.care.apply_to(request)).await;
+        let (plan, value) = response.map_err(|err| wanted.locate_errors(err))?;
+        if session.is_json() {
+            session.json(&value)?;
+        } else {
+            let text = print(session, &plan);
+            session.data(&text)?;
+        }
+        let changes = plan.changes;
+        if let Some(file) = &self.out {
+            wanted.save(session, file, plan)?;
+            let file = text::shell_path(file);
+            session.note(&format!("apply exactly this plan with `ekiden deploy --plan {file}`"));
+        }
+        if self.detailed_exit_code && changes > 0 {
+            return Err(Error::new(Kind::HasChanges, "the plan has changes"));
+        }
+        Ok(())
+    }
+}
+
+/// Formats a plan as text.
+pub(crate) fn print(session: &Session<'_>, plan: &Answer) -> String {
+    let mut output = String::new();
+    for it in &plan.apps {
+        let _ = writeln!(output, "{}", app(session, it));
+    }
+    for id in &plan.unchanged {
+        let _ = writeln!(output, "{}  {}", text::line(id), session.paint(Tone::Muted, "unchanged"));
+    }
+    let mut warn = |line: &str| {
+        let _ = writeln!(output, "{} {}", session.paint(Tone::Busy, "!"), text::line(line));
+    };
+    plan.warnings.iter().for_each(|it| warn(&format!("{}: {}", it.path, it.message)));
+    plan.waiting.iter().for_each(|it| warn(&format!("it would wait: {it}")));
+    if let Some(why) = &plan.refused {
+        warn(&format!("it would currently be rejected: {}", why.detail));
+    }
+    output
+}
+
+/// Formats an app's action and its diff.
+fn app(session: &Session<'_>, it: &PlannedApp) -> String {
+    let tone = match it.action.as_str() {
+        "create" => Tone::Good,
+        "remove" => Tone::Bad,
+        _ => Tone::Busy,
+    };
+    let mut output = format!("{}  {}  {}", text::line(&it.id), session.paint(tone, &it.action), instances(it));
+    let changes = diff::lines(&it.diff).into_iter();
+    for line in changes.chain(it.warnings.iter().map(|it| format!("! {it}"))) {
+        let _ = write!(output, "\n  {}", text::line(&line));
+    }
+    output
+}
+
+/// Formats instance counts: `4 launched, 2 at a time: vm-1 ×2, vm-2 ×2; 4 stopped`.
+fn instances(it: &PlannedApp) -> String {
+    let mut parts = Vec::new();
+    if it.launches > 0 {
+        let at_once = if it.at_once < it.launches { format!(", {} at a time", it.at_once) } else { String::new() };
+        let nodes: Vec<String> = it.nodes.iter().map(|(node, n)| format!("{node} ×{n}")).collect();
+        parts.push(format!("{} launched{at_once}: {}", it.launches, nodes.join(", ")));
+    }
+    let output = [(it.ends, "stopped"), (it.stays, "kept")].into_iter().filter(|it| it.0 > 0);
+    parts.extend(output.map(|(n, what)| format!("{n} {what}")));
+    if parts.is_empty() { "no instances".to_owned() } else { text::line(&parts.join("; ")).into_owned() }
+}

@@ -1,0 +1,164 @@
+//! `ekiden explain`.
+
+use super::status;
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::commands::change::failure_lines;
+use crate::error::{Error, Kind, Result};
+use crate::text;
+use clap::Args;
+use serde_json::{Value, json};
+use std::fmt::Write as _;
+use wire::codes::Code;
+use wire::v3::{Explanation, FailureDiagnostics, StatusExplanation};
+
+/// The number of nodes to list. The others are rejected for the same reasons.
+const NODES_MAX: usize = 10;
+
+/// Explain the status of an app, deployment, instance or node, or the meaning of an error code.
+#[derive(Clone, Debug, Args)]
+pub struct Explain {
+    /// An app or pod such as /demo/web, a deployment or instance ID, a node name, or an error code such as E0142, which
+    /// works offline
+    #[arg(value_name = "WHAT", value_parser = text::id)]
+    pub(crate) id: String,
+}
+
+/// The API paths that an argument may refer to.
+enum Subject {
+    /// An app or pod.
+    App(String),
+    /// Candidates, of which the first that exists is used.
+    Any(Vec<String>),
+}
+
+impl Subject {
+    fn of(typed: &str) -> Self {
+        let app = format!("/v3/apps{}/explain", text::app_id(typed));
+        // A task ID starts with the app's path, with underscores for slashes, and a dot.
+        let is_id = |it: &str| it.len() == 36 && it.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
+        let (_, last) = typed.rsplit_once('.').unwrap_or(("", typed));
+        if typed.starts_with('/') {
+            Self::App(app)
+        } else if is_id(last) {
+            let kinds = ["deployments", "instances"];
+            Self::Any(kinds.iter().map(|kind| format!("/v3/{kind}/{typed}/explain")).collect())
+        } else {
+            Self::Any(vec![format!("/v3/nodes/{typed}/explain"), app])
+        }
+    }
+}
+
+impl Explain {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        if let Some(code) = Code::parse(&self.id) {
+            return error(session, code);
+        }
+        if self.id.strip_prefix('E').is_some_and(|it| it.parse::<u32>().is_ok()) {
+            let err = Error::new(Kind::NotFound, format!("unknown error code {}", self.id));
+            return Err(err.hint(
+                "if a server returned it, this CLI is older than the server; compare them with `ekiden version`",
+            ));
+        }
+        let paths = match Subject::of(&self.id) {
+            Subject::App(path) => vec![path],
+            Subject::Any(paths) => paths,
+        };
+        for path in paths {
+            let Some((response, _)) = session.request_optional::<Value>(Request::get(path)).await? else { continue };
+            if session.is_json() {
+                return session.json(&response);
+            }
+            let text = match serde_json::from_value::<Explanation>(response.clone()) {
+                Ok(it) => app(session, &it),
+                Err(_) => format_explanation(
+                    session,
+                    &serde_json::from_value(response).map_err(|err| unexpected_response(&err))?,
+                ),
+            };
+            return session.data(&text);
+        }
+        let what = format!("no app, pod, deployment, instance or node named `{}`", self.id);
+        Err(Error::new(Kind::NotFound, what).hint("run `ekiden status` for an overview"))
+    }
+}
+
+fn unexpected_response(err: &serde_json::Error) -> Error {
+    Error::new(Kind::Unexpected, format!("unexpected response from the server: {err}"))
+        .hint("check that this is an Ekiden server, and compare versions with `ekiden version`")
+}
+
+/// Prints the documentation of an error code.
+fn error(session: &mut Session<'_>, code: Code) -> Result<()> {
+    if session.is_json() {
+        let (title, hint, page) = (code.title(), code.hint(), code.page());
+        return session.json(&json!({ "code": code.name(), "title": title, "hint": hint, "page": page }));
+    }
+    session.data(code.page())
+}
+
+/// Formats an app's status, its causes and suggested fixes.
+pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
+    let how = session.paint(status::tone(&it.how.status), &status::status_text(&it.how));
+    let since = text::age(session.now_ms(), &it.how.since);
+    let mut page = Page(format!("{}  {how}  for {since}\n", text::line(&it.app)));
+    if let Some(restarts) = status::restarts(session, &it.how) {
+        page.line(&format!("restarts: {restarts}"));
+    }
+    let prefix = format!("{}: ", it.app);
+    for sentence in &it.waiting {
+        page.line(sentence.strip_prefix(&prefix).unwrap_or(sentence));
+    }
+    for node in it.nodes.iter().take(NODES_MAX) {
+        page.line(&format!("{}: {}: {}", node.node, node.reason, node.detail));
+    }
+    if it.nodes.len() > NODES_MAX {
+        page.line(&format!("and {} more nodes", it.nodes.len() - NODES_MAX));
+    }
+    if let Some(closest) = &it.closest {
+        page.line(&format!("closest: {} lacks {}", closest.node, closest.lacks.join(", ")));
+    }
+    page.evidence(it.evidence.as_ref());
+    for (n, it) in it.suggestions.iter().enumerate() {
+        page.line(&format!("{}: {}", if n == 0 { "it would be placed with" } else { "or with" }, it.what));
+        if let Some(command) = &it.command {
+            page.line(&format!("  {command}"));
+        }
+    }
+    page.0
+}
+
+/// Formats the explanation of a deployment, instance or node.
+fn format_explanation(session: &Session<'_>, it: &StatusExplanation) -> String {
+    let tone = match it.status.as_str() {
+        "healthy" | "succeeded" => status::tone("running"),
+        "starting" | "ending" => status::tone("deploying"),
+        other => status::tone(other),
+    };
+    let since = it.since.as_ref().map(|it| format!("  for {}", text::age(session.now_ms(), it))).unwrap_or_default();
+    let (kind, id) = (text::line(&it.kind), text::line(&it.id));
+    let mut page = Page(format!("{kind} {id}  {}{since}\n", session.paint(tone, &it.status)));
+    for it in &it.because {
+        page.line(it);
+    }
+    page.evidence(it.evidence.as_ref());
+    for it in &it.next {
+        page.line(&format!("next: {it}"));
+    }
+    page.0
+}
+
+/// Indented lines under a heading.
+struct Page(String);
+
+impl Page {
+    fn line(&mut self, line: &str) {
+        writeln!(self.0, "  {}", text::line(line)).expect("writing to a String cannot fail");
+    }
+
+    fn evidence(&mut self, it: Option<&FailureDiagnostics>) {
+        for it in it.iter().flat_map(|it| failure_lines(it)) {
+            self.line(&it);
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Help topics that are not commands: `ekiden help exit-codes` and `ekiden help app-file`.
+
+use crate::error::Kind;
+use crate::manifest::appfile;
+use clap::Args;
+use std::fmt::Write as _;
+
+/// A help topic. It only has text, which `ekiden help` also prints.
+#[derive(Clone, Debug, Args)]
+#[command(help_template = "{about}")]
+pub struct Topic {}
+
+/// Returns the text of `ekiden help exit-codes`.
+pub(crate) fn exit_codes() -> String {
+    let mut text = "Exit codes (the same for all commands):\n\n".to_owned();
+    for kind in Kind::ALL {
+        writeln!(text, "  {:>3}  {}", kind.code(), kind.description()).expect("writing to a String cannot fail");
+    }
+    text + "\n`ekiden exec` exits with the exit code of the command it ran.\n"
+}
+
+/// Returns the text of `ekiden help app-file`.
+pub(crate) fn app_file() -> String {
+    let mut text = "An app file defines apps in YAML or JSON. It accepts every Marathon app field, plus these short \
+             forms:\n\n"
+        .to_owned();
+    for (place, names) in appfile::names() {
+        writeln!(text, "{place}").expect("writing to a String cannot fail");
+        for (name, what) in names {
+            writeln!(text, "  {name:<13} {what}").expect("writing to a String cannot fail");
+        }
+        text.push('\n');
+    }
+    text + "`ekiden init` creates an app file, `ekiden validate` checks one, `ekiden convert` prints its expanded \
+             form,\nand `ekiden schema` prints the JSON Schema for editor completion.\n"
+}

@@ -1,0 +1,75 @@
+//! Requests to restore volumes and to import snapshots.
+
+use super::Problems;
+use super::lock::strict_result;
+use super::read::Object;
+use cluster::{AppId, InstanceId, SnapshotName};
+use serde_json::{Map, Value};
+
+/// The body of `POST /v3/volumes/restore`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreRequest {
+    /// The volumes to restore; at least one.
+    pub volumes: Vec<InstanceId>,
+    /// The app that gets them, if the request names one.
+    pub app: Option<AppId>,
+    /// The volumes to replace.
+    pub replace: Vec<InstanceId>,
+}
+
+/// The body of `POST /v3/imports/{id}`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ImportRequest {
+    /// Load this snapshot.
+    Snapshot(SnapshotName),
+    /// Load the app's initial snapshot.
+    Reset,
+    /// Load nothing.
+    Empty,
+}
+
+/// Parses the body of `POST /v3/volumes/restore`.
+///
+/// # Errors
+/// Returns every problem in the body.
+pub fn volume_restore(body: &Map<String, Value>) -> Result<RestoreRequest, Problems> {
+    let mut problems = Problems::default();
+    let object = Object::root(body);
+    object.check_known(&mut problems, &["volumes", "app", "replace"]);
+    let (volumes, replace) = (ids(&mut problems, &object, "volumes"), ids(&mut problems, &object, "replace"));
+    if volumes.is_empty() {
+        problems.invalid("/volumes", "must list at least one volume id");
+    }
+    let app = object.text(&mut problems, "app").map(AppId::parse);
+    let app = app.and_then(|it| it.map_err(|error| problems.invalid("/app", error.to_string())).ok());
+    strict_result(problems, RestoreRequest { volumes, app, replace })
+}
+
+fn ids(problems: &mut Problems, object: &Object<'_>, name: &str) -> Vec<InstanceId> {
+    let texts = object.texts(problems, name).unwrap_or_default();
+    let ids: Vec<InstanceId> = texts.iter().filter_map(|it| it.parse().ok()).collect();
+    if ids.len() < texts.len() {
+        problems.invalid(&object.at(name), "must contain only volume ids, as `GET /v3/volumes` lists them");
+    }
+    ids
+}
+
+/// Parses the body of `POST /v3/imports/{id}`.
+///
+/// # Errors
+/// Returns every problem in the body.
+pub fn import(body: &Map<String, Value>) -> Result<ImportRequest, Problems> {
+    let mut problems = Problems::default();
+    let object = Object::root(body);
+    object.check_known(&mut problems, &["snapshot", "reset", "empty"]);
+    let snapshot = object.text(&mut problems, "snapshot").map(str::parse::<SnapshotName>);
+    let (reset, empty) = (object.boolean(&mut problems, "reset"), object.boolean(&mut problems, "empty"));
+    match (snapshot, reset == Some(true), empty == Some(true)) {
+        (Some(Ok(name)), false, false) => return strict_result(problems, ImportRequest::Snapshot(name)),
+        (None, true, false) => return strict_result(problems, ImportRequest::Reset),
+        (None, false, true) => return strict_result(problems, ImportRequest::Empty),
+        (Some(Err(error)), ..) => problems.invalid("/snapshot", error.to_string()),
+        _ => problems.invalid("/snapshot", "set exactly one of 'snapshot', 'reset' and 'empty'"),
+    }
+    Err(problems)
+}

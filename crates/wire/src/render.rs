@@ -1,0 +1,51 @@
+//! Converts cluster types to wire types. `/v2` output uses the format of Marathon 1.5 and later, with all defaults
+//! filled in.
+
+mod app;
+mod cluster_event;
+mod data;
+mod deployment;
+mod dry_run;
+mod environment;
+mod event;
+mod explain;
+mod group;
+mod native;
+mod perf;
+mod piece;
+mod pod;
+mod queue;
+mod readiness;
+mod rebalance;
+mod release;
+mod run_policy;
+mod secret;
+mod stats;
+mod summary;
+mod task;
+mod volume;
+
+pub use app::{Embed, app, app_embeds, app_info, app_map, artifact, health_check};
+pub use cluster_event::{DEPLOYMENT_ENDED, EVENT_TYPES, cluster_event, is_about};
+pub use data::data;
+pub use deployment::{deployment, plan, steps};
+pub use dry_run::dry_run_plan;
+pub use environment::environment;
+pub use event::events;
+pub use explain::{drain, explain_deployment, explain_instance, explain_node, explanation};
+pub use group::{GroupEmbed, Tree};
+pub use native::lock_until;
+pub use native::{breaker, deployment_report, lock, locking_deployment, node, orphans, status, version_info};
+pub use perf::perf_report;
+pub use piece::{Piece, separated};
+pub use pod::{pod, pod_instance, pod_status};
+pub use queue::queue_item;
+pub use readiness::{readiness_check, readiness_results};
+pub use rebalance::rebalance;
+pub use release::{flow, release, release_id};
+pub use run_policy::run_policy;
+pub use secret::{secret_versions, secrets};
+pub use stats::task_stats;
+pub use summary::{app_status, image, summary};
+pub use task::{counts, instance_id, is_listed, parse_task_id, task, task_failure, task_id, task_state};
+pub use volume::{import, volume, volume_notice};

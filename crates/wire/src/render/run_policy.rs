@@ -1,0 +1,40 @@
+//! Renders run policies and their quota usage.
+
+use super::app::mib;
+use crate::{v2, v3};
+use cluster::{PathId, Quota, QuotaUsage, RunPolicy, State};
+use std::collections::BTreeSet;
+
+/// Renders a run policy.
+pub fn run_policy(state: &State, path: &PathId, it: &RunPolicy) -> v3::RunPolicy {
+    let list = |it: &BTreeSet<String>| it.iter().cloned().collect();
+    let share = state.shares_in(path).fold(QuotaUsage::default(), |sum, (_, it)| sum.plus(&it));
+    let used = Quota {
+        instances: Some(share.instances),
+        cpu_milli: Some(share.resources.cpu_milli),
+        memory_bytes: Some(share.resources.memory_bytes),
+        disk_bytes: Some(share.resources.disk_bytes),
+        environments_each: None,
+    };
+    v3::RunPolicy {
+        path: path.to_string(),
+        registries: it.registries.as_ref().map(list),
+        digests: it.digests,
+        networks: it.networks.as_ref().map(list),
+        parameters: it.parameters.as_ref().map(|it| list(&it.0)),
+        no_root: it.no_root,
+        host_volumes: it.host_volumes.as_ref().map(list),
+        quota: quota(&it.quota),
+        used: Some(quota(&used)),
+    }
+}
+
+fn quota(it: &Quota) -> v3::Quota {
+    v3::Quota {
+        instances: it.instances,
+        cpus: it.cpu_milli.map(|it| v2::Number(it as f64 / 1000.0)),
+        mem: it.memory_bytes.map(mib),
+        disk: it.disk_bytes.map(mib),
+        environments_each: it.environments_each,
+    }
+}
