@@ -1,4 +1,5 @@
-# Fluent Bit: what Ekiden's containers write, to Loki. Runs on each node, as a user who may read the agent's directory.
+# Ships Ekiden's container logs to Loki with Fluent Bit.
+# Run it on each node as a user that can read the agent's data directory.
 parsers:
   - name: ekiden
     format: json

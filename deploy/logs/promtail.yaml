@@ -1,4 +1,5 @@
-# Promtail: what Ekiden's containers write, to Loki. Runs on each node, as a user who may read the agent's directory.
+# Ships Ekiden's container logs to Loki with Promtail.
+# Run it on each node as a user that can read the agent's data directory.
 server: { http_listen_port: 9080 }
 positions: { filename: /var/lib/promtail/positions.yaml }
 clients:
@@ -9,7 +10,7 @@ scrape_configs:
       - targets: [localhost]
         labels: { __path__: /var/lib/ekiden/agent/logs/*/*.log }
     pipeline_stages:
-      # What the engine's json-file writes.
+      # Parses Docker's json-file log format.
       - docker: {}
       - regex:
           source: filename

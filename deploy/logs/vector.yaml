@@ -1,9 +1,10 @@
-# Vector: what Ekiden's containers write, to Loki. Runs on each node, as a user who may read the agent's directory.
+# Ships Ekiden's container logs to Loki with Vector.
+# Run it on each node as a user that can read the agent's data directory.
 sources:
   ekiden:
     type: file
     include: ["/var/lib/ekiden/agent/logs/*/*.log"]
-    # The engine's files are known by what they begin with, as a container's last line goes on under a second name.
+    # Identify files by their first line, because a container's log file can reappear under a second name.
     fingerprint: { strategy: checksum, lines: 1 }
 
 transforms:

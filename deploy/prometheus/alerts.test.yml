@@ -1,4 +1,4 @@
-# When each alert fires, and when none does: `promtool test rules alerts.test.yml`.
+# Unit tests for alerts.yml. Run them with `promtool test rules alerts.test.yml`.
 
 rule_files:
   - alerts.yml
@@ -6,7 +6,7 @@ rule_files:
 evaluation_interval: 1m
 
 tests:
-  - name: nothing fires where all is well
+  - name: no alert fires in a healthy cluster
     interval: 1m
     input_series:
       - { series: 'up{job="ekiden-members",instance="m1"}', values: "1x40" }
@@ -14,7 +14,7 @@ tests:
       - { series: 'up{job="ekiden-agents",instance="a1"}', values: "1x40" }
       - { series: 'ekiden_raft_leading{instance="m1"}', values: "1x20 0x20" }
       - { series: 'ekiden_raft_leading{instance="m2"}', values: "0x20 1x20" }
-      # One now and then is the client's to repeat.
+      # Occasional rejections are normal; clients retry them.
       - { series: 'ekiden_raft_refused_total{instance="m1"}', values: "0+1x40" }
       - { series: 'ekiden_raft_sync_seconds_bucket{instance="m1",le="0.005"}', values: "0+999x40" }
       - { series: 'ekiden_raft_sync_seconds_bucket{instance="m1",le="+Inf"}', values: "0+1000x40" }
@@ -22,7 +22,7 @@ tests:
       - { series: 'ekiden_link_certificate_until_seconds{instance="m1"}', values: "1300000x40" }
       - { series: 'ekiden_agent_certificate_until_seconds{instance="a1"}', values: "1300000x40" }
       - { series: 'ekiden_http_certificate_until_seconds{instance="m1"}', values: "1300000x40" }
-      # Hourly, and the clock begins at 0.
+      # Backups are hourly, and the test clock starts at 0.
       - { series: 'ekiden_backup_last_success_seconds{instance="m1"}', values: "0x40" }
       - { series: 'ekiden_backup_every_seconds{instance="m1"}', values: "3600x40" }
       - { series: 'ekiden_http_request_duration_seconds_count{instance="m1",status="2xx"}', values: "0+1000x40" }
@@ -54,7 +54,7 @@ tests:
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 14m, exp_samples: [] }
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 40m, exp_samples: [] }
 
-  - name: everything fires where all is wrong
+  - name: every alert fires when its condition holds
     interval: 1m
     input_series:
       - { series: 'up{job="ekiden-members",instance="m2"}', values: "0x40" }
@@ -69,12 +69,12 @@ tests:
       - { series: 'ekiden_backup_every_seconds{instance="m1"}', values: "300x40" }
       - { series: 'ekiden_http_request_duration_seconds_count{instance="m1",status="2xx"}', values: "0+10x40" }
       - { series: 'ekiden_http_request_duration_seconds_count{instance="m1",status="5xx"}', values: "0+10x40" }
-      # Nine days are few for a member or an agent, and many for the API.
+      # Nine days is below the threshold for server and agent certificates, but above the one for the API certificate.
       - { series: 'ekiden_link_certificate_until_seconds{instance="m1"}', values: "777600x40" }
       - { series: 'ekiden_link_certificate_until_seconds{instance="m2"}', values: "2592000x40" }
       - { series: 'ekiden_agent_certificate_until_seconds{instance="a1"}', values: "777600x40" }
       - { series: 'ekiden_http_certificate_until_seconds{instance="m2"}', values: "777600x40" }
-      # Two members say it; it is one node.
+      # Two servers report the same node, which must raise only one alert.
       - { series: 'ekiden_node_status{instance="m1",node="n1",status="lost"}', values: "1x40" }
       - { series: 'ekiden_node_status{instance="m3",node="n1",status="lost"}', values: "1x40" }
       - { series: 'ekiden_node_status{instance="m1",node="n2",status="degraded"}', values: "1x40" }
@@ -97,7 +97,7 @@ tests:
       - { series: 'ekiden_instance_memory_limit_bytes{app="/web",slot="0",node="n1"}', values: "100x40" }
       - { series: 'ekiden_instance_cpu_waiting_seconds_total{app="/web",slot="0",node="n1"}', values: "0+54x40" }
     promql_expr_test:
-      # Nobody is woken by a moment.
+      # No alert fires on the first sample.
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 0m, exp_samples: [] }
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 40m
@@ -128,7 +128,7 @@ tests:
           - { labels: '{alertname="EkidenMemoryNearLimit"}', value: 1 }
           - { labels: '{alertname="EkidenCpuShort"}', value: 1 }
 
-  - name: a cluster of which nothing is known has no leader
+  - name: EkidenNoLeader fires when there are no metrics
     interval: 1m
     input_series: []
     alert_rule_test:
@@ -137,6 +137,6 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical }
             exp_annotations:
-              summary: No member leads; nothing can be changed.
-              description: Containers run on, but nothing is deployed, scaled or replaced until a majority of the members is back.
+              summary: The cluster has no leader and accepts no changes.
+              description: Containers keep running, but nothing is deployed, scaled or replaced until a majority of the servers is available.
               runbook: ekiden runbook EkidenNoLeader

@@ -1,8 +1,8 @@
-# What somebody should look at. `critical` is worth waking somebody, `warning` is worth a look today.
+# Alerting rules for Ekiden. Page someone for `critical` alerts; handle `warning` alerts the same day.
 #
-# Each alert has a page that says what it means and what to do, also without a network: `ekiden runbook NAME`.
-# Every member prints the cluster's state, so what comes from there is taken once, by `max by`.
-# `promtool test rules alerts.test.yml` shows when each of them fires.
+# Each alert has a runbook, which also works offline: `ekiden runbook NAME`.
+# Every server exports the cluster state, so the rules deduplicate those series with `max by`.
+# To test the rules, run `promtool test rules alerts.test.yml`.
 
 groups:
   - name: ekiden-control-plane
@@ -12,8 +12,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: No member leads; nothing can be changed.
-          description: Containers run on, but nothing is deployed, scaled or replaced until a majority of the members is back.
+          summary: The cluster has no leader and accepts no changes.
+          description: Containers keep running, but nothing is deployed, scaled or replaced until a majority of the servers is available.
           runbook: ekiden runbook EkidenNoLeader
 
       - alert: EkidenMemberDown
@@ -21,8 +21,8 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: Member {{ $labels.instance }} does not answer.
-          description: One more that goes, of three, leaves the cluster without a leader.
+          summary: Server {{ $labels.instance }} is unreachable.
+          description: In a three-server cluster, losing one more server leaves the cluster without a leader.
           runbook: ekiden runbook EkidenMemberDown
 
       - alert: EkidenCommandsRefused
@@ -30,8 +30,8 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: Member {{ $labels.instance }} refuses changes.
-          description: '{{ printf "%.1f" $value }} commands a second get no answer: no majority, too much at once, or a full disk.'
+          summary: Server {{ $labels.instance }} is rejecting writes.
+          description: '{{ printf "%.1f" $value }} commands per second fail because of quorum loss, overload or a full disk.'
           runbook: ekiden runbook EkidenCommandsRefused
 
       - alert: EkidenDiskSlow
@@ -39,8 +39,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The disk of member {{ $labels.instance }} takes {{ $value | humanizeDuration }} to write.
-          description: Every change waits for the disks of a majority; much slower ones cost the leader its office.
+          summary: Disk writes on server {{ $labels.instance }} take {{ $value | humanizeDuration }} (99th percentile).
+          description: Every change waits for a majority of the servers to write it to disk. Much slower disks cause leader elections.
           runbook: ekiden runbook EkidenDiskSlow
 
       - alert: EkidenClocksApart
@@ -48,8 +48,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The clock of member {{ $labels.instance }} is {{ $value | humanizeDuration }} off.
-          description: Nothing is decided by it, but times that are shown and names of versions are wrong.
+          summary: The clock of server {{ $labels.instance }} is off by {{ $value | humanizeDuration }}.
+          description: Scheduling is not affected, but displayed times and version names are wrong.
           runbook: ekiden runbook EkidenClocksApart
 
       - alert: EkidenCertificateRunsOut
@@ -59,8 +59,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A certificate of {{ $labels.instance }} is good for {{ $value | humanizeDuration }} only, and was not renewed.
-          description: When it has run out nobody speaks with that process any more; containers run on.
+          summary: A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }} and has not been renewed.
+          description: After it expires, TLS connections with that process fail. Containers keep running.
           runbook: ekiden runbook EkidenCertificateRunsOut
 
       - alert: EkidenBackupOld
@@ -68,8 +68,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The last backup of member {{ $labels.instance }} is {{ $value | humanizeDuration }} old.
-          description: What was changed since is lost if all members are; its directory may be full, or not mounted.
+          summary: The last backup of server {{ $labels.instance }} is {{ $value | humanizeDuration }} old.
+          description: If all servers are lost, so are the changes since that backup. The backup directory may be full or not mounted.
           runbook: ekiden runbook EkidenBackupOld
 
       - alert: EkidenErrors
@@ -79,8 +79,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the requests of the API fail.'
-          description: Clients such as CI jobs are told to try again, or that something went wrong inside.
+          summary: '{{ $value | humanizePercentage }} of API requests are failing.'
+          description: Clients such as CI jobs are getting 5xx responses.
           runbook: ekiden runbook EkidenErrors
 
   - name: ekiden-nodes
@@ -91,7 +91,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.node }} is lost.
-          description: Its agent has been silent; its instances were replaced on other nodes where there is room.
+          description: Its agent stopped sending heartbeats. Its instances were rescheduled on other nodes, as far as capacity allows.
           runbook: ekiden runbook EkidenNodeLost
 
       - alert: EkidenManyNodesSilent
@@ -99,8 +99,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: So many nodes are silent at once that none is given up.
-          description: Most likely the members are cut off, not the nodes dead. Nothing is replaced until this is over.
+          summary: The node-loss circuit breaker has tripped because many nodes are unresponsive.
+          description: A network partition is more likely than failed nodes. No node is marked lost and nothing is replaced until the breaker closes.
           runbook: ekiden runbook EkidenManyNodesSilent
 
       - alert: EkidenNodeDegraded
@@ -108,8 +108,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.node }} takes no new instances.
-          description: What runs there goes on; `ekiden node list` says what is wrong.
+          summary: Node {{ $labels.node }} is degraded and accepts no new instances.
+          description: Its existing instances keep running. Run `ekiden node list` for the reason.
           runbook: ekiden runbook EkidenNodeDegraded
 
       - alert: EkidenDiskPressure
@@ -118,7 +118,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Docker's disk on node {{ $labels.node }} is nearly full.
-          description: No new instances start there. When it is full, what runs there fails as well.
+          description: The node accepts no new instances. If the disk fills up, running instances fail too.
           runbook: ekiden runbook EkidenDiskPressure
 
       - alert: EkidenNodeClockWrong
@@ -126,8 +126,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The clock of node {{ $labels.node }} is more than 5 s off the leader's.
-          description: Times in its logs are wrong by as much, and certificates may seem to have run out.
+          summary: The clock of node {{ $labels.node }} differs from the leader's by more than 5 s.
+          description: Its log timestamps are wrong, and certificates may appear to have expired.
           runbook: ekiden runbook EkidenNodeClockWrong
 
       - alert: EkidenAgentDown
@@ -135,8 +135,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The agent at {{ $labels.instance }} does not answer Prometheus.
-          description: Where the node is not lost as well, only its metrics are missing.
+          summary: Prometheus cannot reach the agent at {{ $labels.instance }}.
+          description: Unless the node is also lost, only its metrics are affected.
           runbook: ekiden runbook EkidenAgentDown
 
       - alert: EkidenDockerAway
@@ -144,8 +144,8 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: The Docker engine beside the agent at {{ $labels.instance }} does not answer.
-          description: Nothing can be started or stopped there; what runs goes on where live-restore is set.
+          summary: The Docker daemon is not responding to the agent at {{ $labels.instance }}.
+          description: The node cannot start or stop containers. Running containers continue if live-restore is enabled.
           runbook: ekiden runbook EkidenDockerAway
 
       - alert: EkidenConsulAway
@@ -153,8 +153,8 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: The Consul agent beside the agent at {{ $labels.instance }} does not answer.
-          description: New instances of that node are not found by others, and those that end are found for too long.
+          summary: Consul requests from the agent at {{ $labels.instance }} are failing.
+          description: New instances on this node are not registered, and stopped instances stay registered.
           runbook: ekiden runbook EkidenConsulAway
 
       - alert: EkidenLittleRoom
@@ -167,8 +167,8 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value | humanizePercentage }} of what the nodes have is taken.'
-          description: When a node is lost its instances may find no place, and updates that need one more wait.
+          summary: '{{ $value | humanizePercentage }} of the cluster''s memory or CPU is reserved.'
+          description: If a node is lost, its instances may not fit elsewhere. Rolling updates that need an extra instance may have to wait.
           runbook: ekiden runbook EkidenLittleRoom
 
   - name: ekiden-apps
@@ -180,8 +180,8 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: No instance of {{ $labels.app }} serves.
-          description: It shall have {{ $value }}.
+          summary: '{{ $labels.app }} has no healthy instances.'
+          description: The desired instance count is {{ $value }}.
           runbook: ekiden runbook EkidenAppDown
 
       - alert: EkidenAppCrashLooping
@@ -189,8 +189,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Instances of {{ $labels.app }} start and end again.
-          description: '`ekiden logs {{ $labels.app }}` has their last lines.'
+          summary: Instances of {{ $labels.app }} keep exiting after they start.
+          description: Run `ekiden logs {{ $labels.app }}` to see their last log lines.
           runbook: ekiden runbook EkidenAppCrashLooping
 
       - alert: EkidenAppWaiting
@@ -198,8 +198,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.app }} misses instances, and none can be started.'
-          description: '`ekiden queue {{ $labels.app }}` says why, node by node.'
+          summary: '{{ $labels.app }} is missing instances and cannot start them.'
+          description: Run `ekiden queue {{ $labels.app }}` to see the reason for each node.
           runbook: ekiden runbook EkidenAppWaiting
 
       - alert: EkidenAppDegraded
@@ -207,8 +207,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Fewer instances of {{ $labels.app }} serve than shall.
-          description: '`ekiden app show {{ $labels.app }}` says which do not.'
+          summary: '{{ $labels.app }} has fewer healthy instances than desired.'
+          description: Run `ekiden app show {{ $labels.app }}` to see which are unhealthy.
           runbook: ekiden runbook EkidenAppDegraded
 
       - alert: EkidenDeploymentFailed
@@ -216,15 +216,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A deployment failed in the last 15 minutes.
-          description: '`ekiden deployment list --all` says which, and why.'
+          description: Run `ekiden deployment list --all` to see which one failed and why.
           runbook: ekiden runbook EkidenDeploymentFailed
 
       - alert: EkidenOutOfMemory
         expr: sum by (app) (increase(ekiden_instance_oom_kills_total[10m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: The kernel ended processes of {{ $labels.app }} for want of memory.
-          description: The app asks for less than it needs, or leaks.
+          summary: The kernel killed processes of {{ $labels.app }} because they ran out of memory.
+          description: The app's memory limit is too low, or the app leaks memory.
           runbook: ekiden runbook EkidenOutOfMemory
 
       - alert: EkidenMemoryNearLimit
@@ -232,8 +232,8 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: An instance of {{ $labels.app }} on {{ $labels.node }} uses {{ $value | humanizePercentage }} of its memory.
-          description: A little more, and the kernel ends it.
+          summary: An instance of {{ $labels.app }} on {{ $labels.node }} uses {{ $value | humanizePercentage }} of its memory limit.
+          description: The kernel kills the instance if it exceeds the limit.
           runbook: ekiden runbook EkidenMemoryNearLimit
 
       - alert: EkidenCpuShort
@@ -241,6 +241,6 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.app }} waits for a core on {{ $labels.node }} {{ $value | humanizePercentage }} of the time.'
-          description: The node has more to do than it has cores for; what runs there is slow.
+          summary: '{{ $labels.app }} on {{ $labels.node }} spends {{ $value | humanizePercentage }} of its time waiting for a CPU core.'
+          description: The node is overloaded, which slows down its instances.
           runbook: ekiden runbook EkidenCpuShort

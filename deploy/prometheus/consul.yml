@@ -1,10 +1,10 @@
-# Scrapes a cluster that Consul knows, and the apps in it that have metrics of their own. Copy it with alerts.yml to
+# Prometheus configuration that discovers servers, agents and apps through Consul. Copy it and alerts.yml to
 # /etc/prometheus.
 #
-# Members and agents are found by the services in consul/: copy ekiden-member.json to /etc/consul.d of each member's
-# machine and ekiden-agent.json to that of each node, put the port of `listen` in, and run `consul reload`.
+# Register the services in consul/: copy ekiden-member.json to /etc/consul.d on each server and ekiden-agent.json on each
+# node, set the port to that of `listen`, and run `consul reload`.
 #
-# Debian's own package of Prometheus is built without Consul; the one of prometheus.io has it.
+# Debian's Prometheus package is built without Consul discovery; use the build from prometheus.io.
 
 global:
   scrape_interval: 15s
@@ -13,7 +13,7 @@ rule_files:
   - alerts.yml
 
 scrape_configs:
-  # `scheme`, `tls_config` and `authorization` are as in prometheus.yml.
+  # Set `scheme`, `tls_config` and `authorization` as in prometheus.yml.
   - job_name: ekiden-members
     consul_sd_configs:
       - server: 127.0.0.1:8500
@@ -24,7 +24,7 @@ scrape_configs:
       - server: 127.0.0.1:8500
         services: [ekiden-agent]
 
-  # Every port of an app that has the label `"prometheus": "tag"`: docs/consul.md says how ports get their own.
+  # Scrapes every port of apps that have the label `"prometheus": "tag"`. For per-port tags, see docs/how-to/consul.md.
   - job_name: apps
     consul_sd_configs:
       - server: 127.0.0.1:8500

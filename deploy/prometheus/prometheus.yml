@@ -1,10 +1,10 @@
-# Scrapes a cluster whose machines are known by address. Copy it with alerts.yml to /etc/prometheus, and put your own
-# addresses in. consul.yml beside it finds them by Consul instead.
+# Prometheus configuration with static targets. Copy it and alerts.yml to /etc/prometheus, and replace the addresses with
+# your own. To discover targets through Consul, use consul.yml instead.
 #
-# The names of the two jobs are those that alerts.yml and the dashboards in deploy/grafana know.
+# Keep the two job names: alerts.yml and the dashboards in deploy/grafana depend on them.
 
 global:
-  # Agents measure every five seconds; dashboards and alerts want at least two scrapes a minute.
+  # Agents sample every five seconds. The dashboards and alerts need at least two scrapes per minute.
   scrape_interval: 15s
 
 rule_files:
@@ -16,7 +16,8 @@ rule_files:
 #         - targets: ["10.0.0.30:9093"]
 
 scrape_configs:
-  # The members of the control plane: `listen` in server.toml. Beyond one machine they speak TLS and want a token:
+  # Servers, at their `listen` address in server.toml. On any address other than loopback, the API defaults to TLS and
+  # requires a token. Create these two files and uncomment the three settings below:
   #   ekiden server ca > /etc/prometheus/ekiden-ca.pem
   #   ekiden token create prometheus --role viewer > /etc/prometheus/ekiden-token
   - job_name: ekiden-members
@@ -26,15 +27,17 @@ scrape_configs:
     static_configs:
       - targets: ["10.0.0.1:8080", "10.0.0.2:8080", "10.0.0.3:8080"]
 
-  # The agents of the nodes: `listen` in agent.toml.
+  # Agents, at their `listen` address in agent.toml.
   - job_name: ekiden-agents
     static_configs:
       - targets: ["10.0.0.11:9480", "10.0.0.12:9480"]
 
-  # Apps that print metrics of their own at /metrics, and say so by the label `"prometheus": "true"`: each of their ports.
+  # Scrapes /metrics on every port of apps that have the label `"prometheus": "true"`.
   # - job_name: apps
   #   marathon_sd_configs:
-  #     - servers: ["http://10.0.0.1:8080", "http://10.0.0.2:8080", "http://10.0.0.3:8080"]
+  #     - servers: ["https://10.0.0.1:8080", "https://10.0.0.2:8080", "https://10.0.0.3:8080"]
+  #       tls_config: { ca_file: ekiden-ca.pem }
+  #       authorization: { credentials_file: ekiden-token }
   #   relabel_configs:
   #     - source_labels: [__meta_marathon_app_label_prometheus]
   #       regex: "true"
