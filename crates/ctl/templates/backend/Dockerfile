@@ -1,4 +1,4 @@
-# The program needs nothing but Node.js: no package is installed, and none grows old.
+# The program needs only Node.js, so there are no packages to install or update.
 FROM node:lts-slim
 WORKDIR /app
 COPY server.mjs ./

@@ -1,38 +1,38 @@
-// [= name =]: a web server of Node.js alone. Its routes are in `answer`.
+// [= name =]: an HTTP server with no dependencies. Add your routes to `route`.
 import { createServer } from 'node:http';
 
-// As `ekiden.yaml` says. Not from PORT: that is the port of the machine, by which others find this one.
+// The container port in `ekiden.yaml`. Do not use PORT here: it holds the host port that clients connect to.
 const port = Number(process.argv[2] ?? 8080);
 
-function answer(method, path) {
+function route(method, path) {
   switch (`${method} ${path}`) {
     case 'GET /':
       return [200, { hello: 'world' }];
-    // An instance is given requests, and kept, as long as this succeeds: look here at what it cannot do without.
+    // The health check. An instance gets traffic while it passes and is replaced if it fails. Check essentials here.
     case 'GET /healthz':
       return [200, { healthy: true }];
     default:
-      return [404, { error: `there is no ${path}` }];
+      return [404, { error: `not found: ${path}` }];
   }
 }
 
 const server = createServer((request, response) => {
-  const began = performance.now();
+  const started = performance.now();
   const path = request.url.split('?')[0];
-  const [status, body] = answer(request.method, path);
+  const [status, body] = route(request.method, path);
   response.writeHead(status, { 'content-type': 'application/json' });
   response.end(`${JSON.stringify(body)}\n`);
   if (path !== '/healthz') {
-    log('answered', { method: request.method, path, status, ms: Math.round(performance.now() - began) });
+    log('request', { method: request.method, path, status, ms: Math.round(performance.now() - started) });
   }
 });
 
-// One line each, for `ekiden logs` and for programs.
-function log(message, more = {}) {
-  console.log(JSON.stringify({ time: new Date().toISOString(), message, ...more }));
+// Logs one JSON object per line, for `ekiden logs` and log collectors.
+function log(message, fields = {}) {
+  console.log(JSON.stringify({ time: new Date().toISOString(), message, ...fields }));
 }
 
-// Who is told to stop gets no new requests any more, and answers those that it has.
+// Graceful shutdown: stop accepting connections and finish the requests in progress.
 process.on('SIGTERM', () => {
   log('stopping');
   server.close(() => log('stopped'));

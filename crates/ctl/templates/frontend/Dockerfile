@@ -1,5 +1,5 @@
-# What is in `site`, served by nginx. A program that builds it goes into a stage of its own before this one, and
-# `COPY --from` takes over what it made.
+# Serves `site` with nginx. If the site needs a build step, add a stage before this one and copy its output with
+# `COPY --from`.
 FROM nginx:stable-alpine
 COPY nginx.conf /etc/nginx/nginx.conf
 COPY site /site

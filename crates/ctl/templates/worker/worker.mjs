@@ -1,17 +1,17 @@
-// [= name =]: does one piece of work after another until it is told to stop. What it does is in `work`.
+// [= name =]: a background worker that processes one item at a time until it is stopped. Put your code in `work`.
 import { writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const pause = Number(process.env.PAUSE_MS ?? 5000);
 
-// Takes one piece of work, such as a message of a queue, and finishes it. What throws is tried again after the pause.
+// Processes one item, such as a queue message. If it throws, the loop retries after the pause.
 async function work() {
   log('worked');
 }
 
-// One line each, for `ekiden logs` and for programs.
-function log(message, more = {}) {
-  console.log(JSON.stringify({ time: new Date().toISOString(), message, ...more }));
+// Logs one JSON object per line, for `ekiden logs` and log collectors.
+function log(message, fields = {}) {
+  console.log(JSON.stringify({ time: new Date().toISOString(), message, ...fields }));
 }
 
 const stopping = new AbortController();
@@ -20,7 +20,7 @@ process.on('SIGTERM', () => stopping.abort());
 while (!stopping.signal.aborted) {
   try {
     await work();
-    // The health check looks how old this is: who hangs is replaced.
+    // The health check reads this file's age, so a hung worker is replaced.
     await writeFile(process.env.ALIVE_FILE ?? '/tmp/alive', '');
   } catch (error) {
     log('failed', { error: String(error) });
