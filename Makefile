@@ -23,7 +23,7 @@ help: ## Show this list
 demo: ## Start Ekiden on the local Docker daemon and deploy an app with three instances
 	scripts/setup build docker
 	scripts/ui --if-possible
-	cargo build --workspace --locked
+	cargo build --workspace --locked --bin ekiden
 	scripts/with-docker scripts/demo
 
 clean-demo: ## Remove the demo app, stop Ekiden and delete its data
