@@ -8,5 +8,5 @@ if __name__ == "__main__":
             "INSERT INTO reports (notes, words) SELECT count(*), coalesce(sum(words), 0) FROM notes"
             " RETURNING notes, words"
         )
-        notes, words = db.fetchone()
+        [(notes, words)] = db.fetchall()
     print(f"{notes} notes, {words} words")

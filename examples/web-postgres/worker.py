@@ -15,7 +15,7 @@ log = logging.getLogger("worker")
 def count_next_note() -> None:
     """Process one note. It stays in the queue until the result is committed, so a crash loses nothing."""
     title = queue.blmove(QUEUE, QUEUE, timeout=5)
-    if title is None:
+    if not isinstance(title, str):  # The wait timed out.
         return
     with transaction() as db:
         db.execute("SELECT body FROM notes WHERE title = %s FOR UPDATE", (title,))

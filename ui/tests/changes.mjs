@@ -154,7 +154,7 @@ browserTest("unsaved edits survive navigation and a concurrent change, and a rel
   await append(field(page, "Environment"), '"');
 
   await page.getByRole("link", { name: "Nodes" }).click();
-  const asked = page.waitForEvent("dialog").then(async (it) => (await it.dismiss(), it.type()));
+  const asked = page.waitForEvent("dialog").then((it) => it.dismiss().then(() => it.type()));
   await page.evaluate(() => void setTimeout(() => location.reload()));
   assert.equal(await asked, "beforeunload");
 
@@ -275,6 +275,7 @@ browserTest("an earlier version and a deployment of several apps are rolled back
 });
 
 browserTest("a deployment that waits for its release command is rolled back with one confirmation", async (page, dialog) => {
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: the shell expands this variable.
   await deploy(app("/migrated/web", { labels: { EKIDEN_MIN_LIVE: "0", EKIDEN_RELEASE_COMMAND: "trap exit TERM; sleep ${DELAY:-0} & wait" } }));
   await request("PUT", "/v2/apps/migrated/web", { env: { DELAY: "999" } });
   await page.goto(`${BASE}/ui/app/migrated/web`);

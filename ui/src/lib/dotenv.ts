@@ -15,7 +15,7 @@ const NAME = /(?:export[ \t]+(?=[^\s=]))?(?:"((?:[^"\\]|\\.)*)"|([^\s="'#][^\s=]
 const QUOTED = /[ \t]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)')/sy;
 const REST_OF_LINE = /[^\n]*/y;
 
-const unescape = (text: string): string => text.replace(/\\(.)/gs, (whole, char: string) => UNESCAPED[char] ?? whole);
+const decodeEscapes = (text: string): string => text.replace(/\\(.)/gs, (whole, char: string) => UNESCAPED[char] ?? whole);
 
 /** Line breaks stay as they are, for legibility. Browsers do not keep a carriage return in a text area. */
 const quote = (text: string): string => `"${text.replace(/["\\]/g, "\\$&").replaceAll("\r", "\\r")}"`;
@@ -44,13 +44,13 @@ export function parsePairs(text: string): ParsedPairs {
     const where = `Line ${line}`;
     const key = take(NAME);
     if (!key) throw new Error(`${where}: expected NAME=value. Put a value that spans several lines in quotes.`);
-    const name = key[2] ?? unescape(key[1]!);
+    const name = key[2] ?? decodeEscapes(key[1]!);
     if (values.has(name)) throw new Error(`${where}: ${name} is set twice.`);
     const quoted = take(QUOTED);
     const rest = take(REST_OF_LINE)![0];
     if (quoted) {
       if (!/^\s*(#|$)/.test(rest)) throw new Error(`${where}: unexpected text after the closing quote of ${name}.`);
-      values.set(name, quoted[2] ?? unescape(quoted[1]!));
+      values.set(name, quoted[2] ?? decodeEscapes(quoted[1]!));
     } else {
       if (/^[ \t]*["']/.test(rest)) throw new Error(`${where}: the quote in the value of ${name} is not closed.`);
       const comment = rest.search(/\s#/);
