@@ -11,18 +11,25 @@ use serde_json::Value;
 
 /// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
 /// is deployed rather than linked.
-const EDGES: [(&str, &[&str]); 11] = [
-    ("cluster", &[]),
-    ("api", &["cluster", "store"]),
-    ("scheduler", &["api", "cluster", "identity"]),
-    ("agent", &["api", "cluster", "consul-agent", "identity", "store"]),
-    ("ctl", &["api", "perf"]),
+const EDGES: [(&str, &[&str]); 18] = [
+    ("agent", &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store"]),
+    ("agent-core", &["model"]),
+    ("api", &["cluster", "control", "http-client", "link", "model", "store", "wire"]),
+    ("cluster", &["agent-core", "model"]),
     ("consul-agent", &[]),
-    ("ekiden", &["agent", "api", "cluster", "consul-agent", "ctl", "identity", "scheduler", "store"]),
+    ("consulrs_derive", &[]),
+    ("control", &["cluster", "model"]),
+    ("ctl", &["control", "http-client", "perf", "wire"]),
     ("demo-app", &[]),
+    ("ekiden", &["agent", "api", "cluster", "consul-agent", "control", "ctl", "http-client", "identity", "link", "scheduler", "store", "wire"]),
+    ("http-client", &["link", "model"]),
     ("identity", &[]),
+    ("link", &["model"]),
+    ("model", &[]),
     ("perf", &[]),
-    ("store", &["cluster"]),
+    ("scheduler", &["agent-core", "cluster", "control", "identity", "link", "model", "wire"]),
+    ("store", &["model"]),
+    ("wire", &["cluster", "control", "model"]),
 ];
 
 /// Libraries and the only crates that may depend on them, as in `deny.toml`.
@@ -72,7 +79,7 @@ fn libraries_are_used_only_by_their_owners() {
 
 #[test]
 fn pure_crates_have_no_io_dependencies() {
-    for name in ["cluster", "perf"] {
+    for name in ["agent-core", "cluster", "model", "perf"] {
         assert_eq!(impure(&transitive_dependencies(&metadata(), name)), NOTHING, "{name}");
     }
 }
@@ -382,7 +389,7 @@ fn run(program: &str, args: &[&str]) -> String {
 }
 
 /// Tests that each rule detects its violations and nothing else.
-mod planted {
+mod bad_examples {
     use super::*;
 
     fn allowed_packages() -> Vec<Package> {
@@ -402,24 +409,19 @@ mod planted {
         assert_eq!(wrong_edges(&allowed_packages()), NOTHING);
 
         let mut packages = allowed_packages();
-        packages[1].dependencies.insert("scheduler".into());
-        packages[4].dependencies.clear();
+        packages.retain(|it| !["api", "ctl", "perf"].contains(&it.name.as_str()));
+        packages.push(package("api", &["cluster", "control", "http-client", "link", "model", "scheduler", "wire"]));
+        packages.push(package("ctl", &["control", "http-client", "perf", "wire"]));
         packages.push(package("utils", &["serde"]));
         packages.push(package("tests", &["cluster", "ctl"]));
-        packages.remove(0);
         assert_eq!(
             wrong_edges(&packages),
             [
                 "api must not depend on scheduler",
-                "api no longer depends on cluster",
-                "scheduler no longer depends on cluster",
-                "agent no longer depends on cluster",
-                "ctl no longer depends on api",
+                "api no longer depends on store",
                 "ctl no longer depends on perf",
-                "ekiden no longer depends on cluster",
-                "store no longer depends on cluster",
                 "crate utils is not listed in EDGES",
-                "crate cluster is gone",
+                "crate perf is gone",
             ]
         );
     }
