@@ -58,27 +58,27 @@ codes! {
     /// The request's host name is not allowed.
     Misdirected = "E0111",
     /// A cross-origin page requested a change.
-    Foreign = "E0112",
+    CrossOrigin = "E0112",
     /// The configuration does not allow the operation.
     Forbidden = "E0113",
     /// The endpoint requires a WebSocket.
     NoWebSocket = "E0114",
     /// The caller is not authenticated.
-    Unknown = "E0115",
+    Unauthenticated = "E0115",
     /// The caller lacks permission.
     NotAllowed = "E0116",
     /// The change would leave no one who can create tokens.
-    NoMaster = "E0117",
+    NoRootAdmin = "E0117",
     /// The token limit is reached.
     TooManyTokens = "E0118",
     /// Servers with an older version could not read the change.
-    NotYet = "E0119",
+    UpgradeRequired = "E0119",
     /// The server membership would be invalid.
-    NoSuchGroup = "E0120",
+    InvalidMembership = "E0120",
     /// Another request used this idempotency key.
     KeyTaken = "E0121",
     /// The request requires TLS.
-    Plain = "E0125",
+    TlsRequired = "E0125",
     /// No such secret.
     NoSecret = "E0130",
     /// An app uses a secret that does not exist or is not available to it.
@@ -88,13 +88,13 @@ codes! {
     /// The secret limit is reached.
     TooManySecrets = "E0133",
     /// The server cannot encrypt the value.
-    Unsealed = "E0134",
+    EncryptionFailed = "E0134",
     /// OIDC login is not configured.
     NoLogin = "E0135",
     /// The identity provider is not responding.
-    ProviderSilent = "E0136",
+    ProviderUnavailable = "E0136",
     /// The identity provider does not match the configuration.
-    ProviderUnfit = "E0137",
+    ProviderMisconfigured = "E0137",
     /// A login cannot be completed.
     LoginUnfinished = "E0138",
     /// None of the user's groups has a role.
@@ -106,13 +106,13 @@ codes! {
     /// The dependency chain is too long.
     TooDeep = "E0144",
     /// A run policy is violated.
-    Barred = "E0145",
+    PolicyViolation = "E0145",
     /// No such run policy.
     NoRunPolicy = "E0146",
     /// The run policy limit is reached.
     TooManyRunPolicies = "E0147",
     /// A variable refers to a service that has no address.
-    Misnamed = "E0148",
+    UnresolvedService = "E0148",
     /// The environment limit is reached.
     TooManyEnvironments = "E0149",
     /// The container cannot be adopted.
@@ -140,7 +140,7 @@ codes! {
     /// No such orphan.
     NoOrphan = "E0207",
     /// Some other resource was not found.
-    Nothing = "E0208",
+    NotFound = "E0208",
     /// No such lock, or it has expired or been released.
     NoLock = "E0209",
     /// The name is already in use.
@@ -162,7 +162,7 @@ codes! {
     /// No such environment.
     NoEnvironment = "E0219",
     /// The group cannot be used as this environment.
-    NoSuchEnvironment = "E0220",
+    EnvironmentConflict = "E0220",
     /// No such persistent volume.
     NoVolume = "E0221",
     /// The volumes cannot be changed in their current state.
@@ -172,7 +172,7 @@ codes! {
     /// Deployments in progress have locked the app.
     Locked = "E0301",
     /// Another user holds a lock.
-    Guarded = "E0302",
+    LockConflict = "E0302",
     /// The definition is pinned.
     Pinned = "E0303",
     /// The lock limit is reached.
@@ -180,7 +180,7 @@ codes! {
     /// The cluster has no leader.
     NoLeader = "E0401",
     /// The leader is unreachable or did not respond.
-    LeaderSilent = "E0402",
+    LeaderUnreachable = "E0402",
     /// The control plane is temporarily unavailable.
     Unavailable = "E0403",
     /// The change may or may not have been applied.
@@ -188,7 +188,7 @@ codes! {
     /// A shared resource is exhausted.
     Busy = "E0406",
     /// An internal error.
-    Fault = "E0407",
+    Internal = "E0407",
     /// Too many deployments are in progress.
     TooManyDeployments = "E0408",
     /// No service port is left.
