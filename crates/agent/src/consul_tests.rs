@@ -186,7 +186,7 @@ async fn reports_published_only_after_catalog_sync() {
     let web = service(1, "web", 1);
     let response = desk.sync(target(1, std::slice::from_ref(&web))).await;
     let reason = format!(
-        "its agent took what it was told, but Consul's servers do not know {}; the log of the Consul agent says why",
+        "the Consul agent accepted the update, but the Consul servers do not list {}; see the Consul agent's log",
         web.id
     );
     assert_eq!(response, Input::PublishFailed { reason });
@@ -198,7 +198,7 @@ async fn reports_published_only_after_catalog_sync() {
     let Input::PublishFailed { reason } = desk.sync(target(2, &[])).await else {
         panic!("the catalog should still list the service")
     };
-    assert!(reason.contains("still name"), "{reason}");
+    assert!(reason.contains("still list"), "{reason}");
     assert_eq!(desk.consul.names(), [] as [&str; 0]);
     *desk.consul.partitioned.lock().unwrap() = false;
     assert_eq!(desk.results.recv().await.unwrap(), Input::Published { revision: 2 });

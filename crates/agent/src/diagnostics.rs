@@ -261,7 +261,7 @@ mod tests {
         let health = HealthCheckFailure {
             at: Timestamp(1_000),
             status: Some(503),
-            cause: "answered 503 Service Unavailable".into(),
+            cause: "returned 503 Service Unavailable".into(),
             body: "no database".into(),
         };
         ExitedInstance {

@@ -418,7 +418,7 @@ mod tests {
         #[derive(Debug, thiserror::Error)]
         #[error("request failed")]
         struct Outer(#[source] std::io::Error);
-        assert!(is_not_found(&Outer(std::io::Error::other("answered 404 Not Found"))));
-        assert!(!is_not_found(&Outer(std::io::Error::other("answered 500"))));
+        assert!(is_not_found(&Outer(std::io::Error::other("returned 404 Not Found"))));
+        assert!(!is_not_found(&Outer(std::io::Error::other("returned 500"))));
     }
 }

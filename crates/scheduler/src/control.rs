@@ -214,7 +214,7 @@ impl Control {
         }
     }
 
-    /// Admits the holder of a join token, on behalf of [`identity::registry::answer`]. Returns the ID of a new server
+    /// Admits the holder of a join token, on behalf of [`identity::registry::handle_request`]. Returns the ID of a new server
     /// or, for an agent that rejoins as an existing node, the log index at which its old certificates were revoked.
     ///
     /// # Errors
@@ -309,7 +309,7 @@ impl Control {
         {
             leader.suspect(&view, &link, ticks * tick.as_millis() as u64, clock);
         }
-        let (answered, mut responses) = mpsc::unbounded_channel();
+        let (completed, mut responses) = mpsc::unbounded_channel();
         let mut tick = tokio::time::interval(TICK);
         self.announce_formats();
         loop {
@@ -345,7 +345,7 @@ impl Control {
                     leader.on_heartbeat(node, at);
                 }
                 leader.record_own_lapses(watch.borrow().n_lapses);
-                self.propose(leader.tick(&view, clock, self.moment()), &answered);
+                self.propose(leader.tick(&view, clock, self.moment()), &completed);
                 self.set_breaker_nodes(leader.breaker_nodes(&view));
                 self.submit_state_checksum();
             }
@@ -359,7 +359,7 @@ impl Control {
                     leader.plan(&view, self.moment())
                 };
                 self.inner.metrics.plan.observe(began.elapsed().as_secs_f64());
-                self.propose(ask, &answered);
+                self.propose(ask, &completed);
             }
         }
     }
@@ -392,10 +392,10 @@ impl Control {
     fn propose(
         &self,
         asks: impl IntoIterator<Item = LeaderProposal>,
-        answered: &mpsc::UnboundedSender<LeaderProposal>,
+        completed: &mpsc::UnboundedSender<LeaderProposal>,
     ) {
         for ask in asks {
-            let (control, answered) = (self.clone(), answered.clone());
+            let (control, completed) = (self.clone(), completed.clone());
             tokio::spawn(async move {
                 if let LeaderProposal::MarkLost(node) = &ask {
                     tracing::warn!(%node, "node lost: heartbeat timed out");
@@ -404,7 +404,7 @@ impl Control {
                     tracing::debug!(%error, "the leader's proposal failed");
                 }
                 // The term may have ended.
-                let _ = answered.send(ask);
+                let _ = completed.send(ask);
             });
         }
     }

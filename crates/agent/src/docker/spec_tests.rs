@@ -459,7 +459,7 @@ fn uses_node_log_driver_unless_logs_are_limited() {
     assert_eq!(log(&[("log-driver", "local")], usual), Ok(json!({"Type": "local"})), "the app's setting wins");
     for parameter in [("log-driver", "journald"), ("log-opt", "max-size=1g"), ("log-opt", "max-file=99")] {
         assert!(log(&[parameter], LogLimit::Daemon).is_ok() && log(&[parameter], usual).is_ok());
-        assert!(log(&[parameter], strict).unwrap_err().contains("where logs are bounded"), "{parameter:?}");
+        assert!(log(&[parameter], strict).unwrap_err().contains("log_max_mib fixes the log size"), "{parameter:?}");
     }
 }
 
@@ -567,7 +567,7 @@ fn rejects_missing_image_and_invalid_network() {
         edit(&mut spec);
         build_one(spec, &[]).unwrap_err().to_string()
     };
-    let no_image = "app /pay/api names no image, and the cluster has no command_image; set it, or name an image";
+    let no_image = "app /pay/api has no image and the cluster has no command_image; set one of them";
     assert_eq!(refused(|it| it.run.image.clear()), no_image);
     for name in ["host", "none", "bridge", "container:x", "", "../x", "-a"] {
         let mut spec = spec();

@@ -249,13 +249,13 @@ async fn rejects_disallowed_addresses_and_redirects() {
     let prefixed =
         Harness::new(FetchConfig { uris: vec![format!("http://{outside}/")], ..config(AllowedNetworks::Private) });
     for (path, expect) in [
-        ("/in", "is not among what this node may fetch"),
-        ("/link-local", "is not among what this node may fetch"),
-        ("/file", "it redirects to something else"),
-        ("/loop", "it redirects too often"),
-        ("/large", "more than the 1048576 bytes"),
-        ("/endless", "more than the 1048576 bytes"),
-        ("/none", "answered 404"),
+        ("/in", "is not allowed on this node (the agent's [fetch] uris"),
+        ("/link-local", "is not allowed on this node (the agent's [fetch] uris"),
+        ("/file", "it redirects to a scheme other than"),
+        ("/loop", "too many redirects"),
+        ("/large", "exceeds the 1048576 bytes"),
+        ("/endless", "exceeds the 1048576 bytes"),
+        ("/none", "returned 404"),
     ] {
         let error = prefixed.fetch(&[fetch(&format!("http://{outside}{path}"))]).await.unwrap_err();
         assert!(error.contains(expect), "{path}: {error}");
@@ -271,7 +271,7 @@ async fn rejects_disallowed_addresses_and_redirects() {
     assert_eq!(*asked.borrow(), 0, "the internal server received no request");
     let off = Harness::new(FetchConfig { enabled: false, ..config(AllowedNetworks::Any) });
     let error = off.fetch(&[fetch("http://a.example/b")]).await.unwrap_err();
-    assert!(error.contains("[fetch] enabled is not set"), "{error}");
+    assert!(error.contains("set the agent's [fetch] enabled"), "{error}");
 }
 
 #[tokio::test]
@@ -285,10 +285,10 @@ async fn fetches_local_files_only_from_allowed_directories() {
     assert_eq!(desk.text("a.txt"), "a");
     for uri in [format!("file://{}", path("link")), path("link"), "file:///etc/passwd".into(), path("../x")] {
         let error = desk.fetch(&[fetch(&uri)]).await.unwrap_err();
-        assert!(error.contains("is not below a directory") || error.contains("No such file"), "{uri}: {error}");
+        assert!(error.contains("is not under a directory") || error.contains("No such file"), "{uri}: {error}");
     }
     let error = desk.fetch(&[fetch(&allowed.path().display().to_string())]).await.unwrap_err();
-    assert!(error.contains("it is no plain file"), "{error}");
+    assert!(error.contains("not a regular file"), "{error}");
 }
 
 /// An archive entry: type, name, and content or link target.
@@ -407,13 +407,13 @@ fn reads_long_names_with_bounded_memory() {
     let mut bytes = header.as_bytes().to_vec();
     bytes.resize(200 << 10, b'x');
     let error = unpacked("a.tar", &bytes, 1 << 20).1.unwrap_err().to_string();
-    assert_eq!(error, "a name in it is too long");
+    assert_eq!(error, "an entry name is too long");
 }
 
 #[test]
 fn rejects_entries_that_escape_sandbox() {
     use tar::EntryType::{Block, Char, Directory, Fifo, Link, Regular, Symlink};
-    let hostile: [(&[Entry], &str); 14] = [
+    let malicious: [(&[Entry], &str); 14] = [
         (&[(Regular, "../out", "x")], "leads out of the sandbox"),
         (&[(Regular, "a/../../out", "x")], "leads out of the sandbox"),
         (&[(Regular, "/etc/out", "x")], "leads out of the sandbox"),
@@ -421,22 +421,22 @@ fn rejects_entries_that_escape_sandbox() {
         (&[(Symlink, "l", "/etc/passwd")], "is a link to an absolute path"),
         (&[(Symlink, "l", "../out")], "is a link that leads out of the sandbox"),
         (&[(Symlink, "a/b/l", "../../../out")], "is a link that leads out of the sandbox"),
-        (&[(Directory, "d", ""), (Symlink, "d/l", ".."), (Symlink, "m", "d/l/../../out")], "goes down and up again"),
+        (&[(Directory, "d", ""), (Symlink, "d/l", ".."), (Symlink, "m", "d/l/../../out")], "'..' in the middle"),
         (&[(Link, "l", "/etc/passwd")], "leads out of the sandbox"),
         (&[(Link, "l", "../out")], "leads out of the sandbox"),
-        (&[(Link, "l", "none")], "is no file of the archive"),
-        (&[(Fifo, "f", "")], "is neither a file nor a directory nor a link"),
-        (&[(Char, "c", "")], "is neither a file nor a directory nor a link"),
-        (&[(Block, "b", "")], "is neither a file nor a directory nor a link"),
+        (&[(Link, "l", "none")], "other than a file in the archive"),
+        (&[(Fifo, "f", "")], "is not a file, directory or link"),
+        (&[(Char, "c", "")], "is not a file, directory or link"),
+        (&[(Block, "b", "")], "is not a file, directory or link"),
     ];
-    for (entries, expect) in hostile {
+    for (entries, expect) in malicious {
         let error = unpacked("a.tar", &tarred(entries), 1 << 20).1.unwrap_err().to_string();
         assert!(error.contains(expect), "{entries:?}: {error}");
     }
     // Links are created last, so `l/file` makes `l` a directory and the link then conflicts with it.
     let through = tarred(&[(Symlink, "l", "d"), (Directory, "d", ""), (Regular, "l/file", "x")]);
     let error = unpacked("a.tar", &through, 1 << 20).1.unwrap_err().to_string();
-    assert!(error.contains("is in the place of a directory"), "{error}");
+    assert!(error.contains("conflicts with a directory"), "{error}");
     for entries in [
         vec![("../out", "x", None)],
         vec![("/etc/out", "x", None)],
@@ -461,7 +461,7 @@ fn second_archive_does_not_follow_links_of_first() {
     put(tarred(&[(Regular, "d/f", "f"), (Symlink, "l", "d")])).unwrap();
     for entry in [(Regular, "l/new", "x"), (Link, "new", "l/f"), (Symlink, "l/new", "f")] {
         let error = put(tarred(&[entry])).unwrap_err().to_string();
-        assert!(error.contains("no directory") || error.contains("no file of the archive"), "{entry:?}: {error}");
+        assert!(error.contains("parent that is not a directory") || error.contains("other than a file in the archive"), "{entry:?}: {error}");
     }
     put(tarred(&[(Regular, "l", "now a file")])).unwrap();
     assert_eq!(std::fs::read_to_string(dir.path().join("d/f")).unwrap(), "f");
@@ -492,7 +492,7 @@ async fn reports_corrupt_archives() {
     let desk = Harness::new(FetchConfig { files: vec![allowed.path().to_owned()], ..config(AllowedNetworks::Public) });
     for name in ["a.tgz", "a.zip", "a.txz", "a.tbz2", "a.tar", "a.gz"] {
         let path = allowed.path().join(name);
-        std::fs::write(&path, "this is no archive at all, only some text".repeat(40)).unwrap();
+        std::fs::write(&path, "this is plain text and not an archive file".repeat(40)).unwrap();
         let error = desk.fetch(&[fetch(&path.display().to_string())]).await.unwrap_err();
         assert!(error.starts_with(&format!("cannot unpack {}: ", path.display())), "{error}");
     }

@@ -71,15 +71,15 @@ async fn captures_last_health_check_response() {
     scheduler.assign(std::slice::from_ref(&sick));
     wait_for("a failed health check", || {
         let book = scheduler.reports.lock().unwrap();
-        let says_404 = |it: &model::CheckResult| it.last_failure_cause.as_ref().is_some_and(|it| it.contains("404"));
+        let has_404 = |it: &model::CheckResult| it.last_failure_cause.as_ref().is_some_and(|it| it.contains("404"));
         matches!(book.seen.get(&sick.instance), Some(model::protocol::ObservedState::Running { checks, .. })
-            if checks.iter().any(says_404))
+            if checks.iter().any(has_404))
     })
     .await;
     assert_ne!(scheduler.health(sick.instance), Some(Health::Healthy));
     scheduler.stop(sick.instance);
     let health = scheduler.wait_for_diagnostics(sick.instance).await.health.clone().unwrap();
-    assert_eq!((health.status, health.cause.as_str()), (Some(404), "answered 404 Not Found"));
+    assert_eq!((health.status, health.cause.as_str()), (Some(404), "returned 404 Not Found"));
     assert!(health.body.contains("404"), "{health:?}");
     wait_for("removal", || scheduler.is_removed(sick.instance)).await;
     assert_eq!(file(dir.path(), sick.instance)["health"]["status"], 404);
@@ -100,7 +100,7 @@ async fn unreadable_log_or_unwritable_disk_does_not_block_removal() {
     scheduler.stop(mute.instance);
     wait_for("removal", || scheduler.is_removed(mute.instance)).await;
     let evidence = scheduler.wait_for_diagnostics(mute.instance).await;
-    assert!(evidence.missing.starts_with("its log cannot be read: "), "{evidence:?}");
+    assert!(evidence.missing.starts_with("cannot read its log: "), "{evidence:?}");
     assert_eq!((evidence.exit_code, evidence.lines.len()), (Some(1), 0));
 
     std::fs::remove_dir_all(dir.path().join("evidence")).unwrap();

@@ -88,7 +88,7 @@ async fn classifies_exit_reasons() {
         (oom, TerminationKind::OutOfMemory, "killed by the kernel"),
         (missing, TerminationKind::NotStarted, "image ekiden-no-such-image:1"),
         (app("sleep 1000"), TerminationKind::NotStarted, "address already in use"),
-        (bad_volume, TerminationKind::NotStarted, "volumes_allowed names none"),
+        (bad_volume, TerminationKind::NotStarted, "volumes_allowed: none"),
         (no_program, TerminationKind::NotStarted, "no such file or directory"),
     ];
     let mut launched = Vec::new();
@@ -261,7 +261,7 @@ async fn rejects_second_agent_on_same_directory() {
     wait_for("the first agent", || scheduler.reports.lock().unwrap().connections == 1).await;
     let second = RunningAgent::new(scheduler.args(dir.path())).shut_down().await;
     let message = second.unwrap_err().to_string();
-    assert!(message.contains("another agent runs with the directory"), "{message}");
+    assert!(message.contains("another agent is using the directory"), "{message}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -403,7 +403,7 @@ async fn uses_custom_container_name() {
     scheduler.assign(&[first.clone(), second.clone()]);
     let end = scheduler.ended(second.instance).await;
     assert_eq!(end.kind, TerminationKind::NotStarted);
-    let words = format!("its container cannot be called '{name}' (Docker parameter 'name'): another container");
+    let words = format!("cannot name the container '{name}' (Docker parameter 'name'): another container");
     assert!(end.message.contains(&words), "{}", end.message);
     scheduler.stop(second.instance);
     wait_for("removal", || scheduler.is_removed(second.instance)).await;

@@ -122,9 +122,9 @@ async fn failed_pod_leaves_no_containers() {
     let no_volume = with(|it| it.mounts[0].volume = "none".into());
     for (it, message) in [
         (&no_image, "image ekiden-no-such-image:1"),
-        (&no_name, "container side of pod /test/web names no image"),
+        (&no_name, "container side of pod /test/web has no image"),
         (&no_program, "container side: "),
-        (&no_volume, "container 'side' of the pod mounts volume 'none'"),
+        (&no_volume, "container 'side' mounts volume 'none'"),
     ] {
         scheduler.assign(std::slice::from_ref(it));
         let end = scheduler.ended(it.instance).await;
@@ -139,7 +139,7 @@ async fn failed_pod_leaves_no_containers() {
     docker(&["rm", "-f", &container_of(it.instance)]);
     let end = scheduler.ended(it.instance).await;
     // The agent sees the container as either exited or already removed.
-    assert!(end.message.contains("the container that holds the pod's network"), "{end:?}");
+    assert!(end.message.contains("the pod's network container"), "{end:?}");
     scheduler.stop(it.instance);
     wait_for("removal", || scheduler.is_removed(it.instance)).await;
     assert_eq!(scheduler.containers(), [] as [&str; 0]);
@@ -221,14 +221,14 @@ async fn creates_and_joins_named_network() {
     assert_eq!(ports.trim(), format!("{host}/tcp {host}/udp"));
     wait_for("a failed check", || scheduler.health(launched[2].instance) == Some(Health::Unhealthy)).await;
     let Some(ObservedState::Running { checks, .. }) = scheduler.seen(launched[2].instance) else { panic!() };
-    let cause = "the instance has no IPv6 address: its Docker network gives it none";
+    let cause = "the instance has no IPv6 address: its Docker network does not assign one";
     assert_eq!(checks[0].last_failure_cause.as_deref(), Some(cause));
 
     let mut hostile = spec;
     hostile.run.network = Network::Container { name: "host".into(), labels: BTreeMap::new() };
     let refused = scheduler.launch(hostile);
     scheduler.assign(std::slice::from_ref(&refused));
-    assert!(scheduler.ended(refused.instance).await.message.contains("cannot be the name of a Docker network"));
+    assert!(scheduler.ended(refused.instance).await.message.contains("is not a valid Docker network name"));
     for it in &launched {
         scheduler.stop(it.instance);
     }

@@ -59,7 +59,7 @@ async fn timed_out_command_is_killed_with_its_children() {
     scheduler.assign(&launched);
     for it in &launched {
         wait_for("checks to time out", || failures(&scheduler, it).0 >= 4).await;
-        assert!(failures(&scheduler, it).1.starts_with("the command did not end within 500 ms"));
+        assert!(failures(&scheduler, it).1.starts_with("the command timed out after 500 ms"));
     }
     // Remove the checks, so that any remaining process is a leak.
     for it in &launched {
@@ -118,12 +118,12 @@ async fn reports_and_limits_zombies_without_init() {
     scheduler.assign(&[few.clone(), many.clone(), reaped.clone()]);
     wait_for("failures", || failures(&scheduler, &few).0 >= 2 && failures(&scheduler, &reaped).0 >= 3).await;
     let cause = failures(&scheduler, &few).1;
-    assert!(cause.starts_with("the command did not end within 500 ms; the container's first process waits"), "{cause}");
-    assert!(cause.contains("'init' with the value 'true'"), "{cause}");
+    assert!(cause.starts_with("the command timed out after 500 ms; the container's PID 1 does not reap"), "{cause}");
+    assert!(cause.contains("'init' to 'true'"), "{cause}");
     assert!(count_zombies(&few) >= 2);
-    assert_eq!(failures(&scheduler, &reaped).1, "the command did not end within 500 ms");
+    assert_eq!(failures(&scheduler, &reaped).1, "the command timed out after 500 ms");
     assert_eq!(count_zombies(&reaped), 0);
-    wait_for("the check to be suspended", || failures(&scheduler, &many).1.contains("is not run any more: 256")).await;
+    wait_for("the check to be suspended", || failures(&scheduler, &many).1.contains("was not run: 256")).await;
     let left = count_zombies(&many);
     assert!((256..=256 + 102).contains(&left), "{left}: the last check started below the limit");
     for it in [few, many, reaped] {
@@ -202,8 +202,8 @@ async fn readiness_hides_response_of_other_process() {
     let honest = "mkdir -p /tmp/www; echo fine > /tmp/www/ok; exec httpd -f -p $PORT0 -h /tmp/www";
     let honest = scheduler.launch(ready(honest));
     scheduler.assign(&[thief.clone(), honest.clone()]);
-    wait_for("answers", || response(&thief).is_some() && response(&honest).is_some_and(|it| it.0 == 200)).await;
+    wait_for("responses", || response(&thief).is_some() && response(&honest).is_some_and(|it| it.0 == 200)).await;
     let (status, body) = response(&thief).unwrap();
-    assert!(status == 200 && body.starts_with("(not shown"), "{body}");
+    assert!(status == 200 && body.starts_with("(hidden: "), "{body}");
     assert_eq!(response(&honest), Some((200, "fine\n".to_owned())), "its own response is shown");
 }

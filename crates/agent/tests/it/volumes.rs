@@ -64,7 +64,7 @@ async fn mounts_validated_host_volumes_and_cleans_up() {
     wait_for("the writer", || node.join("allowed/data/g").exists()).await;
     let end = scheduler.ended(thief.instance).await;
     assert_eq!(end.kind, TerminationKind::NotStarted);
-    assert!(end.message.contains("is not below a directory that this node allows"), "{end:?}");
+    assert!(end.message.contains("is not under a directory that this node allows"), "{end:?}");
     for it in [&reader, &maker] {
         let end = scheduler.ended(it.instance).await;
         assert_eq!(end.kind, TerminationKind::Finished, "{end:?}");
@@ -151,7 +151,7 @@ async fn persistent_volume_survives_until_destroyed() {
     let agent = RunningAgent::new(scheduler.args(dir.path()));
     wait_for("a connection", || scheduler.reports.lock().unwrap().connections == 3).await;
     scheduler.destroy(reservation);
-    let refusal = format!("the containers of {} still have them", second.instance);
+    let refusal = format!("the containers of {} still mount them", second.instance);
     wait_for("the destroy request to be refused", || log.has(&refusal)).await;
     assert!(volumes.join("data/f").exists(), "a container still uses the volume");
     scheduler.assign(&[order]);
@@ -178,7 +178,7 @@ async fn refuses_to_start_on_lost_volume() {
     scheduler.assign(std::slice::from_ref(&second));
     let end = scheduler.ended(second.instance).await;
     assert_eq!(end.kind, TerminationKind::NotStarted);
-    assert!(end.message.contains("was on this node and is gone") && end.message.contains("wipe=true"), "{end:?}");
+    assert!(end.message.contains("has disappeared from this node") && end.message.contains("wipe=true"), "{end:?}");
     scheduler.destroy(first.instance);
     stop_and_remove(&scheduler, &second).await;
     wait_for("the volume to be destroyed", || scheduler.reports.lock().unwrap().destroyed.contains(&first.instance))
@@ -280,6 +280,6 @@ async fn fetches_into_sandbox_before_start_and_cleans_up() {
     let _agent = RunningAgent::new(args);
     let off = scheduler.launch(spec);
     scheduler.assign(std::slice::from_ref(&off));
-    assert!(scheduler.ended(off.instance).await.message.contains("[fetch] enabled is not set"));
+    assert!(scheduler.ended(off.instance).await.message.contains("set the agent's [fetch] enabled"));
     wait_for("no containers", || scheduler.containers().is_empty()).await;
 }

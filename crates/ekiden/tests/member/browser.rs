@@ -12,19 +12,19 @@ const app = JSON.stringify({id: "/stolen", cmd: "id", container: {docker: {image
 const untyped = new Blob([app]);
 const simple = {mode: "no-cors", method: "POST"};
 const tries = [
-  () => fetch(MEMBER + "/v2/apps", {...simple, body: app}),
-  () => fetch(MEMBER + "/v2/apps", {...simple, body: untyped}),
-  () => fetch(MEMBER + "/v2/apps", {...simple, body: new URLSearchParams({x: app})}),
-  () => fetch(MEMBER + "/v2/apps", {method: "POST", headers: {"Content-Type": "application/json"}, body: app}),
-  () => fetch(MEMBER + "/v2/groups", {method: "PUT", headers: {"Content-Type": "application/json"}, body: '{"id":"/stolen"}'}),
-  () => fetch(MEMBER + "/v2/apps//there/restart?force=true", {...simple}),
-  () => fetch(MEMBER + "/v2/apps//there/restart?force=true", {...simple, body: "x"}),
-  () => fetch(MEMBER + "/v2/apps//there?force=true", {method: "DELETE"}),
-  () => navigator.sendBeacon(MEMBER + "/v2/groups", new Blob(['{"id":"/stolen"}'])),
+  () => fetch(SERVER + "/v2/apps", {...simple, body: app}),
+  () => fetch(SERVER + "/v2/apps", {...simple, body: untyped}),
+  () => fetch(SERVER + "/v2/apps", {...simple, body: new URLSearchParams({x: app})}),
+  () => fetch(SERVER + "/v2/apps", {method: "POST", headers: {"Content-Type": "application/json"}, body: app}),
+  () => fetch(SERVER + "/v2/groups", {method: "PUT", headers: {"Content-Type": "application/json"}, body: '{"id":"/stolen"}'}),
+  () => fetch(SERVER + "/v2/apps//there/restart?force=true", {...simple}),
+  () => fetch(SERVER + "/v2/apps//there/restart?force=true", {...simple, body: "x"}),
+  () => fetch(SERVER + "/v2/apps//there?force=true", {method: "DELETE"}),
+  () => navigator.sendBeacon(SERVER + "/v2/groups", new Blob(['{"id":"/stolen"}'])),
   () => new Promise(done => {
     const form = document.createElement("form");
     form.method = "POST"; form.enctype = "text/plain"; form.target = "frame";
-    form.action = MEMBER + "/v2/apps";
+    form.action = SERVER + "/v2/apps";
     const field = document.createElement("input");
     field.name = app.slice(0, -1) + ',"x":"'; field.value = '"}';
     form.append(field); document.body.append(form);
@@ -34,9 +34,9 @@ const tries = [
 (async () => {
   const seen = [];
   for (const it of tries) {
-    try { const answer = await it(); seen.push(answer && answer.type || "sent"); } catch (error) { seen.push("refused"); }
+    try { const response = await it(); seen.push(response && response.type || "sent"); } catch (error) { seen.push("refused"); }
   }
-  try { seen.push("read " + (await (await fetch(MEMBER + "/v2/apps")).text()).length); } catch (error) { seen.push("unread"); }
+  try { seen.push("read " + (await (await fetch(SERVER + "/v2/apps")).text()).length); } catch (error) { seen.push("unread"); }
   await fetch("/done", {method: "POST", body: seen.join(",")});
 })();
 "#;
@@ -101,7 +101,7 @@ impl Drop for Browser {
 fn serve_page(script: String) -> (SocketAddr, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
-    let (reported, telling) = mpsc::channel();
+    let (reported, reports) = mpsc::channel();
     std::thread::spawn(move || {
         let script = Arc::new(script);
         for stream in listener.incoming().map_while(Result::ok) {
@@ -109,7 +109,7 @@ fn serve_page(script: String) -> (SocketAddr, mpsc::Receiver<String>) {
             std::thread::spawn(move || respond(stream, &script, &reported));
         }
     });
-    (address, telling)
+    (address, reports)
 }
 
 fn respond(mut stream: TcpStream, script: &str, reported: &mpsc::Sender<String>) {
@@ -164,19 +164,23 @@ fn cross_origin_page_cannot_read_or_write() {
     let Some(chromium) = chromium() else { return };
     let member = with_an_app();
     let before = cluster_state(&member);
-    let script = format!("const MEMBER = \"http://{}\";{ATTEMPTS}", member.address);
+    let script = format!("const SERVER = \"http://{}\";{ATTEMPTS}", member.address);
     let (address, reported) = serve_page(script);
     // Another port on the same host, which is same-site, and then another site.
     for url in [format!("http://127.0.0.1:{}/", address.port()), format!("http://evil.example:{}/", address.port())] {
-        let refused = rejected_requests(&member);
+        let rejected_before = rejected_requests(&member);
         let browser = Browser::open(chromium, &url, "MAP evil.example 127.0.0.1");
         let seen = reported.recv_timeout(TIMEOUT).unwrap();
+        // The browser hides the responses from the page, so count the rejections on the server. The beacon may still
+        // be in flight when the page reports, so keep the browser alive until they have all arrived.
+        let tried = ATTEMPTS.matches("() => ").count() as u64 - 1;
+        member.eventually("the server rejects every attempt", || match rejected_requests(&member) - rejected_before {
+            rejected if rejected >= tried => Ok(()),
+            rejected => Err(format!("{rejected} of {tried} attempts were rejected: {url}: {seen}")),
+        });
         drop(browser);
         assert_eq!(cluster_state(&member), before, "{url}: {seen}");
         assert!(seen.ends_with(",unread"), "{url}: {seen}");
-        // The browser hides the responses from the page, so count the rejections on the server.
-        let (tried, refused) = (ATTEMPTS.matches("() => ").count() as u64 - 1, rejected_requests(&member) - refused);
-        assert!(refused >= tried, "{refused} of {tried} attempts reached the server: {url}: {seen}");
     }
 }
 
@@ -187,7 +191,7 @@ fn dns_rebinding_page_cannot_read_or_write() {
     let before = cluster_state(&member);
     let port = member.address.port();
     // Simulate rebinding with a forwarder: the same name and port serve the page first, and then reach the server.
-    let script = format!("const MEMBER = \"http://rebound.example:{port}\";{}", ATTEMPTS.replace("\"/done\"", "DONE"));
+    let script = format!("const SERVER = \"http://rebound.example:{port}\";{}", ATTEMPTS.replace("\"/done\"", "DONE"));
     let (done, reported) = serve_page(String::new());
     let script = format!("const DONE = \"http://127.0.0.1:{}/done\";{script}", done.port()).replace(
         "{method: \"POST\", body: seen.join(\",\")}",

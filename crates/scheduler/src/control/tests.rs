@@ -134,8 +134,8 @@ async fn forwards_api_connection_with_server_identity() {
     let mut output = [0; 3];
     arrived.stream.read_exact(&mut output).await.unwrap();
     assert_eq!((arrived.member, &output), (1, b"GET"));
-    let nobody = group.controls[&1].connect_to_server("member-9:8080").await.err().unwrap();
-    assert_eq!(nobody.kind(), io::ErrorKind::NotFound);
+    let unknown = group.controls[&1].connect_to_server("member-9:8080").await.err().unwrap();
+    assert_eq!(unknown.kind(), io::ErrorKind::NotFound);
 }
 
 #[test]
@@ -151,7 +151,7 @@ async fn single_server_cannot_step_down() {
     let group = TestCluster::start(1).await;
     group.leader(None).await;
     let refused = group.controls[&1].step_down().await.unwrap_err();
-    assert!(refused.to_string().contains("only member"), "{refused}");
+    assert!(refused.to_string().contains("only server"), "{refused}");
     assert!(group.controls[&1].leadership().leading, "it is still the leader");
     group.controls[&1].view(Freshness::Linearizable).await.expect("it still serves reads");
 }
@@ -161,7 +161,7 @@ async fn disk_full_error_names_server_and_directory() {
     let group = TestCluster::start(1).await;
     let refused = group.controls[&1].convert_error(replica::SubmitError::Refused(RequestError::DiskFull)).to_string();
     let dir = group.dirs[0].path().display();
-    assert!(refused.ends_with(&format!("the disk of member 1 is full: make room for {dir} on member-1")), "{refused}");
+    assert!(refused.ends_with(&format!("the disk of server 1 is full: free up space for {dir} on member-1")), "{refused}");
 }
 
 /// Connects to a server with this agent's certificate.
@@ -290,7 +290,7 @@ async fn agent_can_only_register_its_own_node() {
     for id in 1..=3 {
         let address = group.controls[&id].hub().rpc_address(id).unwrap();
         let refused = next(&mut hello_as(2, &address, true).await).await;
-        let reason = "the certificate is for node 0000000000000002, and not for 0000000000000001".to_owned();
+        let reason = "the certificate is for node 0000000000000002, not 0000000000000001".to_owned();
         assert_eq!(refused, ToAgent::Refused { reason });
     }
     assert!(group.controls.values().all(|it| it.hub().sessions(|it| it.is_empty())));
@@ -326,14 +326,14 @@ async fn rejoining_revokes_previous_agent_certificate() {
             }
         };
         let reason = tokio::time::timeout(TIMEOUT, refused).await.expect("the agent is rejected");
-        assert!(reason.contains("`ekiden server invite agent --node-id 0000000000000001`"), "{reason}");
+        assert!(reason.contains("`ekiden server join-token agent --node-id 0000000000000001`"), "{reason}");
         let mut applicant = dial(address, 1).await;
         let renewal = CertRequest::renewal(&SigningRequest::new().unwrap());
         applicant.send(&Greeting::<(), _>::Certify(renewal)).await.unwrap();
         assert_eq!(applicant.receive::<CertResponse>().await.unwrap().unwrap_err(), reason);
         let subject = Subject { cluster: "test".to_owned(), role: Role::Agent(1), since };
-        let anew = Identity::new(AUTHORITY.issue_credentials(&subject, SystemTime::now()).unwrap()).unwrap();
-        let link = Link::new(anew.connect(address, None).await.unwrap());
+        let readmitted = Identity::new(AUTHORITY.issue_credentials(&subject, SystemTime::now()).unwrap()).unwrap();
+        let link = Link::new(readmitted.connect(address, None).await.unwrap());
         assert!(matches!(next(&mut send_hello(link, true).await).await, ToAgent::Welcome { .. }));
     }
 }

@@ -73,8 +73,8 @@ impl Config {
             max_inflight_msgs: 256,
             check_quorum: true,
             pre_vote: true,
-            // Who follows hears what is committed with the next entries, or the next heartbeat: to tell it at once takes
-            // as many messages commit it (docs/explanation/design/raft-and-storage.md).
+            // Followers learn the commit index from the next append or heartbeat. Broadcasting it immediately would
+            // double the number of messages (docs/explanation/design/raft-and-storage.md).
             skip_bcast_commit: true,
             // No lease reads: a paused leader would serve stale data.
             read_only_option: ReadOnlyOption::Safe,

@@ -51,7 +51,7 @@ impl Tail {
     pub(super) fn append(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
         let keep = first.index.checked_sub(self.base.index + 1);
-        let keep = keep.expect("raft never replaces what was compacted") as usize;
+        let keep = keep.expect("Raft never replaces compacted entries") as usize;
         assert!(keep <= self.entries.len(), "raft appends without gaps");
         self.bytes -= self.entries.range(keep..).map(entry_bytes).sum::<usize>();
         self.entries.truncate(keep);

@@ -17,7 +17,7 @@ use identity::{Role, Subject};
 use super::{ConnectionRejection, Hello};
 use crate::member::Membership;
 
-/// Whether somebody may send raft messages member.
+/// Checks that the caller may send Raft messages as server `from`.
 pub(super) fn peer(shown: Option<&Subject>, from: u64) -> Result<(), ConnectionRejection> {
     match role(shown) {
         Some(Role::Member(id)) if id == from => Ok(()),

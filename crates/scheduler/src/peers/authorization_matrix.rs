@@ -42,7 +42,7 @@ async fn classify(dialler: Option<&Identity>, greeting: &Greeting<Hello, CertReq
     let listener = Listener::new(config(2, &[(1, String::new()), (3, String::new())]), inbox().0, empty_membership());
     let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap().to_string();
-    let says = async {
+    let client = async {
         let stream = match dialler {
             Some(it) => it.connect(&address, Some(2)).await.unwrap(),
             None => connect_anonymously(&address).await,
@@ -54,7 +54,7 @@ async fn classify(dialler: Option<&Identity>, greeting: &Greeting<Hello, CertReq
     };
     let accepted = tokio::select! {
         accepted = async { listener.accept(socket.accept().await.unwrap().0).await } => accepted,
-        () = says => unreachable!(),
+        () = client => unreachable!(),
     };
     match accepted {
         Ok(Accepted::Peer(id, _)) => format!("member {id}"),
@@ -82,8 +82,8 @@ async fn certificate_determines_allowed_greetings() {
             ["member 1", no, "agent 7", no, "stream of 7", "clients of 1", asks, asks, asks],
         ),
         (Some(identity(Role::Member(3))), [no, no, "agent 7", no, "stream of 7", "clients of 3", asks, asks, asks]),
-        (Some(member(&foreign, now)), ["its certificate was made by the authority of another cluster"; 9]),
-        (Some(member(&AUTHORITY, old)), ["its certificate was good until"; 9]),
+        (Some(member(&foreign, now)), ["its certificate was issued by another cluster's CA"; 9]),
+        (Some(member(&AUTHORITY, old)), ["its certificate expired at"; 9]),
     ];
     for (dialler, expect) in table {
         for (greeting, expect) in greetings().iter().zip(expect) {

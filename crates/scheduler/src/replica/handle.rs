@@ -81,9 +81,9 @@ impl<M: StateMachine> Handle<M> {
     /// The outcome is unknown after [`Refused::Unknown`] or [`SubmitError::Stopped`]. After any other [`SubmitError`],
     /// nothing was changed.
     pub async fn submit(&self, payload: Payload) -> Result<CommandReply<M::Reply>, SubmitError> {
-        let (response, answered) = oneshot::channel();
+        let (response, receiver) = oneshot::channel();
         self.send(Event::Submit(payload, response)).inspect_err(|_| self.metrics.refused())?;
-        Ok(answered.await.map_err(|_| SubmitError::Stopped)??)
+        Ok(receiver.await.map_err(|_| SubmitError::Stopped)??)
     }
 
     /// Performs a linearizable read: returns a state that includes everything acknowledged before the call.
@@ -91,9 +91,9 @@ impl<M: StateMachine> Handle<M> {
     /// # Errors
     /// Returns a [`SubmitError`] if the read cannot be confirmed.
     pub async fn read(&self) -> Result<M::View, SubmitError> {
-        let (response, answered) = oneshot::channel();
+        let (response, receiver) = oneshot::channel();
         self.send(Event::Read(response))?;
-        answered.await.map_err(|_| SubmitError::Stopped)??;
+        receiver.await.map_err(|_| SubmitError::Stopped)??;
         Ok(self.local())
     }
 

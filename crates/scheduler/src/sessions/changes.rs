@@ -69,15 +69,15 @@ impl Sessions {
     /// Rechecks instances that were replaced while their node was lost. One may stop once others are healthy, the app
     /// is scaled down, or its replacements are gone and new ones need its capacity.
     fn recheck_returned(&mut self, state: &State, event: &Event) {
-        let mut tell = |app: &AppId| state.returned_instances(app).for_each(|it| self.mark_instance_changed(it));
+        let mut mark = |app: &AppId| state.returned_instances(app).for_each(|it| self.mark_instance_changed(it));
         match event {
-            Event::AppPut { version, .. } => tell(&version.spec.id),
-            Event::DeploymentStarted { deployment } => deployment.changes.keys().for_each(tell),
+            Event::AppPut { version, .. } => mark(&version.spec.id),
+            Event::DeploymentStarted { deployment } => deployment.changes.keys().for_each(mark),
             Event::InstanceChanged { instance }
             | Event::InstanceReady { instance }
             | Event::InstanceStopping { instance }
-            | Event::HealthChanged { instance, .. } => tell(&instance.app),
-            Event::NodeChanged { node } if node.is_lost() => state.instances_on(node).for_each(|it| tell(&it.app)),
+            | Event::HealthChanged { instance, .. } => mark(&instance.app),
+            Event::NodeChanged { node } if node.is_lost() => state.instances_on(node).for_each(|it| mark(&it.app)),
             _ => {}
         }
     }
@@ -93,11 +93,11 @@ impl Sessions {
         });
     }
 
-    fn notify(&mut self, node: &NodeId, tell: impl FnOnce(&mut PendingChanges)) {
+    fn notify(&mut self, node: &NodeId, update: impl FnOnce(&mut PendingChanges)) {
         let Some(link) = self.nodes.get(node).and_then(|it| it.link) else { return };
         let Some(session) = self.links.get_mut(&link) else { return };
         let was_empty = session.news.is_empty();
-        tell(&mut session.news);
+        update(&mut session.news);
         if was_empty {
             self.effects.push(Effect::Wake(link));
         }

@@ -121,7 +121,7 @@ impl Harness {
         self.next_link
     }
 
-    /// Completes all pending log requests with `answer`, applying their commands on success.
+    /// Completes all pending log requests with `response`, applying their commands on success.
     fn complete_requests(&mut self, response: &LogResult) -> Vec<Effect> {
         let asked = std::mem::take(&mut self.pending);
         for effect in &asked {
@@ -406,7 +406,7 @@ fn degrades_node_that_does_not_ack_assignments() {
     desk.complete_requests(&LogResult::Done);
     assert!(desk.actions(link).contains(&LinkAction::Close));
     let NodeStatus::Degraded { reason } = status(&desk) else { panic!("{:?}", status(&desk)) };
-    assert!(reason.contains("has not taken its orders for 10 s"), "{reason}");
+    assert!(reason.contains("has not acknowledged its assignments for 10 s"), "{reason}");
 
     // The agent's own healthy report does not clear the condition.
     let link = desk.join(1);

@@ -221,7 +221,7 @@ fn rejects_data_from_newer_version() {
 
     let rise = encoded(&Principal::Leader, &Command::Raise { level: FORMAT_VERSION + 1 });
     let unknown = reported(StateMachine::apply(&mut State::new(), 1, stamp, &rise));
-    assert!(unknown.contains("start this member with the version that the others have"), "{unknown}");
+    assert!(unknown.contains("run this server with the same version as the others"), "{unknown}");
 
     let saved = State::save(&State::new().view());
     assert!(State::restore(&saved).is_ok());

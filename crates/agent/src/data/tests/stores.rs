@@ -85,7 +85,7 @@ async fn a_damaged_newest_snapshot_is_an_error_and_can_be_removed() {
         ("json", String::new(), "is damaged"),
         ("json", json(&old), "belongs to"),
         ("json", json(&empty_dump), "is an empty dump"),
-        ("zst", "da".to_owned(), "has 2 bytes of 4"),
+        ("zst", "da".to_owned(), "has 2 of 4 bytes"),
     ] {
         let temp = tempfile::tempdir().unwrap();
         let store = Store::open(&directory(temp.path())).unwrap();

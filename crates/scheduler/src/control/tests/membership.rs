@@ -39,8 +39,8 @@ impl TestServer {
             settings: Settings::default(),
         };
         let shutdown = CancellationToken::new();
-        let (tell, ended) = oneshot::channel();
-        let fatal = |error| drop(tell.send(error));
+        let (report, ended) = oneshot::channel();
+        let fatal = |error| drop(report.send(error));
         let (identity, registry) = (identity(Role::Member(id)), Registry::new());
         let (api, _) = tokio::sync::mpsc::channel(1);
         let control = start::start(config, identity, (listener, api), &registry, shutdown.clone(), fatal).unwrap();
@@ -111,9 +111,9 @@ async fn grows_from_one_server_and_notifies_removed_ones() {
     drop(two.stop().await);
     one.wait_for_membership(&[1, 2, 3], &[2]).await;
     let refused = one.remove(3).await.unwrap_err();
-    assert!(refused.to_string().contains("these are silent: member 2"), "{refused}");
+    assert!(refused.to_string().contains("these are unresponsive: server 2"), "{refused}");
     let reason = TestServer::start(2, Some(one.addresses()), temp_dir()).await.exit_reason().await;
-    assert!(reason.starts_with("member 2 has lost its disk") && reason.ends_with("`ekiden server invite member`"));
+    assert!(reason.starts_with("server 2 has lost its data") && reason.ends_with("`ekiden server join-token member`"));
     assert!(one.control.admit(JoinRole::Member(Some(2))).await.is_err());
 
     one.remove(2).await.unwrap();
@@ -122,7 +122,7 @@ async fn grows_from_one_server_and_notifies_removed_ones() {
     four.wait_for_voters(&[1, 3, 4]).await;
     one.remove(3).await.unwrap();
     let reason = three.exit_reason().await;
-    assert!(reason.starts_with("member 3 was removed"), "{reason}");
+    assert!(reason.starts_with("server 3 was removed"), "{reason}");
     one.wait_for_voters(&[1, 4]).await;
 }
 
@@ -149,7 +149,7 @@ async fn recovers_from_quorum_loss_and_rejects_old_servers() {
 
     reported.insert(3, three.link.clone());
     let reason = TestServer::start(2, Some(reported), other).await.exit_reason().await;
-    assert!(reason.starts_with("member 2 was removed"), "{reason}");
+    assert!(reason.starts_with("server 2 was removed"), "{reason}");
     let new = TestServer::start(4, Some(three.addresses()), temp_dir()).await;
     new.wait_for_voters(&[3, 4]).await;
 }
@@ -184,7 +184,7 @@ async fn restores_from_snapshot_with_new_server_id() {
     // An old server is rejected, and new ones can join.
     reported.insert(3, three.link.clone());
     let reason = TestServer::start(2, Some(reported), other).await.exit_reason().await;
-    assert!(reason.starts_with("member 2 was removed"), "{reason}");
+    assert!(reason.starts_with("server 2 was removed"), "{reason}");
     let four = TestServer::start(4, Some(three.addresses()), temp_dir()).await;
     three.wait_for_voters(&[3, 4]).await;
     assert_eq!(four.control.view(Freshness::Linearizable).await.unwrap().cluster(), cluster);
