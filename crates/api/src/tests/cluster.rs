@@ -123,7 +123,7 @@ async fn lists_and_removes_orphans() {
         orphan,
         json!({
             "id": instance.to_string(), "node": "n1", "app": "/a", "madeBy": "before", "running": true,
-            "reason": "the node whose agent made it is not one of the cluster's any more", "removing": false,
+            "reason": "the node that created it is no longer in the cluster", "removing": false,
         })
     );
     assert_eq!(world.call("GET /v3/nodes/n1", Value::Null).await.json()["orphans"], list["orphans"]);
@@ -174,7 +174,7 @@ async fn adopts_orphans_that_agent_has_records_of() {
     assert_eq!(plan["apps"][0], a);
     assert_eq!((&plan["apps"][1]["id"], plan["apps"][1]["refused"]["status"].as_u64()), (&json!("/b"), Some(422)));
     assert_eq!(plan["left"][0]["app"], "/c");
-    assert!(plan["left"][0]["why"].as_str().unwrap().contains("does not remember"), "{plan}");
+    assert!(plan["left"][0]["why"].as_str().unwrap().contains("has no definition for it"), "{plan}");
     assert_eq!(world.call("GET /v2/apps/a", Value::Null).await.status, 404, "a dry run changes nothing");
 
     assert_eq!(world.call("POST /v3/orphans/adoption", Value::Null).await.json(), plan);
@@ -246,9 +246,9 @@ async fn metrics_default_to_marathon_json() {
 async fn control_plane_errors_return_503() {
     let world = TestApi::new();
     for (failure, text) in [
-        (SubmitError::Unavailable { why: "no quorum".to_owned() }, "the control plane cannot answer now: no quorum"),
-        (SubmitError::Unknown { why: "no answer in 5 s".to_owned() }, "look before repeating it"),
-        (SubmitError::NotLeader { leader: None }, "this member does not lead"),
+        (SubmitError::Unavailable { why: "no quorum".to_owned() }, "the control plane is unavailable: no quorum"),
+        (SubmitError::Unknown { why: "timed out after 5 s".to_owned() }, "check whether it was applied before you retry"),
+        (SubmitError::NotLeader { leader: None }, "this server is not the leader"),
     ] {
         world.fake.set_failure(Some(failure));
         for line in ["GET /v2/apps", "POST /v2/apps"] {
@@ -276,11 +276,11 @@ async fn leader_steps_down_on_request() {
     }
     assert_eq!(world.fake.n_step_downs(), 2, "an invalid parameter prevents the step-down");
 
-    let why = "this is the only member".to_owned();
+    let why = "this is the only server".to_owned();
     world.fake.set_failure(Some(SubmitError::Unavailable { why }));
     let alone = world.call("DELETE /v2/leader", Value::Null).await;
     assert_eq!((alone.status, alone.header("retry-after")), (503, "1"));
-    assert!(alone.text.contains("this is the only member"), "{}", alone.text);
+    assert!(alone.text.contains("this is the only server"), "{}", alone.text);
 }
 
 #[tokio::test]
@@ -341,5 +341,5 @@ async fn leaderless_server_is_live_but_not_ready() {
     assert_eq!(world.call("GET /ping", Value::Null).await.status, 200);
     let response = world.call("GET /ready", Value::Null).await;
     assert_eq!(response.status, 503);
-    assert!(response.json()["message"].as_str().unwrap().contains("it knows no leader"), "{}", response.text);
+    assert!(response.json()["message"].as_str().unwrap().contains("this server knows of no leader"), "{}", response.text);
 }

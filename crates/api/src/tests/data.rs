@@ -46,7 +46,7 @@ async fn rejects_impossible_snapshot_with_reason() {
     idle["labels"] = json!({});
     world.run(idle).await;
     for (body, status, code, word) in [
-        (json!({ "app": "/idle" }), 409, "E0506", "no instance of /idle runs"),
+        (json!({ "app": "/idle" }), 409, "E0506", "/idle has no running instance"),
         (json!({ "app": "/none" }), 404, "E0201", "does not exist"),
         (json!({}), 422, "E0142", "/app"),
         (json!({ "app": "/idle", "name": "/", "keep": 0 }), 422, "E0142", "/keep"),

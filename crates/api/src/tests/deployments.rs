@@ -170,7 +170,7 @@ async fn queue_explains_rejected_nodes() {
     let explained = world.call("GET /v3/apps/large/explain", Value::Null).await.json();
     assert_eq!((&explained["missing"], &explained["instances"]["wanted"]), (&json!(1), &json!(1)));
     assert_eq!(explained["nodes"].as_array().unwrap().len(), 2);
-    assert!(explained["waiting"][0].as_str().unwrap().contains("no node takes one"), "{explained}");
+    assert!(explained["waiting"][0].as_str().unwrap().contains("no eligible node"), "{explained}");
     let deployment = created.header("marathon-deployment-id");
     let shown = world.call(&format!("GET /v3/deployments/{deployment}"), Value::Null).await.json();
     assert_eq!(shown["status"], "running");

@@ -259,7 +259,7 @@ async fn accepts_all_volume_kinds() {
     other["id"] = json!("/ext2");
     let taken = world.call("POST /v2/apps", other.clone()).await;
     assert_eq!(taken.status, 422, "{}", taken.text);
-    assert!(taken.json()["message"].as_str().unwrap().contains("is used by app '/ext' already"), "{}", taken.text);
+    assert!(taken.json()["message"].as_str().unwrap().contains("is already used by app '/ext'"), "{}", taken.text);
     let info = other.pointer_mut("/container/volumes/0/external").unwrap();
     info["shared"] = json!(true);
     info["name"] = json!("vol-2");

@@ -215,8 +215,8 @@ async fn rejects_long_dependency_chain_including_dry_run() {
         let apps: Vec<Value> = (0..n).map(|it| app(it, Some(it + 1).filter(|next| *next < n))).collect();
         json!({ "apps": apps })
     };
-    let message = "The dependencies of app '/chain/app-0' are a chain of 300 apps that wait for each other, and at most 256 \
-                   may: let it, or those that it depends on, depend on fewer.";
+    let message = "App '/chain/app-0' has a dependency chain of 300 apps, and the limit is 256. Remove some \
+                   dependencies from the chain.";
     for path in ["PUT /v2/groups/chain?dryRun=true", "PUT /v2/groups/chain"] {
         let refused = world.call(path, chain(300)).await;
         assert_eq!((refused.status, refused.json()["message"].as_str()), (422, Some(message)), "{path}");
@@ -323,7 +323,7 @@ async fn deploying_group_is_locked() {
     assert_eq!(locked.status, 409);
     let locking = &locked.json()["deployments"];
     assert_eq!(locking[0]["id"], json!(made.header("marathon-deployment-id")));
-    assert!(locking[0]["waiting"].to_string().contains("wait for those that they depend on"), "{locking}");
+    assert!(locking[0]["waiting"].to_string().contains("waiting for their dependencies"), "{locking}");
     assert_eq!(world.call("DELETE /v2/groups/shop", Value::Null).await.status, 409);
     assert_eq!(world.call("PUT /v2/groups/shop?force=true", json!({ "scaleBy": 2 })).await.status, 200);
 }
@@ -361,8 +361,8 @@ async fn rejects_invalid_groups_with_field_paths() {
         ),
         ("/g", json!({ "groups": [{ "id": "../h" }] }), "/groups(0)/id", "Identifier is not child of '/g'."),
         ("/g", json!({ "groups": [{}] }), "/groups(0)/id", "error.path.missing"),
-        ("/g", json!({ "apps": [relative_app("a", 1), relative_app("a", 1)] }), "/apps", "'/g/a' is given twice"),
-        ("/g", json!({ "groups": [{ "id": "a" }, { "id": "a" }] }), "/groups", "'/g/a' is given twice"),
+        ("/g", json!({ "apps": [relative_app("a", 1), relative_app("a", 1)] }), "/apps", "'/g/a' is specified twice"),
+        ("/g", json!({ "groups": [{ "id": "a" }, { "id": "a" }] }), "/groups", "'/g/a' is specified twice"),
         (
             "/g",
             json!({ "apps": [relative_app("a", 1)], "groups": [{ "id": "a" }] }),
@@ -371,12 +371,12 @@ async fn rejects_invalid_groups_with_field_paths() {
         ),
         ("/g", json!({ "dependencies": ["/A"] }), "/dependencies(0)", "must fully match"),
         ("/g", json!({ "dependencies": ["/g"] }), "/dependencies(0)", "must be the path of another"),
-        ("/g", json!({ "dependencies": ["/h", "../h"] }), "/dependencies(1)", "'/h' is given twice"),
-        ("/g", json!({ "enforceRole": true }), "/enforceRole", "there are no roles"),
+        ("/g", json!({ "dependencies": ["/h", "../h"] }), "/dependencies(1)", "'/h' is specified twice"),
+        ("/g", json!({ "enforceRole": true }), "/enforceRole", "role enforcement is not supported"),
         ("/shop", json!({ "scaleBy": -1 }), "/scaleBy", "must be between"),
         ("/shop", json!({ "scaleBy": "2" }), "/scaleBy", "error.expected.jsnumber"),
-        ("/shop", json!({ "scaleBy": 90_000 }), "/scaleBy", "would give app '/shop/db/mongo' 90000 instances"),
-        ("/lone", json!({ "scaleBy": 2 }), "/scaleBy", "it may have 1"),
+        ("/shop", json!({ "scaleBy": 90_000 }), "/scaleBy", "would scale app '/shop/db/mongo' to 90000 instances"),
+        ("/lone", json!({ "scaleBy": 2 }), "/scaleBy", "its limit is 1"),
         (
             "/shop",
             json!({ "scaleBy": 2, "apps": [] }),
@@ -394,7 +394,7 @@ async fn rejects_invalid_groups_with_field_paths() {
             "/shop",
             json!({ "groups": [{ "id": "db", "scaleBy": 2 }] }),
             "/groups(0)/scaleBy",
-            "the group of the request only",
+            "only allowed on the request's top-level group",
         ),
     ] {
         let response = world.call(&format!("PUT /v2/groups{path}"), body.clone()).await;

@@ -252,29 +252,29 @@ async fn reports_all_violations_together() {
     let mut expect = vec![
         "/environment/1A: must fully match regular expression '^[a-zA-Z_][a-zA-Z0-9_]{0,253}?$'",
         "/volumes(1): must be mounted by at least one container",
-        "/volumes(2)/name: must fully match regular expression '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$', of 63 characters at most",
+        "/volumes(2)/name: must fully match regular expression '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$' and have at most 63 characters",
         "/scaling/kind: error.path.missing",
         "/containers(0)/resources: error.path.missing",
-        "/containers(0)/image: not defined: this cluster has no image for commands (its setting 'command_image'); give one",
-        "/containers(0)/exec/overrideEntrypoint: must not be false for a 'shell' command: the shell takes the place of the image's entrypoint",
+        "/containers(0)/image: not defined: specify an image, because this cluster has no default 'command_image'",
+        "/containers(0)/exec/overrideEntrypoint: must not be false for a 'shell' command: the shell replaces the image's entrypoint",
         "/containers(0)/endpoints(0)/containerPort: is not allowed when using host-mode networking",
         "/containers(0)/endpoints(0)/protocol: Duplicate protocols within the same endpoint are not allowed",
-        "/containers(0)/endpoints(1)/hostPort: must be 65535 or less, it is 99999",
+        "/containers(0)/endpoints(1)/hostPort: must be 65535 or less; got 99999",
         "/containers(0)/endpoints(1)/name: Endpoint names are unique",
-        "/containers(0)/healthCheck/timeoutSeconds: must be less than intervalSeconds; they are 20 and 5",
+        "/containers(0)/healthCheck/timeoutSeconds: must be less than intervalSeconds; got 20 and 5",
         "/containers(0)/healthCheck/http/endpoint: must be the name of an endpoint of the same container",
         "/containers(0)/volumeMounts(0)/name: must be the name of one of the pod's 'volumes'",
         "/containers(0)/volumeMounts(0)/mountPath: must not contain '..'",
         "/containers(0)/volumeMounts(2)/mountPath: two volumes must not have the same path",
         "/containers(1)/name: container names are unique",
-        "/containers(1)/image/kind: must be one of DOCKER; it is 'APPC'",
-        "/containers(1)/image/id: is not an image reference: '[registry/]name[:tag][@digest]', the name in lower case",
+        "/containers(1)/image/kind: must be one of DOCKER; got 'APPC'",
+        "/containers(1)/image/id: is not an image reference: expected '[registry/]name[:tag][@digest]' with a lowercase name",
         "/containers(1)/resources/cpus: must be between 0.001 and 4096",
-        "/containers(1)/resources/mem: must be 6 (MiB) or more: Docker starts no container with less",
-        "/containers(1)/exec/command: must have 'shell' or 'argv', and not both",
+        "/containers(1)/resources/mem: must be at least 6 (MiB), Docker's minimum",
+        "/containers(1)/exec/command: must have exactly one of 'shell' and 'argv'",
         "/containers(1)/healthCheck: must have exactly one of 'http', 'tcp' and 'exec'",
         "/containers(1)/lifecycle/killGracePeriodSeconds: error.expected.jsnumber",
-        "/containers(1)/artifacts(0)/uri: must be a URI of scheme http, https or file, of 1024 characters at most",
+        "/containers(1)/artifacts(0)/uri: must be an http, https or file URI of at most 1024 characters",
         "/containers(1)/artifacts(0)/destPath: must be relative: files are fetched into the sandbox",
         "/containers(1)/artifacts(1)/uri: error.path.missing",
         "/containers(2): must have an 'image', an 'exec' or both",
@@ -312,13 +312,13 @@ async fn port_rules_depend_on_network_mode() {
             json!({ "mode": "container", "name": "-x" }),
             json!({ "containerPort": 1 }),
             Some(
-                "/networks(0)/name: must fully match regular expression '^[a-z0-9]([-a-z0-9_]*[a-z0-9])?$', of 63 characters at most",
+                "/networks(0)/name: must fully match regular expression '^[a-z0-9]([-a-z0-9_]*[a-z0-9])?$' and have at most 63 characters",
             ),
         ),
         (
             json!({ "mode": "host", "name": "x" }),
             json!({}),
-            Some("/networks(0)/name: must be absent for a network of mode 'host'"),
+            Some("/networks(0)/name: must be omitted for a network of mode 'host'"),
         ),
         (
             json!({ "mode": "container", "name": "x" }),
@@ -340,7 +340,7 @@ async fn port_rules_depend_on_network_mode() {
     }
     let mut body = pod("/b", 0);
     body["networks"] = json!([{ "mode": "container/bridge" }, { "mode": "host" }]);
-    assert_eq!(validation_errors(&world, body).await, ["/networks: must be one network: several are not supported"]);
+    assert_eq!(validation_errors(&world, body).await, ["/networks: must be one network: multiple networks are not supported"]);
     let mut body = pod("/b", 0);
     body["containers"][1]["endpoints"] = json!([{ "name": "other", "containerPort": 80, "hostPort": 0 }]);
     assert_eq!(
@@ -363,9 +363,9 @@ async fn unsupported_fields_suggest_alternatives() {
         whole
     };
     for (body, path, words) in [
-        (with("", "linuxInfo", json!({ "seccomp": { "unconfined": true } })), "/linuxInfo", "leave it out"),
-        (with("", "legacySharedCgroups", json!(true)), "/legacySharedCgroups", "leave it out"),
-        (with("", "role", json!("dev")), "/role", "leave it out"),
+        (with("", "linuxInfo", json!({ "seccomp": { "unconfined": true } })), "/linuxInfo", "omit it"),
+        (with("", "legacySharedCgroups", json!(true)), "/legacySharedCgroups", "omit it"),
+        (with("", "role", json!("dev")), "/role", "omit it"),
         (
             with("", "environment", json!({ "A": { "secret": "s" } })),
             "/environment/A",
@@ -379,7 +379,7 @@ async fn unsupported_fields_suggest_alternatives() {
         (
             fields("/volumes", json!([{ "name": "logs", "persistent": { "size": 10 } }])),
             "/volumes(0)/persistent",
-            "use a directory of the node",
+            "use a 'host' volume",
         ),
         (
             fields("/volumes", json!([{ "name": "logs", "secret": "s" }])),
@@ -394,14 +394,14 @@ async fn unsupported_fields_suggest_alternatives() {
         (
             with("/containers/0", "resourceLimits", json!({ "cpus": "unlimited" })),
             "/containers(0)/resourceLimits",
-            "the limits are",
+            "limits are set by 'resources'",
         ),
         (
             with("/containers/0", "linuxInfo", json!({ "ipcInfo": { "mode": "PRIVATE" } })),
             "/containers(0)/linuxInfo",
-            "leave it out",
+            "omit it",
         ),
-        (with("/containers/0/resources", "gpus", json!(1)), "/containers(0)/resources/gpus", "by a constraint"),
+        (with("/containers/0/resources", "gpus", json!(1)), "/containers(0)/resources/gpus", "use a constraint"),
         (
             with("/containers/0/image", "pullConfig", json!({ "secret": "s" })),
             "/containers(0)/image/pullConfig",

@@ -131,7 +131,7 @@ async fn every_route_enforces_role_and_scope() {
             let (line, body) = request(&world, route, "pay");
             let (status, text) = send(&world, route, &line, &token(role, "/pay"), &body).await;
             // A node that disallows exec also returns 403.
-            let is_denied = status == 403 && !text.contains("may run no commands");
+            let is_denied = status == 403 && !text.contains("exec is disabled");
             // Routes without a group apply to the root, and the revoked token has another scope.
             let is_of_groups = ["/v2/groups", "/v3/policies"].iter().any(|it| route.path.starts_with(it));
             let is_far = is_of_groups && !route.path.contains("{id}") && route.method != "GET"
@@ -161,7 +161,7 @@ async fn every_route_enforces_role_and_scope() {
             };
             let (line, body) = request(&world, route, "pay");
             let (status, text) = send(&world, route, &line, &token(role, "/"), &body).await;
-            let is_denied = status == 403 && !text.contains("may run no commands");
+            let is_denied = status == 403 && !text.contains("exec is disabled");
             assert_eq!(is_denied, !may, "{line}: {role} of / got {status} {text}");
         }
     }
@@ -200,7 +200,7 @@ async fn creates_lists_and_revokes_tokens() {
     assert!(by.contains("\"ci\"") || by.contains("ci "), "{by}");
     let response = world.send("POST /v2/apps", &as_ci, app("/payroll/api", 1).to_string()).await;
     assert_eq!(response.status, 403);
-    assert_eq!(response.json()["message"], "'ci' is deployer of '/pay', and '/payroll/api' is not in it");
+    assert_eq!(response.json()["message"], "'ci' has the role deployer on '/pay', which does not include '/payroll/api'");
 
     assert_eq!(world.send("DELETE /v3/tokens/ci", &as_root, "").await.status, 204);
     assert_eq!(world.send("GET /v2/apps", &as_ci, "").await.status, 401);

@@ -157,7 +157,7 @@ async fn pauses_resumes_cancels_and_rolls_back() {
     let path = format!("/v3/deployments/{}", started["id"].as_str().unwrap());
     let paused = world.call(&format!("POST {path}/pause"), Value::Null).await;
     assert_eq!((paused.status, &paused.json()["paused"]["by"]), (200, &json!({ "address": "unknown" })));
-    assert!(paused.json()["waiting"][0].as_str().unwrap().starts_with("it was paused by unknown"));
+    assert!(paused.json()["waiting"][0].as_str().unwrap().starts_with("paused by unknown"));
     world.fake.settle();
     assert_eq!(world.tasks("/a").await.len(), 0);
     let goes_on = world.call(&format!("POST {path}/continue"), Value::Null).await.json();

@@ -117,5 +117,5 @@ async fn reports_environment_errors_with_field_paths() {
     let named = world.call("POST /v3/deploy", json!({ "apps": [caller] })).await.json();
     assert_eq!(named["code"], "E0148", "{named}");
     let detail = named["detail"].as_str().unwrap();
-    assert!(detail.contains("'${service.wrker}'") && detail.contains("write '${service.api.host}'"), "{detail}");
+    assert!(detail.contains("'${service.wrker}'") && detail.contains("use '${service.api.host}'"), "{detail}");
 }

@@ -50,7 +50,7 @@ async fn rejects_invalid_containers() {
         (
             merged(with("/container", Value::Null), &json!({ "cmd": "x" })),
             "/container",
-            "let the operator set 'command_image'",
+            "ask the operator to set 'command_image'",
         ),
         (with("/container", json!({ "type": "DOCKER" })), "/container/docker", "not defined"),
         (with("/container", json!({ "type": "MESOS" })), "/", "AppDefinition must either contain"),
@@ -68,7 +68,7 @@ async fn rejects_invalid_containers() {
             "/container/docker/image",
             "is not an image reference",
         ),
-        (docker(&json!({ "privileged": true })), "/container/docker/privileged", "it would own the node"),
+        (docker(&json!({ "privileged": true })), "/container/docker/privileged", "it gives full control of the node"),
         (
             docker(&json!({ "pullConfig": { "secret": "s" } })),
             "/container/docker/pullConfig",
@@ -93,18 +93,18 @@ async fn rejects_invalid_containers() {
         (
             docker(&json!({ "network": "BRIDGE" })),
             "/container/docker/network",
-            "must not be given together with 'networks'",
+            "cannot be combined with 'networks'",
         ),
         (docker(&json!({ "network": "VLAN" })), "/container/docker/network", "must be one of HOST, BRIDGE, USER, NONE"),
         (
             with("/container/linuxInfo", json!({ "seccomp": { "unconfined": true } })),
             "/container/linuxInfo/seccomp",
-            "Docker's own seccomp profile",
+            "Docker's default seccomp profile",
         ),
         (
             with("/container/linuxInfo", json!({ "ipcInfo": { "mode": "SHARE_PARENT" } })),
             "/container/linuxInfo/ipcInfo/mode",
-            "of its own",
+            "its own IPC namespace",
         ),
         (
             with("/container/linuxInfo", json!({ "ipcInfo": { "mode": "PRIVATE", "shmSize": 9 } })),
@@ -132,7 +132,7 @@ async fn rejects_invalid_volumes() {
         (
             volume(json!({ "containerPath": "/a", "hostPath": "data", "mode": "RW" })),
             "/container/volumes(0)/hostPath",
-            "or, as hostPath, the containerPath of a persistent volume of the same app",
+            "a hostPath may also be the containerPath of one of the app's persistent volumes",
         ),
         (
             volume(json!({ "containerPath": "/a", "hostPath": "/b", "mode": "rwx" })),
@@ -174,12 +174,12 @@ async fn rejects_invalid_volumes() {
         (
             persistent(json!({ "size": 1, "type": "path" })),
             "/container/volumes(0)/persistent/type",
-            "resources of Mesos agents",
+            "are Mesos resources",
         ),
         (
             persistent(json!({ "size": 1, "type": "mount" })),
             "/container/volumes(0)/persistent/type",
-            "resources of Mesos agents",
+            "are Mesos resources",
         ),
         (
             persistent(json!({ "size": 1, "maxSize": 2 })),
@@ -189,7 +189,7 @@ async fn rejects_invalid_volumes() {
         (
             persistent(json!({ "size": 1, "profileName": "p" })),
             "/container/volumes(0)/persistent/profileName",
-            "no disk profiles",
+            "disk profiles are not supported",
         ),
         (
             persistent(json!({ "size": 1, "constraints": [["path", "LIKE", "x"]] })),
@@ -235,7 +235,7 @@ async fn rejects_invalid_volumes() {
         (
             external(&json!({ "options": { "dvdi/driver": "x", "dvdi/iops": "5" } })),
             "/container/volumes(0)/external/options/dvdi/iops",
-            "Docker containers have the option",
+            "Docker containers only support the option",
         ),
         (
             merged(external(&json!({})), &json!({ "instances": 2 })),
@@ -269,28 +269,28 @@ async fn rejects_invalid_networks_and_ports() {
             "/networks(0)/mode",
             "must be one of container, container/bridge, host",
         ),
-        (with("/networks", json!([{ "mode": "host", "name": "n" }])), "/networks(0)/name", "must be absent"),
+        (with("/networks", json!([{ "mode": "host", "name": "n" }])), "/networks(0)/name", "must be omitted"),
         (
             with("/networks", json!([{ "mode": "host", "labels": { "a": "b" } }])),
             "/networks(0)/labels",
-            "must be absent",
+            "must be omitted",
         ),
         (
             with("/networks", json!([{ "name": "a" }, { "name": "b" }])),
             "/networks",
             "may only specify a single container network when using the Docker container engine",
         ),
-        (with("/ipAddress", json!({})), "/ipAddress", "must not be given together with 'networks'"),
+        (with("/ipAddress", json!({})), "/ipAddress", "cannot be combined with 'networks'"),
         (by_address(&json!({}), json!({})), "/ipAddress/networkName", "Network name must be specified"),
         (
             by_address(&json!({}), json!({ "networkName": "n", "groups": ["g"] })),
             "/ipAddress/groups",
-            "networks have no groups",
+            "networks do not support groups",
         ),
         (
             by_address(&json!({ "ports": [1] }), json!({ "networkName": "n" })),
             "/ports",
-            "must not be given together with 'ipAddress'",
+            "cannot be combined with 'ipAddress'",
         ),
         (
             by_address(
@@ -331,7 +331,7 @@ async fn rejects_invalid_networks_and_ports() {
         (
             with("/container/portMappings", json!([{ "hostPort": 8080 }, { "hostPort": 8080 }])),
             "/container/portMappings",
-            "host port 8080 is given twice",
+            "host port 8080 is specified twice",
         ),
         (
             with("/container/docker/portMappings", json!([{}])),
@@ -343,7 +343,7 @@ async fn rejects_invalid_networks_and_ports() {
         (
             merged(host(json!([{ "port": 1 }])), &json!({ "ports": [2] })),
             "/ports",
-            "must be equal to the ports of 'portDefinitions'",
+            "must match the ports in 'portDefinitions'",
         ),
         (with("/ports", json!([65_536])), "/ports(0)", "must be between 0 and 65535"),
     ];
@@ -361,11 +361,11 @@ async fn rejects_other_invalid_fields() {
     let label = |name: &str, value: &str| with("/labels", json!({ name: value }));
     let table: Vec<(Value, &str, &str)> = vec![
         (file(json!({})), "/fetch(0)/uri", "error.path.missing"),
-        (file(json!({ "uri": "" })), "/fetch(0)/uri", "must have 1 to 1024 bytes"),
-        (file(json!({ "uri": format!("http://{}", "x".repeat(1024)) })), "/fetch(0)/uri", "must have 1 to 1024 bytes"),
+        (file(json!({ "uri": "" })), "/fetch(0)/uri", "must be 1 to 1024 bytes long"),
+        (file(json!({ "uri": format!("http://{}", "x".repeat(1024)) })), "/fetch(0)/uri", "must be 1 to 1024 bytes long"),
         (file(json!({ "uri": "ftp://x/y" })), "/fetch(0)/uri", "must start with 'http://'"),
         (file(json!({ "uri": "/etc/x.tgz" })), "/fetch(0)/uri", "must start with 'http://'"),
-        (file(json!({ "uri": "file://x" })), "/fetch(0)/uri", "must name a file of the node"),
+        (file(json!({ "uri": "file://x" })), "/fetch(0)/uri", "must be an absolute path on the node"),
         (file(json!({ "uri": "http://x/a b" })), "/fetch(0)/uri", "URI has invalid syntax"),
         (
             file(json!({ "uri": "http://x", "destPath": "/etc/x" })),
@@ -413,7 +413,7 @@ async fn rejects_other_invalid_fields() {
         (
             ready(&json!({ "httpStatusCodesForReady": [200, 200] })),
             "/readinessChecks(0)/httpStatusCodesForReady(1)",
-            "given twice",
+            "specified twice",
         ),
         (
             ready(&json!({ "httpStatusCodesForReady": ["200"] })),
@@ -424,7 +424,7 @@ async fn rejects_other_invalid_fields() {
         (ready(&json!({ "name": "" })), "/readinessChecks(0)/name", "must not be empty"),
         (ready(&json!({ "path": "/a b" })), "/readinessChecks(0)/path", "must not contain spaces"),
         (with("/dependencies", json!(["/B"])), "/dependencies(0)", "must fully match"),
-        (with("/dependencies", json!(["/b", "b"])), "/dependencies(1)", "'/b' is given twice"),
+        (with("/dependencies", json!(["/b", "b"])), "/dependencies(1)", "'/b' is specified twice"),
         (with("/dependencies", json!(["/a"])), "/dependencies(0)", "must be the path of another"),
         (with("/dependencies", json!([""])), "/dependencies(0)", "it is empty"),
         (label("EKIDEN_DEPLOYMENT_DEADLINE", "5m"), "/labels/EKIDEN_DEPLOYMENT_DEADLINE", "whole number of seconds"),
@@ -436,18 +436,18 @@ async fn rejects_other_invalid_fields() {
         (with("/tty", json!("true")), "/tty", "error.expected.jsboolean"),
         (with("/secrets", json!({ "s": {} })), "/secrets/s/source", "error.path.missing"),
         (with("/secrets", json!({ "s": { "source": "b/x" } })), "/secrets/s/source", "is for apps in the group '/b'"),
-        (with("/storeUrls", json!(["http://x"])), "/storeUrls", "give the files' addresses in 'fetch'"),
+        (with("/storeUrls", json!(["http://x"])), "/storeUrls", "list the URLs in 'fetch'"),
         (with("/check", json!({ "tcp": {} })), "/check", "use 'healthChecks'"),
         (with("/executor", json!("/bin/executor")), "/executor", "leave it empty"),
-        (with("/executorResources", json!({ "cpus": 1 })), "/executorResources", "add what is needed to 'cpus'"),
-        (with("/gpus", json!(1)), "/gpus", "GPUs are not counted"),
+        (with("/executorResources", json!({ "cpus": 1 })), "/executorResources", "add the resources to 'cpus'"),
+        (with("/gpus", json!(1)), "/gpus", "GPUs are not scheduled"),
         (with("/resourceLimits", json!({ "cpus": 2 })), "/resourceLimits/cpus", "have no limit"),
         (
             with("/resourceLimits", json!({ "mem": "unlimited" })),
             "/resourceLimits/mem",
-            "memory is limited to what 'mem' asks for",
+            "the memory limit is always 'mem'",
         ),
-        (with("/role", json!("dev")), "/role", "there are no roles but '*'"),
+        (with("/role", json!("dev")), "/role", "the available roles are '*'"),
         (
             with("/acceptedResourceRoles", json!(["dev"])),
             "/acceptedResourceRoles",

@@ -62,8 +62,8 @@ async fn rejects_invalid_values_with_field_path() {
         (with("/cpus", json!(-0.0)), "/cpus", "must be between"),
         (with("/cpus", json!(-1)), "/cpus", "must be between"),
         (with("/cpus", json!(1e308)), "/cpus", "must be between"),
-        (with("/mem", json!(0)), "/mem", "must be 6 (MiB) or more"),
-        (with("/mem", json!(5)), "/mem", "must be 6 (MiB) or more"),
+        (with("/mem", json!(0)), "/mem", "must be at least 6 (MiB)"),
+        (with("/mem", json!(5)), "/mem", "must be at least 6 (MiB)"),
         (with("/mem", json!(9.3e18)), "/mem", "must be between"),
         (with("/disk", json!(-1)), "/disk", "must be between"),
         (
@@ -134,18 +134,18 @@ async fn rejects_invalid_values_with_field_path() {
         (
             check(json!({ "protocol": "TCP", "ignoreHttp1xx": true })),
             "/healthChecks(0)/ignoreHttp1xx",
-            "HTTP or HTTPS only",
+            "only applies to HTTP and HTTPS checks",
         ),
         (check(json!({ "ipProtocol": "IPv9" })), "/healthChecks(0)/ipProtocol", "must be one of IPv4, IPv6"),
         (
             check(json!({ "protocol": "COMMAND", "command": { "value": "x" }, "ipProtocol": "IPv6" })),
             "/healthChecks(0)/ipProtocol",
-            "is for checks over the network",
+            "only applies to network checks",
         ),
         (
             check(json!({ "protocol": "MESOS_HTTPS", "ignoreHttp1xx": true })),
             "/healthChecks(0)/ignoreHttp1xx",
-            "HTTP or HTTPS only",
+            "only applies to HTTP and HTTPS checks",
         ),
         (check(json!({ "path": "/a b\r\nX: y" })), "/healthChecks(0)/path", "must not contain spaces"),
         (with("/healthChecks", json!([{}, {}])), "/healthChecks", "the same check twice"),
@@ -186,7 +186,7 @@ async fn rejects_invalid_values_with_field_path() {
         (
             with("/constraints", json!([["hostname", "LIKE", "a"], ["hostname", "LIKE", "b".repeat(4096)]])),
             "/constraints(1)",
-            "together must not have more than 4096 bytes",
+            "must not exceed 4096 bytes in total",
         ),
         (with("/constraints", json!([["hostname", "MAX_PER", "x"]])), "/constraints(0)", "MAX_PER requires an integer"),
         (with("/constraints", json!([["rack", "GROUP_BY", "0"]])), "/constraints(0)", "GROUP BY must define"),
@@ -194,7 +194,7 @@ async fn rejects_invalid_values_with_field_path() {
         (
             with("/constraints", json!([["rack", "UNIQUE"], ["rack", "UNIQUE"]])),
             "/constraints(1)",
-            "must not be given twice",
+            "must not be specified twice",
         ),
         (
             {

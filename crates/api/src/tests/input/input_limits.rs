@@ -205,7 +205,7 @@ fn lists_parse_in_linear_time() {
         for n in [max.min(2048) / 2, 3000] {
             let list = |n: usize, of: &dyn Fn(usize) -> Value| with(*kind, pointer, (0..n).map(of).collect());
             assert_linear(pointer, *kind, n, |n| list(n, &|n| item(pointer, n)));
-            assert_linear(&format!("{pointer}, all the same"), *kind, n, |n| list(n, &|_| item(pointer, 1)));
+            assert_linear(&format!("{pointer}, with identical items"), *kind, n, |n| list(n, &|_| item(pointer, 1)));
             for wrong in [json!(0), json!({}), json!([]), json!("\0"), json!([0])] {
                 assert_linear(&format!("{pointer} of {wrong}"), *kind, n, |n| list(n, &|_| wrong.clone()));
             }
@@ -256,18 +256,18 @@ fn every_list_and_map_has_reported_limit() {
         }
         let n = items_max(name) + 1;
         let problems = validate(*kind, &with(*kind, pointer, (0..n).map(|n| item(pointer, n)).collect())).join("\n");
-        let is_told = problems.contains(&format!("is too long: {n} items, at most {}", n - 1))
+        let is_reported = problems.contains(&format!("is too long: {n} items, but the limit is {}", n - 1))
             || (name == "apps" && problems.contains(&format!("is too long: {n} apps")));
-        assert!(is_told, "{kind:?} {pointer}: {problems}");
+        assert!(is_reported, "{kind:?} {pointer}: {problems}");
     }
     for (kind, pointer) in &maps {
         let fields: Map<String, Value> = (0..=ENTRIES_MAX).map(|n| (format!("n{n}"), json!("x"))).collect();
         let problems = validate(*kind, &with(*kind, pointer, fields.into())).join("\n");
-        assert!(problems.contains("is too long: 1025 entries, at most 1024"), "{kind:?} {pointer}: {problems}");
+        assert!(problems.contains("is too long: 1025 entries, but the limit is 1024"), "{kind:?} {pointer}: {problems}");
     }
     for (kind, n) in [(Kind::Updates, APPS_MAX + 1), (Kind::InstanceIds, 50_001)] {
         let problems = validate(kind, &vec![json!("x"); n].into_iter().collect::<Value>().to_string());
-        assert_eq!(problems, [format!("/: is too long: {n} items, at most {}", n - 1)], "{kind:?}");
+        assert_eq!(problems, [format!("/: is too long: {n} items, but the limit is {}", n - 1)], "{kind:?}");
     }
     let named = |name: &str| lists.iter().any(|(_, it)| it.ends_with(&format!("/{name}")));
     let unused: Vec<_> = LISTS.iter().filter(|(it, _)| !named(it)).collect();
@@ -293,9 +293,9 @@ fn every_string_has_reported_limit() {
             put(&mut document, at, value);
             let problems = validate(kind, &document.to_string());
             let words = ["too long", "must be", "must have", "not supported", "is not an image"];
-            let is_told = problems.iter().any(|it| words.iter().any(|word| it.contains(word)));
+            let is_reported = problems.iter().any(|it| words.iter().any(|word| it.contains(word)));
             // A field that is ignored here must not be stored either.
-            assert!(is_told || stored_bytes(kind, &document.to_string()) < 4096, "{kind:?} {pointer}: {problems:?}");
+            assert!(is_reported || stored_bytes(kind, &document.to_string()) < 4096, "{kind:?} {pointer}: {problems:?}");
             assert!(problems.iter().all(|it| it.len() < 4096), "{pointer}: error messages are short");
         }
     }
@@ -328,7 +328,7 @@ async fn rejects_oversized_change() {
     let response = world.call("PATCH /v2/apps", scaled).await;
     assert_eq!(response.status, 422, "{}", response.text);
     assert!(
-        response.text.contains("the change is too long: its definitions have more than 8388608 bytes"),
+        response.text.contains("the change is too long: its definitions exceed 8388608 bytes"),
         "{}",
         response.text
     );
@@ -345,5 +345,5 @@ fn rejects_definition_too_large_for_agent() {
         parse::pod(&AppId::parse("/a").unwrap(), pod.as_object().unwrap(), &settings_with_command_image()).unwrap_err();
     let problems: Vec<_> = read.details().into_iter().flat_map(|it| it.errors).collect();
     assert!(problems[0].starts_with("the definition is too long: 12"), "{problems:?}");
-    assert!(problems[0].ends_with("bytes, at most 1048576"), "{problems:?}");
+    assert!(problems[0].ends_with("bytes, but the limit is 1048576"), "{problems:?}");
 }

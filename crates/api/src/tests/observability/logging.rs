@@ -20,7 +20,7 @@ impl Logging for FakeLogging {
 
     fn set(&self, logger: &str, level: Level, lasts: Option<Duration>) -> Result<(), String> {
         if logger == "secret" {
-            return Err("it could show tokens".to_owned());
+            return Err("these logs may contain tokens".to_owned());
         }
         self.0.lock().unwrap().insert(logger.to_owned(), (level.name().to_owned(), lasts));
         Ok(())

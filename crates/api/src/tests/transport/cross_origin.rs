@@ -92,7 +92,7 @@ async fn accepts_same_origin_and_non_browser_clients() {
         for (line, body) in changes(&world).await {
             let response = world.send(&line, headers, text(&body)).await;
             // Other errors are acceptable here.
-            let refused = [415, 421].contains(&response.status) || response.text.contains("a page from elsewhere");
+            let refused = [415, 421].contains(&response.status) || response.text.contains("cross-origin changes from");
             assert!(!refused, "{line} {headers:?}: {}", response.text);
         }
     }
