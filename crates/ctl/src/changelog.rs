@@ -129,7 +129,7 @@ mod tests {
     fn bumps_version_by_commit_type() {
         for (subject, body, last, expect) in [
             ("fix: a typo", "", "1.2.3", "1.2.4"),
-            ("whatever: Somebody wrote", "", "1.2.3", "1.2.4"),
+            ("whatever: an unknown type", "", "1.2.3", "1.2.4"),
             ("Merge pull request #7", "", "v1.2.3", "v1.2.4"),
             ("feat(api): sorting", "", "1.2.3", "1.3.0"),
             ("feat!: no more XML", "", "1.2.3", "2.0.0"),

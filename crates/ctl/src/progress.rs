@@ -119,7 +119,9 @@ impl SeenReasons {
 /// Strips the parts of a reason that change over time: counts, seconds, addresses, IDs, and the health check that
 /// happened to precede a crash. App IDs are kept.
 fn pattern(reason: &str) -> String {
-    let reason = reason.split_once("; last health check").map_or(reason, |it| it.0);
+    // Older servers, and failures that they stored, use the second wording.
+    let suffixes = ["; last health check", "; its last health check"];
+    let reason = suffixes.into_iter().find_map(|it| reason.split_once(it)).map_or(reason, |it| it.0);
     let is_stable = |word: &&str| word.starts_with('/') || !word.contains(|it: char| it.is_ascii_digit());
     reason.split(' ').filter(is_stable).collect::<Vec<_>>().join(" ")
 }
@@ -132,12 +134,13 @@ mod tests {
     fn each_reason_is_printed_once() {
         let mut printed = SeenReasons::default();
         for (reason, is_new) in [
-            ("/web1: delayed for 12 s more", true),
+            ("/web1: backing off for another 12 s", true),
             ("/web1: are starting", true),
-            ("/web1: delayed for 9 s more", false),
+            ("/web1: backing off for another 9 s", false),
             ("/web1: are starting", false),
             ("/web2: are starting", true),
             ("exited with code 1; last health check: refused", true),
+            ("exited with code 1; its last health check: timed out", false),
             ("exited with code 1", false),
             ("cannot start 00e1-af3c", true),
             ("cannot start 00e1-bd70", false),

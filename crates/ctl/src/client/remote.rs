@@ -566,7 +566,7 @@ fn status_error(status: StatusCode, response: ErrorBody, retry_after: Option<&st
         if response.message.is_empty() { format!("the server responded with {status}") } else { response.message };
     let err = match status.as_u16() {
         401 => Error::new(Kind::Denied, what)
-            .hint("run `ekiden login` if the cluster uses single sign-on, or pass a token with --token-file"),
+            .hint("run `ekiden auth login` if the cluster uses single sign-on, or pass a token with --token-file"),
         403 => Error::new(Kind::Denied, what),
         404 => Error::new(Kind::NotFound, what),
         400 | 413 | 422 => Error::new(Kind::Invalid, what),
@@ -649,18 +649,18 @@ mod tests {
 
     #[test]
     fn prints_problem_codes() {
-        let body = br#"{"type":"/v3/errors/E0142","title":"The definition is not valid","status":422,"code":"E0142",
+        let body = br#"{"type":"/v3/errors/E0142","title":"Invalid definition","status":422,"code":"E0142",
             "detail":"/cpus: must be >= 0; and 1 more","hint":"Send the request again.",
             "violations":[{"path":"/cpus","message":"must be >= 0"},{"path":"/id","message":"bad"}]}"#;
         let err = parse_error_response(StatusCode::UNPROCESSABLE_ENTITY, body, None);
         assert_eq!(err.kind, Kind::Invalid);
         assert_eq!(
             err.to_string(),
-            "error E0142: The definition is not valid\n  /cpus: must be >= 0\n  /id: bad\n  \
+            "error E0142: Invalid definition\n  /cpus: must be >= 0\n  /id: bad\n  \
              more: `ekiden explain E0142`\n",
             "hints for API clients are omitted"
         );
-        let body = br#"{"type":"/v3/errors/E0302","title":"Somebody else has locked it","status":409,"code":"E0302",
+        let body = br#"{"type":"/v3/errors/E0302","title":"Locked by another user","status":409,"code":"E0302",
             "detail":"'/web' is locked by anna","hint":"Ask the owner."}"#;
         assert_eq!(
             parse_error_response(StatusCode::CONFLICT, body, None).to_string(),

@@ -22,15 +22,15 @@ impl Stream {
         Self { follow, after, opened: false }
     }
 
-    /// Calls `tell` for each event.
+    /// Calls `on_event` for each event.
     pub(crate) async fn read(
         &mut self,
         session: &mut Session<'_>,
         request: &Request,
-        mut tell: impl FnMut(&mut Session<'_>, &Event) -> Result<()>,
+        mut on_event: impl FnMut(&mut Session<'_>, &Event) -> Result<()>,
     ) -> Result<()> {
         loop {
-            match self.read_once(session, request, &mut tell).await {
+            match self.read_once(session, request, &mut on_event).await {
                 Err(err) if !self.should_reconnect(&err) => return Err(err),
                 Ok(()) if !self.follow => return Ok(()),
                 outcome => {
@@ -51,7 +51,7 @@ impl Stream {
         &mut self,
         session: &mut Session<'_>,
         request: &Request,
-        tell: &mut impl FnMut(&mut Session<'_>, &Event) -> Result<()>,
+        on_event: &mut impl FnMut(&mut Session<'_>, &Event) -> Result<()>,
     ) -> Result<()> {
         let mut body = session.stream(request, self.after.as_deref()).await?;
         self.opened = true;
@@ -63,7 +63,7 @@ impl Stream {
                 if event.id.is_some() {
                     self.after.clone_from(&event.id);
                 }
-                tell(session, &event)?;
+                on_event(session, &event)?;
             }
         }
         Ok(())

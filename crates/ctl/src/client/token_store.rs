@@ -110,22 +110,22 @@ mod tests {
         let name = "../prod";
         let contexts = BTreeMap::from([(name.to_owned(), context(Some(&own)))]);
         Contexts { current: None, contexts }.write(&path).unwrap();
-        let keeper = TokenStore::Context { name: name.to_owned(), contexts: path.clone() };
-        let file = keeper.file();
+        let store = TokenStore::Context { name: name.to_owned(), contexts: path.clone() };
+        let file = store.file();
         assert_eq!(
             file.parent(),
             Some(&*path.with_file_name(LOGINS_DIR)),
             "the context name cannot escape the directory"
         );
 
-        assert_eq!(keeper.save("first").unwrap(), Some(own));
-        assert_eq!(keeper.save("second").unwrap(), None);
+        assert_eq!(store.save("first").unwrap(), Some(own));
+        assert_eq!(store.save("second").unwrap(), None);
         assert_eq!(fs::read_to_string(&file).unwrap(), "second\n");
         assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
         assert_eq!(Contexts::read(&path).unwrap().contexts[name], context(Some(&file)));
-        keeper.delete().unwrap();
+        store.delete().unwrap();
         assert!(!file.exists());
         assert_eq!(Contexts::read(&path).unwrap().contexts[name], context(None));
-        keeper.delete().unwrap();
+        store.delete().unwrap();
     }
 }

@@ -169,7 +169,7 @@ async fn requests_carry_the_user_name() {
     fake.run_as(&anna, "task list --as team-m\u{fc}nchen").await;
     assert_eq!(fake.users(), ["anna", "team-m%c3%bcnchen"]);
     let err = ctl::client_cli("ekiden").try_get_matches_from(["ekiden", "task", "list", "--as", "a\nb"]).unwrap_err();
-    assert!(err.to_string().contains("a name has at most 64 characters, all of which can be seen"), "{err}");
+    assert!(err.to_string().contains("a user name must have at most 64 characters, all printable"), "{err}");
 }
 
 #[tokio::test]
@@ -194,7 +194,7 @@ async fn every_command_has_a_man_page() {
         std::fs::read_dir(dir.path().join("pages")).unwrap().map(|it| it.unwrap().file_name()).collect();
     assert!(names.iter().any(|it| it == "ekiden-app-scale.1") && names.len() > 50, "{names:?}");
     let unknown = FakeServer::new().run("man app scle").await;
-    assert!(unknown.contains("there is no verb `app scle`") && unknown.ends_with("-- exit 66\n"), "{unknown}");
+    assert!(unknown.contains("unknown command `app scle`") && unknown.ends_with("-- exit 66\n"), "{unknown}");
 }
 
 #[tokio::test]
@@ -225,12 +225,12 @@ fn commands_taking_ids(command: &clap::Command, words: &[String]) -> Vec<Vec<Str
 #[test]
 fn rejects_empty_id() {
     let grammar = ctl::client_cli("ekiden");
-    let verbs = commands_taking_ids(&grammar, &["ekiden".to_owned()]);
-    assert!(verbs.len() > 30, "{verbs:?}");
-    for mut words in verbs {
+    let commands = commands_taking_ids(&grammar, &["ekiden".to_owned()]);
+    assert!(commands.len() > 30, "{commands:?}");
+    for mut words in commands {
         words.push(String::new());
         let err = grammar.clone().try_get_matches_from(&words).unwrap_err().to_string();
-        assert!(err.contains("an id is expected"), "{words:?}: {err}");
+        assert!(err.contains("expected an ID"), "{words:?}: {err}");
     }
 }
 
@@ -239,6 +239,6 @@ fn instance_count_must_be_an_integer() {
     for typed in ["x", "-1", "1.5", "99999999999"] {
         let line = ["ekiden", "app", "scale", "/demo/web", typed];
         let err = ctl::client_cli("ekiden").try_get_matches_from(line).unwrap_err().to_string();
-        assert!(err.contains("is no number of instances: write 3"), "{err}");
+        assert!(err.contains("is not a valid instance count; expected a number such as 3"), "{err}");
     }
 }

@@ -66,7 +66,7 @@ async fn orphans_are_listed_and_removed_by_id_suffix() {
     let orphan = |n: u32, removing: bool| {
         json!({
             "id": format!("12345678-9abc-8000-8000-00000c00000{n}"), "node": "vm-1", "app": "/demo/web",
-            "madeBy": "vm-9", "running": true, "reason": "its node was forgotten", "removing": removing,
+            "madeBy": "vm-9", "running": true, "reason": "its node was removed", "removing": removing,
             "since": "2026-11-21T05:20:00.000Z",
         })
     };
@@ -78,8 +78,8 @@ async fn orphans_are_listed_and_removed_by_id_suffix() {
         "
 -- stdout
 ID                                    APP        NODE  STATUS    SINCE                     WHY
-12345678-9abc-8000-8000-00000c000001  /demo/web  vm-1  running   2026-11-21T05:20:00.000Z  its node was forgotten
-12345678-9abc-8000-8000-00000c000002  /demo/web  vm-1  removing  2026-11-21T05:20:00.000Z  its node was forgotten
+12345678-9abc-8000-8000-00000c000001  /demo/web  vm-1  running   2026-11-21T05:20:00.000Z  its node was removed
+12345678-9abc-8000-8000-00000c000002  /demo/web  vm-1  removing  2026-11-21T05:20:00.000Z  its node was removed
 -- exit 0
 ",
     );
@@ -103,7 +103,7 @@ error: there is no orphan `c000009`
     );
     let no = User { stdin: "n\n".to_owned(), ..User::at_terminal() };
     let asked = fake.run_as(&no, "orphan remove --all").await;
-    assert!(asked.contains("1 of them runs") && asked.ends_with("-- exit 130\n"), "{asked}");
+    assert!(asked.contains("1 is still running") && asked.ends_with("-- exit 130\n"), "{asked}");
     assert_eq!(fake.changes().len(), 1, "only the named orphan is removed");
 }
 
@@ -112,7 +112,7 @@ async fn orphan_adopt_previews_its_effect() {
     let orphan = |n: u32, app: &str| {
         json!({
             "id": format!("12345678-9abc-8000-8000-00000c00000{n}"), "node": "vm-1", "app": app, "madeBy": "vm-1",
-            "running": n < 3, "reason": "it is younger than the backup", "removing": false,
+            "running": n < 3, "reason": "it is newer than the backup", "removing": false,
             "since": "2026-11-21T05:20:00.000Z",
         })
     };
@@ -126,9 +126,9 @@ async fn orphan_adopt_previews_its_effect() {
     };
     let refused = json!({ "refused": {
         "type": "x", "title": "x", "status": 422, "code": "E0401", "hint": "x",
-        "detail": "App '/b' has the secret '/word', which is not there",
+        "detail": "App '/b' uses the secret '/word', which does not exist",
     } });
-    let left = json!({ "id": orphan(3, "/c")["id"], "node": "vm-1", "app": "/c", "why": "it has ended" });
+    let left = json!({ "id": orphan(3, "/c")["id"], "node": "vm-1", "app": "/c", "why": "it has exited" });
     let good = json!({ "apps": [app("/a", 1, json!({})), app("/b", 2, json!({}))], "left": [] });
     let mixed = json!({ "apps": [app("/a", 1, json!({})), app("/b", 2, refused)], "left": [left] });
     let named = format!("id={}&id={}", orphan(1, "/a")["id"], orphan(2, "/b")["id"]).replace('"', "");
@@ -162,8 +162,8 @@ async fn orphan_adopt_previews_its_effect() {
         "
 -- stderr
 /a  comes back with 1 orphan of web:2, 1 wanted
-! /b  1 orphan cannot be adopted: App '/b' has the secret '/word', which is not there
-! /c  12345678-9abc-8000-8000-00000c000003 stays an orphan: it has ended
+! /b  1 orphan cannot be adopted: App '/b' uses the secret '/word', which does not exist
+! /c  12345678-9abc-8000-8000-00000c000003 stays an orphan: it has exited
 ✓ 1 orphan adopted
 error: 2 orphans not adopted
   hint: they run on as they are
@@ -205,10 +205,10 @@ async fn breaker_force_marks_unresponsive_nodes_lost() {
     );
     let no = User { stdin: "n\n".to_owned(), ..User::at_terminal() };
     let asked = fake.run_as(&no, "breaker force vm-1 vm-2").await;
-    assert!(asked.contains("Give up vm-1, vm-2, and replace") && asked.ends_with("-- exit 130\n"), "{asked}");
+    assert!(asked.contains("Mark vm-1, vm-2 as lost and replace") && asked.ends_with("-- exit 130\n"), "{asked}");
     assert!(fake.changes().is_empty());
     let forced = fake.run("breaker force vm-1 vm-2").await;
-    assert!(forced.contains("given up: vm-1, vm-2") && forced.ends_with("-- exit 0\n"), "{forced}");
+    assert!(forced.contains("marked lost: vm-1, vm-2") && forced.ends_with("-- exit 0\n"), "{forced}");
 }
 
 #[tokio::test]
@@ -310,7 +310,7 @@ fn stats() -> serde_json::Value {
         "instances": [
             instance("demo_web", 1, "vm-1", 0.25, 20), instance("demo_web", 2, "vm-2", 0.5, 60), instance("db", 3, "vm-1", 1.5, 40),
         ],
-        "notices": [{ "node": "vm-3", "message": "what instances on node vm-3 use is missing: it hung up" }],
+        "notices": [{ "node": "vm-3", "message": "usage data from node vm-3 is missing: connection closed" }],
     })
 }
 
@@ -325,7 +325,7 @@ APP        INSTANCES      CPUS       MEM  NET IN  NET OUT  WAITS
 /db                1  1.50/0.5   40M/64M    2K/s   100B/s     2%
 /demo/web          2    0.75/1  80M/128M    3K/s   200B/s     2%
 -- stderr
-what instances on node vm-3 use is missing: it hung up
+usage data from node vm-3 is missing: connection closed
 -- exit 0
 ",
     );
@@ -368,7 +368,7 @@ vm-3          0  0.00/4   0B/15.6G    0B/s     0B/s     0%
 
 #[tokio::test]
 async fn top_reports_unknown_id() {
-    let nothing = json!({ "message": "there is none" });
+    let nothing = json!({ "message": "not found" });
     let fake = FakeServer::new()
         .on("GET /v3/stats", 200, stats())
         .on("GET /v2/apps/idle", 200, json!({}))
@@ -382,7 +382,7 @@ async fn top_reports_unknown_id() {
 ",
     );
     let unknown = fake.run("top /none").await;
-    assert!(unknown.contains("there is no app, pod or group /none") && unknown.ends_with("-- exit 66\n"), "{unknown}");
+    assert!(unknown.contains("no app, pod or group named /none") && unknown.ends_with("-- exit 66\n"), "{unknown}");
 }
 
 #[tokio::test]
@@ -464,7 +464,7 @@ async fn drain_prints_plan_first() {
         })
     };
     let stay = json!({
-        "app": "/db", "instances": 1, "why": "no other node takes it (vm-2: needs 8192 MiB of memory, 100 are free)",
+        "app": "/db", "instances": 1, "why": "no other node can run it (vm-2: needs 8192 MiB of memory, 100 are free)",
         "suggestions": [{ "what": "mem 64 instead of 8192", "set": { "mem": 64 }, "command": "ekiden app update /db mem=64" }],
     });
     let moves = json!([{ "app": "/web", "to": { "vm-2": 2, "vm-3": 1 } }]);
@@ -488,10 +488,10 @@ async fn drain_prints_plan_first() {
         &fake.run("node drain vm-1 --yes --reason disk").await,
         "
 -- stderr
-! /db  1 instance cannot move: no other node takes it (vm-2: needs 8192 MiB of memory, 100 are free)
+! /db  1 instance cannot move: no other node can run it (vm-2: needs 8192 MiB of memory, 100 are free)
    it could with mem 64 instead of 8192: ekiden app update /db mem=64
 1 instance on vm-1
-! /db  1 instance cannot move: no other node takes it (vm-2: needs 8192 MiB of memory, 100 are free)
+! /db  1 instance cannot move: no other node can run it (vm-2: needs 8192 MiB of memory, 100 are free)
    it could with mem 64 instead of 8192: ekiden app update /db mem=64
 error: 1 instance of vm-1 cannot move
   hint: the node takes nothing new all the same
@@ -507,11 +507,11 @@ error: 1 instance of vm-1 cannot move
 
 #[tokio::test]
 async fn rebalance_prints_plan_first() {
-    let (to, why) = ("vm-3", "vm-1 is 62 % full, and vm-3 will be 12 %");
+    let (to, why) = ("vm-3", "vm-1 is 62 % full, and vm-3 will be 12 % full");
     let plan = json!({
         "moving": 0,
         "moves": [{ "instance": "web.1", "app": "/web", "from": "vm-1", "to": to, "why": why }],
-        "stays": [{ "app": "/db", "why": "its volumes are on its nodes" }],
+        "stays": [{ "app": "/db", "why": "its volumes are tied to their nodes" }],
     });
     let left = |moving: u32| json!({ "moving": moving, "moves": [], "stays": [] });
     let fake = FakeServer::new()
@@ -524,8 +524,8 @@ async fn rebalance_prints_plan_first() {
         &fake.run("rebalance --yes").await,
         "
 -- stderr
-/web  goes from vm-1 to vm-3: vm-1 is 62 % full, and vm-3 will be 12 %
-! /db  stays: its volumes are on its nodes
+/web  goes from vm-1 to vm-3: vm-1 is 62 % full, and vm-3 will be 12 % full
+! /db  stays: its volumes are tied to their nodes
 1 instance to go
 ✓ every instance is where it is well off, or cannot go
 -- exit 0
@@ -536,5 +536,5 @@ async fn rebalance_prints_plan_first() {
     // The exit code also reports instances that should move but cannot.
     let fake = FakeServer::new().on("GET /v3/rebalance", 200, plan).on("POST /v3/rebalance", 200, left(1));
     let stuck = fake.run("rebalance --yes").await;
-    assert!(stuck.ends_with("  hint: say it once more: `ekiden rebalance`\n-- exit 8\n"), "{stuck}");
+    assert!(stuck.ends_with("  hint: run `ekiden rebalance` again\n-- exit 8\n"), "{stuck}");
 }

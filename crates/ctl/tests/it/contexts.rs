@@ -26,14 +26,14 @@ async fn tls_proxy(fake: &FakeServer) -> String {
     let acceptor = TlsAcceptor::from(Arc::new(config.with_single_cert(certificates, key).unwrap()));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
-    let behind = fake.url().trim_start_matches("http://").to_owned();
+    let upstream = fake.url().trim_start_matches("http://").to_owned();
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            let (acceptor, behind) = (acceptor.clone(), behind.clone());
+            let (acceptor, upstream) = (acceptor.clone(), upstream.clone());
             tokio::spawn(async move {
                 let Ok(mut stream) = acceptor.accept(stream).await else { return };
-                let mut behind = TcpStream::connect(behind).await.expect("the fake server is listening");
-                let _ = tokio::io::copy_bidirectional(&mut stream, &mut behind).await;
+                let mut upstream = TcpStream::connect(upstream).await.expect("the fake server is listening");
+                let _ = tokio::io::copy_bidirectional(&mut stream, &mut upstream).await;
             });
         }
     });
@@ -46,15 +46,15 @@ async fn trusts_server_with_custom_ca() {
     let url = tls_proxy(&fake).await;
     let ca = certificate("ca.pem");
     let seen = User::default().run(&url, &format!("task list --ca-file {}", ca.display())).await;
-    check(&seen, "-- stderr\nThere are no tasks.\n-- exit 0\n");
+    check(&seen, "-- stderr\nNo tasks.\n-- exit 0\n");
     let unknown = User::default().run(&url, "task list").await.replace(&url, "https://fake");
     assert!(
-        unknown.contains("error: the server is not who it should be: its certificate was made by an authority"),
+        unknown.contains("error: cannot verify the server's certificate: its certificate was issued by an unknown CA"),
         "{unknown}"
     );
-    assert!(unknown.contains("Another CA is named by --ca-file\n") && unknown.ends_with("-- exit 69\n"), "{unknown}");
+    assert!(unknown.contains("For a different CA, use --ca-file\n") && unknown.ends_with("-- exit 69\n"), "{unknown}");
     let wrong = User::default().run(&url, "task list --ca-file /nowhere.pem").await;
-    assert!(wrong.contains("error: /nowhere.pem is no CA") && wrong.ends_with("-- exit 64\n"), "{wrong}");
+    assert!(wrong.contains("error: invalid CA file /nowhere.pem") && wrong.ends_with("-- exit 64\n"), "{wrong}");
 }
 
 #[tokio::test]
@@ -65,34 +65,33 @@ async fn context_add_confirms_unknown_ca_once() {
     let job = User { dir: dir.path().to_owned(), ..User::default() };
     for line in [&add, &format!("{add} --yes")] {
         let refused = job.run("", line).await;
-        assert!(refused.contains("an authority that is not known here") && refused.ends_with("exit 69\n"), "{refused}");
+        assert!(refused.contains("issued by an unknown CA") && refused.ends_with("exit 69\n"), "{refused}");
     }
     let person = |response: &str| User { stdin: format!("{response}\n"), dir: job.dir.clone(), ..User::at_terminal() };
     let no = person("n").run("", &add).await;
-    assert!(no.contains("say the same? [y/N] ") && no.ends_with("exit 69\n"), "{no}");
+    assert!(no.contains("print the same fingerprint? [y/N] ") && no.ends_with("exit 69\n"), "{no}");
     let yes = person("y").run("", &add).await;
     assert!(yes.ends_with("-- exit 0\n"), "{yes}");
-    check(&job.run("", "task list").await, "-- stderr\nThere are no tasks.\n-- exit 0\n");
+    check(&job.run("", "task list").await, "-- stderr\nNo tasks.\n-- exit 0\n");
 
-    let fingerprint = no.split("not known here, ").nth(1).and_then(|it| it.get(..32)).expect("a fingerprint");
+    let fingerprint = no.split("with the fingerprint ").nth(1).and_then(|it| it.get(..32)).expect("a fingerprint");
     let named = job.run("", &format!("{add} --force --ca-fingerprint {fingerprint}")).await;
     check(&named, "-- exit 0\n");
     let other = job.run("", &format!("{add} --force --ca-fingerprint {}", "0".repeat(32))).await;
-    assert!(other.contains("who it should be") && other.ends_with("exit 69\n"), "{other}");
+    assert!(other.contains("cannot verify the server's certificate") && other.ends_with("exit 69\n"), "{other}");
 }
 
 #[tokio::test]
 async fn reads_events_through_tls_proxy_when_leader_is_unreachable() {
     let event = json!({ "type": "a", "at": "x", "message": "y" });
     let event = format!("event: a\r\nid: 4-0-0\r\ndata: {event}\r\n\r\n");
-    let fake = FakeServer::new().redirects_once("GET /v3/events", "http://10.255.255.1/v3/events").on(
-        "GET /v3/events",
-        200,
-        event,
-    );
+    let leader = FakeServer::new();
+    let location = format!("{}/v3/events", leader.url());
+    let fake = FakeServer::new().redirects_once("GET /v3/events", &location).on("GET /v3/events", 200, event);
     let url = tls_proxy(&fake).await;
     let seen = User::default().run(&url, &format!("events --ca-file {}", certificate("ca.pem").display())).await;
     check(&seen, "-- stdout\nx  a  y\n-- exit 0\n");
+    assert!(leader.requests().is_empty(), "a redirect from HTTPS to HTTP must not be followed");
 }
 
 #[tokio::test]
@@ -131,14 +130,14 @@ prod,http://prod,-,
 -- exit 0
 ",
     );
-    check(&run(&user, "task list --context prod").await, "-- stderr\nThere are no tasks.\n-- exit 0\n");
+    check(&run(&user, "task list --context prod").await, "-- stderr\nNo tasks.\n-- exit 0\n");
     let by_name = User { vars: vec![("EKIDEN_CONTEXT", "prod".to_owned())], ..user.clone() };
-    check(&run(&by_name, "task list").await, "-- stderr\nThere are no tasks.\n-- exit 0\n");
+    check(&run(&by_name, "task list").await, "-- stderr\nNo tasks.\n-- exit 0\n");
     check(
         &run(&by_name, "context use prod").await,
         "-- stderr\nprod is http://prod\nwarning: EKIDEN_CONTEXT is set, and wins over it\n-- exit 0\n",
     );
-    check(&run(&user, "task list").await, "-- stderr\nThere are no tasks.\n-- exit 0\n");
+    check(&run(&user, "task list").await, "-- stderr\nNo tasks.\n-- exit 0\n");
     check(
         &run(&user, "task list --context prd").await,
         "-- stderr\nerror: there is no context `prd`\n  hint: did you mean `prod`?\n-- exit 66\n",

@@ -29,7 +29,7 @@ async fn events_are_one_line_each() {
                 "app": "/demo/web", "instance": "demo_web.1", "node": "vm-1",
             }),
         ),
-        ("6-0-0", json!({ "type": "node-lost", "at": V2, "message": "it is silent", "node": "vm-1" })),
+        ("6-0-0", json!({ "type": "node-lost", "at": V2, "message": "heartbeat timed out", "node": "vm-1" })),
         ("7-0-0", json!({ "type": "deployment-ended", "at": V2, "message": "succeeded", "deployment": ID })),
     ]);
     let narrow = "GET /v3/events?app=/demo&node=vm-1&since=10m&tail=5&type=a&type=b";
@@ -40,7 +40,7 @@ async fn events_are_one_line_each() {
 -- stdout
 11-21 05:19:52  app-created  /demo/web  version 1  by anna
 11-21 05:24:40  instance-exited  demo_web.1  on vm-1  exited with code 1\u{1b}[2J
-11-21 05:24:40  node-lost  vm-1  it is silent
+11-21 05:24:40  node-lost  vm-1  heartbeat timed out
 11-21 05:24:40  deployment-ended  12345678-9abc-8000-8000-000010000000  succeeded
 -- stderr
 older events are no longer kept
@@ -48,13 +48,13 @@ older events are no longer kept
 ",
     );
     let wide = fake.run("events -o wide --after 2-0-0").await;
-    assert!(wide.contains("\n6-0-0  2026-11-21T05:24:40.000Z  node-lost  vm-1  it is silent\n"), "{wide}");
+    assert!(wide.contains("\n6-0-0  2026-11-21T05:24:40.000Z  node-lost  vm-1  heartbeat timed out\n"), "{wide}");
     let json = fake.run("events -o json").await;
     assert!(json.contains("{\"type\":\"node-lost\",\"at\":\"2026-11-21T05:24:40.000Z\""), "{json}");
     check(&fake.run("events demo --node vm-1 --since 10m -n 5 -t a -t b").await, "-- exit 0\n");
     check(
         &fake.requests().join("\n"),
-        &format!("GET /v3/events\nGET /v3/events behind 2-0-0\nGET /v3/events\n{narrow}"),
+        &format!("GET /v3/events\nGET /v3/events after 2-0-0\nGET /v3/events\n{narrow}"),
     );
 }
 
@@ -83,25 +83,26 @@ error: interrupted
         &fake.requests()[..4].join("\n"),
         "
 GET /v3/events?follow=true
-GET /v3/events?follow=true behind 4-0-0
-GET /v3/events?follow=true behind 4-0-0
-GET /v3/events?follow=true behind 5-0-0",
+GET /v3/events?follow=true after 4-0-0
+GET /v3/events?follow=true after 4-0-0
+GET /v3/events?follow=true after 5-0-0",
     );
 }
 
 #[tokio::test]
 async fn reports_server_errors() {
-    let fake = FakeServer::new().on("GET /v3/events", 400, json!({ "message": "Last-Event-ID must be an id" }));
+    let fake = FakeServer::new().on("GET /v3/events", 400, json!({ "message": "Last-Event-ID must be an event ID" }));
     check(
         &fake.run("events --after x").await,
         "
 -- stderr
-error: Last-Event-ID must be an id
+error: Last-Event-ID must be an event ID
   at: GET http://fake/v3/events
 -- exit 65
 ",
     );
     let user = User::default();
-    let seen = user.run("http://127.0.0.1:1", "events -f").await;
-    assert!(seen.contains("no server answers") && seen.ends_with("-- exit 69\n"), "{seen}");
+    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let seen = user.run(&format!("http://{closed}"), "events -f").await;
+    assert!(seen.contains("cannot connect") && seen.ends_with("-- exit 69\n"), "{seen}");
 }

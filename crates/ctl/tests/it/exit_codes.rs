@@ -23,28 +23,28 @@ async fn deploy(fake: &FakeServer, user: &User, content: &str, options: &str) ->
 const WEB: &str = r#"{"id": "/demo/web", "instances": 3}"#;
 
 /// A cluster that accepts an update of the demo app and then reports these deployment states in order.
-fn cluster_with_update(looks: Vec<Value>) -> FakeServer {
+fn cluster_with_update(states: Vec<Value>) -> FakeServer {
     let mut fake = FakeServer::new()
         .once("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 2, 2, V1)))
         .on("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 3, 3, V2)))
         .on("POST /v3/deploy?strict=true", 202, deployed(&[]))
         .on("GET /v2/queue", 200, json!({ "queue": [] }));
-    for look in looks {
-        fake = fake.on(&format!("GET /v3/deployments/{ID}"), 200, look);
+    for state in states {
+        fake = fake.on(&format!("GET /v3/deployments/{ID}"), 200, state);
     }
     fake
 }
 
 #[tokio::test]
 async fn exit_0_when_the_deployment_succeeds() {
-    let looks = vec![
+    let states = vec![
         deployment("running", 0, 2, &["/demo/web: 1 of its instances are starting"]),
         deployment("running", 1, 2, &[]),
         deployment("running", 3, 0, &[]),
         deployment("succeeded", 3, 0, &[]),
     ];
     check(
-        &deploy(&cluster_with_update(looks.clone()), &User::default(), WEB, "--wait").await,
+        &deploy(&cluster_with_update(states.clone()), &User::default(), WEB, "--wait").await,
         "
 -- stderr
 /demo/web  ~ instances 2 → 3
@@ -57,7 +57,7 @@ async fn exit_0_when_the_deployment_succeeds() {
 ",
     );
     check(
-        &deploy(&cluster_with_update(looks), &User::default(), WEB, "--wait -o json").await,
+        &deploy(&cluster_with_update(states), &User::default(), WEB, "--wait -o json").await,
         r#"
 -- stdout
 {
@@ -183,12 +183,12 @@ error: the answer is not what was expected: expected value at line 1 column 1
 -- exit 1
 ",
     );
-    let fake = FakeServer::new().on("GET /v2/tasks", 500, json!({ "message": "a defect" }));
+    let fake = FakeServer::new().on("GET /v2/tasks", 500, json!({ "message": "internal error" }));
     check(
         &fake.run("task list").await,
         "
 -- stderr
-error: a defect
+error: internal error
   at: GET /v2/tasks of http://fake
   status 500 Internal Server Error
 -- exit 1
@@ -223,7 +223,7 @@ fn with_diagnostics(mut deployment: serde_json::Value) -> serde_json::Value {
     deployment["evidence"] = json!([{
         "app": "/demo/web", "task": "demo_web.x", "node": "vm-2", "version": V2, "at": V2,
         "message": "exited with code 3", "exitCode": 3, "outOfMemory": false, "moreLines": 198,
-        "health": { "at": V2, "status": 503, "cause": "answered 503 Service Unavailable", "body": "no database\n" },
+        "health": { "at": V2, "status": 503, "cause": "returned 503 Service Unavailable", "body": "no database\n" },
         "lines": [
             { "at": "2026-11-21T05:24:50.000000001Z", "stream": "stdout", "text": "migrating" },
             { "at": "2026-11-21T05:24:51.5Z", "stream": "stderr", "text": "no such table: \u{1b}[31musers" },
@@ -246,7 +246,7 @@ error: /demo/web: the deployment failed
   why: no progress for 10 s; /demo/web: 1 to launch
   last failure of /demo/web on vm-2: exited with code 3
     exit code 3
-    last health check: answered 503 Service Unavailable: no database
+    last health check: returned 503 Service Unavailable: no database
     last lines of demo_web.x (2 of 200):
       05:24:50  migrating
       05:24:51  no such table: \\u{1b}[31musers
@@ -267,7 +267,7 @@ error: /demo/web: the deployment failed
 
 #[tokio::test]
 async fn exit_4_on_timeout() {
-    let reasons = ["/demo/web: 2 to launch; delayed for 12 s more after 3 failures"];
+    let reasons = ["/demo/web: 2 to launch; backing off for another 12 s after 3 failures"];
     let fake = cluster_with_update(vec![deployment("running", 1, 2, &reasons)]);
     check(&deploy(&fake, &User::default(), WEB, "--wait --timeout 0s").await, "
 -- stderr
@@ -276,7 +276,7 @@ async fn exit_4_on_timeout() {
 05:24:52Z  1/3 healthy, 2 old
 error: /demo/web is not done after 0.0 s; the deployment goes on
   last seen: /demo/web 1/3 healthy, 2 old
-  why: 2 to launch; delayed for 12 s more after 3 failures
+  why: 2 to launch; backing off for another 12 s after 3 failures
   hint: `ekiden deployment watch 12345678-9abc-8000-8000-000010000000` follows it, `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000` takes it back
 -- exit 4
 ");
@@ -286,7 +286,7 @@ error: /demo/web is not done after 0.0 s; the deployment goes on
 async fn exit_4_when_repeated_request_finds_stuck_deployment() {
     let mut app = serving("/demo/web", 3, 0, V1);
     app["deployments"] = json!([{ "id": ID }]);
-    let hangs = deployment("running", 0, 2, &["/demo/web: 3 to launch; no node takes one"]);
+    let hangs = deployment("running", 0, 2, &["/demo/web: 3 to launch; no eligible node"]);
     // The request's own deployment is a no-op and finishes immediately. The command must wait for the earlier one.
     let response = json!({ "version": V1, "deploymentId": "12345678-9abc-8000-8000-0000ff000000" });
     for (change, words, response) in [
@@ -303,7 +303,7 @@ async fn exit_4_when_repeated_request_finds_stuck_deployment() {
         };
         assert!(output.contains("/demo/web  under way already\n"), "{output}");
         assert!(
-            output.contains("why: 3 to launch; no node takes one\n") && output.ends_with("-- exit 4\n"),
+            output.contains("why: 3 to launch; no eligible node\n") && output.ends_with("-- exit 4\n"),
             "{output}"
         );
     }
@@ -375,7 +375,7 @@ error: An app with id [/demo/web] already exists.
 
 #[tokio::test]
 async fn exit_8_when_no_node_fits() {
-    let reasons = ["/demo/web: 2 to launch; no node takes one: InsufficientMemory on 2"];
+    let reasons = ["/demo/web: 2 to launch; no eligible node: InsufficientMemory on 2"];
     for options in ["--timeout 0s", "--fail-fast"] {
         let fake = FakeServer::new()
             .on(&format!("GET /v3/deployments/{ID}"), 200, deployment("running", 1, 0, &reasons))
@@ -386,7 +386,7 @@ async fn exit_8_when_no_node_fits() {
 05:24:52Z  1/3 healthy
 error: /demo/web: no node takes what is wanted; the deployment goes on and waits for room
   last seen: /demo/web 1/3 healthy
-  why: 2 to launch; no node takes one: InsufficientMemory on 2
+  why: 2 to launch; no eligible node: InsufficientMemory on 2
   hint: `ekiden deployment watch 12345678-9abc-8000-8000-000010000000` follows it, `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000` takes it back
 -- exit 8
 ");
@@ -558,7 +558,7 @@ async fn exit_69_when_no_server_responds() {
         &seen.replace(&closed.to_string(), "fake"),
         "
 -- stderr
-error: no server answers: Connection refused (os error 111)
+error: cannot connect: Connection refused (os error 111)
   at: GET /v3/apps?kind=app of http://fake
   hint: is Ekiden running at http://fake? Name another one with --url, EKIDEN_URL or `ekiden context`
 -- exit 69
@@ -594,9 +594,9 @@ async fn exit_69_reports_last_server_error_after_quorum_loss() {
 -- stderr
 error: Could not determine the current leader
   at: {request} of http://c
-  http://a: no server answers: Connection refused (os error 111)
-  http://b: no server answers: Connection refused (os error 111)
-  hint: 2 of 3 servers do not answer: a cluster has a leader only while more than half of its members run and reach each other
+  http://a: cannot connect: Connection refused (os error 111)
+  http://b: cannot connect: Connection refused (os error 111)
+  hint: 2 of 3 servers are unreachable; a cluster has a leader only while a majority of its servers are running and connected
 -- exit 69
 "));
     }
@@ -624,13 +624,13 @@ error: too many requests
 
 #[tokio::test]
 async fn exit_77_when_token_is_rejected() {
-    let no = json!({ "message": "there is no such token, or it is not good any more" });
+    let no = json!({ "message": "the token is missing, expired or revoked" });
     let fake = FakeServer::new().on("GET /v2/tasks", 401, no);
     check(
         &fake.run("task list").await,
         "
 -- stderr
-error: there is no such token, or it is not good any more
+error: the token is missing, expired or revoked
   at: GET /v2/tasks of http://fake
   hint: `ekiden login` where your company's logins are good, or name a file with your token by --token-file
 -- exit 77
@@ -662,7 +662,7 @@ async fn falls_back_to_second_server() {
         &seen,
         "
 -- stderr
-There are no tasks.
+No tasks.
 -- exit 0
 ",
     );
@@ -694,17 +694,17 @@ async fn prints_heartbeat_when_progress_stalls() {
         interrupts_after: Some("3 failures\n05:24:52Z  still"),
         ..User::default()
     };
-    let reasons = ["/demo/web: 2 to launch; delayed for 12 s more after 3 failures"];
+    let reasons = ["/demo/web: 2 to launch; backing off for another 12 s after 3 failures"];
     let fake = cluster_with_update(vec![deployment("running", 1, 2, &reasons)]);
     let seen = deploy(&fake, &user, WEB, "--wait").await;
     assert!(seen.contains("05:24:52Z  still 1/3 healthy, 2 old  (0.0 s)"), "{seen}");
-    assert_eq!(seen.matches("waits: 2 to launch").count(), 1, "{seen}");
+    assert_eq!(seen.matches("waiting: 2 to launch").count(), 1, "{seen}");
 }
 
 #[tokio::test]
 async fn redraws_progress_on_a_terminal() {
-    let looks = vec![deployment("running", 1, 2, &["/demo/web: waits"]), deployment("succeeded", 3, 0, &[])];
-    let seen = deploy(&cluster_with_update(looks), &User::at_terminal(), WEB, "--wait").await;
+    let states = vec![deployment("running", 1, 2, &["/demo/web: 2 to launch"]), deployment("succeeded", 3, 0, &[])];
+    let seen = deploy(&cluster_with_update(states), &User::at_terminal(), WEB, "--wait").await;
     check(
         &seen.replace('\x1b', "^").replace('\r', "<"),
         "
@@ -722,8 +722,8 @@ async fn redraws_progress_on_a_terminal() {
 #[tokio::test]
 async fn a_crash_is_shown_once_while_the_deployment_continues() {
     let crashed = |running| with_diagnostics(deployment("running", running, 2, &[]));
-    let looks = vec![crashed(0), crashed(1), crashed(0), crashed(1), deployment("succeeded", 3, 0, &[])];
-    let seen = deploy(&cluster_with_update(looks), &User::default(), WEB, "--wait").await;
+    let states = vec![crashed(0), crashed(1), crashed(0), crashed(1), deployment("succeeded", 3, 0, &[])];
+    let seen = deploy(&cluster_with_update(states), &User::default(), WEB, "--wait").await;
     for line in ["no such table", "0/3 healthy", "1/3 healthy"] {
         assert_eq!(seen.matches(line).count(), 1, "{seen}");
     }

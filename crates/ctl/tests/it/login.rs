@@ -70,9 +70,9 @@ async fn denied_login_reports_reason() {
     let dir = tempfile::tempdir().unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };
     let problem = json!({
-        "type": "/v3/errors/E0139", "title": "None of your groups may do anything here", "status": 403, "code": "E0139",
-        "detail": "'anna@pay.example' may do nothing here: no role is for his groups 'all'",
-        "hint": "Ask to be taken into a group that has a role, and log in again.",
+        "type": "/v3/errors/E0139", "title": "None of your groups has a role", "status": 403, "code": "E0139",
+        "detail": "'anna@pay.example' has no access: no role is granted to the groups 'all'",
+        "hint": "Ask to be added to a group that has a role, and log in again.",
     });
     let fake = FakeServer::new().on(BEGIN, 200, device_login_response()).on(POLL, 403, problem);
     let token = dir.path().join("token");
@@ -83,9 +83,9 @@ async fn denied_login_reports_reason() {
 -- stderr
 Open https://id.example/device and type ABCD-EFGH
 or open https://id.example/device?c=ABCD-EFGH
-error E0139: 'anna@pay.example' may do nothing here: no role is for his groups 'all'
+error E0139: 'anna@pay.example' has no access: no role is granted to the groups 'all'
   at: POST /v3/login/device/look of http://fake
-  hint: Ask to be taken into a group that has a role, and log in again.
+  hint: Ask to be added to a group that has a role, and log in again.
   more: `ekiden explain E0139`
 -- exit 77
 ",

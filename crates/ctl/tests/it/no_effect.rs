@@ -32,7 +32,7 @@ async fn commands_report_what_they_left_undone() {
         ("app restart /demo/web", "has no instances to restart", 0),
         ("app restart /demo/web --fail-fast", "--fail-fast has no effect without --wait", 0),
         ("group scale /demo 2", "/demo  unchanged", 0),
-        ("orphan remove --all", "There are no orphans", 0),
+        ("orphan remove --all", "No orphans.", 0),
         ("breaker force", "no node was marked lost", 0),
         ("breaker force vm-1", "did not mark vm-1 as lost", 66),
     ] {

@@ -16,7 +16,7 @@ fn fake() -> FakeServer {
         "dataDir": "/data", "diskFree": 2048, "diskSize": 4096, "diskFull": false,
     } });
     let lock = json!({
-        "id": "l", "path": "/demo/web", "kind": "manual", "owner": "anna", "reason": "we look into it", "since": V1,
+        "id": "l", "path": "/demo/web", "kind": "manual", "owner": "anna", "reason": "under investigation", "since": V1,
     });
     let group = json!({ "id": "/", "version": V1, "apps": [app("/web, with commas", 1, V1)] });
     let embed =

@@ -18,10 +18,10 @@ async fn listed() -> Vec<String> {
 #[tokio::test]
 async fn each_alert_has_a_page_and_each_page_an_alert() {
     let field = |name: &str| -> Vec<String> {
-        let begins = format!("{name}: ");
+        let prefix = format!("{name}: ");
         ALERTS
             .lines()
-            .filter_map(|it| Some(it.trim_start_matches([' ', '-']).strip_prefix(&begins)?.to_owned()))
+            .filter_map(|it| Some(it.trim_start_matches([' ', '-']).strip_prefix(&prefix)?.to_owned()))
             .collect()
     };
     let alerts = field("alert");
@@ -39,7 +39,7 @@ async fn pages_are_found_without_a_cluster() {
     assert_eq!(fake.run("runbook node-lost").await, page);
     assert!(fake.run("runbook nodelost -o json").await.contains("\"alert\": \"EkidenNodeLost\""));
     check(
-        &fake.run("runbook thirst").await,
+        &fake.run("runbook unknown").await,
         "
 -- stderr
 error: there is no page about `thirst`
@@ -62,17 +62,20 @@ fn commands(page: &str) -> impl Iterator<Item = String> {
 async fn runbook_commands_parse() {
     let grammar = ctl::client_cli("ekiden");
     let names: BTreeSet<String> = listed().await.into_iter().collect();
-    let mut n_commands = 0;
+    let (mut n_commands, mut n_links) = (0, 0);
     for name in &names {
         let page = FakeServer::new().run(&format!("runbook {name}")).await;
         for line in commands(&page) {
             let words: Vec<&str> = line.split_whitespace().map(|it| it.trim_matches('\'')).collect();
-            let taken = grammar.clone().try_get_matches_from(&words);
-            assert!(taken.is_ok(), "{name}: `{line}`: {}", taken.unwrap_err());
-            let leads_on = words.get(1) == Some(&"runbook");
-            assert!(!leads_on || names.contains(words[2]), "{name}: `{line}` names an unknown runbook");
+            let parsed = grammar.clone().try_get_matches_from(&words);
+            assert!(parsed.is_ok(), "{name}: `{line}`: {}", parsed.unwrap_err());
+            if let ["ekiden", "cluster", "runbook", target, ..] | ["ekiden", "runbook", target, ..] = words[..] {
+                assert!(names.contains(target), "{name}: `{line}` names an unknown runbook");
+                n_links += 1;
+            }
             n_commands += 1;
         }
     }
     assert!(n_commands > 50, "{n_commands}");
+    assert!(n_links > 5, "found only {n_links} links between runbooks");
 }

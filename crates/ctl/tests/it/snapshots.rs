@@ -19,14 +19,14 @@ async fn inspect_rejects_invalid_snapshot() {
     let output = inspect(b"hello").await;
     check(&output, "-- stderr\nerror: FILE cannot be used: it is no snapshot of Ekiden\n-- exit 65\n");
     let output = inspect(b"Ekiden snapshot 9\n").await;
-    assert!(output.contains("it is of format 9") && output.contains("use a newer version"), "{output}");
+    assert!(output.contains("has file format 9") && output.contains("upgrade Ekiden"), "{output}");
 }
 
 #[tokio::test]
 async fn save_leaves_no_partial_file() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("a.snapshot");
-    let fake = FakeServer::new().on("GET /v3/snapshot", 200, "half of one");
+    let fake = FakeServer::new().on("GET /v3/snapshot", 200, "truncated");
     let output = fake.run(&format!("snapshot save {}", file.display())).await;
-    assert!(output.contains("what came is no snapshot") && !Path::new(&file).exists(), "{output}");
+    assert!(output.contains("the server sent an invalid snapshot") && !Path::new(&file).exists(), "{output}");
 }

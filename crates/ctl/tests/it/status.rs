@@ -54,12 +54,12 @@ vm-2         lost                        12s           -  ekiden explain vm-2
         json!({ "id": "/demo/crash", "status": "crash-looping", "next": "ekiden explain /demo/crash" })
     );
 
-    let well = FakeServer::new()
+    let healthy = FakeServer::new()
         .on("GET /v2/leader", 404, json!({ "message": "There is no leader" }))
         .on("GET /v3/nodes", 200, json!({ "nodes": [] }))
         .on("GET /v3/apps", 200, json!({ "apps": [] }));
     check(
-        &well.run("status").await,
+        &healthy.run("status").await,
         "
 -- stdout
 leader  none

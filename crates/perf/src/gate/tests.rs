@@ -216,5 +216,5 @@ fn detects_the_calibrated_minimum_change() {
         evaluate(&measured, &Rules::default(), 1).findings[0].ratio.unwrap().low > 1.0
     };
     let n_found = (0..200).filter(is_found).count();
-    assert!((165..=195).contains(&n_found), "{} is found in {n_found} of 200", visible[15]);
+    assert!((165..=195).contains(&n_found), "a change of {} was detected in {n_found} of 200 trials", visible[15]);
 }

@@ -78,10 +78,10 @@ async fn app_show_prints_status_failure_and_instances() {
         "appId": "/demo/web", "host": "vm-2", "message": "exit code 137\u{1b}[31m: out of memory", "state": "TASK_FAILED",
         "taskId": "demo_web.x", "timestamp": V2, "version": V1,
     });
-    let mut how = summary("/demo/web", "delayed", "out of memory", [3, 3, 2]);
-    how["restarts"] = json!(4);
-    how["nextRetryAt"] = json!("2026-11-21T05:25:00.000Z");
-    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app)).on("GET /v3/apps/demo/web", 200, how);
+    let mut overview = summary("/demo/web", "delayed", "out of memory", [3, 3, 2]);
+    overview["restarts"] = json!(4);
+    overview["nextRetryAt"] = json!("2026-11-21T05:25:00.000Z");
+    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app)).on("GET /v3/apps/demo/web", 200, overview);
     let fake = fake.on("GET /v3/apps/demo/web/versions", 200, json!({ "versions": [version(V1, "succeeded", true)] }));
     check(
         &fake.run("app show demo/web").await,
@@ -125,7 +125,7 @@ async fn app_show_suggests_rollback_after_failed_deployment() {
 -- exit 0
 ");
     let alone = fake("failed").run("app show demo/web").await;
-    assert!(alone.contains("way back     there is no version before it that went well"), "{alone}");
+    assert!(alone.contains("recovery     no earlier version succeeded"), "{alone}");
 }
 
 #[tokio::test]

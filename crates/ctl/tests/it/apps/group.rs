@@ -221,9 +221,9 @@ async fn removing_several_apps_requires_confirmation() {
             accepted(V2),
         )
     };
-    let careless = fake(7);
+    let ci = fake(7);
     check(
-        &careless.run("group remove /").await,
+        &ci.run("group remove /").await,
         "
 -- stderr
 error: Remove / removes 7 apps, and there is nobody to ask: nothing was done
@@ -233,7 +233,7 @@ error: Remove / removes 7 apps, and there is nobody to ask: nothing was done
 ",
     );
     check(
-        &careless.run("group remove / --removes 6 --yes").await,
+        &ci.run("group remove / --removes 6 --yes").await,
         "
 -- stderr
 error: Remove / would remove 7 apps, not 6: nothing was done
@@ -251,7 +251,7 @@ Remove /? It removes 2 apps with all instances: /pay/app-1, /pay/app-2. [y/N] er
 -- exit 130
 ",
     );
-    check(&careless.changes().join("\n"), "");
+    check(&ci.changes().join("\n"), "");
     for (n_apps, options) in [(7, " --removes 7"), (7, " --yes"), (1, "")] {
         check_started(&fake(n_apps).run(&format!("group remove /{options}")).await, "/  removed");
     }

@@ -6,19 +6,19 @@ use serde_json::json;
 
 #[tokio::test]
 async fn pods_are_listed_and_shown() {
-    let mut sick = pod_status(
+    let mut degraded = pod_status(
         "/demo/pod",
         "DEGRADED",
         2,
         &[pod_instance(1, "STABLE", "true"), pod_instance(2, "DEGRADED", "false")],
     );
-    sick["terminationHistory"] = json!([{
+    degraded["terminationHistory"] = json!([{
         "instanceID": instance_id(9), "startedAt": V2, "terminatedAt": V2, "message": "web: exit code 1\u{1b}[2J", "containers": [],
     }]);
     let other = pod_status("/demo/off", "STABLE", 0, &[]);
     let fake = FakeServer::new()
-        .on("GET /v2/pods::status", 200, json!([other, sick]))
-        .on("GET /v2/pods/demo/pod::status", 200, &sick)
+        .on("GET /v2/pods::status", 200, json!([other, degraded]))
+        .on("GET /v2/pods/demo/pod::status", 200, &degraded)
         .on("GET /v2/pods/demo/off::status", 200, &other)
         .on(
             "GET /v3/apps?group=/",

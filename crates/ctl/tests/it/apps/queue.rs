@@ -6,19 +6,19 @@ use serde_json::json;
 
 #[tokio::test]
 async fn queue_shows_reasons_and_suggestions() {
-    let how = summary("/demo/web", "waiting", "memory", [3, 1, 1]);
-    let mut why = explained(&how);
-    why["waiting"] = json!(["/demo/web: 2 to launch; no node takes one: InsufficientMemory on 2; vm-2: 1024 MiB more"]);
+    let overview = summary("/demo/web", "waiting", "memory", [3, 1, 1]);
+    let mut why = explained(&overview);
+    why["waiting"] = json!(["/demo/web: 2 to launch; no eligible node: InsufficientMemory on 2; vm-2: 1024 MiB more"]);
     why["nodes"] = json!([
-        { "node": "vm-1", "reason": "InsufficientMemory", "detail": "asks for 8192 MiB, 3900 MiB are free" },
-        { "node": "vm-2", "reason": "InsufficientMemory", "detail": "asks for 8192 MiB, 7168 MiB are free" },
+        { "node": "vm-1", "reason": "InsufficientMemory", "detail": "needs 8192 MiB of memory, 3900 are free" },
+        { "node": "vm-2", "reason": "InsufficientMemory", "detail": "needs 8192 MiB of memory, 7168 are free" },
     ]);
     why["closest"] = json!({ "node": "vm-2", "lacks": ["1024 MiB of memory"] });
     why["suggestions"] = json!([
         { "what": "mem 3900 instead of 8192", "set": { "mem": 3900 }, "command": "ekiden app update /demo/web mem=3900 --force" },
         { "what": "instances 1 instead of 3", "set": { "instances": 1 }, "command": "ekiden app update /demo/web instances=1 --force" },
     ]);
-    let all = json!({ "apps": [summary("/demo/db", "running", "", [1, 1, 1]), how] });
+    let all = json!({ "apps": [summary("/demo/db", "running", "", [1, 1, 1]), overview] });
     let fake = FakeServer::new().on("GET /v3/apps", 200, &all).on("GET /v3/apps/demo/web/explain", 200, why);
     check(
         &fake.run("queue").await,
@@ -28,9 +28,9 @@ APP        MISSING  SINCE  STATUS           RESTARTS
 /demo/web        2  5m     waiting: memory
 
 /demo/web  waiting: memory  since 5m
-  2 to launch; no node takes one: InsufficientMemory on 2; vm-2: 1024 MiB more
-  vm-1: InsufficientMemory: asks for 8192 MiB, 3900 MiB are free
-  vm-2: InsufficientMemory: asks for 8192 MiB, 7168 MiB are free
+  2 to launch; no eligible node: InsufficientMemory on 2; vm-2: 1024 MiB more
+  vm-1: InsufficientMemory: needs 8192 MiB of memory, 3900 are free
+  vm-2: InsufficientMemory: needs 8192 MiB of memory, 7168 are free
   closest: vm-2 lacks 1024 MiB of memory
   it would be placed with: mem 3900 instead of 8192
     ekiden app update /demo/web mem=3900 --force
@@ -53,12 +53,12 @@ Nothing waits.
 #[tokio::test]
 async fn queue_shows_crash_looping_app_during_retry() {
     // The instance is running right now, so the `/v2` launch queue is empty.
-    let mut how = summary("/demo/crash", "crash-looping", "exit code 1", [1, 1, 1]);
-    how["restarts"] = json!(14);
-    let mut why = explained(&how);
+    let mut overview = summary("/demo/crash", "crash-looping", "exit code 1", [1, 1, 1]);
+    overview["restarts"] = json!(14);
+    let mut why = explained(&overview);
     why["waiting"] = json!(["/demo/crash: last failure on vm-1: exited with code 1"]);
     let fake =
-        FakeServer::new().on("GET /v3/apps/demo/crash", 200, &how).on("GET /v3/apps/demo/crash/explain", 200, why);
+        FakeServer::new().on("GET /v3/apps/demo/crash", 200, &overview).on("GET /v3/apps/demo/crash/explain", 200, why);
     check(
         &fake.run("queue demo/crash").await,
         "
@@ -76,19 +76,19 @@ APP          MISSING  SINCE  STATUS                      RESTARTS
 
 #[tokio::test]
 async fn explain_accepts_any_kind_of_id() {
-    let account = |kind: &str, id: &str, status: &str| {
+    let explanation = |kind: &str, id: &str, status: &str| {
         json!({
-            "kind": kind, "id": id, "status": status, "since": V1, "because": ["its agent says: Docker is away"],
+            "kind": kind, "id": id, "status": status, "since": V1, "because": ["its agent reports that it cannot start containers"],
             "next": ["ekiden orphan list"],
         })
     };
     let none = json!({ "message": "none" });
     let task = format!("demo_web.{ID}");
     let fake = FakeServer::new()
-        .on("GET /v3/nodes/vm-1/explain", 200, account("node", "vm-1", "degraded"))
-        .on(&format!("GET /v3/deployments/{ID}/explain"), 200, account("deployment", ID, "failed"))
+        .on("GET /v3/nodes/vm-1/explain", 200, explanation("node", "vm-1", "degraded"))
+        .on(&format!("GET /v3/deployments/{ID}/explain"), 200, explanation("deployment", ID, "failed"))
         .on(&format!("GET /v3/deployments/{task}/explain"), 404, &none)
-        .on(&format!("GET /v3/instances/{task}/explain"), 200, account("instance", &task, "failed"))
+        .on(&format!("GET /v3/instances/{task}/explain"), 200, explanation("instance", &task, "failed"))
         .on("GET /v3/nodes/web/explain", 404, &none)
         .on("GET /v3/apps/web/explain", 404, &none);
     check(
@@ -96,7 +96,7 @@ async fn explain_accepts_any_kind_of_id() {
         "
 -- stdout
 node vm-1  degraded  since 5m
-  its agent says: Docker is away
+  its agent reports that it cannot start containers
   next: ekiden orphan list
 -- exit 0
 ",
@@ -169,26 +169,26 @@ error: Application /demo/db not found in tasks queue.
 
 #[tokio::test]
 async fn debug_prints_list_summary_and_details() {
-    let how = summary("/demo/web", "waiting", "memory", [3, 1, 1]);
+    let overview = summary("/demo/web", "waiting", "memory", [3, 1, 1]);
     let why = |missing: u32| {
-        let mut why = explained(&how);
+        let mut why = explained(&overview);
         why["missing"] = json!(missing);
         why["reasons"] = json!([
             { "reason": "UnfulfilledConstraint", "declined": 1, "processed": 2 },
             { "reason": "InsufficientMemory", "declined": 1, "processed": 1 },
         ]);
         why["nodes"] = json!([
-            { "node": "vm-1", "reason": "InsufficientMemory", "detail": "asks for 8192 MiB, 3900 MiB are free" },
+            { "node": "vm-1", "reason": "InsufficientMemory", "detail": "needs 8192 MiB of memory, 3900 are free" },
             { "node": "vm-2", "reason": "UnfulfilledConstraint", "detail": "hostname UNIQUE" },
         ]);
         why
     };
     let pod = summary("/demo/pod", "waiting", "ports", [2, 0, 0]);
     let fake = FakeServer::new()
-        .on("GET /v3/apps", 200, json!({ "apps": [&how, pod] }))
+        .on("GET /v3/apps", 200, json!({ "apps": [&overview, pod] }))
         .on("GET /v2/queue", 200, json!({ "queue": [] }))
         .on("GET /v3/apps/demo/web/explain", 200, why(2))
-        .on("GET /v3/apps/demo/well/explain", 200, why(0));
+        .on("GET /v3/apps/demo/fine/explain", 200, why(0));
     check(
         &fake.run("debug list").await,
         "
@@ -214,16 +214,16 @@ InsufficientMemory            1      1
         "
 -- stdout
 NODE  REASON                 DETAIL
-vm-1  InsufficientMemory     asks for 8192 MiB, 3900 MiB are free
+vm-1  InsufficientMemory     needs 8192 MiB of memory, 3900 are free
 vm-2  UnfulfilledConstraint  hostname UNIQUE
 -- exit 0
 ",
     );
     check(
-        &fake.run("debug details /demo/well").await,
+        &fake.run("debug details /demo/fine").await,
         "
 -- stderr
-error: /demo/well misses no instance
+error: /demo/fine misses no instance
 -- exit 66
 ",
     );

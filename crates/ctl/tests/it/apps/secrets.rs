@@ -21,7 +21,7 @@ async fn reads_value_from_stdin_or_file_without_echoing_it() {
         "
 -- stderr
 /pay/db  set, version {V2}
-until it is deployed or restarted, the value from before is had by /pay/api
+these apps keep the previous value until they are deployed or restarted: /pay/api
 -- exit 0
 "
     );
@@ -34,7 +34,7 @@ PUT /v3/secrets/pay/db {"base64":"aG9yc2U=","restart":false}
 PUT /v3/secrets/pay/db {"base64":"aG9yc2UK","restart":false}"#,
     );
     let nothing = fake.run_as(&User::default(), "secret set pay/db").await;
-    assert!(nothing.contains("there is no value on stdin"), "{nothing}");
+    assert!(nothing.contains("no value on stdin"), "{nothing}");
 }
 
 #[tokio::test]
@@ -63,7 +63,7 @@ async fn secrets_are_listed_and_removed() {
         .on("GET /v3/secrets/pay/db", 200, secret(&versions))
         .on("DELETE /v3/secrets/pay/db", 204, "");
     let list = fake.run("secret list").await;
-    assert!(list.contains("/pay/db") && list.contains("/pay/api (an earlier value)"), "{list}");
+    assert!(list.contains("/pay/db") && list.contains("/pay/api (outdated value)"), "{list}");
     let versions = fake.run("secret versions pay/db").await;
     assert!(versions.contains(V1) && versions.contains("ci"), "{versions}");
     check(&fake.run("secret rm pay/db").await, "-- stderr\n/pay/db  removed\n-- exit 0\n");

@@ -144,9 +144,9 @@ error: there is no metric `p95`
 ",
     );
     for (typed, why) in [
-        ("--fail 10", "`10` is no part: write 5%"),
-        ("--metric p95,fail", "`fail` is none of warn=5%, fail=10%, warn-only"),
-        ("--metric ,fail=5%", "`` is no name of a metric"),
+        ("--fail 10", "`10` is not a positive percentage, such as 5%"),
+        ("--metric p95,fail", "`fail` is not a valid rule; use a form such as warn=5%, fail=10% or warn-only"),
+        ("--metric ,fail=5%", "`` is not a valid metric name"),
         ("--blocks 1", "1 is not in 2.."),
     ] {
         let line = format!("ekiden perf compare a b {typed}");

@@ -42,7 +42,7 @@ ID                         STATUS   IMAGE            SERVICE                    
 /previews/pr-1423/pay/api  running  pay-api:pr-1423  api-pay-pr-1423-previews.service.consul  10.0.0.7:10003
 -- stderr
 /previews/pr-1423/pay/api  created
-`ekiden deployment watch {ID}` follows it
+follow it with `ekiden deployment watch {ID}`
 -- exit 0
 "
         ),
@@ -51,8 +51,8 @@ ID                         STATUS   IMAGE            SERVICE                    
         &fake.changes().join("\n"),
         &format!(r#"PUT {PATH} {{"base":"/staging","ttl":"72h","apps":{{"pay/api":{{"image":"pay-api:pr-1423"}}}}}}"#),
     );
-    let nobody = fake.run("preview up --base staging --full").await;
-    assert!(nobody.contains("say it by --pr or --name") && nobody.ends_with("-- exit 64\n"), "{nobody}");
+    let unnamed = fake.run("preview up --base staging --full").await;
+    assert!(unnamed.contains("use --pr or --name") && unnamed.ends_with("-- exit 64\n"), "{unnamed}");
 }
 
 #[tokio::test]
@@ -106,7 +106,7 @@ error: nobody knows which pull request it is
 
 #[tokio::test]
 async fn missing_preview_can_be_removed_but_not_extended() {
-    let gone = json!({ "message": "There is no environment '/previews/pr-1423'" });
+    let gone = json!({ "message": "Environment '/previews/pr-1423' does not exist" });
     let fake = cluster().on(&format!("DELETE {PATH}"), 404, gone.clone()).on(&format!("GET {PATH}"), 404, gone);
     let fake = fake.on("GET /v3/environments", 200, json!({ "environments": [] }));
     check(&fake.run("preview down 1423").await, "-- stderr\n/previews/pr-1423  is not there\n-- exit 0\n");
@@ -128,7 +128,7 @@ async fn creates_and_removes_environment() {
 async fn down_fails_if_the_preview_runs_under_a_project() {
     let mut running = environment();
     running["path"] = "/previews/shop/pr-1423".into();
-    let fake = cluster().on(&format!("DELETE {PATH}"), 404, json!({ "message": "There is no environment" })).on(
+    let fake = cluster().on(&format!("DELETE {PATH}"), 404, json!({ "message": "Environment does not exist" })).on(
         "GET /v3/environments",
         200,
         json!({ "environments": [running] }),

@@ -61,7 +61,7 @@ async fn unknown_field_is_an_error_unless_lenient() {
     let (_dir, user) = user(&[("a.yaml", "id: /demo/web\ncmd: x\ninstnaces: 3\n")]);
     for command in ["deploy", "validate", "convert", "app add"] {
         check(
-            &user.run("http://nobody", &format!("{command} a.yaml")).await,
+            &FakeServer::new().run_as(&user, &format!("{command} a.yaml")).await,
             "
 -- stderr
 error: unknown field `instnaces`
@@ -90,7 +90,7 @@ async fn server_side_errors_show_file_position() {
         ("a.yaml", "apps:\n  a: { cmd: x }\n  b:\n    cmd: x\n    cpus: 99\n"),
         ("c.json", "{\n  \"id\": \"/c\",\n  \"cmd\": \"x\"\n}\n"),
     ]);
-    let violations = invalid(&[("/apps(1)/cpus", "no node has so many"), ("/apps(2)/cmd", "error.expected.jsstring")]);
+    let violations = invalid(&[("/apps(1)/cpus", "exceeds the capacity of every node"), ("/apps(2)/cmd", "error.expected.jsstring")]);
     let mut fake = FakeServer::new().on("POST /v3/deploy?strict=true", 422, violations);
     for id in ["a", "b", "c"] {
         fake = fake.on(&format!("GET /v2/apps/{id}"), 404, json!({ "message": "no" }));
@@ -100,7 +100,7 @@ async fn server_side_errors_show_file_position() {
         "
 -- stderr
 error: something is wrong in a.yaml, c.json
-  a.yaml:5:5: /cpus: no node has so many
+  a.yaml:5:5: /cpus: exceeds the capacity of every node
      5 |     cpus: 99
        |     ^^^^
   c.json:3:3: /cmd: a text is expected
@@ -120,7 +120,7 @@ async fn files_are_checked_without_a_cluster() {
         "-- stdout\n/demo/web\n-- stderr\n✓ ekiden.yaml  1 app: /demo/web\n-- exit 0\n",
     );
     let wrong = user.run("", "validate b.yaml").await;
-    assert!(wrong.contains("b.yaml:4:1") && wrong.contains("a number is expected"), "{wrong}");
+    assert!(wrong.contains("b.yaml:4:1") && wrong.contains("expected a number"), "{wrong}");
     assert!(wrong.ends_with("-- exit 65\n"), "{wrong}");
 }
 
@@ -157,10 +157,10 @@ async fn init_does_not_overwrite_app_file() {
     check(&user.run("", "validate").await, "-- stderr\n✓ ekiden.yaml  1 app: /demo/web\n-- exit 0\n");
     check(
         &user.run("", "init").await,
-        "-- stderr\nerror: ekiden.yaml is there already\n  hint: `--force` writes over it\n-- exit 6\n",
+        "-- stderr\nerror: ekiden.yaml already exists\n  hint: `--force` writes over it\n-- exit 6\n",
     );
     let printed = user.run("", "init web --file -").await;
-    assert!(printed.starts_with("-- stdout\n# What runs") && printed.ends_with("-- exit 0\n"), "{printed}");
+    assert!(printed.starts_with("-- stdout\n# An Ekiden app file.") && printed.ends_with("-- exit 0\n"), "{printed}");
 }
 
 #[tokio::test]
@@ -172,7 +172,7 @@ async fn prints_json_schema() {
 #[tokio::test]
 async fn a_rejection_is_printed_once_with_the_keys_of_the_file() {
     let (_dir, user) = user(&[("ekiden.yaml", FILE)]);
-    let problem = "names '${service.db}': its port varies: give it a 'hostPort', or not";
+    let problem = "references '${service.db}': app '/demo/db' has a different port for each instance: set a 'hostPort'";
     let message = format!("app '/demo/web' {problem}; app '/demo/worker' {problem}");
     let fake = FakeServer::new().on("GET /v2/apps/demo/web", 404, json!({ "message": "no" })).on(
         "POST /v3/deploy?strict=true",

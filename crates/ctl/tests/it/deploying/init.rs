@@ -49,7 +49,7 @@ ekiden.yaml is written, with 1 app; `ekiden deploy --wait` makes it so
 POST /v3/deploy?strict=true {"apps":[{"id":"/demo/web","cpus":0.1,"mem":512,"env":{"PORT":"8080"},"container":{"docker":{"parameters":[{"key":"hostname","value":"web"}],"image":"ekiden-demo:1"},"type":"DOCKER","portMappings":[{"name":"http","containerPort":8080,"hostPort":0}]},"networks":[{"mode":"container","name":"demo"}]}]}"#,
     );
     let again = user.run("", "init --from compose.yaml").await;
-    assert!(again.contains("ekiden.yaml is there already") && again.ends_with("-- exit 6\n"), "{again}");
+    assert!(again.contains("ekiden.yaml already exists") && again.ends_with("-- exit 6\n"), "{again}");
 }
 
 #[tokio::test]
@@ -58,7 +58,7 @@ async fn dry_run_reports_every_key() {
     fs::write(dir.path().join("compose.override.yaml"), "services: {}\n").unwrap();
     let seen = user.run("", "init --from compose.yaml --dry-run").await;
     assert!(seen.contains("✗ compose.override.yaml is not read"), "{seen}");
-    assert!(seen.starts_with("-- stdout\n# Made of compose.yaml"), "{seen}");
+    assert!(seen.starts_with("-- stdout\n# Generated from compose.yaml"), "{seen}");
     assert!(seen.contains("✓ compose.yaml:4:5: services.web.image\n"), "{seen}");
     assert!(!dir.path().join("ekiden.yaml").exists());
     check(
@@ -136,5 +136,5 @@ error: ekiden.yaml is to be decided by you: both sides have changed the same lin
     let again = user.run("", "init --template backend hello").await;
     assert!(again.contains("nothing was written") && again.ends_with("-- exit 6\n"), "{again}");
     let wrong = user.run("", "init --template backend --name My.App other").await;
-    assert!(wrong.contains("`My.App` is no name") && wrong.ends_with("-- exit 64\n"), "{wrong}");
+    assert!(wrong.contains("`My.App` is not a valid app name") && wrong.ends_with("-- exit 64\n"), "{wrong}");
 }

@@ -15,7 +15,7 @@ fn lock(path: &str) -> Value {
 
 fn pin(path: &str) -> Value {
     json!({
-        "id": LOCK, "path": path, "kind": "pin", "owner": "anna", "reason": "answers 500",
+        "id": LOCK, "path": path, "kind": "pin", "owner": "anna", "reason": "returns 500",
         "since": "2026-11-21T05:14:52.000Z", "version": V1, "link": "https://issues/7",
     })
 }
@@ -47,12 +47,12 @@ DELETE /v3/locks/{LOCK}?break=incident"#
         ),
     );
     let empty = ctl::client_cli("ekiden").try_get_matches_from(["ekiden", "unlock", "/staging", "--break", " "]);
-    assert!(empty.unwrap_err().to_string().contains("a reason is expected"));
+    assert!(empty.unwrap_err().to_string().contains("the reason must not be empty"));
 }
 
 #[tokio::test]
 async fn a_new_lock_needs_a_reason() {
-    let violations = invalid(&[("/reason", "must say why: others will wait for it")]);
+    let violations = invalid(&[("/reason", "must not be empty: it is shown to users who are blocked by the lock")]);
     check(
         &FakeServer::new().on("POST /v3/locks", 422, violations).run("lock /pay").await,
         "
@@ -96,7 +96,7 @@ async fn lists_locks_with_owner_expiry_and_reason() {
 -- stdout
 PATH      KIND    OWNER  AGE  UNTIL                     WHY
 /staging  manual  anna   10m  2026-11-21T07:14:52.000Z  load test
-/pay/api  pin     anna   10m  -                         at version 2026-11-21T05:19:52.000Z: answers 500 (https://issues/7)
+/pay/api  pin     anna   10m  -                         at version 2026-11-21T05:19:52.000Z: returns 500 (https://issues/7)
 -- exit 0
 ",
     );
@@ -140,7 +140,7 @@ async fn rollback_pins_by_default() {
             .once("POST /v3/apps/demo/web/rollback", 202, response(Some(pin("/demo/web"))))
             .once("POST /v3/apps/demo/web/rollback?force=true", 202, response(None));
         check_started(
-            &fake.run(&format!("{command} /demo/web --reason answers-500")).await,
+            &fake.run(&format!("{command} /demo/web --reason returns-500")).await,
             &format!(
                 "/demo/web: back to version {V1}\n/demo/web  pinned to version {V1} by anna until `ekiden unpin \
                  /demo/web`\n/demo/web  rolled back"
@@ -152,7 +152,7 @@ async fn rollback_pins_by_default() {
             &fake.changes().join("\n"),
             &format!(
                 r#"
-POST /v3/apps/demo/web/rollback {{"reason":"answers-500","for":null,"link":null,"to":null,"pin":true}}
+POST /v3/apps/demo/web/rollback {{"reason":"returns-500","for":null,"link":null,"to":null,"pin":true}}
 POST /v3/apps/demo/web/rollback?force=true {{"reason":null,"for":null,"link":null,"to":"{V1}","pin":false}}"#
             ),
         );
@@ -170,7 +170,7 @@ async fn rollback_to_unknown_version_fails() {
 -- stderr
 error: {message}
   at: POST /v3/apps/demo/web/rollback of http://fake
-  hint: `ekiden app versions ID` shows what there is
+  hint: run `ekiden app versions ID` to list them
 -- exit 66
 "
         ),
@@ -202,8 +202,8 @@ async fn change_waits_for_lock_until_timeout() {
         .on(&format!("{line}?waitForLock=20000ms&place=812345-0"), 200, accepted(V2));
     check_started(
         &fake.run("app scale /demo/web 5 --wait-for-lock 10m").await,
-        "05:24:52Z  waits: locked by a deployment that is under way; 2 in the line\n\
-         05:24:52Z  waits: locked by a deployment that is under way; 1 in the line\n/demo/web  scaled",
+        "05:24:52Z  waiting: locked by a running deployment; position 2 in the queue\n\
+         05:24:52Z  waiting: locked by a running deployment; position 1 in the queue\n/demo/web  scaled",
     );
     let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app("/demo/web", 3, V1))).with_header(
         &format!("{line}?waitForLock=0ms&waitForManual=true"),
@@ -212,5 +212,5 @@ async fn change_waits_for_lock_until_timeout() {
         &held,
     );
     let ended = fake.run("app scale /demo/web 5 --wait-for-lock 0s --wait-for-manual").await;
-    assert!(ended.contains("error: locked by a deployment") && ended.ends_with("-- exit 6\n"), "{ended}");
+    assert!(ended.contains("error: locked by a running deployment") && ended.ends_with("-- exit 6\n"), "{ended}");
 }

@@ -81,27 +81,27 @@ async fn requires_confirmation_and_keeps_existing_apps() {
 -- stdout
 /pay/api  create  no instance
 /pay/web  unchanged
-/pay/side  create  a pod of 0 instances
-/pay/old  differs  and stays; --update changes it
+/pay/side  create  pod with 0 instances
+/pay/old  differs  and is left unchanged; use --update to change it
   ~ mem 32 → 64
-/ml/train  not taken
-  /gpus: 'gpus' is not supported: GPUs are not counted: hold the app to nodes with one by a constraint on their attributes
+/ml/train  rejected
+  /gpus: 'gpus' is not supported: GPUs are not scheduled: use a constraint on node attributes to place the app on nodes with one
 -- stderr
 ";
-    let refused = "error: 1 is not taken, for the reasons above
-  hint: change it in Marathon and repeat, or mend the file that --to-dir writes of it
+    let refused = "error: 1 is not migrated, for the reasons above
+  hint: fix the definitions in Marathon and try again, or export them with --to-dir and edit the files
 -- exit 65
 ";
-    let careful = cluster();
-    check(&careful.run(&line).await, &format!("{shown}nothing was changed; `--yes` does it\n{refused}"));
+    let unconfirmed = cluster();
+    check(&unconfirmed.run(&line).await, &format!("{shown}nothing was changed; use `--yes` to apply the plan\n{refused}"));
     // Existing apps keep their own instance count instead of Marathon's.
     let planned = ["POST /v3/plan /pay/api=0 /pay/old=1 /pay/web=4", "POST /v3/plan /pay/api=0 /pay/web=4"];
-    assert_eq!(requested_apps(&careful), planned);
+    assert_eq!(requested_apps(&unconfirmed), planned);
     let cluster = cluster();
     let yes = User { stdin: "y\n".to_owned(), ..User::at_terminal() };
-    let did = cluster.run_as(&yes, &line).await;
-    assert!(did.contains("Create 2? [y/N] /pay/side  created\n/pay/api  created\n"), "{did}");
-    assert!(did.ends_with(refused), "{did}");
+    let output = cluster.run_as(&yes, &line).await;
+    assert!(output.contains("Create 2? [y/N] /pay/side  created\n/pay/api  created\n"), "{output}");
+    assert!(output.ends_with(refused), "{output}");
     let done = requested_apps(&cluster);
     assert_eq!(done[done.len() - 1], "POST /v3/deploy /pay/api=0 /pay/web=4");
     let last = cluster.changes().pop().unwrap();
@@ -113,11 +113,11 @@ async fn requires_confirmation_and_keeps_existing_apps() {
 async fn skips_and_reports_rejected_apps() {
     let marathon = marathon(&["/a", "/b", "/c", "/d"].map(|it| marathon_app(it, 1)), &[]);
     let missing = json!({
-        "type": "/v3/errors/E0131", "title": "A secret is missing", "status": 422, "code": "E0131",
-        "detail": "App '/b' has the secret '/db', which is not there", "hint": "Set it.",
+        "type": "/v3/errors/E0131", "title": "App refers to a missing secret", "status": 422, "code": "E0131",
+        "detail": "App '/b' uses the secret '/db', which does not exist", "hint": "Set the secret.",
     });
     let cluster = cluster(&[], &[])
-        .once("POST /v3/plan", 422, invalid(&[("/apps(2)/role", "there is no role 'prod'")]))
+        .once("POST /v3/plan", 422, invalid(&[("/apps(2)/role", "unknown role 'prod'")]))
         // This error has no path, so each app is then planned separately.
         .once("POST /v3/plan", 422, &missing)
         .once("POST /v3/plan", 200, plan(&[planned("/a", "create")], &[]))
@@ -130,13 +130,13 @@ async fn skips_and_reports_rejected_apps() {
 /a  create  no instance
 /d  create  no instance
 /c  not taken
-  /role: there is no role 'prod'
+  /role: unknown role 'prod'
 /b  not taken
-  App '/b' has the secret '/db', which is not there
+  App '/b' uses the secret '/db', which does not exist
 -- stderr
 nothing was changed; `--yes` does it
 error: 2 are not taken, for the reasons above
-  hint: change it in Marathon and repeat, or mend the file that --to-dir writes of it
+  hint: fix the definitions in Marathon and try again, or export them with --to-dir and edit the files
 -- exit 65
 ",
     );
@@ -155,10 +155,10 @@ async fn update_flag_changes_differing_apps() {
         .on("POST /v3/plan", 200, plan(&[planned("/web", "update"), planned("/else", "finish")], &[]))
         .on("PUT /v2/pods/side", 200, pod("/side", 5, V2))
         .on("POST /v3/deploy", 202, deployed(&[]));
-    let did = cluster.run(&format!("migrate {} --update --yes", marathon.url())).await;
-    assert!(did.contains("/side  update  a pod of 5 instances\n  ~ containers(0).resources.mem 48 → 32\n"), "{did}");
-    assert!(did.contains("/side  updated\n/web  updated\n") && !did.contains("/else  updated"), "{did}");
-    assert!(did.ends_with("-- exit 0\n"), "{did}");
+    let output = cluster.run(&format!("migrate {} --update --yes", marathon.url())).await;
+    assert!(output.contains("/side  update  pod with 5 instances\n  ~ containers(0).resources.mem 48 → 32\n"), "{output}");
+    assert!(output.contains("/side  updated\n/web  updated\n") && !output.contains("/else  updated"), "{output}");
+    assert!(output.ends_with("-- exit 0\n"), "{output}");
     assert_eq!(requested_apps(&cluster), ["POST /v3/plan /web=3", "PUT /v2/pods/side ", "POST /v3/deploy /web=3"]);
 }
 
@@ -177,8 +177,8 @@ async fn writes_one_group_to_files() {
 -- stderr
 not taken: /pay/odd.json: /executor: 'executor' is not supported: there are no executors: leave it empty, every app runs in a Docker container
 3 files written to out
-error: 1 is not taken, for the reasons above
-  hint: change it in Marathon and repeat, or mend the file that --to-dir writes of it
+error: 1 is not migrated, for the reasons above
+  hint: fix the definitions in Marathon and try again, or export them with --to-dir and edit the files
 -- exit 65
 ",
     );
@@ -202,7 +202,7 @@ apps:
     let valid = user.run("", "validate out/pay/api.yaml").await;
     assert!(valid.ends_with("-- exit 0\n"), "{valid}");
     let again = user.run("", &format!("migrate {} --to-dir out", marathon.url())).await;
-    assert!(again.contains("out is not empty: nothing was written") && again.ends_with("-- exit 6\n"), "{again}");
+    assert!(again.contains("out is not empty; nothing was written") && again.ends_with("-- exit 6\n"), "{again}");
 }
 
 #[tokio::test]
@@ -210,8 +210,8 @@ async fn reports_unexpected_marathon_responses() {
     for (fake, expect) in [
         (FakeServer::new().on("GET /v2/apps", 401, json!({ "message": "no" })), "--marathon-login"),
         (FakeServer::new().on("GET /v2/apps", 404, ""), "/service/marathon"),
-        (FakeServer::new().on("GET /v2/apps", 200, "<html>"), "this is not what Marathon answers"),
-        (marathon(&[], &[]), "Marathon has neither an app nor a pod in /"),
+        (FakeServer::new().on("GET /v2/apps", 200, "<html>"), "unexpected response from Marathon"),
+        (marathon(&[], &[]), "Marathon has no apps or pods in /"),
     ] {
         let output = User::default().run("", &format!("migrate {}", fake.url())).await;
         assert!(output.contains(expect) && !output.contains("ekiden app list"), "{output}");

@@ -18,11 +18,11 @@ fn plan_response() -> Value {
                 { "path": "/env/KEY", "before": "a", "after": "b" },
             ],
             "launches": 4, "atOnce": 2, "ends": 4, "stays": 0, "nodes": { "vm-1": 2, "vm-2": 2 },
-            "warnings": ["it has no health check: an instance that hangs counts as one that serves"],
+            "warnings": ["no health check: a hung instance counts as healthy"],
         }],
-        "waiting": ["/demo/web: 1 to launch; no node takes one"],
+        "waiting": ["/demo/web: 1 to launch; no eligible node"],
         "refused": {
-            "type": "/v3/errors/E0302", "title": "Somebody else has locked it", "status": 409,
+            "type": "/v3/errors/E0302", "title": "Locked by another user", "status": 409,
             "detail": "locked by anna", "code": "E0302", "hint": "Ask anna.",
         },
     })
@@ -41,8 +41,8 @@ async fn plan_is_printed_saved_and_applied() {
 /demo/web  update  4 launched, 2 at once: vm-1 ×2, vm-2 ×2; 4 end
   ~ container.docker.image web:1 → web:2
   ~ env.KEY
-  ! it has no health check: an instance that hangs counts as one that serves
-! it would wait: /demo/web: 1 to launch; no node takes one
+  ! no health check: a hung instance counts as healthy
+! it would wait: /demo/web: 1 to launch; no eligible node
 ! it would be refused now: locked by anna
 -- stderr
 `ekiden deploy --plan saved` does exactly that, or nothing
@@ -55,8 +55,8 @@ async fn plan_is_printed_saved_and_applied() {
         "POST /v3/deploy?strict=true",
         412,
         json!({
-            "type": "/v3/errors/E0218", "title": "What was planned would be something else now", "status": 412,
-            "detail": "the apps are others", "code": "E0218", "hint": "Plan again.",
+            "type": "/v3/errors/E0218", "title": "Plan is stale", "status": 412,
+            "detail": "plan is stale: the apps have changed since it was made", "code": "E0218", "hint": "Run `ekiden plan` again.",
         }),
     );
     let output = fake.run_as(&user, "deploy --plan saved").await;
@@ -64,7 +64,7 @@ async fn plan_is_printed_saved_and_applied() {
     let sent = fake.changes().join("\n");
     assert!(sent.contains(r#""plan":"f00d""#) && sent.contains(r#""image":"web:2""#), "{sent}");
     let odd = fake.run_as(&user, "deploy --plan web.json").await;
-    assert!(odd.contains("web.json is no saved plan") && odd.ends_with("-- exit 65\n"), "{odd}");
+    assert!(odd.contains("web.json is not a saved plan") && odd.ends_with("-- exit 65\n"), "{odd}");
 }
 
 #[tokio::test]

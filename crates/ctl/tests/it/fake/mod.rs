@@ -135,7 +135,7 @@ fn serve(stream: &TcpStream, script: &Mutex<Script>) -> io::Result<()> {
         }
         let request = line.trim_end().trim_end_matches(" HTTP/1.1").to_owned();
         let mut length = 0;
-        let mut behind = String::new();
+        let mut resume = String::new();
         loop {
             let mut header = String::new();
             reader.read_line(&mut header)?;
@@ -149,13 +149,13 @@ fn serve(stream: &TcpStream, script: &Mutex<Script>) -> io::Result<()> {
                 script.lock().expect("lock is not poisoned").users.push(user.trim().to_owned());
             }
             if let Some(id) = header.to_ascii_lowercase().strip_prefix("last-event-id:") {
-                behind = format!("behind {}", id.trim());
+                resume = format!("after {}", id.trim());
             }
         }
         let mut body = vec![0; length];
         reader.read_exact(&mut body)?;
         let (status, headers, response) =
-            script.lock().expect("lock is not poisoned").next(&request, &(behind + &String::from_utf8_lossy(&body)));
+            script.lock().expect("lock is not poisoned").next(&request, &(resume + &String::from_utf8_lossy(&body)));
         let mut writer = stream;
         let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}\r\n", response.len());
         writer.write_all((head + &response).as_bytes())?;
@@ -319,12 +319,12 @@ pub(crate) fn check(seen: &str, expect: &str) {
     assert!(seen == expect, "expected:\n{expect}\nseen:\n{seen}");
 }
 
-/// Asserts the output of a command that printed `said` and left its deployment running.
+/// Asserts the output of a command that printed `output` and left its deployment running.
 #[track_caller]
 pub(crate) fn check_started(seen: &str, output: &str) {
     let id = wire::ID;
     check(
         seen,
-        &format!("-- stdout\n{id}\n-- stderr\n{output}\n`ekiden deployment watch {id}` follows it\n-- exit 0\n"),
+        &format!("-- stdout\n{id}\n-- stderr\n{output}\nfollow it with `ekiden deployment watch {id}`\n-- exit 0\n"),
     );
 }

@@ -122,7 +122,7 @@ pub(crate) fn invalid(violations: &[(&str, &str)]) -> Value {
     let violations = violations.iter().map(|(path, message)| json!({ "path": path, "message": message }));
     json!({
         "type": "/v3/errors/E0142", "title": "Invalid definition", "status": 422, "code": "E0142",
-        "detail": "it is not", "hint": "Mend it.", "violations": violations.collect::<Vec<_>>(),
+        "detail": "see the violations", "hint": "Fix the listed violations and send the request again.", "violations": violations.collect::<Vec<_>>(),
     })
 }
 
