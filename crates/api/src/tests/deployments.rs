@@ -58,6 +58,9 @@ async fn rolls_back_or_cancels_deployment() {
     assert!(world.call("GET /v2/apps/a", Value::Null).await.json()["app"].get("env").is_none());
     let ended = world.call(&format!("GET /v3/deployments/{first}"), Value::Null).await.json();
     assert_eq!((&ended["status"], &ended["by"]), (&json!("rolled-back"), &back.json()["deploymentId"]));
+    let explained = world.call(&format!("GET /v3/deployments/{first}/explain"), Value::Null).await.json();
+    let reason = format!("rolled back on request by deployment {}", ended["by"].as_str().unwrap());
+    assert_eq!(explained["because"], json!([reason]), "{explained}");
 
     let second = world.call("PUT /v2/apps/a", json!({ "env": { "A": "1" } })).await;
     let second = second.header("marathon-deployment-id").to_owned();

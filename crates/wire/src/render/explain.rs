@@ -173,7 +173,7 @@ pub fn explain_deployment(state: &State, it: &Deployment, now: ClusterTime) -> v
     let because = match report.status.as_str() {
         "succeeded" => vec!["all changes are complete".to_owned()],
         "superseded" => vec![format!("superseded by deployment {}", report.by.unwrap_or_default())],
-        "rolledBack" => vec![format!("rolled back on request by deployment {}", report.by.unwrap_or_default())],
+        "rolled-back" => vec![format!("rolled back on request by deployment {}", report.by.unwrap_or_default())],
         "cancelled" => vec!["cancelled on request; completed changes were not reverted".to_owned()],
         "failed" => {
             let back = report.by.map(|by| format!("rolled back by deployment {by}"));
