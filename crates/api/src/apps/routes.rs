@@ -538,11 +538,10 @@ const POD_PUT: Action = Action {
     access: Access::InScope(Role::Deployer),
     handler: |api, request| Box::pin(pods::put(api, request)),
     describe: || {
-        endpoint_spec("Updates or creates a pod")
+        endpoint_spec("Replaces the definition of an existing pod")
             .query(&[FORCE, STRICT])
             .request_body(Schema::Pod)
             .responses(200, "The change is accepted.", Schema::of::<v2::Pod>())
-            .creates(Schema::of::<v2::Pod>())
             .errors(&[403, 404, 409])
     },
 };

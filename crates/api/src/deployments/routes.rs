@@ -57,11 +57,14 @@ const DEPLOYMENT_HISTORY: Action = Action {
     access: Access::InScope(Role::Viewer),
     handler: |api, request| Box::pin(manage::history(api, request)),
     describe: || {
-        endpoint_spec("Lists active and finished deployments, oldest first").responses(
-            200,
-            "The deployments.",
-            Schema::of::<v3::DeploymentList>(),
-        )
+        endpoint_spec("Lists active and finished deployments, oldest first")
+            .query(&[
+                text("before", "Only deployments accepted before this time, including archived ones."),
+                text("limit", "With `before`: the number of most recent deployments to return. Default: 100."),
+                text("app", "Only deployments that change this app or pod."),
+            ])
+            .responses(200, "The deployments.", Schema::of::<v3::DeploymentList>())
+            .errors(&[422])
     },
 };
 

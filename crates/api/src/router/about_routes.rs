@@ -1,7 +1,7 @@
 //! The routes for the web UI and the API's own documentation.
 
 use super::about;
-use crate::route::operation::{endpoint_spec, text};
+use crate::route::operation::endpoint_spec;
 use crate::route::{Access, Action, Endpoint, Route};
 use crate::transport::ui;
 use wire::schemas::Schema;
@@ -112,11 +112,6 @@ const ERROR_PAGE: Action = Action {
     handler: |_, request| Box::pin(async move { about::error_page(request) }),
     describe: || {
         endpoint_spec("Explains an error code and how to fix the error")
-            .query(&[
-                text("before", "Only deployments accepted before this time, including archived ones."),
-                text("limit", "With `before`: the number of most recent deployments to return. Default: 100."),
-                text("app", "Only deployments that change this app or pod."),
-            ])
             .local()
             .response_with_content(200, "The page, as Markdown.", &[("text/markdown", Schema::Text)])
             .errors(&[404])

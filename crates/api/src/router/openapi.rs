@@ -1,8 +1,7 @@
-//! Generates the OpenAPI 3 document and the `/help` page from the route table and [`describe`]. Schemas are derived
-//! from the response types.
+//! Generates the OpenAPI 3 document and the `/help` page from the route table.
 //!
-//! A new endpoint needs an entry in [`describe`], which the compiler enforces. A new response type must derive
-//! `JsonSchema`.
+//! Each route carries its own description. Schemas are derived from the response types, so a new response type must
+//! derive `JsonSchema`.
 
 pub(crate) use wire::schemas::{app_schema, group_schema};
 
@@ -247,6 +246,25 @@ mod tests {
                 assert!(operation.get("requestBody").is_none(), "{} {}", route.method, route.path);
             }
         }
+    }
+
+    #[test]
+    fn history_filters_belong_to_deployment_list() {
+        let document = to_json();
+        let query = |path: &str| -> Vec<Value> {
+            let parameters = document["paths"][path]["get"]["parameters"].as_array().unwrap();
+            parameters.iter().filter(|it| it["in"] == "query").map(|it| it["name"].clone()).collect()
+        };
+        assert_eq!(query("/v3/deployments"), ["before", "limit", "app"]);
+        assert!(query("/v3/errors/{code}").is_empty());
+    }
+
+    #[test]
+    fn pod_update_is_not_described_as_creating() {
+        let document = to_json();
+        let put = &document["paths"]["/v2/pods/{id}"]["put"];
+        assert!(!put["summary"].as_str().unwrap().to_lowercase().contains("create"), "{put}");
+        assert!(put["responses"].get("201").is_none() && put["responses"].get("404").is_some(), "{put}");
     }
 
     #[test]
