@@ -27,8 +27,10 @@ pub const INDEX_PAGE: &str = "index.html";
 
 /// The page shown by a binary built without the web UI.
 const NOT_BUILT: &str = "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>Ekiden</title>\n<p>This binary was built \
-         without the web UI: run <code>make ui</code> and build it again (<a href=\"/help\">all routes of the \
-         API</a>).</p></html>\n";
+         without the web UI: in a clone, run <code>make ui</code> and build it again. If you used <code>cargo \
+         install</code>, install Node.js 20.19 or newer and npm, then repeat <code>cargo install</code> with \
+         <code>--force</code>.</p>\n<p>The API works without the UI: see the <a href=\"/help\">list of \
+         routes</a>.</p></html>\n";
 
 /// Content security policy: only same-origin resources, no inline scripts or styles, and no framing.
 const CSP: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \

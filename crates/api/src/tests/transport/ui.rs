@@ -120,7 +120,9 @@ async fn binary_without_ui_explains_how_to_build_it() {
     for line in ["GET /", "GET /ui/", "GET /ui/apps"] {
         let response = browse(&world, line).await;
         assert_eq!((response.status, response.header("content-type")), (200, "text/html; charset=utf-8"), "{line}");
-        assert!(response.text.contains("<code>make ui</code>"), "{line}: {}", response.text);
+        for step in ["<code>make ui</code>", "Node.js 20.19", "<code>cargo install</code> with <code>--force</code>"] {
+            assert!(response.text.contains(step), "{line}: {}", response.text);
+        }
         assert!(!response.text.contains("<script") && !response.text.contains("style="), "{}", response.text);
     }
     assert_eq!(browse(&world, "GET /ui/assets/main-1a2b.js").await.status, 404);
