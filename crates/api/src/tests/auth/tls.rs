@@ -82,7 +82,7 @@ async fn distinguishes_tls_errors() {
 async fn plaintext_request_is_rejected_or_redirected() {
     let served = start_tls_server(Limits::default()).await;
     let reported = served.exchange(&post("/v2/apps", &app("/a", 0).to_string(), "")).await;
-    assert!(reported.starts_with("HTTP/1.1 400") && reported.contains("ask https://x/v2/apps,"), "{reported}");
+    assert!(reported.starts_with("HTTP/1.1 400") && reported.contains("use https://x/v2/apps,"), "{reported}");
     assert_eq!(served.world.fake.state().n_apps(), 0);
     let reported = served.exchange(&get("/v3/apps", "")).await;
     assert!(reported.contains("application/problem+json") && reported.contains("E0125"), "{reported}");
