@@ -365,7 +365,7 @@ impl ControlPlane for FakeControlPlane {
         let mut inner = self.inner();
         if std::mem::take(&mut inner.panics) {
             drop(inner);
-            panic!("planted");
+            panic!("injected panic");
         }
         if let Some(failure) = inner.failure.as_ref().filter(|_| freshness == Freshness::Linearizable) {
             return Err(failure.clone());

@@ -240,14 +240,14 @@ mod leader_integration_test {
         let first = World::new();
         let leader = FakeControlPlane::new();
         let address = first.serve(router(&leader)).to_string();
-        let tell = |fake: &FakeControlPlane, leading, this: &str| {
+        let set_role = |fake: &FakeControlPlane, leading, this: &str| {
             let leader_http = Some(address.clone());
             fake.set_leadership(Leadership { leading, leader_http, this_http: this.to_owned() });
         };
-        tell(&leader, true, &address);
-        tell(&first.fake, false, "m1:8080");
+        set_role(&leader, true, &address);
+        set_role(&first.fake, false, "m1:8080");
         assert_eq!(first.get("/v2/leader"), json!({ "leader": address }));
-        tell(&first.fake, false, "m2:8080");
+        set_role(&first.fake, false, "m2:8080");
         assert_eq!(first.get("/v2/leader"), json!({ "leader": address }));
         assert_eq!(first.get("/v2/info")["leader"], json!(address));
         let none = World::new();

@@ -187,7 +187,7 @@ impl Provider {
             serde_json::from_value(device).map_err(|it| self.misconfigured(&it))?;
         // The library would sleep and poll again. Intercept the sleep, when no request is in flight, and let the client
         // poll instead.
-        let (tell, mut reported) = mpsc::unbounded_channel();
+        let (sender, mut reported) = mpsc::unbounded_channel();
         let (credentials, mut rejection) = (self.device_credentials(), None);
         for method in self.device_methods(&metadata) {
             let client = device_client(&metadata, credentials, *method);
@@ -196,7 +196,7 @@ impl Provider {
                 request = request.add_extra_param("client_id", credentials.id);
             }
             let wait = |it: Duration| {
-                let _ = tell.send(it);
+                let _ = sender.send(it);
                 pending()
             };
             let response = tokio::select! {

@@ -62,7 +62,7 @@ fn to_json() -> Value {
     }
     let error = schemas.add(Schema::of::<ErrorBody>());
     let problem = schemas.add(Schema::of::<Problem>());
-    let says_no = |kind: &str, schema: &Value| {
+    let error_response = |kind: &str, schema: &Value| {
         let content = Value::from(Map::from_iter([(kind.to_owned(), json!({ "schema": schema }))]));
         json!({ "description": "An error, with its location and a suggested fix.", "content": content })
     };
@@ -84,7 +84,7 @@ fn to_json() -> Value {
                 "token": { "type": "http", "scheme": "bearer" },
                 "password": { "type": "http", "scheme": "basic", "description": "Use the token as the password." },
             },
-            "responses": { "Error": says_no("application/json", &error), "Problem": says_no(PROBLEM, &problem) },
+            "responses": { "Error": error_response("application/json", &error), "Problem": error_response(PROBLEM, &problem) },
             "schemas": schemas.into_definitions(),
         },
     })

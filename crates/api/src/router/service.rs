@@ -95,8 +95,8 @@ impl Api {
                     upgrade: parts.extensions.remove::<OnUpgrade>(),
                     headers: parts.headers,
                 };
-                let answer = contain_future(self.handle_routed(head, body)).await;
-                answer.unwrap_or(Err(Error::Panicked)).unwrap_or_else(refuse)
+                let result = contain_future(self.handle_routed(head, body)).await;
+                result.unwrap_or(Err(Error::Panicked)).unwrap_or_else(refuse)
             }
             Err(error) => refuse(error),
         };
@@ -168,7 +168,7 @@ impl Api {
             };
             match self.forward(endpoint, passed).await {
                 Err(Error::LeaderGone(_)) if repeats => tokio::time::sleep(ELECTION_WAIT).await,
-                answer => return answer,
+                result => return result,
             }
         }
         let unpinned = Unpinned::default();
@@ -190,20 +190,20 @@ impl Api {
         if !has_custom_media_type(endpoint) && !request.accepts("application/json") {
             return Err(Error::NotAcceptable);
         }
-        let mut answer = api.dispatch_queued(action, &request, &drawn, timeout.as_mut()).await;
-        if let Ok(response) = &mut answer {
+        let mut result = api.dispatch_queued(action, &request, &drawn, timeout.as_mut()).await;
+        if let Ok(response) = &mut result {
             append_warnings(response, &request.unpinned.take_warnings());
         }
-        if is_audited(endpoint, &method) && !matches!(answer, Err(Error::Submit(SubmitError::NotLeader { .. }))) {
-            let status = answer.as_ref().map_or_else(|it| it.status_and_body().0, Response::status);
+        if is_audited(endpoint, &method) && !matches!(result, Err(Error::Submit(SubmitError::NotLeader { .. }))) {
+            let status = result.as_ref().map_or_else(|it| it.status_and_body().0, Response::status);
             let asker = request.caller.principal.requester();
-            let user = login_user(&answer).or(Some(&*asker.name)).filter(|it| !it.is_empty());
+            let user = login_user(&result).or(Some(&*asker.name)).filter(|it| !it.is_empty());
             // Do not audit the frequent polls of a pending device login.
             if endpoint != Endpoint::LoginLook || status != StatusCode::ACCEPTED {
                 self.record_audit(AuditedRequest { method: &method, uri: &uri, peer: &request.peer, user }, status);
             }
         }
-        match answer {
+        match result {
             // Leadership changed before anything was proposed, so forwarding is safe.
             Err(Error::Submit(SubmitError::NotLeader { .. })) if !self.control.leadership().leading => {
                 let uri = timeout.as_ref().map_or(uri.clone(), |it| it.forwarded_uri(&uri));
@@ -215,11 +215,11 @@ impl Api {
                 self.forward(endpoint, passed).await
             }
             Err(Error::Submit(SubmitError::Rejected(rejected))) => Err(self.explain_rejection(rejected).await),
-            Ok(answer) if is_stream(endpoint) => {
+            Ok(response) if is_stream(endpoint) => {
                 let ends = self.until_unauthenticated(&request.caller);
-                Ok(answer.map(|it| Body::from_stream(it.into_data_stream().take_until(Box::pin(ends)))))
+                Ok(response.map(|it| Body::from_stream(it.into_data_stream().take_until(Box::pin(ends)))))
             }
-            answer => answer,
+            result => result,
         }
     }
 }
@@ -314,23 +314,23 @@ impl Api {
             return Ok(redirection(&format!("{}{target}", self.url_of(&leader))));
         }
         let shutdown = self.shutdown.clone();
-        let answer = tokio::select! {
-            answer = Box::pin(self.proxy.forward(&this_http, &leader, request, shutdown)) => answer?,
+        let response = tokio::select! {
+            result = Box::pin(self.proxy.forward(&this_http, &leader, request, shutdown)) => result?,
             () = self.wait_for_leader_failure(&leader) => {
                 return Err(Error::LeaderGone("The leader stopped responding. Check whether the change was applied before retrying."));
             }
         };
-        Ok(if is_stream(endpoint) { answer.map(|it| self.until_shutdown(it)) } else { answer })
+        Ok(if is_stream(endpoint) { response.map(|it| self.until_shutdown(it)) } else { response })
     }
 
     /// Waits until `leader` has lost leadership and does not respond to pings. A leader that only stepped down still
     /// completes its requests; a frozen or partitioned one never does.
     async fn wait_for_leader_failure(&self, leader: &str) {
-        let nobody = HeaderMap::new();
+        let no_headers = HeaderMap::new();
         loop {
             tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
             if self.control.leadership().leader_http.as_deref() != Some(leader) {
-                let output = tokio::time::timeout(PING_TIMEOUT, self.proxy.query(leader, "/ping", &nobody)).await;
+                let output = tokio::time::timeout(PING_TIMEOUT, self.proxy.query(leader, "/ping", &no_headers)).await;
                 if !matches!(output, Ok(Ok(_))) {
                     return;
                 }

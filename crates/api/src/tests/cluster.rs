@@ -105,7 +105,7 @@ async fn lists_and_removes_orphans() {
     let world = TestApi::new();
     assert_eq!(world.call("GET /v3/orphans", Value::Null).await.json(), json!({ "orphans": [] }));
     let instance = cluster::InstanceId::derive(world.fake.state().cluster(), 900, 1);
-    let stranger = cluster::UnassignedContainer {
+    let unassigned = cluster::UnassignedContainer {
         instance,
         app: "/a".into(),
         node: "before".into(),
@@ -113,7 +113,7 @@ async fn lists_and_removes_orphans() {
         running: true,
         footprint: None,
     };
-    let found = Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![stranger] };
+    let found = Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![unassigned] };
     world.fake.apply(Principal::Agent(NodeId::new("n1")), found).unwrap();
     let list = world.call("GET /v3/orphans", Value::Null).await.json();
     let mut orphan = list["orphans"][0].clone();
@@ -141,7 +141,7 @@ async fn adopts_orphans_that_agent_has_records_of() {
     let (node, cluster) = (NodeId::new("n1"), world.fake.state().cluster());
     let agent = world.fake.state().node(&node).unwrap().description.agent;
     let ids = [1, 2, 3].map(|it| cluster::InstanceId::derive(cluster, 900, it));
-    let stranger = |instance, app: &str| cluster::UnassignedContainer {
+    let unassigned = |instance, app: &str| cluster::UnassignedContainer {
         instance,
         app: app.to_owned(),
         node: "n1".to_owned(),
@@ -149,7 +149,7 @@ async fn adopts_orphans_that_agent_has_records_of() {
         running: true,
         footprint: None,
     };
-    let strangers = vec![stranger(ids[0], "/a"), stranger(ids[1], "/b"), stranger(ids[2], "/c")];
+    let strangers = vec![unassigned(ids[0], "/a"), unassigned(ids[1], "/b"), unassigned(ids[2], "/c")];
     let found = Command::FindStrangers { node: node.clone(), strangers };
     world.fake.apply(Principal::Agent(node), found).unwrap();
     let remembered = |instance, app: &str, has_secret: bool| {

@@ -208,7 +208,7 @@ async fn reports_failure_diagnostics() {
         health: Some(HealthCheckFailure {
             at: Timestamp(0),
             status: Some(503),
-            cause: "answered 503".into(),
+            cause: "returned 503".into(),
             body: "no".into(),
         }),
         lines: vec![LogLine { at: "2026-11-28T06:00:00Z".into(), stream: Stream::Stderr, text: "no space".into() }],
@@ -228,7 +228,7 @@ async fn reports_failure_diagnostics() {
     let reported = json!({
         "app": "/a", "task": format!("a.{}", instance.id), "node": node.to_string(),
         "message": "exited with code 137 (signal KILL)", "exitCode": 137, "signal": "KILL", "outOfMemory": false,
-        "health": { "at": "1970-01-01T00:00:00.000Z", "status": 503, "cause": "answered 503", "body": "no" },
+        "health": { "at": "1970-01-01T00:00:00.000Z", "status": 503, "cause": "returned 503", "body": "no" },
         "lines": [{ "at": "2026-11-28T06:00:00Z", "stream": "stderr", "text": "no space" }], "moreLines": 199,
     });
     let explained = world.call("GET /v3/apps/a/explain", Value::Null).await.json()["evidence"].clone();

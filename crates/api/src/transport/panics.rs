@@ -61,7 +61,7 @@ mod tests {
     fn contains_panics_only_inside_contain() {
         assert!(!is_contained());
         assert_eq!(contain(is_contained), Ok(true));
-        assert_eq!(contain(|| panic!("planted")), Err::<(), _>(Panicked));
+        assert_eq!(contain(|| panic!("injected panic")), Err::<(), _>(Panicked));
         assert!(!is_contained());
     }
 
@@ -73,9 +73,9 @@ mod tests {
             tokio::task::yield_now().await;
             steps += 1;
             assert!(is_contained());
-            assert_eq!(steps, 2, "planted");
+            assert_eq!(steps, 2, "injected panic");
         });
-        let beside = async { assert!(!is_contained()) };
-        assert_eq!(tokio::join!(response, beside).0, Err(Panicked));
+        let concurrent = async { assert!(!is_contained()) };
+        assert_eq!(tokio::join!(response, concurrent).0, Err(Panicked));
     }
 }

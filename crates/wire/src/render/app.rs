@@ -30,18 +30,18 @@ pub struct Embed {
 
 /// Renders an app with the requested embeds. Counts and deployments are always included.
 pub fn app_info(state: &State, it: &App, embed: Embed, now: ClusterTime) -> v2::AppInfo {
-    let beside = app_embeds(state, it, Embed { counts: true, deployments: true, ..embed }, now);
+    let embedded = app_embeds(state, it, Embed { counts: true, deployments: true, ..embed }, now);
     v2::AppInfo {
         app: app(&it.current),
-        tasks_staged: beside.tasks_staged.unwrap_or_default(),
-        tasks_running: beside.tasks_running.unwrap_or_default(),
-        tasks_healthy: beside.tasks_healthy.unwrap_or_default(),
-        tasks_unhealthy: beside.tasks_unhealthy.unwrap_or_default(),
-        deployments: beside.deployments.unwrap_or_default(),
-        tasks: beside.tasks,
-        last_task_failure: beside.last_task_failure,
-        readiness_check_results: beside.readiness_check_results,
-        task_stats: beside.task_stats,
+        tasks_staged: embedded.tasks_staged.unwrap_or_default(),
+        tasks_running: embedded.tasks_running.unwrap_or_default(),
+        tasks_healthy: embedded.tasks_healthy.unwrap_or_default(),
+        tasks_unhealthy: embedded.tasks_unhealthy.unwrap_or_default(),
+        deployments: embedded.deployments.unwrap_or_default(),
+        tasks: embedded.tasks,
+        last_task_failure: embedded.last_task_failure,
+        readiness_check_results: embedded.readiness_check_results,
+        task_stats: embedded.task_stats,
     }
 }
 

@@ -28,7 +28,7 @@ async fn command_without_container_uses_default_image() {
     for (name, value) in expect.as_object().unwrap() {
         assert_eq!(&read[name], value, "{name}");
     }
-    let beside = [
+    let read_only = [
         "version",
         "versionInfo",
         "tasksStaged",
@@ -39,7 +39,7 @@ async fn command_without_container_uses_default_image() {
         "tasks",
     ];
     let others: Vec<_> = read.as_object().unwrap().keys().filter(|it| expect.get(it).is_none()).collect();
-    assert!(others.iter().all(|it| beside.contains(&it.as_str())), "{others:?}");
+    assert!(others.iter().all(|it| read_only.contains(&it.as_str())), "{others:?}");
     world.fake.settle();
     assert_eq!(world.tasks("/a").await.len(), 1);
 

@@ -156,13 +156,13 @@ async fn removal_updates_parent_group_versions() {
     world.call("POST /v2/groups", shop()).await;
     world.fake.settle();
     let read = get(&world, "/shop").await;
-    let beside = get(&world, "/shop/db").await;
+    let sibling = get(&world, "/shop/db").await;
 
     let removed = world.call("DELETE /v2/apps/shop/service/api", Value::Null).await.json()["version"].clone();
     for what in ["during the removal", "after the removal"] {
         let now = get(&world, "/shop").await;
         assert_eq!((&now["version"], &now["groups"][1]["version"]), (&removed, &removed), "{what}");
-        assert_eq!(get(&world, "/shop/db").await, beside, "{what}");
+        assert_eq!(get(&world, "/shop/db").await, sibling, "{what}");
         let stale = world.call("PUT /v2/groups/shop", read.clone()).await;
         assert_eq!(stale.status, 422, "a stale definition is rejected {what}: {}", stale.text);
         world.fake.settle();

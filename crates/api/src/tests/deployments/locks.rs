@@ -79,7 +79,7 @@ async fn rollback_pins_restored_version() {
     send_as(&world, "ci", "PUT /v2/apps/pay/api", json!({ "instances": 4 })).await;
     world.fake.settle();
 
-    let back = send_as(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "reason": "answers 500" })).await;
+    let back = send_as(&world, "anna", "POST /v3/apps/pay/api/rollback", json!({ "reason": "returns 500" })).await;
     assert_eq!(back.status, 202, "{}", back.text);
     let body = back.json();
     assert_eq!((&body["to"], &body["lock"]["kind"], &body["lock"]["version"]), (&good, &json!("pin"), &good));
@@ -135,8 +135,8 @@ async fn reports_lock_errors_with_field_paths() {
         let response = send_as(&world, "anna", line, body).await;
         assert_eq!(response.status, status, "{line}: {}", response.text);
     }
-    let nobody = world.send("GET /v2/apps", &[("ekiden-user", "a%0ab")], "").await;
-    assert_eq!(nobody.status, 400, "{}", nobody.text);
+    let invalid_user = world.send("GET /v2/apps", &[("ekiden-user", "a%0ab")], "").await;
+    assert_eq!(invalid_user.status, 400, "{}", invalid_user.text);
 }
 
 /// Starts a deployment that does not finish on its own.

@@ -144,9 +144,9 @@ async fn reports_all_invalid_parameters() {
         assert!(refused.text.contains(&format!("parameter '{name}'")), "{name}: {}", refused.text);
     }
     assert!(world.fake.log_queries().is_empty(), "no agent is queried");
-    let nobody = world.send("GET /v3/logs", &TEXT, "").await;
-    assert_eq!(nobody.status, 422);
-    assert!(nobody.text.contains("specify at least one"), "{}", nobody.text);
+    let unfiltered = world.send("GET /v3/logs", &TEXT, "").await;
+    assert_eq!(unfiltered.status, 422);
+    assert!(unfiltered.text.contains("specify at least one"), "{}", unfiltered.text);
     assert_eq!(world.send("GET /v3/logs?deployment=none", &TEXT, "").await.status, 404);
     assert_eq!(world.send("GET /v3/logs?app=/web", &[("accept", "image/png")], "").await.status, 406);
 }

@@ -128,8 +128,8 @@ async fn stalled_large_bodies_do_not_block_writes() {
             continue;
         }
         let mut response = [0; 12];
-        let answered = tokio::time::timeout(Duration::from_millis(100), stream.read_exact(&mut response)).await;
-        if answered.is_err() {
+        let early_read = tokio::time::timeout(Duration::from_millis(100), stream.read_exact(&mut response)).await;
+        if early_read.is_err() {
             held.push(stream);
             continue;
         }
