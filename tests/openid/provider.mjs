@@ -1,18 +1,18 @@
-// An identity provider for the tests: a certified one, whose people have their names as passwords.
+// A certified OIDC provider for the tests. Each user's password is their name.
 //
 //   node provider.mjs PACKAGES ISSUER REDIRECT...
 //
-// PACKAGES is where `scripts/setup openid` has put it. Its keys are others at each start, as after a rotation.
+// PACKAGES is where `scripts/setup openid` installed it. Each start generates new keys, which simulates a key rotation.
 import { generateKeyPairSync } from "node:crypto";
 import { pathToFileURL } from "node:url";
 
 const [packages, issuer, ...redirects] = process.argv.slice(2);
 const { default: Provider } = await import(pathToFileURL(`${packages}/node_modules/oidc-provider/lib/index.js`));
 
-/** In which groups people are; others are in none. */
+/** Each user's groups. Other users have none. */
 const GROUPS = { anna: ["all", "pay"], ben: ["all"] };
 
-// Encoded as it is made: Node 20 hangs for ever when it collects the job that made a key during that key's `export()`.
+// Encode the key while generating it. Node 20 hangs if it garbage-collects the key's generation job during `export()`.
 const { privateKey: key } = generateKeyPairSync("rsa", { modulusLength: 2048, privateKeyEncoding: { format: "jwk" } });
 const provider = new Provider(issuer, {
   clients: [
@@ -37,4 +37,4 @@ provider.on("server_error", (_, error) => console.error(error));
 for (const event of ["authorization.error", "grant.error", "userinfo.error"]) {
   provider.on(event, (_, error) => console.error(`${event}: ${error.message} ${error.error_description ?? ""}`));
 }
-provider.listen(Number(new URL(issuer).port), "127.0.0.1", () => console.log(`answers at ${issuer}`));
+provider.listen(Number(new URL(issuer).port), "127.0.0.1", () => console.log(`listening on ${issuer}`));

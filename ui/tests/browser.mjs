@@ -1,4 +1,4 @@
-// What the browser's tests share: a Chromium that asks nobody but the server under test, and pages that are watched.
+// Shared helpers for the browser tests: a Chromium that reaches only the server under test, and checks for page errors.
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -8,10 +8,10 @@ import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
 import { pass } from "./pass.mjs";
 
-/** Where the server under test is. */
+/** The URL of the server under test. */
 export const BASE = process.env.EKIDEN_URL ?? "http://127.0.0.1:8080";
-/** Nothing that is waited for takes longer on a slow machine, milliseconds. */
-export const PATIENCE = 90_000;
+/** The timeout for every wait, in milliseconds. It allows for a slow host. */
+export const TIMEOUT_MS = 90_000;
 export const THEMES = ["light", "dark"];
 
 export const FLAGS = [
@@ -19,51 +19,51 @@ export const FLAGS = [
   "--disable-component-update", "--disable-sync",
 ];
 
-/** Where Chromium is. */
-export function program() {
+/** Returns the path of Chromium. */
+export function chromiumPath() {
   const dirs = (process.env.PATH ?? "").split(":");
   const found = ["chromium", "chromium-browser", "google-chrome"].flatMap((name) => dirs.map((dir) => `${dir}/${name}`));
   return found.find((it) => existsSync(it));
 }
 
-/** A browser, in a network of its own that leads to the server under test and nowhere else. */
+/** Launches a browser in a network namespace that reaches only the server under test. */
 export async function launch() {
   const { hostname, port } = new URL(BASE);
   const dir = mkdtempSync(join(tmpdir(), "ekiden-browser-"));
   const socket = join(dir, "server");
-  const way = createServer((from) => pass(from, connect(Number(port), hostname)));
-  await new Promise((done) => way.listen(socket, done));
-  const env = { ...process.env, CHROMIUM: program(), NODE: process.execPath, PORT: port, SOCKET: socket };
+  const proxy = createServer((from) => pass(from, connect(Number(port), hostname)));
+  await new Promise((done) => proxy.listen(socket, done));
+  const env = { ...process.env, CHROMIUM: chromiumPath(), NODE: process.execPath, PORT: port, SOCKET: socket };
   const browser = await chromium.launch({ executablePath: new URL("apart", import.meta.url).pathname, args: FLAGS, env });
   browser.on("disconnected", () => {
-    way.close();
+    proxy.close();
     rmSync(dir, { recursive: true, force: true });
   });
   return browser;
 }
 
-/** What pages did that they must not; empty at the end. */
-export const wrongs = [];
-/** What the pages ask for while the server is away on purpose is refused, and said to be. */
-export const tolerated = { away: false };
+/** Page errors and requests to other hosts. It must be empty after each test. */
+export const pageErrors = [];
+/** Set `outage` while a test has stopped the server, so that failed requests do not count as errors. */
+export const tolerated = { outage: false };
 
-/** A window of its own, whose pages are watched. */
+/** Opens a browser context that records its pages' errors in `pageErrors`. */
 export async function open(browser, { theme = "light", width = 1280, height = 900 } = {}) {
   const context = await browser.newContext({ viewport: { width, height }, colorScheme: theme, reducedMotion: "reduce" });
-  context.setDefaultTimeout(PATIENCE);
+  context.setDefaultTimeout(TIMEOUT_MS);
   context.on("request", (it) => {
-    if (!it.url().startsWith(BASE)) wrongs.push(`asks ${it.url()}`);
+    if (!it.url().startsWith(BASE)) pageErrors.push(`requested ${it.url()}`);
   });
-  context.on("weberror", (it) => wrongs.push(`threw ${it.error().stack ?? it.error()}`));
+  context.on("weberror", (it) => pageErrors.push(`threw ${it.error().stack ?? it.error()}`));
   context.on("console", (it) => {
-    // The browser itself tells of answers from 400 on; those are asked for.
-    const told = /^Failed to load resource: the server responded with a status of 4/.test(it.text());
-    if (it.type() === "error" && !told && !(tolerated.away && /^Failed to load resource/.test(it.text()))) wrongs.push(`said ${it.text()}`);
+    // The browser logs every 4xx response, and the tests cause those on purpose.
+    const expected = /^Failed to load resource: the server responded with a status of 4/.test(it.text());
+    if (it.type() === "error" && !expected && !(tolerated.outage && /^Failed to load resource/.test(it.text()))) pageErrors.push(`logged ${it.text()}`);
   });
   return context;
 }
 
-/** Asks the API. */
+/** Sends an API request. */
 export async function api(method, path, body) {
   const response = await fetch(`${BASE}${path}`, {
     method,
@@ -74,9 +74,9 @@ export async function api(method, path, body) {
   return { status: response.status, json: text ? JSON.parse(text) : undefined };
 }
 
-/** Waits until `look` gives something. */
+/** Polls `look` until it returns a truthy value. */
 export async function eventually(what, look) {
-  const end = Date.now() + PATIENCE;
+  const end = Date.now() + TIMEOUT_MS;
   let last;
   for (;;) {
     try {
@@ -85,23 +85,23 @@ export async function eventually(what, look) {
     } catch (error) {
       last = error;
     }
-    assert.ok(Date.now() < end, `${what}: not after ${PATIENCE / 1000} s; last seen: ${last}`);
+    assert.ok(Date.now() < end, `${what}: timed out after ${TIMEOUT_MS / 1000} s; last seen: ${last}`);
     await new Promise((done) => setTimeout(done, 50));
   }
 }
 
-// Who started this kills and starts the server when it is asked to, and says when that is done.
+// The parent process kills or starts the server on request, and replies "done" on stdin.
 let lines;
 
-/** Has the server ended or started. */
+/** Has the parent process "kill" or "start" the server. */
 export async function server(what) {
   lines ??= createInterface({ input: process.stdin })[Symbol.asyncIterator]();
   process.stdout.write(`!${what}\n`);
   const { value } = await lines.next();
-  assert.equal(value, "done", `the server could not be told to ${what}`);
+  assert.equal(value, "done", `cannot ${what} the server`);
 }
 
-/** A small app of the demo's image. */
+/** Returns a small app that runs the demo image. */
 export const web = (id, fields = {}) => ({
   id,
   instances: 1,

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { BASE, api, eventually, launch, open, wrongs } from "./browser.mjs";
+import { BASE, api, eventually, launch, open, pageErrors } from "./browser.mjs";
 
 /** Any image with a shell and `sleep`. */
 const IMAGE = process.env.EKIDEN_TEST_IMAGE ?? "ekiden-demo-shell:1";
@@ -15,12 +15,12 @@ after(() => browser.close());
 /** Defines a test that gets a new page, and that fails if the page logs an error. */
 function browserTest(name, body) {
   test(name, async () => {
-    wrongs.length = 0;
+    pageErrors.length = 0;
     const context = await open(browser);
     const page = await context.newPage();
     try {
       await body(page, page.locator("dialog"));
-      assert.deepEqual(wrongs, []);
+      assert.deepEqual(pageErrors, []);
     } catch (error) {
       console.log(await page.locator("body").innerText());
       throw error;
@@ -173,7 +173,7 @@ browserTest("unsaved edits survive navigation and a concurrent change, and a rel
   assert.equal(await field(page, "CPUs").inputValue(), "0.02");
 });
 
-browserTest("a dialog keeps what was typed, and allows a base migration only when asked to", async (page, dialog) => {
+browserTest("a dialog keeps its input, and allows a base migration only when asked to", async (page, dialog) => {
   await deploy(app("/base/web", { instances: 0 }));
   await page.goto(`${BASE}/ui/app/base/web`);
   await button(page, "Lock").click();

@@ -1,30 +1,30 @@
-// The web UI as its users meet it: Chromium, a real server, real containers.
+// End-to-end tests of the web UI in Chromium, with a real server and real containers.
 //
-// `tests/tests/e2e/browser.rs` starts it beside a server of its own, with EKIDEN_URL. It prints a line for each promise.
+// `tests/tests/e2e/browser.rs` starts a server and passes its URL in EKIDEN_URL. This prints one line per test.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { print } from "../scripts/types.mjs";
-import { BASE, PATIENCE, THEMES, api, eventually, launch, open, server, tolerated, web, wrongs } from "./browser.mjs";
+import { BASE, THEMES, TIMEOUT_MS, api, eventually, launch, open, pageErrors, server, tolerated, web } from "./browser.mjs";
 
 const AXE = readFileSync(new URL("../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
-/** What axe looks at. */
+/** The axe rule sets to check. */
 const TAGS = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
 const only = process.argv[2];
 const browser = await launch();
 let failed = 0;
 
-/** Keeps a promise, and says that it did. */
-async function promise(name, keep) {
+/** Runs a test and prints its result. */
+async function test(name, body) {
   if (only && !name.includes(only)) return;
   const began = Date.now();
-  wrongs.length = 0;
+  pageErrors.length = 0;
   try {
-    await keep();
-    assert.deepEqual(wrongs, []);
+    await body();
+    assert.deepEqual(pageErrors, []);
     console.log(`ok ${name} (${((Date.now() - began) / 1000).toFixed(1)} s)`);
   } catch (error) {
     failed++;
-    console.log(`FAILED ${name}: ${error.stack ?? error}\n${wrongs.join("\n")}`);
+    console.log(`FAILED ${name}: ${error.stack ?? error}\n${pageErrors.join("\n")}`);
     for (const [n, page] of browser.contexts().flatMap((it) => it.pages()).entries()) {
       if (process.env.EKIDEN_UI_SHOTS) await page.screenshot({ path: `${process.env.EKIDEN_UI_SHOTS}/failed-${n}.png` }).catch(() => {});
       console.log(await page.locator("body").innerText().catch(() => "")); 
@@ -35,10 +35,10 @@ async function promise(name, keep) {
 
 const lead = (page, text) => page.locator(".lead", { hasText: text }).waitFor();
 const status = (page, word) => page.locator(".head-row .chip", { hasText: word }).waitFor();
-const deed = (page, text) => page.locator(".deed", { hasText: text }).waitFor();
-/** An app that runs a command to its end. */
+const toast = (page, text) => page.locator(".deed", { hasText: text }).waitFor();
+/** Returns a job that runs `cmd`. */
 const job = (id, cmd, labels = {}) => web(id, { cmd, labels: { EKIDEN_JOB: "true", ...labels }, container: { type: "DOCKER", docker: { image: "ekiden-demo-shell:1" } }, healthChecks: [] });
-/** Keeps a release whose commit is two hours old, as a build does. */
+/** Creates a release whose commit is two hours old, as a CI build would. */
 const release = async (id) => {
   const content = { notes: `# ${id}\n\n## New\n\n- sorting (9f31c2e0)\n`, file: "apps: { sorter: { image: ekiden-demo } }", images: { sorter: "ekiden-demo:1@sha256:5e1f" } };
   const git = { sha: "9f31c2e0aa", branch: "main", subject: "feat: sorting", repo: "https://git.example/shop.git" };
@@ -46,42 +46,42 @@ const release = async (id) => {
   const put = await api("PUT", `/v3/releases${id}`, { content, git, ci, committedAt: new Date(Date.now() - 7_200_000).toISOString() });
   assert.equal(put.status, 201, JSON.stringify(put.json));
 };
-/** Brings it to an environment, and waits until it is there. */
+/** Promotes a release to an environment and waits until it is deployed. */
 const promote = async (id, environment) => {
   const app = web(`${id.slice(0, id.lastIndexOf("/"))}/sorter`, { instances: 0 });
   const sent = await api("POST", "/v3/deploy", { apps: [app], release: id, environment });
   assert.ok(sent.status < 300, JSON.stringify(sent.json));
-  await eventually("it has arrived", async () => (await api("GET", `/v3/flow?to=${environment}`)).json.releases.some((it) => it.release === id));
+  await eventually("the release is deployed", async () => (await api("GET", `/v3/flow?to=${environment}`)).json.releases.some((it) => it.release === id));
 };
-/** Keeps what a comparison of two builds has shown, as `ekiden perf run` does. */
-const compared = async (app, sha, branch, verdict, [ratio, low, high], more = []) => {
+/** Stores a performance report, as `ekiden perf run` does. */
+const storeReport = async (app, sha, branch, verdict, [ratio, low, high], more = []) => {
   const metric = { name: "cpu-per-request", unit: "s", parent: 0.0016, child: 0.0016 * ratio, ratio, low, high, verdict };
   const git = { sha, branch, repo: "https://git.example/shop.git" };
   const sent = await api("POST", `/v3/perf${app}`, { content: { verdict, blocks: 5, parentSha: "5e1f00aa11", metrics: [metric, ...more] }, git, ci: { url: "https://ci.example/41", build: "41" } });
   assert.equal(sent.status, 201, JSON.stringify(sent.json));
 };
-/** Runs an app that keeps data on its node, and takes a snapshot of them. */
-const taken = async (id, name) => {
+/** Deploys an app with a persistent volume and takes a snapshot of it. */
+const takeSnapshot = async (id, name) => {
   const container = { type: "DOCKER", docker: { image: "ekiden-demo-shell:1" }, volumes: [{ containerPath: "/data", mode: "RW", persistent: { size: 16 } }] };
   await api("POST", "/v2/apps", web(id, { cmd: "echo rows >/data/rows; while :; do sleep 1; done", container, healthChecks: [], upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 } }));
-  await eventually("it runs", async () => (await api("GET", `/v2/apps${id}`)).json.app.tasksRunning === 1);
+  await eventually("the app is running", async () => (await api("GET", `/v2/apps${id}`)).json.app.tasksRunning === 1);
   const sent = await api("POST", "/v3/data", { app: id, name: `/${name}` });
   assert.ok(sent.status < 300, JSON.stringify(sent.json));
-  await eventually("it is kept", async () => (await api("GET", "/v3/data")).json.snapshots.some((it) => it.app === id && it.status === "kept"));
+  await eventually("the snapshot is stored", async () => (await api("GET", "/v3/data")).json.snapshots.some((it) => it.app === id && it.status === "kept"));
 };
-/** What no number is known of, and what has only one. */
-const UNSURE = [
+/** A metric with no upper bound, and one with no values. */
+const PARTIAL_METRICS = [
   { name: "errors", parent: 0, child: 0, ratio: 1, low: 0, verdict: "pass" },
   { name: "memory-growth", unit: "", verdict: "inconclusive", why: "not reported by both sides in 5 of 5 blocks" },
 ];
 
-await promise("the types are those of the server", async () => {
+await test("the API types match the server's OpenAPI document", async () => {
   const document = (await api("GET", "/v3/openapi.json")).json;
   const committed = readFileSync(new URL("../src/api/types.ts", import.meta.url), "utf8");
-  assert.ok(print(document) === committed, "npm --prefix ui run types -- http://127.0.0.1:8080 writes them anew");
+  assert.ok(print(document) === committed, "regenerate them: npm --prefix ui run types -- http://127.0.0.1:8080");
 });
 
-await promise("a service is created, scaled, edited, broken, understood, rolled back and deleted", async () => {
+await test("create, scale, edit, break, diagnose, roll back and delete an app", async () => {
   const page = await (await open(browser)).newPage();
   await page.goto(BASE);
   await page.getByRole("link", { name: /New app|Create an app/ }).first().click();
@@ -97,7 +97,7 @@ await promise("a service is created, scaled, edited, broken, understood, rolled 
   await page.getByRole("button", { name: "Create /mouse/web" }).click();
   await status(page, "Running");
   await lead(page, "1 of 1 instance healthy.");
-  await deed(page, "Create /mouse/web: succeeded");
+  await toast(page, "Create /mouse/web: succeeded");
 
   await page.getByRole("button", { name: "Scale" }).click();
   await page.locator("dialog").getByLabel("Instances").fill("3");
@@ -113,7 +113,7 @@ await promise("a service is created, scaled, edited, broken, understood, rolled 
   const line = given.slice(0, given.indexOf('"cpus"')).split("\n").length;
   await page.getByRole("button", { name: `Line ${line}, column` }).waitFor();
   assert.equal((await api("GET", "/v2/apps/mouse/web")).json.app.cpus, 0.01, "bad input changes nothing");
-  // The form has the message beside the field.
+  // The form shows the error next to the field.
   await page.getByRole("button", { name: "Form", exact: true }).click();
   assert.equal(await page.getByLabel("CPUs").getAttribute("aria-invalid"), "true");
   await page.getByLabel("CPUs").fill("0.01");
@@ -122,10 +122,10 @@ await promise("a service is created, scaled, edited, broken, understood, rolled 
   await page.locator(".review .diff", { hasText: "env.COLOUR" }).waitFor();
   await page.locator(".review").getByText(/^Starts 3 instances.* Stops 3 instances\.$/).waitFor();
   await page.getByRole("button", { name: "Save" }).click();
-  await deed(page, "Change /mouse/web: succeeded");
+  await toast(page, "Change /mouse/web: succeeded");
   assert.equal((await api("GET", "/v2/apps/mouse/web")).json.app.env.COLOUR, "blue");
 
-  // What the form does not know stays as it was.
+  // Fields that the form does not show are unchanged.
   const kept = (await api("GET", "/v2/apps/mouse/web")).json.app;
   assert.equal(kept.healthChecks[0].path, "/health");
 
@@ -146,7 +146,7 @@ await promise("a service is created, scaled, edited, broken, understood, rolled 
   await status(page, "Running");
   await lead(page, "3 of 3 instances healthy.");
 
-  // What was wrong does not come back by the next deployment: the app is pinned, until somebody says otherwise.
+  // The rollback pins the app, so the next deployment cannot bring the bad version back until a user unpins it.
   const again = await api("PUT", "/v2/apps/mouse/web", { env: { COLOUR: "red" } });
   assert.equal(again.status, 409);
   assert.match(again.json.message, /pinned to version .* by /);
@@ -158,19 +158,19 @@ await promise("a service is created, scaled, edited, broken, understood, rolled 
 
   await page.getByRole("button", { name: "Delete" }).click();
   await page.locator("dialog").getByText("3 instances are stopped:").waitFor();
-  assert.ok(await page.locator("dialog").getByRole("button", { name: "Delete" }).isDisabled(), "its name is typed first");
+  assert.ok(await page.locator("dialog").getByRole("button", { name: "Delete" }).isDisabled(), "the name must be typed first");
   await page.locator("dialog").getByLabel("To confirm, type").fill("/mouse/web");
   await page.locator("dialog").getByRole("button", { name: "Delete" }).click();
-  await deed(page, "Delete /mouse/web: succeeded");
-  await eventually("it is gone", async () => (await api("GET", "/v2/apps/mouse/web")).status === 404);
+  await toast(page, "Delete /mouse/web: succeeded");
+  await eventually("the app is deleted", async () => (await api("GET", "/v2/apps/mouse/web")).status === 404);
   await page.locator("tbody").getByRole("link", { name: "web" }).waitFor({ state: "detached" });
 });
 
-await promise("the same is done with the keyboard alone", async () => {
+await test("manage an app with only the keyboard", async () => {
   const page = await (await open(browser)).newPage();
   await page.goto(BASE);
   const keys = page.keyboard;
-  /** Goes on with Tab until the focus is where it should be. */
+  /** Presses Tab until the element has the focus. */
   const tabTo = async (locator) => {
     const wanted = await locator.first().elementHandle();
     for (let n = 0; n < 150; n++) {
@@ -238,8 +238,8 @@ await promise("the same is done with the keyboard alone", async () => {
   await page.locator("dialog").getByLabel("To confirm, type").waitFor();
   await keys.type("/keys");
   await keys.press("Enter");
-  await eventually("it is gone", async () => (await api("GET", "/v2/apps/keys")).status === 404);
-  // The page hears of it later than we do, and leads to the list then.
+  await eventually("the app is deleted", async () => (await api("GET", "/v2/apps/keys")).status === 404);
+  // The page learns of the deletion later than the test does, and then opens the app list.
   await page.locator("dialog").waitFor({ state: "detached" });
   await page.getByRole("heading", { name: "Apps", level: 1, exact: true }).waitFor();
   await keys.press("g");
@@ -251,7 +251,7 @@ await promise("the same is done with the keyboard alone", async () => {
   await page.getByRole("heading", { name: "Keyboard shortcuts" }).waitFor({ state: "detached" });
 });
 
-await promise("a node is closed after it was said what cannot leave it, and opened again", async () => {
+await test("preview a drain, then cordon and uncordon a node", async () => {
   const node = (await api("GET", "/v3/nodes")).json.nodes[0].name;
   const page = await (await open(browser)).newPage();
   await page.goto(`${BASE}/ui/node/${node}`);
@@ -272,7 +272,7 @@ await promise("a node is closed after it was said what cannot leave it, and open
   await page.close();
 });
 
-await promise("a lock is taken, seen, met by others, and broken with a reason", async () => {
+await test("a lock is shown, blocks other users and can be broken with a reason", async () => {
   await api("POST", "/v2/apps", web("/held/web"));
   const anna = await (await open(browser)).newPage();
   await anna.goto(`${BASE}/ui/locks`);
@@ -297,7 +297,7 @@ await promise("a lock is taken, seen, met by others, and broken with a reason", 
   await ben.keyboard.press("Escape");
   await ben.getByRole("note").getByRole("button", { name: "Unlock" }).click();
   await ben.locator("dialog").getByLabel("Your name").fill("ben");
-  assert.ok(await ben.locator("dialog").getByRole("button", { name: "Break the lock" }).isDisabled(), "a reason is given first");
+  assert.ok(await ben.locator("dialog").getByRole("button", { name: "Break the lock" }).isDisabled(), "a reason is required");
   await ben.locator("dialog").getByLabel("Reason for breaking anna's lock").fill("incident");
   await ben.locator("dialog").getByRole("button", { name: "Break the lock" }).click();
   await ben.getByRole("note").waitFor({ state: "detached" });
@@ -305,7 +305,7 @@ await promise("a lock is taken, seen, met by others, and broken with a reason", 
   await api("DELETE", "/v2/groups/held?force=true");
 });
 
-await promise("a preview is made of a base, looked at, given another image, extended and ended", async () => {
+await test("create, inspect, update, extend and delete a preview", async () => {
   for (const id of ["/base/api", "/base/web"]) await api("POST", "/v2/apps", web(id));
   const page = await (await open(browser)).newPage();
   const dialog = page.locator("dialog");
@@ -319,7 +319,7 @@ await promise("a preview is made of a base, looked at, given another image, exte
   await dialog.getByLabel("Base", { exact: true }).fill("/base");
   await dialog.getByLabel("Base app").fill("api");
   const image = dialog.getByRole("textbox", { name: /^Image/ });
-  assert.equal(await image.inputValue(), "ekiden-demo:1", "that of the base is where it begins");
+  assert.equal(await image.inputValue(), "ekiden-demo:1", "the image defaults to the base app's");
   await image.fill("ekiden-demo-shell:1");
   await dialog.getByText("ekiden preview up --pr 7 --base /base --set api=ekiden-demo-shell:1 --ttl 72h").waitFor();
   await dialog.getByRole("button", { name: "Create" }).click();
@@ -327,7 +327,7 @@ await promise("a preview is made of a base, looked at, given another image, exte
   await lead(page, /^Runs 1 app; the rest come from \/base\. Expires .*, in (2 d 23 h|3 d)\.$/);
   await page.getByRole("row", { name: /^api Running ekiden-demo-shell:1 \S+:\d+ api-pr-7-previews\.service\.consul/ }).waitFor();
 
-  // Who comes to the app itself learns what it is.
+  // The app's page shows that it belongs to a preview.
   await page.getByRole("link", { name: "api", exact: true }).click();
   await page.getByText("Replaces /base/api in environment /previews/pr-7. Expires").waitFor();
   await page.getByRole("link", { name: "/previews/pr-7", exact: true }).click();
@@ -337,7 +337,7 @@ await promise("a preview is made of a base, looked at, given another image, exte
   await image.fill("ekiden-demo:1");
   await dialog.getByText("ekiden preview swap 7 api=ekiden-demo:1").waitFor();
   await dialog.getByRole("button", { name: "Change image" }).click();
-  await deed(page, "Change the image of /previews/pr-7/api: succeeded");
+  await toast(page, "Change the image of /previews/pr-7/api: succeeded");
   await page.getByRole("row", { name: /^api Running ekiden-demo:1 / }).waitFor();
 
   await page.getByRole("button", { name: "Extend" }).click();
@@ -362,7 +362,7 @@ await promise("a preview is made of a base, looked at, given another image, exte
   await page.getByRole("option", { name: /^Delete \/previews\/pr-7\s*ekiden env remove/ }).waitFor();
   await page.keyboard.press("Enter");
   await dialog.getByText("/previews/pr-7/api, 1 instance").waitFor();
-  assert.ok(await dialog.getByRole("button", { name: "Delete" }).isDisabled(), "its name is typed first");
+  assert.ok(await dialog.getByRole("button", { name: "Delete" }).isDisabled(), "the name must be typed first");
   await dialog.getByLabel("To confirm, type").fill("/previews/pr-7");
   await dialog.getByRole("button", { name: "Delete" }).click();
   await page.getByRole("heading", { name: "No environments" }).waitFor();
@@ -371,7 +371,7 @@ await promise("a preview is made of a base, looked at, given another image, exte
   await api("DELETE", "/v2/groups/base?force=true");
 });
 
-await promise("a job says how it ran and when it will, and is run by hand", async () => {
+await test("a job shows its last and next run and can be run manually", async () => {
   await api("POST", "/v2/apps", job("/jobs/report", "echo a report", { EKIDEN_SCHEDULE: "30 3 1 1 *" }));
   await api("POST", "/v2/apps", job("/jobs/migrate", "echo no column; exit 3"));
   const page = await (await open(browser)).newPage();
@@ -403,14 +403,14 @@ await promise("a job says how it ran and when it will, and is run by hand", asyn
   await api("DELETE", "/v2/groups/jobs?force=true");
 });
 
-await promise("a release is read, promoted by a line to copy, and its way is told in bars and in numbers", async () => {
+await test("a release shows its notes, its promote command and its lead time as a chart and a table", async () => {
   const page = await (await open(browser)).newPage();
   await page.goto(BASE);
   await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
   await page.keyboard.press("g");
   await page.keyboard.press("r");
   await page.getByRole("heading", { name: "No releases" }).waitFor();
-  // The page was loaded only now: the keyboard is at its heading all the same.
+  // The heading gets the focus even though the page is loaded lazily.
   await page.locator("h1:focus", { hasText: "Releases" }).waitFor();
   await page.getByRole("link", { name: "Stats" }).click();
   await page.getByRole("heading", { name: "No releases deployed" }).waitFor();
@@ -430,7 +430,7 @@ await promise("a release is read, promoted by a line to copy, and its way is tol
   await page.locator("dialog").getByText("ekiden promote /shop/1.4.0 --to production").waitFor();
   await page.keyboard.press("Escape");
 
-  // As that line does it.
+  // Do what that command does.
   await promote("/shop/1.4.0", "production");
   await page.getByRole("row", { name: /^production \d+ s ago 2 h build$/ }).waitFor();
   await page.getByRole("row", { name: /^production/ }).getByRole("link").click();
@@ -450,7 +450,7 @@ await promise("a release is read, promoted by a line to copy, and its way is tol
   await api("DELETE", "/v2/groups/shop?force=true");
 });
 
-await promise("builds that got slower are seen beside those before, in plots and in numbers", async () => {
+await test("performance regressions are shown with earlier reports, as plots and tables", async () => {
   const page = await (await open(browser)).newPage();
   const { keyboard: keys } = page;
   await page.goto(BASE);
@@ -463,9 +463,9 @@ await promise("builds that got slower are seen beside those before, in plots and
   await page.getByText("ekiden perf run --app pay/api --child IMAGE").waitFor();
   assert.equal(await page.getByRole("link", { name: "Performance" }).getAttribute("aria-current"), "page");
 
-  await compared("/shop/api", "aaaa1111ff", "main", "pass", [1.016, 0.99, 1.04]);
-  await compared("/shop/api", "bbbb2222ff", "main", "fail", [1.582, 1.373, 1.822], UNSURE);
-  await compared("/shop/web", "cccc3333ff", "sorting", "warn", [1.07, 1.06, 1.08]);
+  await storeReport("/shop/api", "aaaa1111ff", "main", "pass", [1.016, 0.99, 1.04]);
+  await storeReport("/shop/api", "bbbb2222ff", "main", "fail", [1.582, 1.373, 1.822], PARTIAL_METRICS);
+  await storeReport("/shop/web", "cccc3333ff", "sorting", "warn", [1.07, 1.06, 1.08]);
   await page.reload();
   await page.getByRole("row", { name: /^\/shop\/web warn slightly worse than the baseline: cpu-per-request \+7\.0 % \d+ s ago cccc3333 sorting 41$/ }).waitFor();
   await page.getByLabel("Branch").selectOption("main");
@@ -475,7 +475,7 @@ await promise("builds that got slower are seen beside those before, in plots and
   await keys.press("Enter");
 
   await page.locator("h1:focus", { hasText: "/shop/api" }).waitFor();
-  assert.equal(new URL(page.url()).search, "?branch=main", "the branch stays");
+  assert.equal(new URL(page.url()).search, "?branch=main", "the branch filter is kept");
   await lead(page, "fail The latest build is worse than the baseline: cpu-per-request +58.2 %.");
   const newest = page.getByRole("region", { name: "Latest report" });
   await newest.getByRole("row", { name: /^cpu-per-request 1\.6 ms 2\.531 ms \+58\.2 % \+37\.3 % … \+82\.2 % fail –$/ }).waitFor();
@@ -490,13 +490,13 @@ await promise("builds that got slower are seen beside those before, in plots and
   await page.getByText("No reports for branch none.").waitFor();
 });
 
-await promise("data that were taken are listed, each with the line by which an app begins with them", async () => {
+await test("snapshots are listed with their import commands", async () => {
   const page = await (await open(browser)).newPage();
   await page.goto(`${BASE}/ui/environments`);
   await page.getByRole("link", { name: "Data", exact: true }).click();
   await page.getByRole("heading", { name: "No snapshots" }).waitFor();
   await page.getByText("ekiden data snapshot /staging/db --name staging-db").waitFor();
-  await taken("/kept/db", "kept-db");
+  await takeSnapshot("/kept/db", "kept-db");
   const { id } = (await api("GET", "/v3/data")).json.snapshots[0];
   await page.reload();
   await page.getByRole("row", { name: new RegExp(`^/kept-db /kept/db \\d+ s ago .* MiB ready \\S+ ekiden data import APP ${id} `) }).waitFor();
@@ -506,7 +506,7 @@ await promise("data that were taken are listed, each with the line by which an a
   await api("DELETE", "/v2/groups/kept?force=true");
 });
 
-await promise("axe finds nothing on any page, in both themes, wide and narrow", async () => {
+await test("axe finds nothing on any page, in both themes, wide and narrow", async () => {
   await api("POST", "/v2/apps", web("/seen/web", { instances: 2, labels: { team: "seen" } }));
   await api("POST", "/v2/apps", web("/seen/large", { mem: 100_000_000, healthChecks: [] }));
   await api("POST", "/v2/apps", web("/seen/missing", { container: { type: "DOCKER", docker: { image: "ekiden-demo:none-such" } }, healthChecks: [] }));
@@ -515,13 +515,13 @@ await promise("axe finds nothing on any page, in both themes, wide and narrow", 
   // The server rejects the restart with 409 until the deployment that creates the job has finished.
   await eventually("the run is accepted", async () => (await api("POST", "/v2/apps/seen/job/restart")).status === 200);
   await api("PUT", "/v3/environments/previews/seen", { base: "/seen", ttl: "1h", link: "https://git/1423", apps: { web: {} } });
-  await eventually("it runs", async () => (await api("GET", "/v2/apps/seen/web")).json.app.tasksHealthy === 2);
+  await eventually("the app is running", async () => (await api("GET", "/v2/apps/seen/web")).json.app.tasksHealthy === 2);
   await eventually("the job has failed", async () => (await api("GET", "/v3/apps/seen/job")).json.status === "failed");
-  await eventually("it fails", async () => (await api("GET", "/v2/apps/seen/missing")).json.app.lastTaskFailure);
+  await eventually("the app fails", async () => (await api("GET", "/v2/apps/seen/missing")).json.app.lastTaskFailure);
   await release("/seen/1.0.0");
   await promote("/seen/1.0.0", "seen");
-  await taken("/seen/db", "seen-db");
-  for (const verdict of ["pass", "warn", "fail", "inconclusive"]) await compared("/seen/web", "aaaa1111ff", "main", verdict, [1.08, 0.9, 1.3], UNSURE);
+  await takeSnapshot("/seen/db", "seen-db");
+  for (const verdict of ["pass", "warn", "fail", "inconclusive"]) await storeReport("/seen/web", "aaaa1111ff", "main", verdict, [1.08, 0.9, 1.3], PARTIAL_METRICS);
   await api("POST", "/v3/locks", { path: "/seen", reason: "to be seen", link: "https://issues/1423" });
   await api("POST", "/v3/locks", { path: "/seen/web", kind: "pin" });
   await api("PUT", "/v3/secrets/seen/db", { value: "canary" });
@@ -552,7 +552,7 @@ await promise("axe finds nothing on any page, in both themes, wide and narrow", 
   const page = await (await open(browser)).newPage();
   await page.goto(BASE);
   await page.evaluate(AXE);
-  // As by a link: nothing is loaded anew.
+  // Navigate as a link does, without reloading the page.
   const follow = (path) => page.evaluate((to) => (history.pushState(null, "", to), dispatchEvent(new PopStateEvent("popstate"))), path);
   for (const [path, heading, prepare] of pages) {
     await follow(path);
@@ -573,13 +573,13 @@ await promise("axe finds nothing on any page, in both themes, wide and narrow", 
     if (prepare) await page.keyboard.press("Escape");
   }
   assert.deepEqual([...new Set(found)], []);
-  // Where there is no room for all links, the one to where the reader is can be seen.
+  // When not all links fit, the link to the current page is visible.
   for (const path of ["/ui/about", "/ui/app/seen/web?tab=versions"]) {
     await follow(path);
     await page.getByRole("heading", { name: path.includes("about") ? "About" : "web", level: 1, exact: true }).waitFor();
-    await eventually(`${path} shows where it is`, () => page.evaluate(() => [...document.querySelectorAll("[aria-current=page]")].every((it) => {
+    await eventually(`the current link on ${path} is visible`, () => page.evaluate(() => [...document.querySelectorAll("[aria-current=page]")].every((it) => {
       const { left, right } = it.getBoundingClientRect();
-      // Places in a row have fractions of a pixel, how far it is scrolled has not.
+      // Positions are fractional, but the scroll offset is a whole number of pixels.
       return left >= -1 && right <= innerWidth + 1;
     })));
   }
@@ -590,32 +590,32 @@ await promise("axe finds nothing on any page, in both themes, wide and narrow", 
   console.log(`axe: ${pages.length} pages, ${THEMES.length} themes, 2 widths`);
 });
 
-await promise("lines are read as they are written, searched, held and downloaded; two clicks lead to those of a crash", async () => {
+await test("follow, search, pause and download logs, and reach a crash's logs in two clicks", async () => {
   await api("POST", "/v2/apps", web("/lines/web", { instances: 2 }));
-  await eventually("it runs", async () => (await api("GET", "/v2/apps/lines/web")).json.app.tasksHealthy === 2);
+  await eventually("the app is running", async () => (await api("GET", "/v2/apps/lines/web")).json.app.tasksHealthy === 2);
   const { tasks } = (await api("GET", "/v2/apps/lines/web/tasks")).json;
   const write = (word, at = 0) => fetch(`http://${tasks[at].host}:${tasks[at].ports[0]}/${word}`);
   for (let n = 0; n < 4; n++) {
     await write(`hello-${n}`, n % 2);
-    // The engine says when a line was written: when it has read it.
-    await eventually("the line is there", async () => (await (await fetch(`${BASE}/v3/logs?app=/lines/web&grep=hello-${n}`)).text()) !== "");
+    // Docker timestamps a line when it reads it, so wait for each line to keep the order.
+    await eventually("the line is in the log", async () => (await (await fetch(`${BASE}/v3/logs?app=/lines/web&grep=hello-${n}`)).text()) !== "");
   }
   const page = await (await open(browser)).newPage();
   await page.goto(`${BASE}/ui/app/lines/web`);
   await page.getByRole("link", { name: "Logs", exact: true }).click();
   const log = page.getByRole("log");
-  const said = (word) => log.locator(".said", { hasText: word });
-  for (let n = 0; n < 4; n++) await said(`GET /hello-${n} `).waitFor();
+  const logLine = (word) => log.locator(".said", { hasText: word });
+  for (let n = 0; n < 4; n++) await logLine(`GET /hello-${n} `).waitFor();
   const order = (await log.locator(".said", { hasText: "hello-" }).allInnerTexts()).map((it) => /hello-\d/.exec(it)[0]);
-  assert.deepEqual(order, ["hello-0", "hello-1", "hello-2", "hello-3"], "of both instances, in the order of time");
+  assert.deepEqual(order, ["hello-0", "hello-1", "hello-2", "hello-3"], "lines of both instances are merged by time");
   await write("live-0");
-  await said("live-0").waitFor();
+  await logLine("live-0").waitFor();
   await page.getByLabel("Find").fill("hello-[12]");
-  await said("hello-0").waitFor({ state: "detached" });
-  await said("hello-2").waitFor();
+  await logLine("hello-0").waitFor({ state: "detached" });
+  await logLine("hello-2").waitFor();
   assert.deepEqual(await log.locator("mark").allInnerTexts(), ["hello-1", "hello-2"]);
   await page.getByText("ekiden logs /lines/web -f --grep 'hello-[12]'").waitFor();
-  // What is looked for is in the address: a link shows the same.
+  // The search is in the URL, so a link shows the same results.
   const other = await page.context().newPage();
   await other.goto(page.url());
   await other.getByRole("log").locator("mark", { hasText: "hello-1" }).waitFor();
@@ -623,9 +623,9 @@ await promise("lines are read as they are written, searched, held and downloaded
   await page.getByRole("button", { name: "Follow" }).click();
   await write("hello-1");
   await page.getByText("Paused. New lines: 1").waitFor();
-  assert.equal(await said("hello-1").count(), 1);
+  assert.equal(await logLine("hello-1").count(), 1);
   await page.getByRole("button", { name: "Follow" }).click();
-  await eventually("what was held is shown", async () => (await said("hello-1").count()) === 2);
+  await eventually("the lines from the pause are shown", async () => (await logLine("hello-1").count()) === 2);
   const file = await page.getByRole("link", { name: "Download", exact: true }).getAttribute("href");
   const text = await (await fetch(`${BASE}${file}`)).text();
   assert.match(text, /^GET \/hello-1 .*\nGET \/hello-2 .*\nGET \/hello-1 .*\n$/);
@@ -633,16 +633,16 @@ await promise("lines are read as they are written, searched, held and downloaded
   await page.getByRole("alert").getByText("not a valid regular expression").waitFor();
 
   await api("POST", "/v2/apps", web("/lines/crash", { args: ["--exit-after-ms", "200"], healthChecks: [] }));
-  await eventually("it fails", async () => (await api("GET", "/v2/apps/lines/crash")).json.app.lastTaskFailure);
+  await eventually("the app fails", async () => (await api("GET", "/v2/apps/lines/crash")).json.app.lastTaskFailure);
   await page.goto(`${BASE}/ui/apps?view=flat`);
   await page.getByRole("link", { name: "crash" }).filter({ visible: true }).last().click();
   await page.getByRole("group", { name: "Last log lines" }).getByText("exiting after").first().waitFor();
   await page.getByRole("link", { name: "Show logs" }).click();
-  await said("exiting after").first().waitFor();
+  await logLine("exiting after").first().waitFor();
   await api("DELETE", "/v2/groups/lines?force=true");
 });
 
-await promise("a shell is opened in an instance, typed into, and left", async () => {
+await test("open, use and exit a shell in an instance", async () => {
   const shell = { container: { type: "DOCKER", docker: { image: "ekiden-demo-shell:1" }, portMappings: [{ containerPort: 8080, hostPort: 0 }] } };
   await api("POST", "/v2/apps", web("/shell/web", shell));
   const page = await (await open(browser)).newPage();
@@ -653,15 +653,15 @@ await promise("a shell is opened in an instance, typed into, and left", async ()
   const screen = page.locator(".screen .xterm-rows");
   await keys.type("echo $((6*7)) >/tmp/x; cat /tmp/x\n");
   await screen.getByText("42", { exact: true }).waitFor();
-  // It is as large as the window lets it be, also when that changes.
+  // The terminal fills the window and resizes with it.
   const size = async () => {
     await keys.type("stty size\n");
     return eventually("a size", async () => [...(await screen.innerText()).matchAll(/^(\d+) (\d+)$/gm)].at(-1)?.slice(1).map(Number));
   };
   const [, wide] = await size();
   await page.setViewportSize({ width: 640, height: 900 });
-  await eventually("the program has the new size", async () => (await size())[1] < wide);
-  // Its colours are those of the page, which allows no style that stands in it.
+  await eventually("the shell has the new size", async () => (await size())[1] < wide);
+  // Colours must work although the page's content security policy forbids inline styles.
   await keys.type("printf '\\033[38;2;255;0;0mred\\033[0m\\n'\n");
   const red = screen.locator("span", { hasText: /^red$/ });
   await red.waitFor();
@@ -669,7 +669,7 @@ await promise("a shell is opened in an instance, typed into, and left", async ()
   await page.evaluate(AXE);
   const { violations } = await page.evaluate((tags) => globalThis.axe.run({ runOnly: tags, resultTypes: ["violations"] }), TAGS);
   assert.deepEqual(violations.map((it) => `${it.id}: ${it.nodes[0].html}`), []);
-  // Tab belongs to the program, so that another key leads out.
+  // The shell receives Tab, so F6 moves the focus out.
   await keys.press("F6");
   await page.getByRole("button", { name: "Close the shell" }).and(page.locator(":focus")).waitFor();
   await page.locator(".screen").click();
@@ -680,7 +680,7 @@ await promise("a shell is opened in an instance, typed into, and left", async ()
   await api("DELETE", "/v2/groups/shell?force=true");
 });
 
-await promise("a log of 5000 lines a second is followed without a stutter", async () => {
+await test("following 5000 log lines a second stays smooth", async () => {
   const cmd = "while :; do i=0; while [ $i -lt 500 ]; do i=$((i+1)); echo line $i of many that are written; done; sleep 0.1; done";
   const flood = { cmd, container: { type: "DOCKER", docker: { image: "ekiden-demo-shell:1" } }, healthChecks: [] };
   await api("POST", "/v2/apps", web("/flood", flood));
@@ -698,12 +698,12 @@ await promise("a log of 5000 lines a second is followed without a stutter", asyn
     };
     requestAnimationFrame(next);
   }));
-  console.log(`ui: 300 frames while a log is followed: median ${frames[150].toFixed(0)} ms, 95th of 100 ${frames[285].toFixed(0)} ms`);
-  assert.ok((await page.getByRole("log").locator(".said").count()) < 5000, "of all that comes, what can be read is drawn");
+  console.log(`ui: 300 frames while a log is followed: median ${frames[150].toFixed(0)} ms, p95 ${frames[285].toFixed(0)} ms`);
+  assert.ok((await page.getByRole("log").locator(".said").count()) < 5000, "the number of rendered lines is limited");
   await api("DELETE", "/v2/apps/flood?force=true");
 });
 
-await promise("a killed container shows at once, and twelve tabs are live on one stream", async () => {
+await test("twelve tabs get live updates from one stream", async () => {
   await api("POST", "/v2/apps", web("/tabs/web"));
   const context = await open(browser);
   const streams = new Set();
@@ -720,16 +720,16 @@ await promise("a killed container shows at once, and twelve tabs are live on one
   for (const page of pages) await lead(page, "1 of 1 instance healthy.");
   await api("PUT", "/v2/apps/tabs/web", { instances: 2 });
   for (const page of pages) await lead(page, "2 of 2 instances healthy.");
-  // The tab that reads goes; another one goes on.
+  // Close the tab that holds the stream. Another tab takes over.
   await pages.shift().close();
-  await eventually("another tab reads", () => streams.size === 1);
+  await eventually("another tab opens the stream", () => streams.size === 1);
   await api("PUT", "/v2/apps/tabs/web", { instances: 1 });
   for (const page of pages) await lead(page, "1 of 1 instance healthy.");
   await api("DELETE", "/v2/apps/tabs/web");
   for (const page of pages) await page.getByText("App /tabs/web not found.").waitFor();
 });
 
-await promise("tabs agree also where the browser has no locks", async () => {
+await test("tabs share one stream without the Web Locks API", async () => {
   const context = await open(browser);
   await context.addInitScript(() => Object.defineProperty(navigator, "locks", { value: undefined }));
   const streams = new Set();
@@ -742,14 +742,14 @@ await promise("tabs agree also where the browser has no locks", async () => {
   }
   assert.equal(streams.size, 1);
   await pages[0].close();
-  await eventually("another tab reads", () => streams.size === 1);
+  await eventually("another tab opens the stream", () => streams.size === 1);
 });
 
-await promise("of a thousand apps only the one that changed is read and drawn anew", async () => {
+await test("with a thousand apps, only the changed one is fetched and rendered again", async () => {
   const many = Array.from({ length: 1000 }, (_, n) => ({ ...web(`/many/g${n % 20}/a${n}`), instances: 0 }));
   const put = await api("PUT", "/v2/apps?force=true", many);
   assert.equal(put.status, 200, JSON.stringify(put.json));
-  await eventually("they are accepted", async () => (await api("GET", "/v2/deployments")).json.every((it) => !it.affectedApps.some((app) => app.startsWith("/many/"))));
+  await eventually("the apps are deployed", async () => (await api("GET", "/v2/deployments")).json.every((it) => !it.affectedApps.some((app) => app.startsWith("/many/"))));
   const page = await (await open(browser)).newPage();
   await page.goto(`${BASE}/ui/apps?view=flat&filter=group:/many`);
   await page.locator(".head-row .muted", { hasText: /^1000\b/ }).waitFor();
@@ -762,7 +762,7 @@ await promise("of a thousand apps only the one that changed is read and drawn an
     new MutationObserver((changes) => {
       for (const it of changes) {
         const row = (it.target instanceof Element ? it.target : it.target.parentElement)?.closest("tbody tr");
-        // The age of each row goes on by itself.
+        // Ignore the age column, which updates on a timer.
         if (row && !(it.target.parentElement ?? it.target).closest("td:last-child")) globalThis.drawn.add(row.querySelector("th")?.textContent);
       }
     }).observe(document.querySelector("tbody"), { subtree: true, childList: true, characterData: true, attributes: true });
@@ -774,7 +774,7 @@ await promise("of a thousand apps only the one that changed is read and drawn an
   assert.deepEqual(await page.evaluate(() => [...globalThis.drawn]), ["/many/g0/a0"]);
   assert.ok(!asked.includes("GET /v2/apps"), `the list is not read again: ${asked.join(", ")}`);
   console.log(`ui: longest task while one of 1000 apps changed: ${await page.evaluate(() => Math.round(globalThis.longest))} ms (0: none over 50 ms)`);
-  // All are there for who scrolls, and few are drawn for who does not.
+  // Only some rows are rendered, and scrolling reveals the rest.
   assert.ok((await page.locator("tbody tr").count()) < 300);
   await page.getByRole("searchbox", { name: "Filter" }).fill("a999");
   await page.getByRole("link", { name: "/many/g19/a999" }).waitFor();
@@ -784,13 +784,13 @@ await promise("of a thousand apps only the one that changed is read and drawn an
   assert.equal((await api("DELETE", "/v2/groups/many?force=true")).status, 200);
 });
 
-await promise("a server that is away is said to be, with the age of what is shown, and heals", async () => {
+await test("pages report a server outage and the age of their data, then recover", async () => {
   await api("POST", "/v2/apps", web("/away/web"));
   const context = await open(browser);
   const page = await context.newPage();
   await page.goto(`${BASE}/ui/app/away/web`);
   await lead(page, "1 of 1 instance healthy.");
-  // Every page is open.
+  // Open every page.
   const all = [page];
   for (const path of ["apps", "new", "app/away/web?tab=logs", "app/away/web?tab=instances", "deployments", "waiting", "nodes", "events", "locks", "about"]) {
     const one = await context.newPage();
@@ -798,7 +798,7 @@ await promise("a server that is away is said to be, with the age of what is show
     await one.getByRole("status").getByText("Live").waitFor();
     all.push(one);
   }
-  tolerated.away = true;
+  tolerated.outage = true;
   await server("kill");
   for (const it of all) {
     await it.getByRole("alert").getByText(/The server has not responded since .* This data is \d+ s old\./).waitFor();
@@ -810,19 +810,19 @@ await promise("a server that is away is said to be, with the age of what is show
     await it.getByRole("status").getByText("Live").waitFor();
     await it.getByRole("alert").waitFor({ state: "detached" });
   }
-  tolerated.away = false;
+  tolerated.outage = false;
   await api("PUT", "/v2/apps/away/web", { instances: 2 });
   await lead(page, "2 of 2 instances healthy.");
 });
 
-// The last one: from its first token on the server wants one for everything.
-await promise("who logs in by a token sees his part, and no button that he may not press", async () => {
+// This test runs last: once a token exists, the server requires one for every request.
+await test("a token shows only the apps and actions that it allows", async () => {
   await api("POST", "/v2/apps", web("/mine/web"));
   await api("POST", "/v2/apps", web("/yours/web"));
-  await eventually("they run", async () => (await api("GET", "/v2/apps/mine/web")).json.app.tasksHealthy === 1);
+  await eventually("the apps are running", async () => (await api("GET", "/v2/apps/mine/web")).json.app.tasksHealthy === 1);
   const root = (await api("POST", "/v3/tokens", { name: "root", role: "admin" })).json.token;
   const headers = { "Content-Type": "application/json", Authorization: `Bearer ${root}` };
-  const make = async (wish) => (await (await fetch(`${BASE}/v3/tokens`, { method: "POST", headers, body: JSON.stringify(wish) })).json()).token;
+  const make = async (options) => (await (await fetch(`${BASE}/v3/tokens`, { method: "POST", headers, body: JSON.stringify(options) })).json()).token;
   const [anna, ben] = [await make({ name: "anna", scope: "/mine" }), await make({ name: "ben", role: "operator" })];
 
   const page = await (await open(browser)).newPage();
@@ -841,7 +841,7 @@ await promise("who logs in by a token sees his part, and no button that he may n
   await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
   await page.locator("tbody").getByRole("link", { name: "web" }).click();
   await status(page, "Running");
-  assert.equal(await page.getByText("yours").count(), 0, "what she may not see is not there");
+  assert.equal(await page.getByText("yours").count(), 0, "apps outside the scope are hidden");
   for (const name of ["Scale", "Restart", "Suspend", "Lock", "Delete"]) {
     assert.equal(await page.getByRole("button", { name, exact: true }).count(), 0, name);
   }
@@ -859,11 +859,11 @@ await promise("who logs in by a token sees his part, and no button that he may n
   await page.getByRole("button", { name: "Scale", exact: true }).waitFor();
   await page.getByRole("link", { name: "Terminal" }).waitFor();
 
-  // What is revoked ends at once, also on an open page.
+  // Revoking a token logs the user out immediately, even on an open page.
   assert.equal((await fetch(`${BASE}/v3/tokens/ben`, { method: "DELETE", headers })).status, 204);
   await page.getByRole("heading", { name: "Log in" }).waitFor();
 });
 
 await browser.close();
-console.log(failed === 0 ? "all promises are kept" : `${failed} promises are broken; each thing that is waited for may take ${PATIENCE / 1000} s`);
+console.log(failed === 0 ? "all tests passed" : `${failed} tests failed; each wait times out after ${TIMEOUT_MS / 1000} s`);
 process.exit(failed === 0 ? 0 : 1);

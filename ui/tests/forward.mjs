@@ -1,4 +1,4 @@
-// Inside the browser's network: hands each connection to PORT on to SOCKET, until its stdin ends.
+// Runs in the browser's network namespace. Forwards connections from PORT to SOCKET until stdin closes.
 import { connect, createServer } from "node:net";
 import { pass } from "./pass.mjs";
 

@@ -1,25 +1,25 @@
-// Somebody who logs in by an identity provider: Chromium, a real provider, real members.
+// Tests OIDC login in Chromium, with a real identity provider and real servers.
 //
-//   node login.mjs page MEMBER MEMBER    logs in and out in the web UI of the first, and looks at that of the second
-//   node login.mjs device URL            lets a command line in, which has printed this address
+//   node login.mjs page SERVER SERVER    logs in to the first server's web UI, and logs out of the second's
+//   node login.mjs device URL            approves the CLI login that printed this URL
 //
-// `tests/tests/e2e/login.rs` starts both and the provider.
+// `tests/tests/e2e/login.rs` starts the servers and the provider.
 import assert from "node:assert/strict";
 import { chromium } from "playwright-core";
-import { FLAGS, PATIENCE, program } from "./browser.mjs";
+import { FLAGS, TIMEOUT_MS, chromiumPath } from "./browser.mjs";
 
-const browser = await chromium.launch({ executablePath: program(), args: FLAGS });
+const browser = await chromium.launch({ executablePath: chromiumPath(), args: FLAGS });
 
-/** A browser that has been nowhere yet. */
+/** Opens a page with no cookies or history. */
 async function fresh() {
   const context = await browser.newContext();
-  context.setDefaultTimeout(PATIENCE);
-  // The provider's pages want letters from the internet.
+  context.setDefaultTimeout(TIMEOUT_MS);
+  // The provider's pages load fonts from the internet.
   await context.route((url) => url.hostname !== "127.0.0.1", (route) => route.abort());
   return context.newPage();
 }
 
-/** Says at the provider's who it is, and that this is meant. */
+/** Signs in at the provider and gives consent. */
 async function signIn(page, name) {
   await page.getByPlaceholder("Enter any login").fill(name);
   await page.getByPlaceholder("and password").fill(name);
@@ -34,7 +34,7 @@ const tasks = {
     await ben.getByRole("button", { name: "Log in with Example ID" }).click();
     await signIn(ben, "ben");
     await ben.getByRole("alert").getByText("'ben@pay.example' has no access: no role is granted to the groups 'all'").waitFor();
-    assert.ok(!ben.url().includes("code="), "what is good once is not left in the address");
+    assert.ok(!ben.url().includes("code="), "the one-time code is removed from the URL");
 
     const page = await fresh();
     await page.goto(`${first}/ui/locks`);
@@ -44,15 +44,15 @@ const tasks = {
     const cookies = await page.context().cookies(first);
     const kept = cookies.find((it) => it.name === "ekiden-token");
     assert.deepEqual([kept.httpOnly, kept.sameSite], [true, "Strict"]);
-    assert.ok(kept.expires - Date.now() / 1000 < 12 * 3600 + 60, "as long as the login");
+    assert.ok(kept.expires - Date.now() / 1000 < 12 * 3600 + 60, "the cookie expires with the session");
     assert.equal(cookies.find((it) => it.name === "ekiden-login"), undefined);
-    // Cookies know no ports: this is the same login at another member.
+    // Cookies ignore ports, so the session also works on another server.
     await page.goto(`${second}/ui/about`);
     await page.getByText("You are anna@pay.example: deployer of /pay").waitFor();
     await page.getByRole("button", { name: "Log out", exact: true }).click();
     await page.getByRole("heading", { name: "Log in" }).waitFor();
-    const answer = await fetch(`${second}/v2/apps`, { headers: { Authorization: `Bearer ${kept.value}` } });
-    assert.equal(answer.status, 401, "and the token is good for nothing");
+    const response = await fetch(`${second}/v2/apps`, { headers: { Authorization: `Bearer ${kept.value}` } });
+    assert.equal(response.status, 401, "the token is revoked");
   },
   async device(url) {
     const page = await fresh();

@@ -1,6 +1,6 @@
-// Two connections as one.
+// Joins two connections.
 
-/** Passes everything on, both ways; when one ends or breaks, so does the other. */
+/** Forwards data in both directions. When one connection closes or fails, so does the other. */
 export function pass(one, other) {
   one.on("error", () => other.destroy());
   other.on("error", () => one.destroy());

@@ -194,7 +194,7 @@ fn rare_command(state: &State, dice: &mut SeededRng) -> (Principal, Command) {
 }
 
 fn degraded(node: NodeId, n: usize) -> Command {
-    let why = |it: bool| it.then(|| "it is so".to_owned());
+    let why = |it: bool| it.then(|| "a reason".to_owned());
     Command::Degrade { node, reason: why(n & 1 == 0), mute: why(n & 2 == 0), clock: None }
 }
 

@@ -326,8 +326,8 @@ impl World {
         match of_instance {
             None => ProbeOutcome::Refused("connection refused".to_owned()),
             Some(_) if mutants::is_injected(Mutant::BelievesEveryProbe) => ProbeOutcome::Success,
-            Some(it) if !it.is_healthy(self.now) => ProbeOutcome::Failure("answered 503".to_owned()),
-            Some(_) if wrong => ProbeOutcome::Failure("answered 404".to_owned()),
+            Some(it) if !it.is_healthy(self.now) => ProbeOutcome::Failure("returned 503".to_owned()),
+            Some(_) if wrong => ProbeOutcome::Failure("returned 404".to_owned()),
             Some(_) if missed || self.now > ends_at => ProbeOutcome::Failure("timed out".to_owned()),
             Some(_) => ProbeOutcome::Success,
         }

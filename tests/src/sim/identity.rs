@@ -150,7 +150,7 @@ impl World {
         mutants::enter(id);
         self.n_operations += 1;
         let principal = Principal::anonymous(format!("operator#{}", self.n_operations));
-        self.submit(id, &principal, command, super::leader::Requester::Nobody);
+        self.submit(id, &principal, command, super::leader::Requester::Internal);
         self.drain(id);
     }
 

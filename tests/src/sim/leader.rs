@@ -27,7 +27,8 @@ pub(super) enum Requester {
     Leader(LeaderProposal),
     /// An agent session.
     Session(u64),
-    Nobody,
+    /// The server itself, which expects no response.
+    Internal,
 }
 
 /// A user's read request.
@@ -80,7 +81,7 @@ impl World {
             }
         }
         if let Some(command) = announcement {
-            self.submit(id, &Principal::Member(id), &command, Requester::Nobody);
+            self.submit(id, &Principal::Member(id), &command, Requester::Internal);
         }
         self.pump(id);
     }
@@ -99,8 +100,8 @@ impl World {
         } else {
             life.member.moment(clocks)
         };
-        let believed = mutants::view(&life.state);
-        let state = believed.as_ref().unwrap_or(&life.state);
+        let view = mutants::view(&life.state);
+        let state = view.as_ref().unwrap_or(&life.state);
         life.sessions.tick(&life.state, Timestamp(self.now));
         let registered = |it: &NodeId| {
             life.sent.keys().any(|link| self.links.get(link).is_some_and(|l| self.nodes[l.node].id() == *it))
@@ -172,7 +173,7 @@ impl World {
         if mutants::is_injected(Mutant::ProposesTwice) && matches!(principal, Principal::User { .. }) {
             life.next_ticket += 1;
             let again = Ticket(life.next_ticket);
-            life.tickets.insert(again, Requester::Nobody);
+            life.tickets.insert(again, Requester::Internal);
             life.member.handle(Input::Submit(again, payload(principal, command)), now);
         }
     }
@@ -196,14 +197,14 @@ impl World {
     }
 
     /// Completes or rejects a read.
-    pub(super) fn finish_read(&mut self, id: u64, ticket: Ticket, answered: bool) {
+    pub(super) fn finish_read(&mut self, id: u64, ticket: Ticket, is_served: bool) {
         let Some(life) = self.servers.get_mut(&id).and_then(|it| it.process.as_mut()) else { return };
         let seen = life.member.applied().index;
         if let Some(question) = life.session_reads.remove(&ticket) {
-            let response = if answered { Ok(()) } else { Err(RequestError::NoLeader) };
+            let response = if is_served { Ok(()) } else { Err(RequestError::NoLeader) };
             return self.finish_session_request(id, question, &response, None);
         }
-        if let Some(ReadRequest { name, app, known }) = life.reads.remove(&ticket).filter(|_| answered) {
+        if let Some(ReadRequest { name, app, known }) = life.reads.remove(&ticket).filter(|_| is_served) {
             self.stats.reads += 1;
             // The bug serves a stale cached state.
             let remembers = mutants::is_injected(Mutant::AnswersFromMemory);
@@ -270,7 +271,7 @@ impl World {
                 };
                 self.finish_session_request(id, question, &response, refusal);
             }
-            Requester::Nobody => {}
+            Requester::Internal => {}
         }
     }
 

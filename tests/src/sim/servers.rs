@@ -450,7 +450,7 @@ impl World {
         }
         if let Some((index, state)) = output.compared {
             let sum = truncated_sha256(<State as StateMachine>::save(&state));
-            self.submit(id, &Principal::Member(id), &Command::Compared { member: id, index, sum }, Requester::Nobody);
+            self.submit(id, &Principal::Member(id), &Command::Compared { member: id, index, sum }, Requester::Internal);
         }
         let machine = self.servers.get(&id).and_then(|it| it.process.as_ref()).map(|it| it.member.machine());
         if any && machine.is_some_and(|it| it.has_diverged(id)) {

@@ -57,7 +57,7 @@ impl World {
         let node = self.nodes[n].id();
         let observations = foreign.map(gone).into_iter().collect();
         let command = Command::Report { node: node.clone(), observations, destroyed: Vec::new() };
-        self.submit(id, &Principal::Agent(node), &command, Requester::Nobody);
+        self.submit(id, &Principal::Agent(node), &command, Requester::Internal);
     }
 
     /// Tells the server that a connection has closed.

@@ -71,7 +71,7 @@ fn restore_from_backup_keeps_containers_running() {
 
     // Adopting the orphans does not restart them.
     let plan = run_cli(&cluster, &["orphan", "adopt", "--all", "--dry-run"]);
-    assert!(plan.code == 0 && plan.err.contains("/c  comes back with 1 orphan"), "{plan:?}");
+    assert!(plan.code == 0 && plan.err.contains("/c  is recreated with 1 orphan"), "{plan:?}");
     assert_eq!(orphans(), late, "a dry run changes nothing");
     let adopted = run_cli(&cluster, &["orphan", "adopt", "--all"]);
     assert_eq!(adopted.code, 0, "{adopted:?}");

@@ -27,13 +27,13 @@ fn open_breaker_blocks_replacement_until_forced() {
         it => Err(it),
     });
     let shown = run_cli(&cluster, &["breaker", "show"]);
-    assert!(shown.code == 0 && shown.err.contains("3 of 4 nodes are silent"), "{shown:?}");
+    assert!(shown.code == 0 && shown.err.contains("3 of 4 nodes have been unresponsive"), "{shown:?}");
     let alive = |it: &&Value| it["slaveId"] == "node-1" && it["state"] == "TASK_RUNNING";
     let n_alive = || cluster.app("/a")["tasks"].as_array().into_iter().flatten().filter(alive).count();
     assert!(n_alive() < 4, "instances on unresponsive nodes are not replaced");
 
     let forced = run_cli(&cluster, &["breaker", "force"]);
-    assert!(forced.code == 0 && forced.err.contains("given up: node-2, node-3, node-4"), "{forced:?}");
+    assert!(forced.code == 0 && forced.err.contains("marked lost: node-2, node-3, node-4"), "{forced:?}");
     eventually("the instances are replaced on the remaining node", seconds(40), || {
         if n_alive() == 4 { Ok(()) } else { Err(n_alive()) }
     });

@@ -47,7 +47,7 @@ fn deployment_outcomes_have_distinct_exit_codes() {
     assert_exit(&cluster, 0, &["app", "remove", "/huge", "--yes", "--wait"]);
 
     assert_exit(&cluster, 64, &["deploy"]);
-    assert_exit(&cluster, 64, &["no-such-verb"]);
+    assert_exit(&cluster, 64, &["no-such-command"]);
     assert_exit(&cluster, 64, &["app", "scale", "/demo/web", "many"]);
     for (id, place) in [("/bad", "/instances"), ("/Bad", "/id")] {
         let bad_json = write("bad.json", &json!({ "id": id, "instances": -1 }));
@@ -60,9 +60,9 @@ fn deployment_outcomes_have_distinct_exit_codes() {
     assert_exit(&cluster, 66, &["deployment", "rollback", "nothing"]);
 
     let [port] = free_ports();
-    let nobody = Cluster { http: SocketAddr::from(([127, 0, 0, 1], port)) };
-    let unreachable = assert_exit(&nobody, 69, &["app", "list"]);
-    assert!(unreachable.err.contains(&nobody.http.to_string()), "{unreachable:?}");
+    let closed = Cluster { http: SocketAddr::from(([127, 0, 0, 1], port)) };
+    let unreachable = assert_exit(&closed, 69, &["app", "list"]);
+    assert!(unreachable.err.contains(&closed.http.to_string()), "{unreachable:?}");
 }
 
 /// Updates a healthy app to a version that exits right away, and to one that never becomes healthy.
@@ -76,7 +76,7 @@ fn failed_deployment_prints_diagnostics() {
     let write = |name: &str, app: &Value| dev.scratch.write(name, app.to_string()).display().to_string();
     cluster.deploy(&web("/web", 1));
     for (fields, rolls_back, code, evidence) in [
-        (json!({ "args": ["--never-healthy"] }), "true", 5, "last health check: answered 503 Service Unavailable: "),
+        (json!({ "args": ["--never-healthy"] }), "true", 5, "last health check: returned 503 Service Unavailable: "),
         (
             json!({ "args": ["--never-healthy", "--exit-after-ms", "20"] }),
             "true",

@@ -97,7 +97,7 @@ fn preview_imports_snapshot_and_rejects_truncated_one() {
     let whole = fs::read(&data).expect("read snapshot");
     fs::write(&data, &whole[..whole.len() - 7]).expect("write snapshot");
     let refused = does(65, &["data", "reset", app, "--yes"]);
-    assert!(refused.err.contains("was cut short") && refused.err.contains("nothing was changed"), "{refused:?}");
+    assert!(refused.err.contains("is truncated") && refused.err.contains("nothing was changed"), "{refused:?}");
     has(app, "of-files");
     let list = does(0, &["data", "list", "files"]).out;
     assert!(list.contains("broken"), "{list}");
@@ -105,7 +105,7 @@ fn preview_imports_snapshot_and_rejects_truncated_one() {
     does(0, &[&new[..], &[&format!("files={}", taken[0])]].concat());
     eventually("explain reports the truncated snapshot", seconds(10), || {
         let why = does(0, &["explain", "/previews/pr-8/files"]);
-        if why.out.contains("was cut short") { Ok(()) } else { Err(why.out) }
+        if why.out.contains("is truncated") { Ok(()) } else { Err(why.out) }
     });
     fs::write(&data, &whole).expect("write snapshot");
     does(0, &["delay", "reset", "/previews/pr-8/files"]);

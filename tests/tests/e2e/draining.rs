@@ -102,7 +102,7 @@ fn drain_follows_plan_without_failed_requests() {
     assert_eq!(failures, [""; 0], "{drained:?}");
     assert!(requests > 100, "{requests}");
     assert_eq!(drained.code, 8, "one instance cannot move: {drained:?}");
-    assert!(drained.err.contains("/stays  1 instance cannot move: no other node takes it"), "{drained:?}");
+    assert!(drained.err.contains("/stays  1 instance cannot move: no other node can run it"), "{drained:?}");
 
     for (name, n) in APPS {
         let app = format!("/drain/{name}");
@@ -145,7 +145,7 @@ fn rebalance_fills_empty_node_without_failed_requests() {
     let on = |node: &str| cluster.get(&format!("/v3/nodes/{node}"))["nInstances"].as_u64();
     assert_eq!(on("node-2"), Some(0), "instances do not move without a rebalance");
     let output = run_cli(&cluster, &["rebalance", "--dry-run"]);
-    assert_eq!((output.code, output.err.matches("goes from node-1 to node-2").count()), (0, 3), "{output:?}");
+    assert_eq!((output.code, output.err.matches("moves from node-1 to node-2").count()), (0, 3), "{output:?}");
 
     let (filled, requests, failures) = under_load(&consul, &names.map(|it| format!("{it}-fill")), || {
         run_cli(&cluster, &["rebalance", "--yes", "--timeout", "2m"])

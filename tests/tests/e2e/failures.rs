@@ -172,8 +172,8 @@ fn assert_queued_with_reason(cluster: &Cluster) {
     assert_eq!(item["count"], 1, "{item}");
     let explained = cluster.get(&format!("/v3/apps{APP}/explain"));
     assert_eq!(explained["missing"], 1, "{explained}");
-    let is_told = explained["nextRetryAt"].is_string() || explained["reasons"] != json!([]);
-    assert!(is_told, "{explained}");
+    let has_reason = explained["nextRetryAt"].is_string() || explained["reasons"] != json!([]);
+    assert!(has_reason, "{explained}");
 }
 
 fn queued(cluster: &Cluster) -> Value {

@@ -106,7 +106,7 @@ fn unreliable_registry() -> String {
             let length = stream.read(&mut buffer).unwrap_or(0);
             let request = String::from_utf8_lossy(&buffer[..length]);
             busy_requests += usize::from(request.contains("/busy/"));
-            let error = |code: &str| json!({ "errors": [{ "code": code, "message": "not now" }] });
+            let error = |code: &str| json!({ "errors": [{ "code": code, "message": "try again later" }] });
             let (status, kind, body) = if request.contains("/private/") {
                 ("401 Unauthorized", "application/json", error("UNAUTHORIZED"))
             } else if request.contains("/limited/") || (request.contains("/busy/") && busy_requests <= 2) {

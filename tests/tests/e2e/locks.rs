@@ -23,7 +23,7 @@ fn lock_survives_failover_and_expires() {
     let update = write(&world.scratch, &with(web("/staging/web", 1), json!({ "env": { "GREETING": "ben" } })));
     let tried = |cluster: &Cluster| {
         let refused = assert_exit(cluster, 6, &["deploy", &update, "--as", "ben"]);
-        for part in ["'/staging/web' is locked by anna since 20", "as all of '/staging', until 20", ": load test"] {
+        for part in ["'/staging/web' is locked by anna since 20", "as part of '/staging', until 20", ": load test"] {
             assert!(refused.err.contains(part), "{part}: {refused:?}");
         }
     };
@@ -56,14 +56,14 @@ fn rollback_pin_blocks_next_deploy() {
     let bad = write(&dev.scratch, &version("bad"));
     assert_exit(&cluster, 0, &["deploy", &bad, "--as", "ci", "--wait"]);
 
-    let back = assert_exit(&cluster, 0, &["rollback", "/pay/web", "--reason", "answers 500", "--as", "anna", "--wait"]);
+    let back = assert_exit(&cluster, 0, &["rollback", "/pay/web", "--reason", "returns 500", "--as", "anna", "--wait"]);
     assert!(back.err.contains(&format!("pinned to version {good} by anna")), "{back:?}");
     assert_eq!(cluster.app("/pay/web")["env"]["GREETING"], "good");
     cluster.settled("/pay/web", 1);
 
     let refused = assert_exit(&cluster, 6, &["deploy", &bad, "--as", "ci"]);
     let named = format!("'/pay/web' is pinned to version {good} by anna");
-    assert!(refused.err.contains(&named) && refused.err.contains("answers 500"), "{refused:?}");
+    assert!(refused.err.contains(&named) && refused.err.contains("returns 500"), "{refused:?}");
     assert_exit(&cluster, 0, &["app", "scale", "/pay/web", "2", "--as", "ci", "--wait"]);
     let listed = assert_exit(&cluster, 0, &["locks"]);
     assert!(listed.out.contains("/pay/web") && listed.out.contains(&good), "{listed:?}");
@@ -85,7 +85,7 @@ fn change_waits_for_running_deployment() {
     assert_exit(&cluster, 0, &["deploy", &first]);
     assert_exit(&cluster, 6, &["app", "scale", "/web", "2"]);
     let waited = assert_exit(&cluster, 0, &["app", "scale", "/web", "2", "--wait-for-lock", "60s", "--wait"]);
-    assert!(waited.err.contains("waits: locked by a deployment that is under way; 1 in the line"), "{waited:?}");
+    assert!(waited.err.contains("waiting: locked by a running deployment; position 1 in the queue"), "{waited:?}");
     assert_eq!((cluster.tasks("/web").len(), &cluster.app("/web")["env"]["N"]), (2, &json!("1")));
 }
 

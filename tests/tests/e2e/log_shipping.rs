@@ -16,13 +16,13 @@ const DOCUMENTED: &str = include_str!("../../../deploy/logs/rsyslog.conf");
 fn collector() -> (u16, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("an address").port();
-    let (tell, reported) = channel();
+    let (sender, reported) = channel();
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
-            let tell = tell.clone();
+            let sender = sender.clone();
             let read = move |stream: TcpStream| {
                 for line in BufReader::new(stream).lines().map_while(Result::ok) {
-                    if tell.send(line).is_err() {
+                    if sender.send(line).is_err() {
                         return;
                     }
                 }

@@ -70,7 +70,7 @@ fn log_in(world: &World<3>, member: Cluster, file: &str) {
     browse(&["device", &address]);
     let status = login.wait_for_exit(seconds(60));
     assert!(
-        status.success() && login.log_text().contains("You are anna@pay.example, deployer of /pay"),
+        status.success() && login.log_text().contains("Logged in as anna@pay.example with role deployer on /pay"),
         "{}",
         login.log_text()
     );
@@ -114,7 +114,7 @@ fn oidc_login_and_logout() {
     let token = world.scratch.path("token").display().to_string();
     let output = run_cli(&follower, &["login", "--token-file", &token]);
     assert!(
-        output.code == 75 && output.err.contains("E0136") && output.err.contains("Example ID was not reached"),
+        output.code == 75 && output.err.contains("E0136") && output.err.contains("cannot reach Example ID"),
         "{}",
         output.err
     );

@@ -129,7 +129,7 @@ fn exited_container_log_is_complete() {
     let cluster = world.servers[0].cluster;
     let mut app = web("/dies", 1);
     app["container"]["docker"]["image"] = docker::image_with_shell().into();
-    app["cmd"] = "i=0; while test $i -lt 2000; do i=$((i+1)); echo line $i; done; echo -n the last word; exit 3".into();
+    app["cmd"] = "i=0; while test $i -lt 2000; do i=$((i+1)); echo line $i; done; echo -n unterminated line; exit 3".into();
     app["healthChecks"] = json!([]);
     app["args"] = Value::Null;
     app.as_object_mut().expect("an app").retain(|_, it| !it.is_null());
@@ -142,7 +142,7 @@ fn exited_container_log_is_complete() {
     eventually("the log is complete", seconds(10), || {
         let reported = text(&cluster, &format!("instance={task}"));
         let reported: Vec<_> = reported.lines().collect();
-        if reported.len() == 2_001 && reported[1_999] == "line 2000" && reported[2_000] == "the last word" {
+        if reported.len() == 2_001 && reported[1_999] == "line 2000" && reported[2_000] == "unterminated line" {
             return Ok(());
         }
         Err(format!("{} lines, the last is {:?}", reported.len(), reported.last()))

@@ -1,8 +1,8 @@
-"""What the client that Marathon's users have does, against Ekiden: every call must do what it says.
+"""Runs the Python Marathon client against Ekiden and checks the result of every call.
 
 usage: marathon_client.py URL IMAGE
 
-Exits with a traceback at the first call that does not.
+Exits with a traceback at the first failure.
 """
 
 import sys
@@ -23,7 +23,7 @@ def eventually(what, look, limit=60):
         seen = look()
         if seen:
             return seen
-        assert time.monotonic() < end, f"not within {limit} s: {what}"
+        assert time.monotonic() < end, f"timed out after {limit} s waiting for: {what}"
         time.sleep(0.05)
 
 
@@ -31,7 +31,7 @@ def main(url, image):
     client = MarathonClient(url, timeout=20)
     events = []
     threading.Thread(target=listen, args=(url, events), daemon=True).start()
-    eventually("the stream of events is attached", lambda: "event_stream_attached" in types(events))
+    eventually("the event stream is attached", lambda: "event_stream_attached" in types(events))
 
     assert b"pong" in client.ping(), client.ping()
     info = client.get_info()
@@ -45,19 +45,19 @@ def main(url, image):
     settled(client, 2)
     reads(client)
 
-    answer = client.scale_app(APP, instances=3)
-    assert set(answer) == {"version", "deploymentId"}, answer
+    response = client.scale_app(APP, instances=3)
+    assert set(response) == {"version", "deploymentId"}, response
     settled(client, 3)
     client.scale_app(APP, delta=-1)
     before = settled(client, 2)
 
     client.update_app(APP, MarathonApp(env={"GREETING": "from python"}, labels={"team": "client"}))
     after = settled(client, 2)
-    assert not before & after, "an update replaces all"
+    assert not before & after, "an update replaces all instances"
     updated = client.get_app(APP)
     assert updated.env == {"GREETING": "from python"} and updated.labels == {"team": "client"}, updated
 
-    # Read, changed, and written as a whole: what most scripts do.
+    # Most scripts read the app, change it and write the whole definition back.
     updated.cpus = 0.2
     client.update_app(APP, updated, minimal=False)
     after = settled(client, 2)
@@ -65,7 +65,7 @@ def main(url, image):
 
     client.restart_app(APP)
     restarted = settled(client, 2)
-    assert not after & restarted, "a restart replaces all"
+    assert not after & restarted, "a restart replaces all instances"
 
     versions = client.list_versions(APP)
     assert versions == sorted(versions, reverse=True) and len(versions) >= 6, versions
@@ -79,7 +79,7 @@ def main(url, image):
     groups(client, image)
     servers(client)
     kills(client, settled(client, 2))
-    refusals(client, image)
+    rejections(client, image)
     deployments(client, image)
     changes_as_soon_as_healthy(client, image)
 
@@ -109,7 +109,7 @@ def app(image, **fields):
 
 
 def settled(client, instances):
-    """Waits until so many instances are healthy and nothing is under way; returns their ids."""
+    """Waits until `instances` tasks are healthy and no deployment is in progress. Returns their ids."""
 
     def look():
         it = client.get_app(APP)
@@ -139,14 +139,14 @@ def reads(client):
 def several(client):
     before = settled(client, 2)
     one = client.get_app(APP)
-    answer = client.update_apps([MarathonApp(id=APP, labels={"several": "yes"}, instances=one.instances)])
-    assert "deploymentId" in answer, answer
-    assert settled(client, 2) == before, "labels alone replace nothing"
+    response = client.update_apps([MarathonApp(id=APP, labels={"several": "yes"}, instances=one.instances)])
+    assert "deploymentId" in response, response
+    assert settled(client, 2) == before, "changing only labels replaces no instance"
     assert client.get_app(APP).labels == {"several": "yes"}
 
 
 def groups(client, image):
-    """Made, read, changed, scaled, made what it was, deleted."""
+    """Creates, reads, updates, scales, rolls back and deletes a group."""
     def there(*apps):
         quiet = not client.list_deployments()
         return quiet and sorted(it.id for it in client.list_apps(app_id="/team")) == sorted(apps)
@@ -160,21 +160,21 @@ def groups(client, image):
     made = client.create_group(MarathonGroup(id="/team", apps=[member("/team/web", dependencies=["/team/db"])],
                                              groups=[inner]))
     assert set(made) == {"version", "deploymentId"}, made
-    eventually("the group is there", lambda: there("/team/db/one", "/team/web"))
+    eventually("the group is deployed", lambda: there("/team/db/one", "/team/web"))
     group = client.get_group("/team")
     assert group.id == "/team" and [it.id for it in group.apps] == ["/team/web"], group
     assert [it.id for it in group.groups] == ["/team/db"] and group.groups[0].apps[0].cpus == 0.1, group.groups
     assert {it.id for it in client.list_groups()} == {"/client", "/team"}, client.list_groups()
     version = made["version"]
     client.update_group("/team", MarathonGroup(apps=[member("/team/other")]))
-    eventually("what is not listed goes", lambda: there("/team/db/one", "/team/other"))
+    eventually("the omitted app is removed", lambda: there("/team/db/one", "/team/other"))
     client.scale_group("/team/db", 2)
-    eventually("it is scaled", lambda: not client.list_deployments() and client.get_app("/team/db/one").instances == 2)
+    eventually("the group is scaled", lambda: not client.list_deployments() and client.get_app("/team/db/one").instances == 2)
     client.rollback_group("/team", version)
-    eventually("it is what it was", lambda: there("/team/db/one", "/team/web"))
+    eventually("the group is rolled back", lambda: there("/team/db/one", "/team/web"))
     assert client.get_app("/team/db/one").instances == 1
     assert "deploymentId" in client.delete_group("/team")
-    eventually("it is gone", lambda: there() and [it.id for it in client.list_groups()] == ["/client"])
+    eventually("the group is removed", lambda: there() and [it.id for it in client.list_groups()] == ["/client"])
 
 
 def servers(client):
@@ -182,9 +182,9 @@ def servers(client):
     assert metrics["gauges"] and metrics["counters"], metrics
     assert client.list_event_subscriptions() == []
     for call, status in [
-        # Nowhere, unless the operator has named the place.
+        # The operator has not allowed this callback address.
         (lambda: client.create_event_subscription("http://127.0.0.1:9/"), 403),
-        # There is nobody to hand it to.
+        # There is no other server to become the leader.
         (lambda: client.delete_leader(), 503),
     ]:
         try:
@@ -192,27 +192,27 @@ def servers(client):
         except MarathonHttpError as error:
             assert error.status_code == status, error
         else:
-            raise AssertionError(f"not refused with {status}")
+            raise AssertionError(f"not rejected with {status}")
 
 
 def kills(client, tasks):
     one, other = sorted(tasks)
     killed = client.kill_task(APP, one)
     assert killed.id == one, killed
-    eventually("another takes its place", lambda: one not in settled(client, 2))
+    eventually("the task is replaced", lambda: one not in settled(client, 2))
     assert client.kill_given_tasks([other])
-    eventually("another takes its place", lambda: other not in settled(client, 2))
-    all_of_it = client.kill_tasks(APP)
-    assert len(all_of_it) == 2, all_of_it
-    gone = {it.id for it in all_of_it}
-    eventually("others take their places", lambda: not gone & settled(client, 2))
+    eventually("the task is replaced", lambda: other not in settled(client, 2))
+    all_killed = client.kill_tasks(APP)
+    assert len(all_killed) == 2, all_killed
+    gone = {it.id for it in all_killed}
+    eventually("all tasks are replaced", lambda: not gone & settled(client, 2))
     left = settled(client, 2)
     client.kill_task(APP, sorted(left)[0], scale=True)
     assert settled(client, 1) == {sorted(left)[1]}
     assert client.get_app(APP).instances == 1
 
 
-def refusals(client, image):
+def rejections(client, image):
     for call, status in [
         (lambda: client.get_app("/client/nowhere"), 404),
         (lambda: client.delete_deployment("none"), 404),
@@ -226,25 +226,25 @@ def refusals(client, image):
         except MarathonHttpError as error:
             assert error.status_code == status and error.error_message, error
         else:
-            raise AssertionError(f"not refused with {status}")
+            raise AssertionError(f"not rejected with {status}")
 
 
 def deployments(client, image):
-    """One that cannot end: it waits in the queue, says why, and is taken back."""
+    """Checks that a deployment that cannot be placed waits in the queue and can be rolled back."""
     constraint = MarathonConstraint("hostname", "LIKE", "no-such-node")
     client.create_app("/client/stuck", app(image, instances=1, constraints=[constraint]))
-    item = eventually("the queue has it", lambda: client.list_queue())[0]
+    item = eventually("the app is in the queue", lambda: client.list_queue())[0]
     assert item.app.id == "/client/stuck" and item.count == 1 and item.delay.overdue, item
     client.reset_delay("/client/stuck")
     (deployment,) = client.list_deployments()
     assert deployment.current_actions and deployment.total_steps >= 1, deployment
     assert "deploymentId" in client.delete_deployment(deployment.id)
-    eventually("it is taken back", lambda: [it.id for it in client.list_apps()] == [APP])
-    eventually("nothing is under way", lambda: client.list_deployments() == [])
+    eventually("the deployment is rolled back", lambda: [it.id for it in client.list_apps()] == [APP])
+    eventually("no deployment is in progress", lambda: client.list_deployments() == [])
 
 
 def changes_as_soon_as_healthy(client, image):
-    """A script that waits only for healthy instances is not locked out while the deployment waits out min_live."""
+    """A script that waits only for healthy instances is not locked out during the minimum healthy time."""
     eager = "/client/eager"
 
     def healthy(instances):
@@ -256,14 +256,14 @@ def changes_as_soon_as_healthy(client, image):
     healthy(2)
     client.update_app(eager, MarathonApp(env={"GREETING": "again"}))
     client.delete_app(eager, force=True)
-    eventually("all deployments have ended", lambda: client.list_deployments() == [])
+    eventually("all deployments have finished", lambda: client.list_deployments() == [])
 
 
 def listen(url, events):
     try:
         for event in MarathonClient(url).event_stream():
             events.append(event)
-    except Exception as error:  # The main thread looks.
+    except Exception as error:  # The main thread checks for errors.
         events.append(error)
 
 

@@ -1,8 +1,8 @@
-"""What the client that Marathon's users have does with a token, as it does it with a password.
+"""Checks that the Python Marathon client can authenticate with a token, also in place of a password.
 
 usage: marathon_user.py URL TOKEN IMAGE
 
-The token is a deployer's of /pay. Exits with a traceback at the first call that does not do what it says.
+The token must have the deployer role on /pay. Exits with a traceback at the first failure.
 """
 
 import sys
@@ -13,13 +13,13 @@ from marathon.models import MarathonApp
 from marathon.models.container import MarathonContainer, MarathonContainerPortMapping, MarathonDockerContainer
 
 
-def refused(status, call):
+def rejected(status, call):
     try:
         call()
     except MarathonHttpError as error:
         assert error.status_code == status, error
     else:
-        raise AssertionError(f"not refused with {status}")
+        raise AssertionError(f"not rejected with {status}")
 
 
 def main(url, token, image):
@@ -32,21 +32,21 @@ def main(url, token, image):
         MarathonClient(url, username="ci", password=token, timeout=20),
         MarathonClient(url, auth_token=token, timeout=20),
     ]):
-        assert client.list_apps() == [], "others' apps are not there"
+        assert client.list_apps() == [], "apps outside the scope are hidden"
         name = f"/pay/web-{n}"
         assert client.create_app(name, MarathonApp(**app)).id == name
         end = time.monotonic() + 60
         while client.get_app(name).tasks_running != 1:
             assert time.monotonic() < end, client.get_app(name)
             time.sleep(0.1)
-        refused(403, lambda: client.create_app("/other/new", MarathonApp(**app)))
-        refused(404, lambda: client.get_app("/other/web"))
+        rejected(403, lambda: client.create_app("/other/new", MarathonApp(**app)))
+        rejected(404, lambda: client.get_app("/other/web"))
         client.delete_app(name, force=True)
         while client.list_apps() or client.list_deployments():
             assert time.monotonic() < end, client.list_apps()
             time.sleep(0.1)
-    refused(401, MarathonClient(url, timeout=20).list_apps)
-    refused(401, MarathonClient(url, username="ci", password="wrong", timeout=20).list_apps)
+    rejected(401, MarathonClient(url, timeout=20).list_apps)
+    rejected(401, MarathonClient(url, username="ci", password="wrong", timeout=20).list_apps)
 
 
 if __name__ == "__main__":

@@ -75,7 +75,7 @@ fn changing_health_checks_never_replaces_instances() {
     };
     let put = cluster.put(APP, &asking("/nowhere"));
     let why = wait_for_failure(&cluster, text(&put["deploymentId"]), &before);
-    assert!(why.contains("answered 404"), "{why}");
+    assert!(why.contains("returned 404"), "{why}");
     cluster.wait_for_deployments();
     cluster.put(APP, &asking("/"));
     let after: Vec<String> = cluster.settled(APP, 2).into_iter().map(|it| it.id).collect();

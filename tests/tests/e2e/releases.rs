@@ -41,7 +41,7 @@ fn release_is_created_and_promoted() {
     fs::write(dir.join("ekiden.yaml"), FILE).expect("write app file");
     git(&["init", "--quiet"]);
     git(&["add", "."]);
-    git(&["commit", "--quiet", "--message", "feat: the first of all"]);
+    git(&["commit", "--quiet", "--message", "feat: initial version"]);
 
     let create = || run_cli_in(&cluster, dir, &["release", "create", "--out", "made"]);
     let first = create();
@@ -52,7 +52,7 @@ fn release_is_created_and_promoted() {
     assert_eq!(create().out.trim(), "0.2.0");
     let notes = fs::read_to_string(dir.join("made/release.md")).expect("notes");
     assert!(notes.contains("## New\n\n- api: sorting") && notes.contains("- rounding"), "{notes}");
-    assert!(!notes.contains("the first of all"), "the notes list only new commits: {notes}");
+    assert!(!notes.contains("initial version"), "the notes list only new commits: {notes}");
 
     for to in ["production", "staging"] {
         let promoted = run_cli_in(&cluster, dir, &["promote", "0.2.0", "--to", to, "--wait"]);

@@ -103,7 +103,7 @@ fn rejects_second_agent_with_same_name() {
     world.agent("second", "node-1", "");
     eventually("the second agent logs the name conflict", seconds(20), || {
         let output = world.agents[1].log_text();
-        if output.contains("node-1") && output.contains("another agent") { Ok(()) } else { Err(output) }
+        if output.contains("node-1") && output.contains("is in use by an active agent") { Ok(()) } else { Err(output) }
     });
     assert_eq!(cluster.settled("/web", 2), tasks, "the first agent's instances are untouched");
     assert_eq!(cluster.get("/v3/nodes")["nodes"].as_array().map(Vec::len), Some(1));
@@ -163,7 +163,7 @@ fn removed_node_is_rejected_until_it_rejoins() {
     world.agents[0].signal("CONT");
     eventually("the agent logs how to rejoin", seconds(20), || {
         let output = world.agents[0].log_text();
-        if output.contains("was revoked") && output.contains("invite agent --node-id ") { Ok(()) } else { Err(output) }
+        if output.contains("was revoked") && output.contains("join-token agent --node-id ") { Ok(()) } else { Err(output) }
     });
     world.restart_agent(0);
     eventually("the agent is still rejected after a restart", seconds(20), || {
@@ -192,7 +192,7 @@ fn certificates_renew_and_expiry_stops_no_container() {
         world.restart_with_clock_ahead(day);
         eventually("the agent renews its certificate", seconds(40), || {
             let output = world.agents[0].log_text();
-            if output.matches("the certificate is renewed").count() == n { Ok(()) } else { Err(output) }
+            if output.matches("renewed the certificate").count() == n { Ok(()) } else { Err(output) }
         });
     }
 
@@ -203,7 +203,7 @@ fn certificates_renew_and_expiry_stops_no_container() {
     });
     eventually("the agent logs how to rejoin", seconds(20), || {
         let output = world.agents[0].log_text();
-        if output.contains("not good any more") && output.contains("invite agent --node-id ") {
+        if output.contains("is expired or not yet valid") && output.contains("join-token agent --node-id ") {
             Ok(())
         } else {
             Err(output)
@@ -259,7 +259,7 @@ fn assert_followers_forward(world: &World<3>, leader: usize) {
         let passed_on = follower.send("GET", "/v2/apps", &Value::Null);
         assert_eq!((passed_on.status, passed_on.header("x-marathon-leader")), (200, Some(&*leader_url)), "{passed_on}");
         assert!(passed_on.header("x-marathon-via").is_some(), "{:?}", passed_on.headers);
-        let id = format!("/told/by-{n}");
+        let id = format!("/events/via-{n}");
         world.servers[leader].cluster.post("/v2/apps", &web(&id, 0));
         let reported = follower.send("GET", &format!("/v3/events?app={id}&type=app-created"), &Value::Null);
         assert!(reported.header("x-marathon-via").is_none() && reported.text().contains(&id), "{}", reported.text());

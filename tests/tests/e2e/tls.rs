@@ -44,7 +44,7 @@ fn clients_with_ca_use_tls_with_any_server() {
 
     // A plaintext request is rejected with an explanation.
     let refused = http::get(follower.http, "/v2/apps").expect("a response");
-    assert!(refused.status == 400 && refused.text().contains("ask https://ekiden/v2/apps"), "{refused}");
+    assert!(refused.status == 400 && refused.text().contains("use https://ekiden/v2/apps"), "{refused}");
     // Server status is collected over cluster RPC too.
     let all = ask(follower, "/v3/members", &Value::Null).expect("a response");
     let silent = all["members"].as_array().expect("members").iter().filter(|it| it["status"] == "unreachable").count();
@@ -118,13 +118,13 @@ fn ca_rotation_fails_no_request() {
         });
         let (after, both) = ca(&world, 1, &["rotate", "--within", "45s"]);
         assert!(after != before && both.matches("BEGIN CERTIFICATE").count() == 2, "{before} {after}: {both}");
-        let believed = |it: Cluster| -> Result<u64, String> {
+        let trusted_cas = |it: Cluster| -> Result<u64, String> {
             let text = ask(&known, it, "/metrics/prometheus", &Value::Null)?;
             number(&text, "ekiden_link_authorities")
         };
         let of_agent =
             || number(&http::get(agent, "/metrics").map_err(|it| it.to_string())?.text(), "ekiden_agent_authorities");
-        let all = || -> Result<Vec<u64>, String> { members.into_iter().map(believed).chain([of_agent()]).collect() };
+        let all = || -> Result<Vec<u64>, String> { members.into_iter().map(trusted_cas).chain([of_agent()]).collect() };
         eventually("servers and agents trust both CAs", seconds(40), || {
             let all = all()?;
             if all == [2; 4] { Ok(()) } else { Err(format!("{all:?}")) }

@@ -52,7 +52,7 @@ impl<const N: usize> World<N> {
         Self::of(program, IpAddr::from([127, 0, 0, 1]), "")
     }
 
-    /// Like `reached_at`, with extra sections in each server's config file.
+    /// Like `start_on`, with extra sections in each server's config file.
     pub(crate) fn set_up(host: IpAddr, sections: &str) -> Self {
         Self::of(ekiden(), host, sections)
     }

@@ -295,12 +295,12 @@ fn converges_after_faults_without_losing_writes() {
             }
             faults.iter().rev().for_each(|it| it.heal());
         });
-        let (healing, mut is_told) = (Instant::now(), false);
+        let (healing, mut is_reported) = (Instant::now(), false);
         let ((), took) = timed("the cluster converges again", HEAL_TIMEOUT, || {
             let trouble = lab.check_converged();
             if let Err(trouble) = &trouble
                 && healing.elapsed() > REPORT_AFTER
-                && !std::mem::replace(&mut is_told, true)
+                && !std::mem::replace(&mut is_reported, true)
             {
                 print_measurement("not converged yet", trouble);
             }
@@ -321,10 +321,10 @@ fn converges_after_faults_without_losing_writes() {
             *kinds.entry(fault.kind()).or_default() += 1;
         }
     }
-    let (answered, in_vain) = (caller.succeeded.load(Ordering::Relaxed), caller.failed.load(Ordering::Relaxed));
+    let (succeeded, failed) = (caller.succeeded.load(Ordering::Relaxed), caller.failed.load(Ordering::Relaxed));
     print_measurement("rounds", format!("{n_rounds}; slowest recovery {longest:.1?}; faults: {kinds:?}"));
     print_measurement("containers verified to have survived a round", n_spared);
     print_measurement("linearizable", format!("{n_writes} writes and {n_reads} reads"));
-    print_measurement("requests through Consul during faults", format!("{answered} succeeded, {in_vain} failed"));
+    print_measurement("requests through Consul during faults", format!("{succeeded} succeeded, {failed} failed"));
     assert!(longest <= HEALS_WITHIN, "a round took {longest:.1?} to recover; the limit is {HEALS_WITHIN:?}");
 }

@@ -64,7 +64,7 @@ fn node_without_power(lab: &Lab, round: u64) -> Duration {
     print_measurement(&format!("failover after powering off host {victim}{leads}"), format!("{took:.2?}"));
     for it in (1..=N).filter(|it| *it != victim) {
         let output = std::fs::read_to_string(format!("{}/agent.log", lab.host_dir(it))).expect("an agent's log");
-        let last = output.lines().rfind(|it| it.contains("taken in by the leader")).unwrap_or_default();
+        let last = output.lines().rfind(|it| it.contains("connected to the leader")).unwrap_or_default();
         assert!(last.ends_with("relayed=false"), "host {it} uses a relay although it can reach the leader: {last}");
     }
     eventually("the stale Consul entries are gone", seconds(60), || {

@@ -29,8 +29,8 @@ impl ConsulClient {
             n += 1;
             let one =
                 there.iter().nth(n % there.len().max(1)).and_then(|(host, port)| format!("{host}:{port}").parse().ok());
-            let is_answered = one.is_some_and(|it| http::get(it, "/env").is_ok_and(|it| it.status == 200));
-            let count = if is_answered { &self.succeeded } else { &self.failed };
+            let is_ok = one.is_some_and(|it| http::get(it, "/env").is_ok_and(|it| it.status == 200));
+            let count = if is_ok { &self.succeeded } else { &self.failed };
             count.fetch_add(1, Ordering::Relaxed);
             thread::sleep(Duration::from_millis(20));
         }
@@ -90,8 +90,8 @@ fn replaces_lost_host_without_failed_requests() {
         assert_eq!(user.failed(), 0, "no request failed during the replacement");
     });
     assert!(user.succeeded.load(Ordering::Relaxed) > 50, "the client sent enough requests");
-    let (answered, refused) = (user.succeeded.load(Ordering::Relaxed), user.failed());
-    print_measurement("replacement of a lost host", format!("{answered} requests succeeded, {refused} failed"));
+    let (succeeded, failed) = (user.succeeded.load(Ordering::Relaxed), user.failed());
+    print_measurement("replacement of a lost host", format!("{succeeded} requests succeeded, {failed} failed"));
 }
 
 fn docker_responds(lab: &Lab, n: u64) -> Result<(), String> {

@@ -78,7 +78,7 @@ fn consul_endpoints(n: u64, app: &str) -> Result<Endpoints, String> {
     consul_endpoints_with_mode(n, app, "stale")
 }
 
-/// Like `named`, with a Consul consistency mode.
+/// Like [`consul_endpoints`], with a Consul consistency mode.
 fn consul_endpoints_with_mode(n: u64, app: &str, mode: &str) -> Result<Endpoints, String> {
     query_consul(n, app, mode).map(|it| it.0)
 }
