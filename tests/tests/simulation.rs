@@ -40,20 +40,20 @@ fn for_each<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec
 }
 
 /// Returns each violation with the command that replays it.
-fn violations(verdicts: &[RunResult]) -> Vec<String> {
-    let broken = verdicts.iter().filter_map(|it| Some((it.seed, it.violation.as_ref()?)));
+fn violations(results: &[RunResult]) -> Vec<String> {
+    let broken = results.iter().filter_map(|it| Some((it.seed, it.violation.as_ref()?)));
     broken.map(|(seed, violation)| format!("{violation}\n    replay: make sim SEED={seed}")).collect()
 }
 
 #[test]
 fn invariants_hold_in_short_runs() {
     let seeds: Vec<u64> = (1..=SHORT_RUNS).collect();
-    let verdicts = for_each(&seeds, |seed| simulate(*seed, None, false));
-    let complaints = violations(&verdicts);
-    assert!(complaints.is_empty(), "{} runs violated an invariant:\n{}", complaints.len(), complaints.join("\n"));
+    let results = for_each(&seeds, |seed| simulate(*seed, None, false));
+    let failures = violations(&results);
+    assert!(failures.is_empty(), "{} runs violated an invariant:\n{}", failures.len(), failures.join("\n"));
 
     // An idle run satisfies every invariant, so check that enough happened.
-    let all: RunStats = verdicts.iter().map(|it| it.stats).sum();
+    let all: RunStats = results.iter().map(|it| it.stats).sum();
     println!("{SHORT_RUNS} runs: {all}");
     assert!(all.faults > 10 * SHORT_RUNS, "too few faults");
     assert!(all.starts > 20 * SHORT_RUNS, "too few containers");
@@ -69,10 +69,10 @@ fn invariants_hold_in_short_runs() {
 #[test]
 fn invariants_hold_in_long_runs() {
     let seeds: Vec<u64> = (FIRST_LONG_SEED + 1..).filter(|it| *it != SLOW_SEED).take(LONG_RUNS as usize).collect();
-    let verdicts = for_each(&seeds, |seed| simulate(*seed, None, false));
-    let complaints = violations(&verdicts);
-    assert!(complaints.is_empty(), "{} runs violated an invariant:\n{}", complaints.len(), complaints.join("\n"));
-    let all: RunStats = verdicts.iter().map(|it| it.stats).sum();
+    let results = for_each(&seeds, |seed| simulate(*seed, None, false));
+    let failures = violations(&results);
+    assert!(failures.is_empty(), "{} runs violated an invariant:\n{}", failures.len(), failures.join("\n"));
+    let all: RunStats = results.iter().map(|it| it.stats).sum();
     println!("{LONG_RUNS} long runs: {all}");
     assert!(all.simulated_ms > HOURS * 3_600_000, "too few hours");
     assert!(all.faults > 10 * HOURS, "too few faults");
@@ -83,10 +83,10 @@ fn invariants_hold_in_long_runs() {
 #[test]
 fn release_commands_jobs_and_previews_keep_their_invariants() {
     let seeds: Vec<u64> = tests::sim::stack::SEEDS.take(40).collect();
-    let verdicts = for_each(&seeds, |seed| simulate(*seed, None, false));
-    let complaints = violations(&verdicts);
-    assert!(complaints.is_empty(), "{}", complaints.join("\n"));
-    let all: RunStats = verdicts.iter().map(|it| it.stats).sum();
+    let results = for_each(&seeds, |seed| simulate(*seed, None, false));
+    let failures = violations(&results);
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    let all: RunStats = results.iter().map(|it| it.stats).sum();
     assert!(all.starts > 10 * seeds.len() as u64, "too few containers: {all}");
 }
 
@@ -117,8 +117,8 @@ fn regression_seeds_pass() {
     let text = include_str!("../seeds/regress.txt");
     let first = |line: &str| line.split_whitespace().next().and_then(|it| it.parse().ok());
     let seeds: Vec<u64> = text.lines().filter(|it| !it.starts_with('#')).filter_map(first).collect();
-    let complaints = violations(&for_each(&seeds, |seed| simulate(*seed, None, false)));
-    assert!(complaints.is_empty(), "{}", complaints.join("\n"));
+    let failures = violations(&for_each(&seeds, |seed| simulate(*seed, None, false)));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
@@ -132,23 +132,23 @@ fn runs_are_deterministic() {
 }
 
 /// Returns a seed for which an expected checker detects the bug. Tries `last`, the seed that worked last time, first.
-fn find(mutant: Mutant, promises: &[&str], last: u64) -> Option<u64> {
+fn find(mutant: Mutant, checkers: &[&str], last: u64) -> Option<u64> {
     std::iter::once(last).chain(1..=SEEDS_PER_MUTANT).find(|seed| {
         let violation = simulate(*seed, Some(mutant), false).violation;
-        violation.is_some_and(|it| promises.contains(&it.invariant))
+        violation.is_some_and(|it| checkers.contains(&it.invariant))
     })
 }
 
 #[test]
 fn every_injected_bug_is_detected() {
-    let found = for_each(Mutant::ALL, |(mutant, promises, last)| find(*mutant, promises, *last));
+    let found = for_each(Mutant::ALL, |(mutant, checkers, last)| find(*mutant, checkers, *last));
     let lost: Vec<_> = Mutant::ALL.iter().zip(found).filter(|it| it.1.is_none()).map(|it| it.0).collect();
     assert!(lost.is_empty(), "not detected in {SEEDS_PER_MUTANT} runs: {lost:?}");
 }
 
 #[test]
 fn every_checker_has_an_injected_bug() {
-    let promises = [
+    let checkers = [
         "agreement",
         "durability",
         "freshness",
@@ -179,8 +179,8 @@ fn every_checker_has_an_injected_bug() {
         "triggers",
         "hostnames",
     ];
-    for promise in promises {
-        assert!(Mutant::ALL.iter().any(|it| it.1.first() == Some(&promise)), "{promise} has no injected bug");
+    for checker in checkers {
+        assert!(Mutant::ALL.iter().any(|it| it.1.first() == Some(&checker)), "{checker} has no injected bug");
     }
 }
 
