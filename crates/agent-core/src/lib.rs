@@ -1,8 +1,19 @@
-//! The agent's decision logic and its protocol with the scheduler.
+//! The agent's decision logic, as a pure state machine.
 //!
-//! The scheduler sends [`Assignment`]s and the agent responds with [`Observation`]s. [`Agent`] is a pure state machine
-//! that turns an [`Input`] and the time into [`Output`]s, and [`next`] makes every decision about a container.
-//! `crates/agent` executes the outputs against Docker, and the simulator against a fake.
+//! The leader sends [`model::protocol::Assignment`]s and the agent responds with [`model::protocol::Observation`]s.
+//! [`Agent`] turns an [`Input`] and the time into [`Output`]s. The `agent` crate executes the outputs against Docker,
+//! and the simulation against a fake.
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | `machine`, `effect` | The state machine, and its inputs and outputs |
+//! | `plan` | [`next`], the decision table for one container |
+//! | `tracked_instance`, `pod` | The state of an instance and of its containers |
+//! | `health`, `readiness` | Scheduling and evaluating checks |
+//! | `assembler`, `reporter` | Receiving assignments and building reports |
+//! | `dial` | Choosing the server to connect to |
+//! | `daemon_status` | The Docker daemon's availability |
+//! | `volumes`, [`images`] | Volume directories and image garbage collection |
 
 mod assembler;
 mod daemon_status;

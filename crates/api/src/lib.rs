@@ -1,25 +1,28 @@
-//! The HTTP API and the cluster RPC transport.
+//! The HTTP API: the Marathon-compatible `/v2` and the native `/v3`.
 //!
-//! Clients use JSON over HTTP: the Marathon-compatible `/v2` and the native `/v3`. Servers and agents exchange
-//! MessagePack frames. This crate maps both to [`cluster`]'s types and makes no scheduling decisions.
+//! Handlers parse requests with [`wire`], submit commands through [`control::ControlPlane`], and make no scheduling
+//! decisions. Each feature module declares its routes in its own `routes.rs`.
 //!
-//! | Module | Contents |
+//! | Feature | Routes |
 //! |---|---|
-//! | [`control`] | The interface to the control plane |
-//! | [`routes`] | The route table |
-//! | [`parse`], [`render`] | Conversion between JSON and cluster types |
-//! | [`v2`], [`v3`] | JSON types |
-//! | [`codes`], `problem` | `/v3` error responses |
-//! | [`definition`] | Offline parsing of definitions |
-//! | [`ui`] | Static files of the web UI |
-//! | [`user`], `access`, `scoped` | Authentication, authorization and scoped views |
-//! | [`limits`] | Request size limits |
-//! | [`server`], `proxy` | The HTTP server, and forwarding to the leader |
-//! | [`outbound`] | Proxy settings for outbound HTTP requests |
-//! | `audit`, `archive` | The audit log and the deployment archive |
-//! | [`snapshot`], [`backups`] | Snapshots and scheduled backups |
-//! | `wait_queue` | Requests that wait for locks and deployments |
-//! | [`link`] | Cluster RPC framing |
+//! | `apps` | Apps, pods, groups and instances |
+//! | `deployments` | Deployments, dry runs and locks |
+//! | `delivery` | Releases, environments and performance reports |
+//! | `nodes` | Cordons, drains, rebalancing and orphans |
+//! | `servers` | Membership, leadership, backups and log levels |
+//! | `storage` | Volumes, data snapshots and imports |
+//! | `secrets` | Secrets and run policies |
+//! | `observability` | Events, logs, resource usage and exec |
+//! | `auth` | Tokens, sessions and the audit log; also authorizes every request |
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | [`server`] | The accept loop and connection limits |
+//! | [`route`], [`router`] | Route declarations, dispatch and the OpenAPI document |
+//! | [`transport`] | Requests, responses, errors, forwarding to the leader and the web UI's files |
+//! | `context`, `scoped` | The handlers' state ([`Api`]), and the control plane restricted to a token's scope |
+//! | [`shared`] | Caches, metrics, scheduled backups and other long-lived services |
+//! | [`login`], `images` | The OIDC client, and resolving image tags to digests |
 
 mod apps;
 mod auth;

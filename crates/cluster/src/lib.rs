@@ -1,31 +1,22 @@
-//! Ekiden's decision logic, as a pure state machine.
+//! The control plane's decision logic, as a pure state machine.
 //!
 //! Desired state (apps) and observed state (agent reports) enter as [`Command`]s. [`State::apply`] applies one log
 //! entry, and [`plan()`] compares desired with observed state to choose the next steps. This crate performs no I/O,
 //! reads no clock, uses no randomness and never iterates in an unspecified order. Its `clippy.toml` and the workspace's
-//! tidy test enforce this.
+//! tidy test enforce this. It re-exports the data types of [`model`].
 //!
-//! | Module | Contents |
+//! | Module | Purpose |
 //! |---|---|
-//! | [`model`] | data types: app, instance, node, deployment, constraint, health check |
-//! | [`command`], [`event`] | inputs and outputs of the state machine |
-//! | [`mod@apply`] | state transitions |
-//! | [`mod@plan`], [`rollout`], [`place`] | planning, rolling updates and placement |
-//! | [`relief`] | throttling the replacement of unhealthy instances |
-//! | [`pattern`] | regular expressions for LIKE and UNLIKE |
-//! | [`status`] | app status |
-//! | [`secrets`] | secret access and versions |
-//! | [`explain`] | explanations of waiting apps and deployments |
-//! | [`remedy`], [`rehearsal`] | placement suggestions and the dry-run engine |
-//! | [`foresight`] | predicted effects of a change |
-//! | [`release_stats`] | release statistics |
-//! | [`gain`], [`rebalancing`] | rebalancing |
-//! | [`copies`] | copying apps into environments |
-//! | [`wait_queue`] | the queue of blocked changes |
-//! | [`restored`] | restoring from a backup |
-//! | [`adoption`] | adopting orphans |
-//! | [`agent`] | the agent state machine |
-//! | [`catalog`] | Consul registrations |
+//! | [`command`], [`event`], `rejected` | The state machine's inputs, outputs and errors |
+//! | [`state`] | The replicated state, its indexes and its queries |
+//! | [`mod@apply`] | State transitions |
+//! | [`scheduling`] | Planning, rolling updates, placement, app status and explanations |
+//! | [`liveness`] | Failure detection and the node-loss circuit breaker |
+//! | [`dry_run`] | Predicted effects of deploys, drains, rebalancing and adoption |
+//! | [`copies`] | Copying apps into environments |
+//! | [`restored`] | Restoring the state from a backup |
+//! | [`release_stats`] | Release lead times |
+//! | `work` | Work counters for complexity tests |
 
 pub mod command;
 pub mod dry_run;

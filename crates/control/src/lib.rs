@@ -1,4 +1,7 @@
-//! The interface between `api` and `scheduler`.
+//! The interface between the HTTP API and the control plane.
+//!
+//! `api` calls [`ControlPlane`] to submit commands, read the state, subscribe to events and query agents. `scheduler`
+//! implements it, so neither crate depends on the other. [`snapshot`] defines the file format of cluster backups.
 
 pub mod snapshot;
 

@@ -1,10 +1,13 @@
 //! Outbound HTTP that honours `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`.
 //!
-//! - `routes`: which proxy, if any, a URL uses.
-//! - `hop`: connections to and through one proxy.
-//! - `client`: an HTTP client built on both.
+//! | Module | Purpose |
+//! |---|---|
+//! | `routes` | [`Proxies`], which selects the proxy for a URL |
+//! | `hop` | Connections to and through one [`Proxy`] |
+//! | `client` | [`Client`], an HTTP client built on both |
+//! | [`tls`] | TLS settings for HTTPS clients and the API server |
 //!
-//! Health checks, Consul, Docker and cluster RPC do not use this module, so they always connect directly.
+//! Health checks, Consul, Docker and cluster RPC do not use these proxies, so they always connect directly.
 
 mod client;
 mod hop;

@@ -2,12 +2,13 @@
 //!
 //! A frame is a 4-byte big-endian length (at most [`MAX_FRAME_BYTES`]) followed by one value. Servers and agents share
 //! a port. The first frame of a connection is a [`Greeting`] that selects the protocol; the client's certificate
-//! identifies it. Later frames are Raft messages between servers, or [`model::protocol::FromAgent`] and
-//! [`model::protocol::ToAgent`].
+//! identifies it. Later frames are Raft messages between servers, or the agent messages of `model::protocol`.
 //!
 //! Frames arrive in order and are never skipped: any protocol error closes the connection, and the client reconnects.
-//! The receiver sets the frame size limit ([`Link::set_max_frame_bytes`]) and shares a [`Budget`] across its connections. The sender
-//! rejects frames that no receiver would accept.
+//! The receiver sets the frame size limit ([`Link::set_max_frame_bytes`]) and shares a [`Budget`] across its
+//! connections. The sender rejects frames that no receiver would accept.
+//!
+//! [`causes`] formats an error with its chain of causes.
 
 pub mod causes;
 mod reader;

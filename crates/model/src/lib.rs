@@ -1,4 +1,13 @@
-//! The data model, with one file per concept. `docs/reference/glossary.md` defines the terms.
+//! The data types that servers and agents share, with one file per concept, such as app, instance, node and deployment.
+//!
+//! The crate root re-exports them, and `docs/reference/glossary.md` defines the terms. This crate performs no I/O. Many
+//! of its types are stored in the Raft log or sent over cluster RPC, so their serialized names must not change.
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | [`protocol`] | The messages between servers and agents, and their limits and timing |
+//! | [`catalog`] | Consul registrations |
+//! | [`pattern`] | Regular expressions for `LIKE` and `UNLIKE` constraints |
 
 mod address;
 mod app;

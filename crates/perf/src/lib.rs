@@ -8,8 +8,8 @@
 //! | [`calibration`] | The smallest detectable change on a host |
 //! | [`report`] | Report formats |
 //!
-//! This crate runs nothing and reads no clock; the caller supplies the measurements. `docs/how-to/performance-gates.md` explains the
-//! statistics.
+//! This crate runs nothing and reads no clock; the caller supplies the measurements.
+//! `docs/how-to/performance-gates.md` explains the statistics.
 
 pub mod calibration;
 pub mod gate;

@@ -1,4 +1,14 @@
-//! The wire format of the REST API: request and response types, with their parsers and renderers.
+//! The JSON format of the HTTP API, shared by the server and the CLI.
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | [`v2`], [`v3`] | Request and response types: Marathon's and Ekiden's |
+//! | [`json`], [`parse`] | Strict JSON parsing, and validation into the cluster's types |
+//! | [`render`] | Conversion from the cluster's types to responses |
+//! | [`limits`], [`schemas`], [`codes`] | Size limits, JSON schemas and error codes |
+//! | [`definition`], [`diff`] | Offline validation and comparison of definitions |
+//! | [`time`], [`shell`], [`user`] | Timestamps and durations, shell command lines and user names |
+//! | [`work`] | Work counters for complexity tests |
 
 pub mod codes;
 pub mod definition;
