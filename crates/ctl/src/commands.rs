@@ -1,6 +1,7 @@
 //! The client commands, one per file.
 
 pub(crate) mod admin;
+mod aliases;
 pub(crate) mod apps;
 pub(crate) mod auth;
 mod change;
@@ -13,12 +14,12 @@ mod short_names;
 
 use crate::client::session::Session;
 use crate::error::Result;
-use admin::{breaker, leader, member, migrate, node, orphan, rebalance, snapshot};
-use apps::{app, data, delay, group, job, pod, policy, queue, run, secret, task, volume};
-use auth::{audit, context, login, logout, token, whoami};
-use delivery::{env, flow, perf, preview, promote, release};
+use admin::{cluster, node, server};
+use apps::{app, data, group, job, pod, queue, run, secret, task, volume};
+use auth::context;
+use delivery::{env, perf, preview, release};
 use deploying::{convert, deploy, deployment, init, lock, locks, pin, plan, rollback, unlock, unpin, validate};
-use inspect::{doctor, events, exec, explain, logs, open, runbook, status, top};
+use inspect::{exec, explain, logs, open, status, top};
 use misc::{completions, debug, man, marathon, schema, topic, version};
 
 /// A client command and its arguments.
@@ -48,8 +49,6 @@ pub enum CliCommand {
     Validate(validate::Validate),
     /// Convert between app files and Marathon definitions
     Convert(convert::Convert),
-    /// Migrate apps and pods from Marathon
-    Migrate(migrate::Migrate),
     /// List, scale, restart and remove apps
     #[command(subcommand)]
     App(app::App),
@@ -68,22 +67,21 @@ pub enum CliCommand {
     /// List, cordon and drain nodes
     #[command(subcommand)]
     Node(node::Node),
-    /// Move instances to better nodes, such as a newly added one
-    Rebalance(rebalance::Rebalance),
-    /// List and remove control plane servers
+    /// Check cluster health, take backups, change the leader
     #[command(subcommand)]
-    Member(member::Member),
-    /// Manage orphaned containers
+    Cluster(cluster::Cluster),
+    /// Log in; manage tokens and policies; show the audit log
     #[command(subcommand)]
-    Orphan(orphan::Orphan),
+    Auth(auth::Auth),
+    /// Same as `ekiden server list` and `ekiden server remove`
+    // The binary defines `server` itself, because that command also runs the daemon.
+    #[command(subcommand, name = "member", hide = true)]
+    Server(server::ServerAdmin),
     /// Explain why something is waiting or failing
     Explain(explain::Explain),
     /// Show what is waiting to launch, and why
     #[command(visible_alias = "waiting")]
     Queue(queue::Queue),
-    /// Manage the launch backoff after failures
-    #[command(subcommand)]
-    Delay(delay::Delay),
     /// Print container logs
     #[command(visible_alias = "log")]
     Logs(logs::Logs),
@@ -96,20 +94,8 @@ pub enum CliCommand {
     Job(job::Job),
     /// Show resource usage by app, instance or node
     Top(top::Top),
-    /// Print the runbook for an alert
-    Runbook(runbook::Runbook),
     /// Open a page of the web UI
     Open(open::Open),
-    /// Stream cluster events
-    Events(events::Events),
-    /// Check cluster health and suggest fixes
-    Doctor(doctor::Doctor),
-    /// Inspect or override the node-loss circuit breaker
-    #[command(subcommand)]
-    Breaker(breaker::Breaker),
-    /// Show or change the leader
-    #[command(subcommand)]
-    Leader(leader::Leader),
     /// Show why launches are waiting, as in the DC/OS CLI
     #[command(subcommand, hide = true)]
     Debug(debug::Debug),
@@ -125,36 +111,15 @@ pub enum CliCommand {
     /// Create and promote releases
     #[command(subcommand)]
     Release(release::Release),
-    /// Promote a release to an environment
-    Promote(promote::Promote),
-    /// Show delivery metrics, such as the lead time of changes
-    Flow(flow::Flow),
     /// Manage preview environments
     #[command(subcommand)]
     Preview(preview::Preview),
     /// Manage environments: groups that are created and removed as a unit
     #[command(subcommand)]
     Env(env::Env),
-    /// Create, list and revoke API tokens
-    #[command(subcommand)]
-    Token(token::Token),
-    /// Show the audit log
-    Audit(audit::Audit),
     /// Manage secrets
     #[command(subcommand)]
     Secret(secret::Secret),
-    /// Save and inspect snapshots of the cluster state
-    #[command(subcommand)]
-    Snapshot(snapshot::Snapshot),
-    /// Manage the permissions and quotas of groups
-    #[command(subcommand)]
-    Policy(policy::Policy),
-    /// Log in with OIDC single sign-on
-    Login(login::Login),
-    /// Log out of this session or all sessions
-    Logout(logout::Logout),
-    /// Show your identity and permissions
-    Whoami(whoami::Whoami),
     /// Switch between clusters
     #[command(subcommand)]
     Context(context::Context),
@@ -175,9 +140,24 @@ pub enum CliCommand {
     /// List the keys of an app file
     #[command(hide = true, about = topic::app_file(), long_about = None)]
     AppFile(topic::Topic),
+    /// List the options that all commands accept
+    #[command(hide = true, about = topic::global_options(), long_about = None)]
+    GlobalOptions(topic::Topic),
+    /// A hidden name of a command that belongs to a group
+    #[command(flatten)]
+    Alias(aliases::Alias),
 }
 
 impl CliCommand {
+    /// Replaces a hidden top-level name with the command that it stands for.
+    #[must_use]
+    pub fn canonical(self) -> Self {
+        match self {
+            Self::Alias(it) => it.into(),
+            command => command,
+        }
+    }
+
     /// Returns whether the command handles interruption itself.
     pub(crate) const fn handles_interruption(&self) -> bool {
         matches!(self, Self::Perf(_))
@@ -186,9 +166,8 @@ impl CliCommand {
 
 /// Runs a command.
 pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: &mut Session<'_>) -> Result<()> {
-    match &short_names::resolve(command.clone(), session).await {
+    match &short_names::resolve(command.clone().canonical(), session).await {
         CliCommand::Status(it) => it.run(session).await,
-        CliCommand::Audit(it) => it.run(session).await,
         CliCommand::Deploy(it) => it.run(session).await,
         CliCommand::Rollback(it) => it.run(session).await,
         CliCommand::Plan(it) => it.run(session).await,
@@ -200,43 +179,28 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Init(it) => it.run(session),
         CliCommand::Validate(it) => it.run(session),
         CliCommand::Convert(it) => it.run(session),
-        CliCommand::Migrate(it) => it.run(session).await,
         CliCommand::App(it) => it.run(session).await,
         CliCommand::Group(it) => it.run(session).await,
         CliCommand::Pod(it) => it.run(session).await,
         CliCommand::Deployment(it) => it.run(session).await,
         CliCommand::Task(it) => it.run(session).await,
         CliCommand::Node(it) => it.run(session).await,
-        CliCommand::Rebalance(it) => it.run(session).await,
-        CliCommand::Member(it) => it.run(session).await,
-        CliCommand::Orphan(it) => it.run(session).await,
-        CliCommand::Token(it) => it.run(session).await,
+        CliCommand::Cluster(it) => it.run(session).await,
+        CliCommand::Auth(it) => it.run(session).await,
+        CliCommand::Server(it) => it.run(session).await,
         CliCommand::Secret(it) => it.run(session).await,
-        CliCommand::Snapshot(it) => it.run(session).await,
-        CliCommand::Policy(it) => it.run(session).await,
         CliCommand::Data(it) => it.run(session).await,
         CliCommand::Volume(it) => it.run(session).await,
         CliCommand::Release(it) => it.run(session).await,
-        CliCommand::Promote(it) => it.run(session).await,
-        CliCommand::Flow(it) => it.run(session).await,
         CliCommand::Preview(it) => it.run(session).await,
         CliCommand::Env(it) => it.run(session).await,
-        CliCommand::Login(_) => login::Login::run(session).await,
-        CliCommand::Logout(it) => it.run(session).await,
-        CliCommand::Whoami(_) => whoami::Whoami::run(session).await,
         CliCommand::Explain(it) => it.run(session).await,
         CliCommand::Queue(it) => it.run(session).await,
-        CliCommand::Delay(it) => it.run(session).await,
         CliCommand::Logs(it) => it.run(session).await,
         CliCommand::Exec(it) => it.run(session).await,
         CliCommand::Run(it) => it.run(session).await,
         CliCommand::Job(it) => it.run(session).await,
         CliCommand::Top(it) => it.run(session).await,
-        CliCommand::Runbook(it) => it.run(session),
-        CliCommand::Events(it) => it.run(session).await,
-        CliCommand::Doctor(it) => it.run(session).await,
-        CliCommand::Breaker(it) => it.run(session).await,
-        CliCommand::Leader(it) => it.run(session).await,
         CliCommand::Debug(it) => it.run(session).await,
         CliCommand::Marathon(it) => it.run(session).await,
         CliCommand::Context(it) => it.run(session).await,
@@ -248,5 +212,7 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Version(it) => it.run(session).await,
         CliCommand::ExitCodes(_) => session.data(&topic::exit_codes()),
         CliCommand::AppFile(_) => session.data(&topic::app_file()),
+        CliCommand::GlobalOptions(_) => session.data(&topic::global_options()),
+        CliCommand::Alias(_) => unreachable!("`canonical` replaces aliases"),
     }
 }

@@ -72,8 +72,15 @@ fn object_kind(verbs: &[String], arg: &Arg) -> Option<ObjectKind> {
         _ => {}
     }
     let is_name = matches!(name, "id" | "ids" | "name" | "names");
-    let command = verbs.iter().find(|it| *it != "marathon")?;
-    match command.as_str() {
+    let words: Vec<&str> = verbs.iter().map(String::as_str).collect();
+    let command = match words[..] {
+        ["app", "reset-backoff"] | ["marathon", "app", "reset-backoff"] => "delay",
+        ["node", command @ ("rebalance" | "breaker" | "orphan"), ..]
+        | ["marathon" | "cluster" | "auth", command, ..]
+        | [command, ..] => command,
+        [] => return None,
+    };
+    match command {
         _ if !is_name || !arg.is_positional() => None,
         "app" | "job" | "run" => Some(ObjectKind::App),
         "pod" => Some(ObjectKind::Pod),
@@ -231,6 +238,23 @@ mod tests {
     }
 
     #[test]
+    fn grouped_commands_complete_like_their_aliases() {
+        let kind = |line: &str| {
+            let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+            object_kind(&words, &Arg::new("id"))
+        };
+        for (old, new, expect) in [
+            ("orphan adopt", "node orphan adopt", ObjectKind::Orphan),
+            ("rebalance", "node rebalance", ObjectKind::Path),
+            ("events", "cluster events", ObjectKind::Path),
+            ("policy show", "auth policy show", ObjectKind::Path),
+            ("delay reset", "app reset-backoff", ObjectKind::Path),
+        ] {
+            assert_eq!((kind(old), kind(new)), (Some(expect), Some(expect)), "{new}");
+        }
+    }
+
+    #[test]
     fn every_name_argument_has_a_completer() {
         fn missing(command: &Command, verbs: &[String], found: &mut Vec<String>) {
             for it in command.get_positionals().filter(|it| object_kind(verbs, it).is_none()) {
@@ -245,25 +269,24 @@ mod tests {
         // Numbers, new names, assignments, shells, commands and images.
         let known = [
             "init id",
-            "migrate marathon",
             "app update properties",
             "app scale instances",
             "app start instances",
             "group update properties",
             "group scale factor",
             "pod kill instances",
-            "member remove number",
+            "cluster migrate marathon",
             "exec command",
             "run command",
             "data import snapshot",
             "data rm snapshot",
             "release create new",
+            "release promote release",
             "release list project",
             "release show release",
             "release notes release",
             "release diff before",
             "release diff after",
-            "promote release",
             "preview swap images",
             "context add servers",
             "perf compare parent",

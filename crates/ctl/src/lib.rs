@@ -1,12 +1,15 @@
 //! The CLI's client commands, which use only the cluster's HTTP API.
 //!
-//! | Item | Purpose |
+//! | Module | Purpose |
 //! |---|---|
-//! | [`CliCommand`] | the list of commands |
-//! | `commands/*` | one file per command |
-//! | `session` | shared state: the API client, the streams and the output format |
-//! | `follow`, `progress` | watching a deployment until it finishes |
-//! | [`error`] | errors and exit codes |
+//! | `commands` | One file per command; [`CliCommand`] lists them |
+//! | `client` | The API client, contexts, credentials and event streams |
+//! | `manifest` | App files, Compose import and project templates |
+//! | `follow`, `progress` | Watching a deployment until it finishes |
+//! | `output`, `text`, `diff` | Output formats, tables and differences between definitions |
+//! | `changelog` | Version bumps and release notes |
+//! | `complete` | Shell completion |
+//! | [`error`] | Errors and exit codes |
 //!
 //! Data goes to stdout, and progress and hints go to stderr. Commands access the streams, terminal, clock and signals
 //! through [`Io`], so that tests see exactly what a user sees.
@@ -31,6 +34,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 pub use commands::CliCommand;
+pub use commands::admin::server::ServerAdmin;
 pub use complete::complete;
 pub use output::Output;
 pub use output::io::{Io, PollIntervals, Variables};
@@ -77,10 +81,10 @@ pub struct Global {
     #[arg(short, long, global = true)]
     pub yes: bool,
     /// If another deployment holds a lock, queue for up to this long instead of exiting with code 6
-    #[arg(long, global = true, env = "EKIDEN_WAIT_FOR_LOCK", value_name = "TIME", value_parser = wire::time::parse_duration)]
+    #[arg(long, global = true, env = "EKIDEN_WAIT_FOR_LOCK", hide_env_values = true, value_name = "TIME", value_parser = wire::time::parse_duration)]
     pub wait_for_lock: Option<Duration>,
     /// With --wait-for-lock, also wait for locks set by users
-    #[arg(long, global = true)]
+    #[arg(long = "wait-for-user-locks", alias = "wait-for-manual", global = true)]
     pub wait_for_manual: bool,
     /// The user name to record on changes and locks; ignored if you use a token. Defaults to the CI job's user or the
     /// logged-in user [env: EKIDEN_USER]
@@ -135,8 +139,10 @@ fn report(err: &error::Error, io: &mut Io) -> u8 {
     err.kind.code()
 }
 
-/// Returns a command line with only the client commands, for standalone clients and tests.
+/// Returns a command line with only the client commands, for standalone clients and tests. Its `server` command has
+/// only the subcommands of [`ServerAdmin`].
 pub fn client_cli(name: &'static str) -> clap::Command {
     let command = clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
     <CliCommand as clap::Subcommand>::augment_subcommands(Global::augment_args(command))
+        .mut_subcommand("member", |it| it.alias("server"))
 }

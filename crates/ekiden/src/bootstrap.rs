@@ -17,13 +17,14 @@ use tokio::time::timeout;
 /// Timeout for a join request.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The subcommands of `ekiden server`.
+/// The subcommands of `ekiden server` that work on the local data directory.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum ServerCommand {
     /// Bootstrap a cluster: create its CA and the first server's certificate
     Init(InitArgs),
     /// Create a join token for a server or agent and print the join command
-    Invite(JoinTokenArgs),
+    #[command(alias = "invite")]
+    JoinToken(JoinTokenArgs),
     /// Join a cluster as a server, using a join token
     Join(ServerJoinArgs),
     /// Print the cluster's CA certificate and fingerprint, or rotate the CA
@@ -63,16 +64,17 @@ pub(crate) struct JoinTokenArgs {
     #[arg(long, value_name = "HOST:PORT", global = true)]
     address: Option<String>,
     /// Token lifetime
-    #[arg(long = "for", default_value = "1h", value_parser = ctl::parse_duration, value_name = "TIME", global = true)]
-    good_for: Duration,
+    #[arg(long, alias = "for", default_value = "1h", value_parser = ctl::parse_duration, value_name = "TIME", global = true)]
+    ttl: Duration,
     #[command(subcommand)]
-    who: JoinTarget,
+    target: JoinTarget,
 }
 
 #[derive(Clone, Copy, Debug, clap::Subcommand)]
 enum JoinTarget {
     /// Create a join token for a server
-    Member {
+    #[command(alias = "member")]
+    Server {
         /// The new server's `id` in the configured list of initial servers [default: the next ID]
         #[arg(long, value_name = "N")]
         id: Option<u64>,
@@ -131,7 +133,7 @@ fn parse_node_id(typed: &str) -> Result<u64, String> {
 pub(crate) async fn server(command: ServerCommand) -> anyhow::Result<()> {
     match command {
         ServerCommand::Init(args) => init(&args),
-        ServerCommand::Invite(args) => create_join_token(&args),
+        ServerCommand::JoinToken(args) => create_join_token(&args),
         ServerCommand::Ca(args) => ca::run(args).await,
         ServerCommand::Recover(args) => recover(&args),
         ServerCommand::Restore(args) => {
@@ -207,7 +209,7 @@ fn init(args: &InitArgs) -> anyhow::Result<()> {
     let subject = Subject { cluster, role: Role::Member(id), since: 0 };
     bootstrap_credentials(&data_dir, &subject)?;
     print_joined(&subject, &args.dir.start_command());
-    print_stderr("Then add servers and agents: `ekiden server join-token member`, `ekiden server join-token agent`\n");
+    print_stderr("Then add servers and agents: `ekiden server join-token server`, `ekiden server join-token agent`\n");
     Ok(())
 }
 
@@ -244,7 +246,7 @@ fn recover(RecoverArgs { dir, yes }: &RecoverArgs) -> anyhow::Result<()> {
     }
     remains.force_single_member().with_context(|| format!("cannot write to {dir}"))?;
     print_stderr(&format!(
-        "Server {id} is now the only server. Start it, then add others with `ekiden server join-token member`\n"
+        "Server {id} is now the only server. Start it, then add others with `ekiden server join-token server`\n"
     ));
     Ok(())
 }
@@ -277,12 +279,12 @@ fn ensure_no_credentials(data_dir: &Path) -> anyhow::Result<()> {
 }
 
 fn create_join_token(args: &JoinTokenArgs) -> anyhow::Result<()> {
-    let (invited, role) = match args.who {
-        JoinTarget::Member { id } => (JoinRole::Member(id), "server"),
+    let (join_role, role) = match args.target {
+        JoinTarget::Server { id } => (JoinRole::Member(id), "server"),
         JoinTarget::Agent { node_id } => (JoinRole::Agent(node_id), "agent"),
     };
     let data_dir = &args.dir.path()?;
-    let token = identity::create_join_token(data_dir, invited, SystemTime::now(), args.good_for)?;
+    let token = identity::create_join_token(data_dir, join_role, SystemTime::now(), args.ttl)?;
     let token = token.with_context(|| ca::missing_ca_message(data_dir))?;
     let known = args.address.clone().or_else(|| identity::address_of(data_dir));
     if known.is_none() {
@@ -293,7 +295,7 @@ fn create_join_token(args: &JoinTokenArgs) -> anyhow::Result<()> {
     } else {
         print_stderr("Run this on the new host. The token can be used once:\n");
     }
-    if let JoinTarget::Agent { node_id: Some(_) } = args.who {
+    if let JoinTarget::Agent { node_id: Some(_) } = args.target {
         print_stderr("Then restart its agent. All earlier certificates of this node will be rejected.\n");
     }
     let address = known.unwrap_or_else(|| "HOST:4800".to_owned());

@@ -34,7 +34,7 @@ enum CaCommand {
 #[derive(Debug, clap::Args)]
 struct RotateArgs {
     /// How long the old CA stays trusted, at least 30s; use 10m if its key was stolen
-    #[arg(long = "within", default_value = "30d", value_parser = ctl::parse_duration, value_name = "TIME")]
+    #[arg(long = "grace-period", alias = "within", default_value = "30d", value_parser = ctl::parse_duration, value_name = "TIME")]
     overlap: Duration,
 }
 

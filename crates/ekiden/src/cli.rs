@@ -1,8 +1,12 @@
 //! The top-level command line: the three daemons and the client commands.
 
+mod help;
+
 use crate::bootstrap::{AgentCommand, ServerCommand};
 use crate::config::{AgentArgs, DevArgs, ServerArgs};
-use clap::{ArgAction, Parser, Subcommand};
+use clap::error::{ContextKind, ErrorKind};
+use clap::{ArgAction, CommandFactory, FromArgMatches, Parser, Subcommand};
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 /// Exit code for an invalid command line (`EX_USAGE` in `sysexits.h`).
@@ -21,11 +25,34 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
+impl Cli {
+    /// Parses a command line. Requests for help or the version are returned as errors.
+    pub(crate) fn from_words(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> clap::error::Result<Self> {
+        let mut program = help::concise(Self::command());
+        let mut matches = match program.try_get_matches_from_mut(words) {
+            Err(err) if is_help_all(&err) => {
+                let all = help::all(&Self::command());
+                // Let clap choose the stream and the colors. Text in a template is not wrapped.
+                let lister = clap::Command::new("ekiden").help_template(all);
+                return Err(lister.try_get_matches_from(["ekiden", "--help"]).err().unwrap_or(err));
+            }
+            matches => matches?,
+        };
+        Self::from_arg_matches_mut(&mut matches).map_err(|err| err.format(&mut program))
+    }
+}
+
+/// Returns whether the error comes from `help --all`. The `help` command of clap reads every word as a command name.
+fn is_help_all(err: &clap::Error) -> bool {
+    err.kind() == ErrorKind::InvalidSubcommand
+        && err.get(ContextKind::InvalidSubcommand).is_some_and(|it| it.to_string() == "--all")
+}
+
 const AFTER_HELP: &str = "\
-To get started, run `ekiden dev --data-dir ~/.ekiden-dev`. In another terminal, run \
+To get started, run `ekiden dev --data-dir ~/.ekiden-dev`. Then, in another terminal, run
 `ekiden init web --image nginx --port 80` and `ekiden deploy --wait`.
 
-See `ekiden help exit-codes` for the exit codes and `ekiden help app-file` for the keys of an app file.";
+More help: `ekiden help global-options`, `ekiden help app-file`, `ekiden help exit-codes`.";
 
 /// All top-level commands.
 #[derive(Debug, Subcommand)]
@@ -48,9 +75,18 @@ pub(crate) enum Command {
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Server {
     #[command(subcommand)]
-    pub(crate) verb: Option<ServerCommand>,
+    pub(crate) verb: Option<ServerSubcommand>,
     #[command(flatten)]
     pub(crate) args: ServerArgs,
+}
+
+/// The subcommands of `ekiden server`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ServerSubcommand {
+    #[command(flatten)]
+    Client(ctl::ServerAdmin),
+    #[command(flatten)]
+    Local(ServerCommand),
 }
 
 /// Runs an agent unless a subcommand is given.
@@ -73,11 +109,11 @@ pub(crate) fn report_clap_error(err: &clap::Error) -> ExitCode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn clap_definition_is_valid() {
         Cli::command().debug_assert();
+        help::concise(Cli::command()).debug_assert();
     }
 
     #[test]
@@ -88,22 +124,114 @@ mod tests {
         }
     }
 
+    /// Returns what a command line does, in a form that can be compared.
+    fn meaning(line: &str) -> String {
+        let cli = Cli::from_words(format!("ekiden {line}").split(' ')).unwrap_or_else(|err| panic!("{line}: {err}"));
+        let command = match cli.command {
+            Command::Verb(it) => format!("{:?}", it.canonical()),
+            Command::Server(server) => match server.verb {
+                Some(ServerSubcommand::Client(it)) => format!("{:?}", ctl::CliCommand::Server(it)),
+                other => format!("{other:?}"),
+            },
+            other => format!("{other:?}"),
+        };
+        format!("{command} {:?}", cli.global)
+    }
+
+    #[test]
+    fn old_spellings_parse_to_the_same_commands() {
+        for (group, lines) in [
+            ("cluster", &["doctor", "events web", "leader show", "snapshot inspect a", "migrate http://a", "runbook"][..]),
+            ("auth", &["login", "logout", "whoami", "token list", "policy show /a", "audit"]),
+            ("node", &["rebalance", "breaker show", "orphan list"]),
+            ("release", &["promote 1.0 --to production"]),
+        ] {
+            for line in lines {
+                assert_eq!(meaning(line), meaning(&format!("{group} {line}")));
+            }
+        }
+        for (old, new) in [
+            ("member list -o json", "server list -o json"),
+            ("member rm 3 --yes", "server remove 3 --yes"),
+            ("server invite member --id 2 --for 5m", "server join-token server --id 2 --ttl 5m"),
+            ("server join-token member", "server join-token server"),
+            ("server invite agent", "server join-token agent"),
+            ("server ca rotate --within 10m", "server ca rotate --grace-period 10m"),
+            ("node forget a", "node remove a"),
+            ("node cordon a --for 1h", "node cordon a --ttl 1h"),
+            ("node drain a --for 1h", "node drain a --ttl 1h"),
+            ("leader abdicate", "cluster leader step-down"),
+            ("deployment continue 1", "deployment resume 1"),
+            ("deployment stop 1", "deployment cancel 1"),
+            ("delay reset web", "app reset-backoff web"),
+            ("flow --days 7", "release stats --days 7"),
+            ("preview sleep 1", "preview suspend 1"),
+            ("preview wake 1", "preview resume 1"),
+            ("lock web --reason a --for 1h", "lock web --reason a --ttl 1h"),
+            ("pin web --for 1h", "pin web --ttl 1h"),
+            ("rollback web --for 1h", "rollback web --ttl 1h"),
+            ("token create a --role admin --for 1h", "auth token create a --role admin --ttl 1h"),
+            ("deploy --wait-for-manual", "deploy --wait-for-user-locks"),
+            ("group remove /a --removes 2", "group remove /a --expect-count 2"),
+            ("group update /a a=1 --removes 2", "group update /a a=1 --expect-count 2"),
+            ("policy set /a --environments-each 2", "auth policy set /a --max-environments-per-user 2"),
+            ("logs web --times", "logs web --timestamps"),
+            ("logs web -t", "logs web --timestamps"),
+        ] {
+            assert_eq!(meaning(old), meaning(new));
+        }
+    }
+
+    #[test]
+    fn promote_accepts_wait_for_lock() {
+        for line in [
+            "ekiden promote 1.0 --to production --wait-for-lock 10m",
+            "ekiden --wait-for-lock 10m release promote 1.0 --to production",
+        ] {
+            let cli = Cli::from_words(line.split(' ')).unwrap();
+            assert_eq!(cli.global.wait_for_lock, Some(std::time::Duration::from_mins(10)), "{line}");
+        }
+    }
+
+    /// An argument with the ID of a global option shares its value, and clap panics if their types differ.
+    #[test]
+    fn arguments_do_not_clash_with_global_options() {
+        fn check(root: &clap::Command, command: &clap::Command) {
+            for arg in command.get_arguments() {
+                if let Some(global) = root.get_arguments().find(|it| it.is_global_set() && it.get_id() == arg.get_id()) {
+                    let types = [global, arg].map(|it| it.get_value_parser().type_id());
+                    assert_eq!(types[0], types[1], "{} {}", command.get_name(), arg.get_id());
+                }
+            }
+            command.get_subcommands().for_each(|it| check(root, it));
+        }
+        let mut cli = Cli::command();
+        cli.build();
+        check(&cli, &cli);
+    }
+
+    #[test]
+    fn help_all_succeeds() {
+        let help = Cli::from_words(["ekiden", "help", "--all"]).unwrap_err();
+        assert!(!help.use_stderr() && help.to_string().contains("\n  pod list "), "{help}");
+        assert!(Cli::from_words(["ekiden", "help", "--none"]).unwrap_err().use_stderr());
+    }
+
     /// The command reference.
     const REFERENCE: &str = include_str!("../../../docs/reference/cli.md");
 
     #[test]
     fn reference_lists_every_command() {
-        let cli = Cli::command();
-        // Skip the daemons, the `marathon` aliases and the help topics.
-        let others = ["dev", "server", "agent", "marathon", "exit-codes", "app-file"];
-        assert!(REFERENCE.contains("marathon"));
-        for command in cli.get_subcommands().filter(|it| !others.contains(&it.get_name())) {
+        fn check(words: &str, command: &clap::Command) {
+            let line = format!("{words}{}", command.get_name());
             let below: Vec<_> = command.get_subcommands().filter(|it| !it.is_hide_set()).collect();
-            let nouns = below.iter().map(|it| format!("{} {}", command.get_name(), it.get_name()));
-            let lines = if below.is_empty() { vec![command.get_name().to_owned()] } else { nouns.collect() };
-            for line in lines {
-                assert!(REFERENCE.contains(&format!("`{line}")), "the CLI reference does not mention `{line}`");
+            assert!(!below.is_empty() || REFERENCE.contains(&format!("`{line}")), "the CLI reference lacks `{line}`");
+            for it in below {
+                check(&format!("{line} "), it);
             }
+        }
+        for command in Cli::command().get_subcommands().filter(|it| !it.is_hide_set()) {
+            check("", command);
         }
     }
 

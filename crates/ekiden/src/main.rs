@@ -25,8 +25,8 @@ mod server;
 mod stale_registrations;
 mod ui;
 
-use clap::{CommandFactory, Parser};
-use cli::{Agent, Cli, Command, Server};
+use clap::CommandFactory;
+use cli::{Agent, Cli, Command, Server, ServerSubcommand};
 use mimalloc::MiMalloc;
 use std::process::ExitCode;
 
@@ -37,20 +37,22 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
     ctl::complete(Cli::command);
-    let cli = match Cli::try_parse() {
+    let cli = match Cli::from_words(std::env::args_os()) {
         Ok(cli) => cli,
         Err(err) => return cli::report_clap_error(&err),
     };
+    let client = |verb| process::run_client(ctl::Args { global: cli.global, verb }, &Cli::command());
     match cli.command {
         Command::Dev(args) => process::daemon(|| dev::prepare(*args), dev::run),
         Command::Server(it) => match *it {
-            Server { verb: Some(verb), .. } => process::run_local(bootstrap::server(verb)),
+            Server { verb: Some(ServerSubcommand::Local(verb)), .. } => process::run_local(bootstrap::server(verb)),
+            Server { verb: Some(ServerSubcommand::Client(verb)), .. } => client(ctl::CliCommand::Server(verb)),
             Server { args, .. } => process::daemon(|| server::prepare(args), server::run),
         },
         Command::Agent(Agent { verb: Some(verb), .. }) => process::run_local(bootstrap::agent(verb)),
         Command::Agent(Agent { args, .. }) => {
             process::daemon(|| agent::prepare(args), |config, _, shutdown| agent::run(config, shutdown))
         }
-        Command::Verb(verb) => process::run_client(ctl::Args { global: cli.global, verb }, &Cli::command()),
+        Command::Verb(verb) => client(verb),
     }
 }

@@ -12,7 +12,7 @@ use std::time::SystemTime;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RestoreArgs {
-    /// A snapshot from `ekiden snapshot save` or a scheduled backup; `-` reads stdin
+    /// A snapshot from `ekiden cluster snapshot save` or a scheduled backup; `-` reads stdin
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
@@ -59,7 +59,7 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
          instances {}, nodes {}.\n\
          - Stop all other servers and empty their data directories. Join them again once this server is the leader.\n\
          - Remove `id` and the list of servers from server.toml, if present, then run `ekiden server --config FILE`\n\
-         - Containers launched after the snapshot keep running and stay discoverable: `ekiden orphan list`\n\
+         - Containers launched after the snapshot keep running and stay discoverable: `ekiden node orphan list`\n\
          - Deployments that were in progress are paused: `ekiden deployment list`\n",
         content.head.time,
         content.apps.len(),

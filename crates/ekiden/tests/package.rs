@@ -52,7 +52,9 @@ fn package_is_complete_and_reproducible() {
         "usr/share/doc/ekiden/libraries.gz",
         "usr/share/fish/vendor_completions.d/ekiden.fish",
         "usr/share/man/man1/ekiden.1.gz",
-        "usr/share/man/man1/ekiden-server-invite.1.gz",
+        "usr/share/man/man1/ekiden-auth-token-create.1.gz",
+        "usr/share/man/man1/ekiden-pod-list.1.gz",
+        "usr/share/man/man1/ekiden-server-join-token.1.gz",
         "usr/share/zsh/vendor-completions/_ekiden",
     ] {
         assert!(fs::metadata(root.join(path)).is_ok_and(|it| it.len() > 0), "{path} is missing");

@@ -1,10 +1,11 @@
 //! Commands that administer nodes and servers.
 
 pub(crate) mod breaker;
+pub(crate) mod cluster;
 pub(crate) mod leader;
-pub(crate) mod member;
 pub(crate) mod migrate;
 pub(crate) mod node;
 pub(crate) mod orphan;
 pub(crate) mod rebalance;
+pub(crate) mod server;
 pub(crate) mod snapshot;

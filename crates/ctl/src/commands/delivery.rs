@@ -1,8 +1,6 @@
 //! Commands for releases, previews and performance gates.
 
 pub(crate) mod env;
-pub(crate) mod flow;
 pub(crate) mod perf;
 pub(crate) mod preview;
-pub(crate) mod promote;
 pub(crate) mod release;

@@ -1,9 +1,9 @@
 //! Resolves a short app name, such as `web`, within the project of the app file in the current directory.
 
 use super::CliCommand;
+use super::admin::cluster::Cluster;
 use super::apps::app::App;
 use super::apps::data::Data;
-use super::apps::delay::Delay;
 use super::apps::job::Job;
 use super::apps::task::Task;
 use super::apps::volume::Volume;
@@ -23,7 +23,7 @@ pub(crate) async fn resolve(mut command: CliCommand, session: &Session<'_>) -> C
         CliCommand::Status(_)
             | CliCommand::Logs(_)
             | CliCommand::Top(_)
-            | CliCommand::Events(_)
+            | CliCommand::Cluster(Cluster::Events(_))
             | CliCommand::Open(_)
             | CliCommand::Lock(_)
             | CliCommand::Unlock(_)
@@ -52,7 +52,7 @@ fn app_id(command: &mut CliCommand) -> Option<&mut String> {
         CliCommand::Status(it) => it.id.as_mut(),
         CliCommand::Logs(it) => it.id.as_mut(),
         CliCommand::Top(it) => it.id.as_mut(),
-        CliCommand::Events(it) => it.id.as_mut(),
+        CliCommand::Cluster(Cluster::Events(it)) => it.id.as_mut(),
         CliCommand::Open(it) => it.id.as_mut(),
         CliCommand::Queue(it) => it.app.as_mut(),
         CliCommand::Deployment(Deployment::List(it)) => it.app.as_mut(),
@@ -67,7 +67,7 @@ fn app_id(command: &mut CliCommand) -> Option<&mut String> {
         CliCommand::Job(Job::Show(it)) => Some(&mut it.id),
         CliCommand::Pin(it) => Some(&mut it.id),
         CliCommand::Unpin(it) => Some(&mut it.id),
-        CliCommand::Delay(Delay::Reset(it)) => Some(&mut it.id),
+        CliCommand::App(App::ResetBackoff(it)) => Some(&mut it.id),
         CliCommand::App(App::Restart(it)) => Some(&mut it.id),
         CliCommand::App(App::Kill(it)) => Some(&mut it.id),
         CliCommand::App(App::Start(it)) => Some(&mut it.id),

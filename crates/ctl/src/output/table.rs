@@ -1,4 +1,7 @@
 //! Table and detail output. Columns fit their widest cell, and numbers are right-aligned.
+//!
+//! Scripts read CSV by column name, so CSV keeps the released names and values when a table is reworded. A heading or
+//! field name of the form `SHOWN|CSV` has a separate name in CSV, and [`Cell::in_csv`] sets a separate value.
 
 use crate::output::csv;
 use crate::text;
@@ -37,6 +40,8 @@ impl Tone {
 #[derive(Clone, Debug)]
 pub(crate) struct Cell {
     text: String,
+    /// The value in CSV, if it differs from `text`.
+    csv: Option<String>,
     tone: Tone,
     right: bool,
 }
@@ -44,12 +49,21 @@ pub(crate) struct Cell {
 impl Cell {
     /// Creates a colored cell.
     pub(crate) fn toned(text: impl AsRef<str>, tone: Tone) -> Self {
-        Self { text: text::line(text.as_ref()).into_owned(), tone, right: false }
+        Self { text: text::line(text.as_ref()).into_owned(), csv: None, tone, right: false }
     }
 
     /// Creates a right-aligned cell.
     pub(crate) fn right(text: impl AsRef<str>) -> Self {
         Self { right: true, ..Self::toned(text, Tone::Plain) }
+    }
+
+    /// Sets the value to print in CSV instead of the text.
+    pub(crate) fn in_csv(self, value: impl AsRef<str>) -> Self {
+        Self { csv: Some(text::line(value.as_ref()).into_owned()), ..self }
+    }
+
+    fn csv_value(&self) -> &str {
+        self.csv.as_deref().unwrap_or(&self.text)
     }
 }
 
@@ -90,14 +104,14 @@ impl Table {
     pub(crate) fn csv(&self, with_heading: bool) -> String {
         let heading: Vec<String> = self.heading.iter().map(|it| column(it)).collect();
         let heading = if with_heading { csv(heading.iter().map(String::as_str)) } else { String::new() };
-        let rows = self.rows.iter().map(|row| csv(row.iter().map(|it| it.text.as_str())));
+        let rows = self.rows.iter().map(|row| csv(row.iter().map(Cell::csv_value)));
         heading + &rows.collect::<String>()
     }
 
     /// Formats the table as aligned text.
     pub(crate) fn render(&self, with_heading: bool, color: bool) -> String {
         let right = |n: usize| self.rows.first().is_some_and(|row| row[n].right);
-        let heading = || self.heading.iter().enumerate().map(|(n, it)| Cell { right: right(n), ..Cell::from(it) });
+        let heading = || self.heading.iter().enumerate().map(|(n, it)| Cell { right: right(n), ..Cell::from(shown(it)) });
         let heading: Option<Vec<Cell>> = with_heading.then(|| heading().collect());
         let rows: Vec<&Vec<Cell>> = heading.iter().chain(&self.rows).collect();
         let width = |n: usize| rows.iter().map(|row| width(&row[n].text)).max().unwrap_or(0);
@@ -106,8 +120,14 @@ impl Table {
     }
 }
 
+/// Returns the name of a column or field as tables and cards show it.
+fn shown(heading: &str) -> &str {
+    heading.split_once('|').map_or(heading, |it| it.0)
+}
+
 /// Returns a column's CSV name. The last column of some tables has no header.
 fn column(heading: &str) -> String {
+    let heading = heading.split_once('|').map_or(heading, |it| it.1);
     if heading.is_empty() { "note".to_owned() } else { heading.to_lowercase().replace(' ', "_") }
 }
 
@@ -115,7 +135,7 @@ fn column(heading: &str) -> String {
 #[derive(Clone, Debug)]
 pub(crate) struct Card {
     head: Vec<Cell>,
-    fields: Vec<(&'static str, String)>,
+    fields: Vec<(&'static str, Cell)>,
 }
 
 impl Card {
@@ -126,7 +146,7 @@ impl Card {
     }
 
     /// Adds a field. Names may repeat.
-    pub(crate) fn field(&mut self, name: &'static str, value: impl Into<String>) {
+    pub(crate) fn field(&mut self, name: &'static str, value: impl Into<Cell>) {
         self.fields.push((name, value.into()));
     }
 
@@ -136,8 +156,8 @@ impl Card {
         const NAME_MIN: usize = 12;
         let head: Vec<String> =
             self.head.iter().filter(|it| !it.text.is_empty()).map(|it| it.tone.paint(&it.text, color)).collect();
-        let width = self.fields.iter().map(|it| width(it.0)).max().unwrap_or(0).max(NAME_MIN) + 1;
-        let fields = self.fields.iter().map(|(name, value)| format!("  {name:<width$}{}\n", text::line(value)));
+        let width = self.fields.iter().map(|it| width(shown(it.0))).max().unwrap_or(0).max(NAME_MIN) + 1;
+        let fields = self.fields.iter().map(|(name, value)| format!("  {:<width$}{}\n", shown(name), value.text));
         format!("{}\n{}", head.join("  "), fields.collect::<String>())
     }
 
@@ -150,10 +170,10 @@ impl Card {
     pub(crate) fn csv(&self, with_heading: bool) -> String {
         let mut columns = vec![("name".to_owned(), self.head[0].text.clone())];
         for (name, value) in &self.fields {
-            let (name, value) = (column(name), text::line(value));
+            let (name, value) = (column(name), value.csv_value());
             match columns.iter_mut().find(|it| it.0 == name) {
-                Some((_, there)) => there.extend(["; ", &value]),
-                None => columns.push((name, value.into_owned())),
+                Some((_, there)) => there.extend(["; ", value]),
+                None => columns.push((name, value.to_owned())),
             }
         }
         let heading = if with_heading { csv(columns.iter().map(|it| it.0.as_str())) } else { String::new() };
@@ -204,6 +224,19 @@ ID           N  STATE      NOTE
         let rendered = table().render(true, false);
         assert_eq!(rendered, expect.replace("STATE      NOTE", "STATE       NOTE"));
         assert!(rendered.lines().all(|it| it == it.trim_end()));
+    }
+
+    #[test]
+    fn csv_keeps_its_own_names_and_values() {
+        let mut table = Table::new(&["ID", "SUMMARY|WHAT IT MEANS"]);
+        table.row(vec!["a".into(), Cell::from("exited").in_csv("ended")]);
+        assert_eq!(table.render(true, false), "ID  SUMMARY\na   exited\n");
+        assert_eq!(table.csv(true), "id,what_it_means\na,ended\n");
+
+        let mut card = Card::new("a", Vec::new());
+        card.field("recovery|way back", Cell::from("pending").in_csv("not yet"));
+        assert_eq!(card.render(false), "a\n  recovery     pending\n");
+        assert_eq!(card.csv(true), "name,way_back\na,not yet\n");
     }
 
     #[test]

@@ -39,7 +39,7 @@ async fn campaign(config: &ServerConfig, disk: u64, ballot: &Cell<Ballot>) -> an
     let scheduler::Config { cluster, id, members, data_dir, .. } = &config.member;
     let hint = format!(
         "To use a join token, stop this server, run this on a server of the cluster, then run its output here: \
-         ekiden server join-token member --id {id}"
+         ekiden server join-token server --id {id}"
     );
     let (request, mut progress) = (SigningRequest::new()?, Progress::default());
     loop {

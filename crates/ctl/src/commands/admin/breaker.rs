@@ -1,4 +1,4 @@
-//! `ekiden breaker`: the node-loss circuit breaker.
+//! `ekiden node breaker`: the node-loss circuit breaker.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -9,7 +9,7 @@ use crate::text;
 use clap::{Args, Subcommand};
 use wire::v3;
 
-/// The subcommands of `ekiden breaker`.
+/// The subcommands of `ekiden node breaker`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Breaker {
     /// Show the breaker's state and the unresponsive nodes
@@ -51,8 +51,8 @@ impl Breaker {
             session.note(
                 "   if the network is down: fix it; nothing has been changed, and the nodes return within seconds",
             );
-            session.note("   if only the leader is cut off: run `ekiden leader step-down`");
-            session.note("   if the nodes are lost: run `ekiden breaker force` to replace their instances");
+            session.note("   if only the leader is cut off: run `ekiden cluster leader step-down`");
+            session.note("   if the nodes are lost: run `ekiden node breaker force` to replace their instances");
         }
         Ok(())
     }

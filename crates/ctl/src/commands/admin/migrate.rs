@@ -1,4 +1,4 @@
-//! `ekiden migrate`: imports apps and pods from a running Marathon.
+//! `ekiden cluster migrate`: imports apps and pods from a running Marathon.
 
 mod files;
 mod marathon;

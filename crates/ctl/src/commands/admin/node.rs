@@ -6,6 +6,7 @@ mod list;
 mod remove;
 mod show;
 
+use super::{breaker, orphan, rebalance};
 use crate::client::session::Session;
 use crate::error::Result;
 use crate::output::table::Tone;
@@ -27,8 +28,16 @@ pub enum Node {
     /// Resume scheduling on a cordoned or drained node
     Uncordon(cordon::Uncordon),
     /// Remove a lost node and everything that was on it
-    #[command(aliases = ["delete", "remove", "rm"])]
-    Forget(remove::Remove),
+    #[command(aliases = ["delete", "forget", "rm"])]
+    Remove(remove::Remove),
+    /// Move instances to better nodes, such as a newly added one
+    Rebalance(rebalance::Rebalance),
+    /// Inspect or override the node-loss circuit breaker
+    #[command(subcommand)]
+    Breaker(breaker::Breaker),
+    /// Manage orphaned containers
+    #[command(subcommand)]
+    Orphan(orphan::Orphan),
 }
 
 impl Node {
@@ -39,7 +48,10 @@ impl Node {
             Self::Drain(it) => it.run(session).await,
             Self::Cordon(it) => it.run(session).await,
             Self::Uncordon(it) => it.run(session).await,
-            Self::Forget(it) => it.run(session).await,
+            Self::Remove(it) => it.run(session).await,
+            Self::Rebalance(it) => it.run(session).await,
+            Self::Breaker(it) => it.run(session).await,
+            Self::Orphan(it) => it.run(session).await,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `ekiden orphan`: containers that the cluster no longer manages.
+//! `ekiden node orphan`: containers that the cluster no longer manages.
 
 mod adopt;
 mod list;
@@ -9,7 +9,7 @@ use crate::error::{Error, Kind, Result};
 use clap::Subcommand;
 use wire::v3;
 
-/// The subcommands of `ekiden orphan`.
+/// The subcommands of `ekiden node orphan`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Orphan {
     /// List orphaned containers and why they are orphaned
@@ -45,7 +45,7 @@ fn find(list: &v3::OrphanList, typed: &[String]) -> Result<Vec<String>> {
             [id] => ids.push(id.clone()),
             [] => {
                 let unknown = Error::new(Kind::NotFound, format!("orphan `{typed}` not found"));
-                return Err(unknown.hint("list orphans with `ekiden orphan list`"));
+                return Err(unknown.hint("list orphans with `ekiden node orphan list`"));
             }
             _ => {
                 return Err(Error::new(

@@ -1,4 +1,4 @@
-//! `ekiden rebalance`: moves instances to underused nodes.
+//! `ekiden node rebalance`: moves instances to underused nodes.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -77,7 +77,7 @@ impl Rebalance {
                 session.note(&format!("{left} left to move"));
             }
             let Some(rest) = self.timeout.checked_sub(begun.elapsed()) else {
-                let help = "the moves continue; cancel them with `ekiden rebalance --cancel`";
+                let help = "the moves continue; cancel them with `ekiden node rebalance --cancel`";
                 return Err(Error::new(Kind::TimedOut, format!("timed out with {left} left to move")).hint(help));
             };
             tokio::time::sleep(session.intervals().poll.min(rest)).await;
@@ -110,5 +110,5 @@ fn report_result(session: &mut Session<'_>, plan: &v3::Rebalance) -> Result<()> 
         return Ok(());
     }
     let what = format!("moving {} would still improve the balance", text::count(plan.moves.len(), "instance"));
-    Err(Error::new(Kind::CannotPlace, what).hint("run `ekiden rebalance` again"))
+    Err(Error::new(Kind::CannotPlace, what).hint("run `ekiden node rebalance` again"))
 }

@@ -1,4 +1,4 @@
-//! `ekiden snapshot`: backups of the cluster state.
+//! `ekiden cluster snapshot`: backups of the cluster state.
 
 mod inspect;
 mod save;
@@ -7,7 +7,7 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// The subcommands of `ekiden snapshot`.
+/// The subcommands of `ekiden cluster snapshot`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Snapshot {
     /// Save the cluster state to a file

@@ -12,6 +12,7 @@ mod stop;
 mod update;
 mod versions;
 
+use super::delay::reset;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::commands::deploying::rollback;
@@ -54,6 +55,8 @@ pub enum App {
     /// Scale an app to zero instances
     #[command(alias = "suspend")]
     Stop(stop::Stop),
+    /// Reset the backoff of an app or pod and retry its launches now
+    ResetBackoff(reset::Reset),
     /// Manage versions, as in `dcos marathon app version`
     #[command(subcommand, hide = true)]
     Version(Version),
@@ -81,6 +84,7 @@ impl App {
             Self::Versions(it) | Self::Version(Version::List(it)) => it.run(session).await,
             Self::Start(it) => it.run(session).await,
             Self::Stop(it) => it.run(session).await,
+            Self::ResetBackoff(it) => it.run(session).await,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `ekiden delay`: the launch backoff after failures.
 
-mod reset;
+pub(crate) mod reset;
 
 use crate::client::session::Session;
 use crate::error::Result;

@@ -1,4 +1,4 @@
-//! `ekiden policy`: the permissions and quotas of a group's apps.
+//! `ekiden auth policy`: the permissions and quotas of a group's apps.
 
 mod list;
 mod rm;
@@ -12,7 +12,7 @@ use clap::Subcommand;
 use wire::v2::Number;
 use wire::v3;
 
-/// The subcommands of `ekiden policy`.
+/// The subcommands of `ekiden auth policy`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Policy {
     /// Set a group's run policy

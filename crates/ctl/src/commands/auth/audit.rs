@@ -1,4 +1,4 @@
-//! `ekiden audit`.
+//! `ekiden auth audit`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -41,7 +41,7 @@ impl Audit {
         for problem in &audit.problems {
             session.note(problem);
         }
-        let rows = (&["TIME", "USER", "FROM", "REQUEST", "STATUS", "SERVER"][..], row);
+        let rows = (&["TIME", "USER", "FROM", "REQUEST", "STATUS|ANSWER", "SERVER"][..], row);
         session.list((&audit.entries, &value["entries"]), |_| true, rows, "No audit entries.")
     }
 }

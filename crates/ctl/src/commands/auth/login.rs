@@ -1,4 +1,4 @@
-//! `ekiden login`.
+//! `ekiden auth login`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use wire::v3;
 
 /// Log in with OIDC single sign-on. Prints a URL and a code to enter in any browser, then waits for you to do so. The
-/// session lasts until it expires or you run `ekiden logout`.
+/// session lasts until it expires or you run `ekiden auth logout`.
 #[derive(Clone, Debug, Args)]
 pub struct Login {}
 
@@ -55,5 +55,5 @@ async fn wait(session: &Session<'_>, begun: &v3::DeviceLogin) -> Result<v3::Toke
             Err(err) => return Err(err),
         }
     }
-    Err(Error::new(Kind::Denied, "the code expired before it was entered").hint("run `ekiden login` again"))
+    Err(Error::new(Kind::Denied, "the code expired before it was entered").hint("run `ekiden auth login` again"))
 }

@@ -1,4 +1,4 @@
-//! `ekiden logout`.
+//! `ekiden auth logout`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -23,7 +23,7 @@ impl Logout {
             Some(name) if !who.of_login => {
                 let err = Error::new(Kind::Usage, format!("{name} is using an API token, not a login session"));
                 let name = text::shell_word(&name);
-                return Err(err.hint(format!("an admin can revoke it with `ekiden token revoke {name}`")));
+                return Err(err.hint(format!("an admin can revoke it with `ekiden auth token revoke {name}`")));
             }
             Some(name) => {
                 session.request_empty(Request::delete("/v3/session").with_flag("everywhere", self.everywhere)).await?;

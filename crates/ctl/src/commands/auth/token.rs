@@ -1,4 +1,4 @@
-//! `ekiden token`: API tokens and their roles.
+//! `ekiden auth token`: API tokens and their roles.
 
 mod create;
 mod list;
@@ -8,7 +8,7 @@ use crate::client::session::Session;
 use crate::error::Result;
 use clap::Subcommand;
 
-/// The subcommands of `ekiden token`.
+/// The subcommands of `ekiden auth token`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Token {
     /// Create an API token and print it once

@@ -1,4 +1,4 @@
-//! `ekiden whoami`.
+//! `ekiden auth whoami`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;

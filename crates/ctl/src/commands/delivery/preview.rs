@@ -34,9 +34,11 @@ pub enum Preview {
     /// Change an image in a preview, or add an app from its base
     Swap(swap::Swap),
     /// Suspend a preview's apps
-    Sleep(suspend::Suspend),
+    #[command(alias = "sleep")]
+    Suspend(suspend::Suspend),
     /// Resume a suspended preview
-    Wake(resume::Resume),
+    #[command(alias = "wake")]
+    Resume(resume::Resume),
     /// Remove a preview and everything in it
     Down(down::Down),
 }
@@ -49,8 +51,8 @@ impl Preview {
             Self::Show(it) => it.run(session).await,
             Self::Extend(it) => it.run(session).await,
             Self::Swap(it) => it.run(session).await,
-            Self::Sleep(it) => it.run(session).await,
-            Self::Wake(it) => it.run(session).await,
+            Self::Suspend(it) => it.run(session).await,
+            Self::Resume(it) => it.run(session).await,
             Self::Down(it) => it.run(session).await,
         }
     }

@@ -4,7 +4,9 @@ mod create;
 mod diff;
 mod list;
 mod notes;
+pub(crate) mod promote;
 mod show;
+pub(crate) mod stats;
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -21,6 +23,8 @@ use wire::v3::{Release as Made, ReleaseContent};
 pub enum Release {
     /// Create a release from the app file, its images and the commit log
     Create(create::Create),
+    /// Deploy a release to an environment
+    Promote(promote::Promote),
     /// List releases, newest first
     #[command(alias = "ls")]
     List(list::List),
@@ -30,16 +34,20 @@ pub enum Release {
     Notes(notes::Notes),
     /// Show the differences between two releases
     Diff(diff::Diff),
+    /// Show delivery metrics, such as the lead time of changes
+    Stats(stats::Stats),
 }
 
 impl Release {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         match self {
             Self::Create(it) => it.run(session).await,
+            Self::Promote(it) => it.run(session).await,
             Self::List(it) => it.run(session).await,
             Self::Show(it) => it.run(session).await,
             Self::Notes(it) => it.run(session).await,
             Self::Diff(it) => it.run(session).await,
+            Self::Stats(it) => it.run(session).await,
         }
     }
 }

@@ -30,13 +30,13 @@ pub enum Deployment {
     /// Pause a deployment
     Pause(pause::Pause),
     /// Resume a paused deployment
-    #[command(alias = "resume")]
-    Continue(resume::Resume),
+    #[command(alias = "continue")]
+    Resume(resume::Resume),
     /// Roll back a running deployment
     Rollback(rollback::Rollback),
     /// Cancel a deployment without rolling it back
-    #[command(alias = "cancel")]
-    Stop(cancel::Cancel),
+    #[command(alias = "stop")]
+    Cancel(cancel::Cancel),
 }
 
 impl Deployment {
@@ -46,9 +46,9 @@ impl Deployment {
             Self::Show(it) => it.run(session).await,
             Self::Watch(it) => it.run(session).await,
             Self::Pause(it) => it.run(session).await,
-            Self::Continue(it) => it.run(session).await,
+            Self::Resume(it) => it.run(session).await,
             Self::Rollback(it) => it.run(session).await,
-            Self::Stop(it) => it.run(session).await,
+            Self::Cancel(it) => it.run(session).await,
         }
     }
 }

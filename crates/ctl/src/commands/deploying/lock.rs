@@ -31,22 +31,22 @@ pub(crate) struct LockOptions {
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     /// How long until it expires
-    #[arg(long = "for", value_name = "TIME", value_parser = lasts)]
-    lasts: Option<String>,
+    #[arg(long, alias = "for", value_name = "TIME", value_parser = parse_ttl)]
+    ttl: Option<String>,
     /// A link to more information, such as an issue or a build
     #[arg(long, value_name = "URL")]
     link: Option<String>,
 }
 
 /// Validates a duration and passes it on unchanged.
-pub(crate) fn lasts(typed: &str) -> Result<String, String> {
+pub(crate) fn parse_ttl(typed: &str) -> Result<String, String> {
     wire::time::parse_duration(typed).map(|_| typed.to_owned())
 }
 
 impl LockOptions {
     /// Returns the fields of the API request.
     pub(crate) fn to_json(&self) -> Value {
-        json!({ "reason": self.reason, "for": self.lasts, "link": self.link })
+        json!({ "reason": self.reason, "for": self.ttl, "link": self.link })
     }
 }
 

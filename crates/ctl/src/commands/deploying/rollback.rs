@@ -22,7 +22,7 @@ pub struct Rollback {
     #[arg(long, value_name = "VERSION")]
     to: Option<String>,
     /// Do not pin the app, so that the next deploy can change it
-    #[arg(long, conflicts_with_all = ["reason", "lasts", "link"])]
+    #[arg(long, conflicts_with_all = ["reason", "ttl", "link"])]
     no_pin: bool,
     #[command(flatten)]
     terms: LockOptions,

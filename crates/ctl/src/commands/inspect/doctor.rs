@@ -1,4 +1,4 @@
-//! `ekiden doctor`.
+//! `ekiden cluster doctor`.
 
 mod apps;
 mod checks;

@@ -1,4 +1,4 @@
-//! `ekiden events`.
+//! `ekiden cluster events`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;

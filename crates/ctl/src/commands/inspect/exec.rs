@@ -53,7 +53,7 @@ pub struct Exec {
 
 const AFTER_HELP: &str = "\
 Exits with the command's exit code. The node must have `exec = true` in its agent.toml. Each session is recorded as \
-an event; see `ekiden events --type instance-entered`.
+an event; see `ekiden cluster events --type instance-entered`.
 
   ekiden exec /pay/api                         open a shell
   ekiden exec /pay/db -- psql -U pay < a.sql   pipe a file to a command

@@ -55,8 +55,8 @@ pub struct Logs {
     #[arg(long, value_name = "ID", conflicts_with = "id")]
     deployment: Option<String>,
     /// Prefix each line with its timestamp
-    #[arg(short, long)]
-    times: bool,
+    #[arg(short, long, alias = "times")]
+    timestamps: bool,
     /// Do not prefix lines with their instance
     #[arg(long)]
     no_names: bool,
@@ -84,7 +84,7 @@ impl Logs {
             instances: Vec::new(),
             container: None,
             deployment: Some(id.to_owned()),
-            times: false,
+            timestamps: false,
             no_names: true,
             raw: false,
         }
@@ -156,7 +156,7 @@ impl Logs {
             if session.csv_row(&["time", "instance", "node", "stream", "text"], &row)? {
                 continue;
             }
-            if self.times {
+            if self.timestamps {
                 out += &session.paint(Tone::Muted, &format!("{} ", it.time));
             }
             if !self.no_names {

@@ -1,4 +1,4 @@
-//! `ekiden runbook`: the alert runbooks, embedded so that they work offline.
+//! `ekiden cluster runbook`: the alert runbooks, embedded so that they work offline.
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
@@ -62,7 +62,7 @@ impl Runbook {
             let all: Vec<_> = PAGES.iter().map(|it| json!({ "alert": it.name, "text": it.text })).collect();
             return session.json(&all);
         }
-        let mut table = Table::new(&["ALERT", "SUMMARY"]);
+        let mut table = Table::new(&["ALERT", "SUMMARY|WHAT IT MEANS"]);
         for it in PAGES {
             table.row(vec![it.name.into(), it.summary().into()]);
         }
@@ -78,6 +78,6 @@ fn find(typed: &str) -> Result<&'static Page> {
     };
     PAGES.iter().find(|it| plain(it.name) == plain(typed)).ok_or_else(|| {
         let err = Error::new(Kind::NotFound, format!("no runbook for `{typed}`"));
-        err.hint("list the runbooks with `ekiden runbook`")
+        err.hint("list the runbooks with `ekiden cluster runbook`")
     })
 }

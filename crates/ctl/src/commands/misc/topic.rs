@@ -1,5 +1,6 @@
-//! Help topics that are not commands: `ekiden help exit-codes` and `ekiden help app-file`.
+//! Help topics that are not commands: `ekiden help exit-codes`, `app-file` and `global-options`.
 
+use crate::Global;
 use crate::error::Kind;
 use crate::manifest::appfile;
 use clap::Args;
@@ -17,6 +18,13 @@ pub(crate) fn exit_codes() -> String {
         writeln!(text, "  {:>3}  {}", kind.code(), kind.description()).expect("writing to a String cannot fail");
     }
     text + "\n`ekiden exec` exits with the exit code of the command it ran.\n"
+}
+
+/// Returns the text of `ekiden help global-options`.
+pub(crate) fn global_options() -> String {
+    let command = clap::Command::new("ekiden").disable_help_flag(true).max_term_width(100);
+    let template = "Global options (accepted before or after the command):\n\n{options}";
+    Global::augment_args(command).help_template(template).render_help().to_string()
 }
 
 /// Returns the text of `ekiden help app-file`.

@@ -1,4 +1,4 @@
-//! `ekiden leader show`.
+//! `ekiden cluster leader show`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;

@@ -1,4 +1,4 @@
-//! `ekiden leader step-down`.
+//! `ekiden cluster leader step-down`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -14,7 +14,7 @@ impl StepDown {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         session.confirm("Transfer leadership to another server?")?;
         session.request_empty(Request::delete("/v2/leader")).await?;
-        session.note("the leader is stepping down; run `ekiden leader show` to see the new one");
+        session.note("the leader is stepping down; run `ekiden cluster leader show` to see the new one");
         change::done(session, "abdicated")
     }
 }

@@ -27,14 +27,14 @@ pub(crate) struct CordonOptions {
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     /// Uncordon the node automatically after this time
-    #[arg(long = "for", value_name = "TIME", value_parser = lock::lasts)]
-    lasts: Option<String>,
+    #[arg(long, alias = "for", value_name = "TIME", value_parser = lock::parse_ttl)]
+    ttl: Option<String>,
 }
 
 impl CordonOptions {
     /// Cordons the node, and drains it if `drain` is set.
     pub(crate) async fn cordon(&self, session: &Session<'_>, id: &str, drain: bool) -> Result<(v3::Node, Value)> {
-        let body = json!({ "drain": drain, "reason": self.reason, "for": self.lasts });
+        let body = json!({ "drain": drain, "reason": self.reason, "for": self.ttl });
         session.request(Request::put(format!("{}/cordon", super::path(id)), body.to_string())).await
     }
 }

@@ -46,7 +46,7 @@ fn card(session: &Session<'_>, node: &v3::Node) -> Card {
     }
     for it in &node.conditions {
         let since = it.since.as_ref().map(|since| format!(" for {}", session.age(since))).unwrap_or_default();
-        card.field("condition", format!("{}{since}: {}", it.name, it.message));
+        card.field("condition|wrong", format!("{}{since}: {}", it.name, it.message));
     }
     card.field("address", &node.address);
     let (used, capacity) = (&node.used, &node.capacity);
@@ -63,7 +63,7 @@ fn card(session: &Session<'_>, node: &v3::Node) -> Card {
     }
     if !node.orphans.is_empty() {
         let n = text::count(node.orphans.len(), "container");
-        card.field("orphans", format!("{n}; see `ekiden orphan list`"));
+        card.field("orphans", format!("{n}; see `ekiden node orphan list`"));
     }
     card
 }

@@ -1,4 +1,4 @@
-//! `ekiden orphan adopt`.
+//! `ekiden node orphan adopt`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -13,7 +13,7 @@ use wire::v3;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Adopt {
-    /// Orphan IDs or ID suffixes, as shown by `ekiden orphan list`
+    /// Orphan IDs or ID suffixes, as shown by `ekiden node orphan list`
     #[arg(required_unless_present = "all", conflicts_with = "all", value_name = "ID", value_parser = text::id)]
     ids: Vec<String>,
     /// Adopt all orphans

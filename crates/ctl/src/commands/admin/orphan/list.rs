@@ -1,4 +1,4 @@
-//! `ekiden orphan list`.
+//! `ekiden node orphan list`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -8,7 +8,7 @@ use clap::Args;
 use wire::v3;
 
 /// List orphaned containers. A container is orphaned if its node was removed, or its app deleted, while the agent was
-/// offline. It is left alone until you run `ekiden orphan remove`.
+/// offline. It is left alone until you run `ekiden node orphan remove`.
 #[derive(Clone, Debug, Args)]
 pub struct List {}
 
@@ -21,16 +21,16 @@ impl List {
 }
 
 fn row(_: &Session<'_>, orphan: &v3::Orphan) -> Vec<Cell> {
-    let (status, tone) = match (orphan.removing, orphan.running) {
-        (true, _) => ("removing", Tone::Busy),
-        (false, true) => ("running", Tone::Bad),
-        (false, false) => ("exited", Tone::Busy),
+    let status = match (orphan.removing, orphan.running) {
+        (true, _) => Cell::toned("removing", Tone::Busy),
+        (false, true) => Cell::toned("running", Tone::Bad),
+        (false, false) => Cell::toned("exited", Tone::Busy).in_csv("ended"),
     };
     vec![
         (&orphan.id).into(),
         (&orphan.app).into(),
         (&orphan.node).into(),
-        Cell::toned(status, tone),
+        status,
         (&orphan.since).into(),
         (&orphan.reason).into(),
     ]

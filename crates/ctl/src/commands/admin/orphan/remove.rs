@@ -1,4 +1,4 @@
-//! `ekiden orphan remove`.
+//! `ekiden node orphan remove`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -11,7 +11,7 @@ use wire::v3;
 /// Stop and remove orphaned containers. Ekiden never does this automatically.
 #[derive(Clone, Debug, Args)]
 pub struct Remove {
-    /// Orphan IDs or ID suffixes, as shown by `ekiden orphan list`
+    /// Orphan IDs or ID suffixes, as shown by `ekiden node orphan list`
     #[arg(required_unless_present = "all", conflicts_with = "all", value_name = "ID", value_parser = text::id)]
     ids: Vec<String>,
     /// Remove all orphans
@@ -28,7 +28,7 @@ impl Remove {
             let n = list.orphans.iter().filter(|it| it.running && !it.removing).count();
             if n > 0 {
                 let are = if n == 1 { "1 is still running".to_owned() } else { format!("{n} are still running") };
-                session.confirm(&format!("Stop and remove all orphans? {are}; see `ekiden orphan list`."))?;
+                session.confirm(&format!("Stop and remove all orphans? {are}; see `ekiden node orphan list`."))?;
             }
             ids.extend(list.orphans.iter().map(|it| it.id.clone()));
         }

@@ -1,8 +1,8 @@
-//! `ekiden snapshot inspect`.
+//! `ekiden cluster snapshot inspect`.
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::output::table::Card;
+use crate::output::table::{Card, Cell};
 use clap::Args;
 use control::snapshot;
 
@@ -10,7 +10,7 @@ use control::snapshot;
 /// its apps.
 #[derive(Clone, Debug, Args)]
 pub struct Inspect {
-    /// A snapshot from `ekiden snapshot save` or a scheduled backup; `-` reads stdin
+    /// A snapshot from `ekiden cluster snapshot save` or a scheduled backup; `-` reads stdin
     #[arg(value_name = "FILE")]
     file: String,
 }
@@ -28,13 +28,16 @@ impl Inspect {
             return session.json(&content);
         }
         let mut card = Card::new(&content.head.cluster, Vec::new());
-        card.field("created", &content.head.time);
+        card.field("created|made", &content.head.time);
         card.field("entry", content.head.index.to_string());
-        card.field("version", format!("{}, format version {}", content.head.version, content.head.level));
+        let (version, level) = (&content.head.version, content.head.level);
+        let shown = Cell::from(format!("{version}, format version {level}"));
+        card.field("version", shown.in_csv(format!("{version}, formats of level {level}")));
         card.field("apps", content.apps.len().to_string());
         card.field("instances", content.n_instances.to_string());
         card.field("nodes", content.n_nodes.to_string());
-        card.field("secrets", format!("{}, encrypted", content.n_secrets));
+        let n_secrets = content.n_secrets;
+        card.field("secrets", Cell::from(format!("{n_secrets}, encrypted")).in_csv(format!("{n_secrets}, sealed")));
         card.field("tokens", content.n_tokens.to_string());
         session.card(&card)
     }

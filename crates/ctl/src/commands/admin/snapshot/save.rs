@@ -1,4 +1,4 @@
-//! `ekiden snapshot save`.
+//! `ekiden cluster snapshot save`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;

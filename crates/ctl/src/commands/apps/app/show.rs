@@ -104,7 +104,7 @@ fn card(session: &Session<'_>, info: &AppInfo, summary: &AppSummary, versions: &
         } else {
             "no earlier version succeeded; fix the app and deploy it again".to_owned()
         };
-        field("recovery", way);
+        field("recovery|way back", way);
     }
     if let Some(next) = status::explain_command(summary) {
         field("why", format!("run `{next}` for the cause and a fix"));

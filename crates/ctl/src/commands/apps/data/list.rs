@@ -38,7 +38,7 @@ impl List {
                 it.nodes.join(", ").into(),
             ]
         };
-        let rows = (&["SNAPSHOT", "APP", "AGE", "SIZE", "STATUS", "NODES"][..], row);
+        let rows = (&["SNAPSHOT", "APP|OF", "AGE", "SIZE", "STATUS", "NODES|ON"][..], row);
         let nothing = "No snapshots. Take one with `ekiden data snapshot APP`.";
         session.list((&list.snapshots, &value["snapshots"]), |_| true, rows, nothing)?;
         require_complete(&list)

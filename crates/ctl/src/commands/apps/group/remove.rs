@@ -18,8 +18,8 @@ pub struct Remove {
     #[arg(value_parser = text::id)]
     id: String,
     /// Remove nothing unless the group contains exactly this many apps and pods
-    #[arg(long, value_name = "N")]
-    removes: Option<usize>,
+    #[arg(long, alias = "removes", value_name = "N")]
+    expect_count: Option<usize>,
     /// Override running deployments
     #[arg(long)]
     force: bool,
@@ -35,7 +35,7 @@ impl Remove {
         let request = EMBEDDED.into_iter().fold(Request::get(&path), |request, it| request.with("embed", it));
         let (info, _) = session.request::<Info>(request).await?;
         self.data.announce(session, &id).await?;
-        session.confirm_removal(&format!("Remove {id}"), &info.members(), self.removes)?;
+        session.confirm_removal(&format!("Remove {id}"), &info.members(), self.expect_count)?;
         let request = Request::delete(path).with_flag("force", self.force);
         let (result, _) = session.request::<DeploymentResult>(request).await?;
         self.data.apply(session, &id).await?;

@@ -31,8 +31,8 @@ pub struct Update {
     #[arg(long, alias = "dryRun")]
     dry_run: bool,
     /// Change nothing unless the update removes exactly this many apps and pods
-    #[arg(long, value_name = "N")]
-    removes: Option<usize>,
+    #[arg(long, alias = "removes", value_name = "N")]
+    expect_count: Option<usize>,
     /// Override running deployments
     #[arg(long)]
     force: bool,
@@ -68,15 +68,15 @@ impl Update {
             let (steps, value) = session.request::<Steps>(request.with("dryRun", "true")).await.map_err(blame)?;
             return show(session, &steps, &value["steps"]);
         }
-        if self.removes.is_some() || may_remove(&body) {
+        if self.expect_count.is_some() || may_remove(&body) {
             let dry_run = request.clone().with("dryRun", "true");
             let (steps, _) = session.request::<Steps>(dry_run).await.map_err(blame)?;
             let removed = removed(&steps);
-            if self.removes.is_some() || !removed.is_empty() {
+            if self.expect_count.is_some() || !removed.is_empty() {
                 let group = text::app_id(&self.id);
                 notice::removal(session, &group, |app| removed.iter().any(|it| it == app)).await;
                 let what = format!("Update {group}");
-                session.confirm_removal(&what, &removed, self.removes)?;
+                session.confirm_removal(&what, &removed, self.expect_count)?;
             }
         }
         let (result, _) = session.request::<DeploymentResult>(request).await.map_err(blame)?;

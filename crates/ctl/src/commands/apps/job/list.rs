@@ -20,7 +20,7 @@ impl List {
             let last = job.run.as_ref().or(job.runs.first());
             vec![
                 (&it.id).into(),
-                job.schedule.as_deref().unwrap_or("on deploy").into(),
+                job.schedule.as_ref().map_or_else(|| Cell::from("on deploy").in_csv("when deployed"), Cell::from),
                 last.map_or_else(|| "-".into(), result),
                 last.map_or_else(|| "-".into(), |it| session.age(&it.started_at).into()),
                 job.next_run_at.as_deref().unwrap_or("-").into(),

@@ -43,7 +43,7 @@ impl Show {
                 it.message.as_deref().unwrap_or("-").into(),
             ]
         };
-        let rows = (&["RUN", "RESULT", "AGE", "TOOK", "TRIGGER", "TASK", "WHY"][..], row);
+        let rows = (&["RUN", "RESULT", "AGE", "TOOK", "TRIGGER|FOR", "TASK", "WHY"][..], row);
         session.list((&runs, &serde_json::Value::Null), |_| true, rows, "The job has not run yet.")
     }
 }

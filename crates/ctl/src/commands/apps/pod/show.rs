@@ -73,7 +73,7 @@ fn card(session: &Session<'_>, pod: &PodStatus, summary: &AppSummary) -> Card {
     }
     for it in &pod.termination_history {
         let message = it.message.as_deref().unwrap_or("reason unknown");
-        field("exited", format!("{} ago: {message}", text::age(now_ms, &it.terminated_at)));
+        field("exited|ended", format!("{} ago: {message}", text::age(now_ms, &it.terminated_at)));
     }
     if let Some(next) = status::explain_command(summary) {
         field("why", format!("run `{next}` for the cause and a fix"));

@@ -1,4 +1,4 @@
-//! `ekiden policy list`.
+//! `ekiden auth policy list`.
 
 use super::rules;
 use crate::client::remote::Request;
@@ -16,7 +16,7 @@ impl List {
     pub(crate) async fn run(session: &mut Session<'_>) -> Result<()> {
         let (list, value) = session.request::<v3::RunPolicyList>(Request::get("/v3/policies")).await?;
         let rows = (&["GROUP", "RULES"][..], row);
-        let nothing = "No run policies, so apps can use anything that the nodes allow. Create one with `ekiden policy set \
+        let nothing = "No run policies, so apps can use anything that the nodes allow. Create one with `ekiden auth policy set \
              GROUP`.";
         session.list((&list.policies, &value["policies"]), |_| true, rows, nothing)
     }
@@ -24,5 +24,7 @@ impl List {
 
 fn row(_: &Session<'_>, policy: &v3::RunPolicy) -> Vec<Cell> {
     let rules: Vec<String> = rules(policy).into_iter().map(|(name, rule)| format!("{name}: {rule}")).collect();
-    vec![(&policy.path).into(), rules.join("; ").into()]
+    let shown = rules.join("; ");
+    let released = shown.replace("digests: required", "digests: images must have one").replace("root: not allowed", "root: nobody");
+    vec![(&policy.path).into(), Cell::from(shown).in_csv(released)]
 }

@@ -1,4 +1,4 @@
-//! `ekiden policy rm`.
+//! `ekiden auth policy rm`.
 
 use super::path;
 use crate::client::remote::Request;

@@ -1,4 +1,4 @@
-//! `ekiden policy set`.
+//! `ekiden auth policy set`.
 
 use super::path;
 use crate::client::remote::Request;
@@ -49,8 +49,8 @@ pub struct Set {
     #[arg(long, value_name = "MIB")]
     disk: Option<f64>,
     /// The maximum number of environments, such as previews, per user
-    #[arg(long, value_name = "N")]
-    environments_each: Option<u64>,
+    #[arg(long, alias = "environments-each", value_name = "N")]
+    max_environments_per_user: Option<u64>,
 }
 
 const AFTER_HELP: &str = "\
@@ -74,7 +74,7 @@ impl Set {
                 cpus: self.cpus.map(Number),
                 mem: self.mem.map(Number),
                 disk: self.disk.map(Number),
-                environments_each: self.environments_each,
+                environments_each: self.max_environments_per_user,
             },
             ..v3::RunPolicy::default()
         };

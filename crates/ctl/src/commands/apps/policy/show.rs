@@ -1,4 +1,4 @@
-//! `ekiden policy show`.
+//! `ekiden auth policy show`.
 
 use super::{path, rules};
 use crate::client::remote::Request;
@@ -23,7 +23,7 @@ impl Show {
             let (list, value) = session.request::<v3::RunPolicyList>(Request::get("/v3/policies")).await?;
             let at = list.policies.iter().position(|it| it.path == "/");
             let at = at.ok_or_else(|| {
-                Error::new(Kind::NotFound, "/ has no run policy").hint("create one with `ekiden policy set /`")
+                Error::new(Kind::NotFound, "/ has no run policy").hint("create one with `ekiden auth policy set /`")
             })?;
             (list.policies[at].clone(), value["policies"][at].clone())
         } else {

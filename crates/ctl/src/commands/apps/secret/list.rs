@@ -22,10 +22,12 @@ impl List {
 }
 
 fn row(session: &Session<'_>, secret: &v3::Secret) -> Vec<Cell> {
-    let app = |it: &v3::SecretUser| match &it.outdated {
-        Some(_) => format!("{} (outdated value)", it.app),
-        None => it.app.clone(),
+    let apps = |outdated: &str| {
+        text::list(secret.users.iter().map(|it| match &it.outdated {
+            Some(_) => format!("{} ({outdated})", it.app),
+            None => it.app.clone(),
+        }))
     };
-    let apps = text::list(secret.users.iter().map(app));
-    vec![(&secret.path).into(), Cell::right(session.age(&secret.version)), (&secret.by).into(), apps.into()]
+    let apps = Cell::from(apps("outdated value")).in_csv(apps("an earlier value"));
+    vec![(&secret.path).into(), Cell::right(session.age(&secret.version)), (&secret.by).into(), apps]
 }

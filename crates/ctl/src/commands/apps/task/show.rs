@@ -43,13 +43,14 @@ impl Show {
         }
         for it in task.health_check_results.iter().flatten() {
             let cause = it.last_failure_cause.as_deref().filter(|_| !it.alive);
-            let failures = format!("{} consecutive failures", text::number(it.consecutive_failures.0));
-            let word = match it.alive {
-                true => "alive".to_owned(),
-                false if super::is_unhealthy(it) => failures,
-                false => "pending".to_owned(),
-            };
-            field("check", &cause.map_or(word.clone(), |cause| format!("{word}: {cause}")));
+            let n = text::number(it.consecutive_failures.0);
+            let [shown, csv] = match it.alive {
+                true => ["alive".to_owned(), "alive".to_owned()],
+                false if super::is_unhealthy(it) => [format!("{n} consecutive failures"), format!("{n} failures in a row")],
+                false => ["pending".to_owned(), "not yet".to_owned()],
+            }
+            .map(|word| cause.map_or(word.clone(), |cause| format!("{word}: {cause}")));
+            card.field("check", Cell::from(shown).in_csv(csv));
         }
         session.card(&card)
     }

@@ -1,4 +1,4 @@
-//! `ekiden token create`.
+//! `ekiden auth token create`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -25,8 +25,8 @@ pub struct Create {
     #[arg(long, value_name = "ID", default_value = "/", value_parser = text::id)]
     scope: String,
     /// Token lifetime [default: no expiry]
-    #[arg(long = "for", value_name = "TIME")]
-    lasts: Option<String>,
+    #[arg(long, alias = "for", value_name = "TIME")]
+    ttl: Option<String>,
     /// Replace this owner's existing token
     #[arg(long)]
     replace: bool,
@@ -38,7 +38,7 @@ impl Create {
             "name": self.name,
             "role": self.role,
             "scope": text::app_id(&self.scope),
-            "for": self.lasts,
+            "for": self.ttl,
             "replace": self.replace,
         });
         let (made, value) = session.request::<v3::Token>(Request::post("/v3/tokens", body.to_string())).await?;

@@ -1,4 +1,4 @@
-//! `ekiden token list`.
+//! `ekiden auth token list`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -15,7 +15,7 @@ impl List {
     pub(crate) async fn run(session: &mut Session<'_>) -> Result<()> {
         let (list, value) = session.request::<v3::TokenList>(Request::get("/v3/tokens")).await?;
         let rows = (&["NAME", "ROLE", "SCOPE", "AGE", "BY", "UNTIL"][..], row);
-        let nothing = "No tokens, so anyone can do anything. Enable authentication with `ekiden token create NAME --role \
+        let nothing = "No tokens, so anyone can do anything. Enable authentication with `ekiden auth token create NAME --role \
              admin`.";
         session.list((&list.tokens, &value["tokens"]), |_| true, rows, nothing)
     }

@@ -1,4 +1,4 @@
-//! `ekiden token revoke`.
+//! `ekiden auth token revoke`.
 
 use crate::client::remote::Request;
 use crate::client::session::Session;

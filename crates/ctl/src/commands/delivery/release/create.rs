@@ -43,7 +43,7 @@ pub struct Create {
 const AFTER_HELP: &str = "\
 Run this in the build of a merged commit. `ekiden release create --image api=registry.example/pay-api:$SHA` prints \
 the release name, such as 1.4.0. Each commit has one release, so running it again prints the same name. Deploy it \
-with `ekiden promote 1.4.0 --to production`.
+with `ekiden release promote 1.4.0 --to production`.
 
 Commits that start with `feat:` bump the minor version, those with `!` before the colon the major version, and all \
 others the patch version. If the cluster already runs an image, the release records its digest, so a later push to \
@@ -120,7 +120,7 @@ impl Create {
         }
         session.data(&format!("{name}\n"))?;
         let name = crate::text::shell_word(name);
-        session.note(&format!("deploy it with `ekiden promote {name} --to ENVIRONMENT`"));
+        session.note(&format!("deploy it with `ekiden release promote {name} --to ENVIRONMENT`"));
         Ok(())
     }
 }

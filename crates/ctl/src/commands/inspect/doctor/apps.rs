@@ -1,4 +1,4 @@
-//! Checks the health of one app for `ekiden doctor`.
+//! Checks the health of one app for `ekiden cluster doctor`.
 
 use crate::commands::inspect::status;
 use crate::text;

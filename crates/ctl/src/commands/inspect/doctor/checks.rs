@@ -1,4 +1,4 @@
-//! The checks of `ekiden doctor`, as a pure function of the collected data.
+//! The checks of `ekiden cluster doctor`, as a pure function of the collected data.
 
 use super::apps;
 use crate::follow::declines_everywhere;
@@ -246,7 +246,7 @@ fn backups(members: &[v3::Member], now_ms: u64) -> Vec<Finding> {
         check.add(
             Severity::Wrong,
             what,
-            format!("check {} on that host; see `ekiden runbook EkidenBackupOld`", backup.directory),
+            format!("check {} on that host; see `ekiden cluster runbook EkidenBackupOld`", backup.directory),
         );
     }
     let n = made().count();
@@ -300,7 +300,7 @@ fn nodes(nodes: &[v3::Node], breaker: Option<&v3::Breaker>) -> Vec<Finding> {
             it.silent.len(),
             it.n_nodes
         );
-        check.add(Severity::Wrong, what, "run `ekiden breaker show` for possible causes and fixes");
+        check.add(Severity::Wrong, what, "run `ekiden node breaker show` for possible causes and fixes");
     }
     if nodes.is_empty() {
         check.add(Severity::Odd, "no nodes, so nothing can run", "run `ekiden agent` on a host to add it as a node");
@@ -338,7 +338,7 @@ fn orphans(nodes: &[v3::Node]) -> Vec<Finding> {
         check.add(
             Severity::Odd,
             what,
-            "inspect them with `ekiden orphan list`, then run `orphan adopt` or `orphan remove`",
+            "inspect them with `ekiden node orphan list`, then run `node orphan adopt` or `node orphan remove`",
         );
     }
     check.or("none")
@@ -368,7 +368,7 @@ fn unchecked(seen: &ClusterData) -> impl Iterator<Item = Finding> {
         check,
         status,
         what: format!("not checked: {why}"),
-        remedy: Some("check your access with `ekiden whoami`, then try again".to_owned()),
+        remedy: Some("check your access with `ekiden auth whoami`, then try again".to_owned()),
     })
 }
 

@@ -20,7 +20,7 @@ impl Summary {
         if session.is_json() {
             return session.json(&value["reasons"]);
         }
-        let mut table = Table::new(&["REASON", "DECLINED", "EVALUATED"]);
+        let mut table = Table::new(&["REASON", "DECLINED", "EVALUATED|ASKED"]);
         for it in &explained.reasons {
             let (declined, asked) = (it.declined.to_string(), it.processed.to_string());
             table.row(vec![(&it.reason).into(), Cell::right(declined), Cell::right(asked)]);

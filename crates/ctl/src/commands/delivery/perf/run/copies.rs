@@ -132,13 +132,13 @@ impl Copies {
         let target = task.ports.first().map(|port| format!("{host}:{port}"));
         let (used, responses) = match (self.load.clone(), target) {
             (Source::Image(image), target) => (self.under_job(session, &image, target, &task).await?, None),
-            (Source::Requests(requests, lasting), Some(target)) if !requests.is_disabled() => {
-                let (used, responses) = under_requests(session, requests, target, lasting, &task, what).await?;
+            (Source::Requests(requests, duration), Some(target)) if !requests.is_disabled() => {
+                let (used, responses) = under_requests(session, requests, target, duration, &task, what).await?;
                 (used, Some(responses))
             }
-            (Source::Requests(_, lasting), _) => {
-                with_heartbeat(session, what, tokio::time::sleep(LEAD + lasting)).await;
-                (usage(session, &task, &since_parameter(lasting)).await?, None)
+            (Source::Requests(_, duration), _) => {
+                with_heartbeat(session, what, tokio::time::sleep(LEAD + duration)).await;
+                (usage(session, &task, &since_parameter(duration)).await?, None)
             }
         };
         if let Some(bad) = responses.as_ref().filter(|it| side == Side::Parent && it.all_failed()) {
@@ -201,25 +201,25 @@ async fn under_requests(
     session: &mut Session<'_>,
     requests: Requests,
     target: String,
-    lasting: Duration,
+    duration: Duration,
     task: &Task,
     what: &str,
 ) -> Result<(Vec<UsagePoint>, ResponseStats)> {
     // Dropping the set aborts the task.
     let mut asking = JoinSet::new();
-    asking.spawn(requests.send(target, LEAD + lasting));
-    with_heartbeat(session, what, tokio::time::sleep(LEAD + lasting)).await;
-    let used = usage(session, task, &since_parameter(lasting)).await?;
+    asking.spawn(requests.send(target, LEAD + duration));
+    with_heartbeat(session, what, tokio::time::sleep(LEAD + duration)).await;
+    let used = usage(session, task, &since_parameter(duration)).await?;
     let sent = asking.join_all().await.concat();
-    Ok((used, ResponseStats::new(&sent, LEAD, lasting)))
+    Ok((used, ResponseStats::new(&sent, LEAD, duration)))
 }
 
-/// Returns a `since` value whose first interval starts at most [`LEAD`] before the last `lasting` seconds.
+/// Returns a `since` value whose first interval starts at most [`LEAD`] before the last `duration` seconds.
 ///
 /// The server labels intervals by their end and includes the one that contains the given time, so the first can start
 /// up to two intervals earlier. A relative time avoids comparing the local clock with the cluster's.
-fn since_parameter(lasting: Duration) -> String {
-    format!("{}s", lasting.as_secs().saturating_sub(SAMPLE_INTERVAL_S - 1))
+fn since_parameter(duration: Duration) -> String {
+    format!("{}s", duration.as_secs().saturating_sub(SAMPLE_INTERVAL_S - 1))
 }
 
 async fn usage(session: &Session<'_>, task: &Task, since: &str) -> Result<Vec<UsagePoint>> {

@@ -39,11 +39,11 @@ pub(super) struct Load {
     #[arg(long = "header", value_name = "NAME:VALUE", value_parser = header)]
     headers: Vec<(HeaderName, HeaderValue)>,
     /// How long to measure each run, after six seconds of warm-up
-    #[arg(long = "for", value_name = "TIME", default_value = "10s", value_parser = lasting)]
-    lasting: Duration,
+    #[arg(long, alias = "for", value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
+    duration: Duration,
     /// Generate the load with a job from this image instead; it finds the app at $TARGET, and each run lasts until it
     /// exits
-    #[arg(long = "load", value_name = "IMAGE", conflicts_with_all = ["rate", "paths", "body", "headers", "lasting"])]
+    #[arg(long = "load", value_name = "IMAGE", conflicts_with_all = ["rate", "paths", "body", "headers", "duration"])]
     image: Option<String>,
 }
 
@@ -66,11 +66,11 @@ fn header(typed: &str) -> Result<(HeaderName, HeaderValue), String> {
     header().ok_or_else(|| "expected a header such as Accept:application/json".to_owned())
 }
 
-fn lasting(typed: &str) -> Result<Duration, String> {
-    let lasting = wire::time::parse_duration(typed)?;
+fn parse_duration(typed: &str) -> Result<Duration, String> {
+    let duration = wire::time::parse_duration(typed)?;
     // Usage is sampled every five seconds and kept for an hour.
-    let is_one = (Duration::from_secs(5)..=Duration::from_mins(30)).contains(&lasting);
-    if is_one { Ok(Duration::from_secs(lasting.as_secs())) } else { Err("must be between 5s and 30m".to_owned()) }
+    let is_one = (Duration::from_secs(5)..=Duration::from_mins(30)).contains(&duration);
+    if is_one { Ok(Duration::from_secs(duration.as_secs())) } else { Err("must be between 5s and 30m".to_owned()) }
 }
 
 /// The source of the load.
@@ -110,7 +110,7 @@ impl Load {
             headers: self.headers.iter().cloned().collect(),
             body: body.unwrap_or_default().into(),
         };
-        Ok(Source::Requests(requests, self.lasting))
+        Ok(Source::Requests(requests, self.duration))
     }
 }
 
@@ -131,14 +131,14 @@ impl Requests {
         self.rate == 0.0
     }
 
-    /// Sends requests to `target` for `lasting`, then waits for the remaining responses.
-    pub(super) async fn send(self, target: String, lasting: Duration) -> Vec<RequestResult> {
+    /// Sends requests to `target` for `duration`, then waits for the remaining responses.
+    pub(super) async fn send(self, target: String, duration: Duration) -> Vec<RequestResult> {
         let client: Client<HttpConnector, Full<Bytes>> = Client::builder(TokioExecutor::new()).build_http();
         let began = Instant::now();
         let (mut waiting, mut all) = (JoinSet::new(), Vec::new());
         for (n, path) in (0_u32..).zip(self.paths.iter().cycle()) {
             let due = Duration::from_secs_f64(f64::from(n) / self.rate);
-            if due >= lasting {
+            if due >= duration {
                 break;
             }
             sleep_until(began + due).await;
@@ -242,10 +242,10 @@ mod tests {
     #[test]
     fn validates_load_options() {
         assert_eq!([rate("50/s"), rate("0.5"), rate("0")], [Ok(50.0), Ok(0.5), Ok(0.0)]);
-        assert_eq!(lasting("1m"), Ok(Duration::from_mins(1)));
+        assert_eq!(parse_duration("1m"), Ok(Duration::from_mins(1)));
         assert!(path("/orders?page=1").is_ok() && header("Accept: text/html").is_ok());
         assert!(["-1", "20000/s", "fast", "NaN"].iter().all(|it| rate(it).is_err()));
-        assert!(["4s", "31m", "long"].iter().all(|it| lasting(it).is_err()));
+        assert!(["4s", "31m", "long"].iter().all(|it| parse_duration(it).is_err()));
         assert!(["orders", "/a b"].iter().all(|it| path(it).is_err()));
         assert!(["Accept", "a b: c"].iter().all(|it| header(it).is_err()));
     }

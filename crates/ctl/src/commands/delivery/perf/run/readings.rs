@@ -25,9 +25,9 @@ pub(super) struct ResponseStats {
 }
 
 impl ResponseStats {
-    /// Summarizes the requests that were due within `lasting` after `from`.
-    pub(super) fn new(sent: &[RequestResult], from: Duration, lasting: Duration) -> Self {
-        let is_in = |it: Duration| (from..from + lasting).contains(&it);
+    /// Summarizes the requests that were due within `duration` after `from`.
+    pub(super) fn new(sent: &[RequestResult], from: Duration, duration: Duration) -> Self {
+        let is_in = |it: Duration| (from..from + duration).contains(&it);
         let (bad, good): (Vec<&RequestResult>, Vec<&RequestResult>) =
             sent.iter().filter(|it| is_in(it.due)).partition(|it| it.error.is_some());
         let mut latencies: Vec<f64> = good.iter().map(|it| it.latency.as_secs_f64()).collect();
@@ -37,7 +37,7 @@ impl ResponseStats {
             latencies,
             n_failed: bad.len() as u64,
             n_due: (bad.len() + good.len()) as u64,
-            rate: n_came as f64 / lasting.as_secs_f64(),
+            rate: n_came as f64 / duration.as_secs_f64(),
             first_error: bad.first().and_then(|it| it.error.clone()),
         }
     }

@@ -1,8 +1,8 @@
-//! `ekiden promote`.
+//! `ekiden release promote`.
 
-use super::{env, release};
 use crate::client::session::Session;
 use crate::commands::change::{self, Wait};
+use crate::commands::delivery::{env, release};
 use crate::commands::deploying::deploy;
 use crate::error::Result;
 use crate::text;
@@ -19,9 +19,6 @@ pub struct Promote {
     /// An environment from the release's app file
     #[arg(long, value_name = "NAME")]
     to: String,
-    /// If another deployment locks one of the apps, wait up to this long instead of failing
-    #[arg(long, value_name = "TIME")]
-    wait_for_lock: Option<String>,
     /// Override running deployments
     #[arg(long)]
     force: bool,
@@ -37,7 +34,9 @@ pub struct Promote {
 
 const AFTER_HELP: &str = "\
 Deploys the release's app file with the environment's overrides and exactly the released images. To roll back, \
-promote an older release. `ekiden release stats` shows how long releases take, by stage.";
+promote an older release. `ekiden release stats` shows how long releases take, by stage.
+
+If another deployment locks one of the apps, use --wait-for-lock TIME to wait instead of failing.";
 
 impl Promote {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -59,10 +58,6 @@ impl Promote {
             }
         }
         let request = deploy::request(&body, deploy::random_key());
-        let request = match &self.wait_for_lock {
-            Some(time) => request.with("waitForLock", time),
-            None => request,
-        };
         let (response, _) = session.request::<Value>(request).await?;
         change::finish(session, env::accepted(&response), &self.wait).await
     }

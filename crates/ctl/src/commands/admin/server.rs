@@ -9,7 +9,7 @@ use clap::Subcommand;
 
 /// The commands that manage control plane servers.
 #[derive(Clone, Debug, Subcommand)]
-pub enum Member {
+pub enum ServerAdmin {
     /// List servers with their role, replication lag, clock and disk
     #[command(alias = "ls")]
     List(list::List),
@@ -18,7 +18,7 @@ pub enum Member {
     Remove(remove::Remove),
 }
 
-impl Member {
+impl ServerAdmin {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         match self {
             Self::List(it) => it.run(session).await,

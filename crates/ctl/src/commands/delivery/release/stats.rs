@@ -12,7 +12,7 @@ use wire::v3;
 /// Show delivery metrics: deployment frequency, failures, and lead time by stage.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub struct Flow {
+pub struct Stats {
     /// Include only deployments to this environment
     #[arg(long, value_name = "NAME")]
     to: Option<String>,
@@ -26,7 +26,7 @@ The stages of a release are: `build`, from commit to release; `tests`, until it 
 locks; `place`, waiting for nodes; `start`, pulling images and starting containers; `health`, until instances are \
 healthy; and `rest`, replacing the remaining instances.";
 
-impl Flow {
+impl Stats {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let request = Request::get("/v3/flow").with("days", self.days.to_string());
         let request = self.to.iter().fold(request, |it, to| it.with("to", to));
@@ -56,7 +56,7 @@ impl Flow {
             ]
         };
         let rows = (&["RELEASE", "TO", "AGE", "TOOK", "SLOWEST", "STAGES"][..], row);
-        let nothing = "No releases have been deployed. Deploy one with `ekiden promote`.";
+        let nothing = "No releases have been deployed. Deploy one with `ekiden release promote`.";
         session.list((&flow.releases, &value["releases"]), |_| true, rows, nothing)
     }
 }

@@ -1,0 +1,39 @@
+//! `ekiden cluster`.
+
+use super::{leader, migrate, snapshot};
+use crate::client::session::Session;
+use crate::commands::inspect::{doctor, events, runbook};
+use crate::error::Result;
+use clap::Subcommand;
+
+/// The subcommands of `ekiden cluster`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Cluster {
+    /// Check cluster health and suggest fixes
+    Doctor(doctor::Doctor),
+    /// Stream cluster events
+    Events(events::Events),
+    /// Show or change the leader
+    #[command(subcommand)]
+    Leader(leader::Leader),
+    /// Save and inspect backups of the cluster state
+    #[command(subcommand)]
+    Snapshot(snapshot::Snapshot),
+    /// Migrate apps and pods from Marathon
+    Migrate(migrate::Migrate),
+    /// Print the runbook for an alert
+    Runbook(runbook::Runbook),
+}
+
+impl Cluster {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        match self {
+            Self::Doctor(it) => it.run(session).await,
+            Self::Events(it) => it.run(session).await,
+            Self::Leader(it) => it.run(session).await,
+            Self::Snapshot(it) => it.run(session).await,
+            Self::Migrate(it) => it.run(session).await,
+            Self::Runbook(it) => it.run(session),
+        }
+    }
+}
