@@ -38,7 +38,7 @@ fn main() -> io::Result<()> {
         let (hash, packed) = (hash(&content), packed.display().to_string());
         let _ = writeln!(
             table,
-            "    api::ui::Asset {{ name: {name:?}, hash: \"{hash}\", gzip: include_bytes!({packed:?}) }},"
+            "    api::transport::ui::Asset {{ name: {name:?}, hash: \"{hash}\", gzip: include_bytes!({packed:?}) }},"
         );
     }
     table.push(']');
