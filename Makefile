@@ -12,6 +12,8 @@ export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 TESTED_WITH := build package docker consul prometheus python schemathesis dig curl busybox chromium node openid registry rsyslog faketime
 # Most tests wait for containers or conditions, so run one more thread than there are cores.
 THREADS := $(shell echo $$(($$(nproc) + 1)))
+# The demo builds Ekiden's own crates unoptimized, in a third of the time. OPT_LEVEL=1 reuses the build of `make test`.
+OPT_LEVEL ?= 0
 SEED ?= 1
 MINUTES ?= 5
 ROUNDS ?= 10
@@ -23,7 +25,7 @@ help: ## Show this list
 demo: ## Start Ekiden on the local Docker daemon and deploy an app with three instances
 	scripts/setup build docker
 	scripts/ui --if-possible
-	cargo build --workspace --locked --bin ekiden
+	CARGO_PROFILE_DEV_OPT_LEVEL=$(OPT_LEVEL) cargo build --workspace --locked --bin ekiden
 	scripts/with-docker scripts/demo
 
 clean-demo: ## Remove the demo app, stop Ekiden and delete its data
