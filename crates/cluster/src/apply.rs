@@ -2,6 +2,8 @@
 //!
 //! Every server applies the same entries in the same order and must reach the same state. Code here may depend only on
 //! the state and the entry, never on a clock or randomness. A rejected entry changes only the index and the time.
+//!
+//! Any message that is stored in the state is part of the format and must not be reworded; see `stored_text`.
 
 mod admission;
 pub(crate) mod deployments;
@@ -18,6 +20,7 @@ mod service_ports;
 mod services;
 mod start_failures;
 pub(crate) mod storage;
+mod stored_text;
 mod tokens;
 
 pub use membership::orphans::MAX_ORPHANS;
@@ -39,6 +42,7 @@ use model::{
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use stored_text::StoredText;
 
 /// Number of deployments retained. The oldest finished ones are dropped first.
 pub const KEPT_DEPLOYMENTS: usize = 1_000;
@@ -374,13 +378,13 @@ impl Applier<'_> {
             self.count_failure(&instance, TerminationKind::Unhealthy, None, message);
         }
         let tried = match reason {
-            StopReason::Killed => Some(AttemptResult::stopped("it was killed by a user".to_owned())),
+            StopReason::Killed => Some(AttemptResult::stopped(StoredText::KilledByUser.render(self.state))),
             StopReason::Stuck => {
                 Some(AttemptResult { has_run: false, ..AttemptResult::failed("it did not start in time".to_owned()) })
             }
             StopReason::Lost => Some(AttemptResult::failed(format!("node {} was lost", instance.node))),
             StopReason::Overdue => {
-                let message = "the attempt timed out".to_owned();
+                let message = StoredText::AttemptTimedOut.render(self.state);
                 self.count_failure(&instance, TerminationKind::Failed, None, message.clone());
                 Some(AttemptResult::failed(message))
             }
@@ -531,7 +535,7 @@ impl Applier<'_> {
         self.state.lookups.ended.insert(id);
         self.event(Event::DeploymentEnded { deployment });
         for job in unfinished {
-            self.end_run(&job, AttemptResult::stopped("its deployment ended".to_owned()));
+            self.end_run(&job, AttemptResult::stopped(StoredText::DeploymentEnded.render(self.state)));
         }
         self.prune_deployments();
     }

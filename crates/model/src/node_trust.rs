@@ -44,7 +44,8 @@ pub enum StartFailureCause {
 }
 
 impl StartFailureCause {
-    /// Classifies an agent's error message by its prefix.
+    /// Classifies an agent's error message by its prefix. The result is stored in the replicated state, so the prefixes
+    /// must not change, here or in the agent.
     pub fn of(words: &str) -> Self {
         let begins = |it: &[&str]| it.iter().any(|it| words.starts_with(it));
         if begins(&["cannot pull image ", "image ", "container image "]) {

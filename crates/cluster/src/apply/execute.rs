@@ -4,6 +4,7 @@
 //! below the minimum health capacity) regardless of the planner.
 
 use super::Applier;
+use super::stored_text::StoredText;
 use crate::command::{Rejected, Step};
 use crate::event::Event;
 use crate::scheduling::rollout::{self, HealthGate, MigrationLimits};
@@ -421,7 +422,7 @@ impl Applier<'_> {
                 self.pin_rolled_back(&deployment, undone, &reason);
             }
             Some(Err(conflict)) => {
-                let reason = format!("{reason}; not rolled back: {conflict}");
+                let reason = StoredText::NotRolledBack { reason: &reason, conflict: &conflict }.render(self.state);
                 self.end_deployment(id, Outcome::Failed { reason, rolled_back_by: None });
             }
         }

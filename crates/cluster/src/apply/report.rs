@@ -2,6 +2,7 @@
 
 use super::Applier;
 use super::job_runs::jobs;
+use super::stored_text::StoredText;
 use crate::command::Rejected;
 use crate::event::Event;
 use crate::state::State;
@@ -64,7 +65,7 @@ impl Applier<'_> {
             }
             ObservedState::Ended(end) => drop(self.observe_end(instance, end)),
             ObservedState::Removed => {
-                let gone = "the container was removed outside Ekiden".to_owned();
+                let gone = StoredText::ContainerRemoved.render(self.state);
                 let end = Termination { kind: TerminationKind::Vanished, exit_code: None, message: gone };
                 let last = self.observe_end(instance, end).unwrap_or_else(|| Arc::clone(instance));
                 self.remove_instance(&last);
@@ -125,10 +126,12 @@ impl Applier<'_> {
             Goal::Stop(StopReason::Unhealthy) => end.kind = TerminationKind::Unhealthy,
             Goal::Stop(_) => end.kind = TerminationKind::Killed,
             Goal::Run if end.kind.is_failure() && !self.is_job_completion(instance, end.kind) => {
-                let response =
-                    instance.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.as_ref());
-                let response = response.map(|it| format!("; last health check: {it}")).unwrap_or_default();
-                self.count_failure(instance, end.kind, end.exit_code, format!("{}{response}", end.message));
+                let cause = instance.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.as_ref());
+                let message = match cause {
+                    Some(cause) => StoredText::ExitedUnhealthy { message: &end.message, cause }.render(self.state),
+                    None => end.message.clone(),
+                };
+                self.count_failure(instance, end.kind, end.exit_code, message);
                 if end.kind == TerminationKind::NotStarted {
                     self.record_start_failure(instance, StartFailureCause::of(&end.message), &end.message);
                 }
@@ -182,8 +185,8 @@ impl Applier<'_> {
     fn failure_of(&self, instance: &Instance, evidence: &Diagnostics) -> Failure {
         let cause = evidence.health.as_ref().map(|it| it.cause.as_str());
         let message = match cause {
-            Some(cause) => format!("it was running but unhealthy: {cause}"),
-            None => "it was stopped because its deployment failed".to_owned(),
+            Some(cause) => StoredText::NeverHealthy { cause }.render(self.state),
+            None => StoredText::StoppedWithDeployment.render(self.state),
         };
         Failure {
             instance: instance.id,

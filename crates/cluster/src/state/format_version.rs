@@ -23,7 +23,7 @@ use model::{AppSpec, GroupUpdate, Settings};
 /// | 8 | resources used by orphans; apps avoid nodes on which they never became healthy |
 /// | 9 | the lost nodes counted by the node-loss circuit breaker |
 /// | 10 | no backoff for instances that die with their host |
-/// | 11 | release commands that block launches; retained volumes and staged restores; secrets inherited from a preview's base |
+/// | 11 | release commands that block launches; retained volumes and staged restores; secrets inherited from a preview's base; reworded failure messages |
 pub const FORMAT_VERSION: u32 = 11;
 
 /// The format version that stores the servers in the state.
@@ -115,6 +115,9 @@ pub(crate) const GROUP_ROLLBACKS: u32 = 11;
 
 /// A preview may use its base's secrets and be inside its base, and deployers may take snapshots.
 pub(crate) const PROJECT_PREVIEWS: u32 = 11;
+
+/// Rewords the failure messages that are stored in the state.
+pub(crate) const REWORDED_MESSAGES: u32 = 11;
 
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary

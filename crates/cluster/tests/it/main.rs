@@ -9,6 +9,7 @@ mod format_versions;
 mod job_runs;
 mod nodes;
 mod previews;
+mod recorded_logs;
 mod release_stats;
 mod restoring;
 mod run_policies;

@@ -1,6 +1,7 @@
 //! Job runs. A deployment or a schedule starts a run, and its instances' results finish it.
 
 use crate::apply::Applier;
+use crate::apply::stored_text::StoredText;
 use crate::event::Event;
 use crate::state::format_version::JOB_GATES;
 use model::{
@@ -39,7 +40,7 @@ impl Applier<'_> {
         if app.run().is_some_and(|it| runs_same(&it.version)) {
             return;
         }
-        self.end_run(id, AttemptResult::stopped("another deployment restarted it".to_owned()));
+        self.end_run(id, AttemptResult::stopped(StoredText::RunRestarted.render(self.state)));
         let there = app.instances.iter().filter_map(|it| self.state.instances.get(it));
         let there: Vec<Arc<Instance>> = there.filter(|it| it.is_desired()).map(Arc::clone).collect();
         for instance in there {
@@ -57,24 +58,24 @@ impl Applier<'_> {
         else {
             return false;
         };
-        let busy = app.run().map(|it| it.number);
+        let skip_message = app.run().map(|it| StoredText::RunInProgress { busy: it.number }.render(self.state));
+        let is_busy = skip_message.is_some();
         let version = app.current.version;
         let now = (clock, self.now());
         self.change_app(id, |app| {
             let runs = Arc::make_mut(app.runs.get_or_insert_default());
             runs.ticked = tick;
-            if let Some(busy) = busy {
+            if let Some(message) = skip_message {
                 let under_way = runs.open.take();
                 runs.begin(RunCause::Scheduled(tick), version, now);
-                let message = format!("run {busy} was still in progress");
                 runs.end(RunEnd { outcome: RunOutcome::Skipped, at: clock, exit_code: None, message });
                 runs.open = under_way;
             }
         });
-        if busy.is_none() {
-            self.begin_run(id, RunCause::Scheduled(tick));
-        } else {
+        if is_busy {
             self.emit_last_run(id);
+        } else {
+            self.begin_run(id, RunCause::Scheduled(tick));
         }
         true
     }
