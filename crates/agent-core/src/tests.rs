@@ -393,7 +393,7 @@ fn reports_stay_within_command_size_limit() {
 
 #[test]
 fn missing_container_is_reported_after_inspection() {
-    let vanished = ended(TerminationKind::Vanished, None, "its container is gone, and Ekiden did not remove it");
+    let vanished = ended(TerminationKind::Vanished, None, "its container was removed outside Ekiden");
     let mut desk = Harness::new(false);
     desk.assign(vec![assignment(1)]);
     desk.done(1, OperationResult::Succeeded(running()));
@@ -485,7 +485,7 @@ fn ignores_older_control_plane() {
         destroy: vec![],
         complete: true,
     };
-    let reason = "its assignments are of generation 3, and 11 was seen before".to_owned();
+    let reason = "stale assignments: received generation 3 after generation 11".to_owned();
     assert_eq!(desk.feed(old), [Output::Reconnect { reason }]);
     assert_eq!(desk.advance(60_000), []);
 }

@@ -32,7 +32,7 @@ pub struct CordonOptions {
 impl Cordon {
     /// Describes the cordon, in a phrase that follows the node's name.
     pub fn describe(&self) -> String {
-        let what = if self.drains { "is drained" } else { "is cordoned" };
+        let what = if self.drains { "is being drained" } else { "is cordoned" };
         let why = if self.reason.is_empty() { String::new() } else { format!(": {}", self.reason) };
         format!("{what} by {}{why}", self.by)
     }

@@ -19,6 +19,7 @@ export function displayStatus(it: Deployment, all: Deployment[], app?: string): 
 /** The apps that made a deployment fail: the unfinished ones that its reason names, except those that only waited for others. */
 export function failedApps(it: Deployment): string[] {
   if (it.status !== "failed") return [];
+  // Earlier versions stored "/a wait for those that they depend on". The current wording lists such apps after a colon.
   const clauses = it.waiting.flatMap((text) => text.split("; ")).filter((text) => !text.endsWith("that they depend on"));
   // After a colon comes an error message, which can contain any path.
   const named = new Set(clauses.flatMap((text) => text.split(": ")[0]!.split(/[\s,]+/)));

@@ -112,7 +112,7 @@ fn health_checks_target_the_right_address() {
     let connect = |host: &str, port, forwarded_to, host_network| {
         Ok(Probe::Tcp { host: host.into(), port, forwarded_to, host_network })
     };
-    let no_ipv6 = "the instance has no IPv6 address: its Docker network gives it none";
+    let no_ipv6 = "the instance has no IPv6 address: its Docker network does not assign one";
     let (bridge, host) = (Network::Bridge, Network::Host);
     let mesh = Network::Container { name: "mesh".into(), labels: BTreeMap::new() };
     for (kind, ipv6, address, network, expect) in [
@@ -131,7 +131,7 @@ fn health_checks_target_the_right_address() {
         (tcp(CheckPort::Index(1)), false, None, &mesh, connect("172.17.0.2", 1025, None, false)),
         (tcp(CheckPort::Index(0)), true, Some("fd00::2"), &bridge, connect("fd00::2", 8080, None, false)),
         (tcp(CheckPort::Index(0)), false, None, &host, connect("10.0.0.1", 31_000, None, true)),
-        (http(CheckPort::Index(7)), false, None, &bridge, Err("there is no such port")),
+        (http(CheckPort::Index(7)), false, None, &bridge, Err("no such port")),
         (
             HealthKind::Command { value: "true".into() },
             false,

@@ -45,6 +45,6 @@ fn pod_missing_a_container_is_inspected_and_removed() {
     desk.acknowledge();
     assert!(is_inspect(&desk.list(&[(1, ListedState::Created)]), 1), "a listing alone is not trusted");
     assert_eq!(desk.inspected(1, Container::Created), [Output::Remove { instance: instance(1) }]);
-    let vanished = ended(TerminationKind::Vanished, None, "its container is gone, and Ekiden did not remove it");
+    let vanished = ended(TerminationKind::Vanished, None, "its container was removed outside Ekiden");
     assert_eq!(desk.done(1, OperationResult::Succeeded(Container::Absent)), [report(2, 1, vanished)]);
 }

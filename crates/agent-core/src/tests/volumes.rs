@@ -92,7 +92,7 @@ fn two_instances_never_share_volumes() {
     let output = desk.assign_all(vec![resident(2)]);
     assert!(!output.iter().any(|it| matches!(it, Output::Start { .. })), "{output:?}");
     let reported = format!("{output:?}");
-    assert!(reported.contains("waiting for the end of") && reported.contains(&instance(1).to_string()), "{reported}");
+    assert!(reported.contains(&format!("waiting for {} to stop", instance(1))), "{reported}");
     desk.acknowledge();
     assert_eq!(desk.advance(60_000), []);
     // An orphan's stop assignment does not name its volumes, but it holds them until it exits.

@@ -144,14 +144,17 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
     if let Some(waiting) = self::app(state, app, now) {
         sentences.push(sentence(state, app, &waiting, now));
     }
-    let mut groups: BTreeMap<String, u32> = BTreeMap::new();
+    let mut groups: BTreeMap<String, (u32, &Instance)> = BTreeMap::new();
     for instance in state.instances_of(app) {
         if let Some(wait) = self::instance(state, app, instance, now) {
-            *groups.entry(wait).or_default() += 1;
+            groups.entry(wait).or_insert((0, instance)).0 += 1;
         }
     }
     let n_groups = groups.len();
-    sentences.extend(groups.into_iter().take(SENTENCES).map(|(wait, n)| format!("{id}: {n} of its instances {wait}")));
+    for (wait, (n, first)) in groups.into_iter().take(SENTENCES) {
+        let singular = if n == 1 { instance_wait(state, app, first, now, SINGULAR) } else { None };
+        sentences.push(format!("{id}: {n} of its instances {}", singular.unwrap_or(wait)));
+    }
     sentences.extend(n_groups.checked_sub(SENTENCES + 1).map(|n| format!("{id}: and {} other reasons", n + 1)));
     if let Some(failure) = &app.last_failure
         && failure.at.max(failure.version) >= app.current.version
@@ -165,10 +168,9 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: ClusterTime) -> St
     let Waiting { app: id, count, backoff_until, reasons, n_declining, nodes, .. } = waiting;
     if let Some(until) = backoff_until {
         let seconds = until.since_ms(now).div_ceil(1000);
-        return format!(
-            "{id}: {count} to launch; backing off for another {seconds} s after {} failures",
-            app.backoff.failures
-        );
+        let n = app.backoff.failures;
+        let failures = if n == 1 { "failure" } else { "failures" };
+        return format!("{id}: {count} to launch; backing off for another {seconds} s after {n} {failures}");
     }
     if state.n_nodes() == 0 {
         return format!("{id}: {count} to launch; the cluster has no nodes: start an agent");
@@ -194,62 +196,86 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: ClusterTime) -> St
     format!("{id}: {count} to launch")
 }
 
-/// Explains why an instance is delaying its deployment, if it is.
+/// The words that must agree with the number of instances.
+#[derive(Clone, Copy)]
+struct Grammar {
+    are: &'static str,
+    have: &'static str,
+    fail: &'static str,
+    their: &'static str,
+}
+
+const SINGULAR: Grammar = Grammar { are: "is", have: "has", fail: "fails", their: "its" };
+const PLURAL: Grammar = Grammar { are: "are", have: "have", fail: "fail", their: "their" };
+
+/// Explains why an instance is delaying its deployment, if it is, in a phrase that follows a plural subject.
 pub fn instance(state: &State, app: &App, instance: &Instance, now: ClusterTime) -> Option<String> {
+    instance_wait(state, app, instance, now, PLURAL)
+}
+
+fn instance_wait(state: &State, app: &App, instance: &Instance, now: ClusterTime, grammar: Grammar) -> Option<String> {
+    let Grammar { are, have, fail, their } = grammar;
     if instance.has_ended() {
         return None;
     }
     if state.is_unreachable(instance) {
-        return (instance.goal == Goal::Run).then(|| format!("are on {}, which is lost", instance.node));
+        return (instance.goal == Goal::Run).then(|| format!("{are} on {}, which is lost", instance.node));
     }
     if instance.goal != Goal::Run {
-        return Some("are stopping".to_owned());
+        return Some(format!("{are} stopping"));
     }
     if app.is_rolling_out() && !app.is_current(instance) {
-        return Some("are waiting to be replaced".to_owned());
+        return Some(format!("{are} waiting to be replaced"));
     }
     if !instance.is_running() {
-        let message = if instance.message.is_empty() { "are starting" } else { &instance.message };
-        return Some(format!("on {}: {}", instance.node, truncate_quote(message)));
+        let colon = if instance.message.is_empty() { "" } else { ": " };
+        return Some(format!("{are} starting on {}{colon}{}", instance.node, truncate_quote(&instance.message)));
     }
     if app.is_instance_healthy(instance) {
-        return if app.is_rolling_out() { healthy_instance_wait(state, app, instance, now) } else { None };
+        return if app.is_rolling_out() { healthy_instance_wait(state, app, instance, now, grammar) } else { None };
     }
     let cause = instance.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.clone());
     Some(match (cause, instance.health) {
-        (None, _) => "have not passed their health checks yet".to_owned(),
+        (None, _) => format!("{have} not passed {their} health checks yet"),
         (Some(cause), Health::Unknown) => {
-            format!("have not passed their health checks yet: {}", truncate_quote(&cause))
+            format!("{have} not passed {their} health checks yet: {}", truncate_quote(&cause))
         }
         (Some(cause), _) => match replacement_throttle::throttle_reason(state, app, instance) {
-            Some(why) => format!("fail their health checks; {why}: {}", truncate_quote(&cause)),
-            None => format!("fail their health checks: {}", truncate_quote(&cause)),
+            Some(why) => format!("{fail} {their} health checks; {why}: {}", truncate_quote(&cause)),
+            None => format!("{fail} {their} health checks: {}", truncate_quote(&cause)),
         },
     })
 }
 
 /// Explains why a healthy instance is delaying its deployment, if it is.
-fn healthy_instance_wait(state: &State, app: &App, instance: &Instance, now: ClusterTime) -> Option<String> {
+fn healthy_instance_wait(
+    state: &State,
+    app: &App,
+    instance: &Instance,
+    now: ClusterTime,
+    grammar: Grammar,
+) -> Option<String> {
+    let Grammar { are, have, their, .. } = grammar;
     let trial = instance.trial.as_ref().map(|it| format!(": {}", truncate_quote(it))).unwrap_or_default();
     if app.has_outdated_checks(instance) {
-        return Some("are waiting for another instance to pass the new health checks first".to_owned());
+        return Some(format!("{are} waiting for another instance to pass the new health checks first"));
     }
     if !app.has_current_health(instance) {
-        return Some(format!("have not passed their new health checks yet{trial}"));
+        return Some(format!("{have} not passed {their} new health checks yet{trial}"));
     }
     if !app.is_ready(instance) {
         return Some(match &instance.readiness.response {
-            None => "have not passed their readiness check yet".to_owned(),
-            Some(response) => format!("are not ready: their readiness check returns {}", response.status),
+            None => format!("{have} not passed {their} readiness check yet"),
+            Some(response) => format!("{are} not ready: {their} readiness check returns {}", response.status),
         });
     }
     if let Some(reason) = state.discovery_error(app, instance) {
         let node = &instance.node;
-        return Some(format!("are healthy on {node}, but not registered in Consul yet: {}", truncate_quote(reason)));
+        return Some(format!("{are} healthy on {node}, but not registered in Consul yet: {}", truncate_quote(reason)));
     }
     let live_ms = app.policy_version(instance).map_or(0, |it| state.min_healthy_time_ms(&it.spec.policy));
     let has_lived = app.healthy_since(instance).is_some_and(|it| it.plus_ms(live_ms) <= now.max(state.moment()));
-    (!has_lived).then(|| format!("are healthy, and must stay healthy for {}", seconds(live_ms)))
+    (!has_lived).then(|| format!("{are} healthy, and must stay healthy for {}", seconds(live_ms)))
 }
 
 fn seconds(ms: u64) -> String {

@@ -301,7 +301,7 @@ fn enforces_environments_per_user_quota() {
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:1")]).unwrap();
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:2")]).unwrap();
     let refused = up(&mut cluster, "/previews/pr-2", &[("pay/api", "api:1")]).unwrap_err().to_string();
-    assert!(refused.contains("ada") && refused.contains("end one of /previews/pr-1"), "{refused}");
+    assert!(refused.contains("ada") && refused.contains("remove one of /previews/pr-1"), "{refused}");
     up(&mut cluster, "/sandbox/ada", &[("pay/api", "api:1")]).unwrap();
 }
 
@@ -310,10 +310,10 @@ fn environment_cannot_overlap_groups_apps_or_environments() {
     let mut cluster = staging();
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:pr-1")]).unwrap();
     for (at, why) in [
-        ("/", "everything is in it"),
-        ("/staging/pay", "it is a group already"),
-        ("/previews", "it is a group already"),
-        ("/previews/pr-1/x", "it would lie in '/previews/pr-1'"),
+        ("/", "it is the root group"),
+        ("/staging/pay", "it is an existing group"),
+        ("/previews", "it is an existing group"),
+        ("/previews/pr-1/x", "it is inside environment '/previews/pr-1'"),
         ("/staging/pay/api", "An app with the path"),
     ] {
         let refused = put(&mut cluster, at, Vec::new()).unwrap_err().to_string();
@@ -338,12 +338,12 @@ fn unknown_service_name_is_rejected_with_candidates() {
         ("staging/pay/worker", Ok("worker-pay-staging.service.consul:9002")),
         ("/staging/pay/worker.port", Ok("9002")),
         ("any.host", Ok("any-pay-staging.service.consul")),
-        ("any", Err("write '${service.any.host}' and ask for the SRV record")),
-        ("any.port", Err("give it a 'hostPort'")),
-        ("hidden", Err("is not found in Consul")),
-        ("wrker", Err("there is no such app; there are any, api, worker,")),
-        ("", Err("there is no such app")),
-        ("Not an id", Err("there is no such app")),
+        ("any", Err("use '${service.any.host}' and look up its SRV record")),
+        ("any.port", Err("set a 'hostPort'")),
+        ("hidden", Err("is not registered in Consul")),
+        ("wrker", Err("no such app; available apps: any, api, worker,")),
+        ("", Err("no such app")),
+        ("Not an id", Err("no such app")),
     ] {
         let spec =
             fixed("/staging/pay/caller", 9010, &[("A", &format!("<${{service.{name}}}>")), ("B", "${service.x")]);
@@ -450,7 +450,7 @@ fn copy_does_not_conflict_with_its_original() {
         copies(&cluster.state, &base, &path("/previews/pr-2"), &requests, false, ReleaseMode::default()).unwrap_err();
     let wrong: Vec<String> = wrong.iter().map(|it| format!("{} {}", it.app, it.why)).collect();
     for (reported, expect) in
-        wrong.iter().zip(["/nothing is no app of the base", "/shop writes to '/srv/shop'", "/shop takes a port"])
+        wrong.iter().zip(["/nothing is not an app of the base", "/shop would write to the same host path '/srv/shop'", "/shop binds a host port"])
     {
         assert!(reported.starts_with(expect), "{reported}");
     }

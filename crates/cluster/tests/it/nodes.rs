@@ -282,8 +282,8 @@ fn running_orphan_keeps_its_resources() {
     let by_port = format!("host port 80 is held by orphan {} (ekiden orphan list)", orphan_with_resources(0).instance);
     for (cpu_milli, why) in [
         (100, by_port.as_str()),
-        (3_500, "needs 1.000 cpus, 0.500 are free, and orphans have 3.500 (ekiden orphan list)"),
-        (u64::MAX, "needs 1.000 cpus, 0.000 are free, and orphans have 4.000 (ekiden orphan list)"),
+        (3_500, "needs 1.000 cpus, 0.500 are free, and orphans use 3.500 (ekiden orphan list)"),
+        (u64::MAX, "needs 1.000 cpus, 0.000 are free, and orphans use 4.000 (ekiden orphan list)"),
     ] {
         let mut cluster = Cluster::with_nodes(1);
         report_unassigned(&mut cluster, "n1", &[orphan_with_resources(cpu_milli)]).unwrap();

@@ -62,7 +62,7 @@ fn unique_services_setting_rejects_conflicts() {
     cluster.submit(Command::Configure { settings }).unwrap();
     let refused = cluster.put(labelled(app("/third", 1), "api-pay")).unwrap_err();
     assert!(matches!(&refused, Rejected::ServiceTaken(it) if it.service == "api-pay"), "{refused:?}");
-    assert!(refused.to_string().contains("'/third' would be found in Consul as 'api-pay'"), "{refused}");
+    assert!(refused.to_string().contains("'/third' would register in Consul as 'api-pay'"), "{refused}");
     assert!(cluster.state.app(&id("/third")).is_none());
     cluster.put(app("/api-pay", 2)).expect("an app that already has the name can still change");
     cluster.settle();

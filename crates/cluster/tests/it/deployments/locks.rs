@@ -159,7 +159,7 @@ fn rejection_names_owner_reason_and_fix() {
     assert_eq!(
         refused.to_string(),
         format!(
-            "'/pay/api' is locked by anna since {since}, as all of '/pay', until {until}: load test \
+            "'/pay/api' is locked by anna since {since}, as part of '/pay', until {until}: load test \
              (https://issues/1423). Ask anna, wait, or break the lock: `ekiden unlock /pay --break REASON`"
         )
     );
@@ -275,7 +275,7 @@ fn rollback_pins_and_blocks_next_deploy() {
             refused.to_string(),
             format!(
                 "'/pay/api' is pinned to version {good} by anna since {since}: answers 500. \
-                 `ekiden unpin /pay/api` lets it change again"
+                 Run `ekiden unpin /pay/api` to allow changes"
             )
         );
     }

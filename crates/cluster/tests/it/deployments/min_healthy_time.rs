@@ -70,7 +70,7 @@ fn deployment_ends_after_min_healthy_time() {
         cluster.run_agents(Health::Healthy);
         cluster.wait(MIN_LIVE_MS - 100);
         assert!(cluster.is_deploying());
-        assert!(explanation(&cluster).contains("3 of its instances serve, and count when they have done so for 5 s"));
+        assert!(explanation(&cluster).contains("3 of its instances are healthy, and must stay healthy for 5 s"));
         cluster.wait(100);
         assert_eq!(latest(&cluster).outcome, Some(Outcome::Succeeded));
     }
@@ -259,7 +259,7 @@ fn new_health_checks_apply_to_one_instance_first() {
         cluster.wait(60_000);
         assert_eq!(switched_instances(&cluster), [first], "it has not passed them yet");
         assert!(
-            explanation(&cluster).contains("3 of its instances wait with the new health checks"),
+            explanation(&cluster).contains("3 of its instances are waiting for another instance to pass"),
             "{}",
             explanation(&cluster)
         );
@@ -392,7 +392,7 @@ fn update_waits_for_consul_registration() {
     cluster.wait(MIN_LIVE_MS * 10);
     assert_eq!((new_instances(&cluster).len(), n_old(&cluster)), (3, 3));
     assert!(
-        explanation(&cluster).contains("count when Consul was told of them: connection refused"),
+        explanation(&cluster).contains("not registered in Consul yet: connection refused"),
         "{}",
         explanation(&cluster)
     );

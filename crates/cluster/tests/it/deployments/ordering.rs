@@ -120,7 +120,7 @@ fn waiting_app_keeps_its_old_version() {
     assert_eq!(cluster.state.spec_of(replacement).unwrap().run.image, "web:1", "the old image");
     let deployment = cluster.state.active_deployments().next().unwrap().clone();
     let why = explain::deployment(&cluster.state, &deployment, ClusterTime(cluster.now)).join("; ");
-    assert!(why.ends_with("/web wait for those that they depend on"), "{why}");
+    assert!(why.ends_with("waiting for their dependencies: /web"), "{why}");
     cluster.settle();
     assert_eq!(cluster.wanted("/web").len(), 3);
     assert_eq!(cluster.summary("/web"), "3 new healthy");
@@ -287,7 +287,7 @@ fn a_new_instance_takes_over_only_when_it_is_ready() {
     cluster.report(new, running(false, 503));
     let deployment = cluster.state.active_deployments().next().unwrap().clone();
     let why = explain::deployment(&cluster.state, &deployment, ClusterTime(cluster.now)).join("; ");
-    assert!(why.contains("their readiness check answers 503"), "{why}");
+    assert!(why.contains("1 of its instances is not ready: its readiness check returns 503"), "{why}");
     cluster.report(new, running(true, 200));
     assert_eq!(cluster.wanted("/web"), [new]);
     cluster.settle();
@@ -491,7 +491,7 @@ fn rejects_dependency_chain_over_limit() {
     assert_eq!(put_all(&mut cluster, &chain(max + 1)), too_deep("/chain/app-0000", max + 1));
     assert!(cluster.state.apps().next().is_none(), "nothing was changed");
     let text = too_deep("/x", 300).unwrap_err().to_string();
-    assert!(text.contains("app '/x'") && text.contains("300 apps") && text.contains("at most 256"), "{text}");
+    assert!(text.contains("App '/x'") && text.contains("300 apps") && text.contains("the limit is 256"), "{text}");
     put_all(&mut cluster, &chain(max)).unwrap();
     cluster.settle();
 

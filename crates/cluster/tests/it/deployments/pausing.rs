@@ -46,7 +46,7 @@ fn paused_deployment_changes_nothing_and_resumes() {
     let record = cluster.state.deployment(deployment).unwrap();
     assert!(record.is_active() && record.due().is_none(), "its deadline is suspended");
     let reported = explain::deployment(&cluster.state, record, ClusterTime(cluster.now));
-    assert!(reported[0].starts_with("it was paused by the control plane at "), "{reported:?}");
+    assert!(reported[0].starts_with("paused by the control plane at "), "{reported:?}");
 
     cluster.submit(Command::Continue { deployment }).unwrap();
     assert!(cluster.state.deployment(deployment).unwrap().due().is_some_and(|it| it.0 > cluster.now + 500_000));

@@ -62,7 +62,7 @@ fn reports_what_would_wait_and_why() {
     let seen = run_dry(&cluster, put(large.clone()));
     assert_eq!(figures(&seen.apps[0]), (2, 0, 0, 2));
     assert!(
-        seen.waiting[0].contains("/large: 1 to launch; no node takes one: InsufficientMemory on 2"),
+        seen.waiting[0].contains("/large: 1 to launch; no eligible node: InsufficientMemory on 2"),
         "{:?}",
         seen.waiting
     );
@@ -73,7 +73,7 @@ fn reports_what_would_wait_and_why() {
     cluster.settle();
     let seen = run_dry(&cluster, put(upgrade(image(large.clone(), "web:2"), 100, 0)));
     assert_eq!(figures(&seen.apps[0]), (0, 0, 2, 0));
-    assert!(seen.waiting.iter().any(|it| it.contains("no node takes one")), "{:?}", seen.waiting);
+    assert!(seen.waiting.iter().any(|it| it.contains("no eligible node")), "{:?}", seen.waiting);
     let seen = run_dry(&cluster, put(upgrade(image(large, "web:2"), 50, 0)));
     assert_eq!((figures(&seen.apps[0]), seen.waiting.len()), ((2, 2, 0, 1), 0));
 }

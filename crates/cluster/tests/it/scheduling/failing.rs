@@ -293,7 +293,7 @@ fn nothing_is_placed_on_a_degraded_node() {
     assert_eq!(
         why,
         [
-            "/web: 1 to launch; no node takes one: AgentMaintenance on 1; n1: the node is degraded: Docker does not answer"
+            "/web: 1 to launch; no eligible node: AgentMaintenance on 1; n1: the node is degraded: Docker does not answer"
         ]
     );
     cluster.submit(Command::Degrade { node, reason: None, mute: None, clock: None }).unwrap();

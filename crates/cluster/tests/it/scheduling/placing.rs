@@ -104,7 +104,7 @@ fn placement_failure_is_reported_once() {
     let put = |spec: AppSpec| Command::PutApps { apps: vec![(spec, Expect::Any)], force: true };
     let first: Vec<_> = output(&mut cluster, put(large(9_000))).collect();
     assert_eq!(first.len(), 1, "{first:?}");
-    assert!(first[0].starts_with("/big: 1 to launch; no node takes one: "), "{first:?}");
+    assert!(first[0].starts_with("/big: 1 to launch; no eligible node: "), "{first:?}");
 
     // Another small node causes no new event, but a new definition does.
     assert_eq!(output(&mut cluster, Command::Register { node: node("n3", &[]) }).count(), 0);
@@ -282,7 +282,7 @@ fn named_container_runs_once_per_node() {
     assert_eq!(nodes(&cluster), ["n1", "n2"], "two in one plan, on two nodes; the third one waits");
     cluster.settle();
     let waits = explain::app(&cluster.state, cluster.app("/web"), ClusterTime(cluster.now)).unwrap();
-    let why = "an instance of the app is there, and has the container name 'web' (Docker parameter 'name')";
+    let why = "another instance of the app on this node uses the container name 'web' (Docker parameter 'name')";
     assert!(waits.nodes.iter().all(|it| it.2 == why), "{:?}", waits.nodes);
     cluster.submit(allowing("n3")).unwrap();
     assert_eq!(nodes(&cluster), ["n1", "n2", "n3"]);

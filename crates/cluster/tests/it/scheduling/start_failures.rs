@@ -104,7 +104,7 @@ fn failing_node_cools_down_and_is_probed_with_one_instance() {
     let reason = cluster.state.node(&NodeId::new("n1")).unwrap().degraded().unwrap();
     assert_eq!(
         reason,
-        "3 apps could not be started here and were started on other nodes; last: Docker refused: no free network"
+        "3 apps failed to start here but started on other nodes; last: Docker returned an error: no free network"
     );
 
     cluster.put(app("/d", 3)).unwrap();
@@ -115,7 +115,7 @@ fn failing_node_cools_down_and_is_probed_with_one_instance() {
         cluster.put(huge).unwrap();
         explain::app(&cluster.state, cluster.app("/huge"), ClusterTime(cluster.now)).unwrap().nodes
     };
-    assert!(reported[0].2.starts_with("the node is degraded, it is tried again in "), "{reported:?}");
+    assert!(reported[0].2.starts_with("the node is degraded, next attempt in "), "{reported:?}");
     assert!(reported[0].2.ends_with(&reason), "{reported:?}");
     cluster.submit(Command::RemoveApp { app: id("/huge"), force: true }).unwrap();
 
