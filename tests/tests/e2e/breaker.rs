@@ -42,7 +42,7 @@ fn open_breaker_blocks_replacement_until_forced() {
         it => Err(it),
     });
     assert_eq!(
-        run_cli(&cluster, &["node", "forget", "node-4", "--yes"]).code,
+        run_cli(&cluster, &["node", "remove", "node-4", "--yes"]).code,
         0,
         "the node can be removed like any lost node"
     );

@@ -108,7 +108,7 @@ fn preview_imports_snapshot_and_rejects_truncated_one() {
         if why.out.contains("is truncated") { Ok(()) } else { Err(why.out) }
     });
     fs::write(&data, &whole).expect("write snapshot");
-    does(0, &["delay", "reset", "/previews/pr-8/files"]);
+    does(0, &["app", "reset-backoff", "/previews/pr-8/files"]);
     cluster.settled("/previews/pr-8/files", 1);
     has("/previews/pr-8/files", "of-files");
 

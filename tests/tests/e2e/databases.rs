@@ -3,5 +3,6 @@
 mod documented;
 mod interrupted;
 mod project;
+mod tutorials;
 mod web_postgres;
 mod writer;

@@ -102,7 +102,7 @@ fn layered_group_deploys_in_order_and_rolls_back() {
     for (app, _) in APPS {
         assert_eq!(cluster.app(app)["container"]["docker"]["image"], "ekiden-demo:1", "{app}");
     }
-    let removed = run_cli(&cluster, &["group", "remove", "/shop", "--removes", "6", "--wait", "--timeout", "60s"]);
+    let removed = run_cli(&cluster, &["group", "remove", "/shop", "--expect-count", "6", "--wait", "--timeout", "60s"]);
     assert_eq!(removed.code, 0, "{removed:?}");
     assert_eq!(cluster.get("/v2/groups")["groups"], json!([]));
 }

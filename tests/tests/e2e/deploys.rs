@@ -128,7 +128,7 @@ fn paused_deployment_stops_and_resumes() {
             (id, stdout_of("curl", &["-sSN", "--max-time", "90", "-H", "Accept: text/event-stream", &url]))
         })
     };
-    assert_eq!(run_cli(&cluster, &["deployment", "continue", &id]).code, 0);
+    assert_eq!(run_cli(&cluster, &["deployment", "resume", &id]).code, 0);
     let (id, reported) = follows.join().expect("the stream ends with the result");
     for event in [
         "event: deployment-started",

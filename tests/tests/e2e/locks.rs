@@ -19,7 +19,7 @@ fn lock_survives_failover_and_expires() {
     let follower = world.servers[(leader + 1) % 3].cluster;
     follower.deploy(&web("/staging/web", 1));
 
-    assert_exit(&follower, 0, &["lock", "/staging", "--reason", "load test", "--for", "1h", "--as", "anna"]);
+    assert_exit(&follower, 0, &["lock", "/staging", "--reason", "load test", "--ttl", "1h", "--as", "anna"]);
     let update = write(&world.scratch, &with(web("/staging/web", 1), json!({ "env": { "GREETING": "ben" } })));
     let tried = |cluster: &Cluster| {
         let refused = assert_exit(cluster, 6, &["deploy", &update, "--as", "ben"]);
@@ -34,7 +34,7 @@ fn lock_survives_failover_and_expires() {
     tried(&follower);
     assert_exit(&follower, 0, &["app", "scale", "/staging/web", "2", "--as", "anna", "--wait"]);
 
-    assert_exit(&follower, 0, &["lock", "/staging", "--for", "1s", "--as", "anna"]);
+    assert_exit(&follower, 0, &["lock", "/staging", "--ttl", "1s", "--as", "anna"]);
     eventually("the lock expires", seconds(30), || {
         let output = run_cli(&follower, &["deploy", &update, "--as", "ben"]);
         if output.code == 0 { Ok(()) } else { Err(output.err) }

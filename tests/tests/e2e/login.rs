@@ -86,9 +86,9 @@ fn oidc_login_and_logout() {
     let secret = std::env::temp_dir().join(format!("ekiden-login-secret-{port}"));
     std::fs::write(&secret, "a-secret-of-the-tests\n").expect("a file");
     let sections = format!(
-        "[login]\nissuer = \"http://{at}\"\nname = \"Example ID\"\nclient_id = \"ekiden\"\n\
+        "[oidc]\nissuer = \"http://{at}\"\nname = \"Example ID\"\nclient_id = \"ekiden\"\n\
          client_secret_file = \"{}\"\nscopes = [\"email\", \"groups\"]\n\
-         [[login.groups]]\ngroup = \"pay\"\nrole = \"deployer\"\nscope = \"/pay\"\n",
+         [[oidc.groups]]\ngroup = \"pay\"\nrole = \"deployer\"\nscope = \"/pay\"\n",
         secret.display()
     );
     let mut world = World::<3>::set_up(IpAddr::from([127, 0, 0, 1]), &sections);

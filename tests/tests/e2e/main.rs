@@ -32,6 +32,7 @@ mod locks;
 mod log_shipping;
 mod login;
 mod logs;
+mod metrics_reference;
 mod min_healthy_time;
 mod monitoring;
 mod perf;

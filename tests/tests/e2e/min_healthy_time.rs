@@ -32,7 +32,7 @@ fn short_lived_version_fails_without_replacing_instances() {
     if !have(&[Tool::Docker]) {
         return;
     }
-    let dev = Dev::start(&["--min-live", "3s"]);
+    let dev = Dev::start(&["--min-healthy-time", "3s"]);
     let cluster = dev.cluster();
     let before: Vec<String> = cluster.deploy(&web(APP, 2)).into_iter().map(|it| it.id).collect();
 
@@ -61,7 +61,7 @@ fn changing_health_checks_never_replaces_instances() {
     if !have(&[Tool::Docker]) {
         return;
     }
-    let dev = Dev::start(&["--min-live", "1s"]);
+    let dev = Dev::start(&["--min-healthy-time", "1s"]);
     let cluster = dev.cluster();
     let app = with_short_deadline(json!({}));
     let before: Vec<String> = cluster.deploy(&app).into_iter().map(|it| it.id).collect();

@@ -26,7 +26,7 @@ fn slower_image_fails_and_equal_image_passes() {
     cluster.deploy(&web("/pay/api", 1));
     let before = docker::containers(dev.id());
     // With only three blocks and other tests running, allow up to twice the cost.
-    let line = "perf run --app pay/api --for 5s --warm-up 0 --blocks 3 --max-blocks 3 --fail 100% -o csv \
+    let line = "perf run --app pay/api --duration 5s --warm-up 0 --blocks 3 --max-blocks 3 --fail 100% -o csv \
                 --metric memory-p95,warn-only --metric latency-p95,warn-only --child";
     let run = |child: &str| run_cli(&cluster, &line.split(' ').chain([child]).collect::<Vec<_>>());
     let (equal, busy) = thread::scope(|scope| {

@@ -86,9 +86,9 @@ fn change_reaches_production_and_bad_release_rolls_back() {
     assert!(env["WORKER"].as_str().is_some_and(|it| it.contains("staging")), "the worker is staging's: {env}");
     let rows = does(0, &["exec", "/previews/pr-7/db", "--", "cat", "/data/rows"]);
     assert_eq!(rows.out.trim(), "real");
-    does(0, &["preview", "sleep", "7", "--wait"]);
+    does(0, &["preview", "suspend", "7", "--wait"]);
     assert_eq!(running(), before, "a suspended preview runs nothing");
-    does(0, &["preview", "wake", "7", "--wait"]);
+    does(0, &["preview", "resume", "7", "--wait"]);
     serves("/previews/pr-7/api", "2");
     stage("preview tests");
 
@@ -105,7 +105,7 @@ fn change_reaches_production_and_bad_release_rolls_back() {
     stage("merged and released");
 
     // Lock staging for the release test. Other users see the reason.
-    does(0, &["lock", "/staging", "--reason", "release test", "--for", "10m", "--as", "ci"]);
+    does(0, &["lock", "/staging", "--reason", "release test", "--ttl", "10m", "--as", "ci"]);
     let refused = does(6, &["promote", &release, "--to", "staging", "--as", "ben"]);
     assert!(refused.err.contains("release test"), "{refused:?}");
     does(0, &["promote", &release, "--to", "staging", "--wait", "--as", "ci"]);

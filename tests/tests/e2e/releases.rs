@@ -62,7 +62,7 @@ fn release_is_created_and_promoted() {
     let flow = cluster.get("/v3/flow?to=production");
     let arrived = &flow["releases"][0];
     assert_eq!((&arrived["release"], &arrived["slowest"]), (&"/staging/pay/0.2.0".into(), &"health".into()), "{flow}");
-    let said = run_cli(&cluster, &["flow", "--to", "production"]);
+    let said = run_cli(&cluster, &["release", "stats", "--to", "production"]);
     assert!(said.out.contains("0.2.0") && said.out.contains("health"), "{said:?}");
 
     let unknown = run_cli_in(&cluster, dir, &["promote", "0.2.0", "--to", "prodution"]);

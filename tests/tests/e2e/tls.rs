@@ -116,7 +116,7 @@ fn ca_rotation_fails_no_request() {
             }
             n_asked
         });
-        let (after, both) = ca(&world, 1, &["rotate", "--within", "45s"]);
+        let (after, both) = ca(&world, 1, &["rotate", "--grace-period", "45s"]);
         assert!(after != before && both.matches("BEGIN CERTIFICATE").count() == 2, "{before} {after}: {both}");
         let trusted_cas = |it: Cluster| -> Result<u64, String> {
             let text = ask(&known, it, "/metrics/prometheus", &Value::Null)?;

@@ -87,7 +87,7 @@ impl BenchCluster {
             let dir = dir.to_str().context("path is not UTF-8")?;
             let config = scratch.file(&format!("{name}-{n}.toml"));
             let (http, rpc) = (ports[n], ports[3 + n]);
-            let own = format!("id = {}\nlisten = \"127.0.0.1:{http}\"\nlink_listen = \"127.0.0.1:{rpc}\"\n", n + 1);
+            let own = format!("id = {}\nlisten = \"127.0.0.1:{http}\"\nrpc_listen = \"127.0.0.1:{rpc}\"\n", n + 1);
             // Every benchmark client has its own deployment in progress.
             let limit = "\n[settings]\nmax_deployments = 100000\n";
             std::fs::write(&config, format!("{own}data_dir = \"{dir}\"\n{limit}{tls}{members}"))?;

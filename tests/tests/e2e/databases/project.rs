@@ -24,6 +24,17 @@ pub(super) fn replace(text: &str, from: &str, to: &str) -> String {
     text.replace(from, to)
 }
 
+/// Builds the images once per run. Returns false if the test must be skipped.
+pub(super) fn build_images() -> bool {
+    static BUILT: OnceLock<String> = OnceLock::new();
+    let has_apt = || run("sh", &["-c", "command -v apt-get"]).status.success();
+    if !(have(&[Tool::Docker]) && (has_apt() || skip("the database images are built with apt-get"))) {
+        return false;
+    }
+    BUILT.get_or_init(|| stdout_of(repository("scripts/stack-images"), &[]));
+    true
+}
+
 pub(super) struct Project {
     pub(super) dev: Dev,
 }
@@ -31,13 +42,7 @@ pub(super) struct Project {
 impl Project {
     /// Builds the images and starts a cluster. Returns `None` if the test must be skipped.
     pub(super) fn start() -> Option<Self> {
-        static BUILT: OnceLock<String> = OnceLock::new();
-        let has_apt = || run("sh", &["-c", "command -v apt-get"]).status.success();
-        if !(have(&[Tool::Docker]) && (has_apt() || skip("the database images are built with apt-get"))) {
-            return None;
-        }
-        BUILT.get_or_init(|| stdout_of(repository("scripts/stack-images"), &[]));
-        Some(Self { dev: Dev::start(&[]) })
+        build_images().then(|| Self { dev: Dev::start(&[]) })
     }
 
     /// Runs a command in the project directory and checks its exit code.

@@ -41,8 +41,8 @@ impl Dev {
         all.extend(["--ports".to_owned(), format!("{first}-{last}")]);
         all.extend(args.iter().map(|&it| it.to_owned()));
         // The minimum healthy time has its own tests and would only slow down the others.
-        if !args.contains(&"--min-live") {
-            all.extend(["--min-live", "0s"].map(str::to_owned));
+        if !args.contains(&"--min-healthy-time") {
+            all.extend(["--min-healthy-time", "0s"].map(str::to_owned));
         }
         let process = launch(&all, &scratch);
         let mut it = Self { process, cluster, id: String::new(), args: all, scratch };

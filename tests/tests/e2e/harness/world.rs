@@ -61,6 +61,7 @@ impl<const N: usize> World<N> {
         docker::images();
         let (scratch, clock) = (Scratch::new(), Clock::Real);
         let (https, rpc_ports): ([u16; N], [u16; N]) = (free_ports(), free_ports());
+        // Use the old key names, because the upgrade test passes these files to a released binary.
         let mut list = String::new();
         for (n, (http, link)) in https.iter().zip(rpc_ports).enumerate() {
             let id = n + 1;
@@ -81,7 +82,7 @@ impl<const N: usize> World<N> {
                 run_local(clock, &["server", "init", "--data-dir", &data.display().to_string()])
                     .expect("bootstrap the cluster");
             } else {
-                join_host(clock, &scratch.path("member-1"), rpc_ports[0], &["member", "--id", &id.to_string()], &data);
+                join_host(clock, &scratch.path("member-1"), rpc_ports[0], &["server", "--id", &id.to_string()], &data);
             }
             ServerProcess {
                 process: launch(clock, &program, &scratch, &format!("member-{id}"), "server", &config),
@@ -186,10 +187,10 @@ impl<const N: usize> World<N> {
     /// Joins another server to the running cluster.
     pub(crate) fn add_server(&self, name: &str) -> (Process, Cluster) {
         let ([http, link], data) = (free_ports(), self.scratch.path(name));
-        join_host(self.clock, &self.scratch.path("member-1"), self.rpc_ports[0], &["member"], &data);
+        join_host(self.clock, &self.scratch.path("member-1"), self.rpc_ports[0], &["server"], &data);
         let config = format!(
-            "data_dir = \"{}\"\nlisten = \"127.0.0.1:{http}\"\nlink_listen = \"127.0.0.1:{link}\"\n\
-             node_loss_after = \"4s\"\n[settings]\nmin_live = \"0s\"\n",
+            "data_dir = \"{}\"\nlisten = \"127.0.0.1:{http}\"\nrpc_listen = \"127.0.0.1:{link}\"\n\
+             heartbeat_timeout = \"4s\"\n[settings]\nmin_healthy_time = \"0s\"\n",
             data.display()
         );
         let config = self.scratch.write(&format!("{name}.toml"), config).display().to_string();
@@ -303,7 +304,7 @@ fn join_host(clock: Clock, member: &Path, link: u16, who: &[&str], data_dir: &Pa
     let address = format!("127.0.0.1:{link}");
     eventually("the new host joins", seconds(20), || {
         let line =
-            run_local(clock, &[&["server", "invite", "--data-dir", &member, "--address", &address], who].concat())?;
+            run_local(clock, &[&["server", "join-token", "--data-dir", &member, "--address", &address], who].concat())?;
         let words: Vec<&str> = line.split_whitespace().skip(1).chain(["--data-dir", &data_dir]).collect();
         run_local(clock, &words)
     });

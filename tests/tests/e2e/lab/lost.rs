@@ -77,9 +77,9 @@ fn replaces_lost_host_without_failed_requests() {
             .expect("the lost server is listed");
         let gone = gone["id"].as_u64().expect("a server id");
         lab.join(lost, "server", "member", &program);
-        lab_command(&format!("in 1 {program} --url http://{} member remove {gone}", address(1, 8080)));
+        lab_command(&format!("in 1 {program} --url http://{} server remove {gone}", address(1, 8080)));
         // Remove the lost node and join the host as a new one.
-        lab_command(&format!("in 1 {program} --url http://{} node forget machine-{lost} --yes", address(1, 8080)));
+        lab_command(&format!("in 1 {program} --url http://{} node remove machine-{lost} --yes", address(1, 8080)));
         lab.join(lost, "agent", "agent", &program);
         eventually("the cluster has three nodes again", seconds(60), || lab.check_converged());
         lab.request("PUT", &format!("/v2/apps{APP}?force=true"), &serde_json::json!({ "instances": 9 }))

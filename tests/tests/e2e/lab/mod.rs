@@ -154,8 +154,8 @@ impl Lab {
         let (own, disk, ip) = (self.host_dir(n), self.disk(n), address(n, 0).ip());
         let all = |port| (1..=N).map(|it| format!("\"{}\"", address(it, port))).collect::<Vec<_>>().join(", ");
         let server = format!(
-            "data_dir = \"{disk}/member\"\nlisten = \"{ip}:8080\"\nlink_listen = \"{ip}:4800\"\ninsecure = true\n\
-             [tls]\noff = true\n[settings]\nmin_live = \"0s\"\n[consul]\naddress = \"http://127.0.0.1:8500\"\n",
+            "data_dir = \"{disk}/member\"\nlisten = \"{ip}:8080\"\nrpc_listen = \"{ip}:4800\"\ninsecure = true\n\
+             [tls]\ndisabled = true\n[settings]\nmin_healthy_time = \"0s\"\n[consul]\naddress = \"http://127.0.0.1:8500\"\n",
         );
         let agent = format!(
             "data_dir = \"{disk}/agent\"\nname = \"machine-{n}\"\naddress = \"{ip}\"\nservers = [{}]\n\
@@ -213,9 +213,9 @@ impl Lab {
     }
 
     fn join(&self, n: u64, role: &str, directory: &str, program: &str) {
-        let (who, first) = (if role == "server" { "member" } else { "agent" }, address(1, 4800));
+        let first = address(1, 4800);
         let line = lab_command(&format!(
-            "in 1 {program} server invite {who} --data-dir {}/member --address {first}",
+            "in 1 {program} server join-token {role} --data-dir {}/member --address {first}",
             self.disk(1)
         ));
         let words = line.trim().strip_prefix("ekiden ").expect("a join command");
