@@ -62,7 +62,8 @@ pub struct Args {
     /// The store for app data snapshots.
     pub data: store::Args,
     /// Retention of failure diagnostics.
-    pub evidence: DiagnosticsArgs,
+    #[serde(alias = "evidence")]
+    pub diagnostics: DiagnosticsArgs,
     /// The local Consul agent.
     pub consul: ConsulArgs,
 }
@@ -112,7 +113,8 @@ pub struct FetchArgs {
     /// Local directories from which files may be fetched. Defaults to none.
     pub files: Vec<PathBuf>,
     /// The networks that host names may resolve to: `public` (default), `private` or `any`.
-    pub reach: Option<String>,
+    #[serde(alias = "reach")]
+    pub allowed_networks: Option<String>,
     /// A PEM file with additional CAs to trust for `https`.
     pub ca_file: Option<PathBuf>,
     /// The limit on one instance's unpacked files, in MiB. Defaults to 1024.
@@ -128,7 +130,8 @@ pub struct FetchArgs {
 #[serde(deny_unknown_fields, default)]
 pub struct DiagnosticsArgs {
     /// Retention in hours. Defaults to 24.
-    pub keep_h: Option<u64>,
+    #[serde(alias = "keep_h")]
+    pub retention_hours: Option<u64>,
     /// The limit per app in MiB, applied separately to diagnostics and to logs. Defaults to 64.
     pub app_mib: Option<u64>,
 }
@@ -206,7 +209,7 @@ pub enum ConfigError {
     /// A key has an invalid value.
     #[error("{key}: {problem}")]
     Invalid {
-        /// The key, as written in the file.
+        /// The key's path.
         key: String,
         /// The reason.
         problem: String,
@@ -295,7 +298,7 @@ impl Args {
             drain: Duration::from_millis(self.consul.drain_ms.unwrap_or(250)),
             fetch: self.fetch.check()?,
             data: self.data.check(&snapshots).map_err(|(key, why)| bad(format!("data.{key}"), why))?,
-            diagnostics: self.evidence.check()?,
+            diagnostics: self.diagnostics.check()?,
             consul: self.consul.check()?,
             name: NodeId::new(&name),
             servers: self.servers,
@@ -325,11 +328,11 @@ impl DockerArgs {
 
 impl FetchArgs {
     fn check(self) -> Result<FetchConfig, ConfigError> {
-        let allowed_networks = match self.reach.as_deref() {
+        let allowed_networks = match self.allowed_networks.as_deref() {
             None | Some("public") => AllowedNetworks::Public,
             Some("private") => AllowedNetworks::Private,
             Some("any") => AllowedNetworks::Any,
-            Some(it) => return Err(bad("fetch.reach", format!("'{it}' must be public, private or any"))),
+            Some(it) => return Err(bad("fetch.allowed_networks", format!("'{it}' must be public, private or any"))),
         };
         for uri in &self.uris {
             let known = url::Url::parse(uri).is_ok_and(|it| matches!(it.scheme(), "http" | "https"));
@@ -370,9 +373,9 @@ pub struct DiagnosticsConfig {
 
 impl DiagnosticsArgs {
     fn check(&self) -> Result<DiagnosticsConfig, ConfigError> {
-        let (hours, mib) = (self.keep_h.unwrap_or(24), self.app_mib.unwrap_or(64));
+        let (hours, mib) = (self.retention_hours.unwrap_or(24), self.app_mib.unwrap_or(64));
         for (key, value, range) in
-            [("evidence.keep_h", hours, DIAGNOSTICS_HOURS), ("evidence.app_mib", mib, DIAGNOSTICS_MIB)]
+            [("diagnostics.retention_hours", hours, DIAGNOSTICS_HOURS), ("diagnostics.app_mib", mib, DIAGNOSTICS_MIB)]
         {
             if !range.contains(&value) {
                 return Err(bad(key, format!("must be from {} to {}", range.start(), range.end())));
@@ -476,12 +479,12 @@ mod tests {
                 && all.consul.token.is_some()
         );
         let fetch = all.fetch;
-        assert!(fetch.enabled && !fetch.uris.is_empty() && !fetch.files.is_empty() && fetch.reach.is_some());
+        assert!(fetch.enabled && !fetch.uris.is_empty() && !fetch.files.is_empty() && fetch.allowed_networks.is_some());
         assert!(fetch.max_mib.is_some() && fetch.timeout_s.is_some() && fetch.cache_mib.is_some());
         assert!(fetch.ca_file.is_some());
         assert!(all.data.store.is_some() && all.data.endpoint.is_some() && all.data.region.is_some());
         assert!(all.data.access_key_id.is_some() && all.data.secret_access_key_file.is_some());
-        assert!(all.evidence.keep_h.is_some() && all.evidence.app_mib.is_some());
+        assert!(all.diagnostics.retention_hours.is_some() && all.diagnostics.app_mib.is_some());
         assert!(all.consul.token_file.is_some() && all.consul.ca_file.is_some() && all.consul.drain_ms.is_some());
         assert!(all.consul.cert_file.is_some() && all.consul.key_file.is_some());
     }
@@ -523,9 +526,9 @@ mod tests {
             ("servers = ['a:1']\n[docker]\nlog_max_mib = 9999999", "docker.log_max_mib"),
             ("servers = ['a:1']\n[data]\nstore = 's3://'", "data.store"),
             ("servers = ['a:1']\n[data]\naccess_key_id = 'a'", "data.access_key_id"),
-            ("servers = ['a:1']\n[evidence]\nkeep_h = 0", "evidence.keep_h"),
-            ("servers = ['a:1']\n[evidence]\napp_mib = 0", "evidence.app_mib"),
-            ("servers = ['a:1']\n[fetch]\nreach = 'far'", "fetch.reach"),
+            ("servers = ['a:1']\n[diagnostics]\nretention_hours = 0", "diagnostics.retention_hours"),
+            ("servers = ['a:1']\n[diagnostics]\napp_mib = 0", "diagnostics.app_mib"),
+            ("servers = ['a:1']\n[fetch]\nallowed_networks = 'far'", "fetch.allowed_networks"),
             ("servers = ['a:1']\n[fetch]\nuris = ['files.example']", "fetch.uris"),
             ("servers = ['a:1']\n[fetch]\nfiles = ['srv']", "fetch.files"),
             ("servers = ['a:1']\n[fetch]\nca_file = '/nonexistent'", "fetch.ca_file"),

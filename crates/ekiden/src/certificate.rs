@@ -160,7 +160,7 @@ impl Source {
 fn hosts(config: &ServerConfig) -> Vec<String> {
     let own = config.member.members.get(&config.member.id).map(|it| it.http.as_str());
     let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let all = own.into_iter().chain(config.hosts.iter().map(String::as_str)).map(strip_port);
+    let all = own.into_iter().chain(config.allowed_hosts.iter().map(String::as_str)).map(strip_port);
     let all = all.chain(["localhost", "127.0.0.1", "::1", machine.trim()]);
     all.filter(|it| !it.is_empty()).map(str::to_owned).collect::<BTreeSet<_>>().into_iter().collect()
 }

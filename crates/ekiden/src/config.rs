@@ -4,6 +4,7 @@
 //! overrides the defaults. `check` turns it into a `Config` or reports all errors at once.
 
 mod agent;
+mod aliases;
 mod backup;
 mod data_dir;
 mod dev;
@@ -26,17 +27,26 @@ pub(crate) use tls::{Tls, TlsArgs};
 pub(crate) use violations::Violations;
 
 use ::agent::config::PortArgs;
-use serde::de::DeserializeOwned;
+use aliases::{ConfigFile, FormerKeys, hide_former_keys};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
 /// Reads a configuration file.
-pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<T, Violations> {
+pub(crate) fn read<T: ConfigFile>(path: &Path) -> Result<T, Violations> {
+    read_with_former_keys(path).map(|(file, _)| file)
+}
+
+/// Reads a configuration file, and also returns the keys that it sets under their former names.
+fn read_with_former_keys<T: ConfigFile>(path: &Path) -> Result<(T, FormerKeys), Violations> {
     let shown = path.display();
     let text = std::fs::read_to_string(path)
         .map_err(|err| Violations::one("config", format!("cannot read {shown}: {err}")))?;
-    toml::from_str(&text).map_err(|err| Violations::one("config", format!("{shown}: {}", err.to_string().trim_end())))
+    let invalid = |err: toml::de::Error| {
+        Violations::one("config", format!("{shown}: {}", hide_former_keys::<T>(err.to_string().trim_end())))
+    };
+    let former_keys = FormerKeys::find::<T>(&toml::from_str(&text).map_err(invalid)?)?;
+    Ok((toml::from_str(&text).map_err(invalid)?, former_keys))
 }
 
 /// Parses a listen address: `IP:port` or `localhost:port`.

@@ -98,7 +98,7 @@ pub(crate) async fn run(
     let control = server.control.clone();
     let api = api::Config {
         event_callbacks: config.event_callbacks,
-        allowed_hosts: AllowedHosts::new([], &config.hosts),
+        allowed_hosts: AllowedHosts::new([], &config.allowed_hosts),
         logging: Some(logging),
         ui: crate::ui::ASSETS,
         archive: Some(data_dir.join("history")),

@@ -65,7 +65,7 @@ pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Option<Identit
             "other servers cannot reach this one at {}; use a non-loopback address here and in `listen`",
             own.link
         );
-        return Err(Violations::one("link_listen", why));
+        return Err(Violations::one("rpc_listen", why));
     }
     Ok(((config, identity), log))
 }
@@ -95,7 +95,7 @@ pub(crate) async fn run(
     let first_token = initial_token_path(config.listen, config.insecure, &config.member.data_dir);
     let kept = CertReloader::new(&config, &registry)?;
     let certificate = kept.as_ref().map(CertReloader::certificate);
-    let allowed_hosts = AllowedHosts::new(http_addresses(&config), &config.hosts);
+    let allowed_hosts = AllowedHosts::new(http_addresses(&config), &config.allowed_hosts);
     let archive = Some(config.member.data_dir.join("history"));
     let (cluster, consul) = (config.member.cluster.clone(), config.consul);
     if let Some(own) = config.member.members.get(&config.member.id) {
@@ -114,7 +114,7 @@ pub(crate) async fn run(
         ui: crate::ui::ASSETS,
         archive,
         grafana: config.grafana,
-        login: config.login,
+        login: config.oidc,
         first_token,
         is_secure: certificate.is_some(),
         cluster,

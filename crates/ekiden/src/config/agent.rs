@@ -1,7 +1,7 @@
 //! Agent configuration. The [`agent`] crate defines what the keys mean.
 
 use super::range;
-use super::{LogConfig, LogFormat, Violations, address, read};
+use super::{LogConfig, LogFormat, Violations, address, read_with_former_keys};
 use clap::ValueEnum;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -51,8 +51,8 @@ pub(crate) struct AgentConfig {
 
 impl AgentArgs {
     pub(crate) fn check(self) -> Result<(AgentConfig, LogConfig), Violations> {
-        let mut file = self.config.as_deref().map(read::<agent::Args>).transpose()?.unwrap_or_default();
-        let mut violations = Violations::default();
+        let (mut file, former_keys) = self.config.as_deref().map(read_with_former_keys::<agent::Args>).transpose()?.unwrap_or_default();
+        let mut violations = Violations::naming(former_keys);
         let wrong = &mut violations;
         let in_file = file.log_format.as_deref().map(|it| {
             LogFormat::from_str(it, false).unwrap_or_else(|_| {
@@ -102,6 +102,6 @@ mod tests {
     #[test]
     fn requires_at_least_one_server() {
         let err = AgentArgs::default().check().unwrap_err().to_string();
-        assert!(err.contains("servers: name at least one member"), "{err}");
+        assert!(err.contains("servers: specify at least one server"), "{err}");
     }
 }

@@ -14,9 +14,12 @@ const MIN_INTERVAL: Duration = Duration::from_secs(10);
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct BackupArgs {
     pub(crate) directory: Option<PathBuf>,
-    pub(crate) every: Option<String>,
-    pub(crate) keep: Option<usize>,
-    pub(crate) then: Option<Vec<String>>,
+    #[serde(alias = "every")]
+    pub(crate) interval: Option<String>,
+    #[serde(alias = "keep")]
+    pub(crate) retain: Option<usize>,
+    #[serde(alias = "then")]
+    pub(crate) post_command: Option<Vec<String>>,
     pub(crate) store: Option<String>,
     pub(crate) endpoint: Option<String>,
     pub(crate) region: Option<String>,
@@ -26,20 +29,20 @@ pub(crate) struct BackupArgs {
 
 impl BackupArgs {
     pub(super) fn check(self, violations: &mut Violations) -> Schedule {
-        let interval = duration("backup.every", self.every.as_deref().unwrap_or("1h"), violations);
+        let interval = duration("backup.interval", self.interval.as_deref().unwrap_or("1h"), violations);
         if interval < MIN_INTERVAL {
-            violations.add("backup.every", format!("must be at least {MIN_INTERVAL:?}"));
+            violations.add("backup.interval", format!("must be at least {MIN_INTERVAL:?}"));
         }
         if self.directory.as_ref().map_or(self.store.is_none(), |it| !it.is_absolute()) {
             violations.add("backup.directory", "must be an absolute path, such as /var/backups/ekiden");
         }
-        let retain = self.keep.unwrap_or(48);
+        let retain = self.retain.unwrap_or(48);
         if retain == 0 {
-            violations.add("backup.keep", "must be at least 1");
+            violations.add("backup.retain", "must be at least 1");
         }
-        let post_command = self.then.unwrap_or_default();
+        let post_command = self.post_command.unwrap_or_default();
         if self.directory.is_none() && !post_command.is_empty() {
-            violations.add("backup.then", "requires `directory`, because it runs on each file written there");
+            violations.add("backup.post_command", "requires `directory`, because it runs on each file written there");
         }
         let Self { store, endpoint, region, access_key_id, secret_access_key_file, .. } = self;
         if store.as_ref().is_some_and(|it| !store::is_bucket(it)) {
@@ -80,11 +83,11 @@ mod tests {
         let bucket = check("store = 's3://backups/ekiden'\nregion = 'eu'").unwrap().bucket.unwrap();
         assert_eq!((bucket.store.as_str(), bucket.region.as_deref()), ("s3://backups/ekiden", Some("eu")));
         for (text, keys) in [
-            ("directory = 'b'\nevery = '1s'\nkeep = 0", &["directory", "every", "keep"][..]),
+            ("directory = 'b'\ninterval = '1s'\nretain = 0", &["directory", "interval", "retain"][..]),
             ("", &["directory"]),
             ("store = '/b'", &["store"]),
             ("directory = '/b'\nendpoint = 'https://s3.example'", &["store"]),
-            ("store = 's3://b'\nthen = ['true']\naccess_key_id = 'a'", &["then", "access_key_id"]),
+            ("store = 's3://b'\npost_command = ['true']\naccess_key_id = 'a'", &["post_command", "access_key_id"]),
         ] {
             let wrong = check(text).unwrap_err();
             assert!(keys.iter().all(|it| wrong.contains(&format!("backup.{it}: "))), "{wrong}");

@@ -1,6 +1,7 @@
 //! Configuration of `ekiden dev`.
 
-use super::server::{callbacks, hosts};
+use super::aliases::{check_environment, variable};
+use super::server::{allowed_hosts, callbacks};
 use super::{LogConfig, LogFormat, SettingsArgs, Violations, address, range};
 use agent::config::{FetchArgs, PortArgs};
 use std::collections::BTreeMap;
@@ -53,8 +54,8 @@ pub(crate) struct DevArgs {
     #[arg(long = "fetch-files", env = "EKIDEN_FETCH_FILES", value_delimiter = ',', value_name = "DIR")]
     pub(crate) fetch_files: Vec<PathBuf>,
     /// The networks that files may be fetched from: public, private or any [default: public]
-    #[arg(long, env = "EKIDEN_FETCH_REACH", value_name = "REACH")]
-    pub(crate) fetch_reach: Option<String>,
+    #[arg(long, alias = "fetch-reach", env = variable("EKIDEN_FETCH_ALLOWED_NETWORKS"), value_name = "NETWORKS")]
+    pub(crate) fetch_allowed_networks: Option<String>,
     /// Cluster-wide settings
     #[command(flatten)]
     pub(crate) settings: SettingsArgs,
@@ -62,8 +63,8 @@ pub(crate) struct DevArgs {
     #[arg(long = "event-callback", env = "EKIDEN_EVENT_CALLBACKS", value_delimiter = ',', value_name = "HOST:PORT")]
     pub(crate) event_callbacks: Option<Vec<String>>,
     /// An additional host name that the API accepts; repeatable or comma-separated
-    #[arg(long = "host", env = "EKIDEN_HOSTS", value_delimiter = ',', value_name = "NAME")]
-    pub(crate) hosts: Option<Vec<String>>,
+    #[arg(long = "allowed-host", alias = "host", env = variable("EKIDEN_ALLOWED_HOSTS"), value_delimiter = ',', value_name = "NAME")]
+    pub(crate) allowed_hosts: Option<Vec<String>>,
     /// Let anyone who can reach --listen change the cluster, even from other hosts
     #[arg(long, env = "EKIDEN_INSECURE", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
     pub(crate) insecure: bool,
@@ -88,7 +89,7 @@ pub(crate) struct DevConfig {
     pub(crate) allowed: HostPermissions,
     pub(crate) settings: scheduler::Settings,
     pub(crate) event_callbacks: Vec<String>,
-    pub(crate) hosts: Vec<String>,
+    pub(crate) allowed_hosts: Vec<String>,
     pub(crate) insecure: bool,
 }
 
@@ -105,6 +106,7 @@ pub(crate) struct HostPermissions {
 impl DevArgs {
     pub(crate) fn check(self) -> Result<(DevConfig, LogConfig), Violations> {
         let mut violations = Violations::default();
+        check_environment(&mut violations);
         let listen = address("listen", &self.listen, &mut violations);
         if let Some(consul) = self.consul.as_ref().filter(|it| !it.starts_with("http://")) {
             violations.add(
@@ -115,7 +117,7 @@ impl DevArgs {
         let ports = self.ports.map(|it| range("ports", &it, &mut violations)).unwrap_or_default();
         let log = LogConfig::check(self.log.as_deref(), self.log_format, &mut violations);
         let event_callbacks = callbacks(self.event_callbacks.unwrap_or_default(), &mut violations);
-        let hosts = hosts(self.hosts.unwrap_or_default(), &mut violations);
+        let allowed_hosts = allowed_hosts(self.allowed_hosts.unwrap_or_default(), &mut violations);
         let docker = self.docker.filter(|it| !it.is_empty());
         let mut attributes = BTreeMap::new();
         for typed in &self.attributes {
@@ -125,13 +127,13 @@ impl DevArgs {
                     .add("attribute", format!("`{typed}` is not an attribute; use NAME=VALUE, such as rack=r1")),
             }
         }
-        let asks_to_fetch = !self.fetch_uris.is_empty() || !self.fetch_files.is_empty() || self.fetch_reach.is_some();
+        let has_fetch_options = !self.fetch_uris.is_empty() || !self.fetch_files.is_empty() || self.fetch_allowed_networks.is_some();
         let fetch = FetchArgs {
             // Any fetch option implies `--fetch`.
-            enabled: self.fetch || asks_to_fetch,
+            enabled: self.fetch || has_fetch_options,
             uris: self.fetch_uris,
             files: self.fetch_files,
-            reach: self.fetch_reach,
+            allowed_networks: self.fetch_allowed_networks,
             ..FetchArgs::default()
         };
         let allowed = HostPermissions {
@@ -149,7 +151,7 @@ impl DevArgs {
             violations.add(&key, problem);
         }
         let config =
-            DevConfig { listen, data_dir, consul, docker, ports, allowed, settings, event_callbacks, hosts, insecure };
+            DevConfig { listen, data_dir, consul, docker, ports, allowed, settings, event_callbacks, allowed_hosts, insecure };
         violations.or((config, log))
     }
 }
@@ -188,7 +190,7 @@ mod tests {
     fn flags_set_host_permissions() {
         let config = checked(
             "--volumes-allowed /srv/a,/srv/b --volume-driver rexray --parameters-allowed cap-add=NET_ADMIN,privileged \
-             --attribute role=slave_public --fetch-files /srv/files --fetch-reach private --role slave_public \
+             --attribute role=slave_public --fetch-files /srv/files --fetch-allowed-networks private --role slave_public \
              --service-ports 20000-29999",
         );
         let config = config.unwrap();
@@ -197,7 +199,7 @@ mod tests {
         assert_eq!(agent.volume_drivers, ["rexray"]);
         assert_eq!(agent.parameters_allowed.unwrap(), ["cap-add=NET_ADMIN", "privileged"]);
         assert_eq!(agent.attributes["role"], "slave_public");
-        assert!(agent.fetch.enabled && agent.fetch.reach.as_deref() == Some("private"));
+        assert!(agent.fetch.enabled && agent.fetch.allowed_networks.as_deref() == Some("private"));
         assert_eq!(agent.fetch.files, [PathBuf::from("/srv/files")]);
         assert!(config.settings.roles.contains("slave_public"));
         assert_eq!((config.settings.service_ports.first, config.settings.service_ports.last), (20_000, 29_999));
@@ -211,7 +213,7 @@ mod tests {
         for (flags, key) in [
             ("--volumes-allowed srv", "volumes_allowed"),
             ("--parameters-allowed volume", "parameters_allowed"),
-            ("--fetch-reach far", "fetch.reach"),
+            ("--fetch-allowed-networks far", "fetch.allowed_networks"),
             ("--attribute rack", "attribute"),
             ("--service-ports 5-1", "settings.service_ports"),
             ("--role *", "settings.roles"),

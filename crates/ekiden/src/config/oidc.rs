@@ -24,7 +24,8 @@ pub(crate) struct OidcArgs {
     pub(crate) scopes: Option<Vec<String>>,
     pub(crate) name_claim: Option<String>,
     pub(crate) groups_claim: Option<String>,
-    pub(crate) lasts: Option<String>,
+    #[serde(alias = "lasts")]
+    pub(crate) session_ttl: Option<String>,
     pub(crate) groups: Vec<GroupArg>,
 }
 
@@ -51,28 +52,28 @@ impl OidcArgs {
                 "`{}` is not a valid issuer; use the provider's issuer URL, such as https://id.example",
                 self.issuer
             );
-            violations.add("login.issuer", why);
+            violations.add("oidc.issuer", why);
         }
         if self.client_id.is_empty() {
-            violations.add("login.client_id", "is required; use this cluster's client ID at the provider");
+            violations.add("oidc.client_id", "is required; use this cluster's client ID at the provider");
         }
-        let client_secret = read_secret("login.client_secret_file", self.client_secret_file.as_deref(), violations);
+        let client_secret = read_secret("oidc.client_secret_file", self.client_secret_file.as_deref(), violations);
         let device_secret_file = self.device_client_secret_file.as_deref();
-        let device_secret = read_secret("login.device_client_secret_file", device_secret_file, violations);
+        let device_secret = read_secret("oidc.device_client_secret_file", device_secret_file, violations);
         match self.device_client_id.as_deref() {
-            Some("") => violations.add("login.device_client_id", "must not be empty"),
+            Some("") => violations.add("oidc.device_client_id", "must not be empty"),
             None if device_secret_file.is_some() => {
-                violations.add("login.device_client_id", "is required when device_client_secret_file is set");
+                violations.add("oidc.device_client_id", "is required when device_client_secret_file is set");
             }
             _ => {}
         }
-        let session_ttl = duration("login.lasts", self.lasts.as_deref().unwrap_or("12h"), violations);
+        let session_ttl = duration("oidc.session_ttl", self.session_ttl.as_deref().unwrap_or("12h"), violations);
         if session_ttl < Duration::from_mins(1) || session_ttl > MAX_SESSION_TTL && session_ttl != Duration::MAX {
-            violations.add("login.lasts", "must be between 1m and 720h");
+            violations.add("oidc.session_ttl", "must be between 1m and 720h");
         }
         if self.groups.is_empty() {
             violations.add(
-                "login.groups",
+                "oidc.groups",
                 "must grant a role to at least one group, or users who log in have no permissions",
             );
         }
@@ -84,7 +85,7 @@ impl OidcArgs {
             }
             match grant {
                 Ok(grant) => groups.push(grant),
-                Err(why) => violations.add("login.groups", why),
+                Err(why) => violations.add("oidc.groups", why),
             }
         }
         let text = |it: Option<String>, default: &str| it.unwrap_or_else(|| default.to_owned());
@@ -154,7 +155,7 @@ mod tests {
             Ok(Some(("cli".into(), Some("s3cret".into()))))
         );
         for keys in [secret.as_str(), "device_client_id = ''"] {
-            assert!(client(keys).unwrap_err().contains("login.device_client_id: "), "{keys}");
+            assert!(client(keys).unwrap_err().contains("oidc.device_client_id: "), "{keys}");
         }
     }
 
@@ -163,7 +164,7 @@ mod tests {
         assert_ne!(with_keys("", "domains = ['example.com']").unwrap().groups, with_keys("", "").unwrap().groups);
         for domains in ["[]", "['']", "['@example.com']", "['*.example.com']", "['a.example, b.example']"] {
             assert!(
-                with_keys("", &format!("domains = {domains}")).unwrap_err().contains("login.groups: "),
+                with_keys("", &format!("domains = {domains}")).unwrap_err().contains("oidc.groups: "),
                 "{domains}"
             );
         }
@@ -171,12 +172,12 @@ mod tests {
 
     #[test]
     fn reports_all_errors_at_once() {
-        let typed = "issuer = \"http://id.example\"\nclient_secret_file = \"/nowhere\"\nlasts = \"1s\"\n\
+        let typed = "issuer = \"http://id.example\"\nclient_secret_file = \"/nowhere\"\nsession_ttl = \"1s\"\n\
                      [[groups]]\ngroup = \"sre\"\nrole = \"root\"";
         let output = checked(typed).unwrap_err();
-        for key in ["issuer", "client_id", "client_secret_file", "lasts", "groups"] {
-            assert!(output.contains(&format!("login.{key}: ")), "{key}: {output}");
+        for key in ["issuer", "client_id", "client_secret_file", "session_ttl", "groups"] {
+            assert!(output.contains(&format!("oidc.{key}: ")), "{key}: {output}");
         }
-        assert!(checked("").unwrap_err().contains("login.groups: "));
+        assert!(checked("").unwrap_err().contains("oidc.groups: "));
     }
 }

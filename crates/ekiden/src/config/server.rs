@@ -1,8 +1,9 @@
 //! Server configuration.
 
+use super::aliases::{FormerKeys, check_environment, variable};
 use super::{
     BackupArgs, LogConfig, LogFormat, OidcArgs, SettingsArgs, Tls, TlsArgs, Violations, address,
-    check_advertised_address, duration, read,
+    check_advertised_address, duration, read_with_former_keys,
 };
 use agent::config::{ConfigError, ConsulArgs};
 use api::Grafana;
@@ -41,8 +42,9 @@ pub(crate) struct ServerArgs {
     #[arg(long, env = "EKIDEN_LISTEN", value_name = "IP:PORT")]
     pub(crate) listen: Option<String>,
     /// The RPC listen address for servers and agents [default: 127.0.0.1:4800]
-    #[arg(long, env = "EKIDEN_LINK_LISTEN", value_name = "IP:PORT")]
-    pub(crate) link_listen: Option<String>,
+    #[arg(long, alias = "link-listen", env = variable("EKIDEN_RPC_LISTEN"), value_name = "IP:PORT")]
+    #[serde(alias = "link_listen")]
+    pub(crate) rpc_listen: Option<String>,
     /// The host at which others reach this server [default: the host of --listen]
     #[arg(long, env = "EKIDEN_ADVERTISE", value_name = "HOST")]
     pub(crate) advertise: Option<String>,
@@ -53,21 +55,25 @@ pub(crate) struct ServerArgs {
     #[arg(long, env = "EKIDEN_ID", value_name = "N")]
     pub(crate) id: Option<u64>,
     /// An initial server of the cluster, with its ID, RPC address and HTTP address; repeatable
-    #[arg(long = "member", env = "EKIDEN_MEMBERS", value_delimiter = ';', value_name = "N=LINK,HTTP")]
-    pub(crate) members: Option<Vec<MemberArg>>,
+    #[arg(long = "server", alias = "member", env = variable("EKIDEN_INITIAL_SERVERS"), value_delimiter = ';', value_name = "ID=RPC,HTTP")]
+    #[serde(alias = "members")]
+    pub(crate) servers: Option<Vec<InitialServer>>,
     /// Take a snapshot after this many log entries [default: 10000]
-    #[arg(long, env = "EKIDEN_SNAPSHOT_EVERY", value_name = "N")]
-    pub(crate) snapshot_every: Option<u64>,
+    #[arg(long, alias = "snapshot-every", env = variable("EKIDEN_SNAPSHOT_THRESHOLD"), value_name = "N")]
+    #[serde(alias = "snapshot_every")]
+    pub(crate) snapshot_threshold: Option<u64>,
     /// Keep writing formats that the previous version can read, even after all servers are upgraded; setting it on one
     /// server is enough [default: false]
-    #[arg(long, env = "EKIDEN_HOLD_FORMATS", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
-    pub(crate) hold_formats: Option<bool>,
+    #[arg(long, alias = "hold-formats", env = variable("EKIDEN_PIN_FORMAT_VERSION"), num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    #[serde(alias = "hold_formats")]
+    pub(crate) pin_format_version: Option<bool>,
     /// The Raft tick in milliseconds; an election takes 8 to 14 ticks [default: 100]
     #[arg(long, env = "EKIDEN_TICK_MS", value_name = "MS")]
     pub(crate) tick_ms: Option<u64>,
     /// Mark a node lost after this long without a heartbeat [default: 4s]
-    #[arg(long, env = "EKIDEN_NODE_LOSS_AFTER", value_name = "TIME")]
-    pub(crate) node_loss_after: Option<String>,
+    #[arg(long, alias = "node-loss-after", env = variable("EKIDEN_HEARTBEAT_TIMEOUT"), value_name = "TIME")]
+    #[serde(alias = "node_loss_after")]
+    pub(crate) heartbeat_timeout: Option<String>,
     /// Cluster-wide settings
     #[command(flatten)]
     pub(crate) settings: SettingsArgs,
@@ -75,8 +81,9 @@ pub(crate) struct ServerArgs {
     #[arg(long = "event-callback", env = "EKIDEN_EVENT_CALLBACKS", value_delimiter = ',', value_name = "HOST:PORT")]
     pub(crate) event_callbacks: Option<Vec<String>>,
     /// An additional host name that the API accepts; repeatable or comma-separated [default: none]
-    #[arg(long = "host", env = "EKIDEN_HOSTS", value_delimiter = ',', value_name = "NAME")]
-    pub(crate) hosts: Option<Vec<String>>,
+    #[arg(long = "allowed-host", alias = "host", env = variable("EKIDEN_ALLOWED_HOSTS"), value_delimiter = ',', value_name = "NAME")]
+    #[serde(alias = "hosts")]
+    pub(crate) allowed_hosts: Option<Vec<String>>,
     /// Let anyone who can reach the API change the cluster, even from other hosts [default: false]
     #[arg(long, env = "EKIDEN_INSECURE", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) insecure: Option<bool>,
@@ -91,7 +98,8 @@ pub(crate) struct ServerArgs {
     pub(crate) grafana: Option<GrafanaArgs>,
     /// OIDC single sign-on. File only.
     #[arg(skip)]
-    pub(crate) login: Option<Box<OidcArgs>>,
+    #[serde(alias = "login")]
+    pub(crate) oidc: Option<Box<OidcArgs>>,
     /// Scheduled backups. File only.
     #[arg(skip)]
     pub(crate) backup: Option<BackupArgs>,
@@ -104,6 +112,10 @@ pub(crate) struct ServerArgs {
     /// The log format
     #[arg(long, env = "EKIDEN_LOG_FORMAT", value_enum)]
     pub(crate) log_format: Option<LogFormat>,
+    /// Lets errors name keys as the file does.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) former_keys: FormerKeys,
 }
 
 /// The `[grafana]` section.
@@ -140,13 +152,13 @@ impl GrafanaArgs {
 /// An initial server: `1=10.0.0.1:4800,10.0.0.1:8080`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct MemberArg {
+pub(crate) struct InitialServer {
     pub(crate) id: u64,
     pub(crate) link: String,
     pub(crate) http: String,
 }
 
-impl FromStr for MemberArg {
+impl FromStr for InitialServer {
     type Err = String;
 
     fn from_str(typed: &str) -> Result<Self, String> {
@@ -167,10 +179,10 @@ pub(crate) struct ServerConfig {
     /// The addresses that event subscriptions may post to.
     pub(crate) event_callbacks: Vec<String>,
     /// Host names that the API accepts in addition to the servers' addresses.
-    pub(crate) hosts: Vec<String>,
+    pub(crate) allowed_hosts: Vec<String>,
     pub(crate) grafana: Option<Grafana>,
     /// OIDC single sign-on.
-    pub(crate) login: Option<OidcConfig>,
+    pub(crate) oidc: Option<OidcConfig>,
     pub(crate) backup: Option<Schedule>,
     /// Used to deregister the services of lost nodes.
     pub(crate) consul: Option<consul_agent::Config>,
@@ -182,46 +194,48 @@ pub(crate) struct ServerConfig {
 impl ServerArgs {
     /// Fills unset fields from the configuration file.
     pub(crate) fn with_file(self) -> Result<Self, Violations> {
-        let file = self.config.as_deref().map(read::<Self>).transpose()?.unwrap_or_default();
+        let (file, former_keys) = self.config.as_deref().map(read_with_former_keys::<Self>).transpose()?.unwrap_or_default();
         Ok(Self {
             config: self.config,
             data_dir: self.data_dir.or(file.data_dir),
             listen: self.listen.or(file.listen),
-            link_listen: self.link_listen.or(file.link_listen),
+            rpc_listen: self.rpc_listen.or(file.rpc_listen),
             advertise: self.advertise.or(file.advertise),
             cluster: self.cluster.or(file.cluster),
             id: self.id.or(file.id),
-            members: self.members.or(file.members),
-            snapshot_every: self.snapshot_every.or(file.snapshot_every),
-            hold_formats: self.hold_formats.or(file.hold_formats),
+            servers: self.servers.or(file.servers),
+            snapshot_threshold: self.snapshot_threshold.or(file.snapshot_threshold),
+            pin_format_version: self.pin_format_version.or(file.pin_format_version),
             tick_ms: self.tick_ms.or(file.tick_ms),
-            node_loss_after: self.node_loss_after.or(file.node_loss_after),
+            heartbeat_timeout: self.heartbeat_timeout.or(file.heartbeat_timeout),
             settings: self.settings.or(file.settings),
             event_callbacks: self.event_callbacks.or(file.event_callbacks),
-            hosts: self.hosts.or(file.hosts),
+            allowed_hosts: self.allowed_hosts.or(file.allowed_hosts),
             insecure: self.insecure.or(file.insecure),
             insecure_network: self.insecure_network.or(file.insecure_network),
             tls: self.tls.or(file.tls),
             grafana: self.grafana.or(file.grafana),
-            login: self.login.or(file.login),
+            oidc: self.oidc.or(file.oidc),
             backup: self.backup.or(file.backup),
             consul: self.consul.or(file.consul),
             log: self.log.or(file.log),
             log_format: self.log_format.or(file.log_format),
+            former_keys,
         })
     }
 
     pub(crate) fn check(self) -> Result<(ServerConfig, LogConfig), Violations> {
-        let mut violations = Violations::default();
+        let mut violations = Violations::naming(self.former_keys);
         let wrong = &mut violations;
+        check_environment(wrong);
         let listen = address("listen", self.listen.as_deref().unwrap_or("127.0.0.1:8080"), wrong);
-        let rpc_listen = address("link_listen", self.link_listen.as_deref().unwrap_or("127.0.0.1:4800"), wrong);
+        let rpc_listen = address("rpc_listen", self.rpc_listen.as_deref().unwrap_or("127.0.0.1:4800"), wrong);
         let data_dir = self.data_dir.unwrap_or_default();
         if data_dir.as_os_str().is_empty() {
             wrong.add("data_dir", "is required; set the directory for the Raft log and snapshots");
         }
         let id = self.id.unwrap_or(1);
-        let members = match self.members {
+        let members = match self.servers {
             Some(members) => {
                 if self.advertise.is_some() {
                     wrong.add(
@@ -237,24 +251,24 @@ impl ServerArgs {
         if !TICK_MS.contains(&tick_ms) {
             wrong.add("tick_ms", format!("must be between {} and {}, got {tick_ms}", TICK_MS.start(), TICK_MS.end()));
         }
-        let snapshot_entries = self.snapshot_every.unwrap_or(10_000);
+        let snapshot_entries = self.snapshot_threshold.unwrap_or(10_000);
         if snapshot_entries < MIN_SNAPSHOT_THRESHOLD {
-            wrong.add("snapshot_every", format!("must be at least {MIN_SNAPSHOT_THRESHOLD}, got {snapshot_entries}"));
+            wrong.add("snapshot_threshold", format!("must be at least {MIN_SNAPSHOT_THRESHOLD}, got {snapshot_entries}"));
         }
-        let node_loss_after = duration("node_loss_after", self.node_loss_after.as_deref().unwrap_or("4s"), wrong);
-        if node_loss_after < MIN_HEARTBEAT_TIMEOUT {
-            wrong.add("node_loss_after", format!("must be at least {MIN_HEARTBEAT_TIMEOUT:?}"));
+        let heartbeat_timeout = duration("heartbeat_timeout", self.heartbeat_timeout.as_deref().unwrap_or("4s"), wrong);
+        if heartbeat_timeout < MIN_HEARTBEAT_TIMEOUT {
+            wrong.add("heartbeat_timeout", format!("must be at least {MIN_HEARTBEAT_TIMEOUT:?}"));
         }
         let cluster = self.cluster.unwrap_or_else(|| "ekiden".to_owned());
         if cluster.is_empty() || cluster.len() > 63 {
             wrong.add("cluster", "must be 1 to 63 characters long");
         }
         let event_callbacks = callbacks(self.event_callbacks.unwrap_or_default(), wrong);
-        let hosts = hosts(self.hosts.unwrap_or_default(), wrong);
+        let allowed_hosts = allowed_hosts(self.allowed_hosts.unwrap_or_default(), wrong);
         let grafana = self.grafana.map(|it| it.check(wrong));
         let insecure_network = self.insecure_network.unwrap_or(false);
         let insecure = insecure_network || self.insecure.unwrap_or(false);
-        let login = self.login.map(|it| it.check(wrong));
+        let oidc = self.oidc.map(|it| it.check(wrong));
         let backup = self.backup.map(|it| it.check(wrong));
         let consul = self.consul.unwrap_or_default().check().unwrap_or_else(|error| {
             let ConfigError::Invalid { key, problem } = error;
@@ -264,10 +278,10 @@ impl ServerArgs {
         let tls = self.tls.check(listen.ip().is_loopback() || insecure, wrong);
         let log = LogConfig::check(self.log.as_deref(), self.log_format, wrong);
         let tick = Duration::from_millis(tick_ms);
-        let node_loss_after_ms = node_loss_after.as_millis() as u64;
+        let node_loss_after_ms = heartbeat_timeout.as_millis() as u64;
         let settings = scheduler::Settings { node_loss_after_ms, ..self.settings.check(wrong) };
         let joined = None;
-        let pin_format_version = self.hold_formats.unwrap_or(false);
+        let pin_format_version = self.pin_format_version.unwrap_or(false);
         let member = scheduler::Config {
             cluster,
             id,
@@ -285,9 +299,9 @@ impl ServerArgs {
             rpc_listen,
             member,
             event_callbacks,
-            hosts,
+            allowed_hosts,
             grafana,
-            login,
+            oidc,
             backup,
             consul,
             tls,
@@ -312,32 +326,32 @@ pub(super) fn callbacks(places: Vec<String>, violations: &mut Violations) -> Vec
 }
 
 /// Validates the API's allowed host names.
-pub(super) fn hosts(names: Vec<String>, violations: &mut Violations) -> Vec<String> {
+pub(super) fn allowed_hosts(names: Vec<String>, violations: &mut Violations) -> Vec<String> {
     for name in names.iter().filter(|it| !api::transport::origin::is_host(it)) {
         let why = format!(
             "`{name}` is not a valid host name; use a form such as ekiden.example, *.example or \
                  ekiden.example:8443"
         );
-        violations.add("hosts", why);
+        violations.add("allowed_hosts", why);
     }
     names
 }
 
 /// Validates the static list of servers.
-fn check_member_list(id: u64, list: Vec<MemberArg>, violations: &mut Violations) -> BTreeMap<u64, Member> {
+fn check_member_list(id: u64, list: Vec<InitialServer>, violations: &mut Violations) -> BTreeMap<u64, Member> {
     if !(1..=scheduler::MEMBERS_MAX).contains(&list.len()) {
         violations
-            .add("members", format!("lists {} servers, but must list 1 to {}", list.len(), scheduler::MEMBERS_MAX));
+            .add("servers", format!("lists {} servers, but must list 1 to {}", list.len(), scheduler::MEMBERS_MAX));
     }
     let mut members = BTreeMap::new();
-    for MemberArg { id, link, http } in list {
+    for InitialServer { id, link, http } in list {
         if id == 0 {
-            violations.add("members", "an ID must be at least 1");
+            violations.add("servers", "an ID must be at least 1");
         }
-        check_advertised_address(&format!("members, {id}: link"), &link, violations);
-        check_advertised_address(&format!("members, {id}: http"), &http, violations);
+        check_advertised_address(&format!("servers, {id}: link"), &link, violations);
+        check_advertised_address(&format!("servers, {id}: http"), &http, violations);
         if members.insert(id, Member { link, http, disk: 0 }).is_some() {
-            violations.add("members", format!("ID {id} is listed twice"));
+            violations.add("servers", format!("ID {id} is listed twice"));
         }
     }
     if !members.contains_key(&id) {
@@ -351,13 +365,13 @@ fn single_member(
     id: u64,
     advertise: Option<&str>,
     listen: SocketAddr,
-    link_listen: SocketAddr,
+    rpc_listen: SocketAddr,
     violations: &mut Violations,
 ) -> BTreeMap<u64, Member> {
     if id == 0 {
         violations.add("id", "must be at least 1");
     }
-    if advertise.is_none() && (listen.ip().is_unspecified() || link_listen.ip().is_unspecified()) {
+    if advertise.is_none() && (listen.ip().is_unspecified() || rpc_listen.ip().is_unspecified()) {
         violations.add(
             "advertise",
             "is required when listening on all addresses; set the host at which others reach this server",
@@ -367,7 +381,7 @@ fn single_member(
         Some(host) => format!("{host}:{}", it.port()),
         None => it.to_string(),
     };
-    BTreeMap::from([(id, Member { link: at(link_listen), http: at(listen), disk: 0 })])
+    BTreeMap::from([(id, Member { link: at(rpc_listen), http: at(listen), disk: 0 })])
 }
 
 #[cfg(test)]
@@ -392,26 +406,26 @@ mod tests {
             .replace("# advertise", "advertise")
             .replace("# cluster =", "cluster =")
             .replace("# id =", "id =")
-            .replace("# [[members]]", "[[members]]")
+            .replace("# [[servers]]", "[[servers]]")
             .replace("# link =", "link =")
             .replace("# http =", "http =")
             .replace("# command_image", "command_image")
             .replace("# roles", "roles")
             .replace("# event_callbacks", "event_callbacks")
-            .replace("# hosts", "hosts")
+            .replace("# allowed_hosts", "allowed_hosts")
             .replace("# [tls]", "[tls]")
             .replace("# certificate", "certificate")
             .replace("# key", "key")
-            .replace("# off", "off")
+            .replace("# disabled", "disabled")
             .replace("# [grafana]", "[grafana]")
             .replace("# url", "url")
             .replace("# token_file", "token_file")
             .replace("# ca_file", "ca_file")
             .replace("# [backup]", "[backup]")
             .replace("# directory", "directory")
-            .replace("# every", "every")
-            .replace("# keep", "keep")
-            .replace("# then", "then")
+            .replace("# interval", "interval")
+            .replace("# retain", "retain")
+            .replace("# post_command", "post_command")
             .replace("# store =", "store =")
             .replace("# endpoint =", "endpoint =")
             .replace("# region =", "region =")
@@ -420,8 +434,8 @@ mod tests {
             .replace("# [consul]", "[consul]")
             .replace("# address", "address")
             .replace("# cert_file", "cert_file")
-            .replace("# [login]", "[login]")
-            .replace("# [[login", "[[login")
+            .replace("# [oidc]", "[oidc]")
+            .replace("# [[oidc", "[[oidc")
             .replace("# issuer", "issuer")
             .replace("# name", "name")
             .replace("# client", "client")
@@ -429,28 +443,28 @@ mod tests {
             .replace("# domains", "domains")
             .replace("# scope", "scope")
             .replace("# groups_claim", "groups_claim")
-            .replace("# lasts", "lasts")
+            .replace("# session_ttl", "session_ttl")
             .replace("# group =", "group =")
             .replace("# role =", "role =");
         let ServerArgs {
             config: _,
             data_dir: Some(_),
             listen: Some(_),
-            link_listen: Some(_),
+            rpc_listen: Some(_),
             advertise: Some(_),
             cluster: Some(_),
             id: Some(_),
-            members: Some(_),
-            snapshot_every: Some(_),
-            hold_formats: Some(_),
+            servers: Some(_),
+            snapshot_threshold: Some(_),
+            pin_format_version: Some(_),
             tick_ms: Some(_),
-            node_loss_after: Some(_),
-            tls: TlsArgs { certificate: Some(_), key: Some(_), off: Some(_) },
+            heartbeat_timeout: Some(_),
+            tls: TlsArgs { certificate: Some(_), key: Some(_), disabled: Some(_) },
             settings:
                 SettingsArgs {
                     deployment_deadline: Some(_),
-                    min_live: Some(_),
-                    leave_after: Some(_),
+                    min_healthy_time: Some(_),
+                    deregister_after_failures: Some(_),
                     deployment_rollback: Some(_),
                     deployment_pin: Some(_),
                     restart_on_policy_change: Some(_),
@@ -464,17 +478,17 @@ mod tests {
                     volume_retention: Some(_),
                 },
             event_callbacks: Some(_),
-            hosts: Some(_),
+            allowed_hosts: Some(_),
             insecure: Some(_),
             insecure_network: Some(_),
             grafana: Some(GrafanaArgs { token_file: Some(_), ca_file: Some(_), .. }),
-            login: Some(login),
+            oidc: Some(oidc),
             backup:
                 Some(BackupArgs {
                     directory: Some(_),
-                    every: Some(_),
-                    keep: Some(_),
-                    then: Some(_),
+                    interval: Some(_),
+                    retain: Some(_),
+                    post_command: Some(_),
                     store: Some(_),
                     endpoint: Some(_),
                     region: Some(_),
@@ -493,6 +507,7 @@ mod tests {
                 }),
             log: Some(_),
             log_format: Some(_),
+            former_keys: _,
         } = toml::from_str(&text).unwrap()
         else {
             panic!("a key is not documented");
@@ -508,11 +523,11 @@ mod tests {
             scopes: Some(_),
             name_claim: Some(_),
             groups_claim: Some(_),
-            lasts: Some(_),
+            session_ttl: Some(_),
             groups: _,
-        } = *login
+        } = *oidc
         else {
-            panic!("a key of [login] is not documented");
+            panic!("a key of [oidc] is not documented");
         };
     }
 
@@ -544,13 +559,13 @@ mod tests {
     #[test]
     fn validates_allowed_hosts() {
         let check = |names: &[&str]| {
-            let hosts = Some(names.iter().map(|&it| it.to_owned()).collect());
-            ServerArgs { data_dir: Some("/x".into()), hosts, ..ServerArgs::default() }.check()
+            let allowed_hosts = Some(names.iter().map(|&it| it.to_owned()).collect());
+            ServerArgs { data_dir: Some("/x".into()), allowed_hosts, ..ServerArgs::default() }.check()
         };
         let (config, _) = check(&["ekiden.example", "*.ops.example:8443"]).unwrap();
-        assert_eq!(config.hosts, ["ekiden.example", "*.ops.example:8443"]);
+        assert_eq!(config.allowed_hosts, ["ekiden.example", "*.ops.example:8443"]);
         for bad in ["", "*", "https://ekiden.example", "a b"] {
-            assert!(check(&[bad]).is_err_and(|it| it.to_string().contains("hosts: ")), "{bad}");
+            assert!(check(&[bad]).is_err_and(|it| it.to_string().contains("allowed_hosts: ")), "{bad}");
         }
     }
 
@@ -560,7 +575,7 @@ mod tests {
             config: Some(DOCUMENTED.into()),
             id: Some(3),
             listen: Some("localhost:1".to_owned()),
-            members: Some(["3=a:1,a:2".parse().unwrap()].to_vec()),
+            servers: Some(["3=a:1,a:2".parse().unwrap()].to_vec()),
             ..ServerArgs::default()
         };
         let (config, _) = typed.with_file().unwrap().check().unwrap();
@@ -572,17 +587,17 @@ mod tests {
     fn reports_all_errors_at_once() {
         let args = ServerArgs {
             listen: Some("nowhere".to_owned()),
-            link_listen: Some("0.0.0.0:4800".to_owned()),
+            rpc_listen: Some("0.0.0.0:4800".to_owned()),
             advertise: Some("me".to_owned()),
             id: Some(4),
-            members: Some(
+            servers: Some(
                 ["1=a:1,b", "1=:1,b:0", "2=a:1,a:2", "3=a:1,a:2", "5=a:1,a:2", "6=a:1,a:2", "7=a:1,a:2", "8=a:1,a:2"]
                     .map(|it| it.parse().unwrap())
                     .to_vec(),
             ),
-            snapshot_every: Some(1),
+            snapshot_threshold: Some(1),
             tick_ms: Some(5),
-            node_loss_after: Some("soon".to_owned()),
+            heartbeat_timeout: Some("soon".to_owned()),
             cluster: Some(String::new()),
             log: Some("==".to_owned()),
             ..ServerArgs::default()
@@ -592,15 +607,15 @@ error: the configuration has 14 problems
   listen: `nowhere` is not a listen address; use IP:port, such as 127.0.0.1:8080
   data_dir: is required; set the directory for the Raft log and snapshots
   advertise: cannot be combined with a list of servers, which already has this server's address
-  members: lists 8 servers, but must list 1 to 7
-  members, 1: http: `b` is not a valid address; use host:port, such as 10.0.0.1:8080
-  members, 1: link: `:1` is not a valid address; use host:port, such as 10.0.0.1:8080
-  members, 1: http: `b:0` is not a valid address; use host:port, such as 10.0.0.1:8080
-  members: ID 1 is listed twice
+  servers: lists 8 servers, but must list 1 to 7
+  servers, 1: http: `b` is not a valid address; use host:port, such as 10.0.0.1:8080
+  servers, 1: link: `:1` is not a valid address; use host:port, such as 10.0.0.1:8080
+  servers, 1: http: `b:0` is not a valid address; use host:port, such as 10.0.0.1:8080
+  servers: ID 1 is listed twice
   id: server 4 is not in the list of servers
   tick_ms: must be between 10 and 1000, got 5
-  snapshot_every: must be at least 100, got 1
-  node_loss_after: invalid duration `soon`; use a value such as 90s, 10m or 1h30m
+  snapshot_threshold: must be at least 100, got 1
+  heartbeat_timeout: invalid duration `soon`; use a value such as 90s, 10m or 1h30m
   cluster: must be 1 to 63 characters long
   log: `==` is not a valid log filter: invalid filter directive
 ";
@@ -618,12 +633,12 @@ error: the configuration has 14 problems
         assert_eq!(check("127.0.0.1:80", false, none.clone()), Ok(Tls::Off));
         assert_eq!(check("10.0.0.1:80", false, none.clone()), Ok(Tls::ClusterCa));
         assert_eq!(check("10.0.0.1:80", true, none.clone()), Ok(Tls::Off));
-        assert_eq!(check("10.0.0.1:80", false, TlsArgs { off: Some(true), ..none.clone() }), Ok(Tls::Off));
-        let own = TlsArgs { certificate: Some("/c".into()), key: Some("/k".into()), off: None };
+        assert_eq!(check("10.0.0.1:80", false, TlsArgs { disabled: Some(true), ..none.clone() }), Ok(Tls::Off));
+        let own = TlsArgs { certificate: Some("/c".into()), key: Some("/k".into()), disabled: None };
         let files = Tls::Files { certificate: "/c".into(), key: "/k".into() };
         assert_eq!(check("127.0.0.1:80", true, own.clone()), Ok(files));
         for (tls, key) in [
-            (TlsArgs { off: Some(true), ..own.clone() }, "tls.off"),
+            (TlsArgs { disabled: Some(true), ..own.clone() }, "tls.disabled"),
             (TlsArgs { key: None, ..own.clone() }, "tls.key"),
             (TlsArgs { certificate: None, ..own }, "tls.certificate"),
         ] {

@@ -1,5 +1,6 @@
 //! Cluster-wide settings.
 
+use super::aliases::variable;
 use super::{Violations, duration, range};
 use agent::config::PortArgs;
 use scheduler::{PortRange, Settings};
@@ -14,11 +15,13 @@ pub(crate) struct SettingsArgs {
     #[arg(long, env = "EKIDEN_DEPLOYMENT_DEADLINE", value_name = "TIME")]
     pub(crate) deployment_deadline: Option<String>,
     /// How long a new instance must stay healthy and ready before it counts [default: 5s]
-    #[arg(long, env = "EKIDEN_MIN_LIVE", value_name = "TIME")]
-    pub(crate) min_live: Option<String>,
+    #[arg(long, alias = "min-live", env = variable("EKIDEN_MIN_HEALTHY_TIME"), value_name = "TIME")]
+    #[serde(alias = "min_live")]
+    pub(crate) min_healthy_time: Option<String>,
     /// Deregister an instance from service discovery after this many consecutive health check failures [default: 2]
-    #[arg(long, env = "EKIDEN_LEAVE_AFTER", value_name = "N")]
-    pub(crate) leave_after: Option<u32>,
+    #[arg(long, alias = "leave-after", env = variable("EKIDEN_DEREGISTER_AFTER_FAILURES"), value_name = "N")]
+    #[serde(alias = "leave_after")]
+    pub(crate) deregister_after_failures: Option<u32>,
     /// Roll back failed deployments [default: false]
     #[arg(long, env = "EKIDEN_DEPLOYMENT_ROLLBACK", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) deployment_rollback: Option<bool>,
@@ -61,8 +64,8 @@ impl SettingsArgs {
     pub(crate) fn or(self, file: Self) -> Self {
         Self {
             deployment_deadline: self.deployment_deadline.or(file.deployment_deadline),
-            min_live: self.min_live.or(file.min_live),
-            leave_after: self.leave_after.or(file.leave_after),
+            min_healthy_time: self.min_healthy_time.or(file.min_healthy_time),
+            deregister_after_failures: self.deregister_after_failures.or(file.deregister_after_failures),
             deployment_rollback: self.deployment_rollback.or(file.deployment_rollback),
             deployment_pin: self.deployment_pin.or(file.deployment_pin),
             restart_on_policy_change: self.restart_on_policy_change.or(file.restart_on_policy_change),
@@ -85,7 +88,7 @@ impl SettingsArgs {
         };
         let deployment_deadline_ms =
             ms("settings.deployment_deadline", self.deployment_deadline, defaults.deployment_deadline_ms);
-        let min_live_ms = ms("settings.min_live", self.min_live, defaults.min_live_ms);
+        let min_live_ms = ms("settings.min_healthy_time", self.min_healthy_time, defaults.min_live_ms);
         let launch_timeout_ms = ms("settings.launch_timeout", self.launch_timeout, defaults.launch_timeout_ms);
         let volume_retention_ms = ms("settings.volume_retention", self.volume_retention, defaults.volume_retention_ms);
         let max_deployments = self.max_deployments.unwrap_or(defaults.max_deployments);
@@ -100,14 +103,14 @@ impl SettingsArgs {
             let PortArgs { first, last } = range("settings.service_ports", &it, wrong);
             PortRange { first: first.unwrap_or(1), last: last.unwrap_or(1) }
         });
-        let leave_after = self.leave_after.unwrap_or(defaults.leave_after);
-        if leave_after == 0 {
-            wrong.add("settings.leave_after", "must be at least 1, which deregisters an instance on its first failure");
+        let deregister_after_failures = self.deregister_after_failures.unwrap_or(defaults.leave_after);
+        if deregister_after_failures == 0 {
+            wrong.add("settings.deregister_after_failures", "must be at least 1, which deregisters an instance on its first failure");
         }
         Settings {
             deployment_deadline_ms,
             min_live_ms,
-            leave_after,
+            leave_after: deregister_after_failures,
             deployment_rollback: self.deployment_rollback.unwrap_or(defaults.deployment_rollback),
             deployment_pin: self.deployment_pin.unwrap_or(defaults.deployment_pin),
             restart_on_policy_change: self.restart_on_policy_change.unwrap_or(defaults.restart_on_policy_change),

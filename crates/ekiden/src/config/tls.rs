@@ -1,6 +1,7 @@
 //! TLS configuration of the API.
 
 use super::Violations;
+use super::aliases::variable;
 use serde::Deserialize;
 use std::path::PathBuf;
 
@@ -15,8 +16,9 @@ pub(crate) struct TlsArgs {
     #[arg(long = "tls-key", env = "EKIDEN_TLS_KEY", value_name = "FILE")]
     pub(crate) key: Option<PathBuf>,
     /// Serve plain HTTP, for use behind a proxy that terminates TLS [default: false]
-    #[arg(long = "tls-off", env = "EKIDEN_TLS_OFF", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
-    pub(crate) off: Option<bool>,
+    #[arg(long = "tls-disabled", alias = "tls-off", env = variable("EKIDEN_TLS_DISABLED"), num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    #[serde(alias = "off")]
+    pub(crate) disabled: Option<bool>,
 }
 
 /// The source of the API's certificate.
@@ -35,22 +37,22 @@ impl TlsArgs {
         Self {
             certificate: self.certificate.or(file.certificate),
             key: self.key.or(file.key),
-            off: self.off.or(file.off),
+            disabled: self.disabled.or(file.disabled),
         }
     }
 
     /// If `is_private`, the default is plain HTTP.
     pub(crate) fn check(self, is_private: bool, violations: &mut Violations) -> Tls {
-        let is_off = self.off.unwrap_or(false);
+        let is_disabled = self.disabled.unwrap_or(false);
         match (self.certificate, self.key) {
-            (Some(certificate), Some(key)) if !is_off => return Tls::Files { certificate, key },
+            (Some(certificate), Some(key)) if !is_disabled => return Tls::Files { certificate, key },
             (None, None) => {}
             (Some(_), None) => violations.add("tls.key", "is required when tls.certificate is set"),
             (None, Some(_)) => violations.add("tls.certificate", "is required when tls.key is set"),
             (Some(_), Some(_)) => {
-                violations.add("tls.off", "cannot be combined with a certificate; remove one of them")
+                violations.add("tls.disabled", "cannot be combined with a certificate; remove one of them")
             }
         }
-        if is_off || is_private { Tls::Off } else { Tls::ClusterCa }
+        if is_disabled || is_private { Tls::Off } else { Tls::ClusterCa }
     }
 }

@@ -1,34 +1,44 @@
 //! Collects configuration errors.
 
+use super::aliases::FormerKeys;
 use std::fmt;
 
-/// Configuration errors, as pairs of key and message.
+/// Configuration errors.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Violations(Vec<(String, String)>);
+pub(crate) struct Violations {
+    /// Pairs of key and message.
+    errors: Vec<(String, String)>,
+    former_keys: FormerKeys,
+}
 
 impl Violations {
     /// Creates a list with a single error.
     pub(crate) fn one(key: &str, why: impl Into<String>) -> Self {
-        Self(vec![(key.to_owned(), why.into())])
+        Self { errors: vec![(key.to_owned(), why.into())], ..Self::default() }
+    }
+
+    /// Creates an empty list that reports these keys under their former names.
+    pub(super) fn naming(former_keys: FormerKeys) -> Self {
+        Self { errors: Vec::new(), former_keys }
     }
 
     pub(crate) fn add(&mut self, key: &str, why: impl Into<String>) {
-        self.0.push((key.to_owned(), why.into()));
+        self.errors.push((self.former_keys.as_written(key), why.into()));
     }
 
     /// Returns `value` if there are no errors.
     pub(crate) fn or<T>(self, value: T) -> Result<T, Self> {
-        if self.0.is_empty() { Ok(value) } else { Err(self) }
+        if self.errors.is_empty() { Ok(value) } else { Err(self) }
     }
 }
 
 impl fmt::Display for Violations {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let problems = if self.0.len() == 1 { "problem" } else { "problems" };
-        let heading = format!("error: the configuration has {} {problems}", self.0.len());
+        let problems = if self.errors.len() == 1 { "problem" } else { "problems" };
+        let heading = format!("error: the configuration has {} {problems}", self.errors.len());
         f.write_str(&format_list(
             &heading,
-            self.0.iter().map(|(key, why)| format!("{key}: {}", why.replace('\n', "\n    "))),
+            self.errors.iter().map(|(key, why)| format!("{key}: {}", why.replace('\n', "\n    "))),
         ))
     }
 }
