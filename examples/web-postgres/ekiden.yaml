@@ -23,7 +23,7 @@ apps:
     <<: *app
     instances: 2
     ports: { http: { port: 8000, host: 0 } }
-    health: { http: /healthz, every: 5s, delay: 1s }
+    health: { http: /healthz, interval: 5s, delay: 1s }
     # Runs before the first instance of each new version. If it fails, the old version keeps running.
     release: [python, migrate.py]
 
@@ -43,7 +43,7 @@ apps:
     env: { POSTGRES_USER: notes, POSTGRES_DB: notes, POSTGRES_PASSWORD: { secret: password } }
     volumes: { data: { path: /var/lib/postgresql/data, size: 1GiB } }
     # The image's temporary setup server does not listen on 127.0.0.1, so these lines wait for the real one.
-    health: { command: pg_isready -q -h 127.0.0.1, every: 5s, delay: 1s }
+    health: { command: pg_isready -q -h 127.0.0.1, interval: 5s, delay: 1s }
     data:
       dump: pg_dump -U notes --format custom notes
       restore: >-
@@ -55,5 +55,5 @@ apps:
     image: redis:7
     run: [redis-server, --appendonly, "yes"]
     volumes: { data: { path: /data, size: 100MiB } }
-    health: { command: redis-cli ping | grep -q PONG, every: 5s, delay: 1s }
+    health: { command: redis-cli ping | grep -q PONG, interval: 5s, delay: 1s }
     container: { docker: { parameters: [{ key: hostname, value: redis }] } }

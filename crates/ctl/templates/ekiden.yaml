@@ -10,13 +10,13 @@ apps:
 [% if template == "worker" %]
     instances: 1
     # Replace the worker if it completes no work for a minute.
-    health: { command: "find /tmp/alive -mmin -1 | grep -q .", every: 10s, grace: 1m }
+    health: { command: "find /tmp/alive -mmin -1 | grep -q .", interval: 10s, grace: 1m }
 [% else %]
     instances: 2
     # The container port. Ekiden assigns the host port; find it with `ekiden app show [= name =]` or in Consul.
     ports: { http: 8080 }
     # An instance is healthy and discoverable while this check passes.
-    health: { http: /healthz, every: 10s, timeout: 2s, grace: 30s }
+    health: { http: /healthz, interval: 10s, timeout: 2s, grace: 30s }
 [% endif %]
     # Roll back automatically if a new version does not become healthy in time.
     update: { deadline: 5m, autoRollback: true }

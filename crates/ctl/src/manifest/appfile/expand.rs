@@ -25,7 +25,7 @@ const UNSUPPORTED: [(&str, &str); 9] = [
 /// The labels that configure deployments.
 const DEADLINE: &str = "EKIDEN_DEPLOYMENT_DEADLINE";
 const ROLLBACK: &str = "EKIDEN_DEPLOYMENT_ROLLBACK";
-const MIN_LIVE: &str = "EKIDEN_MIN_LIVE";
+const MIN_HEALTHY_TIME: &str = "EKIDEN_MIN_LIVE";
 
 /// The labels that mark and configure a job.
 pub(super) const JOB: &str = "EKIDEN_JOB";
@@ -113,7 +113,7 @@ impl Expander<'_> {
         self.faults.append(&mut faults);
     }
 
-    /// Returns the fields of a short form's map, and reports unknown ones.
+    /// Returns the fields of a short form's map under their current names, and reports unknown ones.
     fn fields_of(&mut self, short: &Field, known: &[KeyDoc]) -> Vec<Field> {
         let known = &names::of(known)[..];
         let Data::Map(fields) = &short.node.data else {
@@ -121,9 +121,19 @@ impl Expander<'_> {
             self.report(short.node.at, what);
             return Vec::new();
         };
-        let (good, bad): (Vec<_>, Vec<_>) = fields.iter().cloned().partition(|it| known.contains(&it.name.as_str()));
-        self.faults.extend(bad.iter().map(|it| unknown_field(it, known)));
-        good.into_iter().filter(|it| !it.node.is_null()).collect()
+        let mut valid = Vec::new();
+        for field in fields {
+            let name = names::current(&short.name, &field.name);
+            if !known.contains(&name) {
+                self.faults.push(unknown_field(field, known));
+            } else if name != field.name && fields.iter().any(|it| it.name == name) {
+                let what = format!("`{}` is the former name of `{name}`, which is also set", field.name);
+                self.faults.push(Diagnostic::new(field.at, what).hint("remove one of them"));
+            } else if !field.node.is_null() {
+                valid.push(Field { name: name.to_owned(), ..field.clone() });
+            }
+        }
+        valid
     }
 
     fn text(&mut self, field: &Field) -> Option<Node> {
@@ -433,10 +443,10 @@ impl Expander<'_> {
                         add(it.at, "portIndex", index);
                     }
                 }
-                "fails" => add(it.at, "maxConsecutiveFailures", node.clone()),
+                "max_failures" => add(it.at, "maxConsecutiveFailures", node.clone()),
                 name => {
                     let field = match name {
-                        "every" => "intervalSeconds",
+                        "interval" => "intervalSeconds",
                         "timeout" => "timeoutSeconds",
                         "grace" => "gracePeriodSeconds",
                         _ => "delaySeconds",
@@ -571,7 +581,7 @@ impl Expander<'_> {
                     _ => self.report(at, "`autoRollback` must be true or false"),
                 },
                 name => {
-                    let label = if name == "deadline" { DEADLINE } else { MIN_LIVE };
+                    let label = if name == "deadline" { DEADLINE } else { MIN_HEALTHY_TIME };
                     if let Some(time) = self.read(at, units::seconds(&it.node)) {
                         self.put("update", it.at, &["labels", label], Node::text(at, time.to_string()));
                     }

@@ -48,11 +48,11 @@ pub(super) const HEALTH: &[KeyDoc] = &[
     ("tcp", "The name of the port to connect to, or `true` for the first port."),
     ("command", "A shell command to run in the container; exit code 0 means healthy."),
     ("port", "The port to check, by name or number. Defaults to the first port."),
-    ("every", "The interval between checks: `10s`."),
+    ("interval", "The interval between checks: `10s`."),
     ("timeout", "A check fails if it takes longer than this."),
     ("grace", "How long failures are ignored after the start."),
     ("delay", "The delay before the first check."),
-    ("fails", "The instance is killed after this many consecutive failures."),
+    ("max_failures", "The instance is killed after this many consecutive failures."),
 ];
 
 /// A volume.
@@ -81,7 +81,7 @@ pub(super) const UPDATE: &[KeyDoc] = &[
     ("maxExtra", "How many instances may run above the desired count: `25%`, or a number."),
     ("deadline", "The deployment fails if it makes no progress for this long."),
     ("autoRollback", "Whether to roll back a failed deployment."),
-    ("minLive", "How long a new instance must stay up before it counts as healthy."),
+    ("minHealthyTime", "How long a new instance must stay up before it counts as healthy."),
 ];
 
 /// The launch backoff.
@@ -104,6 +104,15 @@ pub(super) const JOB: &[KeyDoc] = &[
     ("attempts", "The number of attempts before a run fails. Defaults to one."),
     ("timeout", "An attempt fails if it takes longer than this: `2h`. Defaults to one day."),
 ];
+
+/// Renamed keys, as short form, current name and former name. Former names are accepted but never suggested.
+pub(super) const ALIASES: [(&str, &str, &str); 3] =
+    [("health", "interval", "every"), ("health", "max_failures", "fails"), ("update", "minHealthyTime", "minLive")];
+
+/// Returns the current name of a key in a short form.
+pub(super) fn current<'a>(form: &str, key: &'a str) -> &'a str {
+    ALIASES.iter().find(|it| it.0 == form && it.2 == key).map_or(key, |it| it.1)
+}
 
 /// Returns every table with its heading.
 pub(crate) fn all() -> [(&'static str, &'static [KeyDoc]); 10] {

@@ -55,9 +55,9 @@ fn short(name: &str) -> Value {
         either(&[
             text(),
             object(names::HEALTH, &|it| match it {
-                "fails" => number(),
+                "max_failures" => number(),
                 "tcp" => json!({ "type": ["string", "number", "boolean"] }),
-                "port" | "every" | "timeout" | "grace" | "delay" => text_or_number(),
+                "port" | "interval" | "timeout" | "grace" | "delay" => text_or_number(),
                 _ => text(),
             }),
         ])
@@ -109,7 +109,10 @@ fn object(table: &[KeyDoc], of: &dyn Fn(&str) -> Value) -> Value {
         ((*name).to_owned(), schema)
     };
     let fields: Map<String, Value> = table.iter().map(described).collect();
-    json!({ "type": "object", "properties": fields, "patternProperties": { "^x-": {} }, "additionalProperties": false })
+    // Editors accept a former name that is given as a pattern, but do not suggest it.
+    let former = names::ALIASES.iter().filter(|it| fields.contains_key(it.1)).map(|it| (format!("^{}$", it.2), of(it.1)));
+    let patterns: Map<String, Value> = [("^x-".to_owned(), json!({}))].into_iter().chain(former).collect();
+    json!({ "type": "object", "properties": fields, "patternProperties": patterns, "additionalProperties": false })
 }
 
 fn text() -> Value {

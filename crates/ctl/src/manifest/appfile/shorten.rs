@@ -276,7 +276,7 @@ fn check(mut check: Fields, ports: &[String]) -> Option<Value> {
         _ => return None,
     }
     let times = [
-        ("intervalSeconds", "every"),
+        ("intervalSeconds", "interval"),
         ("timeoutSeconds", "timeout"),
         ("gracePeriodSeconds", "grace"),
         ("delaySeconds", "delay"),
@@ -286,7 +286,7 @@ fn check(mut check: Fields, ports: &[String]) -> Option<Value> {
             short.insert(to.to_owned(), json!(time(it.as_u64()?)));
         }
     }
-    short.extend(check.shift_remove("maxConsecutiveFailures").map(|it| ("fails".to_owned(), it)));
+    short.extend(check.shift_remove("maxConsecutiveFailures").map(|it| ("max_failures".to_owned(), it)));
     check.is_empty().then_some(Value::Object(short))
 }
 
@@ -350,7 +350,7 @@ fn update(app: &Fields) -> Option<Fields> {
         }
     }
     if let Some(Value::Object(labels)) = app.get_mut("labels") {
-        for (label, to) in [("EKIDEN_DEPLOYMENT_DEADLINE", "deadline"), ("EKIDEN_MIN_LIVE", "minLive")] {
+        for (label, to) in [("EKIDEN_DEPLOYMENT_DEADLINE", "deadline"), ("EKIDEN_MIN_LIVE", "minHealthyTime")] {
             if let Some(it) = labels.get(label).and_then(|it| it.as_str()?.parse().ok()) {
                 labels.shift_remove(label);
                 update.insert(to.to_owned(), json!(time(it)));

@@ -87,7 +87,7 @@ fn expands_health_check_short_forms() {
     };
     check("/ok", json!([{ "protocol": "HTTP", "path": "/ok" }]));
     check(
-        "{ https: /ok, port: admin, every: 10s, timeout: 2s, grace: 1m, delay: 0, fails: 5 }",
+        "{ https: /ok, port: admin, interval: 10s, timeout: 2s, grace: 1m, delay: 0, max_failures: 5 }",
         json!([{
             "protocol": "HTTPS", "path": "/ok", "portIndex": 1, "intervalSeconds": 10, "timeoutSeconds": 2,
             "gracePeriodSeconds": 60, "delaySeconds": 0, "maxConsecutiveFailures": 5,
@@ -114,7 +114,7 @@ constraints: [[a, IS, b]]",
         ] }),
     );
     check_app(
-        "instances: 4\nupdate: { minHealthy: 3, maxExtra: 25%, deadline: 10m, autoRollback: true, minLive: 0 }\nlabels: { a: b }",
+        "instances: 4\nupdate: { minHealthy: 3, maxExtra: 25%, deadline: 10m, autoRollback: true, minHealthyTime: 0 }\nlabels: { a: b }",
         &json!({
             "instances": 4, "upgradeStrategy": { "minimumHealthCapacity": 0.75, "maximumOverCapacity": 0.25 },
             "labels": {
@@ -159,7 +159,29 @@ environments:
     (scaled["instances"], scaled["cpus"]) = (json!(6), json!(4));
     assert_eq!(apps(text, &requested(Some("production"))), [scaled]);
     let (_, faults) = read(text, &requested(Some("prodution")));
-    assert_eq!(faults[0].line("f"), "f:9:3: there is no environment `prodution`; did you mean `production`?");
+    assert_eq!(faults[0].line("f"), "f:9:3: unknown environment `prodution`; did you mean `production`?");
+}
+
+#[test]
+fn former_keys_are_equivalent() {
+    for (form, new, old) in names::ALIASES {
+        let required = if form == "health" { "command: x, " } else { "" };
+        let file = |defaults: &str, keys: &str| {
+            format!("defaults: {{ {form}: {{ {defaults} }} }}\napps: {{ a: {{ cmd: x, {form}: {{ {required}{keys} }} }} }}")
+        };
+        let expand = |defaults: &str, keys: &str| apps(&file(defaults, keys), &Overrides::default());
+        let expect = expand("", &format!("{new}: 30"));
+        assert_ne!(expect, expand("", ""));
+        assert_eq!(expand("", &format!("{old}: 30")), expect);
+        // Either name overrides or removes a default that uses the other.
+        for (default, own) in [(old, new), (new, old)] {
+            assert_eq!(expand(&format!("{default}: 40"), &format!("{own}: 30")), expect);
+            assert_eq!(expand(&format!("{default}: 40"), &format!("{own}: null")), expand("", ""));
+        }
+        let both = faults(&file("", &format!("{new}: 30, {old}: 30")));
+        assert!(both[0].contains(&format!("`{old}` is the former name of `{new}`")), "{both:?}");
+        assert!(schema().to_string().contains(&format!("\"^{old}$\"")), "{old}");
+    }
 }
 
 #[test]
@@ -173,10 +195,10 @@ fn image_option_overrides_file() {
     assert_eq!([&two[0], &two[1]].map(|it| &it["container"]["docker"]["image"]), ["x:2", "y:2"]);
     assert_eq!(apps("{\"id\": \"a\"}", &images(&[(None, "x")]))[0]["container"]["docker"]["image"], "x");
     for (requested, expect) in [
-        (images(&[(None, "x")]), "f: the image x may be that of 2 apps; write `--image APP=x`; there are /a, /b"),
+        (images(&[(None, "x")]), "f: the image x is ambiguous: the file has 2 apps; write `--image APP=x`; the apps are /a, /b"),
         (
             images(&[(Some("c"), "x")]),
-            "f: there is no app `c` for the image x; write `--image APP=x`; there are /a, /b",
+            "f: no app named `c` for the image x; write `--image APP=x`; the apps are /a, /b",
         ),
     ] {
         assert_eq!(read(text, &requested).1[0].line("f"), expect);
@@ -254,70 +276,70 @@ fn errors_have_position_and_suggestion() {
         ("app:\n  web: {}\nproject: a\n", "f:1:1: unknown field `app`; did you mean `apps`?"),
         (
             "apps: { web: { image: x, container: { docker: { image: y } } } }",
-            "f:1:16: `image` says the same as `container.docker.image`: leave one of them out",
+            "f:1:16: `image` conflicts with `container.docker.image`; remove one of them",
         ),
         (
             "apps: { web: { image: x, ports: [80] } }",
-            "f:1:33: ports have names beside `image`; write `ports: { http: 8080 }`",
+            "f:1:33: `ports` must be a map of named ports when `image` is used; write `ports: { http: 8080 }`",
         ),
-        ("apps: { web: { image: x, mem: 512M } }", "f:1:31: `512M` may mean a thousand or 1024: write 512MiB"),
-        ("apps: { web: { image: x, env: { A: } } }", "f:1:33: `A` has no value; write \"\" for an empty one"),
+        ("apps: { web: { image: x, mem: 512M } }", "f:1:31: `512M` is ambiguous (1000 or 1024); write 512MiB"),
+        ("apps: { web: { image: x, env: { A: } } }", "f:1:33: `A` has no value; write \"\" for an empty value"),
         (
             "apps: { web: { image: x, ingress: { host: a } } }",
-            "f:1:26: there is no `ingress` here; give the labels that your load balancer reads, such as Traefik's, in `labels`",
+            "f:1:26: `ingress` is not supported here; set your load balancer's labels, such as Traefik's, in `labels`",
         ),
         (
             "use: { db: {} }\napps: { web: { image: x } }",
-            "f:1:1: there is no `use` here; write the service as an app of its own",
+            "f:1:1: `use` is not supported here; define the service as a separate app",
         ),
-        ("id: /a\nuse: [db]\n", "f:2:1: there is no `use` here; write the service as an app of its own"),
+        ("id: /a\nuse: [db]\n", "f:2:1: `use` is not supported here; define the service as a separate app"),
         (
             "apps: { web: { image: x, preview: true } }",
-            "f:1:26: there is no `preview` here; `ekiden preview up` runs what a pull request changes beside what is there",
+            "f:1:26: `preview` is not supported here; use `ekiden preview up` to create a preview environment for a pull request",
         ),
         (
             "name: shop\nservices: { web: { image: x } }\n",
-            "f:1:1: this looks like a compose file; `ekiden init --from FILE` makes an app file of one",
+            "f:1:1: this looks like a Compose file; convert it with `ekiden init --from FILE`",
         ),
-        ("apps: { web: { image: x, place: { max: 2 } } }", "f:1:40: `max` is a map such as { rack: 2 }"),
+        ("apps: { web: { image: x, place: { max: 2 } } }", "f:1:40: `max` must be a map such as { rack: 2 }"),
         (
             "apps: { web: { image: x, restart: { backoff: 5m..1s } } }",
-            "f:1:46: `5m..1s` ends before it begins: write 1s..5m",
+            "f:1:46: the maximum in `5m..1s` is less than the minimum; write a range such as 1s..5m",
         ),
         (
             "apps: { web: { image: x, health: { http: /, port: admin } } }",
-            "f:1:51: there is no port `admin`: `ports` has none",
+            "f:1:51: unknown port `admin`; `ports` has none",
         ),
         (
-            "apps: { web: { image: x, health: { every: 5s } } }",
-            "f:1:26: a health check asks by one of `http`, `https`, `tcp` and `command`; write `health: { http: /healthz }`",
+            "apps: { web: { image: x, health: { interval: 5s } } }",
+            "f:1:26: a health check must have exactly one of `http`, `https`, `tcp` and `command`; write `health: { http: /healthz }`",
         ),
         (
             "apps: { web: { image: x, volumes: { a: { path: /a } } } }",
-            "f:1:37: `a` has one of `size`, `from`, `driver` and `secret`; `size` keeps a directory on the node, `from` mounts one of the node's, `driver` names a plugin of Docker, `secret` one of the app's `secrets`",
+            "f:1:37: `a` must have exactly one of `size`, `from`, `driver` and `secret`; `size` creates a persistent volume, `from` mounts a host path, `driver` uses a Docker volume plugin, and `secret` mounts one of the app's `secrets`",
         ),
         (
             "apps: [{ id: /a }]\nid: /b\n",
-            "f:1:1: this is a group, and not apps; `ekiden group update ID --file FILE` makes a group as its file says",
+            "f:1:1: this file defines a group, not apps; use `ekiden group update ID --file FILE` to apply a group definition",
         ),
-        ("project: a\n", "f:1:1: there are no apps; write `apps: { web: { image: nginx } }`"),
+        ("project: a\n", "f:1:1: the file defines no apps; write `apps: { web: { image: nginx } }`"),
         ("[]", "f:1:1: the list of apps is empty"),
         (
             "web",
-            "f:1:1: a file has apps; this is a text; an app looks like { id: /demo/web, image: nginx, instances: 3 }",
+            "f:1:1: expected apps, but the file contains a string; an app looks like { id: /demo/web, image: nginx, instances: 3 }",
         ),
         (
             "{\"cmd\": \"x\"}",
             "f:1:1: the app has no id; an app looks like { id: /demo/web, image: nginx, instances: 3 }",
         ),
-        ("[{\"id\": \"/a\", \"cmd\": \"x\"}, {\"id\": \"a/\"}]", "f:1:28: /a is there twice"),
+        ("[{\"id\": \"/a\", \"cmd\": \"x\"}, {\"id\": \"a/\"}]", "f:1:28: /a is defined twice"),
         // Errors from server-side validation.
         (
             "apps: { web: { image: x, health: /healthz } }",
-            "f:1:34: /healthChecks(0)/portIndex: there is no such port: name one, as in `ports: { http: 8080 }`",
+            "f:1:34: /healthChecks(0)/portIndex: no such port; define one, as in `ports: { http: 8080 }`",
         ),
         ("apps:\n  web:\n    image: x\n    cpus: -1\n", "f:4:5: /cpus: must be"),
-        ("apps:\n  web:\n    image: x\n    instances: many\n", "f:4:5: /instances: a number is expected"),
+        ("apps:\n  web:\n    image: x\n    instances: many\n", "f:4:5: /instances: expected a number"),
         ("apps:\n  web:\n    image: x\n    ports:\n      Http: 80\n", "f:5:7: /container/portMappings(0)/name: "),
         (
             "id: /a\ncmd: x\nfetch:\n  - uri: http://a/b\n    excutable: true\n",
@@ -331,7 +353,7 @@ fn errors_have_position_and_suggestion() {
 }
 
 #[test]
-fn every_example_of_the_documentation_is_valid() {
+fn documented_examples_are_valid() {
     let docs = include_str!("../../../../../docs/reference/app-file.md");
     let examples: Vec<&str> = docs.split("```yaml\n").skip(1).filter_map(|it| it.split("```").next()).collect();
     assert!(!examples.is_empty());
@@ -372,7 +394,7 @@ apps:
     cpus: 0.1
     mem: 32MiB
     ports: {http: 8080}
-    health: {http: /health, every: 1s, timeout: 1s, grace: 10s}
+    health: {http: /health, interval: 1s, timeout: 1s, grace: 10s}
     env: {GREETING: hello from Ekiden}
     labels: {team: demo}
     update: {maxExtra: 34%}

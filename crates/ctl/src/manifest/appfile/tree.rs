@@ -3,6 +3,7 @@
 mod limits;
 
 use super::diagnostic::Diagnostic;
+use super::names;
 use crate::text::input::{self, MAX_DEPTH, MAX_VALUES};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
@@ -199,11 +200,30 @@ impl Node {
         let merge = |field: Field| match remaining.remove(field.name.as_str()) {
             None => Some(field),
             Some(new) if new.node.is_null() => None,
-            Some(new) => Some(Field { name: field.name, at: new.at, node: field.node.merged(new.node.clone()) }),
+            Some(new) => {
+                let node = field.node.spelled_like(new).merged(new.node.clone());
+                Some(Field { name: field.name, at: new.at, node })
+            }
         };
         let mut fields: Vec<Field> = fields.into_iter().filter_map(merge).collect();
         fields.extend(more.iter().filter(|it| remaining.contains_key(it.name.as_str())).cloned());
         Self::new(over.at, Data::Map(fields))
+    }
+
+    /// Renames the keys that `over` sets under their other name, so that a merge overrides them.
+    fn spelled_like(mut self, over: &Field) -> Self {
+        let Data::Map(fields) = &mut self.data else { return self };
+        for &(_, new, old) in names::ALIASES.iter().filter(|it| it.0 == over.name) {
+            for (from, to) in [(old, new), (new, old)] {
+                if over.node.fields().unwrap_or_default().iter().any(|it| it.name == to)
+                    && !fields.iter().any(|it| it.name == to)
+                    && let Some(field) = fields.iter_mut().find(|it| it.name == from)
+                {
+                    to.clone_into(&mut field.name);
+                }
+            }
+        }
+        self
     }
 }
 

@@ -207,12 +207,12 @@ impl AppBuilder<'_> {
                     self.log.differs(key.at, "if an instance fails, the deployment waits, and fails at its deadline");
                 }
                 ("monitor", _) => match time(&key.node) {
-                    Some(it) => drop(update.insert("minLive".to_owned(), it.into())),
+                    Some(it) => drop(update.insert("minHealthyTime".to_owned(), it.into())),
                     None => self.invalid_value(key),
                 },
                 ("delay", _) if seconds(&key.node) == Some(0) => {}
                 ("delay", _) => {
-                    self.log.differs(key.at, "the update continues once the new instances have been up for `minLive`");
+                    self.log.differs(key.at, "the update continues once the new instances have been up for `minHealthyTime`");
                 }
                 _ => self.invalid_value(key),
             }

@@ -233,10 +233,10 @@ impl AppBuilder<'_> {
                 "test" => ("command", self.health_command(key).map(Value::from)),
                 // Docker reads zero as its default.
                 "interval" | "timeout" | "retries" if super::forms::seconds(&key.node) == Some(0) => continue,
-                "interval" => ("every", self.health_time(key)),
+                "interval" => ("interval", self.health_time(key)),
                 "timeout" => ("timeout", self.health_time(key)),
                 "start_period" => ("grace", self.health_time(key)),
-                "retries" => ("fails", key.node.as_written().and_then(|it| it.parse::<u64>().ok()).map(Value::from)),
+                "retries" => ("max_failures", key.node.as_written().and_then(|it| it.parse::<u64>().ok()).map(Value::from)),
                 "start_interval" => {
                     self.log.differs(
                         key.at,

@@ -47,7 +47,7 @@ fn apps(import: &Import) -> Vec<Value> {
 #[test]
 fn imports_web_app_with_worker_and_database() {
     let import = imported(include_str!("testdata/shop.yaml"), &[(".env", "DB_PASSWORD=hush\nTAG=7\n")], &[]);
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/compose/testdata/shop.ekiden.yaml");
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/manifest/compose/testdata/shop.ekiden.yaml");
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::write(file, &import.text).unwrap();
     }
@@ -86,7 +86,7 @@ fn every_compose_key_is_imported_or_reported_with_its_line() {
         assert!(!remarks.is_empty() || key.starts_with("x-"), "no remark for `{key}`");
         for it in remarks.iter().filter(|it| it.key == way) {
             assert_eq!((it.at.line, it.at.column), (number, 5), "{key}");
-            assert!(!it.message.contains("no such key"), "{key}");
+            assert!(!it.message.contains("not a Compose key"), "{key}");
             assert_eq!(
                 it.message.is_empty(),
                 it.outcome == KeyOutcome::Imported,
@@ -98,7 +98,7 @@ fn every_compose_key_is_imported_or_reported_with_its_line() {
     assert_eq!(left, UNSUPPORTED_KEYS.split_whitespace().collect::<Vec<_>>());
     // The app file lists the omitted keys in comments too.
     for key in left {
-        assert!(import.text.contains(&format!("# `{key}` is left out: ")), "{key}");
+        assert!(import.text.contains(&format!("# `{key}` was skipped: ")), "{key}");
     }
 }
 
@@ -234,9 +234,9 @@ services:
     let import = imported(text, &[], &[]);
     let output = remark_lines(&import);
     for expect in [
-        "5:14 Differs services.web.labels.0: `BUILD` is set nowhere",
+        "5:14 Differs services.web.labels.0: `BUILD` is not set",
         "8:35 Differs services.db.environment.POSTGRES_PASSWORD: `POSTGRES_PASSWORD` is in plain text",
-        "9:3 Left services.admin: it is in the profile tools: `--profile tools` takes it over",
+        "9:3 Skipped services.admin: it belongs to the profile tools; use `--profile tools` to import it",
     ] {
         assert!(output.iter().any(|it| it.starts_with(expect)), "expected {expect}\nseen {output:#?}");
     }
@@ -253,7 +253,7 @@ services:
 fn rejects_invalid_files_with_position() {
     for (text, expect) in [
         ("services: { web: { image: '${TAG:?name one}' } }", "f:1:27: TAG is not set: name one"),
-        ("web: { image: x }", "f:1:1: there are no services; a compose file has `services: { web: { image: nginx } }`"),
+        ("web: { image: x }", "f:1:1: the file defines no services; a Compose file looks like `services: { web: { image: nginx } }`"),
         ("services: [", "f:"),
     ] {
         let faults = try_import(text, &[], &[]).unwrap_err();
@@ -288,10 +288,10 @@ fn differences_are_reported_with_their_line() {
         ("environment: { V: 1.10 }", "reads the unquoted `1.10` as `1.1`"),
         ("environment: [{ A: b }]", "expected `NAME: value`"),
         ("labels: { a: [b] }", "expected `NAME: value`"),
-        ("tty: maybe", "`maybe` is not understood"),
+        ("tty: maybe", "invalid value `maybe`"),
         ("healthcheck: { interval: 5s }", "it has no `test`"),
         ("stop_grace_period: 1.5s", "rounded up to 2s"),
-        ("volumes: ['/a:/a:z']", "the mount option `z` is not kept"),
+        ("volumes: ['/a:/a:z']", "the mount option `z` is dropped"),
         ("env_file: gone.env", "gone.env does not exist"),
     ] {
         let output = remark_lines(&imported(&format!("services:\n  web:\n    image: x\n    {key}\n"), &[], &[]));
@@ -328,7 +328,7 @@ configs: { db_password: { content: 'x${OTHER}' } }
 }
 
 #[test]
-fn no_outside_value_reaches_the_app_file_unannounced() {
+fn reports_every_external_value_copied_to_the_app_file() {
     let dotenv = [(".env", "DB_PASSWORD=hush\nDERIVED=x${DB_PASSWORD}\nPLAIN=hush\n"), ("web.env", "V=$DERIVED")];
     for key in [
         "user: $V",

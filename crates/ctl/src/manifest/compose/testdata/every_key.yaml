@@ -1,4 +1,4 @@
-# Every key that the Compose Specification has for a service, and what stands beside services.
+# Every service key in the Compose Specification, and the other top-level keys.
 version: "3.9"
 name: everything
 include: [other.yaml]

@@ -54,7 +54,7 @@ apps:
 
   db:
     image: postgres:17
-    health: {command: pg_isready -U app, every: 5s, timeout: 3s, fails: 10}
+    health: {command: pg_isready -U app, interval: 5s, timeout: 3s, max_failures: 10}
     env:
       POSTGRES_USER: app
       POSTGRES_PASSWORD: {secret: db-password}
