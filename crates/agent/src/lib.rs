@@ -5,26 +5,18 @@
 //!
 //! | Module | Purpose |
 //! |---|---|
-//! | [`config`] | configuration |
-//! | `driver` | the event loop, which performs each [`agent_core::Output`] |
-//! | `connection` | the connection to the control plane |
-//! | `query_handler` | queries from servers |
-//! | `known_servers` | the server addresses that the cluster reports |
-//! | `renewal` | certificate renewal |
-//! | `logs` | reading, retaining and serving container logs |
-//! | `stats` | resource usage |
-//! | `docker`, `docker/spec` | the Docker client; container definitions |
-//! | `disk`, `image_gc` | Docker's disk usage; removal of unused images |
-//! | `dirs` | sandboxes and persistent volumes |
-//! | `data` | taking and restoring data snapshots |
-//! | `fetch` | files fetched before an instance starts |
-//! | `diagnostics` | failure diagnostics |
-//! | `blocking_pool` | thread pools for disk work |
-//! | `probe` | health and readiness checks |
-//! | `http_get` | single HTTP requests for probes and fetches |
-//! | `processes` | host processes: leftovers of checks, and listening ports |
-//! | [`consul`] | service registration |
-//! | `state` | state that survives a restart |
+//! | [`config`], `state` | Configuration, and the data directory |
+//! | `driver` | The event loop, which performs each [`agent_core::Output`] |
+//! | `connection`, `known_servers`, `renewal` | The control plane connection, server addresses and certificate renewal |
+//! | `query_handler`, `exec` | Queries and exec sessions from servers |
+//! | `docker`, [`inventory`] | The Docker client, and listing the containers of all agents |
+//! | `disk`, `image_gc` | Docker's disk usage, and removal of unused images |
+//! | `probe`, `http_get`, `processes` | Health and readiness checks, and their HTTP client and host processes |
+//! | [`consul`] | Service registration |
+//! | `dirs`, `data`, `fetch` | Sandboxes and volumes, data snapshots, and fetched files |
+//! | `logs`, `capture`, `diagnostics` | Container logs, exact job output and failure diagnostics |
+//! | `stats`, `metrics` | Resource usage and Prometheus metrics |
+//! | `blocking_pool`, `clock` | Thread pools for disk work, and the time source |
 //!
 //! Containers keep running when the agent stops or restarts.
 
@@ -67,6 +59,8 @@ pub use docker::{
 };
 pub use fetch::{AllowedNetworks, FetchConfig};
 pub use state::{Error as StateError, is_in_use, node_id_of};
+#[cfg(feature = "testing")]
+pub use stats::samples::sample_metrics;
 
 use agent_core::{Agent, Settings};
 use blocking_pool::BlockingPool;

@@ -7,11 +7,13 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | `cgroups` | finding and parsing the kernel's files |
-//! | `ledger` | aggregation and retention of samples |
+//! | `history` | aggregation and retention of samples |
 //! | `series` | Prometheus metrics |
 
 mod cgroups;
 mod history;
+#[cfg(feature = "testing")]
+pub(crate) mod samples;
 mod series;
 
 #[cfg(test)]

@@ -13,5 +13,6 @@ pub(crate) mod input;
 pub(crate) mod observability;
 mod raml;
 mod rebalance;
+mod reference;
 pub(crate) mod transport;
 mod volumes;

@@ -1,4 +1,7 @@
 //! Object storage in a directory or an S3-compatible bucket, with one configuration format for all uses.
+//!
+//! [`Args`] holds the settings as written, and [`Config::open`] returns the store. `proxy` applies the outbound proxy
+//! settings to S3 requests.
 
 mod proxy;
 

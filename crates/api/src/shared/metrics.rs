@@ -1,5 +1,8 @@
 //! Prometheus metrics for the API and the cluster state.
 
+#[cfg(feature = "testing")]
+pub mod samples;
+
 use crate::shared::backups::{Backups, Schedule};
 use cluster::scheduling::status;
 use cluster::{ClusterTime, Condition, Goal, Health, NodeCondition, State, Timestamp};

@@ -1,0 +1,21 @@
+//! Placeholder samples for the metrics reference. Prometheus omits a labelled metric until it has a sample.
+
+use super::{flow, instances, nodes, render};
+use cluster::State;
+use prometheus::core::{Collector, MetricVec, MetricVecBuilder};
+use prometheus::proto::MetricFamily;
+
+/// Renders the instance, release and node metrics in the Prometheus text format, each with a sample.
+pub fn state_gauges() -> prometheus::Result<String> {
+    let state = State::new();
+    let mut families = sample(&instances(&state)?);
+    for gauge in flow(&state)?.iter().chain(&nodes(&state, None)?) {
+        families.extend(sample(gauge));
+    }
+    Ok(render(&families))
+}
+
+fn sample<T: MetricVecBuilder>(metric: &MetricVec<T>) -> Vec<MetricFamily> {
+    metric.with_label_values(&vec!["sample"; metric.desc()[0].variable_labels.len()]);
+    metric.collect()
+}
