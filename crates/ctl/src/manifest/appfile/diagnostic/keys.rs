@@ -146,6 +146,6 @@ mod tests {
     #[test]
     fn inherited_error_is_printed_once() {
         let printed = validate("defaults: { image: x, mem: 1MiB }\napps: { a: {}, b: {}, c: {} }\n");
-        assert_eq!(printed.matches("must be 6 (MiB) or more").count(), 1, "{printed}");
+        assert_eq!(printed.matches("must be at least 6 (MiB)").count(), 1, "{printed}");
     }
 }

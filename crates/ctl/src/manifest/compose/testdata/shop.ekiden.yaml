@@ -1,15 +1,15 @@
-# Made of compose.yaml by `ekiden init --from`. `ekiden deploy --wait` makes it so, `ekiden help app-file` lists all
-# that can stand here.
+# Generated from compose.yaml by `ekiden init --from`. Deploy it with `ekiden deploy --wait`. See `ekiden help
+# app-file` for all keys.
 #
-# The apps find each other by their names, on the Docker network `shop`, as long as they are on one machine. Where
-# there are several, have Docker make a network of that name before that spans them, or call an app by its name in
-# Consul, such as `web-shop.service.consul`.
+# On a single host, the apps resolve each other by name on the Docker network `shop`. With several hosts, first
+# create a multi-host Docker network with that name, or use the apps' Consul names, such as
+# `web-shop.service.consul`.
 #
 # Set its secrets before the first deployment:
 #   ekiden secret import --from compose.yaml
 
 project: shop
-# Of this the compose file says nothing: `ekiden top` shows what they need.
+# The Compose file does not set these. Use `ekiden top` to see actual usage.
 defaults:
   cpus: 0.1
   mem: 512MiB
@@ -17,15 +17,16 @@ defaults:
 
 apps:
   web:
-    # `docker compose build` makes it on this machine; elsewhere CI builds and pushes it, and names it by `ekiden
-    # deploy --image`.
+    # `docker compose build` builds the image on this host only; for other nodes, build and push it in CI and pass
+    # it to `ekiden deploy --image`.
     image: shop-web
     instances: 2
     cpus: 0.5
     mem: 256MiB
-    # Compose publishes 8080; here a port of the node is chosen, which `ekiden app show` says. With `host: 8080` it
-    # is that one, and a node has one instance at most.
-    # Without a health check an instance counts as soon as it runs: `health: { http: / }` asks it first.
+    # Compose publishes 8080; Ekiden assigns a free host port, which `ekiden app show` prints. Set `host: 8080` for
+    # a fixed port, which limits the app to one instance per node.
+    # Without a health check, an instance counts as healthy as soon as it starts. Add `health: { http: / }` to check
+    # it first.
     ports:
       http: {port: 3000, host: 0}
     # `PORT` is set to 3000, the first container port; Compose does not set it, and Ekiden would otherwise set it to
@@ -58,7 +59,7 @@ apps:
     env:
       POSTGRES_USER: app
       POSTGRES_PASSWORD: {secret: db-password}
-    # `db-data` begins empty on one node, to which the app then belongs, and its size is booked there.
+    # `db-data` starts empty on one node, which reserves its size; the app is then tied to that node.
     volumes:
       db-data: {path: /var/lib/postgresql/data, size: 1GiB}
     container:
