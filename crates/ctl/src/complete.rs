@@ -46,21 +46,21 @@ enum ObjectKind {
 
 /// Attaches completers to the arguments. The kind of object is inferred from the command and argument names, so new
 /// commands that follow the naming convention get completion automatically.
-fn with_completers(command: Command, verbs: &[String]) -> Command {
+fn with_completers(command: Command, path: &[String]) -> Command {
     // Modify all arguments at once, because modifying a single one moves it to the end.
-    let command = command.mut_args(|it| match object_kind(verbs, &it) {
+    let command = command.mut_args(|it| match object_kind(path, &it) {
         None => it,
         Some(ObjectKind::File) => it.value_hint(ValueHint::FilePath),
         Some(noun) => it.add(ArgValueCompleter::new(move |typed: &OsStr| candidates(noun, typed))),
     });
     let below: Vec<String> = command.get_subcommands().map(|it| it.get_name().to_owned()).collect();
     below.into_iter().fold(command, |command, name| {
-        let verbs = [verbs, std::slice::from_ref(&name)].concat();
-        command.mut_subcommand(name, |it| with_completers(it, &verbs))
+        let path = [path, std::slice::from_ref(&name)].concat();
+        command.mut_subcommand(name, |it| with_completers(it, &path))
     })
 }
 
-fn object_kind(verbs: &[String], arg: &Arg) -> Option<ObjectKind> {
+fn object_kind(path: &[String], arg: &Arg) -> Option<ObjectKind> {
     let name = arg.get_id().as_str();
     match name {
         "file" | "files" | "ca" => return Some(ObjectKind::File),
@@ -72,7 +72,7 @@ fn object_kind(verbs: &[String], arg: &Arg) -> Option<ObjectKind> {
         _ => {}
     }
     let is_name = matches!(name, "id" | "ids" | "name" | "names");
-    let words: Vec<&str> = verbs.iter().map(String::as_str).collect();
+    let words: Vec<&str> = path.iter().map(String::as_str).collect();
     let command = match words[..] {
         ["app", "reset-backoff"] | ["marathon", "app", "reset-backoff"] => "delay",
         ["node", command @ ("rebalance" | "breaker" | "orphan"), ..]
@@ -256,12 +256,12 @@ mod tests {
 
     #[test]
     fn every_name_argument_has_a_completer() {
-        fn missing(command: &Command, verbs: &[String], found: &mut Vec<String>) {
-            for it in command.get_positionals().filter(|it| object_kind(verbs, it).is_none()) {
-                found.push(format!("{} {}", verbs.join(" "), it.get_id()));
+        fn missing(command: &Command, path: &[String], found: &mut Vec<String>) {
+            for it in command.get_positionals().filter(|it| object_kind(path, it).is_none()) {
+                found.push(format!("{} {}", path.join(" "), it.get_id()));
             }
             for it in command.get_subcommands().filter(|it| !it.is_hide_set()) {
-                missing(it, &[verbs, &[it.get_name().to_owned()]].concat(), found);
+                missing(it, &[path, &[it.get_name().to_owned()]].concat(), found);
             }
         }
         let mut found = Vec::new();

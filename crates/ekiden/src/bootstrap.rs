@@ -57,6 +57,7 @@ pub(crate) struct InitArgs {
 }
 
 #[derive(Debug, clap::Args)]
+#[command(after_help = "Run this on an existing server, then run the printed command on the new host.")]
 pub(crate) struct JoinTokenArgs {
     #[command(flatten)]
     dir: ServerDir,

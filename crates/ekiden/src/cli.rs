@@ -17,7 +17,7 @@ const USAGE: u8 = 64;
 #[command(name = "ekiden", version, max_term_width = 100, after_help = AFTER_HELP, disable_help_flag = true)]
 pub(crate) struct Cli {
     /// Print help
-    #[arg(short, long, global = true, action = ArgAction::HelpShort)]
+    #[arg(short, long, global = true, action = ArgAction::HelpShort, display_order = 1000)]
     help: Option<bool>,
     #[command(flatten)]
     pub(crate) global: ctl::Global,
@@ -67,7 +67,7 @@ pub(crate) enum Command {
     #[command(display_order = 3)]
     Agent(Agent),
     #[command(flatten)]
-    Verb(ctl::CliCommand),
+    Client(ctl::CliCommand),
 }
 
 /// Runs a server unless a subcommand is given.
@@ -75,7 +75,7 @@ pub(crate) enum Command {
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Server {
     #[command(subcommand)]
-    pub(crate) verb: Option<ServerSubcommand>,
+    pub(crate) subcommand: Option<ServerSubcommand>,
     #[command(flatten)]
     pub(crate) args: ServerArgs,
 }
@@ -94,7 +94,7 @@ pub(crate) enum ServerSubcommand {
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Agent {
     #[command(subcommand)]
-    pub(crate) verb: Option<AgentCommand>,
+    pub(crate) subcommand: Option<AgentCommand>,
     #[command(flatten)]
     pub(crate) args: AgentArgs,
 }
@@ -128,8 +128,8 @@ mod tests {
     fn meaning(line: &str) -> String {
         let cli = Cli::from_words(format!("ekiden {line}").split(' ')).unwrap_or_else(|err| panic!("{line}: {err}"));
         let command = match cli.command {
-            Command::Verb(it) => format!("{:?}", it.canonical()),
-            Command::Server(server) => match server.verb {
+            Command::Client(it) => format!("{:?}", it.canonical()),
+            Command::Server(server) => match server.subcommand {
                 Some(ServerSubcommand::Client(it)) => format!("{:?}", ctl::CliCommand::Server(it)),
                 other => format!("{other:?}"),
             },
@@ -176,6 +176,7 @@ mod tests {
             ("group update /a a=1 --removes 2", "group update /a a=1 --expect-count 2"),
             ("policy set /a --environments-each 2", "auth policy set /a --max-environments-per-user 2"),
             ("logs web --times", "logs web --timestamps"),
+            ("perf run --app a --child b --for 1m", "perf run --app a --child b --duration 1m"),
             ("logs web -t", "logs web --timestamps"),
         ] {
             assert_eq!(meaning(old), meaning(new));

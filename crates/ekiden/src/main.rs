@@ -45,14 +45,14 @@ fn main() -> ExitCode {
     match cli.command {
         Command::Dev(args) => process::daemon(|| dev::prepare(*args), dev::run),
         Command::Server(it) => match *it {
-            Server { verb: Some(ServerSubcommand::Local(verb)), .. } => process::run_local(bootstrap::server(verb)),
-            Server { verb: Some(ServerSubcommand::Client(verb)), .. } => client(ctl::CliCommand::Server(verb)),
+            Server { subcommand: Some(ServerSubcommand::Local(it)), .. } => process::run_local(bootstrap::server(it)),
+            Server { subcommand: Some(ServerSubcommand::Client(it)), .. } => client(ctl::CliCommand::Server(it)),
             Server { args, .. } => process::daemon(|| server::prepare(args), server::run),
         },
-        Command::Agent(Agent { verb: Some(verb), .. }) => process::run_local(bootstrap::agent(verb)),
+        Command::Agent(Agent { subcommand: Some(it), .. }) => process::run_local(bootstrap::agent(it)),
         Command::Agent(Agent { args, .. }) => {
             process::daemon(|| agent::prepare(args), |config, _, shutdown| agent::run(config, shutdown))
         }
-        Command::Verb(verb) => client(verb),
+        Command::Client(it) => client(it),
     }
 }

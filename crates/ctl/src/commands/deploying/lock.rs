@@ -27,10 +27,10 @@ the lock's owner, reason and expiry.";
 /// The options of a lock or pin.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct LockOptions {
-    /// The reason, which blocked users see
+    /// The reason for the lock or pin, which blocked users see
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// How long until it expires
+    /// How long until the lock or pin expires, such as 2h
     #[arg(long, alias = "for", value_name = "TIME", value_parser = parse_ttl)]
     ttl: Option<String>,
     /// A link to more information, such as an issue or a build

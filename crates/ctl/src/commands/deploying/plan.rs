@@ -10,7 +10,7 @@ use crate::text;
 use clap::Args;
 use serde_json::Value;
 use std::fmt::Write as _;
-use wire::v3::{Plan as Answer, PlannedApp};
+use wire::v3::{Plan as PlanResponse, PlannedApp};
 
 /// Show what a deploy would change, without changing anything.
 #[derive(Clone, Debug, Args)]
@@ -34,7 +34,7 @@ impl Plan {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let wanted = self.order.read(session)?;
         let request = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
-        let response = session.request::<Answer>(self.order.reading.care.apply_to(request)).await;
+        let response = session.request::<PlanResponse>(self.order.reading.care.apply_to(request)).await;
         let (plan, value) = response.map_err(|err| wanted.locate_errors(err))?;
         if session.is_json() {
             session.json(&value)?;
@@ -56,7 +56,7 @@ impl Plan {
 }
 
 /// Formats a plan as text.
-pub(crate) fn print(session: &Session<'_>, plan: &Answer) -> String {
+pub(crate) fn print(session: &Session<'_>, plan: &PlanResponse) -> String {
     let mut output = String::new();
     for it in &plan.apps {
         let _ = writeln!(output, "{}", app(session, it));

@@ -34,7 +34,8 @@ pub struct Rollback {
 }
 
 const AFTER_HELP: &str = "\
-Restores the version's definition and keeps the current instance count. Run `ekiden unpin ID` to allow changes again.
+Restores the version's definition and keeps the current instance count. The app is then pinned, so that the next \
+deploy cannot undo the rollback. Run `ekiden unpin ID` to allow changes again.
 
 For a group, every app that the group's last change touched returns to its definition from before that change, in one \
 deployment. Apps that the change created keep running. A rollback does not undo migrations, and does not run release \

@@ -92,22 +92,22 @@ impl Logs {
 
     /// Prints the lines that arrived since the last call.
     pub(crate) async fn print_new(&self, session: &mut Session<'_>, lines: &mut Stream) -> Result<()> {
-        let tell = |session: &mut Session<'_>, event: &Event| {
+        let print = |session: &mut Session<'_>, event: &Event| {
             let lines: LogLines = serde_json::from_str(&event.data).unwrap_or_default();
             self.print(session, &lines, &mut Vec::new())
         };
-        lines.read(session, &self.request(), tell).await
+        lines.read(session, &self.request(), print).await
     }
 
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let request = Self { instances: self.full_task_ids(session).await?, ..self.clone() }.request();
         let (mut known, mut n_lines) = (Vec::new(), 0);
-        let tell = |session: &mut Session<'_>, event: &Event| {
+        let print = |session: &mut Session<'_>, event: &Event| {
             let lines: LogLines = serde_json::from_str(&event.data).unwrap_or_default();
             n_lines += lines.lines.len();
             self.print(session, &lines, &mut known)
         };
-        Stream::new(self.follow, None).read(session, &request, tell).await?;
+        Stream::new(self.follow, None).read(session, &request, print).await?;
         if n_lines > 0 {
             return Ok(());
         }

@@ -9,6 +9,7 @@ use http_client::tls::{TlsError, Trust};
 
 /// Add a context for a cluster. The first context becomes the current one.
 #[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
 pub struct Add {
     /// The context name
     name: String,
@@ -22,6 +23,12 @@ pub struct Add {
     #[arg(long)]
     force: bool,
 }
+
+const AFTER_HELP: &str = "\
+A context is a name for a cluster's connection settings. It also saves --token-file and --ca-file or --ca-fingerprint. \
+The first context becomes the current one.
+
+  ekiden context add prod https://10.0.0.1:8080 --token-file ~/prod-token";
 
 impl Add {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
