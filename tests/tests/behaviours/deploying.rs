@@ -167,7 +167,7 @@ mod app_deploy_integration_test {
         let Some(Outcome::Failed { reason, .. }) = world.outcome(&id) else {
             panic!("the deployment should have failed")
         };
-        assert!(reason.contains("have not passed their health checks"), "{reason}");
+        assert!(reason.contains("has not passed its health checks"), "{reason}");
     }
 
     #[test]

@@ -15,7 +15,7 @@ async fn plans_and_performs_drain() {
     assert_eq!(plan["moves"], json!([{ "app": "/web", "to": { "n2": 2 } }]), "{plan}");
     let stay = &plan["stays"][0];
     assert_eq!((&stay["app"], &stay["instances"]), (&json!("/pinned"), &json!(1)), "{plan}");
-    let why = "no other node can run it (n2: constraint hostname:LIKE:n1 is not met: the node's is \"n2\")";
+    let why = "no other node can run it (n2: constraint hostname:LIKE:n1 is not met: the node's value is \"n2\")";
     assert_eq!(stay["why"], why, "{plan}");
     assert_eq!(stay["suggestions"][0]["command"], "ekiden app update /pinned constraints=null", "{plan}");
 

@@ -23,7 +23,7 @@ async fn rebalance_moves_instances_as_planned() {
         (Some(1), &json!("/held")),
         "{plan}"
     );
-    assert!(plan["stays"][0]["why"].as_str().unwrap().contains("maximumOverCapacity 0"), "{plan}");
+    assert!(plan["stays"][0]["why"].as_str().unwrap().contains("maximumOverCapacity is 0"), "{plan}");
 
     let order = json!({ "instances": [first["instance"]] });
     let begun = world.call("POST /v3/rebalance", order.clone()).await.json();

@@ -102,7 +102,8 @@ async fn shows_full_summary_of_one_app() {
                 "wanted": 1, "missing": 1, "staged": 0, "running": 0, "healthy": 0, "unhealthy": 0, "lost": 0, "checked": true,
             },
             "cpus": 0.1, "mem": 32, "image": "nginx:1.25", "labels": {},
-            "lastFailure": { "message": "exited with code 3; last health check: 503 Service Unavailable" },
+            // The fake control plane starts at format version 1, which stores the released wording.
+            "lastFailure": { "message": "exited with code 3; its last health check: 503 Service Unavailable" },
         })
     );
     let web = world.call("GET /v3/apps/pay/web", Value::Null).await.json();

@@ -57,7 +57,7 @@ async fn subscriber_limit_leaves_capacity_for_requests() {
             reading.push(stream);
         } else {
             assert!(head.starts_with("HTTP/1.1 503") && head.contains("retry-after: "), "{head}");
-            assert!(head.contains("too many event subscribers"), "{head}");
+            assert!(head.contains("too many concurrent event subscribers"), "{head}");
             refused += 1;
         }
     }
