@@ -71,8 +71,8 @@ killed 1 instance
         &fake.run("marathon task show nobody").await,
         "
 -- stderr
-error: there is no task `nobody`
-  hint: `ekiden task list` shows what there is
+error: task `nobody` not found
+  hint: list tasks with `ekiden task list`
 -- exit 66
 ",
     );
@@ -100,8 +100,8 @@ async fn prompts_before_destructive_command() {
         &fake.run_as(&no, "app remove /demo/web").await,
         "
 -- stderr
-Remove /demo/web and all its instances? [y/N] error: nothing was done
-  hint: `--yes` asks no questions
+Remove /demo/web and all its instances? [y/N] error: cancelled; nothing was changed
+  hint: use `--yes` to skip the prompt
 -- exit 130
 ",
     );
@@ -122,9 +122,9 @@ async fn json_output_is_the_server_response() {
         &fake.run("app list -o json").await,
         "
 -- stderr
-error: the answer is not what was expected: missing field `id`
-  at: GET /v2/apps of http://fake
-  hint: is this an Ekiden server, of the version of `ekiden version`?
+error: unexpected response from the server: missing field `id`
+  at: GET /v2/apps on http://fake
+  hint: check that this is an Ekiden server, and compare versions with `ekiden version`
 -- exit 1
 ",
     );
@@ -189,7 +189,7 @@ async fn every_command_has_a_man_page() {
     assert!(page.contains(".TH") && page.contains("Set the number of instances"), "{page}");
     let dir = tempfile::tempdir().unwrap();
     let user = User { dir: dir.path().to_owned(), ..User::default() };
-    check(&user.run("", "man --dir pages").await, "-- stderr\nthe pages are in pages\n-- exit 0\n");
+    check(&user.run("", "man --dir pages").await, "-- stderr\nwrote man pages to pages\n-- exit 0\n");
     let names: Vec<_> =
         std::fs::read_dir(dir.path().join("pages")).unwrap().map(|it| it.unwrap().file_name()).collect();
     assert!(names.iter().any(|it| it == "ekiden-app-scale.1") && names.len() > 50, "{names:?}");

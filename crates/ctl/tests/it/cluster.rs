@@ -87,7 +87,7 @@ ID                                    APP        NODE  STATUS    SINCE          
         &fake.run("orphan remove c000001").await,
         "
 -- stderr
-12345678-9abc-8000-8000-00000c000001 is ended and removed by its node's agent
+12345678-9abc-8000-8000-00000c000001 will be stopped and removed by its node's agent
 -- exit 0
 ",
     );
@@ -96,8 +96,8 @@ ID                                    APP        NODE  STATUS    SINCE          
         &unknown,
         "
 -- stderr
-error: there is no orphan `c000009`
-  hint: `ekiden orphan list` shows which there are
+error: orphan `c000009` not found
+  hint: list orphans with `ekiden node orphan list`
 -- exit 66
 ",
     );
@@ -142,8 +142,8 @@ async fn orphan_adopt_previews_its_effect() {
         &fake.run("orphan adopt c000001 c000002").await,
         "
 -- stderr
-/a  comes back with 1 orphan of web:2, 1 wanted
-/b  goes on with 1 orphan of web:2, 1 wanted, 1 instance stopped that took their places
+/a  is recreated with 1 orphan of web:2, 1 desired
+/b  continues with 1 orphan of web:2, 1 desired, 1 instance stopped (replacements)
 ✓ 2 orphans adopted
 -- exit 0
 ",
@@ -161,12 +161,12 @@ async fn orphan_adopt_previews_its_effect() {
         &fake.run("orphan adopt --all").await,
         "
 -- stderr
-/a  comes back with 1 orphan of web:2, 1 wanted
+/a  is recreated with 1 orphan of web:2, 1 desired
 ! /b  1 orphan cannot be adopted: App '/b' uses the secret '/word', which does not exist
 ! /c  12345678-9abc-8000-8000-00000c000003 stays an orphan: it has exited
 ✓ 1 orphan adopted
 error: 2 orphans not adopted
-  hint: they run on as they are
+  hint: they keep running unchanged
 -- exit 8
 ",
     );
@@ -187,7 +187,7 @@ async fn breaker_force_marks_unresponsive_nodes_lost() {
         &fake.run("breaker show").await,
         "
 -- stderr
-✓ the breaker is closed: silent nodes are given up by themselves
+✓ the breaker is closed: unresponsive nodes are marked lost automatically
 -- exit 0
 ",
     );
@@ -195,11 +195,11 @@ async fn breaker_force_marks_unresponsive_nodes_lost() {
         &fake.run("breaker show").await,
         "
 -- stderr
-! the breaker is open: 3 of 5 nodes are silent since 2026-11-21T05:20:00.000Z, and nothing replaces the 7 instances there
-   silent: vm-1, vm-2, vm-3
-   the network is broken: mend it, and they are back within seconds; nothing was touched
-   the leader alone is cut off: `ekiden leader abdicate`
-   they are lost indeed: `ekiden breaker force` replaces what ran there
+! the breaker is open: 3 of 5 nodes have been unresponsive since 2026-11-21T05:20:00.000Z; not replacing their 7 instances
+   unresponsive: vm-1, vm-2, vm-3
+   if the network is down: fix it; nothing has been changed, and the nodes return within seconds
+   if only the leader is cut off: run `ekiden cluster leader step-down`
+   if the nodes are lost: run `ekiden node breaker force` to replace their instances
 -- exit 0
 ",
     );
@@ -232,7 +232,7 @@ async fn leader_is_shown_and_steps_down() {
         "
 -- stderr
 error: There is no leader
-  at: GET /v2/leader of http://fake
+  at: GET /v2/leader on http://fake
 -- exit 69
 ",
     );
@@ -247,7 +247,7 @@ error: There is no leader
   "changes": []
 }
 -- stderr
-the leader abdicates; `ekiden leader show` says who leads then
+the leader is stepping down; run `ekiden cluster leader show` to see the new one
 -- exit 0
 "#,
     );
@@ -256,8 +256,8 @@ the leader abdicates; `ekiden leader show` says who leads then
         &fake.run_as(&no, "leader abdicate").await,
         "
 -- stderr
-Let another member lead? [y/N] error: nothing was done
-  hint: `--yes` asks no questions
+Transfer leadership to another server? [y/N] error: cancelled; nothing was changed
+  hint: use `--yes` to skip the prompt
 -- exit 130
 ",
     );
@@ -277,7 +277,7 @@ async fn version_needs_no_cluster() {
         "
 -- stdout
 ekiden 0.1.0
-cluster ekiden 0.1.0, as Marathon 1.11.24
+cluster ekiden 0.1.0 (Marathon API 1.11.24)
 -- exit 0
 ",
     );
@@ -287,7 +287,7 @@ cluster ekiden 0.1.0, as Marathon 1.11.24
 -- stdout
 ekiden 0.1.0
 -- stderr
-no server answers at http://fake
+no server responded at http://fake
 -- exit 0
 ",
     );
@@ -392,14 +392,14 @@ async fn removes_lost_node() {
         409,
         json!({ "message": "Node 'vm-2' is alive" }),
     );
-    check(&fake.run("node forget vm-2").await, "-- stderr\nvm-2 is forgotten\n-- exit 0\n");
+    check(&fake.run("node forget vm-2").await, "-- stderr\nvm-2 removed\n-- exit 0\n");
     check(
         &fake.run("node forget vm-2").await,
         "
 -- stderr
 error: Node 'vm-2' is alive
-  at: DELETE /v3/nodes/vm-2 of http://fake
-  hint: stop its agent before; where most nodes are silent, see `ekiden breaker show`
+  at: DELETE /v3/nodes/vm-2 on http://fake
+  hint: stop its agent first; if most nodes are unresponsive, see `ekiden node breaker show`
 -- exit 6
 ",
     );
@@ -427,16 +427,16 @@ async fn doctor_reports_problems_and_fixes() {
         &fake.run("doctor").await,
         "
 -- stdout
-✓ servers      1 answers as named
-✓ members      1 of 1 answer, 10.0.0.1:8080 leads
-✓ clocks       they agree
-✓ disks        members have room
-✓ versions     all are 0.1.0
-! nodes        there are none: nothing can run
-               → `ekiden agent` makes a node of a machine
-✓ orphans      there are none
-✓ deployments  0 under way, none is stuck
-✓ apps         none waits
+✓ servers      1 reachable
+✓ members      1 of 1 reachable, leader 10.0.0.1:8080
+✓ clocks       in sync
+✓ disks        all servers have enough free space
+✓ versions     all on 0.1.0
+! nodes        no nodes, so nothing can run
+               → run `ekiden agent` on a host to add it as a node
+✓ orphans      none
+✓ deployments  0 running, none stuck
+✓ apps         none waiting
 -- exit 0
 ",
     );
@@ -445,9 +445,9 @@ async fn doctor_reports_problems_and_fixes() {
         &wrong,
         "
 -- stdout
-{\"check\":\"disks\",\"status\":\"wrong\",\"what\":\"the disk of 10.0.0.1:8080 is full\",\"remedy\":\"make room for /data there\"}
+{\"check\":\"disks\",\"status\":\"wrong\",\"what\":\"the disk of 10.0.0.1:8080 is full\",\"remedy\":\"free up space for /data on that host\"}
 -- stderr
-error: one thing is wrong
+error: found 1 problem
 -- exit 1
 ",
     );
@@ -479,7 +479,7 @@ async fn drain_prints_plan_first() {
         &fake.run("node drain vm-1 --yes").await,
         "
 -- stderr
-/web  goes to vm-2 (2), vm-3
+/web  moves to vm-2 (2), vm-3
 ✓ vm-1 is empty
 -- exit 0
 ",
@@ -489,20 +489,20 @@ async fn drain_prints_plan_first() {
         "
 -- stderr
 ! /db  1 instance cannot move: no other node can run it (vm-2: needs 8192 MiB of memory, 100 are free)
-   it could with mem 64 instead of 8192: ekiden app update /db mem=64
+   it could move with mem 64 instead of 8192: ekiden app update /db mem=64
 1 instance on vm-1
 ! /db  1 instance cannot move: no other node can run it (vm-2: needs 8192 MiB of memory, 100 are free)
-   it could with mem 64 instead of 8192: ekiden app update /db mem=64
-error: 1 instance of vm-1 cannot move
-  hint: the node takes nothing new all the same
+   it could move with mem 64 instead of 8192: ekiden app update /db mem=64
+error: 1 instance on vm-1 cannot move
+  hint: the node stays cordoned
 -- exit 8
 ",
     );
     check(
         &fake.run("node cordon vm-1").await,
-        "-- stderr\nvm-1 takes nothing new until `ekiden node uncordon vm-1`; 3 instances on it\n-- exit 0\n",
+        "-- stderr\nvm-1 is cordoned until `ekiden node uncordon vm-1`; it has 3 instances\n-- exit 0\n",
     );
-    check(&fake.run("node uncordon vm-1").await, "-- stderr\nvm-1 takes instances\n-- exit 0\n");
+    check(&fake.run("node uncordon vm-1").await, "-- stderr\nvm-1 uncordoned\n-- exit 0\n");
 }
 
 #[tokio::test]
@@ -524,17 +524,17 @@ async fn rebalance_prints_plan_first() {
         &fake.run("rebalance --yes").await,
         "
 -- stderr
-/web  goes from vm-1 to vm-3: vm-1 is 62 % full, and vm-3 will be 12 % full
+/web  moves from vm-1 to vm-3: vm-1 is 62 % full, and vm-3 will be 12 % full
 ! /db  stays: its volumes are tied to their nodes
-1 instance to go
-✓ every instance is where it is well off, or cannot go
+1 instance left to move
+✓ every instance is well placed or cannot move
 -- exit 0
 ",
     );
-    check(&fake.run("rebalance").await, "-- stderr\n✓ no instance would be much better off elsewhere\n-- exit 0\n");
-    check(&fake.run("rebalance --cancel").await, "-- stderr\nnothing more moves\n-- exit 0\n");
+    check(&fake.run("rebalance").await, "-- stderr\n✓ no move would noticeably improve the balance\n-- exit 0\n");
+    check(&fake.run("rebalance --cancel").await, "-- stderr\npending moves cancelled\n-- exit 0\n");
     // The exit code also reports instances that should move but cannot.
     let fake = FakeServer::new().on("GET /v3/rebalance", 200, plan).on("POST /v3/rebalance", 200, left(1));
     let stuck = fake.run("rebalance --yes").await;
-    assert!(stuck.ends_with("  hint: run `ekiden rebalance` again\n-- exit 8\n"), "{stuck}");
+    assert!(stuck.ends_with("  hint: run `ekiden node rebalance` again\n-- exit 8\n"), "{stuck}");
 }

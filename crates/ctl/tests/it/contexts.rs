@@ -104,19 +104,19 @@ async fn manages_named_contexts() {
     };
     check(
         &run(&user, "context list").await,
-        "-- stderr\nThere are no contexts. `ekiden context add NAME URL` makes one.\n-- exit 0\n",
+        "-- stderr\nNo contexts. Create one with `ekiden context add NAME URL`.\n-- exit 0\n",
     );
     check(
         &run(&user, &format!("context add dev {}", dev.url())).await,
-        "-- stderr\ndev is talked to from now on\n-- exit 0\n",
+        "-- stderr\nswitched to context dev\n-- exit 0\n",
     );
     check(&run(&user, &format!("context add prod {}", prod.url())).await, "-- exit 0\n");
     check(
         &run(&user, &format!("context add prod {}", dev.url())).await,
         "
 -- stderr
-error: there is a context `prod` already
-  hint: `--force` writes over it
+error: context `prod` already exists
+  hint: use `--force` to overwrite it
 -- exit 6
 ",
     );
@@ -135,12 +135,12 @@ prod,http://prod,-,
     check(&run(&by_name, "task list").await, "-- stderr\nNo tasks.\n-- exit 0\n");
     check(
         &run(&by_name, "context use prod").await,
-        "-- stderr\nprod is http://prod\nwarning: EKIDEN_CONTEXT is set, and wins over it\n-- exit 0\n",
+        "-- stderr\nswitched to context prod (http://prod)\nwarning: EKIDEN_CONTEXT is set and takes precedence\n-- exit 0\n",
     );
     check(&run(&user, "task list").await, "-- stderr\nNo tasks.\n-- exit 0\n");
     check(
         &run(&user, "task list --context prd").await,
-        "-- stderr\nerror: there is no context `prd`\n  hint: did you mean `prod`?\n-- exit 66\n",
+        "-- stderr\nerror: context `prd` not found\n  hint: did you mean `prod`?\n-- exit 66\n",
     );
     check(&run(&user, "context remove prod").await, "-- exit 0\n");
     check(&run(&user, "context list -o name").await, "-- stdout\ndev\n-- exit 0\n");

@@ -159,7 +159,7 @@ async fn exit_0_when_an_app_is_created_among_many() {
 warning: /instnaces: unknown field, it has no effect; did you mean 'instances'?
 /demo/web  created
 /demo/db  unchanged
-`ekiden deployment watch 12345678-9abc-8000-8000-000010000000` follows it
+follow it with `ekiden deployment watch 12345678-9abc-8000-8000-000010000000`
 -- exit 0
 ",
     );
@@ -177,9 +177,9 @@ async fn exit_1_on_unexpected_response() {
         &fake.run("task list").await,
         "
 -- stderr
-error: the answer is not what was expected: expected value at line 1 column 1
-  at: GET /v2/tasks of http://fake
-  hint: is this an Ekiden server, of the version of `ekiden version`?
+error: unexpected response from the server: expected value at line 1 column 1
+  at: GET /v2/tasks on http://fake
+  hint: check that this is an Ekiden server, and compare versions with `ekiden version`
 -- exit 1
 ",
     );
@@ -189,7 +189,7 @@ error: the answer is not what was expected: expected value at line 1 column 1
         "
 -- stderr
 error: internal error
-  at: GET /v2/tasks of http://fake
+  at: GET /v2/tasks on http://fake
   status 500 Internal Server Error
 -- exit 1
 ",
@@ -211,10 +211,10 @@ async fn exit_3_when_an_instance_fails_with_fail_fast() {
     check(&fake.run(&format!("deployment watch {ID} --fail-fast")).await, "
 -- stderr
 05:24:52Z  0/3 healthy, 2 old
-error: /demo/web: an instance failed; the deployment goes on and tries again
+error: /demo/web: an instance failed; the deployment continues and retries
   last seen: /demo/web 0/3 healthy, 2 old
   why: last failure on vm-2: no such image: ekiden-demo:9
-  hint: `ekiden deployment watch 12345678-9abc-8000-8000-000010000000` follows it, `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000` takes it back
+  hint: follow it with `ekiden deployment watch 12345678-9abc-8000-8000-000010000000`, or roll it back with `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000`
 -- exit 3
 ");
 }
@@ -274,10 +274,10 @@ async fn exit_4_on_timeout() {
 /demo/web  ~ instances 2 → 3
 /demo/web  updated
 05:24:52Z  1/3 healthy, 2 old
-error: /demo/web is not done after 0.0 s; the deployment goes on
+error: /demo/web is not done after 0.0 s; the deployment continues
   last seen: /demo/web 1/3 healthy, 2 old
   why: 2 to launch; backing off for another 12 s after 3 failures
-  hint: `ekiden deployment watch 12345678-9abc-8000-8000-000010000000` follows it, `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000` takes it back
+  hint: follow it with `ekiden deployment watch 12345678-9abc-8000-8000-000010000000`, or roll it back with `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000`
 -- exit 4
 ");
 }
@@ -353,10 +353,10 @@ async fn exit_6_when_the_app_is_locked() {
     );
     check(&fake.run("app scale /demo/web 5").await, "
 -- stderr
-error: locked by a deployment that is under way
-  at: PUT /v2/apps/demo/web of http://fake
+error: locked by a running deployment
+  at: PUT /v2/apps/demo/web on http://fake
   deployment 12345678-9abc-8000-8000-000010000000
-  hint: `ekiden deployment watch 12345678-9abc-8000-8000-000010000000` follows it, `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000` takes it back, --force takes over from it
+  hint: follow it with `ekiden deployment watch 12345678-9abc-8000-8000-000010000000`, roll it back with `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000`, or override it with --force
 -- exit 6
 ");
     let exists = json!({ "message": "An app with id [/demo/web] already exists." });
@@ -366,8 +366,8 @@ error: locked by a deployment that is under way
         "
 -- stderr
 error: An app with id [/demo/web] already exists.
-  at: POST /v2/apps?strict=true of http://fake
-  hint: `ekiden deploy` creates an app or changes the one that is there
+  at: POST /v2/apps?strict=true on http://fake
+  hint: use `ekiden deploy` to create or update an app
 -- exit 6
 ",
     );
@@ -384,10 +384,10 @@ async fn exit_8_when_no_node_fits() {
         check(&fake.run(&format!("deployment watch {ID} {options}")).await, "
 -- stderr
 05:24:52Z  1/3 healthy
-error: /demo/web: no node takes what is wanted; the deployment goes on and waits for room
+error: /demo/web: no node can run the instances; the deployment continues and waits for capacity
   last seen: /demo/web 1/3 healthy
   why: 2 to launch; no eligible node: InsufficientMemory on 2
-  hint: `ekiden deployment watch 12345678-9abc-8000-8000-000010000000` follows it, `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000` takes it back
+  hint: follow it with `ekiden deployment watch 12345678-9abc-8000-8000-000010000000`, or roll it back with `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000`
 -- exit 8
 ");
     }
@@ -404,7 +404,7 @@ async fn exit_9_when_superseded_or_cancelled() {
 /demo/web  ~ instances 2 → 3
 /demo/web  updated
 05:24:52Z  3/3 healthy
-error: /demo/web: a newer deployment took over
+error: /demo/web: superseded by a newer deployment
   by deployment the-other
 -- exit 9
 ",
@@ -418,7 +418,7 @@ error: /demo/web: a newer deployment took over
 /demo/web  updated
 05:24:52Z  3/3 healthy
 error: /demo/web: the deployment was cancelled
-  what it had done by then stays
+  changes that it already made are kept
 -- exit 9
 ",
     );
@@ -431,8 +431,8 @@ async fn exit_64_when_the_command_line_is_wrong() {
         &fake.run("app update /demo/web cpus").await,
         "
 -- stderr
-error: `cpus` is no KEY=VALUE
-  hint: write cpus=0.5 or env.FOO=bar
+error: `cpus` is not of the form KEY=VALUE
+  hint: use a form such as cpus=0.5 or env.FOO=bar
 -- exit 64
 ",
     );
@@ -440,8 +440,8 @@ error: `cpus` is no KEY=VALUE
         &User::default().run("ftp://secure", "app list").await,
         "
 -- stderr
-error: `ftp://secure` is no server: only http:// and https:// are known
-  hint: write https://host:port, or host:port
+error: `ftp://secure` is not a valid server URL: only http:// and https:// are supported
+  hint: use https://host:port or host:port
 -- exit 64
 ",
     );
@@ -455,7 +455,7 @@ async fn exit_65_when_the_app_is_invalid() {
         &deploy(&FakeServer::new(), &user, broken, "").await,
         r#"
 -- stderr
-error: this is no JSON: expected `,` or `}`
+error: invalid JSON: expected `,` or `}`
   at: web.json:3:14
      3 |   "cpus": 0.5.
        |              ^
@@ -477,7 +477,7 @@ error: the app has no id
         &deploy(&FakeServer::new(), &user, r#"[{"id": "/a"}, {"id": "a/"}]"#, "").await,
         r#"
 -- stderr
-error: /a is there twice
+error: /a is defined twice
   at: web.json:1:16
      1 | [{"id": "/a"}, {"id": "a/"}]
        |                ^
@@ -491,7 +491,7 @@ error: /a is there twice
         &deploy(&fake, &user, r#"{"id": "/Bad", "cpus": -1}"#, "").await,
         r#"
 -- stderr
-error: 2 things are wrong in web.json
+error: 2 errors in web.json
   web.json:1:2: /id: no id
      1 | {"id": "/Bad", "cpus": -1}
        |  ^^^^
@@ -511,7 +511,7 @@ error: 2 things are wrong in web.json
         &deploy(&fake, &user, WEB, "").await,
         r#"
 -- stderr
-error: 3 things are wrong in web.json
+error: 3 errors in web.json
   web.json:1:1: /cpus: error.min
      1 | {"id": "/demo/web", "instances": 3}
        | ^
@@ -535,8 +535,8 @@ async fn exit_66_when_it_does_not_exist() {
         "
 -- stderr
 error: App '/demo/web' does not exist
-  at: GET /v2/apps/demo/web of http://fake
-  hint: `ekiden app list` shows what there is
+  at: GET /v2/apps/demo/web on http://fake
+  hint: run `ekiden app list` to list them
 -- exit 66
 ",
     );
@@ -559,8 +559,8 @@ async fn exit_69_when_no_server_responds() {
         "
 -- stderr
 error: cannot connect: Connection refused (os error 111)
-  at: GET /v3/apps?kind=app of http://fake
-  hint: is Ekiden running at http://fake? Name another one with --url, EKIDEN_URL or `ekiden context`
+  at: GET /v3/apps?kind=app on http://fake
+  hint: is Ekiden running at http://fake? Select another cluster with --url, EKIDEN_URL or `ekiden context`
 -- exit 69
 ",
     );
@@ -571,8 +571,8 @@ error: cannot connect: Connection refused (os error 111)
         "
 -- stderr
 error: Could not determine the current leader
-  at: GET /v2/tasks of http://fake
-  hint: the cluster has no leader now; try again in some seconds
+  at: GET /v2/tasks on http://fake
+  hint: the cluster has no leader; try again in a few seconds
 -- exit 69
 ",
     );
@@ -593,7 +593,7 @@ async fn exit_69_reports_last_server_error_after_quorum_loss() {
         check(&seen, &format!("
 -- stderr
 error: Could not determine the current leader
-  at: {request} of http://c
+  at: {request} on http://c
   http://a: cannot connect: Connection refused (os error 111)
   http://b: cannot connect: Connection refused (os error 111)
   hint: 2 of 3 servers are unreachable; a cluster has a leader only while a majority of its servers are running and connected
@@ -615,7 +615,7 @@ async fn exit_75_on_temporary_failure() {
         "
 -- stderr
 error: too many requests
-  at: GET /v2/tasks of http://fake
+  at: GET /v2/tasks on http://fake
   hint: try again in 2 s
 -- exit 75
 ",
@@ -631,8 +631,8 @@ async fn exit_77_when_token_is_rejected() {
         "
 -- stderr
 error: the token is missing, expired or revoked
-  at: GET /v2/tasks of http://fake
-  hint: `ekiden login` where your company's logins are good, or name a file with your token by --token-file
+  at: GET /v2/tasks on http://fake
+  hint: run `ekiden auth login` if the cluster uses single sign-on, or pass a token with --token-file
 -- exit 77
 ",
     );
@@ -647,8 +647,8 @@ async fn exit_130_when_the_user_interrupts() {
 /demo/web  ~ instances 2 → 3
 /demo/web  updated
 05:24:52Z  1/3 healthy, 2 old
-error: interrupted; the deployment goes on
-  hint: `ekiden deployment watch 12345678-9abc-8000-8000-000010000000` follows it, `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000` takes it back
+error: interrupted; the deployment continues
+  hint: follow it with `ekiden deployment watch 12345678-9abc-8000-8000-000010000000`, or roll it back with `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000`
 -- exit 130
 ");
 }
@@ -712,7 +712,7 @@ async fn redraws_progress_on_a_terminal() {
 /demo/web  ~ instances 2 → 3
 /demo/web  updated
 ^[2K1/3 healthy, 2 old  (0.0 s)
-^[2K  waits
+^[2K  2 to launch
 ^[J^[2A<^[J✓ /demo/web is live  3/3 healthy  0.0 s
 -- exit 0
 ",

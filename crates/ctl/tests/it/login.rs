@@ -40,8 +40,8 @@ async fn login_is_stored_per_context_until_logout() {
         &run("login").await,
         "
 -- stderr
-error: a login is kept with the name of its cluster, and none is chosen
-  hint: `ekiden context add NAME URL` gives it one; or say by --token-file where your token is to be
+error: cannot store the login: no context is selected
+  hint: create one with `ekiden context add NAME URL`, or use --token-file
 -- exit 64
 ",
     );
@@ -50,9 +50,9 @@ error: a login is kept with the name of its cluster, and none is chosen
         &run("login").await,
         "
 -- stderr
-Open https://id.example/device and type ABCD-EFGH
+Open https://id.example/device and enter the code ABCD-EFGH
 or open https://id.example/device?c=ABCD-EFGH
-You are anna@pay.example, deployer of /pay, until 2026-11-21T17:24:52.000Z
+Logged in as anna@pay.example with role deployer on /pay, until 2026-11-21T17:24:52.000Z
 -- exit 0
 ",
     );
@@ -81,10 +81,10 @@ async fn denied_login_reports_reason() {
         &seen.replace(fake.url(), "http://fake"),
         "
 -- stderr
-Open https://id.example/device and type ABCD-EFGH
+Open https://id.example/device and enter the code ABCD-EFGH
 or open https://id.example/device?c=ABCD-EFGH
 error E0139: 'anna@pay.example' has no access: no role is granted to the groups 'all'
-  at: POST /v3/login/device/look of http://fake
+  at: POST /v3/login/device/look on http://fake
   hint: Ask to be added to a group that has a role, and log in again.
   more: `ekiden explain E0139`
 -- exit 77
@@ -104,8 +104,8 @@ async fn logout_rejects_api_token() {
         &user.run(fake.url(), "logout --token-file token").await,
         "
 -- stderr
-error: ci has not logged in, but has a token that was made for him
-  hint: an admin ends it: `ekiden token revoke ci`
+error: ci is using an API token, not a login session
+  hint: an admin can revoke it with `ekiden auth token revoke ci`
 -- exit 64
 ",
     );

@@ -42,8 +42,8 @@ async fn pages_are_found_without_a_cluster() {
         &fake.run("runbook unknown").await,
         "
 -- stderr
-error: there is no page about `thirst`
-  hint: `ekiden runbook` lists them
+error: no runbook for `unknown`
+  hint: list the runbooks with `ekiden cluster runbook`
 -- exit 66
 ",
     );

@@ -17,7 +17,7 @@ async fn inspect_rejects_invalid_snapshot() {
             .replace(&*file.to_string_lossy(), "FILE")
     };
     let output = inspect(b"hello").await;
-    check(&output, "-- stderr\nerror: FILE cannot be used: it is no snapshot of Ekiden\n-- exit 65\n");
+    check(&output, "-- stderr\nerror: FILE is not a usable snapshot: not an Ekiden snapshot\n-- exit 65\n");
     let output = inspect(b"Ekiden snapshot 9\n").await;
     assert!(output.contains("has file format 9") && output.contains("upgrade Ekiden"), "{output}");
 }

@@ -90,7 +90,7 @@ async fn status_of_app_shows_details() {
   version      2026-11-21T05:19:52.000Z (5m ago)
   last failure 12s ago on vm-1: exited with code 1
 -- stderr
-`ekiden explain /demo/crash` says why, and what to do
+run `ekiden explain /demo/crash` for the cause and a fix
 -- exit 0
 ",
     );

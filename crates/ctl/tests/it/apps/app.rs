@@ -62,7 +62,7 @@ async fn app_list_filters_labels_on_server_and_prints_definitions_as_json() {
         &fake.run("app list web -l team=pay").await,
         "
 -- stderr
-No app matches.
+No apps match.
 -- exit 0
 ",
     );
@@ -89,12 +89,12 @@ async fn app_show_prints_status_failure_and_instances() {
 -- stdout
 /demo/web  delayed: out of memory  3/3 running, 2 healthy
   image        ekiden-demo:1
-  resources    0.1 cpus, 32M memory for each instance
+  resources    0.1 cpus, 32M memory per instance
   version      2026-11-21T05:19:52.000Z (5m ago)
   labels       team=demo
   restarts     4, next try in 8 s
   last failure 12s ago on vm-2: exit code 137\u{1b}[31m: out of memory
-  why          `ekiden explain /demo/web` says it, and what to do
+  why          run `ekiden explain /demo/web` for the cause and a fix
 
 ID            APP        NODE  PORTS  STATE    HEALTH   VERSION         AGE
 00000c000001  /demo/web  vm-1  31001  Running  healthy  11-21 05:19:52  4m
@@ -117,11 +117,11 @@ async fn app_show_suggests_rollback_after_failed_deployment() {
 -- stdout
 /demo/web  degraded: 0 of 3  0/3 running, 0 healthy
   image        ekiden-demo:1
-  resources    0.1 cpus, 32M memory for each instance
+  resources    0.1 cpus, 32M memory per instance
   version      2026-11-21T05:24:40.000Z (12s ago)
-  failed       the deployment of this version: `ekiden deployment show 12345678-9abc-8000-8000-000010000000` has the evidence
-  way back     `ekiden rollback /demo/web`
-  why          `ekiden explain /demo/web` says it, and what to do
+  failed       this version's deployment; see `ekiden deployment show 12345678-9abc-8000-8000-000010000000` for diagnostics
+  recovery     `ekiden rollback /demo/web`
+  why          run `ekiden explain /demo/web` for the cause and a fix
 -- exit 0
 ");
     let alone = fake("failed").run("app show demo/web").await;
@@ -272,7 +272,7 @@ async fn app_add_rejects_empty_stdin() {
         "
 -- stderr
 error: stdin is empty
-  hint: an app is expected, in YAML or JSON: `ekiden init` writes one
+  hint: expected an app in YAML or JSON; create one with `ekiden init`
 -- exit 65
 ",
     );

@@ -90,8 +90,8 @@ ID               KIND  RUNNING  STATUS            VERSION
     check(&fake.run("group show none").await, "
 -- stderr
 error: Group '/none' does not exist
-  at: GET /v2/groups/none?embed=group.groups&embed=group.apps&embed=group.apps.counts&embed=group.apps.deployments&embed=group.pods of http://fake
-  hint: `ekiden group list` shows what there is
+  at: GET /v2/groups/none?embed=group.groups&embed=group.apps&embed=group.apps.counts&embed=group.apps.deployments&embed=group.pods on http://fake
+  hint: run `ekiden group list` to list them
 -- exit 66
 ");
 }
@@ -128,7 +128,7 @@ async fn groups_are_changed() {
 -- stderr
 error: the group has no id
   at: stdin
-  hint: a group looks like {"id": "/demo", "apps": […]}; --id names it too
+  hint: a group looks like {"id": "/demo", "apps": […]}; you can also pass --id
 -- exit 65
 "#,
     );
@@ -226,9 +226,9 @@ async fn removing_several_apps_requires_confirmation() {
         &ci.run("group remove /").await,
         "
 -- stderr
-error: Remove / removes 7 apps, and there is nobody to ask: nothing was done
+error: Remove / would remove 7 apps and needs confirmation; nothing was changed
   /pay/app-1, /pay/app-2, /pay/app-3, /pay/app-4, /pay/app-5 and 2 more
-  hint: `--removes 7` does it as long as there are so many, `--yes` in any case
+  hint: use `--expect-count 7` to confirm this number, or `--yes` to confirm any number
 -- exit 64
 ",
     );
@@ -236,7 +236,7 @@ error: Remove / removes 7 apps, and there is nobody to ask: nothing was done
         &ci.run("group remove / --removes 6 --yes").await,
         "
 -- stderr
-error: Remove / would remove 7 apps, not 6: nothing was done
+error: Remove / would remove 7 apps, not 6; nothing was changed
   /pay/app-1, /pay/app-2, /pay/app-3, /pay/app-4, /pay/app-5 and 2 more
 -- exit 6
 ",
@@ -246,8 +246,8 @@ error: Remove / would remove 7 apps, not 6: nothing was done
         &fake(2).run_as(&no, "group remove /").await,
         "
 -- stderr
-Remove /? It removes 2 apps with all instances: /pay/app-1, /pay/app-2. [y/N] error: nothing was done
-  hint: `--yes` asks no questions
+Remove /? This removes 2 apps and all their instances: /pay/app-1, /pay/app-2. [y/N] error: cancelled; nothing was changed
+  hint: use `--yes` to skip the prompt
 -- exit 130
 ",
     );
@@ -272,9 +272,9 @@ async fn update_that_omits_apps_requires_confirmation() {
         &fake.run_as(&file, "group update /pay").await,
         "
 -- stderr
-error: Update /pay removes 2 apps, and there is nobody to ask: nothing was done
+error: Update /pay would remove 2 apps and needs confirmation; nothing was changed
   /pay/a, /pay/b
-  hint: `--removes 2` does it as long as there are so many, `--yes` in any case
+  hint: use `--expect-count 2` to confirm this number, or `--yes` to confirm any number
 -- exit 64
 ",
     );
@@ -293,10 +293,10 @@ async fn a_group_under_deployment_is_locked() {
     );
     check(&fake.run("group remove /demo").await, "
 -- stderr
-error: locked by a deployment that is under way
-  at: DELETE /v2/groups/demo of http://fake
+error: locked by a running deployment
+  at: DELETE /v2/groups/demo on http://fake
   deployment 12345678-9abc-8000-8000-000010000000
-  hint: `ekiden deployment watch 12345678-9abc-8000-8000-000010000000` follows it, `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000` takes it back, --force takes over from it
+  hint: follow it with `ekiden deployment watch 12345678-9abc-8000-8000-000010000000`, roll it back with `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000`, or override it with --force
 -- exit 6
 ");
     let no = User { stdin: "n\n".to_owned(), ..User::at_terminal() };
@@ -304,8 +304,8 @@ error: locked by a deployment that is under way
         &fake.run_as(&no, "group scale /demo 0").await,
         "
 -- stderr
-Stop all instances of all apps in /demo? [y/N] error: nothing was done
-  hint: `--yes` asks no questions
+Stop all instances of all apps in /demo? [y/N] error: cancelled; nothing was changed
+  hint: use `--yes` to skip the prompt
 -- exit 130
 ",
     );

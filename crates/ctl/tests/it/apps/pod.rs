@@ -44,7 +44,7 @@ ID         STABLE  IMAGES           STATUS            VERSION
         &fake.run("pod list nothing").await,
         "
 -- stderr
-There are no pods. `ekiden pod add FILE` makes one.
+No pods. Create one with `ekiden pod add FILE`.
 -- exit 0
 ",
     );
@@ -58,8 +58,8 @@ There are no pods. `ekiden pod add FILE` makes one.
   network      container/bridge
   version      2026-11-21T05:19:52.000Z (5m ago)
   labels       team=demo
-  ended        12s ago: web: exit code 1\u{1b}[2J
-  why          `ekiden explain /demo/pod` says it, and what to do
+  exited       12s ago: web: exit code 1\u{1b}[2J
+  why          run `ekiden explain /demo/pod` for the cause and a fix
 
 ID            NODE  STATUS    SINCE  ADDRESS
 00000c000001  vm-1  Stable    5m     172.17.0.1
@@ -83,8 +83,8 @@ ID            NODE  STATUS    SINCE  ADDRESS
         "
 -- stderr
 error: Pod '/none' does not exist
-  at: GET /v2/pods/none of http://fake
-  hint: `ekiden pod list` shows what there is
+  at: GET /v2/pods/none on http://fake
+  hint: run `ekiden pod list` to list them
 -- exit 66
 ",
     );
@@ -104,7 +104,7 @@ INSTANCE      CONTAINER  NODE  PORTS  STATE    HEALTH     AGE
         &fake.run("pod status demo/off").await,
         "
 -- stderr
-It has no instances; `ekiden queue` says what it waits for, if it does.
+The pod has no instances. If it is waiting to launch, `ekiden queue` shows why.
 -- exit 0
 ",
     );
@@ -165,8 +165,8 @@ DELETE /v2/pods/demo/pod"#,
         &fake.run_as(&person, "pod update demo/pod").await,
         "
 -- stderr
-error: nothing to change was given
-  hint: write key=value, name a --file, or pipe JSON to stdin
+error: no changes given
+  hint: pass key=value or --file, or pipe JSON to stdin
 -- exit 64
 ",
     );
@@ -212,7 +212,7 @@ killed 1 instance
         "
 -- stderr
 error: /demo/pod has no instance `nobody`
-  hint: `ekiden pod show /demo/pod` shows what there is
+  hint: list its instances with `ekiden pod show /demo/pod`
 -- exit 66
 ",
     );
@@ -227,8 +227,8 @@ DELETE /v2/pods/demo/pod::instances?wipe=true ["demo_pod.marathon-12345678-9abc-
         &fake.run_as(&no, "pod kill demo/pod").await,
         "
 -- stderr
-Kill all instances of /demo/pod? [y/N] error: nothing was done
-  hint: `--yes` asks no questions
+Kill all instances of /demo/pod? [y/N] error: cancelled; nothing was changed
+  hint: use `--yes` to skip the prompt
 -- exit 130
 ",
     );

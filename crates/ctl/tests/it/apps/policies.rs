@@ -17,7 +17,7 @@ async fn sets_policy_from_flags_and_shows_usage() {
     let output = fake
         .run("policy set pay --registry registry.example --parameter none --no-root --instances 20 --mem 4096")
         .await;
-    check(&output, "-- stderr\n/pay  has a run policy\n-- exit 0\n");
+    check(&output, "-- stderr\n/pay  run policy set\n-- exit 0\n");
     let shown = fake.run("policy show pay").await;
     check(
         &shown,
@@ -25,7 +25,7 @@ async fn sets_policy_from_flags_and_shows_usage() {
 -- stdout
 registries    registry.example
 parameters    none
-root          nobody
+root          not allowed
 instances     3 of 20
 memory        768 of 4096 MiB
 -- exit 0
@@ -33,7 +33,7 @@ memory        768 of 4096 MiB
     );
     let list = fake.run("policy list").await;
     assert!(list.contains("/pay") && list.contains("instances: 3 of 20"), "{list}");
-    check(&fake.run("policy rm pay --yes").await, "-- stderr\n/pay  has no run policy any more\n-- exit 0\n");
+    check(&fake.run("policy rm pay --yes").await, "-- stderr\n/pay  run policy removed\n-- exit 0\n");
     check(
         &fake.changes().join("\n"),
         r#"

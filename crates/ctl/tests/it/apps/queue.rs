@@ -27,7 +27,7 @@ async fn queue_shows_reasons_and_suggestions() {
 APP        MISSING  SINCE  STATUS           RESTARTS
 /demo/web        2  5m     waiting: memory
 
-/demo/web  waiting: memory  since 5m
+/demo/web  waiting: memory  for 5m
   2 to launch; no eligible node: InsufficientMemory on 2; vm-2: 1024 MiB more
   vm-1: InsufficientMemory: needs 8192 MiB of memory, 3900 are free
   vm-2: InsufficientMemory: needs 8192 MiB of memory, 7168 are free
@@ -44,7 +44,7 @@ APP        MISSING  SINCE  STATUS           RESTARTS
         &fake.run("waiting").await,
         "
 -- stderr
-Nothing waits.
+Nothing is waiting.
 -- exit 0
 ",
     );
@@ -66,7 +66,7 @@ async fn queue_shows_crash_looping_app_during_retry() {
 APP          MISSING  SINCE  STATUS                      RESTARTS
 /demo/crash        0  5m     crash-looping: exit code 1  14
 
-/demo/crash  crash-looping: exit code 1  since 5m
+/demo/crash  crash-looping: exit code 1  for 5m
   restarts: 14
   last failure on vm-1: exited with code 1
 -- exit 0
@@ -95,7 +95,7 @@ async fn explain_accepts_any_kind_of_id() {
         &fake.run("explain vm-1").await,
         "
 -- stdout
-node vm-1  degraded  since 5m
+node vm-1  degraded  for 5m
   its agent reports that it cannot start containers
   next: ekiden orphan list
 -- exit 0
@@ -109,8 +109,8 @@ node vm-1  degraded  since 5m
         &fake.run("explain web").await,
         "
 -- stderr
-error: there is no app, pod, deployment, instance or node `web`
-  hint: `ekiden status` shows what there is
+error: no app, pod, deployment, instance or node named `web`
+  hint: run `ekiden status` for an overview
 -- exit 66
 ",
     );
@@ -118,8 +118,8 @@ error: there is no app, pod, deployment, instance or node `web`
         &fake.run("explain E9999").await,
         "
 -- stderr
-error: there is no error code E9999
-  hint: if a server has told it, this program is older: `ekiden version` shows both
+error: unknown error code E9999
+  hint: if a server returned it, this CLI is older than the server; compare them with `ekiden version`
 -- exit 66
 ",
     );
@@ -136,7 +136,7 @@ async fn resets_backoff() {
         &fake.run("delay reset demo/web").await,
         "
 -- stderr
-launches of /demo/web are tried at once
+reset the backoff of /demo/web
 -- exit 0
 ",
     );
@@ -151,7 +151,7 @@ launches of /demo/web are tried at once
   "changes": []
 }
 -- stderr
-launches of /demo/web are tried at once
+reset the backoff of /demo/web
 -- exit 0
 "#,
     );
@@ -160,8 +160,8 @@ launches of /demo/web are tried at once
         "
 -- stderr
 error: Application /demo/db not found in tasks queue.
-  at: DELETE /v2/queue/demo/db/delay of http://fake
-  hint: only what misses instances has a delay: `ekiden queue` shows it
+  at: DELETE /v2/queue/demo/db/delay on http://fake
+  hint: only apps and pods that are missing instances have a backoff; list them with `ekiden queue`
 -- exit 66
 ",
     );
@@ -203,9 +203,9 @@ APP        MISSING  SINCE  STATUS           RESTARTS
         &fake.run("marathon debug summary /demo/web").await,
         "
 -- stdout
-REASON                 DECLINED  ASKED
-UnfulfilledConstraint         1      2
-InsufficientMemory            1      1
+REASON                 DECLINED  EVALUATED
+UnfulfilledConstraint         1          2
+InsufficientMemory            1          1
 -- exit 0
 ",
     );
@@ -223,7 +223,7 @@ vm-2  UnfulfilledConstraint  hostname UNIQUE
         &fake.run("debug details /demo/fine").await,
         "
 -- stderr
-error: /demo/fine misses no instance
+error: /demo/fine is not missing any instances
 -- exit 66
 ",
     );

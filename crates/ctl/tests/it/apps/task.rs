@@ -67,8 +67,8 @@ killed 2 instances
         &fake.run("task kill nobody").await,
         "
 -- stderr
-error: there is no task `nobody`
-  hint: `ekiden task list` shows what there is
+error: task `nobody` not found
+  hint: list tasks with `ekiden task list`
 -- exit 66
 ",
     );

@@ -71,7 +71,7 @@ error: `sh<child` failed: exit status: 3
         &user.run("", "perf compare sh<parent sh<child").await,
         "
 -- stderr
-error: `sh<parent` tells a metric wrongly: `fast` is no value: write 12.5, or 3/1200 of failures
+error: `sh<parent` printed an invalid metric: invalid value `fast`: use a number such as 12.5, or failures per attempts such as 3/1200
   at: the warm-up
 -- exit 1
 ",
@@ -138,8 +138,8 @@ async fn rejects_invalid_metric_rules() {
         &user.run("", "perf compare sh<parent sh<child -q --metric p95,fail=20%").await,
         "
 -- stderr
-error: there is no metric `p95`
-  hint: there are wall-time, cpu-time, peak-memory
+error: unknown metric `p95`
+  hint: available metrics: wall-time, cpu-time, peak-memory
 -- exit 64
 ",
     );

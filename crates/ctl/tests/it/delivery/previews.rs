@@ -65,7 +65,7 @@ async fn swaps_extends_and_removes_preview() {
     check_started(&fake.run("preview swap 1423 pay/worker=w:2").await, "/previews/pr-1423/pay/api  updated");
     check(
         &fake.run("preview extend 1423 --ttl 24h").await,
-        "-- stderr\n/previews/pr-1423  is there until 2026-11-24T05:24:52.000Z\n-- exit 0\n",
+        "-- stderr\n/previews/pr-1423  expires at 2026-11-24T05:24:52.000Z\n-- exit 0\n",
     );
     check_started(&fake.run("preview down 1423").await, "/previews/pr-1423/pay/api  removed");
     let list = "
@@ -97,8 +97,8 @@ async fn preview_down_detects_pull_request_in_ci() {
         &fake.run("preview down").await,
         "
 -- stderr
-error: nobody knows which pull request it is
-  hint: name it, such as 1423
+error: cannot detect the pull request
+  hint: specify its number, such as 1423
 -- exit 64
 ",
     );
@@ -109,7 +109,7 @@ async fn missing_preview_can_be_removed_but_not_extended() {
     let gone = json!({ "message": "Environment '/previews/pr-1423' does not exist" });
     let fake = cluster().on(&format!("DELETE {PATH}"), 404, gone.clone()).on(&format!("GET {PATH}"), 404, gone);
     let fake = fake.on("GET /v3/environments", 200, json!({ "environments": [] }));
-    check(&fake.run("preview down 1423").await, "-- stderr\n/previews/pr-1423  is not there\n-- exit 0\n");
+    check(&fake.run("preview down 1423").await, "-- stderr\n/previews/pr-1423  does not exist\n-- exit 0\n");
     let extended = fake.run("preview extend 1423").await;
     assert!(extended.ends_with("-- exit 66\n") && fake.changes().len() == 1, "{extended}");
 }
@@ -119,7 +119,7 @@ async fn creates_and_removes_environment() {
     let path = "/v3/environments/sandbox/anna";
     let fake = cluster().on(&format!("PUT {path}"), 200, environment()).on(&format!("DELETE {path}"), 204, "");
     let made = fake.run("env create sandbox/anna --base staging --ttl 8h").await;
-    check(&made, "-- stderr\n/sandbox/anna  is an environment\n-- exit 0\n");
+    check(&made, "-- stderr\n/sandbox/anna  environment ready\n-- exit 0\n");
     check(&fake.run("env remove sandbox/anna --yes").await, "-- stderr\n/sandbox/anna  removed\n-- exit 0\n");
     check(&fake.changes().join("\n"), &format!("PUT {path} {{\"base\":\"/staging\",\"ttl\":\"8h\"}}\nDELETE {path}"));
 }

@@ -24,5 +24,5 @@ async fn diff_compares_releases_by_field() {
 -- exit 0
 ",
     );
-    check(&fake.run("release diff pay/1.4.0 pay/1.4.0").await, "-- stderr\nnothing differs\n-- exit 0\n");
+    check(&fake.run("release diff pay/1.4.0 pay/1.4.0").await, "-- stderr\nno differences\n-- exit 0\n");
 }

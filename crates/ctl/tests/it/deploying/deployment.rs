@@ -43,7 +43,7 @@ ID                                    STATUS     AGE  CHANGES
 12345678-9abc-8000-8000-000010000000  running  accepted 12s ago
 APP        ACTION   FROM            TO              NEW  OLD  DONE
 /demo/web  replace  11-21 05:19:52  11-21 05:24:40  1/3    2  no
-waits: /demo/web: 1 of its instances are starting
+waiting: /demo/web: 1 of its instances are starting
 -- exit 0
 ",
     );
@@ -54,7 +54,7 @@ waits: /demo/web: 1 of its instances are starting
 the-other
 -- stderr
 /demo/web  rolled back
-`ekiden deployment watch the-other` follows it
+follow it with `ekiden deployment watch the-other`
 -- exit 0
 ",
     );
@@ -62,7 +62,7 @@ the-other
         &fake.run(&format!("deployment stop {ID}")).await,
         "
 -- stderr
-deployment 12345678-9abc-8000-8000-000010000000 is cancelled; what it had done stays
+deployment 12345678-9abc-8000-8000-000010000000 cancelled; changes that it already made are kept
 -- exit 0
 ",
     );

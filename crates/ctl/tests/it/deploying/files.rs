@@ -49,8 +49,8 @@ async fn fails_without_an_app_file() {
         &user.run("", "deploy").await,
         "
 -- stderr
-error: no file is named, and there is no ekiden.yaml here
-  hint: `ekiden init` writes one
+error: no file given, and no ekiden.yaml in this directory
+  hint: create one with `ekiden init`
 -- exit 64
 ",
     );
@@ -68,7 +68,7 @@ error: unknown field `instnaces`
   at: a.yaml:3:1
      3 | instnaces: 3
        | ^^^^^^^^^ did you mean `instances`?
-  hint: `--lenient` goes on without what has no effect
+  hint: use `--lenient` to ignore fields that have no effect
 -- exit 65
 ",
         );
@@ -99,11 +99,11 @@ async fn server_side_errors_show_file_position() {
         &fake.run_as(&user, "deploy a.yaml c.json").await,
         "
 -- stderr
-error: something is wrong in a.yaml, c.json
+error: errors in a.yaml, c.json
   a.yaml:5:5: /cpus: exceeds the capacity of every node
      5 |     cpus: 99
        |     ^^^^
-  c.json:3:3: /cmd: a text is expected
+  c.json:3:3: /cmd: expected a string
      3 |   \"cmd\": \"x\"
        |   ^^^^^
 -- exit 65
@@ -150,14 +150,14 @@ async fn init_does_not_overwrite_app_file() {
     let (dir, user) = user(&[("Dockerfile", "FROM x\nEXPOSE 3000\nCMD [\"node\", \"a.js\"]\n")]);
     check(
         &user.run("", "init /demo/web --image ekiden-demo:1 --health /health").await,
-        "-- stderr\nekiden.yaml is written; `ekiden deploy --wait` makes it so\n-- exit 0\n",
+        "-- stderr\nwrote ekiden.yaml; deploy it with `ekiden deploy --wait`\n-- exit 0\n",
     );
     let text = fs::read_to_string(dir.path().join("ekiden.yaml")).unwrap();
     assert!(text.contains("ports: { http: 3000 }") && text.contains("# run: [\"node\", \"a.js\"]"), "{text}");
     check(&user.run("", "validate").await, "-- stderr\n✓ ekiden.yaml  1 app: /demo/web\n-- exit 0\n");
     check(
         &user.run("", "init").await,
-        "-- stderr\nerror: ekiden.yaml already exists\n  hint: `--force` writes over it\n-- exit 6\n",
+        "-- stderr\nerror: ekiden.yaml already exists\n  hint: use `--force` to overwrite it\n-- exit 6\n",
     );
     let printed = user.run("", "init web --file -").await;
     assert!(printed.starts_with("-- stdout\n# An Ekiden app file.") && printed.ends_with("-- exit 0\n"), "{printed}");

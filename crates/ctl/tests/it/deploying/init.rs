@@ -33,8 +33,8 @@ async fn imports_and_deploys_compose_file() {
         "
 -- stderr
 ! compose.yaml:5:13: services.web.ports.0: `PORT` is set to 8080, the first container port; Compose does not set it, and Ekiden would otherwise set it to the node's port
-✗ compose.yaml:6:5: services.web.privileged is left out: it gives the node away; where an operator allows `privileged`, `container: { docker: { privileged: true } }`
-ekiden.yaml is written, with 1 app; `ekiden deploy --wait` makes it so
+✗ compose.yaml:6:5: services.web.privileged was skipped: it gives full control of the node; if an operator allows `privileged`, set `container: { docker: { privileged: true } }`
+wrote ekiden.yaml with 1 app; deploy it with `ekiden deploy --wait`
 -- exit 0
 ",
     );
@@ -86,7 +86,7 @@ async fn template_is_created_once_and_updated_later() {
         &user.run("", "init --template worker hello --ci jenkins").await,
         "
 -- stderr
-7 files written; README.md says what each is for. To run it:
+wrote 7 files; README.md describes them. To run the app:
   cd hello && docker build --tag hello:1 . && ekiden deploy --wait
 -- exit 0
 ",
@@ -95,7 +95,7 @@ async fn template_is_created_once_and_updated_later() {
         &user.run("", "validate hello/ekiden.yaml").await,
         "-- stderr\n✓ hello/ekiden.yaml  1 app: /hello\n-- exit 0\n",
     );
-    check(&user.run("", "init --update hello").await, "-- stderr\nnothing in it is newer\n-- exit 0\n");
+    check(&user.run("", "init --update hello").await, "-- stderr\nalready up to date\n-- exit 0\n");
 
     // Simulate a project that an earlier release generated and the user has edited since.
     let file = |name: &str| dir.path().join("hello").join(name);
@@ -114,13 +114,13 @@ async fn template_is_created_once_and_updated_later() {
         &user.run("", "init --update hello --ci github").await,
         "
 -- stderr
-.github/workflows/deploy.yml  is brought to what is newer
-Dockerfile  is brought to what is newer
-Jenkinsfile  is removed: the template has it no more
-README.md  is brought to what is newer
-ekiden.yaml  has lines that both sides have changed
-error: ekiden.yaml is to be decided by you: both sides have changed the same lines
-  hint: look for `<<<<<<<`: yours stand first, below `=======` what is newer
+.github/workflows/deploy.yml  updated
+Dockerfile  updated
+Jenkinsfile  removed, because the template no longer has it
+README.md  updated
+ekiden.yaml  has conflicts
+error: ekiden.yaml is in conflict: you and the template changed the same lines
+  hint: resolve the `<<<<<<<` markers: your lines come first, and the template's follow `=======`
 -- exit 6
 ",
     );
@@ -131,7 +131,7 @@ error: ekiden.yaml is to be decided by you: both sides have changed the same lin
         text.contains("<<<<<<< ours\n    cpus: 2\n") && text.contains("=======\n    cpus: 0.1\n>>>>>>> theirs"),
         "{text}"
     );
-    check(&user.run("", "init --update hello").await, "-- stderr\nnothing in it is newer\n-- exit 0\n");
+    check(&user.run("", "init --update hello").await, "-- stderr\nalready up to date\n-- exit 0\n");
 
     let again = user.run("", "init --template backend hello").await;
     assert!(again.contains("nothing was written") && again.ends_with("-- exit 6\n"), "{again}");

@@ -57,8 +57,8 @@ async fn a_new_lock_needs_a_reason() {
         &FakeServer::new().on("POST /v3/locks", 422, violations).run("lock /pay").await,
         "
 -- stderr
-error: a lock needs a reason, for whoever meets it
-  hint: say it by --reason
+error: a new lock requires a reason
+  hint: use --reason
 -- exit 64
 ",
     );
@@ -72,7 +72,7 @@ async fn unlock_ignores_lock_on_parent() {
         "
 -- stderr
 error: /staging/api is not locked
-  hint: /staging is, by anna
+  hint: /staging is held by anna
 -- exit 66
 ",
     );
@@ -81,7 +81,7 @@ error: /staging/api is not locked
         "
 -- stderr
 error: /staging/api is not pinned
-  hint: `ekiden locks` shows what is
+  hint: list locks and pins with `ekiden locks`
 -- exit 66
 ",
     );
@@ -119,7 +119,7 @@ async fn exit_6_when_locked_by_another_user() {
             "
 -- stderr
 error: {message}
-  at: PUT /v2/apps/demo/web of http://fake
+  at: PUT /v2/apps/demo/web on http://fake
 -- exit 6
 "
         ),
@@ -169,7 +169,7 @@ async fn rollback_to_unknown_version_fails() {
             "
 -- stderr
 error: {message}
-  at: POST /v3/apps/demo/web/rollback of http://fake
+  at: POST /v3/apps/demo/web/rollback on http://fake
   hint: run `ekiden app versions ID` to list them
 -- exit 66
 "

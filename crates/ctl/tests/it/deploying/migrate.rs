@@ -79,7 +79,7 @@ async fn requires_confirmation_and_keeps_existing_apps() {
     let line = format!("migrate {} --suspended", marathon.url());
     let shown = "
 -- stdout
-/pay/api  create  no instance
+/pay/api  create  no instances
 /pay/web  unchanged
 /pay/side  create  pod with 0 instances
 /pay/old  differs  and is left unchanged; use --update to change it
@@ -127,15 +127,15 @@ async fn skips_and_reports_rejected_apps() {
         &cluster.run(&format!("migrate {}", marathon.url())).await,
         "
 -- stdout
-/a  create  no instance
-/d  create  no instance
-/c  not taken
+/a  create  no instances
+/d  create  no instances
+/c  rejected
   /role: unknown role 'prod'
-/b  not taken
+/b  rejected
   App '/b' uses the secret '/db', which does not exist
 -- stderr
-nothing was changed; `--yes` does it
-error: 2 are not taken, for the reasons above
+nothing was changed; use `--yes` to apply the plan
+error: 2 are not migrated, for the reasons above
   hint: fix the definitions in Marathon and try again, or export them with --to-dir and edit the files
 -- exit 65
 ",
@@ -175,7 +175,7 @@ async fn writes_one_group_to_files() {
         &output,
         "
 -- stderr
-not taken: /pay/odd.json: /executor: 'executor' is not supported: there are no executors: leave it empty, every app runs in a Docker container
+rejected: /pay/odd.json: /executor: 'executor' is not supported: there are no executors: leave it empty, since every app runs in a Docker container
 3 files written to out
 error: 1 is not migrated, for the reasons above
   hint: fix the definitions in Marathon and try again, or export them with --to-dir and edit the files

@@ -38,14 +38,14 @@ async fn plan_is_printed_saved_and_applied() {
         &fake.run_as(&user, "plan web.json --out saved --detailed-exit-code").await,
         "
 -- stdout
-/demo/web  update  4 launched, 2 at once: vm-1 ×2, vm-2 ×2; 4 end
+/demo/web  update  4 launched, 2 at a time: vm-1 ×2, vm-2 ×2; 4 stopped
   ~ container.docker.image web:1 → web:2
   ~ env.KEY
   ! no health check: a hung instance counts as healthy
 ! it would wait: /demo/web: 1 to launch; no eligible node
-! it would be refused now: locked by anna
+! it would currently be rejected: locked by anna
 -- stderr
-`ekiden deploy --plan saved` does exactly that, or nothing
+apply exactly this plan with `ekiden deploy --plan saved`
 -- exit 2
 ",
     );
