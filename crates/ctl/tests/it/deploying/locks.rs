@@ -142,12 +142,12 @@ async fn rollback_pins_by_default() {
         check_started(
             &fake.run(&format!("{command} /demo/web --reason returns-500")).await,
             &format!(
-                "/demo/web: back to version {V1}\n/demo/web  pinned to version {V1} by anna until `ekiden unpin \
+                "/demo/web: rolling back to version {V1}\n/demo/web  pinned to version {V1} by anna until `ekiden unpin \
                  /demo/web`\n/demo/web  rolled back"
             ),
         );
         let plain = fake.run(&format!("{command} /demo/web --to {V1} --no-pin --force")).await;
-        check_started(&plain, &format!("/demo/web: back to version {V1}\n/demo/web  rolled back"));
+        check_started(&plain, &format!("/demo/web: rolling back to version {V1}\n/demo/web  rolled back"));
         check(
             &fake.changes().join("\n"),
             &format!(
