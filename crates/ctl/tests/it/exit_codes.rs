@@ -38,7 +38,7 @@ fn cluster_with_update(states: Vec<Value>) -> FakeServer {
 #[tokio::test]
 async fn exit_0_when_the_deployment_succeeds() {
     let states = vec![
-        deployment("running", 0, 2, &["/demo/web: 1 of its instances are starting"]),
+        deployment("running", 0, 2, &["/demo/web: 1 of its instances is starting on vm-1"]),
         deployment("running", 1, 2, &[]),
         deployment("running", 3, 0, &[]),
         deployment("succeeded", 3, 0, &[]),

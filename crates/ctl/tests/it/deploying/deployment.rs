@@ -13,7 +13,7 @@ async fn lists_shows_rolls_back_and_cancels_deployments() {
         .on(
             &format!("GET /v3/deployments/{ID}"),
             200,
-            deployment("running", 1, 2, &["/demo/web: 1 of its instances are starting"]),
+            deployment("running", 1, 2, &["/demo/web: 1 of its instances is starting on vm-1"]),
         )
         .on(&format!("DELETE /v2/deployments/{ID}?force=true"), 202, "")
         .on(&format!("DELETE /v2/deployments/{ID}"), 200, json!({ "version": V2, "deploymentId": "the-other" }));
@@ -43,7 +43,7 @@ ID                                    STATUS     AGE  CHANGES
 12345678-9abc-8000-8000-000010000000  running  accepted 12s ago
 APP        ACTION   FROM            TO              NEW  OLD  DONE
 /demo/web  replace  11-21 05:19:52  11-21 05:24:40  1/3    2  no
-waiting: /demo/web: 1 of its instances are starting
+waiting: /demo/web: 1 of its instances is starting on vm-1
 -- exit 0
 ",
     );
