@@ -41,7 +41,7 @@ impl Check for Lifecycle {
                     return Err(format!("{node}: {name} was stopped without a stop command"));
                 }
                 DockerAction::Created(name, id) => {
-                    drop(self.containers.entry(*id).or_default().insert((*name).to_owned()))
+                    self.containers.entry(*id).or_default().insert((*name).to_owned());
                 }
                 DockerAction::Removed(name, id) => drop(self.containers.entry(*id).or_default().remove(*name)),
                 _ => {
