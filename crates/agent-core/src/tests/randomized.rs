@@ -37,7 +37,7 @@ impl FakeDocker {
         for output in &outputs {
             match output {
                 Output::Start { assignment } if self.is_disconnected => {
-                    drop(self.restarted.insert(assignment.instance))
+                    self.restarted.insert(assignment.instance);
                 }
                 Output::Reconnect { .. } => self.is_disconnected = true,
                 _ => {}

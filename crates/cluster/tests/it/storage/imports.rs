@@ -66,7 +66,7 @@ fn every_failure_returns_the_app_to_its_old_volumes() {
     let failures: [Failure; 5] = [
         (|it, new| it.report(new, ended(TerminationKind::NotStarted)), "exited with code 1", 0),
         (|it, new| it.report(new, ended(TerminationKind::Failed)), "exited with code 1", 1),
-        (|it, new| it.report(new, ObservedState::Removed), "container is gone", 1),
+        (|it, new| it.report(new, ObservedState::Removed), "container was removed outside Ekiden", 1),
         (|it, new| it.report(new, running(Health::Failed)), "health checks", 1),
         (|it, _| it.wait(300_000), "did not start in time", 1),
     ];
