@@ -117,7 +117,7 @@ impl PendingChanges {
             }
             Event::LockTaken { .. } | Event::LockEnded { .. } => self.locks = true,
             Event::NodeChanged { node } | Event::NodeTrustChanged { node } => {
-                drop(self.nodes.insert(node.id().clone()))
+                self.nodes.insert(node.id().clone());
             }
             Event::NodeRemoved { node } | Event::OrphansChanged { node } => drop(self.nodes.insert(node.clone())),
             Event::GroupChanged { .. }
