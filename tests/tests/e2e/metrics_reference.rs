@@ -40,7 +40,7 @@ fn metrics_page_is_up_to_date() {
     }
 }
 
-/// Scrapes a server with TLS, backups and an app, since each of those adds metrics.
+/// Scrapes a server with TLS, backups, an app and a peer, since each of those adds metrics.
 fn scrape_server() -> String {
     let scratch = Scratch::new();
     let [data, certificate, key, backups] =
@@ -64,13 +64,24 @@ fn scrape_server() -> String {
         String::from_utf8_lossy(&run(Tool::Curl.path(), &[&options, args].concat()).stdout).into_owned()
     };
     let app = r#"{"instances": 0, "container": {"docker": {"image": "sample"}}}"#;
-    eventually("the server exports an app's metrics", seconds(60), || {
-        server.check();
-        let created = curl("/v2/apps/sample", &["-X", "PUT", "-H", "Content-Type: application/json", "-d", app]);
-        let metrics = curl("/metrics/prometheus", &[]);
-        let is_complete = ["ekiden_app_status{", "ekiden_raft_members{"].iter().all(|it| metrics.contains(it));
-        if is_complete { Ok(metrics) } else { Err(created) }
-    })
+    let mut scrape_until = |name: &str| {
+        eventually(&format!("the server exports {name}"), seconds(60), || {
+            server.check();
+            let created = curl("/v2/apps/sample", &["-X", "PUT", "-H", "Content-Type: application/json", "-d", app]);
+            let metrics = curl("/metrics/prometheus", &[]);
+            if metrics.contains(name) { Ok(metrics) } else { Err(created) }
+        })
+    };
+    scrape_until("ekiden_app_status");
+
+    // A server exports the member counts only after the membership changes.
+    let second = scratch.path("second").display().to_string();
+    let join = stdout_of(ekiden(), &["server", "join-token", "server", "--data-dir", &data]);
+    stdout_of(ekiden(), &join.split_whitespace().skip(1).chain(["--data-dir", &second]).collect::<Vec<_>>());
+    let [listen, rpc_listen] = free_ports::<2>().map(|port| format!("127.0.0.1:{port}"));
+    let args = ["server", "--data-dir", &second, "--listen", &listen, "--rpc-listen", &rpc_listen];
+    let _second = Process::start("the second server", &ekiden(), &args, &scratch.path("second.log"));
+    scrape_until("ekiden_raft_members")
 }
 
 /// Renders Ekiden's metrics from the Prometheus text format, in which a metric's help, type and samples are adjacent.
