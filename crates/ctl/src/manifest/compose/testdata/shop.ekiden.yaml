@@ -55,7 +55,11 @@ apps:
 
   db:
     image: postgres:17
-    health: {command: pg_isready -U app, interval: 5s, timeout: 3s, max_failures: 10}
+    health:
+      command: pg_isready -U app
+      interval: 5s
+      timeout: 3s
+      max_failures: 10
     env:
       POSTGRES_USER: app
       POSTGRES_PASSWORD: {secret: db-password}
