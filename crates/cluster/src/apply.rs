@@ -21,6 +21,7 @@ mod services;
 mod start_failures;
 pub(crate) mod storage;
 mod stored_text;
+mod targets;
 mod tokens;
 
 pub use membership::orphans::MAX_ORPHANS;

@@ -6,6 +6,7 @@
 //! a staging path under `/run`, which it gives to Docker. A running container has the mount in its own namespace, so
 //! the staging mount is then removed. Leftovers of a crash are removed at the next start or reboot.
 
+use super::volumes::MountRequest;
 use super::volumes::{VolumeError, allowed_path, check_below};
 use model::{InstanceId, Plaintext};
 use rustix::fs::{CWD, FileType, Mode, OFlags, ResolveFlags, fstat, mkdirat, openat2};
@@ -23,17 +24,6 @@ const STAGING_ROOT: &str = "/run/ekiden/volumes";
 
 /// Attempts to open a path that changes while it is walked.
 const TRIES: u32 = 16;
-
-/// A host path or secret that a container mounts.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct MountRequest {
-    /// The path in the app definition: on the host for a volume, in the container for a secret.
-    pub(super) path: String,
-    /// The staging path that is passed to Docker.
-    pub(super) staging_path: PathBuf,
-    /// The file's content, for a secret.
-    pub(super) secret: Option<Plaintext>,
-}
 
 /// An agent's staging directory.
 #[derive(Clone, Debug)]

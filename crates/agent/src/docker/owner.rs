@@ -1,7 +1,7 @@
 //! Makes a container's user the owner of its secret files. Only the image may define that user.
 
-use super::bind_mounts::MountRequest;
 use super::spec::ContainerRequest;
+use super::volumes::MountRequest;
 use super::{Docker, Error, READ_DEADLINE, local_rejection};
 use bollard::query_parameters::{DownloadFromContainerOptions, InspectContainerOptions};
 use futures::StreamExt;

@@ -3,10 +3,11 @@
 //! The environment variables match Marathon's (`docs/reference/api-v2.md`). Memory is a hard limit. CPU is a share, so idle
 //! cores are available to any container and requests matter only under contention.
 
-use super::bind_mounts::{MountRequest, StagingDir};
+use super::bind_mounts::StagingDir;
 use super::log_limit::LogLimit;
 use super::names::member_name;
 use super::pause;
+use super::volumes::MountRequest;
 use super::volumes::{self, MountSet, VolumeError};
 use crate::dirs::Dirs;
 use agent_core::{SANDBOX, mount_point};

@@ -3,13 +3,23 @@
 //! The check applies to the resolved path, after following symlinks. `bind_mounts.rs` ensures that it cannot change
 //! before the mount.
 
-use super::bind_mounts::MountRequest;
 use agent_core::mount_point;
 use bollard::models::{
     HostConfig, Mount, MountType, MountVolumeOptions, MountVolumeOptionsDriverConfig as DriverConfig,
 };
 use model::{ExternalVolume, Plaintext, VolumeMode};
 use std::path::{Component, Path, PathBuf};
+
+/// A host path or secret that a container mounts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct MountRequest {
+    /// The path in the app definition: on the host for a volume, in the container for a secret.
+    pub(super) path: String,
+    /// The staging path that is passed to Docker.
+    pub(super) staging_path: PathBuf,
+    /// The file's content, for a secret.
+    pub(super) secret: Option<Plaintext>,
+}
 
 /// Never mounted, even if allowed: write access to these gives control of the node.
 const NEVER: &[&str] =

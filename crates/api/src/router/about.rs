@@ -11,8 +11,8 @@ use http::{HeaderValue, StatusCode, header};
 use wire::codes::Code;
 
 /// `GET /help`
-pub(crate) fn help() -> Response {
-    let mut response = Response::new(Body::from(openapi::help()));
+pub(crate) fn help(page: &'static str) -> Response {
+    let mut response = Response::new(Body::from(page));
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8"));
     let policy = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; base-uri 'none'";
@@ -21,8 +21,8 @@ pub(crate) fn help() -> Response {
 }
 
 /// `GET /v3/openapi.json`
-pub(crate) fn openapi() -> Response {
-    json_text(StatusCode::OK, openapi::document().to_vec())
+pub(crate) fn openapi(document: &str) -> Response {
+    json_text(StatusCode::OK, document.as_bytes().to_vec())
 }
 
 /// `GET /v3/errors/{code}`

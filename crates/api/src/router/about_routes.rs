@@ -11,10 +11,8 @@ pub(crate) const ROUTES: &[Route] = &[
     UI_PAGE.at("GET", "/ui"),
     UI_ASSET.at("GET", "/ui/assets/{asset}"),
     UI_PAGE.at("GET", "/ui/{page}"),
-    HELP.at("GET", "/help"),
     SCHEMA_APP.at("GET", "/v2/schemas/app"),
     SCHEMA_GROUP.at("GET", "/v2/schemas/group"),
-    OPEN_API.at("GET", "/v3/openapi.json"),
     ERROR_PAGE.at("GET", "/v3/errors/{code}"),
 ];
 
@@ -60,19 +58,6 @@ const UI_ASSET: Action = Action {
     },
 };
 
-const HELP: Action = Action {
-    endpoint: Endpoint::Help,
-    access: Access::Public,
-    handler: |_, _| Box::pin(async { Ok(about::help()) }),
-    describe: || {
-        endpoint_spec("Shows this list").local().response_with_content(
-            200,
-            "An HTML page.",
-            &[("text/html", Schema::Text)],
-        )
-    },
-};
-
 const SCHEMA_APP: Action = Action {
     endpoint: Endpoint::SchemaApp,
     access: Access::Public,
@@ -97,13 +82,6 @@ const SCHEMA_GROUP: Action = Action {
             Schema::Object,
         )
     },
-};
-
-const OPEN_API: Action = Action {
-    endpoint: Endpoint::OpenApi,
-    access: Access::Public,
-    handler: |_, _| Box::pin(async { Ok(about::openapi()) }),
-    describe: || endpoint_spec("Returns the OpenAPI document").local().responses(200, "OpenAPI 3.", Schema::Object),
 };
 
 const ERROR_PAGE: Action = Action {

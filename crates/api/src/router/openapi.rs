@@ -8,13 +8,11 @@ pub(crate) use wire::schemas::{app_schema, group_schema};
 use crate::route::Access;
 use crate::route::operation::{Operation, ResponseSpec};
 use crate::route::{Endpoint, Route};
-use crate::router::routes::ROUTES;
 use crate::transport::problem::PROBLEM;
 use crate::transport::request::is_v3;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::sync::LazyLock;
 use wire::schemas::{Schema, Schemas};
 use wire::user;
 use wire::v2::ErrorBody;
@@ -40,17 +38,12 @@ fn path_parameter(name: &str) -> (&'static str, &'static str) {
     }
 }
 
-/// Returns the OpenAPI document as JSON.
-pub(crate) fn document() -> &'static [u8] {
-    static DOCUMENT: LazyLock<Vec<u8>> = LazyLock::new(|| to_json().to_string().into_bytes());
-    &DOCUMENT
-}
-
-fn to_json() -> Value {
+/// Builds the OpenAPI document.
+pub(crate) fn document(routes: &[Route]) -> Value {
     let mut schemas = Schemas::new();
     let mut paths: BTreeMap<&str, Map<String, Value>> = BTreeMap::new();
     let mut names: BTreeMap<String, u32> = BTreeMap::new();
-    for route in &*ROUTES {
+    for route in routes {
         let count = names.entry(operation_id(route.action.endpoint)).or_default();
         *count += 1;
         let mut id = operation_id(route.action.endpoint);
@@ -189,32 +182,28 @@ fn tag(path: &str) -> &str {
 }
 
 /// Returns the HTML page that lists the routes.
-pub(crate) fn help() -> &'static str {
-    static HELP: LazyLock<String> = LazyLock::new(|| {
-        let mut rows = String::new();
-        for route in &*ROUTES {
-            let (method, path) = (route.method, escape(route.path));
-            let path =
-                if method == "GET" && !route.path.contains(['{', '*']) && route.action.endpoint != Endpoint::Events {
-                    format!("<a href=\"{path}\">{path}</a>")
-                } else {
-                    path
-                };
-            let what = escape((route.action.describe)().summary);
-            let _ = writeln!(rows, "<tr><td>{method}</td><td><code>{path}</code></td><td>{what}</td></tr>");
-        }
-        format!(
-            "<!DOCTYPE html>\n<html lang=\"en\">\n<head><meta charset=\"utf-8\"><title>Ekiden</title>\n<style>\nbody \
+pub(crate) fn help(routes: &[Route]) -> String {
+    let mut rows = String::new();
+    for route in routes {
+        let (method, path) = (route.method, escape(route.path));
+        let path = if method == "GET" && !route.path.contains(['{', '*']) && route.action.endpoint != Endpoint::Events {
+            format!("<a href=\"{path}\">{path}</a>")
+        } else {
+            path
+        };
+        let what = escape((route.action.describe)().summary);
+        let _ = writeln!(rows, "<tr><td>{method}</td><td><code>{path}</code></td><td>{what}</td></tr>");
+    }
+    format!(
+        "<!DOCTYPE html>\n<html lang=\"en\">\n<head><meta charset=\"utf-8\"><title>Ekiden</title>\n<style>\nbody \
              {{ font-family: sans-serif; margin: 2em; }}\ntable {{ border-collapse: collapse; }}\ntd \
              {{ padding: .2em 1em .2em 0; vertical-align: top; }}\n</style></head>\n<body>\n<h1>Ekiden \
              {}</h1>\n<p>The Marathon-compatible API is under <code>/v2</code> and the native API under \
              <code>/v3</code>. Machine-readable: <a href=\"/v3/openapi.json\">OpenAPI</a> and the JSON schemas of \
              <a href=\"/v2/schemas/app\">apps</a> and <a \
              href=\"/v2/schemas/group\">groups</a>.</p>\n<table>\n{rows}</table>\n</body>\n</html>\n",
-            env!("CARGO_PKG_VERSION")
-        )
-    });
-    &HELP
+        env!("CARGO_PKG_VERSION")
+    )
 }
 
 fn escape(text: &str) -> String {
@@ -224,11 +213,12 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::router::routes::ROUTES;
     use std::collections::BTreeSet;
 
     #[test]
     fn every_route_is_described_once() {
-        let document = to_json();
+        let document = document(&ROUTES);
         let mut ids = BTreeSet::new();
         for route in &*ROUTES {
             let operation = &document["paths"][route.path][route.method.to_lowercase()];
@@ -250,7 +240,7 @@ mod tests {
 
     #[test]
     fn history_filters_belong_to_deployment_list() {
-        let document = to_json();
+        let document = document(&ROUTES);
         let query = |path: &str| -> Vec<Value> {
             let parameters = document["paths"][path]["get"]["parameters"].as_array().unwrap();
             parameters.iter().filter(|it| it["in"] == "query").map(|it| it["name"].clone()).collect()
@@ -261,7 +251,7 @@ mod tests {
 
     #[test]
     fn pod_update_is_not_described_as_creating() {
-        let document = to_json();
+        let document = document(&ROUTES);
         let put = &document["paths"]["/v2/pods/{id}"]["put"];
         assert!(!put["summary"].as_str().unwrap().to_lowercase().contains("create"), "{put}");
         assert!(put["responses"].get("201").is_none() && put["responses"].get("404").is_some(), "{put}");
@@ -283,7 +273,7 @@ mod tests {
                 _ => {}
             }
         }
-        let document = to_json();
+        let document = document(&ROUTES);
         check(&document, &document);
         assert!(document["components"]["schemas"].as_object().unwrap().len() > 30);
     }

@@ -3,18 +3,21 @@
 //! App IDs contain slashes, so a general-purpose router does not fit. `{id}`, `{group}` and `{page}` match any number
 //! of segments, and the rest of the route is matched from the end.
 
-use super::about_routes;
-use crate::route::Route;
+use super::{about, about_routes, openapi};
+use crate::route::operation::endpoint_spec;
+use crate::route::{Access, Action, Endpoint, Route};
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Params;
 use crate::{apps, auth, delivery, deployments, nodes, observability, secrets, servers, storage};
 use http::Method;
 use std::sync::LazyLock;
+use wire::schemas::Schema;
 
 /// Every route. The first one that matches the path and the method wins, so order matters within a feature.
 pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
     [
         about_routes::ROUTES,
+        &[HELP.at("GET", "/help"), OPEN_API.at("GET", "/v3/openapi.json")],
         apps::routes::ROUTES,
         deployments::routes::ROUTES,
         nodes::routes::ROUTES,
@@ -27,6 +30,31 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
     ]
     .concat()
 });
+
+/// The OpenAPI document, as JSON.
+pub(crate) static OPENAPI_DOCUMENT: LazyLock<String> = LazyLock::new(|| openapi::document(&ROUTES).to_string());
+
+static HELP_PAGE: LazyLock<String> = LazyLock::new(|| openapi::help(&ROUTES));
+
+const HELP: Action = Action {
+    endpoint: Endpoint::Help,
+    access: Access::Public,
+    handler: |_, _| Box::pin(async { Ok(about::help(&HELP_PAGE)) }),
+    describe: || {
+        endpoint_spec("Shows this list").local().response_with_content(
+            200,
+            "An HTML page.",
+            &[("text/html", Schema::Text)],
+        )
+    },
+};
+
+const OPEN_API: Action = Action {
+    endpoint: Endpoint::OpenApi,
+    access: Access::Public,
+    handler: |_, _| Box::pin(async { Ok(about::openapi(&OPENAPI_DOCUMENT)) }),
+    describe: || endpoint_spec("Returns the OpenAPI document").local().responses(200, "OpenAPI 3.", Schema::Object),
+};
 
 /// Finds the route for a request.
 ///
@@ -122,7 +150,6 @@ fn match_parts(parts: &[&str], path: &[&str]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::route::Endpoint;
 
     fn endpoint(method: &str, path: &str) -> Result<(Endpoint, String, String), u16> {
         let segments = crate::transport::request::segments(path).unwrap();

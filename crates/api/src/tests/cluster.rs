@@ -247,7 +247,10 @@ async fn control_plane_errors_return_503() {
     let world = TestApi::new();
     for (failure, text) in [
         (SubmitError::Unavailable { why: "no quorum".to_owned() }, "the control plane is unavailable: no quorum"),
-        (SubmitError::Unknown { why: "timed out after 5 s".to_owned() }, "check whether it was applied before you retry"),
+        (
+            SubmitError::Unknown { why: "timed out after 5 s".to_owned() },
+            "check whether it was applied before you retry",
+        ),
         (SubmitError::NotLeader { leader: None }, "this server is not the leader"),
     ] {
         world.fake.set_failure(Some(failure));
@@ -341,5 +344,9 @@ async fn leaderless_server_is_live_but_not_ready() {
     assert_eq!(world.call("GET /ping", Value::Null).await.status, 200);
     let response = world.call("GET /ready", Value::Null).await;
     assert_eq!(response.status, 503);
-    assert!(response.json()["message"].as_str().unwrap().contains("this server knows of no leader"), "{}", response.text);
+    assert!(
+        response.json()["message"].as_str().unwrap().contains("this server knows of no leader"),
+        "{}",
+        response.text
+    );
 }

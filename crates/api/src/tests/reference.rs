@@ -1,7 +1,6 @@
 //! Generates the route tables of `docs/reference/api-v3.md` from the OpenAPI document and the routes' access rules.
 
 use crate::route::{Access, Route};
-use crate::router::openapi;
 use crate::router::routes::ROUTES;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -45,7 +44,7 @@ fn api_v3_page_is_up_to_date() {
 }
 
 fn sections() -> String {
-    let document: Value = serde_json::from_slice(openapi::document()).unwrap();
+    let document: Value = serde_json::from_str(&crate::router::routes::OPENAPI_DOCUMENT).unwrap();
     let mut by_tag: BTreeMap<&str, Vec<(&Route, &Value)>> = BTreeMap::new();
     for route in ROUTES.iter().filter(|it| it.path.starts_with("/v3/")) {
         let operation = &document["paths"][route.path][route.method.to_lowercase()];

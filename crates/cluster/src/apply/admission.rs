@@ -1,7 +1,7 @@
 //! Admission checks for paths, volumes and expected versions.
 
 use super::Applier;
-use super::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use crate::command::{Expect, Rejected};
 use crate::state::external_volumes::exclusive;
 use model::{AppId, AppSpec, PathId, Volume};

@@ -1,7 +1,7 @@
 //! Creates, suspends and removes environments, and resolves the service addresses that definitions reference.
 
 use super::Applier;
-use super::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use crate::command::{DeployCommand, Rejected};
 use crate::event::Event;
 use crate::state::environments::Changed;

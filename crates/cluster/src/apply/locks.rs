@@ -4,7 +4,7 @@
 //! recovers from failures. `docs/how-to/locks.md` lists the effect on each command.
 
 use super::Applier;
-use super::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use crate::command::{LockConflict, Principal, Rejected};
 use crate::event::Event;
 use model::{

@@ -1,7 +1,7 @@
 //! Sets run policies and enforces them on deployments.
 
 use super::Applier;
-use super::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use crate::command::{PolicyViolation, Rejected};
 use crate::event::Event;
 use model::{AppId, PathId, QuotaUsage, RUN_POLICIES_MAX, RunPolicy};

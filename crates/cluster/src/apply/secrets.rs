@@ -1,7 +1,7 @@
 //! Sets and removes secrets.
 
 use super::Applier;
-use super::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use crate::command::{Principal, Rejected};
 use crate::event::Event;
 use crate::state::format_version::PROJECT_PREVIEWS;

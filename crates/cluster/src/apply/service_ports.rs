@@ -1,7 +1,7 @@
 //! Allocates and reference-counts service ports.
 
 use super::Applier;
-use super::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::State;
 use imbl::OrdMap;

@@ -1,7 +1,7 @@
 //! Detects apps that share a Consul service name, which would mix their traffic.
 
 use super::Applier;
-use super::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use crate::command::{Rejected, SharedService};
 use model::AppId;
 use model::catalog::service_names;

@@ -21,15 +21,17 @@ mod expand;
 mod names;
 mod ports;
 mod release;
+mod report;
 mod schema;
 mod shorten;
 mod tree;
 mod units;
 
-pub(crate) use diagnostic::{Diagnostic, diagnostics_error};
+pub(crate) use diagnostic::Diagnostic;
 pub(crate) use document::{App, Overrides, has_environments, project_of, set_image};
 pub(crate) use expand::{SCHEDULE, is_job};
 pub(crate) use names::all as names;
+pub(crate) use report::diagnostics_error;
 pub(crate) use schema::schema;
 pub(crate) use shorten::{in_order, shorten, size, time, to_yaml};
 pub(crate) use tree::{Data, Field, Node, Position, parse};

@@ -206,7 +206,7 @@ fn project_name(root: &Node, around: &ImportContext<'_>, get: Lookup<'_>, budget
         around.name.map(str::to_owned),
         get(PROJECT_NAME).map(|it| it.value),
         in_file.map(|it| it.text),
-        mounts::normalize_path(around.dir).file_name().map(|it| it.to_string_lossy().into_owned()),
+        forms::normalize_path(around.dir).file_name().map(|it| it.to_string_lossy().into_owned()),
     ];
     names.into_iter().flatten().find(|it| !it.is_empty()).unwrap_or_default()
 }
@@ -264,7 +264,10 @@ fn check_top_level(root: &Node, log: &mut ImportLog) {
                             log.skipped(it.at, "create the volume on each node first, with `docker volume create`");
                         }
                         _ => {
-                            log.differs(it.at, "the volume starts empty; copy the data from the existing Docker volume")
+                            log.differs(
+                                it.at,
+                                "the volume starts empty; copy the data from the existing Docker volume",
+                            );
                         }
                     }
                 }

@@ -340,7 +340,10 @@ async fn port_rules_depend_on_network_mode() {
     }
     let mut body = pod("/b", 0);
     body["networks"] = json!([{ "mode": "container/bridge" }, { "mode": "host" }]);
-    assert_eq!(validation_errors(&world, body).await, ["/networks: must be one network: multiple networks are not supported"]);
+    assert_eq!(
+        validation_errors(&world, body).await,
+        ["/networks: must be one network: multiple networks are not supported"]
+    );
     let mut body = pod("/b", 0);
     body["containers"][1]["endpoints"] = json!([{ "name": "other", "containerPort": 80, "hostPort": 0 }]);
     assert_eq!(

@@ -200,7 +200,10 @@ async fn creates_lists_and_revokes_tokens() {
     assert!(by.contains("\"ci\"") || by.contains("ci "), "{by}");
     let response = world.send("POST /v2/apps", &as_ci, app("/payroll/api", 1).to_string()).await;
     assert_eq!(response.status, 403);
-    assert_eq!(response.json()["message"], "'ci' has the role deployer on '/pay', which does not include '/payroll/api'");
+    assert_eq!(
+        response.json()["message"],
+        "'ci' has the role deployer on '/pay', which does not include '/payroll/api'"
+    );
 
     assert_eq!(world.send("DELETE /v3/tokens/ci", &as_root, "").await.status, 204);
     assert_eq!(world.send("GET /v2/apps", &as_ci, "").await.status, 401);

@@ -49,7 +49,8 @@ async fn lock_lifecycle() {
     let refused = send_as(&world, "ben", "PUT /v2/apps/pay/api?force=true", scaled.clone()).await;
     assert_eq!(refused.status, 409);
     let message = refused.json()["message"].as_str().unwrap().to_owned();
-    for part in ["'/pay/api' is locked by anna since", "as part of '/pay'", "load test (https://issues/1423)", "--break"]
+    for part in
+        ["'/pay/api' is locked by anna since", "as part of '/pay'", "load test (https://issues/1423)", "--break"]
     {
         assert!(message.contains(part), "{message}");
     }

@@ -90,11 +90,7 @@ async fn rejects_invalid_containers() {
             "/container/docker/parameters(0)",
             "must be 'true' or 'false'",
         ),
-        (
-            docker(&json!({ "network": "BRIDGE" })),
-            "/container/docker/network",
-            "cannot be combined with 'networks'",
-        ),
+        (docker(&json!({ "network": "BRIDGE" })), "/container/docker/network", "cannot be combined with 'networks'"),
         (docker(&json!({ "network": "VLAN" })), "/container/docker/network", "must be one of HOST, BRIDGE, USER, NONE"),
         (
             with("/container/linuxInfo", json!({ "seccomp": { "unconfined": true } })),
@@ -362,7 +358,11 @@ async fn rejects_other_invalid_fields() {
     let table: Vec<(Value, &str, &str)> = vec![
         (file(json!({})), "/fetch(0)/uri", "error.path.missing"),
         (file(json!({ "uri": "" })), "/fetch(0)/uri", "must be 1 to 1024 bytes long"),
-        (file(json!({ "uri": format!("http://{}", "x".repeat(1024)) })), "/fetch(0)/uri", "must be 1 to 1024 bytes long"),
+        (
+            file(json!({ "uri": format!("http://{}", "x".repeat(1024)) })),
+            "/fetch(0)/uri",
+            "must be 1 to 1024 bytes long",
+        ),
         (file(json!({ "uri": "ftp://x/y" })), "/fetch(0)/uri", "must start with 'http://'"),
         (file(json!({ "uri": "/etc/x.tgz" })), "/fetch(0)/uri", "must start with 'http://'"),
         (file(json!({ "uri": "file://x" })), "/fetch(0)/uri", "must be an absolute path on the node"),

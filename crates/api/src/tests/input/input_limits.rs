@@ -143,7 +143,7 @@ type Pointers = Vec<(Kind, String)>;
 
 /// Returns all lists and all maps.
 fn lists_and_maps() -> (Pointers, Pointers) {
-    let document: Value = serde_json::from_slice(crate::router::openapi::document()).unwrap();
+    let document: Value = serde_json::from_str(&crate::router::routes::OPENAPI_DOCUMENT).unwrap();
     let (mut all_lists, mut all_maps) = (Vec::new(), Vec::new());
     for (kind, name) in [(Kind::App, "AppDefinition"), (Kind::Pod, "PodDefinition")] {
         let (mut lists, mut maps) = (Vec::new(), Vec::new());
@@ -263,7 +263,10 @@ fn every_list_and_map_has_reported_limit() {
     for (kind, pointer) in &maps {
         let fields: Map<String, Value> = (0..=ENTRIES_MAX).map(|n| (format!("n{n}"), json!("x"))).collect();
         let problems = validate(*kind, &with(*kind, pointer, fields.into())).join("\n");
-        assert!(problems.contains("is too long: 1025 entries, but the limit is 1024"), "{kind:?} {pointer}: {problems}");
+        assert!(
+            problems.contains("is too long: 1025 entries, but the limit is 1024"),
+            "{kind:?} {pointer}: {problems}"
+        );
     }
     for (kind, n) in [(Kind::Updates, APPS_MAX + 1), (Kind::InstanceIds, 50_001)] {
         let problems = validate(kind, &vec![json!("x"); n].into_iter().collect::<Value>().to_string());
@@ -277,7 +280,7 @@ fn every_list_and_map_has_reported_limit() {
 
 #[test]
 fn every_string_has_reported_limit() {
-    let document: Value = serde_json::from_slice(crate::router::openapi::document()).unwrap();
+    let document: Value = serde_json::from_str(&crate::router::routes::OPENAPI_DOCUMENT).unwrap();
     let long = "x".repeat(200_000);
     for (kind, name) in [(Kind::App, "AppDefinition"), (Kind::Pod, "PodDefinition")] {
         let mut texts = Vec::new();
@@ -295,7 +298,10 @@ fn every_string_has_reported_limit() {
             let words = ["too long", "must be", "must have", "not supported", "is not an image"];
             let is_reported = problems.iter().any(|it| words.iter().any(|word| it.contains(word)));
             // A field that is ignored here must not be stored either.
-            assert!(is_reported || stored_bytes(kind, &document.to_string()) < 4096, "{kind:?} {pointer}: {problems:?}");
+            assert!(
+                is_reported || stored_bytes(kind, &document.to_string()) < 4096,
+                "{kind:?} {pointer}: {problems:?}"
+            );
             assert!(problems.iter().all(|it| it.len() < 4096), "{pointer}: error messages are short");
         }
     }

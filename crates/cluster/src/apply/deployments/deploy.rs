@@ -2,7 +2,7 @@
 
 use super::versions::held_at;
 use crate::apply::Applier;
-use crate::apply::job_runs::job_plan::JobPlan;
+use crate::apply::targets::{Target, Targets};
 use crate::command::{DeploymentOptions, Expect, Rejected, Scaling};
 use crate::event::Event;
 use crate::state::format_version::{GROUP_ROLLBACKS, PHASE_TIMINGS};
@@ -19,68 +19,6 @@ pub const DEADLINE_LABEL: &str = "EKIDEN_DEPLOYMENT_DEADLINE";
 
 /// The app label that sets whether failed deployments are rolled back: `true` or `false`.
 pub const ROLLBACK_LABEL: &str = "EKIDEN_DEPLOYMENT_ROLLBACK";
-
-/// A deployment's target for one app.
-pub(crate) enum Target {
-    /// A new definition. Instances are kept if they have the given run version or, without one, an equal run spec.
-    Spec(Box<AppSpec>, Option<Version>),
-    /// The same definition with another instance count.
-    Scaled(AppId, u32),
-    /// The same definition with new instances.
-    Restart(AppId),
-    /// Remove the app.
-    Removed(AppId),
-}
-
-impl Target {
-    pub(crate) fn app(&self) -> &AppId {
-        match self {
-            Self::Spec(spec, _) => &spec.id,
-            Self::Scaled(app, _) | Self::Restart(app) | Self::Removed(app) => app,
-        }
-    }
-
-    /// Returns the new definition, if the target has one.
-    pub(crate) fn spec(&self) -> Option<&AppSpec> {
-        if let Self::Spec(spec, _) = self { Some(spec) } else { None }
-    }
-
-    /// Returns whether the app's names, volumes, ports and dependencies stay unchanged.
-    pub(crate) const fn keeps_definition(&self) -> bool {
-        matches!(self, Self::Scaled(..) | Self::Restart(_))
-    }
-}
-
-/// A deployment's targets for apps and groups.
-#[derive(Default)]
-pub(crate) struct Targets {
-    pub(crate) apps: Vec<Target>,
-    /// `None` removes the group.
-    pub(crate) groups: Vec<(PathId, Option<GroupSpec>)>,
-    /// This undoes another deployment, and is not rolled back if it fails too.
-    pub(crate) undo: bool,
-    /// The deployment succeeds only when all apps reach their desired state, including unchanged ones.
-    pub(crate) is_deploy_request: bool,
-    pub(crate) terms: DeploymentOptions,
-    /// The app is pinned again, so its existing pin does not block the change.
-    pub(crate) repins: bool,
-    /// This restores earlier definitions, so jobs that already succeeded for them do not run again.
-    pub(crate) is_rollback: bool,
-    pub(crate) jobs: JobPlan,
-}
-
-impl Targets {
-    pub(crate) fn of(apps: Vec<Target>) -> Self {
-        Self { apps, ..Self::default() }
-    }
-
-    /// Adds targets, replacing existing ones for the same apps.
-    pub(crate) fn replace(&mut self, targets: Vec<Target>) {
-        let targets: BTreeMap<AppId, Target> = targets.into_iter().map(|it| (it.app().clone(), it)).collect();
-        self.apps.retain(|it| !targets.contains_key(it.app()));
-        self.apps.extend(targets.into_values());
-    }
-}
 
 /// Work that a deployment inherits from those it supersedes.
 #[derive(Default)]

@@ -4,8 +4,8 @@
 //! definition is unchanged but that are not running as desired. A request that matches a deployment in progress returns
 //! that deployment.
 
-use super::deploy::{Target, Targets};
 use crate::apply::Applier;
+use crate::apply::targets::{Target, Targets};
 use crate::command::{DeployCommand, Rejected};
 use crate::scheduling::rollout;
 use crate::state::State;

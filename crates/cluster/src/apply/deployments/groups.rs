@@ -1,7 +1,7 @@
-//! Groups: put, scaled, restored, removed. Each is a change of the apps inside, in one deployment.
+//! Updates, scales, restores and removes groups. Each command changes the apps of the group in one deployment.
 
-use super::deploy::{Target, Targets};
 use crate::apply::Applier;
+use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::SINGLE_INSTANCE_JOBS;
 use model::{AppId, AppSpec, GroupSpec, GroupUpdate, PathId, Version};

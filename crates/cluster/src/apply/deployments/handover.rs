@@ -3,8 +3,8 @@
 //! A deployment whose new instances are all healthy only waits out `min_live`. It hands its apps to the next change and
 //! keeps observing those instances until the time is up, so that a client that waits for it still learns of a crash.
 
-use super::deploy::Targets;
 use crate::apply::Applier;
+use crate::apply::targets::Targets;
 use crate::scheduling::rollout;
 use crate::state::format_version::HANDOVERS;
 use model::{ClusterTime, Deployment, DeploymentId, Instance, Outcome};

@@ -1,7 +1,8 @@
 //! Rolls back and cancels deployments.
 
-use super::deploy::{Inherited, Target, Targets};
+use super::deploy::Inherited;
 use crate::apply::Applier;
+use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use model::{App, Deployment, DeploymentId, Outcome, PathId};
 use std::sync::Arc;

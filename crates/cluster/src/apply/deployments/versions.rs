@@ -1,7 +1,7 @@
 //! Creates app versions, matches them to running instances and prunes old ones.
 
-use super::deploy::Target;
 use crate::apply::Applier;
+use crate::apply::targets::Target;
 use crate::event::Event;
 use crate::state::format_version::{GROUP_ROLLBACKS, JOB_GATES};
 use imbl::{OrdMap, OrdSet};

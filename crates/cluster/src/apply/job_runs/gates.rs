@@ -1,7 +1,7 @@
 //! Blocks and unblocks versions of apps that wait for jobs. `job_plan` decides which apps wait.
 
 use crate::apply::Applier;
-use crate::apply::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use model::{AppId, AppSpec, AppVersion, Run, VersionFailure};
 use std::collections::BTreeSet;
 use std::sync::Arc;

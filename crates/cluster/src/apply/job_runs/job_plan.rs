@@ -4,34 +4,12 @@
 //! unscheduled jobs in the deployment that it depends on. `gates` enforces the result.
 
 use crate::apply::Applier;
-use crate::apply::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{JobPlan, Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::JOB_GATES;
 use crate::state::layers;
 use model::{App, AppId, AppSpec, ReleaseCommand};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The jobs of one deployment.
-#[derive(Debug, Default)]
-pub(crate) struct JobPlan {
-    /// For every job in the deployment, whether the deployment runs it.
-    pub(crate) runs: BTreeMap<AppId, bool>,
-    /// For every app whose new version is blocked, the jobs that it waits for.
-    pub(crate) awaited: BTreeMap<AppId, BTreeSet<AppId>>,
-    /// Jobs and apps that the request did not ask to change, and that must not run a job as a side effect.
-    pub(crate) incidental: BTreeSet<AppId>,
-}
-
-impl JobPlan {
-    fn is_run(&self, job: &AppId) -> bool {
-        self.runs.get(job) == Some(&true)
-    }
-
-    /// Whether the deployment runs every job that `app` waits for, and so is expected to start the app's new version.
-    pub(crate) fn unblocks(&self, app: &AppId) -> bool {
-        self.awaited.get(app).is_some_and(|jobs| jobs.iter().all(|it| self.is_run(it)))
-    }
-}
 
 impl Applier<'_> {
     /// Fills in [`Targets::jobs`], and adds the jobs that have to run again.

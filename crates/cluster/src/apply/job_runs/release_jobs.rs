@@ -1,7 +1,7 @@
 //! Keeps each app's `APP-release` job in step with the app.
 
 use crate::apply::Applier;
-use crate::apply::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::JOB_GATES;
 use model::{AppId, AppSpec, ReleaseCommand};

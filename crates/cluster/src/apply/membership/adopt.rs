@@ -4,8 +4,8 @@
 //! backup thus catches up with the running containers.
 
 use crate::apply::Applier;
-use crate::apply::deployments::deploy::{Target, Targets};
 use crate::apply::execute::Allocation;
+use crate::apply::targets::{Target, Targets};
 use crate::command::{Adoption, DeploymentOptions, OrphanToAdopt, Rejected};
 use model::pattern::Patterns;
 use model::protocol::ObservedState;

@@ -1,7 +1,7 @@
 //! Restoring volumes: retained or spare volumes become an app's active ones.
 
 use crate::apply::Applier;
-use crate::apply::deployments::deploy::{Target, Targets};
+use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use model::{App, AppId, AppSpec, Deployment, InstanceId, NodeId, PathId, Reservation, RetentionReason, VolumeRole};
 use std::collections::{BTreeMap, BTreeSet};

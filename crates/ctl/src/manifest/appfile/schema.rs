@@ -110,7 +110,8 @@ fn object(table: &[KeyDoc], of: &dyn Fn(&str) -> Value) -> Value {
     };
     let fields: Map<String, Value> = table.iter().map(described).collect();
     // Editors accept a former name that is given as a pattern, but do not suggest it.
-    let former = names::ALIASES.iter().filter(|it| fields.contains_key(it.1)).map(|it| (format!("^{}$", it.2), of(it.1)));
+    let former =
+        names::ALIASES.iter().filter(|it| fields.contains_key(it.1)).map(|it| (format!("^{}$", it.2), of(it.1)));
     let patterns: Map<String, Value> = [("^x-".to_owned(), json!({}))].into_iter().chain(former).collect();
     json!({ "type": "object", "properties": fields, "patternProperties": patterns, "additionalProperties": false })
 }

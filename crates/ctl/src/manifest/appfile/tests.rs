@@ -167,7 +167,9 @@ fn former_keys_are_equivalent() {
     for (form, new, old) in names::ALIASES {
         let required = if form == "health" { "command: x, " } else { "" };
         let file = |defaults: &str, keys: &str| {
-            format!("defaults: {{ {form}: {{ {defaults} }} }}\napps: {{ a: {{ cmd: x, {form}: {{ {required}{keys} }} }} }}")
+            format!(
+                "defaults: {{ {form}: {{ {defaults} }} }}\napps: {{ a: {{ cmd: x, {form}: {{ {required}{keys} }} }} }}"
+            )
         };
         let expand = |defaults: &str, keys: &str| apps(&file(defaults, keys), &Overrides::default());
         let expect = expand("", &format!("{new}: 30"));
@@ -195,7 +197,10 @@ fn image_option_overrides_file() {
     assert_eq!([&two[0], &two[1]].map(|it| &it["container"]["docker"]["image"]), ["x:2", "y:2"]);
     assert_eq!(apps("{\"id\": \"a\"}", &images(&[(None, "x")]))[0]["container"]["docker"]["image"], "x");
     for (requested, expect) in [
-        (images(&[(None, "x")]), "f: the image x is ambiguous: the file has 2 apps; write `--image APP=x`; the apps are /a, /b"),
+        (
+            images(&[(None, "x")]),
+            "f: the image x is ambiguous: the file has 2 apps; write `--image APP=x`; the apps are /a, /b",
+        ),
         (
             images(&[(Some("c"), "x")]),
             "f: no app named `c` for the image x; write `--image APP=x`; the apps are /a, /b",

@@ -3,6 +3,7 @@
 mod limits;
 
 use super::diagnostic::Diagnostic;
+pub(crate) use super::diagnostic::Position;
 use super::names;
 use crate::text::input::{self, MAX_DEPTH, MAX_VALUES};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
@@ -11,15 +12,6 @@ use serde_saphyr::{Location, Spanned};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
-
-/// A source position. Lines and columns count characters from 1, and 0 means unknown.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Position {
-    pub(crate) line: usize,
-    pub(crate) column: usize,
-    /// The length in characters on that line, if known.
-    pub(crate) length: usize,
-}
 
 /// A value and its position.
 #[derive(Clone, Debug, PartialEq)]

@@ -212,7 +212,10 @@ impl AppBuilder<'_> {
                 },
                 ("delay", _) if seconds(&key.node) == Some(0) => {}
                 ("delay", _) => {
-                    self.log.differs(key.at, "the update continues once the new instances have been up for `minHealthyTime`");
+                    self.log.differs(
+                        key.at,
+                        "the update continues once the new instances have been up for `minHealthyTime`",
+                    );
                 }
                 _ => self.invalid_value(key),
             }

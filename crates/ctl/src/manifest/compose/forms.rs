@@ -3,6 +3,7 @@
 use crate::manifest::appfile::{self, Data, Field, Node};
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 /// Returns a value or a list of values as a list.
@@ -127,6 +128,19 @@ pub(super) fn is_true(node: &Node) -> bool {
 pub(super) fn name(text: &str) -> String {
     let words = text.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
     words.map(str::to_ascii_lowercase).collect::<Vec<_>>().join("-")
+}
+
+/// Removes `.` and `..` from a path without accessing the file system.
+pub(super) fn normalize_path(path: &Path) -> PathBuf {
+    let mut plain = PathBuf::new();
+    for it in path.components() {
+        match it {
+            Component::CurDir => {}
+            Component::ParentDir => drop(plain.pop()),
+            it => plain.push(it),
+        }
+    }
+    plain
 }
 
 #[cfg(test)]

@@ -1,17 +1,13 @@
 //! Converts mounts: volumes, bind mounts, and Compose secrets and configs.
 
-use super::forms::{is_true, items, list, name};
+use super::forms::{is_true, items, list, name, normalize_path};
 use super::secrets::SecretSource;
-use super::service::AppBuilder;
+use super::service::{AppBuilder, DOCKER_SOCKET_WARNING};
 use super::variables::Definitions;
 use crate::manifest::appfile::{Field, Node, Position};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path, PathBuf};
-
-/// The reason for not importing a mount of the Docker socket.
-pub(super) const DOCKER_SOCKET_WARNING: &str = "access to the Docker socket gives full control of the host; run this service outside Ekiden, or inspect \
-         containers with `ekiden status` and `ekiden logs`";
+use std::path::Path;
 
 /// A mount in short or long syntax.
 struct Mount {
@@ -214,17 +210,4 @@ pub(super) fn volume_users<'a>(services: &[(&'a Field, Node)]) -> BTreeMap<Strin
         }
     }
     users
-}
-
-/// Removes `.` and `..` from a path without accessing the file system.
-pub(super) fn normalize_path(path: &Path) -> PathBuf {
-    let mut plain = PathBuf::new();
-    for it in path.components() {
-        match it {
-            Component::CurDir => {}
-            Component::ParentDir => drop(plain.pop()),
-            it => plain.push(it),
-        }
-    }
-    plain
 }

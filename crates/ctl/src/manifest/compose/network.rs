@@ -236,7 +236,9 @@ impl AppBuilder<'_> {
                 "interval" => ("interval", self.health_time(key)),
                 "timeout" => ("timeout", self.health_time(key)),
                 "start_period" => ("grace", self.health_time(key)),
-                "retries" => ("max_failures", key.node.as_written().and_then(|it| it.parse::<u64>().ok()).map(Value::from)),
+                "retries" => {
+                    ("max_failures", key.node.as_written().and_then(|it| it.parse::<u64>().ok()).map(Value::from))
+                }
                 "start_interval" => {
                     self.log.differs(
                         key.at,

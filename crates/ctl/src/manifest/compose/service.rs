@@ -2,9 +2,9 @@
 
 use super::ImportContext;
 use super::budget::Budget;
+use super::forms::normalize_path;
 use super::forms::{amount, boolean, duration, hosts, is_true, items, name, pairs, seconds, texts};
 use super::log::ImportLog;
-use super::mounts::{DOCKER_SOCKET_WARNING, normalize_path};
 use super::secrets::Secrets;
 use super::variables::{Lookup, Variable};
 use super::yaml::Annotations;
@@ -14,6 +14,10 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use wire::definition::nearest;
+
+/// The reason for not importing a mount of the Docker socket.
+pub(super) const DOCKER_SOCKET_WARNING: &str = "access to the Docker socket gives full control of the host; run this service outside Ekiden, or inspect \
+         containers with `ekiden status` and `ekiden logs`";
 
 /// State shared by all services of a file.
 pub(super) struct Project<'a> {
@@ -213,7 +217,7 @@ impl<'a> AppBuilder<'a> {
             "command" | "entrypoint" | "environment" | "env_file" | "ports" | "expose" | "networks"
             | "network_mode" | "hostname" => {}
             "healthcheck" if self.is_job() => {
-                self.log.differs(key.at, "jobs have no health check; exit code 0 means success")
+                self.log.differs(key.at, "jobs have no health check; exit code 0 means success");
             }
             "healthcheck" => self.health(node),
             "depends_on" => self.dependencies(node),

@@ -253,7 +253,10 @@ services:
 fn rejects_invalid_files_with_position() {
     for (text, expect) in [
         ("services: { web: { image: '${TAG:?name one}' } }", "f:1:27: TAG is not set: name one"),
-        ("web: { image: x }", "f:1:1: the file defines no services; a Compose file looks like `services: { web: { image: nginx } }`"),
+        (
+            "web: { image: x }",
+            "f:1:1: the file defines no services; a Compose file looks like `services: { web: { image: nginx } }`",
+        ),
         ("services: [", "f:"),
     ] {
         let faults = try_import(text, &[], &[]).unwrap_err();
