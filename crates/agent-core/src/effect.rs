@@ -37,7 +37,7 @@ pub enum Input {
         forget: Vec<InstanceId>,
         /// Reservations whose volumes must be destroyed.
         destroy: Vec<InstanceId>,
-        /// This is the full set, sent first on each connection. [`super::Parts`] reassembles it.
+        /// This is the full set, sent first on each connection. [`super::AssignmentAssembler`] reassembles it.
         complete: bool,
     },
     /// A dependency other than Docker became unavailable or recovered.
@@ -342,7 +342,7 @@ pub enum Output {
         /// Reservations whose volumes were destroyed as requested.
         destroyed: Vec<InstanceId>,
     },
-    /// Send [`model::protocol::FromAgent::Orphans`].
+    /// Send [`model::protocol::FromAgent::Strangers`].
     Orphans {
         /// All of the cluster's containers on this node that have no assignment.
         strangers: Vec<UnassignedContainer>,

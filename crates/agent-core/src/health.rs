@@ -161,7 +161,7 @@ impl HealthChecker {
         self.list.get(check.checked_sub(self.first)? as usize).map(|it| &it.spec)
     }
 
-    /// Returns the checks to probe now. Each stays in progress until [`HealthChecker::answered`].
+    /// Returns the checks to probe now. Each stays in progress until [`HealthChecker::record`].
     pub fn due(&mut self, now: Timestamp) -> Vec<u32> {
         let mut due = Vec::new();
         for (n, check) in self.list.iter_mut().enumerate() {

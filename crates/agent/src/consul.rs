@@ -1,5 +1,5 @@
-//! The node's own Consul agent: what is registered there is made what runs and serves. `docs/how-to/consul.md` has the
-//! rules for operators; [`model::catalog`] decides, this carries out.
+//! Keeps the node's Consul agent in sync with its healthy instances. [`model::catalog`] decides what to register, and
+//! `docs/how-to/consul.md` describes the rules.
 //!
 //! Nothing blocks on Consul: failed updates are retried with backoff. In the steady state Consul is polled but not
 //! written.

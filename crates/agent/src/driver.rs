@@ -472,7 +472,7 @@ fn log_note(note: &Note) {
             tracing::warn!(%instance, %app, "restarted locally: no server is available to replace the instance");
         }
         Note::Exited { instance, end, .. } => {
-            tracing::info!(%instance, kind = ?end.kind, reason = end.message, "ended")
+            tracing::info!(%instance, kind = ?end.kind, reason = end.message, "ended");
         }
     }
 }

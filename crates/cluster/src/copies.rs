@@ -168,7 +168,7 @@ impl Copier<'_> {
                 None => run.image.clone_from(image),
                 Some([one]) => one.image.clone_from(image),
                 Some(_) => {
-                    wrong.push("is a pod with several containers, so the image override is ambiguous".to_owned())
+                    wrong.push("is a pod with several containers, so the image override is ambiguous".to_owned());
                 }
             }
         }

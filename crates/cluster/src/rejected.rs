@@ -368,7 +368,7 @@ pub enum Rejected {
     #[error(
         "server {member} has lost its data, including entries that it acknowledged, so it cannot rejoin with this \
          ID. Run `ekiden server remove {member}`, empty its data directory and join it as a new server with `ekiden \
-         server join-token member`"
+         server join-token server`"
     )]
     LostDisk {
         /// The server.

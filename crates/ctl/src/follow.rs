@@ -194,7 +194,7 @@ impl Watched {
         match self.try_poll(session, wait).await {
             Ok(()) => self.poll_error = None,
             Err(err) if matches!(err.kind, Kind::Unreachable | Kind::Temporary) => {
-                self.poll_error = Some(err.message.into())
+                self.poll_error = Some(err.message.into());
             }
             Err(err) => return Err(err),
         }

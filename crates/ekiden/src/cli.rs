@@ -27,7 +27,9 @@ pub(crate) struct Cli {
 
 impl Cli {
     /// Parses a command line. Requests for help or the version are returned as errors.
-    pub(crate) fn from_words(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> clap::error::Result<Self> {
+    pub(crate) fn from_words(
+        words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
+    ) -> clap::error::Result<Self> {
         let mut program = help::concise(Self::command());
         let mut matches = match program.try_get_matches_from_mut(words) {
             Err(err) if is_help_all(&err) => {
@@ -141,7 +143,10 @@ mod tests {
     #[test]
     fn old_spellings_parse_to_the_same_commands() {
         for (group, lines) in [
-            ("cluster", &["doctor", "events web", "leader show", "snapshot inspect a", "migrate http://a", "runbook"][..]),
+            (
+                "cluster",
+                &["doctor", "events web", "leader show", "snapshot inspect a", "migrate http://a", "runbook"][..],
+            ),
             ("auth", &["login", "logout", "whoami", "token list", "policy show /a", "audit"]),
             ("node", &["rebalance", "breaker show", "orphan list"]),
             ("release", &["promote 1.0 --to production"]),
@@ -199,7 +204,8 @@ mod tests {
     fn arguments_do_not_clash_with_global_options() {
         fn check(root: &clap::Command, command: &clap::Command) {
             for arg in command.get_arguments() {
-                if let Some(global) = root.get_arguments().find(|it| it.is_global_set() && it.get_id() == arg.get_id()) {
+                if let Some(global) = root.get_arguments().find(|it| it.is_global_set() && it.get_id() == arg.get_id())
+                {
                     let types = [global, arg].map(|it| it.get_value_parser().type_id());
                     assert_eq!(types[0], types[1], "{} {}", command.get_name(), arg.get_id());
                 }

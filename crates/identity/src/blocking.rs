@@ -36,7 +36,7 @@ impl Outgoing {
         self.socket.set_nonblocking(!blocking)
     }
 
-    /// Writes as much as the socket accepts, and returns how many bytes were sent or [buffered](Self::has_leftovers).
+    /// Writes as much as the socket accepts, and returns how many bytes were sent or [buffered](Self::has_buffered_data).
     pub fn write_some(&mut self, bytes: &[u8]) -> (usize, io::Result<()>) {
         let mut n = 0;
         loop {

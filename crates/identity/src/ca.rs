@@ -160,7 +160,7 @@ impl Ca {
     }
 
     /// Returns the PEM chain sent after each leaf certificate: the newest CA cross-signed by each older one, then [all
-    /// trusted CAs](Authority::certificates).
+    /// trusted CAs](Ca::certificates).
     pub fn chain(&self, now: SystemTime) -> Result<String, Error> {
         let (newest, earlier) = (&self.keys[0], &self.keys[1..]);
         let crossed = earlier.iter().map(|it| newest.cross_signed_by(it, now)).collect::<Result<String, _>>()?;

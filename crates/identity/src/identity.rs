@@ -98,7 +98,7 @@ impl Identity {
         self.current().credentials.trusted_cas()
     }
 
-    /// Returns the [names](Stream::maker) of the CAs that are no longer trusted.
+    /// Returns the [names](Stream::issuer) of the CAs that are no longer trusted.
     pub fn retired_cas(&self) -> BTreeSet<String> {
         self.inner.retired_cas.read().unwrap_or_else(PoisonError::into_inner).clone()
     }

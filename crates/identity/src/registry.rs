@@ -70,9 +70,9 @@ pub type CertResponse = Result<Grant, String>;
 pub struct Grant {
     /// The certificate, as PEM.
     pub certificate: String,
-    /// The [CA chain](Authority::backing), as PEM.
+    /// The [CA chain](Ca::chain), as PEM.
     pub authorities: String,
-    /// For servers only: the [CA keys](Authority::to_pem), so that they can issue certificates too.
+    /// For servers only: the [CA keys](Ca::to_pem), so that they can issue certificates too.
     pub authority: Option<String>,
     /// For servers only: the secret encryption keys, in the format of [`Keyring::to_text`].
     #[serde(default)]

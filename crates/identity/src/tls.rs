@@ -36,7 +36,7 @@ pub struct JoinClient {
 }
 
 impl JoinClient {
-    /// Creates a client that trusts the CA with this [`fingerprint`](crate::Authority::fingerprint).
+    /// Creates a client that trusts the CA with this [`fingerprint`](crate::Ca::fingerprint).
     pub fn new(fingerprint: &str) -> Result<Self, Error> {
         Self::trusting(Trust::Fingerprint(fingerprint.to_owned()))
     }

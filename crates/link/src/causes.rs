@@ -27,7 +27,10 @@ mod tests {
     #[test]
     fn includes_each_cause_once() {
         let layer = |text, cause| Some(Box::new(Layer(text, cause)));
-        let error = Layer("request failed", layer("TLS error: unknown issuer", layer("unknown issuer", layer("expired", None))));
+        let error = Layer(
+            "request failed",
+            layer("TLS error: unknown issuer", layer("unknown issuer", layer("expired", None))),
+        );
         assert_eq!(with_causes(&error), "request failed: TLS error: unknown issuer: expired");
     }
 }

@@ -31,14 +31,14 @@ pub const MAX_FRAME_BYTES: usize = 16 * 1024 * 1024;
 pub enum Greeting<P = (), A = ()> {
     /// Another server.
     Peer(P),
-    /// An agent. [`model::protocol::FromAgent::Hello`] follows.
+    /// An agent. `FromAgent::Hello` follows.
     Agent {
-        /// [`model::protocol::PROTOCOL`] of the agent.
+        /// `PROTOCOL` of the agent.
         protocol: u32,
         /// The agent's identity, if a server is forwarding the connection. Agents leave it empty.
         passed_on: Option<u64>,
     },
-    /// An agent responding to [`model::protocol::ToAgent::Open`]. One [`model::protocol::Question`] follows, then the
+    /// An agent responding to `ToAgent::Open`. One `Question` follows, then the
     /// agent's responses until either side disconnects.
     Stream {
         /// The ticket from the `Open` message.

@@ -76,7 +76,7 @@ pub struct Held {
 /// | [`AppVersion::configured`] | the last configuration change | changes to anything but the instance count |
 /// | [`AppVersion::scaled`] | the last scaling | changes to the instance count or the definition |
 /// | [`App::current`] | the desired version | every accepted change |
-/// | [`App::aim`] | the version that instances converge to now | the desired version, or the held one before the app's step |
+/// | [`App::target_version`] | the version that instances converge to now | the desired version, or the held one before the app's step |
 /// | [`App::policy_version`] | the version whose policy applies to an instance | the target version, or the newest with its run spec |
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppVersion {

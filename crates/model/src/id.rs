@@ -160,6 +160,7 @@ impl PathId {
     }
 
     /// Returns the child path with this name.
+    #[must_use]
     pub fn child(&self, name: &str) -> Self {
         Self(format!("{}{name}", self.first_inside()).into())
     }

@@ -76,7 +76,7 @@ pub enum Error {
     /// Durable data is corrupt. No files were modified.
     #[error(
         "{file} is corrupt at byte {offset}: {reason}. If the other servers have a quorum, replace this one: run \
-         `ekiden server remove`, empty its data directory, and rejoin with `ekiden server join-token member`. \
+         `ekiden server remove`, empty its data directory, and rejoin with `ekiden server join-token server`. \
          Otherwise, restore the cluster from a backup"
     )]
     Corrupt {
@@ -263,7 +263,7 @@ impl Log {
     }
 
     /// Returns a preallocation job if a spare segment is needed. Run it on another thread and pass the result to
-    /// [`add_spare`](Self::prepared). Otherwise an append allocates the next segment inline.
+    /// [`add_spare`](Self::add_spare). Otherwise an append allocates the next segment inline.
     pub fn wants_spare(&mut self) -> Option<Preallocation> {
         let half_full = self.segments.back().is_none_or(|it| self.offset > it.bytes / 2);
         (self.spares.is_empty() && half_full).then(|| self.preallocation(self.options.segment_bytes))

@@ -100,7 +100,7 @@ pub enum Error {
     #[error(
         "this server's state checksum differs from the other servers' after entry {index}: its disk or memory is \
          faulty, or it ran a different binary. Its data cannot be trusted: run `ekiden server remove {member}`, \
-         empty its data directory, and join it as a new server with `ekiden server join-token member`"
+         empty its data directory, and join it as a new server with `ekiden server join-token server`"
     )]
     Diverged {
         /// This server's ID.

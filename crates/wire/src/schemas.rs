@@ -336,3 +336,9 @@ pub fn group_schema() -> Value {
     add_limits(&mut schema);
     schema
 }
+
+impl Default for Schemas {
+    fn default() -> Self {
+        Self::new()
+    }
+}

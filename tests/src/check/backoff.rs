@@ -45,7 +45,9 @@ impl Check for Backoff {
                 self.reset(taken);
             }
             Command::Report { observations, .. } => {
-                observations.iter().for_each(|it| self.record_failure(taken, it.instance))
+                for it in observations {
+                    self.record_failure(taken, it.instance);
+                }
             }
             Command::Execute { .. } => {
                 let (mut launched, mut stopped) = (BTreeSet::new(), Vec::new());

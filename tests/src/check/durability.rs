@@ -97,7 +97,7 @@ impl Check for Durability {
                 match (&taken.entry.command, &taken.result) {
                     (Command::PutApps { apps, .. }, Ok(_)) => check_stored(apps, &taken.after)?,
                     (Command::Deploy { order }, Ok(applied)) if !applied.repeated => {
-                        check_stored(&order.apps, &taken.after)?
+                        check_stored(&order.apps, &taken.after)?;
                     }
                     _ => {}
                 }

@@ -413,7 +413,7 @@ impl World {
     fn hint(&mut self, n: usize, instance: InstanceId) {
         if self.rng.chance(800) {
             let ms = self.rng.range(1, 100);
-            self.after(ms, Event::DockerEvent { node: n, input: Input::Hint { instance } });
+            self.after(ms, Event::FromDocker { node: n, input: Input::Hint { instance } });
         }
     }
 
@@ -423,7 +423,7 @@ impl World {
             return self.hint(n, instance);
         }
         let (ms, exit) = (self.rng.range(1, 100), Exit { code: Some(code), out_of_memory, ..Exit::default() });
-        self.after(ms, Event::DockerEvent { node: n, input: Input::Died { instance, exit } });
+        self.after(ms, Event::FromDocker { node: n, input: Input::Died { instance, exit } });
     }
 
     /// Delivers a Docker event to the agent.

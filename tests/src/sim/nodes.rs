@@ -476,7 +476,7 @@ impl World {
             }
             Output::Writers { writers } => self.agent_sends(n, FromAgent::Writers { writers }),
             Output::Degraded { reason, discovery_error } => {
-                self.agent_sends(n, FromAgent::Degraded { reason, mute: discovery_error })
+                self.agent_sends(n, FromAgent::Degraded { reason, mute: discovery_error });
             }
             Output::Orphans { .. } if mutants::is_injected(Mutant::HidesOrphans) => {}
             Output::Orphans { strangers } => self.agent_sends(n, FromAgent::Strangers { strangers }),

@@ -82,7 +82,7 @@ pub(super) enum Event {
     DiskFull { member: u64, incarnation: u64, ticket: Ticket },
     Agent { node: usize, incarnation: u64 },
     Docker { node: usize, incarnation: u64, errand: AgentIo, timeout: bool },
-    DockerEvent { node: usize, input: agent_core::Input },
+    FromDocker { node: usize, input: agent_core::Input },
     Publish { node: usize, incarnation: u64, revision: u64 },
     ContainerExit { node: usize, name: String, n_starts: u32 },
     User(usize),
@@ -338,7 +338,7 @@ impl World {
             Event::Docker { node, incarnation, errand, timeout } => {
                 self.finish_io(node, incarnation, errand, timeout);
             }
-            Event::DockerEvent { node, input } => self.deliver_docker_event(node, input),
+            Event::FromDocker { node, input } => self.deliver_docker_event(node, input),
             Event::Publish { node, incarnation, revision } => self.publish_to_consul(node, incarnation, revision),
             Event::ContainerExit { node, name, n_starts } => self.container_exits(node, &name, n_starts),
             Event::User(client) => self.user_acts(client),

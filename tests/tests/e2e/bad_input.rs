@@ -145,7 +145,8 @@ fn assert_rejected(cluster: &Cluster, what: &str, method: &str, path: &str, body
     let output = response.json();
     assert!(output["message"].as_str().is_some_and(|it| !it.is_empty()), "{what}: {response}");
     if let Some(details) = output["details"].as_array() {
-        let is_well_formed = |it: &Value| it["path"].is_string() && it["errors"].as_array().is_some_and(|it| !it.is_empty());
+        let is_well_formed =
+            |it: &Value| it["path"].is_string() && it["errors"].as_array().is_some_and(|it| !it.is_empty());
         assert!(!details.is_empty() && details.iter().all(is_well_formed), "{what}: {response}");
     }
     assert_eq!(http::get(cluster.http, "/ping").expect("the server is still up").status, 200, "after {what}");

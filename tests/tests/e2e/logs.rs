@@ -129,7 +129,8 @@ fn exited_container_log_is_complete() {
     let cluster = world.servers[0].cluster;
     let mut app = web("/dies", 1);
     app["container"]["docker"]["image"] = docker::image_with_shell().into();
-    app["cmd"] = "i=0; while test $i -lt 2000; do i=$((i+1)); echo line $i; done; echo -n unterminated line; exit 3".into();
+    app["cmd"] =
+        "i=0; while test $i -lt 2000; do i=$((i+1)); echo line $i; done; echo -n unterminated line; exit 3".into();
     app["healthChecks"] = json!([]);
     app["args"] = Value::Null;
     app.as_object_mut().expect("an app").retain(|_, it| !it.is_null());

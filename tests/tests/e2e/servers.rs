@@ -163,7 +163,11 @@ fn removed_node_is_rejected_until_it_rejoins() {
     world.agents[0].signal("CONT");
     eventually("the agent logs how to rejoin", seconds(20), || {
         let output = world.agents[0].log_text();
-        if output.contains("was revoked") && output.contains("join-token agent --node-id ") { Ok(()) } else { Err(output) }
+        if output.contains("was revoked") && output.contains("join-token agent --node-id ") {
+            Ok(())
+        } else {
+            Err(output)
+        }
     });
     world.restart_agent(0);
     eventually("the agent is still rejected after a restart", seconds(20), || {

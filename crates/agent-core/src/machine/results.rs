@@ -160,7 +160,7 @@ impl Agent {
                 self.daemon.on_failed_call(&message, now);
             }
             OperationResult::Rejected { message, container } => {
-                self.on_rejected(instance, operation, message, container, now)
+                self.on_rejected(instance, operation, message, container, now);
             }
             OperationResult::DiskFull { message, container } => {
                 self.daemon.on_disk_full(message.clone(), now);

@@ -461,7 +461,10 @@ fn second_archive_does_not_follow_links_of_first() {
     put(tarred(&[(Regular, "d/f", "f"), (Symlink, "l", "d")])).unwrap();
     for entry in [(Regular, "l/new", "x"), (Link, "new", "l/f"), (Symlink, "l/new", "f")] {
         let error = put(tarred(&[entry])).unwrap_err().to_string();
-        assert!(error.contains("parent that is not a directory") || error.contains("other than a file in the archive"), "{entry:?}: {error}");
+        assert!(
+            error.contains("parent that is not a directory") || error.contains("other than a file in the archive"),
+            "{entry:?}: {error}"
+        );
     }
     put(tarred(&[(Regular, "l", "now a file")])).unwrap();
     assert_eq!(std::fs::read_to_string(dir.path().join("d/f")).unwrap(), "f");

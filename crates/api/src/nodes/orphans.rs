@@ -51,10 +51,10 @@ pub(crate) async fn adopt(api: &Api, request: &Request) -> Result<Response, Erro
     {
         match api.submit(request, Command::AdoptOrphans { app, adoptions }).await {
             Ok(_) => {
-                tracing::info!(app = reported.id, n = reported.orphans.len(), by = request.peer, "orphans adopted")
+                tracing::info!(app = reported.id, n = reported.orphans.len(), by = request.peer, "orphans adopted");
             }
             Err(SubmitError::Rejected(why)) if !applies_to_all_apps(&why) => {
-                reported.refused = Some(problem::problem(&why.into()))
+                reported.refused = Some(problem::problem(&why.into()));
             }
             Err(error) => return Err(error.into()),
         }

@@ -200,7 +200,7 @@ fn suggest_for_filters(
     for filter in filters {
         match filter {
             PlacementFilter::Cpus(_) | PlacementFilter::Memory(_) | PlacementFilter::Disk(_) => {
-                short.push(ResourceKind::of(filter)?)
+                short.push(ResourceKind::of(filter)?);
             }
             PlacementFilter::Port(port) => {
                 // With host networking, one flag makes all ports fixed or dynamic.

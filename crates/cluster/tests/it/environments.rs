@@ -449,9 +449,11 @@ fn copy_does_not_conflict_with_its_original() {
     let wrong =
         copies(&cluster.state, &base, &path("/previews/pr-2"), &requests, false, ReleaseMode::default()).unwrap_err();
     let wrong: Vec<String> = wrong.iter().map(|it| format!("{} {}", it.app, it.why)).collect();
-    for (reported, expect) in
-        wrong.iter().zip(["/nothing is not an app of the base", "/shop would write to the same host path '/srv/shop'", "/shop binds a host port"])
-    {
+    for (reported, expect) in wrong.iter().zip([
+        "/nothing is not an app of the base",
+        "/shop would write to the same host path '/srv/shop'",
+        "/shop binds a host port",
+    ]) {
         assert!(reported.starts_with(expect), "{reported}");
     }
     assert_eq!(wrong.len(), 3);

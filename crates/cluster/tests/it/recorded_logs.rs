@@ -17,6 +17,7 @@ fn checksum(encoded: &str) -> String {
 }
 
 /// Returns a log's entries, each with the recorded checksum.
+#[expect(clippy::disallowed_methods, reason = "the test reads its fixtures")]
 fn read(name: &str) -> Vec<(String, Entry)> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/logs/{name}.log"));
     let parse = |(line, index): (&str, u64)| {
@@ -28,7 +29,8 @@ fn read(name: &str) -> Vec<(String, Entry)> {
 
 #[test]
 fn released_format_versions_reach_the_recorded_states() {
-    for name in ["v1-instances", "v1-rollbacks", "v1-random", "v10-instances", "v10-rollbacks", "v10-jobs", "v10-random"]
+    for name in
+        ["v1-instances", "v1-rollbacks", "v1-random", "v10-instances", "v10-rollbacks", "v10-jobs", "v10-random"]
     {
         let mut state = State::new();
         for (recorded, entry) in read(name) {

@@ -85,7 +85,8 @@ pub(crate) async fn group_result(
 pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, wait: &Wait) -> Result<()> {
     session.print_warnings();
     for it in &accepted {
-        session.note(&format!("{}  {}", it.app, it.action));
+        let action = if it.action == IN_PROGRESS { "already in progress" } else { it.action };
+        session.note(&format!("{}  {action}", it.app));
     }
     if let [only] = &accepted[..]
         && only.is_unchanged()

@@ -111,7 +111,8 @@ impl Table {
     /// Formats the table as aligned text.
     pub(crate) fn render(&self, with_heading: bool, color: bool) -> String {
         let right = |n: usize| self.rows.first().is_some_and(|row| row[n].right);
-        let heading = || self.heading.iter().enumerate().map(|(n, it)| Cell { right: right(n), ..Cell::from(shown(it)) });
+        let heading =
+            || self.heading.iter().enumerate().map(|(n, it)| Cell { right: right(n), ..Cell::from(shown(it)) });
         let heading: Option<Vec<Cell>> = with_heading.then(|| heading().collect());
         let rows: Vec<&Vec<Cell>> = heading.iter().chain(&self.rows).collect();
         let width = |n: usize| rows.iter().map(|row| width(&row[n].text)).max().unwrap_or(0);

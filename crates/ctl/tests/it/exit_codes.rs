@@ -301,11 +301,8 @@ async fn exit_4_when_repeated_request_finds_stuck_deployment() {
             "deploy" => deploy(&fake, &User::default(), WEB, "--wait --timeout 0s").await,
             words => fake.run(&format!("{words} --wait --timeout 0s")).await,
         };
-        assert!(output.contains("/demo/web  under way already\n"), "{output}");
-        assert!(
-            output.contains("why: 3 to launch; no eligible node\n") && output.ends_with("-- exit 4\n"),
-            "{output}"
-        );
+        assert!(output.contains("/demo/web  already in progress\n"), "{output}");
+        assert!(output.contains("why: 3 to launch; no eligible node\n") && output.ends_with("-- exit 4\n"), "{output}");
     }
 }
 
@@ -676,8 +673,11 @@ async fn watch_survives_leader_election() {
         .once(&path, 502, json!({ "message": "Could not determine the current leader" }))
         .on(&path, 200, deployment("succeeded", 3, 0, &[]))
         .on("GET /v2/apps/demo/web", 200, single(&serving("/demo/web", 3, 3, V2)));
+    let output = fake.run(&format!("deployment watch {ID}")).await;
+    // The failed polls are reported only if the machine is slow enough for them to count as a wait.
+    let output: String = output.split_inclusive('\n').filter(|it| !it.contains("  waiting: ")).collect();
     check(
-        &fake.run(&format!("deployment watch {ID}")).await,
+        &output,
         "
 -- stderr
 05:24:52Z  3/3 healthy

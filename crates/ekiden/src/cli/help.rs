@@ -51,7 +51,9 @@ pub(super) fn concise(program: Command) -> Command {
 }
 
 fn mention_global_options(command: Command) -> Command {
-    let text = command.get_after_help().map_or_else(|| GLOBAL_OPTIONS.to_owned(), |it| format!("{}\n\n{GLOBAL_OPTIONS}", it.to_string().trim_end()));
+    let text = command
+        .get_after_help()
+        .map_or_else(|| GLOBAL_OPTIONS.to_owned(), |it| format!("{}\n\n{GLOBAL_OPTIONS}", it.to_string().trim_end()));
     command.after_help(text).mut_subcommands(mention_global_options)
 }
 

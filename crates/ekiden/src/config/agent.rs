@@ -51,7 +51,8 @@ pub(crate) struct AgentConfig {
 
 impl AgentArgs {
     pub(crate) fn check(self) -> Result<(AgentConfig, LogConfig), Violations> {
-        let (mut file, former_keys) = self.config.as_deref().map(read_with_former_keys::<agent::Args>).transpose()?.unwrap_or_default();
+        let (mut file, former_keys) =
+            self.config.as_deref().map(read_with_former_keys::<agent::Args>).transpose()?.unwrap_or_default();
         let mut violations = Violations::naming(former_keys);
         let wrong = &mut violations;
         let in_file = file.log_format.as_deref().map(|it| {

@@ -127,7 +127,8 @@ impl DevArgs {
                     .add("attribute", format!("`{typed}` is not an attribute; use NAME=VALUE, such as rack=r1")),
             }
         }
-        let has_fetch_options = !self.fetch_uris.is_empty() || !self.fetch_files.is_empty() || self.fetch_allowed_networks.is_some();
+        let has_fetch_options =
+            !self.fetch_uris.is_empty() || !self.fetch_files.is_empty() || self.fetch_allowed_networks.is_some();
         let fetch = FetchArgs {
             // Any fetch option implies `--fetch`.
             enabled: self.fetch || has_fetch_options,
@@ -150,8 +151,18 @@ impl DevArgs {
         if let Err(agent::ConfigError::Invalid { key, problem }) = agent.check() {
             violations.add(&key, problem);
         }
-        let config =
-            DevConfig { listen, data_dir, consul, docker, ports, allowed, settings, event_callbacks, allowed_hosts, insecure };
+        let config = DevConfig {
+            listen,
+            data_dir,
+            consul,
+            docker,
+            ports,
+            allowed,
+            settings,
+            event_callbacks,
+            allowed_hosts,
+            insecure,
+        };
         violations.or((config, log))
     }
 }

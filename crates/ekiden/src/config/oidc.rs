@@ -72,10 +72,8 @@ impl OidcArgs {
             violations.add("oidc.session_ttl", "must be between 1m and 720h");
         }
         if self.groups.is_empty() {
-            violations.add(
-                "oidc.groups",
-                "must grant a role to at least one group, or users who log in have no permissions",
-            );
+            violations
+                .add("oidc.groups", "must grant a role to at least one group, or users who log in have no permissions");
         }
         let mut groups = Vec::new();
         for it in &self.groups {
@@ -163,10 +161,7 @@ mod tests {
     fn validates_domains() {
         assert_ne!(with_keys("", "domains = ['example.com']").unwrap().groups, with_keys("", "").unwrap().groups);
         for domains in ["[]", "['']", "['@example.com']", "['*.example.com']", "['a.example, b.example']"] {
-            assert!(
-                with_keys("", &format!("domains = {domains}")).unwrap_err().contains("oidc.groups: "),
-                "{domains}"
-            );
+            assert!(with_keys("", &format!("domains = {domains}")).unwrap_err().contains("oidc.groups: "), "{domains}");
         }
     }
 

@@ -194,7 +194,8 @@ pub(crate) struct ServerConfig {
 impl ServerArgs {
     /// Fills unset fields from the configuration file.
     pub(crate) fn with_file(self) -> Result<Self, Violations> {
-        let (file, former_keys) = self.config.as_deref().map(read_with_former_keys::<Self>).transpose()?.unwrap_or_default();
+        let (file, former_keys) =
+            self.config.as_deref().map(read_with_former_keys::<Self>).transpose()?.unwrap_or_default();
         Ok(Self {
             config: self.config,
             data_dir: self.data_dir.or(file.data_dir),
@@ -253,7 +254,10 @@ impl ServerArgs {
         }
         let snapshot_entries = self.snapshot_threshold.unwrap_or(10_000);
         if snapshot_entries < MIN_SNAPSHOT_THRESHOLD {
-            wrong.add("snapshot_threshold", format!("must be at least {MIN_SNAPSHOT_THRESHOLD}, got {snapshot_entries}"));
+            wrong.add(
+                "snapshot_threshold",
+                format!("must be at least {MIN_SNAPSHOT_THRESHOLD}, got {snapshot_entries}"),
+            );
         }
         let heartbeat_timeout = duration("heartbeat_timeout", self.heartbeat_timeout.as_deref().unwrap_or("4s"), wrong);
         if heartbeat_timeout < MIN_HEARTBEAT_TIMEOUT {

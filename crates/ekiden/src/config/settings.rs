@@ -105,7 +105,10 @@ impl SettingsArgs {
         });
         let deregister_after_failures = self.deregister_after_failures.unwrap_or(defaults.leave_after);
         if deregister_after_failures == 0 {
-            wrong.add("settings.deregister_after_failures", "must be at least 1, which deregisters an instance on its first failure");
+            wrong.add(
+                "settings.deregister_after_failures",
+                "must be at least 1, which deregisters an instance on its first failure",
+            );
         }
         Settings {
             deployment_deadline_ms,

@@ -50,7 +50,7 @@ impl TlsArgs {
             (Some(_), None) => violations.add("tls.key", "is required when tls.certificate is set"),
             (None, Some(_)) => violations.add("tls.certificate", "is required when tls.key is set"),
             (Some(_), Some(_)) => {
-                violations.add("tls.disabled", "cannot be combined with a certificate; remove one of them")
+                violations.add("tls.disabled", "cannot be combined with a certificate; remove one of them");
             }
         }
         if is_disabled || is_private { Tls::Off } else { Tls::ClusterCa }

@@ -167,7 +167,7 @@ fn listed_servers_on_an_untrusted_network_need_a_join_token() {
     // The address is rejected before anything binds to it.
     let (code, error) =
         run_ekiden(&["server", "--config", &cluster.config(2), "--link-listen", "192.0.2.1:4800"]).unwrap_err();
-    assert!(code == 78 && error.contains("join-token member --id 2") && error.contains("insecure_network"), "{error}");
+    assert!(code == 78 && error.contains("join-token server --id 2") && error.contains("insecure_network"), "{error}");
     assert!(!fs::exists(cluster.path("server-2")).unwrap());
 }
 

@@ -62,7 +62,7 @@ pub fn limit_observation(observation: &mut Observation) {
     }
     match &mut observation.seen {
         ObservedState::Staging { message } | ObservedState::Ended(Termination { message, .. }) => {
-            limit_in_place(message, TEXT_BYTES_MAX)
+            limit_in_place(message, TEXT_BYTES_MAX);
         }
         ObservedState::Running { ip, health: _, checks, readiness } => {
             *ip = ip.take().filter(|it| it.parse::<IpAddr>().is_ok());

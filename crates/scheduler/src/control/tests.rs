@@ -161,7 +161,10 @@ async fn disk_full_error_names_server_and_directory() {
     let group = TestCluster::start(1).await;
     let refused = group.controls[&1].convert_error(replica::SubmitError::Refused(RequestError::DiskFull)).to_string();
     let dir = group.dirs[0].path().display();
-    assert!(refused.ends_with(&format!("the disk of server 1 is full: free up space for {dir} on member-1")), "{refused}");
+    assert!(
+        refused.ends_with(&format!("the disk of server 1 is full: free up space for {dir} on member-1")),
+        "{refused}"
+    );
 }
 
 /// Connects to a server with this agent's certificate.

@@ -78,7 +78,7 @@ impl<M: StateMachine> Handle<M> {
     /// Submits a command and waits until it is applied locally.
     ///
     /// # Errors
-    /// The outcome is unknown after [`Refused::Unknown`] or [`SubmitError::Stopped`]. After any other [`SubmitError`],
+    /// The outcome is unknown after `RequestError::Unknown` or [`SubmitError::Stopped`]. After any other [`SubmitError`],
     /// nothing was changed.
     pub async fn submit(&self, payload: Payload) -> Result<CommandReply<M::Reply>, SubmitError> {
         let (response, receiver) = oneshot::channel();

@@ -66,7 +66,7 @@ impl Sessions {
                 self.submit_report(link, node);
             }
             FromAgent::Strangers { strangers: containers } if containers.len() > MAX_REPORTED_ORPHANS => {
-                self.close_session(link, None)
+                self.close_session(link, None);
             }
             FromAgent::Strangers { strangers: mut containers } => {
                 if state.level() < FOOTPRINTS {

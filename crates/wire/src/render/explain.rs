@@ -284,7 +284,7 @@ pub fn explain_node(state: &State, held: Option<&OpenBreaker>, node: &Node, now:
             because.push("its agent's heartbeat timed out; its containers may still be running".to_owned());
             let waiting = state.instances_on(node).filter(|it| it.is_desired()).count();
             if waiting > 0 {
-                because.push(format!("{waiting} of its instances have not been replaced yet"));
+                because.push(format!("instances not replaced yet: {waiting}"));
             }
             next.push(format!("ssh {address} systemctl status ekiden-agent"));
             ("lost", Some(*since))

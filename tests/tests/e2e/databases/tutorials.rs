@@ -111,7 +111,8 @@ impl Shell {
              unset \"${{!EKIDEN_@}}\"; set -eux -o pipefail\n{script}\nwait"
         );
         let dir = self.scratch.path("").display().to_string();
-        let mut bash = Process::start("the tutorial", "bash".as_ref(), &["-c", &script, &dir], &self.scratch.path("log"));
+        let mut bash =
+            Process::start("the tutorial", "bash".as_ref(), &["-c", &script, &dir], &self.scratch.path("log"));
         let cluster_id = eventually("the cluster responds", seconds(60), || {
             bash.check();
             let info = http::get(self.api, "/v2/info").map_err(|it| it.to_string())?;

@@ -100,7 +100,7 @@ fn fail_if_rejected(n_refused: usize) -> Result<()> {
     if n_refused == 0 {
         return Ok(());
     }
-    let are = if n_refused == 1 { "is" } else { "are" };
+    let are = if n_refused == 1 { "definition was" } else { "definitions were" };
     let err = Error::new(Kind::Invalid, format!("{n_refused} {are} not migrated, for the reasons above"));
     Err(err.hint("fix the definitions in Marathon and try again, or export them with --to-dir and edit the files"))
 }

@@ -51,9 +51,17 @@ pub(crate) fn url(path: &str) -> String {
 pub(crate) async fn list(session: &mut Session<'_>, inside: &str, nothing: &str) -> Result<()> {
     let (list, value) = session.request::<v3::EnvironmentList>(Request::get("/v3/environments")).await?;
     let row = |session: &Session<'_>, it: &v3::Environment| -> Vec<Cell> {
-        let until = if it.ending { Cell::from("being removed").in_csv("it is ending") } else { it.until.as_deref().unwrap_or("-").into() };
+        let until = if it.ending {
+            Cell::from("being removed").in_csv("it is ending")
+        } else {
+            it.until.as_deref().unwrap_or("-").into()
+        };
         let n = it.apps.len();
-        let apps = if it.asleep { Cell::from(format!("{n}, suspended")).in_csv(format!("{n}, asleep")) } else { n.to_string().into() };
+        let apps = if it.asleep {
+            Cell::from(format!("{n}, suspended")).in_csv(format!("{n}, asleep"))
+        } else {
+            n.to_string().into()
+        };
         vec![
             (&it.path).into(),
             it.base.as_deref().unwrap_or("-").into(),

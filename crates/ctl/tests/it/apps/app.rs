@@ -81,7 +81,8 @@ async fn app_show_prints_status_failure_and_instances() {
     let mut overview = summary("/demo/web", "delayed", "out of memory", [3, 3, 2]);
     overview["restarts"] = json!(4);
     overview["nextRetryAt"] = json!("2026-11-21T05:25:00.000Z");
-    let fake = FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app)).on("GET /v3/apps/demo/web", 200, overview);
+    let fake =
+        FakeServer::new().on("GET /v2/apps/demo/web", 200, single(&app)).on("GET /v3/apps/demo/web", 200, overview);
     let fake = fake.on("GET /v3/apps/demo/web/versions", 200, json!({ "versions": [version(V1, "succeeded", true)] }));
     check(
         &fake.run("app show demo/web").await,

@@ -90,7 +90,10 @@ async fn server_side_errors_show_file_position() {
         ("a.yaml", "apps:\n  a: { cmd: x }\n  b:\n    cmd: x\n    cpus: 99\n"),
         ("c.json", "{\n  \"id\": \"/c\",\n  \"cmd\": \"x\"\n}\n"),
     ]);
-    let violations = invalid(&[("/apps(1)/cpus", "exceeds the capacity of every node"), ("/apps(2)/cmd", "error.expected.jsstring")]);
+    let violations = invalid(&[
+        ("/apps(1)/cpus", "exceeds the capacity of every node"),
+        ("/apps(2)/cmd", "error.expected.jsstring"),
+    ]);
     let mut fake = FakeServer::new().on("POST /v3/deploy?strict=true", 422, violations);
     for id in ["a", "b", "c"] {
         fake = fake.on(&format!("GET /v2/apps/{id}"), 404, json!({ "message": "no" }));

@@ -82,18 +82,21 @@ async fn requires_confirmation_and_keeps_existing_apps() {
 /pay/api  create  no instances
 /pay/web  unchanged
 /pay/side  create  pod with 0 instances
-/pay/old  differs  and is left unchanged; use --update to change it
+/pay/old  differs  left unchanged; use --update to change it
   ~ mem 32 → 64
 /ml/train  rejected
   /gpus: 'gpus' is not supported: GPUs are not scheduled: use a constraint on node attributes to place the app on nodes with one
 -- stderr
 ";
-    let refused = "error: 1 is not migrated, for the reasons above
+    let refused = "error: 1 definition was not migrated, for the reasons above
   hint: fix the definitions in Marathon and try again, or export them with --to-dir and edit the files
 -- exit 65
 ";
     let unconfirmed = cluster();
-    check(&unconfirmed.run(&line).await, &format!("{shown}nothing was changed; use `--yes` to apply the plan\n{refused}"));
+    check(
+        &unconfirmed.run(&line).await,
+        &format!("{shown}nothing was changed; use `--yes` to apply the plan\n{refused}"),
+    );
     // Existing apps keep their own instance count instead of Marathon's.
     let planned = ["POST /v3/plan /pay/api=0 /pay/old=1 /pay/web=4", "POST /v3/plan /pay/api=0 /pay/web=4"];
     assert_eq!(requested_apps(&unconfirmed), planned);
@@ -135,7 +138,7 @@ async fn skips_and_reports_rejected_apps() {
   App '/b' uses the secret '/db', which does not exist
 -- stderr
 nothing was changed; use `--yes` to apply the plan
-error: 2 are not migrated, for the reasons above
+error: 2 definitions were not migrated, for the reasons above
   hint: fix the definitions in Marathon and try again, or export them with --to-dir and edit the files
 -- exit 65
 ",
@@ -156,7 +159,10 @@ async fn update_flag_changes_differing_apps() {
         .on("PUT /v2/pods/side", 200, pod("/side", 5, V2))
         .on("POST /v3/deploy", 202, deployed(&[]));
     let output = cluster.run(&format!("migrate {} --update --yes", marathon.url())).await;
-    assert!(output.contains("/side  update  pod with 5 instances\n  ~ containers(0).resources.mem 48 → 32\n"), "{output}");
+    assert!(
+        output.contains("/side  update  pod with 5 instances\n  ~ containers(0).resources.mem 48 → 32\n"),
+        "{output}"
+    );
     assert!(output.contains("/side  updated\n/web  updated\n") && !output.contains("/else  updated"), "{output}");
     assert!(output.ends_with("-- exit 0\n"), "{output}");
     assert_eq!(requested_apps(&cluster), ["POST /v3/plan /web=3", "PUT /v2/pods/side ", "POST /v3/deploy /web=3"]);
@@ -177,7 +183,7 @@ async fn writes_one_group_to_files() {
 -- stderr
 rejected: /pay/odd.json: /executor: 'executor' is not supported: there are no executors: leave it empty, since every app runs in a Docker container
 3 files written to out
-error: 1 is not migrated, for the reasons above
+error: 1 definition was not migrated, for the reasons above
   hint: fix the definitions in Marathon and try again, or export them with --to-dir and edit the files
 -- exit 65
 ",

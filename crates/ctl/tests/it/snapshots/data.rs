@@ -31,7 +31,10 @@ async fn a_store_that_cannot_be_listed_is_an_error() {
 async fn removing_a_snapshot_that_does_not_exist_fails() {
     let fake = FakeServer::new().on("GET /v3/data?name=/db", 200, json!({ "snapshots": [snapshot(TAKEN, "kept")] }));
     let output = fake.run("data rm db@2026-12-24T13:06:00.000Z").await;
-    assert!(output.contains("snapshot db@2026-12-24T13:06:00.000Z not found") && output.ends_with("-- exit 66\n"), "{output}");
+    assert!(
+        output.contains("snapshot db@2026-12-24T13:06:00.000Z not found") && output.ends_with("-- exit 66\n"),
+        "{output}"
+    );
     assert!(fake.changes().is_empty());
 }
 

@@ -113,7 +113,7 @@ async fn grows_from_one_server_and_notifies_removed_ones() {
     let refused = one.remove(3).await.unwrap_err();
     assert!(refused.to_string().contains("these are unresponsive: server 2"), "{refused}");
     let reason = TestServer::start(2, Some(one.addresses()), temp_dir()).await.exit_reason().await;
-    assert!(reason.starts_with("server 2 has lost its data") && reason.ends_with("`ekiden server join-token member`"));
+    assert!(reason.starts_with("server 2 has lost its data") && reason.ends_with("`ekiden server join-token server`"));
     assert!(one.control.admit(JoinRole::Member(Some(2))).await.is_err());
 
     one.remove(2).await.unwrap();

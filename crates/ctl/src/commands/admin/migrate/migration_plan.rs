@@ -159,7 +159,7 @@ impl MigrationPlan {
             tell(
                 &it.id,
                 (Tone::Busy, "differs"),
-                "  and is left unchanged; use --update to change it",
+                "  left unchanged; use --update to change it",
                 &diff::lines(&it.diff),
             );
         }

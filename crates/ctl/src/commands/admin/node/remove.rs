@@ -23,7 +23,9 @@ impl Remove {
         session.confirm(&format!("Remove {} and everything that was on it?", self.id))?;
         let reported = session.request_empty(Request::delete(super::path(&self.id))).await;
         reported.map_err(|err| match err.kind {
-            Kind::Locked => err.hint("stop its agent first; if most nodes are unresponsive, see `ekiden node breaker show`"),
+            Kind::Locked => {
+                err.hint("stop its agent first; if most nodes are unresponsive, see `ekiden node breaker show`")
+            }
             _ => err,
         })?;
         session.note(&format!("{} removed", self.id));

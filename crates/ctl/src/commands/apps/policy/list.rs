@@ -26,6 +26,8 @@ fn row(_: &Session<'_>, policy: &v3::RunPolicy) -> Vec<Cell> {
     let rules: Vec<String> = rules(policy).into_iter().map(|(name, rule)| format!("{name}: {rule}")).collect();
     let shown = rules.join("; ");
     // Scripts may match the released wording in CSV.
-    let released = shown.replace("digests: required", "digests: images must have one").replace("root: not allowed", "root: nobody");
+    let released = shown
+        .replace("digests: required", "digests: images must have one")
+        .replace("root: not allowed", "root: nobody");
     vec![(&policy.path).into(), Cell::from(shown).in_csv(released)]
 }

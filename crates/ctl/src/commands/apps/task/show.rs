@@ -46,7 +46,9 @@ impl Show {
             let n = text::number(it.consecutive_failures.0);
             let [shown, csv] = match it.alive {
                 true => ["alive".to_owned(), "alive".to_owned()],
-                false if super::is_unhealthy(it) => [format!("{n} consecutive failures"), format!("{n} failures in a row")],
+                false if super::is_unhealthy(it) => {
+                    [format!("{n} consecutive failures"), format!("{n} failures in a row")]
+                }
                 false => ["pending".to_owned(), "not yet".to_owned()],
             }
             .map(|word| cause.map_or(word.clone(), |cause| format!("{word}: {cause}")));

@@ -85,8 +85,12 @@ impl StarterOptions {
             line(&format!("    ports: {{ http: {port} }}"));
             line("    # An instance is healthy and discoverable while this check passes.");
             match (&self.health, &dockerfile.health) {
-                (Some(path), _) => line(&format!("    health: {{ http: {}, interval: 10s, grace: 30s }}", quoted(path))),
-                (None, Some(command)) => line(&format!("    health: {{ command: {}, interval: 10s }}", quoted(command))),
+                (Some(path), _) => {
+                    line(&format!("    health: {{ http: {}, interval: 10s, grace: 30s }}", quoted(path)));
+                }
+                (None, Some(command)) => {
+                    line(&format!("    health: {{ command: {}, interval: 10s }}", quoted(command)));
+                }
                 (None, None) => line("    health: { tcp: http, interval: 10s, grace: 30s }  # or { http: /healthz }"),
             }
         }

@@ -213,7 +213,7 @@ fn disks(members: &[v3::Member]) -> Vec<Finding> {
             |free: f64| free < DISK_FREE_MIN_MIB || state.disk_size.is_some_and(|it| free < it.0 * DISK_FREE_MIN_SHARE);
         match free {
             _ if state.disk_full => {
-                check.add(Severity::Wrong, format!("the disk of {} is full", it.address), suggestion)
+                check.add(Severity::Wrong, format!("the disk of {} is full", it.address), suggestion);
             }
             None => {
                 let what = format!("cannot read the free space on the disk of {}", it.address);
