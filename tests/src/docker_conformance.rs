@@ -90,7 +90,7 @@ pub const BEHAVIOURS: [(&str, &str); 48] = [
 
 /// A Docker daemon that scenarios run against.
 pub trait Docker {
-    /// Performs `verb` on a container, with `rest` as arguments. An error is a short phrase.
+    /// Performs `command` on a container, with `rest` as arguments. An error is a short phrase.
     fn perform(&mut self, command: &str, name: &str, rest: &[&str]) -> Result<(), String>;
 
     /// Returns a container's state.

@@ -82,7 +82,7 @@ impl Harness {
         outputs
     }
 
-    /// Like `give`, but returns the requests to save diagnostics.
+    /// Like `feed`, but returns the requests to save diagnostics.
     fn feed_raw(&mut self, input: Input) -> Vec<Output> {
         self.agent.handle(input, self.now);
         let dull = |it: &Output| {

@@ -39,7 +39,7 @@ struct Busy {
 pub(crate) struct WorkerFailed;
 
 impl BlockingPool {
-    /// Creates a pool of `n` threads. `work` names it in messages, and work counts as hung after `patience`.
+    /// Creates a pool of `n` threads. `work` names it in messages, and work counts as hung after `timeout`.
     pub(crate) fn new(n: usize, work: &'static str, timeout: Duration) -> Self {
         let (permits, next, busy) = (Semaphore::new(n), AtomicU64::new(0), Mutex::default());
         Self { inner: Arc::new(Inner { work, n, permits, timeout, next, busy }) }

@@ -204,7 +204,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
 
-    /// Starts a server that sends `answer` on every connection, and counts the connections.
+    /// Starts a server that sends `response` on every connection, and counts the connections.
     async fn server(response: &'static str) -> (HttpGet, tokio::sync::watch::Receiver<u32>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();

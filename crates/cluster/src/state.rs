@@ -57,7 +57,7 @@ pub struct State {
     pub(crate) cluster: ClusterId,
     pub(crate) index: u64,
     pub(crate) time: Timestamp,
-    /// Zero in state written by older versions; see `older`.
+    /// Zero in state written by older versions; see `upgrade`.
     #[serde(default)]
     pub(crate) moment: ClusterTime,
     /// The newest version assigned so far. Versions strictly increase, even if clocks go back.

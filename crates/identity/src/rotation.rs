@@ -43,7 +43,7 @@ pub fn servers_lacking_key(data_dir: &Path) -> Result<Vec<u64>, Error> {
 
 /// Runs one rotation step. Blocks on disk I/O.
 ///
-/// `told` has each peer's [keys](Ca::to_pem), or is `None` if peers were not queried. Also renews the server's
+/// `reported` has each peer's [keys](Ca::to_pem), or is `None` if peers were not queried. Also renews the server's
 /// own certificate if it is due or the trusted CAs have changed.
 ///
 /// # Errors

@@ -17,7 +17,7 @@ fn identity(authority: &Ca, role: Role, now: SystemTime) -> Identity {
     Identity::new(authority.issue_credentials(&subject(role), now).unwrap()).unwrap()
 }
 
-/// Connects `dials` to `answers`, expecting server 2. Returns each side's result.
+/// Connects `dials` to `responses`, expecting server 2. Returns each side's result.
 async fn handshake(dials: &Identity, responses: &Identity) -> (Result<(), String>, Result<Option<Subject>, String>) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();

@@ -38,7 +38,7 @@ pub enum Greeting<P = (), A = ()> {
         /// The agent's identity, if a server is forwarding the connection. Agents leave it empty.
         passed_on: Option<u64>,
     },
-    /// An agent responding to `ToAgent::Open`. One `Question` follows, then the
+    /// An agent responding to `ToAgent::Open`. One `AgentQuery` follows, then the
     /// agent's responses until either side disconnects.
     Stream {
         /// The ticket from the `Open` message.

@@ -24,7 +24,7 @@ pub struct Lock {
     pub id: LockId,
     /// The locked path.
     pub path: PathId,
-    /// For a pin, the version that nobody may change. `None` for a lock, which still lets its owner make changes.
+    /// For a pin, the version that no user may change. `None` for a lock, which still lets its owner make changes.
     pub pinned: Option<Version>,
     /// The user who holds it.
     pub owner: String,

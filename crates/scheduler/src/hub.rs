@@ -38,7 +38,7 @@ const RELAY_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const RELAY_IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Frame size limit before an agent is admitted. A typical hello is a few hundred bytes, and any that passes
-/// [`objection`](cluster::NodeDescription::objection) fits.
+/// `NodeDescription::validation_error` fits.
 const HELLO_BYTES_MAX: usize = SMALL_FRAME_BYTES;
 
 /// Total size of the frames being read from all agents at once. Further reads wait.

@@ -17,7 +17,7 @@
 //! - `snapshots`: a lost snapshot message stalls the follower forever.
 //! - `bounds`: it trusts peer messages and panics on impossible ones.
 //! - `batch`: it puts all of a follower's missing entries in one message.
-//! - `group`: it applies membership changes immediately and without safety checks.
+//! - `membership`: it applies membership changes immediately and without safety checks.
 
 mod batch;
 mod bounds;

@@ -7,8 +7,8 @@
 //! - `wire`: the wire format.
 //! - `dial`: the sending side, one thread per peer.
 //! - `listen`: the receiving side, one thread per connection. Agents use the same port.
-//! - `door`: connections that have not finished their handshake.
-//! - `rights`: authorization.
+//! - `handshake_queue`: connections that have not finished their handshake.
+//! - `authorization`: which peer may open which kind of connection.
 
 mod authorization;
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //! - `handle`: the interface for other threads.
 //! - `events`: recent events, kept for subscribers that reconnect.
 //! - `metrics`: Prometheus metrics.
-//! - `side`: slow background work.
+//! - `background`: slow work that runs on another thread.
 
 mod background;
 mod clocks;
@@ -67,8 +67,8 @@ pub struct Config {
     pub events_bytes: usize,
 }
 
-/// About 50,000 instance events, or several minutes under heavy load. A subscriber that is away longer must reload the
-/// state.
+/// About 50,000 instance events, or several minutes under heavy load. A subscriber that is disconnected for longer must
+/// reload the state.
 const EVENTS_BYTES: usize = 32 << 20;
 
 impl Config {

@@ -60,7 +60,7 @@ fn build_all(spec: AppSpec, ports: &[u16]) -> Result<Vec<(String, Value)>, SpecE
     build_with_log_limit(spec, ports, LogLimit::Daemon)
 }
 
-/// Like `all_made`, with a log size limit.
+/// Like `build_all`, with a log size limit.
 fn build_with_log_limit(spec: AppSpec, ports: &[u16], log: LogLimit) -> Result<Vec<(String, Value)>, SpecError> {
     let place = HostContext {
         cluster: CLUSTER,

@@ -266,7 +266,7 @@ struct Bucket {
 }
 
 impl Bucket {
-    /// Opens the directory `folder` in the bucket.
+    /// Opens `directory` in the bucket.
     fn open(config: &store::Config, directory: &str) -> Result<Self, String> {
         let (objects, prefix) = config.open()?;
         let (uploads, _) = config.open_for_uploads()?;

@@ -107,7 +107,7 @@ pub(crate) const VOLUMES: u32 = 11;
 /// Servers maintain release jobs, and block versions until their jobs have succeeded.
 pub(crate) const JOB_GATES: u32 = 11;
 
-/// A deployment that only waits out `min_live` lets the next change proceed.
+/// A deployment that only waits out `min_healthy_time` lets the next change proceed.
 pub(crate) const HANDOVERS: u32 = 11;
 
 /// Adds group rollbacks.

@@ -133,7 +133,7 @@ fn without_password(url: &str) -> String {
     format!("{scheme}://{host}{}", &rest[end..])
 }
 
-/// Returns the checkout of the work tree that contains `folder`.
+/// Returns the checkout of the work tree that contains `directory`.
 fn read_work_tree(directory: &Path) -> Map<String, Value> {
     let mut facts = Map::new();
     let Some(own) = directory.ancestors().find_map(|it| repository(&it.join(".git"))) else { return facts };

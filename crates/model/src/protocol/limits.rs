@@ -1,6 +1,5 @@
 //! Size limits for agent reports. Node descriptions are limited by
-//! [`NodeDescription::objection`](crate::NodeDescription::objection). Agents apply the limits, and servers enforce them
-//! again.
+//! `NodeDescription::validation_error`. Agents apply the limits, and servers enforce them again.
 
 use super::{Observation, ObservedState};
 use crate::{CheckResult, Diagnostics, HealthCheckFailure, InstanceId, LogLine, Readiness, Termination};

@@ -103,7 +103,7 @@ impl Proposals {
     }
 
     /// Marks waiting commands as pending and returns them as entries for the leader of `origin.term`. Takes at least
-    /// one and otherwise at most `bytes_max`. `origin.request` is ignored. [`requeue`](Self::give_back) undoes this.
+    /// one and otherwise at most `bytes_max`. `origin.request` is ignored. `requeue` undoes this.
     pub(super) fn take_batch(&mut self, mut origin: Origin, stamp: Stamp, tick: u64, bytes_max: usize) -> Vec<Entry> {
         let mut entries = Vec::new();
         let mut bytes = 0;

@@ -74,7 +74,7 @@ impl Reads {
         tickets
     }
 
-    /// Abandons a round after `patience` ticks, so that the next `begin` retries it.
+    /// Abandons a round after `timeout` ticks, so that the next `begin` retries it.
     pub(super) fn retry(&mut self, tick: u64, timeout: u64) {
         if let Some(round) = self.round.take_if(|it| it.started_at + timeout <= tick) {
             let newer = std::mem::replace(&mut self.waiting, round.readers);

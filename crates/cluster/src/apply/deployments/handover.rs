@@ -1,7 +1,7 @@
 //! Deployments that let the next change proceed without `force`.
 //!
-//! A deployment whose new instances are all healthy only waits out `min_live`. It hands its apps to the next change and
-//! keeps observing those instances until the time is up, so that a client that waits for it still learns of a crash.
+//! A deployment whose new instances are all healthy only waits out `min_healthy_time`. It hands its apps to the next
+//! change and keeps observing those instances until the time is up, so that a waiting client still learns of a crash.
 
 use crate::apply::Applier;
 use crate::apply::targets::Targets;
@@ -11,14 +11,14 @@ use model::{ClusterTime, Deployment, DeploymentId, Instance, Outcome};
 use std::sync::Arc;
 
 impl Applier<'_> {
-    /// Returns when `min_live` ends for all new instances of a deployment that has nothing else left to wait for.
+    /// Returns when `min_healthy_time` ends for all new instances of a deployment that waits for nothing else.
     pub(crate) fn min_live_ends(&self, id: DeploymentId) -> Option<ClusterTime> {
         let deployment = self.state.deployment(id).filter(|_| self.state.level() >= HANDOVERS)?;
         let mut ends = self.now();
         for (app, change) in deployment.changes.iter().filter(|(_, it)| !it.settled) {
             let app = self.state.live_app(app).filter(|it| it.deployment == Some(id) && it.is_rolling_out())?;
             let app_ends = rollout::min_healthy_time_ends(self.state, app)?;
-            // A deployment that only stops surplus instances is not waiting for `min_live`.
+            // A deployment that only stops surplus instances is not waiting for `min_healthy_time`.
             if app_ends <= self.now() && !change.replaces && !rollout::is_settled(self.state, app) {
                 return None;
             }

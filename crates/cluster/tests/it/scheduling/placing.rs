@@ -86,7 +86,7 @@ fn placement_failure_is_reported_once() {
         spec.run.resources.memory_bytes = memory * MIB;
         spec
     };
-    // Applies each plan separately to collect the failure events, which `ask` discards.
+    // Applies each plan separately to collect the failure events, which `submit` discards.
     let output = |cluster: &mut Cluster, command: Command| {
         let mut events = cluster.apply(command).unwrap().events;
         loop {
