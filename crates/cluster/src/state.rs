@@ -2,7 +2,7 @@
 
 pub(crate) mod access;
 pub mod capacity;
-pub mod comparison;
+pub mod divergence;
 pub(crate) mod environments;
 pub(crate) mod external_volumes;
 pub mod format_version;

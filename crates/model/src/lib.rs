@@ -11,7 +11,7 @@
 
 mod address;
 mod app;
-mod app_status;
+mod app_queries;
 pub mod catalog;
 mod comparison;
 mod constraint;

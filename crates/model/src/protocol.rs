@@ -1,20 +1,20 @@
 //! The messages between servers and agents.
 
+mod docker_parameters;
 mod limits;
+mod marathon_ids;
 mod messages;
 mod needed_images;
-mod parameters;
-mod print;
 mod query;
 mod secrets;
 mod timing;
 
-pub use limits::{estimated_size, limit_diagnostics, limit_observation, limit_observations, limit_text};
-pub use messages::{Assignment, FromAgent, Observation, ObservedState, PROTOCOL, ToAgent};
-pub use parameters::{
+pub use docker_parameters::{
     PARAMETERS, PIDS_MAX, ParameterError, bytes, check_parameter, device, parameter_allowed, publish, ulimit,
 };
-pub use print::task_id;
+pub use limits::{estimated_size, limit_diagnostics, limit_observation, limit_observations, limit_text};
+pub use marathon_ids::task_id;
+pub use messages::{Assignment, FromAgent, Observation, ObservedState, PROTOCOL, ToAgent};
 pub use query::{
     AdoptableOrphan, AgentQuery, AppLogSource, DataQuery, DataResponse, DataState, ExecQuery, FromExec, ImageQuery,
     ImageResponse, InstanceUsage, LogLines, LogPosition, LogQuery, LogResponse, LogSkipped, LogSource, LoggedLine,

@@ -6,7 +6,7 @@
 use crate::apply::MoveBlocker;
 use crate::command::{Command, Principal};
 use crate::dry_run::simulator::DryRun;
-use crate::scheduling::gain::{Gain, MARGIN, NodeUsage, count_on_node};
+use crate::scheduling::move_benefit::{Gain, MARGIN, NodeUsage, count_on_node};
 use crate::scheduling::place::PlacementRules;
 use crate::state::State;
 use crate::state::capacity::{self, Load};

@@ -8,7 +8,7 @@
 use crate::command::Step;
 use crate::event::Event;
 use crate::scheduling::explain;
-use crate::scheduling::gain;
+use crate::scheduling::move_benefit;
 use crate::scheduling::place::{self, Placement, PlannedCapacity};
 use crate::scheduling::replacement_throttle::{HealthTallies, PAUSE_MS, ReplacementThrottle};
 use crate::scheduling::rollout::{self, Decision};
@@ -439,7 +439,7 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
         let (launch, stay) = if decision.marked_to_move.is_empty() {
             (launch, Vec::new())
         } else {
-            gain::evaluate_moves(state, &room, app, &decision, now)
+            move_benefit::evaluate_moves(state, &room, app, &decision, now)
         };
         for instance in stay {
             steps.push(Step::Stay { instance });

@@ -12,10 +12,10 @@
 //!
 //! This module does no I/O. It reads other files through a callback.
 
-mod budget;
 mod deploy;
 mod dotenv;
 mod environment;
+mod expansion_limits;
 mod extend;
 mod forms;
 mod interpolate;
@@ -35,8 +35,8 @@ pub(crate) use log::{KeyOutcome, Remark};
 pub(crate) use secrets::{Secret, SecretSource};
 
 use crate::manifest::appfile::{self, Data, Diagnostic, Field, Node, Overrides, Position};
-use budget::Budget;
 use dotenv::EnvFiles;
+use expansion_limits::Budget;
 use interpolate::interpolate;
 use log::ImportLog;
 use service::{AppBuilder, Project};

@@ -1,7 +1,7 @@
 //! Parses `POST /v3/deploy`: the desired apps, the deadline and the provenance.
 
+use super::duplicates::Seen;
 use super::read::Object;
-use super::seen::Seen;
 use super::{Problems, Warning};
 use crate::shell::clip;
 use cluster::{AppId, Build, Commit, DeploymentOptions, Provenance};

@@ -1,7 +1,7 @@
 //! Parses group `POST` and `PUT` requests.
 
+use super::duplicates::Seen;
 use super::read::Object;
-use super::seen::Seen;
 use super::{Problems, Warning, app_in, limits, paths};
 use crate::limits::APPS_MAX;
 use crate::time;

@@ -1,9 +1,9 @@
 //! Parses health checks.
 
 use super::Problems;
+use super::duplicates::Seen;
 use super::limits::SECONDS_MAX;
 use super::read::Object;
-use super::seen::Seen;
 use cluster::{CheckPort, HealthCheck, HealthKind, PortSpec};
 
 const KNOWN: &[&str] = &[

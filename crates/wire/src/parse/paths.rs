@@ -1,8 +1,8 @@
 //! Parses dependencies on apps and groups.
 
 use super::Problems;
+use super::duplicates::Seen;
 use super::read::Object;
-use super::seen::Seen;
 use cluster::{IdError, PathId};
 
 /// Parses the `dependencies` of the app or group at `own`.

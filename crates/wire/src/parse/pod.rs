@@ -3,10 +3,10 @@
 //! Start reading at [`pod`]. A pod becomes an app with a list of containers. Their endpoints, in order, become its
 //! ports, and their health checks become its checks.
 
+use super::duplicates::{Seen, SeenPorts};
 use super::limits::{self, SECONDS_MAX, labels};
 use super::read::{Object, text};
 use super::secrets::DeclaredSecrets;
-use super::seen::{Seen, SeenPorts};
 use super::unsupported::check_all;
 use super::{Problems, Warning, image, policy, secrets, volumes};
 use crate::limits::{INSTANCES_MAX, TEXT_BYTES_MAX};

@@ -1,8 +1,8 @@
 //! Parses how instances are placed, checked and replaced.
 
+use super::duplicates::Seen;
 use super::limits::{SECONDS_MAX, labels};
 use super::read::{Object, text};
-use super::seen::Seen;
 use super::{Problems, health, paths, readiness};
 use crate::limits::TEXT_BYTES_MAX;
 use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};

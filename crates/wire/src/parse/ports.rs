@@ -4,9 +4,9 @@
 //! `container.docker.portMappings`) and three for the network (`networks`, `container.docker.network`, `ipAddress`).
 //! Which ones apply depends on the network. This module follows Marathon's normalization rules, in the same order.
 
+use super::duplicates::{Seen, SeenPorts};
 use super::limits::labels;
 use super::read::Object;
-use super::seen::{Seen, SeenPorts};
 use super::{Problems, networks};
 use cluster::{HostPortSpec, Network, PortSpec, Protocol};
 use serde_json::Value;

@@ -1,9 +1,9 @@
 //! Parses readiness checks.
 
 use super::Problems;
+use super::duplicates::Seen;
 use super::limits::SECONDS_MAX;
 use super::read::Object;
-use super::seen::Seen;
 use cluster::{PortSpec, ReadinessCheck};
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! Parses app `PUT` and `PATCH` requests and merges them into the current definition.
 
+use super::duplicates::Seen;
 use super::read::Object;
-use super::seen::Seen;
 use super::{Problems, limits, policy};
 use crate::limits::{APPS_MAX, INSTANCES_MAX};
 use crate::time;

@@ -1,8 +1,8 @@
 //! Parses container volumes: host, persistent, external (Docker driver) and secret.
 
+use super::duplicates::Seen;
 use super::read::Object;
 use super::secrets::{DeclaredSecrets, reference};
-use super::seen::Seen;
 use super::{Problems, fetch};
 use cluster::{ExternalVolume, Fetch, HostVolume, PersistentVolume, SecretVolume, Volume, VolumeMode};
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use super::task_id;
 use crate::v3;
 use cluster::apply::MoveBlocker;
 use cluster::dry_run::rebalancing::{Rebalancing, Relocation, StayReason};
-use cluster::scheduling::gain::Gain;
+use cluster::scheduling::move_benefit::Gain;
 
 /// Renders a rebalance plan.
 pub fn rebalance(it: &Rebalancing) -> v3::Rebalance {

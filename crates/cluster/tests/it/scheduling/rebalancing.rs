@@ -3,7 +3,7 @@
 use crate::support::*;
 use cluster::apply::MoveBlocker;
 use cluster::dry_run::rebalancing::{Rebalancing, StayReason, rebalance};
-use cluster::scheduling::gain::Gain;
+use cluster::scheduling::move_benefit::Gain;
 use cluster::*;
 use std::collections::BTreeMap;
 

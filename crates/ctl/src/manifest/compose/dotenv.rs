@@ -1,6 +1,6 @@
 //! Env files in Compose's format: `.env` and the files that `env_file` names. Nothing in them is executed.
 
-use super::budget::Budget;
+use super::expansion_limits::Budget;
 use super::interpolate::interpolate;
 use super::variables::{Definitions, Lookup, Variable};
 use crate::text::input;

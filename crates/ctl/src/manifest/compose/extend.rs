@@ -1,6 +1,6 @@
 //! Resolves `extends`.
 
-use super::budget::Budget;
+use super::expansion_limits::Budget;
 use super::forms::{items, pairs};
 use super::log::ImportLog;
 use super::variables::Definitions;

@@ -1,6 +1,6 @@
 //! Compose's variable interpolation: `$NAME`, `${NAME}`, `${NAME:-default}` and related forms.
 
-use super::budget::Budget;
+use super::expansion_limits::Budget;
 use super::variables::{Lookup, Variable};
 use crate::text::input::{self, MAX_DEPTH};
 

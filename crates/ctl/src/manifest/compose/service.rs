@@ -1,7 +1,7 @@
 //! Converts a Compose service to an app, key by key.
 
 use super::ImportContext;
-use super::budget::Budget;
+use super::expansion_limits::Budget;
 use super::forms::normalize_path;
 use super::forms::{amount, boolean, duration, hosts, is_true, items, name, pairs, seconds, texts};
 use super::log::ImportLog;
