@@ -63,7 +63,7 @@ impl CertReloader {
             "ekiden_http_certificate_until_seconds",
             "Expiry of the API certificate, in seconds since the Unix epoch.",
         )?;
-        let help = "1 while the API serves an old certificate because the new one is unusable.";
+        let help = "Whether the API still serves its old certificate because the new one is unusable (1 or 0).";
         let is_stale = IntGauge::new("ekiden_http_certificate_stale", help)?;
         registry.register(Box::new(expiry.clone()))?;
         registry.register(Box::new(is_stale.clone()))?;

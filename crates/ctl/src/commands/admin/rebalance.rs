@@ -93,7 +93,7 @@ fn print_plan(session: &mut Session<'_>, plan: &v3::Rebalance) {
     if plan.moving > 0 {
         session.note(&format!("already moving {}", text::count(plan.moving as usize, "instance")));
     } else if plan.moves.is_empty() {
-        session.note_toned("✓ ", Tone::Good, "no move would noticeably improve the balance");
+        session.note_toned("✓ ", Tone::Good, "nothing to rebalance: no move would noticeably even out the load");
     }
     for it in &plan.moves {
         session.note(&format!("{}  moves from {} to {}: {}", it.app, it.from, it.to, it.why));

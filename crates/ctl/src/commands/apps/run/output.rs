@@ -163,7 +163,7 @@ impl Received {
     /// Returns why the output could not be verified, if so.
     fn warning(&self) -> Option<&'static str> {
         if self.has(Task::Lines) {
-            return Some("the node has no exact copy of the output, so its log lines were printed instead");
+            return Some("the raw output is unavailable, so the container's log lines were printed instead");
         }
         self.lacks_last_task().then_some("the node sent no output; its agent may be disconnected or out of date")
     }
