@@ -51,7 +51,7 @@ pub(crate) fn prepare(args: ServerArgs) -> Result<((ServerConfig, Option<Identit
              On the first server of a new cluster, run: ekiden server init --data-dir {dir} --cluster {cluster} --id \
              {id}\n\
              For any other server, run this on the first one, then run its output here: ekiden server join-token \
-             member --id {id}\n\
+             server --id {id}\n\
              On a trusted network, you can set insecure_network = true on all servers instead"
         )));
     }

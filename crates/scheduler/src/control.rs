@@ -257,7 +257,7 @@ impl Control {
             }
         }
         Err("cannot assign a server ID because the cluster has no leader yet: specify one with `join-token \
-                 member --id`"
+                 server --id`"
             .to_owned())
     }
 
