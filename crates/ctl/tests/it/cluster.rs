@@ -531,7 +531,10 @@ async fn rebalance_prints_plan_first() {
 -- exit 0
 ",
     );
-    check(&fake.run("rebalance").await, "-- stderr\n✓ nothing to rebalance: no move would noticeably even out the load\n-- exit 0\n");
+    check(
+        &fake.run("rebalance").await,
+        "-- stderr\n✓ nothing to rebalance: no move would noticeably even out the load\n-- exit 0\n",
+    );
     check(&fake.run("rebalance --cancel").await, "-- stderr\npending moves cancelled\n-- exit 0\n");
     // The exit code also reports instances that should move but cannot.
     let fake = FakeServer::new().on("GET /v3/rebalance", 200, plan).on("POST /v3/rebalance", 200, left(1));
