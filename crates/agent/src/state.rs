@@ -1,7 +1,7 @@
 //! The agent's data directory: its lock, node ID and saved assignments.
 //!
-//! The saved assignments are only a cache: Docker knows what runs, and the cluster knows what should. An unreadable
-//! file is moved aside and never prevents startup.
+//! The saved assignments are only a cache: Docker has the actual state, and the servers have the desired state. An
+//! unreadable file is moved aside and never prevents startup.
 
 use crate::dirs::{make_private, private};
 use agent_core::SavedState;
