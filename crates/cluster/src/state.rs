@@ -26,6 +26,7 @@ use external_volumes::ExternalVolumeIndex;
 use imbl::{OrdMap, OrdSet, Vector};
 pub(crate) use lookups::Lookups;
 use model::catalog::service_names;
+use model::gateway::GatewayInfo;
 use model::protocol::Assignment;
 use model::{
     App, AppId, AppSpec, AppVersion, ClusterId, ClusterTime, Comparison, CompletedRequest, Deployment, DeploymentId,
@@ -126,6 +127,9 @@ pub struct State {
     /// Performance reports by app, newest last.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) perf_reports: OrdMap<PathId, Vector<Arc<PerfReport>>>,
+    /// The nodes' gateways, by agent ID. A gateway may register before its node does.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub(crate) gateways: OrdMap<u64, GatewayInfo>,
     /// The consistency check of the servers' states.
     #[serde(default, skip_serializing_if = "Comparison::is_none")]
     pub(crate) comparison: Comparison,
@@ -170,6 +174,7 @@ impl PartialEq for State {
             && self.removals == other.removals
             && self.answered == other.answered
             && self.locks == other.locks
+            && self.gateways == other.gateways
             && (&self.tokens, &self.secrets, &self.run_policies) == (&other.tokens, &other.secrets, &other.run_policies)
             && (&self.environments, &self.releases, &self.perf_reports)
                 == (&other.environments, &other.releases, &other.perf_reports)
@@ -645,6 +650,7 @@ impl State {
             reservation: instance.reservation,
             policy: followed.map_or_else(Version::default, |it| it.configured),
             spec: if stop { None } else { self.spec_of(instance).map(|it| self.with_import(instance, it)) },
+            gateway: None,
             secrets: BTreeMap::new(),
         }
     }

@@ -6,6 +6,7 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | [`protocol`] | The messages between servers and agents, and their limits and timing |
+//! | [`gateway`] | Routes, service names and the gateway's messages |
 //! | [`catalog`] | Consul registrations |
 //! | [`pattern`] | Regular expressions for `LIKE` and `UNLIKE` constraints |
 
@@ -21,6 +22,7 @@ mod deployment;
 mod diagnostics;
 mod environment;
 mod gap;
+pub mod gateway;
 mod grants;
 mod group;
 mod health;

@@ -104,6 +104,7 @@ pub fn assignment(instance: InstanceId, spec: AppSpec) -> Assignment {
         reservation: None,
         policy: Timestamp(1_000),
         spec: Some(Arc::new(spec)),
+        gateway: None,
         secrets: BTreeMap::new(),
     }
 }

@@ -119,6 +119,9 @@ pub(crate) const PROJECT_PREVIEWS: u32 = 11;
 /// Rewords the failure messages that are stored in the state.
 pub(crate) const REWORDED_MESSAGES: u32 = 11;
 
+/// Adds gateways, route checks, certificates, isolated groups and service addresses without Consul.
+pub const GATEWAYS: u32 = 11;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.

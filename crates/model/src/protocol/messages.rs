@@ -3,6 +3,7 @@
 use super::HeartbeatTiming;
 use super::secrets::{Secrets, plaintext};
 use crate::catalog::{GoneWriters, Writer};
+use crate::gateway::Attachment;
 use crate::{
     AppId, AppSpec, CheckResult, ClusterId, Diagnostics, Footprint, Gap, Health, InstanceId, NodeDescription, NodeId,
     Readiness, Termination, Timestamp, UnassignedContainer, Version,
@@ -46,6 +47,9 @@ pub struct Assignment {
     pub policy: Version,
     /// The run spec of the launched version with the policy of the desired version. Absent when stopping.
     pub spec: Option<Arc<AppSpec>>,
+    /// How it is connected to the node's gateway, and how it drains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<Box<Attachment>>,
     /// Its secrets, while it may still need to start. They arrive separately in [`ToAgent::Assign::secrets`] and are
     /// never persisted.
     #[serde(skip)]

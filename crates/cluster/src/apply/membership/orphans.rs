@@ -97,6 +97,7 @@ impl State {
             reservation: None,
             policy: Timestamp::default(),
             spec: None,
+            gateway: None,
             secrets: Secrets::new(),
         })
     }

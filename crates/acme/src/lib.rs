@@ -1,0 +1,1 @@
+//! Obtains TLS certificates.

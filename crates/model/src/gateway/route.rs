@@ -1,0 +1,76 @@
+//! Routes: the public addresses of an app.
+
+use crate::PathId;
+use serde::{Deserialize, Serialize};
+
+/// One public address of an app.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Route {
+    /// Requests for a host and path.
+    Http(HttpRoute),
+    /// Connections to a port of the edge nodes.
+    Tcp(TcpRoute),
+}
+
+/// Routes requests by host and path. An exact host wins over a wildcard, and then the longest path.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HttpRoute {
+    /// A lowercase host name. `*.example.com` matches one label, and `*` matches every host.
+    pub host: String,
+    /// A prefix of whole path segments: `/`, or a path without a trailing slash.
+    pub path: String,
+    /// Remove the prefix before forwarding.
+    pub strip_path: bool,
+    /// The index of the app's port.
+    pub port: usize,
+    /// Where the certificate comes from.
+    pub tls: Tls,
+    /// Redirect plain HTTP requests to HTTPS.
+    pub redirect: bool,
+    /// Keep a client on one instance with a cookie.
+    pub sticky: bool,
+}
+
+/// Routes everything that arrives at a port of the edge nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TcpRoute {
+    /// The port that edge nodes listen on.
+    pub listen: u16,
+    /// The index of the app's port.
+    pub port: usize,
+    /// Balance each HTTP request instead of each connection, as marathon-lb's `http` mode does.
+    pub http: bool,
+}
+
+/// The source of a route's certificate.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Tls {
+    /// The cluster obtains and renews one.
+    Auto,
+    /// The route needs none. It is still served over HTTPS if another certificate covers its host.
+    Off,
+    /// A secret holds the certificate chain and the private key as PEM.
+    Secret(PathId),
+}
+
+/// The protocol that an app speaks on a port.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AppProtocol {
+    /// Not declared. HTTP routes use HTTP/1.1, and service addresses forward bytes.
+    #[default]
+    Tcp,
+    /// HTTP/1.1.
+    Http,
+    /// HTTP/2 without TLS, which includes gRPC.
+    H2c,
+}
+
+impl Route {
+    /// Returns the name used in metrics, logs and listings, such as `pay.example.com/api` or `tcp:5432`.
+    pub fn name(&self) -> String {
+        match self {
+            Self::Http(it) => format!("{}{}", it.host, it.path),
+            Self::Tcp(it) => format!("tcp:{}", it.listen),
+        }
+    }
+}
