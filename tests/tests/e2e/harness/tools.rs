@@ -31,6 +31,18 @@ pub(crate) enum Tool {
     Rsyslog,
     /// libfaketime, which shifts a process's clock.
     Faketime,
+    /// An ACME CA. `pebble-challtestsrv` is in the same directory.
+    Pebble,
+    /// The Knot DNS server.
+    Knot,
+    /// An HTTP/1.1 load generator.
+    Wrk,
+    /// An HTTP/2 load generator.
+    H2load,
+    Traefik,
+    Grpcurl,
+    /// `wstest` from the Autobahn WebSocket test suite.
+    Autobahn,
 }
 
 /// Returns whether all tools are installed. If not, skips the test, or fails it with `EKIDEN_E2E=require`.
@@ -86,6 +98,13 @@ impl Tool {
                 return Some(cache().join("openid")).filter(|it| it.join("node_modules/oidc-provider").exists());
             }
             Self::Registry => "docker-registry",
+            Self::Pebble => "pebble",
+            Self::Knot => "knotd",
+            Self::Wrk => "wrk",
+            Self::H2load => "h2load",
+            Self::Traefik => "traefik",
+            Self::Grpcurl => "grpcurl",
+            Self::Autobahn => "wstest",
             Self::Rsyslog => return Some(cache().join("rsyslog/usr/sbin/rsyslogd")).filter(|it| it.exists()),
             Self::Faketime => return libraries(self).map(|it| it.join("faketime/libfaketime.so.1")),
             Self::Busybox => return Some(cache().join("bin/busybox")).filter(|it| it.exists()),
