@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo test chaos failover engine upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo test chaos failover gateway engine upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -9,7 +9,7 @@ export PATH := $(TOOLS):$(PATH):/usr/sbin
 # Cuts the build time of tests to a third. An existing RUSTC_WRAPPER takes precedence.
 export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 # The setup groups that the tests need. If all are available, a skipped test counts as a failure.
-TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime
+TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot
 # Most tests wait for containers or conditions, so run one more thread than there are cores.
 THREADS := $(shell echo $$(($$(nproc) + 1)))
 # The demo builds Ekiden's own crates unoptimized, in a third of the time. OPT_LEVEL=1 reuses the build of `make test`.
@@ -65,6 +65,14 @@ failover: ## Measure node and leader failover times against Docker Swarm: make f
 	cargo test --workspace --locked --no-run
 	ROUNDS=$(ROUNDS) scripts/with-docker scripts/lab failover::measures_ lost steady
 
+gateway: ## Test the gateway on three lab hosts with real clients; AUTOBAHN=all adds the slow WebSocket cases
+	scripts/setup build lab docker curl openssl pebble wrk h2load traefik grpcurl autobahn echo
+	scripts/ui --if-possible
+	cargo build --workspace --locked
+	cargo test --workspace --locked --no-run
+	AUTOBAHN=$(AUTOBAHN) scripts/with-docker scripts/lab gateway::protocols gateway::services \
+		$(addprefix gateway::availability::,no_request_fails errors_stop traefik)
+
 ui: ## Build the web UI, which the next cargo build embeds
 	scripts/ui
 
@@ -99,10 +107,19 @@ deb-test: ## Install, use, upgrade and purge a debug package on a clean Debian w
 	objcopy --strip-all target/debug/ekiden target/deb-test/ekiden
 	scripts/deb-test "$$(COMPRESSION=none scripts/deb target/deb-test/ekiden)"
 
-bench: ## Benchmark against etcd, Docker Swarm and a bare client, and write docs/reference/benchmarks.md: make bench ONLY="plan api"
+bench: ## Benchmark against etcd, Docker Swarm, other proxies and a bare client, and write docs/reference/benchmarks.md: make bench ONLY="plan api"
+ifneq ($(filter gateway,$(or $(ONLY),gateway)),)
+	scripts/setup build openssl wrk nginx haproxy traefik postgres
+	cargo build --release --locked -p gateway --example bench_proxy
+endif
+ifeq ($(ONLY),gateway)
+	cargo build --locked -p tests --bin bench --features bench
+	target/debug/bench gateway
+else
 	scripts/setup build docker etcd
 	cargo build --release --locked -p ekiden -p tests --bin ekiden --bin bench --features tests/bench
 	scripts/with-docker target/release/bench $(ONLY)
+endif
 
 sim: ## Replay one simulation seed: make sim SEED=7
 	cargo run --locked -p tests --bin sim -- --seed $(SEED)

@@ -43,6 +43,8 @@ pub(crate) enum Tool {
     Grpcurl,
     /// `wstest` from the Autobahn WebSocket test suite.
     Autobahn,
+    /// The Python libraries of `tests/lab/echo`.
+    Echo,
 }
 
 /// Returns whether all tools are installed. If not, skips the test, or fails it with `EKIDEN_E2E=require`.
@@ -105,6 +107,7 @@ impl Tool {
             Self::Traefik => "traefik",
             Self::Grpcurl => "grpcurl",
             Self::Autobahn => "wstest",
+            Self::Echo => return Some(cache().join("echo")).filter(|it| it.exists()),
             Self::Rsyslog => return Some(cache().join("rsyslog/usr/sbin/rsyslogd")).filter(|it| it.exists()),
             Self::Faketime => return libraries(self).map(|it| it.join("faketime/libfaketime.so.1")),
             Self::Busybox => return Some(cache().join("bin/busybox")).filter(|it| it.exists()),

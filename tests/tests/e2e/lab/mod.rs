@@ -9,10 +9,12 @@
 //! | [`failover`] | failover time: `make failover` |
 //! | [`lost`] | replacing a permanently lost host: `make failover` |
 //! | [`steady`] | faults that must not cause node loss: `make failover` |
+//! | [`gateway`] | gateways and service addresses, without Consul: `make gateway` |
 
 mod chaos;
 mod failover;
 mod faults;
+mod gateway;
 mod lost;
 mod steady;
 mod witness;
@@ -118,10 +120,17 @@ impl Lab {
 
     /// Sets up a cluster on the hosts, following the documented procedure.
     fn form() -> Self {
+        let lab = Self::form_with(Self::configure);
+        lab.load_images();
+        lab
+    }
+
+    /// Sets up a cluster without images. `configure` writes a host's config files and boot script.
+    fn form_with(configure: impl Fn(&Self, u64, &str)) -> Self {
         let lab = Self::empty();
         let program = ekiden().display().to_string();
         for n in 1..=N {
-            lab.configure(n, &program);
+            configure(&lab, n, &program);
             lab_command(&format!("boot {n}"));
         }
         lab_command(&format!("in 1 {program} server init --data-dir {}/member", lab.disk(1)));
@@ -137,7 +146,6 @@ impl Lab {
             let nodes = lab.request("GET", "/v3/nodes", &Value::Null)?;
             if list(&nodes["nodes"]).count() as u64 == N { Ok(()) } else { Err(nodes.to_string()) }
         });
-        lab.load_images();
         lab
     }
 
