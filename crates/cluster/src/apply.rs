@@ -6,6 +6,7 @@
 //! Any message that is stored in the state is part of the format and must not be reworded; see `stored_text`.
 
 mod admission;
+mod certificates;
 pub(crate) mod deployments;
 mod environments;
 mod execute;
@@ -15,6 +16,7 @@ mod locks;
 pub(crate) mod membership;
 mod policy_enforcement;
 mod report;
+mod routes;
 mod secrets;
 mod service_ports;
 mod services;
@@ -35,6 +37,7 @@ use crate::command::{Applied, Command, Entry, Principal, Rejected};
 use crate::event::Event;
 use crate::state::State;
 use crate::state::format_version::{JOB_GATES, NO_BACKOFF_ON_HOST_FAILURE, SHARED_BACKOFF};
+use crate::state::routes::RouteIndex;
 use job_runs::jobs::AttemptResult;
 use model::{
     App, AppId, ClusterId, ClusterTime, Comparison, Condition, Deployment, DeploymentId, FailedInstance, Failure, Goal,
@@ -124,6 +127,11 @@ impl Applier<'_> {
             Command::LogOut { everywhere } => self.log_out(everywhere),
             Command::SetSecret { path, sealed, restart, force } => self.set_secret(path, sealed, restart, force),
             Command::RemoveSecret { path } => self.remove_secret(path),
+            Command::RenewCertificate { name } => {
+                self.request_renewal(name);
+                Ok(())
+            }
+            Command::ChangeCertificates { change } => self.change_certificates(*change),
             Command::SetRunPolicy { path, policy } => self.set_run_policy(path, policy),
             Command::AddRelease { project, release } => self.add_release(project, *release),
             Command::AddPerfReport { app, report } => {
@@ -151,6 +159,8 @@ impl Applier<'_> {
             Command::Cordon { node, terms } => self.cordon(&node, terms),
             Command::Move { instances } => self.mark_to_move(&instances),
             Command::RemoveNode { node } => self.remove_node(&node),
+            Command::RegisterGateway { agent, info } => self.register_gateway(agent, info),
+            Command::RemoveGateway { node } => self.remove_gateway(&node),
             Command::FindStrangers { node, strangers } => self.update_orphans(&node, &strangers),
             Command::RemoveOrphans { instances } => self.remove_orphans(&instances),
             Command::AdoptOrphans { app, adoptions } => self.adopt(&app, adoptions),
@@ -173,6 +183,7 @@ impl Applier<'_> {
         }
         self.state.settings = settings;
         self.state.count_chosen_service_ports();
+        self.state.routes = RouteIndex::of(self.state);
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 use crate::event::Event;
 pub use crate::rejected::{AccessDenied, LockConflict, PolicyViolation, Rejected, SharedService, UnresolvedService};
+use model::gateway::GatewayInfo;
 use model::protocol::Observation;
 use model::{
     AppId, AppSpec, ChangeProgress, Ciphertext, ClusterId, ClusterTime, CordonOptions, DeploymentId,
@@ -330,6 +331,16 @@ pub enum Command {
         /// The policy. `None` removes it, leaving those of enclosing groups.
         policy: Option<Box<RunPolicy>>,
     },
+    /// Asks the leader to obtain a new certificate now.
+    RenewCertificate {
+        /// The certificate's host name or wildcard.
+        name: String,
+    },
+    /// Stores a certificate, an ACME account or order, or a failure.
+    ChangeCertificates {
+        /// The change.
+        change: Box<model::gateway::CertificateChange>,
+    },
     /// Asks all servers to checksum their state as of this entry.
     Compare {},
     /// Reports a server's state checksum.
@@ -420,6 +431,18 @@ pub enum Command {
         /// The node.
         node: NodeId,
     },
+    /// Registers or updates a node's gateway.
+    RegisterGateway {
+        /// The ID of the node's agent.
+        agent: u64,
+        /// What the gateway offers.
+        info: GatewayInfo,
+    },
+    /// Removes a node's gateway, so that its instances are reached by host port.
+    RemoveGateway {
+        /// The node.
+        node: NodeId,
+    },
     /// Reports the full list of unassigned containers on a node.
     FindStrangers {
         /// The agent's node.
@@ -487,6 +510,7 @@ impl Command {
             | Self::RevokeToken { .. }
             | Self::LogOut { .. }
             | Self::SetSecret { .. }
+            | Self::RenewCertificate { .. }
             | Self::RemoveSecret { .. }
             | Self::SetRunPolicy { .. }
             | Self::AddRelease { .. }
@@ -494,6 +518,7 @@ impl Command {
             | Self::Cordon { .. }
             | Self::Move { .. }
             | Self::RemoveNode { .. }
+            | Self::RemoveGateway { .. }
             | Self::RemoveMember { .. }
             | Self::RemoveOrphans { .. }
             | Self::AdoptOrphans { .. } => true,
@@ -507,7 +532,9 @@ impl Command {
             | Self::Revoke { .. }
             | Self::Raise { .. }
             | Self::Register { .. }
+            | Self::RegisterGateway { .. }
             | Self::Lose { .. }
+            | Self::ChangeCertificates { .. }
             | Self::Hold { .. }
             | Self::Degrade { .. }
             | Self::FindStrangers { .. }
@@ -733,6 +760,8 @@ pub struct Applied {
     pub shared_services: Vec<SharedService>,
     /// Apps whose new instances do not get the data that the user may expect.
     pub volume_notices: Vec<(AppId, VolumeNotice)>,
+    /// Why routes of the deployed apps are not served, or not as declared.
+    pub route_problems: Vec<(AppId, String)>,
     /// The events, in order.
     pub events: Vec<Event>,
 }

@@ -13,7 +13,9 @@
 //! | [`scheduling`] | Planning, rolling updates, placement, app status and explanations |
 //! | [`liveness`] | Failure detection and the node-loss circuit breaker |
 //! | [`dry_run`] | Predicted effects of deploys, drains, rebalancing and adoption |
+//! | [`certificates`] | Which certificates the routes need, and when to renew them |
 //! | [`copies`] | Copying apps into environments |
+//! | [`routing_table`] | The table that gateways serve |
 //! | [`restored`] | Restoring the state from a backup |
 //! | [`release_stats`] | Release lead times |
 //! | `work` | Work counters for complexity tests |
@@ -26,11 +28,13 @@ pub mod scheduling;
 pub mod apply;
 pub mod state;
 
+pub mod certificates;
 pub mod copies;
 pub mod liveness;
 mod rejected;
 pub mod release_stats;
 pub mod restored;
+pub mod routing_table;
 mod work;
 
 #[cfg(any(test, feature = "testing"))]

@@ -9,9 +9,11 @@ pub mod format_version;
 pub(crate) mod instance_index;
 pub mod layers;
 mod lookups;
+pub(crate) mod names;
 pub(crate) mod needed_images;
 pub(crate) mod release_jobs;
 pub mod rollback;
+pub mod routes;
 pub(crate) mod run_policies;
 pub mod secrets;
 pub(crate) mod services;
@@ -34,6 +36,7 @@ use model::{
     PathId, PerfReport, PodCommand, Policy, Release, Reservation, RevocationList, RunPolicy, RunSpec, Secret, Settings,
     Shared, StopReason, Timestamp, Token, Tombstone, Trust, Version,
 };
+use routes::RouteIndex;
 use serde::{Deserialize, Serialize};
 use services::Services;
 use std::collections::BTreeMap;
@@ -130,6 +133,9 @@ pub struct State {
     /// The nodes' gateways, by agent ID. A gateway may register before its node does.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) gateways: OrdMap<u64, GatewayInfo>,
+    /// The routes' certificates, with the ACME accounts and orders.
+    #[serde(default, skip_serializing_if = "model::is_default")]
+    pub(crate) certificates: model::gateway::Certificates,
     /// The consistency check of the servers' states.
     #[serde(default, skip_serializing_if = "Comparison::is_none")]
     pub(crate) comparison: Comparison,
@@ -154,6 +160,9 @@ pub struct State {
     /// Apps by service name. Derived from `apps`.
     #[serde(skip)]
     pub(crate) services: Services,
+    /// Claims to routes. Derived from `apps`, `environments` and `settings`. A scoped state keeps all of them.
+    #[serde(skip)]
+    pub(crate) routes: RouteIndex,
 }
 
 impl PartialEq for State {
@@ -174,6 +183,7 @@ impl PartialEq for State {
             && self.removals == other.removals
             && self.answered == other.answered
             && self.locks == other.locks
+            && self.certificates == other.certificates
             && self.gateways == other.gateways
             && (&self.tokens, &self.secrets, &self.run_policies) == (&other.tokens, &other.secrets, &other.run_policies)
             && (&self.environments, &self.releases, &self.perf_reports)
@@ -201,12 +211,14 @@ impl State {
         self.lookups = Lookups::of(&self);
         self.count_chosen_service_ports();
         self.services = Services::of(self.apps.values().map(AsRef::as_ref));
+        self.routes = RouteIndex::of(&self);
         self.init_status_histories();
         self
     }
 
     /// Updates the indexes for an added, changed or removed app definition.
     pub(crate) fn index_definition(&mut self, before: Option<&AppSpec>, after: Option<&AppSpec>) {
+        self.index_routes(before, after);
         if !before.zip(after).is_some_and(|(before, after)| before.shares_all(after)) {
             self.external.replace(before, after);
             self.services.replace(before, after);
@@ -650,7 +662,7 @@ impl State {
             reservation: instance.reservation,
             policy: followed.map_or_else(Version::default, |it| it.configured),
             spec: if stop { None } else { self.spec_of(instance).map(|it| self.with_import(instance, it)) },
-            gateway: None,
+            gateway: self.attachment(instance),
             secrets: BTreeMap::new(),
         }
     }

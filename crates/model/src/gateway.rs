@@ -3,18 +3,36 @@
 //! The leader derives the [`Table`] from the cluster state and streams its changes to every gateway. The table says
 //! which nodes run an app. Each agent tells its own gateway where the containers on that node are.
 
+mod address;
+mod certificate;
+mod ingress;
+mod labels;
+mod marathon_lb;
 mod messages;
 mod route;
 mod scope;
+mod service;
 mod table;
 mod traffic;
 
+pub use address::{ANY_HOST, is_in_domain, parse_host, parse_path};
+pub use certificate::{
+    AcmeAccount, CertificateChange, CertificateFacts, CertificateFailure, CertificateRecord, CertificateSource,
+    Certificates, IssuedCertificate, Issuers, PendingOrder,
+};
+pub use ingress::{INGRESS_PREFIX, Ingress, ROUTES_MAX, has_ingress, ingress, ingress_labels};
+pub use labels::{
+    APP_PROTOCOL_LABEL, DRAIN_SECONDS_MAX, DRAIN_TIMEOUT_LABEL, LabelProblem, STOP_DELAY_LABEL, drain_timeout_ms,
+    stop_delay_ms,
+};
+pub use marathon_lb::{MarathonLb, STARTED_AT_LABEL, marathon_lb};
 pub use messages::{
     AgentToGateway, FromGateway, GATEWAY_TICKET, GatewayInfo, GatewayToAgent, InstanceState, LocalInstance, NameMode,
     ToGateway,
 };
 pub use route::{AppProtocol, HttpRoute, Route, TcpRoute, Tls};
 pub use scope::{SEARCH_DOMAIN, SERVICE_DOMAIN, Scope, app_of_name, service_name};
+pub use service::{PUBLISH_LABEL, SERVICE_ALIASES_LABEL, hosts_in, service_port_numbers};
 pub use table::{Challenge, Endpoint, NodeEntry, Service, ServicePort, Table, TableUpdate, TlsCertificate};
 pub use traffic::{LATENCY_BOUNDS_MS, Traffic};
 
@@ -30,8 +48,16 @@ pub struct Attachment {
     pub names: NameMode,
     /// The environment or isolated group whose bridge replaces Docker's default bridge.
     pub zone: Option<PathId>,
-    /// With [`NameMode::Aliases`], the short names that the instance can use, each with its full name.
-    pub aliases: BTreeMap<String, String>,
+    /// With [`NameMode::Aliases`], the full name that each known name leads to, or `None` if the instance may not use it.
+    /// Full names that lead to themselves are omitted.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub aliases: BTreeMap<String, Option<String>>,
+    /// With [`NameMode::Aliases`], the groups in which it looks for apps that are created later, nearest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub search: Vec<PathId>,
+    /// With [`NameMode::Aliases`], its app's additional short names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub own_aliases: Vec<String>,
     /// How long to wait for active requests before the stop signal, in milliseconds.
     pub drain_timeout_ms: u64,
     /// How long to wait before the stop signal so that other proxies notice, in milliseconds.

@@ -354,6 +354,8 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::Hold { lost: [node_id.clone()].into() },
         Command::Degrade { node: node_id.clone(), reason: Some("disk full".to_owned()), mute: None, clock: None },
         Command::RemoveNode { node: node_id.clone() },
+        Command::RegisterGateway { agent: 7, info: gateway() },
+        Command::RemoveGateway { node: node_id.clone() },
         Command::Cordon {
             node: node_id.clone(),
             terms: Some(CordonOptions { drains: true, reason: "kernel".to_owned(), for_ms: Some(3_600_000) }),
@@ -447,6 +449,11 @@ fn adoption() -> Command {
     Command::AdoptOrphans { app: AppId::parse("/pay/api").unwrap(), adoptions }
 }
 
+fn gateway() -> model::gateway::GatewayInfo {
+    let names = model::gateway::NameMode::Resolver([198, 18, 0, 1].into());
+    model::gateway::GatewayInfo { peer_port: 4801, http_port: Some(80), https_port: Some(443), names }
+}
+
 fn member() -> Member {
     Member { link: "10.0.0.2:4800".to_owned(), http: "10.0.0.2:8080".to_owned(), disk: 7 }
 }
@@ -479,6 +486,7 @@ fn run_policy() -> RunPolicy {
             disk_bytes: Some(4),
             environments_each: None,
         },
+        ..RunPolicy::default()
     }
 }
 
@@ -516,6 +524,8 @@ fn name(command: &Command) -> &'static str {
         Command::LogOut { .. } => "log_out",
         Command::SetSecret { .. } => "set_secret",
         Command::RemoveSecret { .. } => "remove_secret",
+        Command::RenewCertificate { .. } => "renew_certificate",
+        Command::ChangeCertificates { .. } => "change_certificates",
         Command::Compare {} => "compare",
         Command::Compared { .. } => "compared",
         Command::SetRunPolicy { .. } => "set_run_policy",
@@ -532,6 +542,8 @@ fn name(command: &Command) -> &'static str {
         Command::Hold { .. } => "hold",
         Command::Degrade { .. } => "degrade",
         Command::RemoveNode { .. } => "remove_node",
+        Command::RegisterGateway { .. } => "register_gateway",
+        Command::RemoveGateway { .. } => "remove_gateway",
         Command::Cordon { .. } => "cordon",
         Command::Move { .. } => "move",
         Command::FindStrangers { .. } => "find_strangers",

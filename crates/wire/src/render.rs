@@ -2,6 +2,7 @@
 //! filled in.
 
 mod app;
+mod certificate;
 mod cluster_event;
 mod data;
 mod deployment;
@@ -26,6 +27,7 @@ mod task;
 mod volume;
 
 pub use app::{Embed, app, app_embeds, app_info, app_map, artifact, health_check};
+pub use certificate::certificates;
 pub use cluster_event::{DEPLOYMENT_ENDED, EVENT_TYPES, cluster_event, is_about};
 pub use data::data;
 pub use deployment::{deployment, plan, steps};

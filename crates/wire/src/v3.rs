@@ -2,6 +2,7 @@
 
 mod app;
 mod breaker;
+mod certificate;
 mod data;
 mod deployment;
 mod diagnostics;
@@ -22,6 +23,7 @@ mod problem;
 mod provenance;
 mod rebalance;
 mod release;
+mod route;
 mod run_policy;
 mod secret;
 mod token;
@@ -31,6 +33,7 @@ mod volume;
 
 pub use app::{AppInstances, AppStatus, AppSummary, AppSummaryList, FailureSummary};
 pub use breaker::{Breaker, BreakerForceResponse};
+pub use certificate::{Certificate, CertificateFailure, CertificateList, RenewalRequest};
 pub use data::{DataList, DataRequest, DataSnapshot, UnreachableStore};
 pub use deployment::{Change, DeployResponse, Deployment, DeploymentList, InstanceCounts, Pause};
 pub use diagnostics::{FailedHealthCheck, FailureDiagnostics, LogLine};
@@ -51,6 +54,7 @@ pub use problem::{Problem, Violation};
 pub use provenance::{Build, Commit, Provenance, Requester};
 pub use rebalance::{BlockedMove, Rebalance, RebalanceRequest, Relocation};
 pub use release::{Release, ReleaseContent, ReleaseList, ReleaseRequest, ReleaseStats, ReleaseTimeline, Stage};
+pub use route::{Gateway, GatewayList, Route, RouteList, RouteProblem, RouteTraffic};
 pub use run_policy::{Quota, RunPolicy, RunPolicyList};
 pub use secret::{Secret, SecretList, SecretRequest, SecretUser, SecretVersion};
 pub use token::{Audit, AuditEntry, Token, TokenList, TokenRequest};

@@ -4,7 +4,8 @@ use super::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::{Principal, Rejected};
 use crate::event::Event;
-use crate::state::format_version::PROJECT_PREVIEWS;
+use crate::state::format_version::{GATEWAYS, PROJECT_PREVIEWS};
+use model::gateway::{Route, Tls, ingress};
 use model::{
     AppId, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRET_VERSIONS_KEPT, SECRETS_MAX, Secret, SecretValue, Version,
 };
@@ -80,7 +81,9 @@ impl Applier<'_> {
             return Err(Rejected::NoSecret { path });
         }
         self.check_lock(&path)?;
-        if let Some(app) = self.state.users_of(&path).first().map(|it| it.id.clone()) {
+        let has_routes = self.state.level() >= GATEWAYS;
+        let user = self.state.users_of(&path).first().map(|it| it.id.clone());
+        if let Some(app) = user.or_else(|| self.state.certificate_users(&path).find(|_| has_routes).cloned()) {
             return Err(Rejected::SecretUsed { app, path });
         }
         self.state.secrets.remove(&path);
@@ -92,7 +95,12 @@ impl Applier<'_> {
     pub(super) fn check_secrets(&self, targets: &Targets) -> Result<(), Rejected> {
         for target in &targets.apps {
             let Target::Spec(spec, _) = target else { continue };
-            for path in spec.run.secrets.values() {
+            let routes = if self.state.level() >= GATEWAYS { ingress(spec).routes } else { Vec::new() };
+            let certificates = routes.iter().filter_map(|route| match route {
+                Route::Http(model::gateway::HttpRoute { tls: Tls::Secret(path), .. }) => Some(path),
+                _ => None,
+            });
+            for path in spec.run.secrets.values().chain(certificates) {
                 if !self.state.secrets.contains_key(path) {
                     return Err(Rejected::SecretMissing { app: spec.id.clone(), path: path.clone() });
                 }

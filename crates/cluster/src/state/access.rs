@@ -193,12 +193,19 @@ impl State {
                     self.restarted_for(path).into_iter().filter(|_| *restart).map(|it| PathId::from(&it.id));
                 std::iter::once(path.clone()).chain(restarted).collect()
             }
+            Command::RenewCertificate { name } => {
+                let users = crate::certificates::needs(self, self.time).remove(name).map(|it| it.users);
+                let apps: Vec<PathId> = users.iter().flatten().map(|it| PathId::from(&it.1)).collect();
+                if apps.is_empty() { vec![PathId::root()] } else { apps }
+            }
             // Users must not be able to relax the policy on their own scope.
             Command::SetRunPolicy { path, .. } => vec![path.parent()],
             // Cluster-wide and internal commands.
             Command::Cordon { .. }
             | Command::Move { .. }
             | Command::RemoveNode { .. }
+            | Command::RemoveGateway { .. }
+            | Command::RegisterGateway { .. }
             | Command::RemoveMember { .. }
             | Command::RemoveOrphans { .. }
             | Command::AdoptOrphans { .. }
@@ -213,6 +220,7 @@ impl State {
             | Command::Raise { .. }
             | Command::Register { .. }
             | Command::Lose { .. }
+            | Command::ChangeCertificates { .. }
             | Command::Hold { .. }
             | Command::Degrade { .. }
             | Command::FindStrangers { .. }
@@ -337,12 +345,14 @@ impl Command {
             | Self::Unlock { .. }
             | Self::AddRelease { .. }
             | Self::AddPerfReport { .. }
+            | Self::RenewCertificate { .. }
             | Self::SetSecret { .. }
             | Self::RemoveSecret { .. } => Role::Deployer,
             Self::Enter { .. }
             | Self::Cordon { .. }
             | Self::Move { .. }
             | Self::RemoveNode { .. }
+            | Self::RemoveGateway { .. }
             | Self::RemoveMember { .. }
             | Self::RemoveOrphans { .. }
             | Self::AdoptOrphans { .. } => Role::Operator,
@@ -359,7 +369,9 @@ impl Command {
             | Self::Revoke { .. }
             | Self::Raise { .. }
             | Self::Register { .. }
+            | Self::RegisterGateway { .. }
             | Self::Lose { .. }
+            | Self::ChangeCertificates { .. }
             | Self::Hold { .. }
             | Self::Degrade { .. }
             | Self::FindStrangers { .. }

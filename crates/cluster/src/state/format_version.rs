@@ -135,7 +135,9 @@ impl Command {
             | Self::RemoveMember { .. } => MEMBERS,
             Self::Degrade { clock: Some(_), .. } => CLOCKS,
             Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
+            Self::RenewCertificate { .. } | Self::ChangeCertificates { .. } => GATEWAYS,
             Self::Hold { .. } => BREAKER_STATE,
+            Self::RegisterGateway { .. } | Self::RemoveGateway { .. } => GATEWAYS,
             Self::ChangeVolumes { .. } => VOLUMES,
             Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
@@ -148,6 +150,7 @@ impl Command {
             Self::Cordon { .. } => CORDONS,
             Self::AdoptOrphans { .. } => ADOPTIONS,
             Self::Move { .. } => MOVES,
+            Self::SetRunPolicy { policy: Some(it), .. } if it.isolated || it.domains.is_some() => GATEWAYS,
             Self::SetRunPolicy { policy: Some(it), .. } if it.quota.environments_each.is_some() => ENVIRONMENT_LIMITS,
             Self::SetRunPolicy { .. } => RUN_POLICIES,
             Self::AddRelease { .. } => RELEASES,
@@ -202,6 +205,7 @@ fn required_for_app(spec: &AppSpec) -> u32 {
     let has_job = || spec.id.release_job().is_some_and(|it| spec.depends_on(&it));
     match spec {
         _ if spec.release_command().is_some() && !has_job() => JOB_GATES,
+        _ if model::gateway::has_ingress(spec) => GATEWAYS,
         _ if !spec.run.named_services().is_empty() => ADDRESSES,
         _ if spec.policy.is_job() => JOBS,
         _ if spec.run.has_secrets() => SECRETS,
@@ -246,6 +250,12 @@ impl State {
 /// Returns `settings` with defaults for those that cannot be written at `level`.
 pub fn writable_settings(settings: &Settings, level: u32) -> Settings {
     let mut settings = settings.clone();
+    if level < GATEWAYS {
+        settings.consul_references = false;
+    }
+    if level < GATEWAYS {
+        (settings.haproxy_groups, settings.preview_domain) = (Settings::default().haproxy_groups, None);
+    }
     if level < VOLUMES {
         settings.volume_retention_ms = Settings::default().volume_retention_ms;
     }

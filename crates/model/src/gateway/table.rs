@@ -89,7 +89,7 @@ pub struct NodeEntry {
 pub struct TlsCertificate {
     /// The certificate chain as PEM, leaf first.
     pub chain: String,
-    /// The private key as PEM.
+    /// The private key as PEM. Empty if the leader cannot decrypt it; see [`TableUpdate::keep_certificates`].
     pub key: String,
 }
 
@@ -128,6 +128,15 @@ impl Table {
 }
 
 impl TableUpdate {
+    /// Replaces each certificate that has no key with the one in `current`, the table that the gateway serves.
+    pub fn keep_certificates(&mut self, current: &Table) {
+        for (name, certificate) in &mut self.certificates {
+            if certificate.as_ref().is_some_and(|it| it.key.is_empty()) {
+                *certificate = current.certificates.get(name).cloned();
+            }
+        }
+    }
+
     /// Returns whether it changes nothing.
     pub const fn is_empty(&self) -> bool {
         self.services.is_empty() && self.nodes.is_empty() && self.certificates.is_empty() && self.challenges.is_empty()
@@ -178,6 +187,19 @@ mod tests {
         old.apply(&update);
         assert_eq!(old, new);
         assert!(old.diff(&new).is_empty());
+    }
+
+    #[test]
+    fn certificate_without_key_keeps_the_current_one() {
+        let entry = |name: &str, key: &str| {
+            (name.to_owned(), Arc::new(TlsCertificate { chain: String::new(), key: key.to_owned() }))
+        };
+        let with = |entries: Vec<_>| Table { certificates: entries.into(), ..Table::default() };
+        let mut update = Table::default().diff(&with(vec![entry("a", ""), entry("b", "new"), entry("c", "")]));
+        update.keep_certificates(&with(vec![entry("a", "old"), entry("b", "old")]));
+        let mut table = Table::default();
+        table.apply(&update);
+        assert_eq!(table, with(vec![entry("a", "old"), entry("b", "new")]));
     }
 
     #[test]

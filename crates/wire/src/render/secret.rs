@@ -2,6 +2,7 @@
 
 use crate::time;
 use crate::v3;
+use cluster::gateway::{HttpRoute, Route, Tls};
 use cluster::{PathId, Secret, State};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,12 @@ pub fn secrets(state: &State, only: Option<&PathId>) -> Vec<v3::Secret> {
     // Scan the apps once for all secrets.
     let mut users: BTreeMap<&PathId, Vec<v3::SecretUser>> = BTreeMap::new();
     for app in state.apps().filter(|it| !it.removing) {
-        let own: BTreeSet<&PathId> = app.current.spec.run.secrets.values().filter(|it| is_meant(it)).collect();
+        let certificates = state.routes_of(app).into_iter().filter_map(|route| match route {
+            Route::Http(HttpRoute { tls: Tls::Secret(path), .. }) => state.secret(&path).map(|it| &it.path),
+            _ => None,
+        });
+        let own = app.current.spec.run.secrets.values().chain(certificates);
+        let own: BTreeSet<&PathId> = own.filter(|it| is_meant(it)).collect();
         for path in own {
             let outdated = state.outdated(app, path).map(time::print);
             users.entry(path).or_default().push(v3::SecretUser { app: app.id.to_string(), outdated });
