@@ -23,7 +23,10 @@ use tokio_util::task::AbortOnDropHandle;
 /// After its event loop stalls this long, the agent reports itself as degraded, since heartbeats alone would mislead.
 const STALL_THRESHOLD: Duration = Duration::from_secs(10);
 
-/// The node description sent on each connection. Version information is added after startup.
+/// How long the first connection waits for Docker's part of the description, which would otherwise cause a second one.
+const DESCRIPTION_WAIT: Duration = Duration::from_secs(1);
+
+/// The node description sent on each connection. Docker's part is added when the daemon first responds.
 pub(crate) type Description = watch::Receiver<NodeDescription>;
 
 /// Why a connection ended.
@@ -81,6 +84,8 @@ impl Connector {
         let mut life = Incarnation { id: random_id(), accepted: false, previous_writer: None };
         let mut dialer = Dialer::new(self.servers.clone(), self.description.borrow().agent);
         let mut last_words = String::new();
+        let mut description = self.description.clone();
+        let _ = timeout(DESCRIPTION_WAIT, description.changed()).await;
         loop {
             dialer.set_servers(&self.known.borrow().servers.values().cloned().collect::<Vec<_>>());
             let (mut call, begun) = (dialer.next_attempt(), Instant::now());
@@ -122,6 +127,8 @@ impl Connector {
 
     /// Runs one connection. Returns why it ended and whether the agent was accepted.
     async fn connect(&self, call: &mut DialAttempt, dialer: &mut Dialer, life: &mut Incarnation) -> (Disconnect, bool) {
+        let mut description = self.description.clone();
+        description.mark_unchanged();
         let (link, served, reported) = match self.handshake(call, dialer, life).await {
             Ok(it) => it,
             Err(ended) => return (ended, false),
@@ -141,6 +148,11 @@ impl Connector {
         let ended = tokio::select! {
             ended = &mut writing => ended.unwrap_or(Disconnect::Closed),
             () = given_up.cancelled() => {
+                life.previous_writer = Some(writing);
+                Disconnect::Closed
+            }
+            // Only a handshake carries the description.
+            Ok(()) = description.changed() => {
                 life.previous_writer = Some(writing);
                 Disconnect::Closed
             }

@@ -152,6 +152,10 @@ pub(crate) struct NodeContext {
 pub(crate) struct DaemonInfo {
     /// The daemon's version.
     pub(crate) version: String,
+    /// The daemon's unique ID.
+    pub(crate) id: String,
+    /// Its CPU architecture, such as `x86_64`.
+    pub(crate) architecture: String,
     /// Whether containers survive a daemon restart.
     pub(crate) live_restore: bool,
     /// The daemon's data root.
@@ -169,6 +173,8 @@ impl DaemonInfo {
         let is_managed = info.containerd.and_then(|it| it.address).is_some_and(|it| it.contains("/docker/containerd/"));
         Self {
             version: info.server_version.unwrap_or_default(),
+            id: info.id.unwrap_or_default(),
+            architecture: info.architecture.unwrap_or_default(),
             live_restore: info.live_restore_enabled.unwrap_or_default(),
             root: info.docker_root_dir.unwrap_or_default().into(),
             has_external_image_store: uses_containerd && !is_managed,

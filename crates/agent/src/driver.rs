@@ -502,7 +502,7 @@ pub(crate) async fn watch_docker(
     }
 }
 
-/// Polls Docker until it responds, then adds its version to the node description for the next connection.
+/// Polls Docker until it responds, then adds its version and identity to the node description.
 pub(crate) async fn describe_docker(docker: Docker, description: watch::Sender<model::NodeDescription>) {
     loop {
         match docker.daemon_info().await {
@@ -516,6 +516,10 @@ pub(crate) async fn describe_docker(docker: Docker, description: watch::Sender<m
                 }
                 description.send_modify(|it| {
                     it.versions.insert("docker".to_owned(), about.version);
+                    // The CLI reads these to decide whether a build needs a registry, and which platform to build for.
+                    let facts = [("docker-id", about.id), ("architecture", about.architecture)];
+                    it.versions
+                        .extend(facts.into_iter().filter(|it| !it.1.is_empty()).map(|it| (it.0.to_owned(), it.1)));
                 });
                 docker.prepare().await;
                 return;

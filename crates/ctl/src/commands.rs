@@ -18,7 +18,7 @@ use admin::{cluster, node, server};
 use apps::{app, data, group, job, pod, queue, run, secret, task, volume};
 use auth::context;
 use delivery::{env, perf, preview, release};
-use deploying::{convert, deploy, deployment, init, lock, locks, pin, plan, rollback, unlock, unpin, validate};
+use deploying::{build, convert, deploy, deployment, init, lock, locks, pin, plan, rollback, unlock, unpin, validate};
 use inspect::{exec, explain, logs, open, status, top};
 use misc::{completions, debug, man, marathon, schema, topic, version};
 
@@ -31,6 +31,8 @@ pub enum CliCommand {
     Plan(plan::Plan),
     /// Create or update apps from app files
     Deploy(deploy::Deploy),
+    /// Build the images of an app file, without deploying
+    Build(build::Build),
     /// Roll an app back to an earlier version
     Rollback(rollback::Rollback),
     /// Pin an app to its current definition
@@ -169,6 +171,7 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
     match &short_names::resolve(command.clone().canonical(), session).await {
         CliCommand::Status(it) => it.run(session).await,
         CliCommand::Deploy(it) => it.run(session).await,
+        CliCommand::Build(it) => it.run(session).await,
         CliCommand::Rollback(it) => it.run(session).await,
         CliCommand::Plan(it) => it.run(session).await,
         CliCommand::Pin(it) => it.run(session).await,

@@ -5,6 +5,7 @@
 //! | `commands` | One file per command; [`CliCommand`] lists them |
 //! | `client` | The API client, contexts, credentials and event streams |
 //! | `manifest` | App files, Compose import and project templates |
+//! | `builds` | Building and pushing images with the Docker CLI |
 //! | `follow`, `progress` | Watching a deployment until it finishes |
 //! | `output`, `text`, `diff` | Output formats, tables and differences between definitions |
 //! | `changelog` | Version bumps and release notes |
@@ -14,6 +15,7 @@
 //! Data goes to stdout, and progress and hints go to stderr. Commands access the streams, terminal, clock and signals
 //! through [`Io`], so that tests see exactly what a user sees.
 
+mod builds;
 mod changelog;
 mod client;
 mod commands;

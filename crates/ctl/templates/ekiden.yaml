@@ -2,8 +2,10 @@
 # settings.
 apps:
   [= name =]:
-    # The locally built image. CI overrides it with `ekiden deploy --image …`.
-    image: [= name =]:1
+    # `ekiden deploy` builds this directory with Docker. CI passes its own image with `ekiden deploy --image …`.
+    build: .
+    # Where to push the image. `ekiden dev` needs no registry.
+    # image: registry.example/[= name =]
     # CPU share and memory limit per instance. `ekiden top` shows the actual usage.
     cpus: 0.1
     mem: 128MiB

@@ -6,7 +6,7 @@ use bollard::auth::DockerCredentials;
 use bollard::query_parameters::{CreateImageOptions, ListImagesOptions};
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt, Shared};
-use model::Plaintext;
+use model::{Plaintext, registry_of};
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,6 +18,9 @@ const IDLE_DEADLINE: Duration = Duration::from_mins(2);
 
 /// The overall time limit of a pull.
 const DEADLINE: Duration = Duration::from_mins(30);
+
+/// The registry in the names of images that the CLI builds on a node's own daemon. No such registry exists.
+pub(super) const LOCAL_REGISTRY: &str = "ekiden.localhost";
 
 type Pull = Shared<BoxFuture<'static, Result<(), Error>>>;
 
@@ -44,6 +47,9 @@ impl Images {
         image: &str,
         login: Option<&Plaintext>,
     ) -> Result<(), Error> {
+        if registry_of(image) == LOCAL_REGISTRY {
+            return find_local(&client, image).await;
+        }
         let credentials = auth::credentials(login, self.credentials.as_deref(), image);
         let key = (image.to_owned(), serde_json::json!(credentials).to_string());
         let pull = {
@@ -68,6 +74,22 @@ impl Images {
         let joined =
             async { task.await.unwrap_or_else(|_| Err(Error::Unavailable("the pull was aborted".to_owned()))) };
         joined.boxed().shared()
+    }
+}
+
+/// Checks that the node has an image that cannot be pulled. Such an image is never recorded as removable.
+async fn find_local(client: &bollard::Docker, image: &str) -> Result<(), Error> {
+    let found = timeout(WRITE_DEADLINE, client.inspect_image(image)).await;
+    match found.map_err(|_| Error::Unavailable("inspecting the image timed out".to_owned()))? {
+        Ok(_) => Ok(()),
+        Err(bollard::errors::Error::DockerResponseServerError { status_code: 404, .. }) => Err(Error::Refused {
+            status: 404,
+            message: format!(
+                "cannot pull image {image}: it was built without a registry and is not on this node; run `ekiden deploy` \
+                 to build it again"
+            ),
+        }),
+        Err(error) => Err(error.into()),
     }
 }
 

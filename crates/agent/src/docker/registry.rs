@@ -1,5 +1,6 @@
 //! Resolves an image's tag to a digest through the Docker daemon, so that all instances of a version run the same image.
 
+use super::images::LOCAL_REGISTRY;
 use super::{Docker, Error, READ_DEADLINE, auth};
 use agent_core::images::repository_of;
 use bollard::errors::Error as Bollard;
@@ -63,6 +64,9 @@ impl Docker {
     /// Looks up the digest of a tag. Returns [`ImageResponse::End`] if there is nothing to pin: the registry has no such image,
     /// or the image was built on this node.
     pub(crate) async fn resolve(&self, image: &str, login: Option<&Plaintext>) -> ImageResponse {
+        if registry_of(image) == LOCAL_REGISTRY {
+            return ImageResponse::End;
+        }
         let local = match self.call("inspect-image", READ_DEADLINE, |it| it.inspect_image(image)).await {
             Ok(local) => Some(local),
             Err(Error::Refused { .. }) => None,

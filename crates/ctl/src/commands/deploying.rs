@@ -1,5 +1,6 @@
 //! Commands that create app files and deploy them.
 
+pub(crate) mod build;
 pub(crate) mod convert;
 pub(crate) mod deploy;
 pub(crate) mod deployment;

@@ -5,6 +5,7 @@
 //! | `tree` | parses text into a tree with source positions |
 //! | `document` | file layouts, defaults and environments |
 //! | `expand` | expands short forms |
+//! | `build` | parses `build` |
 //! | `ports` | warns about unpublished ports |
 //! | `release` | generates the job for `release` |
 //! | `shorten` | converts a definition to short forms |
@@ -15,6 +16,7 @@
 //!
 //! This module does no I/O.
 
+mod build;
 mod diagnostic;
 mod document;
 mod expand;
@@ -27,6 +29,7 @@ mod shorten;
 mod tree;
 mod units;
 
+pub(crate) use build::{Build, BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe, is_remote_context, local_repository};
 pub(crate) use diagnostic::Diagnostic;
 pub(crate) use document::{App, Overrides, has_environments, project_of, set_image};
 pub(crate) use expand::{SCHEDULE, is_job};

@@ -6,12 +6,13 @@
 //! | `interpolate`, `dotenv`, `variables` | expand `${NAME:-x}` and read env files |
 //! | `environment`, `secrets` | decide which values become secrets |
 //! | `extend` | resolves `extends` |
-//! | `service` | converts each key, with `process`, `network`, `mounts` and `deploy` |
+//! | `service` | converts each key, with `build`, `process`, `network`, `mounts` and `deploy` |
 //! | `log` | records the outcome for each key |
 //! | `write` | writes the app file, with comments where the user must decide |
 //!
 //! This module does no I/O. It reads other files through a callback.
 
+mod build;
 mod deploy;
 mod dotenv;
 mod environment;
@@ -31,6 +32,7 @@ mod words;
 mod write;
 mod yaml;
 
+pub(crate) use forms::relative_path;
 pub(crate) use log::{KeyOutcome, Remark};
 pub(crate) use secrets::{Secret, SecretSource};
 
@@ -53,6 +55,8 @@ pub(crate) struct ImportContext<'a> {
     pub(crate) file: &'a str,
     /// Its directory, as an absolute path.
     pub(crate) dir: &'a Path,
+    /// The directory of the app file, as an absolute path.
+    pub(crate) output_dir: &'a Path,
     /// Overrides the project name.
     pub(crate) name: Option<&'a str>,
     /// The profiles to enable.

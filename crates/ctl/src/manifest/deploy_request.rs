@@ -7,7 +7,7 @@ use crate::manifest::file::{self, AppFileOptions, Source};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::v3::Plan;
 
 /// The arguments that `deploy` and `plan` share.
@@ -38,7 +38,7 @@ pub(crate) struct PreparedDeploy {
     /// The app IDs, in file order.
     pub(crate) ids: Vec<String>,
     pub(crate) body: Map<String, Value>,
-    sources: Vec<Source>,
+    pub(crate) sources: Vec<Source>,
 }
 
 /// The file format of a saved plan.
@@ -96,6 +96,16 @@ impl PreparedDeploy {
         let saved = SavedPlan { kind: PLAN_KIND.to_owned(), request: self.body.clone(), plan };
         let text = serde_json::to_string_pretty(&saved).map_err(|err| Error::new(Kind::Unexpected, err.to_string()))?;
         file::write(&session.path(file), &(text + "\n"))
+    }
+
+    /// Replaces the images of some apps, given by app ID.
+    pub(crate) fn set_images(&mut self, images: &BTreeMap<String, String>) {
+        let apps = self.body.get_mut("apps").and_then(Value::as_array_mut).into_iter().flatten();
+        for (app, id) in apps.zip(&self.ids) {
+            if let Some((image, new)) = app.pointer_mut("/container/docker/image").zip(images.get(id)) {
+                *image = new.as_str().into();
+            }
+        }
     }
 
     /// Maps validation errors to positions in the files, if they all concern apps.

@@ -1,5 +1,6 @@
 //! Tests of the commands that deploy.
 
+pub(crate) mod builds;
 pub(crate) mod deployment;
 pub(crate) mod files;
 pub(crate) mod init;

@@ -1,5 +1,6 @@
 //! `ekiden preview`: preview environments for pull requests.
 
+mod build;
 mod down;
 mod extend;
 mod list;

@@ -8,6 +8,7 @@ pub(crate) mod promote;
 mod show;
 pub(crate) mod stats;
 
+use crate::builds;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Result;
@@ -88,6 +89,7 @@ pub(crate) fn apps_of(content: &ReleaseContent, environment: Option<&str>) -> Re
             appfile::set_image(app, image);
         }
     }
+    builds::reject(&apps, "the release has no image for it; create a release with `--env` and `--image`")?;
     Ok(apps)
 }
 

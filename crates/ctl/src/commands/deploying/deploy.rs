@@ -1,15 +1,18 @@
 //! `ekiden deploy`.
 
+use crate::builds::{self, BuildOptions, Builds, Push};
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::commands::change::{self, Accepted, Wait};
 use crate::diff;
 use crate::error::{Kind, Result};
 use crate::manifest::deploy_request::{DeployOptions, PreparedDeploy};
+use crate::output::table::Tone;
 use clap::Args;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
+use wire::codes::Code;
 use wire::v2::{AppSingle, DeploymentResult};
 use wire::v3::DeployResponse;
 
@@ -19,8 +22,10 @@ use wire::v3::DeployResponse;
 pub struct Deploy {
     #[command(flatten)]
     order: DeployOptions,
+    #[command(flatten)]
+    build: BuildOptions,
     /// Apply exactly the plan saved by `ekiden plan --out FILE`, or fail if it is stale
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["files", "env", "images", "comment", "deadline", "rollback", "refresh"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["files", "env", "images", "comment", "deadline", "rollback", "refresh", "no_push"])]
     plan: Option<String>,
     /// Override running deployments
     #[arg(long)]
@@ -36,6 +41,9 @@ const AFTER_HELP: &str = "\
 The file is an app's complete definition: omitted fields revert to their defaults. All apps go into one deployment, \
 and either all are accepted or none.
 
+Apps that have `build` are built with the Docker CLI first, and pushed if their `image` names a registry. With \
+--no-build, they run the tag in `image` if it names a registry, and otherwise keep the image that they have.
+
 Ekiden records the commit and build, which it detects from the variables of CircleCI, GitHub Actions, GitLab CI, \
 Buildkite and Jenkins, and from the Git work tree. `ekiden app versions ID` shows them.";
 
@@ -48,8 +56,14 @@ impl Deploy {
         if self.force {
             wanted.body.insert("force".to_owned(), true.into());
         }
+        let builds = self.build_images(session, &mut wanted).await?;
         let before = fetch_existing(session, &wanted.ids).await?;
-        let deployed = self.send(session, &wanted).await?;
+        let deployed = match self.send(session, &wanted).await {
+            Err(err) if !builds.is_empty() && err.code.as_deref() == Some(Code::KeyTaken.name()) => {
+                self.replay(session, &builds, &mut wanted).await?
+            }
+            sent => sent?,
+        };
         let id_of_it = &deployed.deployment.id;
         let after = fetch_existing(session, &wanted.ids).await?;
 
@@ -77,6 +91,43 @@ impl Deploy {
             accepted.push(Accepted::new(id, result, did));
         }
         change::finish(session, accepted, &self.wait).await
+    }
+
+    /// Puts the final image of each app that has `build` into the request.
+    async fn build_images(&self, session: &mut Session<'_>, wanted: &mut PreparedDeploy) -> Result<Builds> {
+        if self.build.no_build {
+            let images = builds::existing_images(session, &wanted.sources).await?;
+            wanted.set_images(&images);
+            return Ok(Builds::default());
+        }
+        let builds = Builds::find(session, &wanted.sources, |_| true)?.with_options(&self.build);
+        if builds.is_empty() {
+            return Ok(builds);
+        }
+        // A dry run finds invalid definitions and missing permissions. A lock may end before the build does.
+        wanted.set_images(&builds.pending_images());
+        let dry_run = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
+        match session.request_empty(self.order.reading.care.apply_to(dry_run)).await {
+            Err(err) if err.kind != Kind::Locked => return Err(wanted.locate_errors(err)),
+            _ => {}
+        }
+        wanted.set_images(&builds.run_for_cluster(session, Push::AllTags).await?);
+        Ok(builds)
+    }
+
+    /// Repeats a request whose idempotency key is taken, with the images that are deployed. Without a build cache, the
+    /// same source produces another image, so a rerun differs from the first run in its images alone.
+    async fn replay(
+        &self,
+        session: &mut Session<'_>,
+        builds: &Builds,
+        wanted: &mut PreparedDeploy,
+    ) -> Result<DeployResponse> {
+        wanted.set_images(&builds.deployed_images(session).await?);
+        let deployed = self.send(session, wanted).await?;
+        let warning = "the new build was not deployed, because an earlier run used this idempotency key";
+        session.note_toned("warning: ", Tone::Busy, warning);
+        Ok(deployed)
     }
 
     async fn send(&self, session: &Session<'_>, wanted: &PreparedDeploy) -> Result<DeployResponse> {

@@ -8,6 +8,7 @@ mod template;
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::manifest::compose::relative_path;
 use crate::manifest::file;
 use crate::text;
 use clap::Args;
@@ -48,7 +49,8 @@ pub struct Init {
 }
 
 const AFTER_HELP: &str = "\
-If this directory has a Dockerfile, the port and health check are read from it.
+If this directory has a Dockerfile, the port and health check are read from it. Without --image, the app file \
+builds it.
 
   ekiden init web --image nginx --port 80
   ekiden init --from compose.yaml
@@ -74,6 +76,11 @@ impl Init {
             return "ekiden deploy --wait".to_owned();
         }
         format!("ekiden deploy {} --wait", text::shell_path(&self.file))
+    }
+
+    /// Returns the working directory as a path relative to the app file.
+    fn working_dir_from_file(&self, session: &Session<'_>) -> String {
+        relative_path(&session.path("."), session.path(&self.file).parent().unwrap_or(Path::new(".")))
     }
 
     /// Writes or prints the app file. Returns whether it was written.

@@ -1,5 +1,6 @@
 //! `ekiden plan`.
 
+use crate::builds::{self, Builds};
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::diff;
@@ -18,6 +19,9 @@ use wire::v3::{Plan as PlanResponse, PlannedApp};
 pub struct Plan {
     #[command(flatten)]
     order: DeployOptions,
+    /// Plan as for `ekiden deploy --no-build`
+    #[arg(long)]
+    no_build: bool,
     /// Save the plan to this file, for `ekiden deploy --plan FILE`
     #[arg(long, value_name = "FILE")]
     out: Option<String>,
@@ -28,27 +32,43 @@ pub struct Plan {
 
 const AFTER_HELP: &str = "\
 The server simulates the deployment on a copy of the cluster state, using the real scheduling rules. The plan shows \
-where instances would be placed, how many are replaced at a time, and what the deployment would wait for.";
+where instances would be placed, how many are replaced at a time, and what the deployment would wait for.
+
+Nothing is built, so the plan cannot tell whether the image of an app with `build` would change. \
+--detailed-exit-code counts a build as a change.";
 
 impl Plan {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let wanted = self.order.read(session)?;
+        let mut wanted = self.order.read(session)?;
+        let builds = Builds::find(session, &wanted.sources, |_| !self.no_build)?;
+        if self.out.is_some() && !builds.is_empty() {
+            let err = Error::new(Kind::Usage, "cannot save a plan whose images are not built yet");
+            return Err(err.hint("run `ekiden build --push`, then pass its images with `--image`"));
+        }
+        if self.no_build {
+            let images = builds::existing_images(session, &wanted.sources).await?;
+            wanted.set_images(&images);
+        }
+        wanted.set_images(&builds.pending_images());
+        wanted.set_images(&builds.deployed_images(session).await?);
         let request = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
         let response = session.request::<PlanResponse>(self.order.reading.care.apply_to(request)).await;
-        let (plan, value) = response.map_err(|err| wanted.locate_errors(err))?;
+        let (plan, mut value) = response.map_err(|err| wanted.locate_errors(err))?;
+        builds.add_to(&mut value);
         if session.is_json() {
             session.json(&value)?;
         } else {
             let text = print(session, &plan);
             session.data(&text)?;
         }
+        builds.describe(session);
         let changes = plan.changes;
         if let Some(file) = &self.out {
             wanted.save(session, file, plan)?;
             let file = text::shell_path(file);
             session.note(&format!("apply exactly this plan with `ekiden deploy --plan {file}`"));
         }
-        if self.detailed_exit_code && changes > 0 {
+        if self.detailed_exit_code && (changes > 0 || !builds.is_empty()) {
             return Err(Error::new(Kind::HasChanges, "the plan has changes"));
         }
         Ok(())

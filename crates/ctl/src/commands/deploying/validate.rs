@@ -1,5 +1,6 @@
 //! `ekiden validate`.
 
+use crate::builds::Builds;
 use crate::client::session::Session;
 use crate::error::Result;
 use crate::manifest::appfile::{self, Diagnostic};
@@ -31,10 +32,14 @@ impl Validate {
             let source = file::apps(session, &name, &self.reading)?;
             let faults: Vec<Diagnostic> = source.apps().iter().flat_map(appfile::check).collect();
             file::report_diagnostics(session, &source, faults, self.reading.care.lenient)?;
+            let builds = Builds::find(session, std::slice::from_ref(&source), |_| true)?;
             let ids: Vec<_> = source.apps().iter().map(|it| it.id.clone()).collect();
             let output = format!("{}  {}: {}", source.file, text::count(ids.len(), "app"), ids.join(", "));
             session.note_toned("✓ ", Tone::Good, &output);
-            valid.push(json!({ "file": source.file, "apps": ids }));
+            builds.describe(session);
+            let mut result = json!({ "file": source.file, "apps": ids });
+            builds.add_to(&mut result);
+            valid.push(result);
         }
         if session.is_json() { session.json(&valid) } else { Ok(()) }
     }

@@ -1,5 +1,6 @@
 //! Extracts the apps from each supported file layout.
 
+use super::build::{self, Build};
 use super::diagnostic::Diagnostic;
 use super::expand::{expand, unsupported_field};
 use super::names;
@@ -7,7 +8,7 @@ use super::ports::unpublished;
 use super::release::release;
 use super::tree::{Data, Field, Node, Position};
 use crate::text;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::definition::{READ_ONLY_FIELDS, nearest};
 
 /// An app from a file, as a Marathon definition.
@@ -19,6 +20,8 @@ pub(crate) struct App {
     pub(crate) definition: Node,
     /// Valid settings that probably do not do what the user expects.
     pub(crate) warnings: Vec<Diagnostic>,
+    /// How to build the image. If set, the definition's image is not final.
+    pub(crate) build: Option<Build>,
 }
 
 /// Overrides to apply when reading a file.
@@ -53,12 +56,14 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
             faults.push(Diagnostic::new(app.at, format!("{id} is defined twice")));
             continue;
         }
+        let build = build::take(&mut app, &id, faults);
         let warnings = unpublished(&app);
         let mut definition = expand(app, faults);
         set_id(&mut definition, &id);
         releases.extend(release.filter(|it| !it.node.is_null()).map(|it| (apps.len(), it)));
-        apps.push(App { id, definition, warnings });
+        apps.push(App { id, definition, warnings, build });
     }
+    share_builds(&mut apps);
     for (app, image) in &requested.images {
         choose_image(&mut apps, app.as_deref(), image, faults);
     }
@@ -70,9 +75,20 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         }
         let mut definition = release(&mut apps[n].definition, &id, &field, faults);
         set_id(&mut definition, &id);
-        apps.push(App { id, definition, warnings: Vec::new() });
+        let build = apps[n].build.clone().map(|it| Build { is_release_job: true, ..it });
+        apps.push(App { id, definition, warnings: Vec::new(), build });
     }
     apps
+}
+
+/// Gives an app without `build` the build of another app with the same image, so that both run the new code.
+fn share_builds(apps: &mut [App]) {
+    let builds = apps.iter().filter_map(|it| it.build.clone());
+    let by_image: BTreeMap<String, Build> = builds.filter_map(|it| Some((it.image.clone()?, it))).collect();
+    for app in apps.iter_mut().filter(|it| it.build.is_none() && !by_image.is_empty()) {
+        let image = app.definition.get("container").and_then(|it| it.get("docker")?.get("image")?.as_written());
+        app.build = image.and_then(|it| by_image.get(it)).cloned();
+    }
 }
 
 const APP_EXAMPLE: &str = "an app looks like { id: /demo/web, image: nginx, instances: 3 }";
@@ -120,7 +136,8 @@ fn named_apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -
 }
 
 /// Returns the apps of an app file, with the defaults and the environment applied.
-fn project(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -> NamedApps {
+fn project(mut root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -> NamedApps {
+    build::normalize(&mut root);
     let at = root.at;
     let root = with_environment(root, requested, faults);
     let known = names::of(names::FILE);
@@ -152,6 +169,7 @@ fn project(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -> N
         faults.push(Diagnostic::new(apps.at, what).hint("write `apps: { web: { image: nginx } }`"));
         return NamedApps::new();
     };
+    faults.extend(fields.iter().filter_map(|it| build::check_inherited(defaults.as_ref()?, it)));
     let app = |field: &Field| {
         let app = field.node.clone();
         let app = match &defaults {
@@ -225,8 +243,9 @@ fn choose_image(apps: &mut [App], app: Option<&str>, image: &str, faults: &mut V
     set_image(&mut apps[at], image);
 }
 
-/// Replaces an app's image.
+/// Replaces an app's image, which then needs no build.
 pub(crate) fn set_image(app: &mut App, image: &str) {
+    app.build = None;
     let definition = std::mem::replace(&mut app.definition, Node::new(Position::default(), Data::Null));
     let place = definition.at;
     let docker = Node::map(place, [("image", Node::text(place, image))]);

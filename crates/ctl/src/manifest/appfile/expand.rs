@@ -13,7 +13,7 @@ use wire::definition::{FIELDS, nearest};
 const UNSUPPORTED: [(&str, &str); 9] = [
     ("autoscale", "set `instances`, or run `ekiden app scale`"),
     ("budget", "remove it"),
-    ("build", "build the image first and set `image`"),
+    ("build", "set it on an app, or in `defaults`"),
     ("ingress", "set your load balancer's labels, such as Traefik's, in `labels`"),
     ("performance", "remove it"),
     ("preview", "use `ekiden preview up` to create a preview environment for a pull request"),
@@ -696,7 +696,7 @@ pub(super) fn unsupported_field(field: &Field, known: &[&str]) -> Diagnostic {
 }
 
 /// Reports an unknown field, suggesting the closest match.
-fn unknown_field(field: &Field, known: &[&str]) -> Diagnostic {
+pub(super) fn unknown_field(field: &Field, known: &[&str]) -> Diagnostic {
     let fault = Diagnostic::new(field.at, format!("unknown field `{}`", field.name)).ignorable();
     match nearest(&field.name, known) {
         Some(it) => fault.hint(format!("did you mean `{it}`?")),

@@ -15,6 +15,7 @@ pub(super) const FILE: &[KeyDoc] = &[
 /// An app's short forms. `ports` is one only as a map, and `mem` and `disk` only with a unit.
 pub(super) const APP: &[KeyDoc] = &[
     ("image", "The container image. The app uses bridge networking unless `network` is set."),
+    ("build", "The directory to build the image from, or a map. It is pushed if `image` names a registry."),
     ("run", "Overrides the image's command: a shell command or a list of arguments."),
     ("network", "`bridge`, `host`, or the name of a Docker network."),
     ("ports", "Ports by name: `http: 8080`, `dns: 53/udp`, or a map."),
@@ -30,6 +31,16 @@ pub(super) const APP: &[KeyDoc] = &[
         "A command that must finish before each new version rolls out, such as a migration; written like `run`. If \
          it fails, no instance is replaced.",
     ),
+];
+
+/// An image build.
+pub(super) const BUILD: &[KeyDoc] = &[
+    ("context", "The directory to build, relative to the app file. Defaults to `.`."),
+    ("dockerfile", "The Dockerfile, relative to the app file. Defaults to the one in `context`."),
+    ("target", "The stage to build."),
+    ("args", "Build arguments, by name: a value, or `{ env: VARIABLE }`."),
+    ("secrets", "Build secrets, by ID: `{ env: VARIABLE }` or `{ file: PATH }`."),
+    ("platform", "The platform to build for: `linux/arm64`."),
 ];
 
 /// The keys of a port.
@@ -115,10 +126,11 @@ pub(super) fn current<'a>(form: &str, key: &'a str) -> &'a str {
 }
 
 /// Returns every table with its heading.
-pub(crate) fn all() -> [(&'static str, &'static [KeyDoc]); 10] {
+pub(crate) fn all() -> [(&'static str, &'static [KeyDoc]); 11] {
     [
         ("Top level:", FILE),
         ("An app:", APP),
+        ("`build`:", BUILD),
         ("A port in `ports`:", PORT),
         ("`health`:", HEALTH),
         ("A volume in `volumes`:", VOLUME),

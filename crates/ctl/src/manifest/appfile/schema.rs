@@ -64,6 +64,13 @@ fn short(name: &str) -> Value {
     };
     match name {
         "image" | "network" => text(),
+        "build" => {
+            let build = object(names::BUILD, &|it| match it {
+                "args" | "secrets" => json!({ "type": "object" }),
+                _ => text(),
+            });
+            either(&[text(), build, json!({ "type": "null" })])
+        }
         "run" | "release" => either(&[text(), json!({ "type": "array", "items": text_or_number() })]),
         "ports" => {
             let port = object(names::PORT, &|it| match it {

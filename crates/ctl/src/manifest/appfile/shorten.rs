@@ -16,9 +16,10 @@ use wire::v2;
 type Fields = Map<String, Value>;
 
 /// The output order of fields. Other fields follow.
-const ORDER: [&str; 21] = [
+const ORDER: [&str; 22] = [
     "id",
     "image",
+    "build",
     "run",
     "job",
     "instances",

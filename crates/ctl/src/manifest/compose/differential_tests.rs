@@ -137,6 +137,7 @@ fn run_importer(dir: &Path, bytes: &[u8]) -> Option<Import> {
     let around = ImportContext {
         file: "compose.yaml",
         dir,
+        output_dir: dir,
         name: None,
         profiles: &[],
         env_files: &[],

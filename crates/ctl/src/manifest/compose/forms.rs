@@ -143,6 +143,15 @@ pub(super) fn normalize_path(path: &Path) -> PathBuf {
     plain
 }
 
+/// Returns `path` as seen from `dir`, without accessing the file system.
+pub(crate) fn relative_path(path: &Path, dir: &Path) -> String {
+    let (path, dir) = (normalize_path(path), normalize_path(dir));
+    let shared = path.components().zip(dir.components()).take_while(|(a, b)| a == b).count();
+    let up = dir.components().skip(shared).map(|_| Component::ParentDir);
+    let relative: PathBuf = up.chain(path.components().skip(shared)).collect();
+    if relative.as_os_str().is_empty() { ".".to_owned() } else { relative.display().to_string() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -373,16 +373,6 @@ impl<'a> AppBuilder<'a> {
         self.skip(key, what);
     }
 
-    fn build(&mut self, key: &Field, service: &Node) {
-        let own = format!("{}-{}", self.project.compose_name, self.service);
-        if service.get("image").is_none() {
-            self.put("image", own);
-        }
-        let what = "`docker compose build` builds the image on this host only; for other nodes, build and push it in CI \
-                 and pass it to `ekiden deploy --image`";
-        self.flag_for_review(key.at, "image", what);
-    }
-
     fn dependencies(&mut self, node: &Node) {
         let (there, gone): (Vec<_>, Vec<_>) =
             pairs(node).into_iter().partition(|it| self.project.services.contains(it.name.as_str()));
@@ -487,7 +477,7 @@ impl<'a> AppBuilder<'a> {
     }
 
     fn finish(&mut self) {
-        if !self.fields.contains_key("image") {
+        if !self.fields.contains_key("image") && !self.fields.contains_key("build") {
             self.comments.push(("", "This app has no image. Set one.".to_owned()));
         }
         let mut parameters = std::mem::take(&mut self.parameters);

@@ -12,6 +12,7 @@ fn try_import(text: &str, files: Files<'_>, profiles: &[&str]) -> Result<Import,
     let around = ImportContext {
         file: "compose.yaml",
         dir: Path::new("/home/anna/shop"),
+        output_dir: Path::new("/home/anna/shop"),
         name: None,
         profiles: &profiles,
         env_files: &[],
@@ -100,6 +101,29 @@ fn every_compose_key_is_imported_or_reported_with_its_line() {
     for key in left {
         assert!(import.text.contains(&format!("# `{key}` was skipped: ")), "{key}");
     }
+}
+
+#[test]
+fn build_keeps_its_paths_and_no_confidential_value() {
+    let text = "
+services:
+  web:
+    build:
+      context: ../app
+      dockerfile: docker/Web
+      target: web
+      args: [V=1, SHA, 'NPM=$NPM_TOKEN']
+      secrets: [key, { source: token, target: api }]
+      network: host
+secrets: { key: { file: ./key.pem }, token: { environment: API } }";
+    let import = imported(text, &[(".env", "NPM_TOKEN=hush\n")], &[]);
+    let expect = json!({
+        "context": "../app", "dockerfile": "../app/docker/Web", "target": "web",
+        "args": { "V": "1", "SHA": { "env": "SHA" }, "NPM": { "env": "NPM_TOKEN" } },
+        "secrets": { "key": { "file": "key.pem" }, "api": { "env": "API" } },
+    });
+    assert_eq!(appfile::parse(&import.text).unwrap().to_json()["apps"]["web"]["build"], expect);
+    assert!(remark_lines(&import).iter().any(|it| it.contains("Skipped services.web.build.network")));
 }
 
 /// Imports a single service and compares the app, ignoring the fields that every app gets.

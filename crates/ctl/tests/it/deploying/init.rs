@@ -71,7 +71,7 @@ async fn dry_run_reports_every_key() {
 async fn printed_commands_quote_their_paths() {
     let (_dir, user) = user(COMPOSE);
     let seen = user.run("", "init --template worker it's --name hello").await;
-    assert!(seen.contains(r"  cd 'it'\''s' && docker build"), "{seen}");
+    assert!(seen.contains(r"  cd 'it'\''s' && ekiden deploy"), "{seen}");
     let seen = user.run("", "init --from compose.yaml --file a;b.yaml").await;
     assert!(seen.contains("`ekiden deploy 'a;b.yaml' --wait`"), "{seen}");
 }
@@ -87,13 +87,13 @@ async fn template_is_created_once_and_updated_later() {
         "
 -- stderr
 wrote 7 files; README.md describes them. To run the app:
-  cd hello && docker build --tag hello:1 . && ekiden deploy --wait
+  cd hello && ekiden deploy --wait
 -- exit 0
 ",
     );
     check(
         &user.run("", "validate hello/ekiden.yaml").await,
-        "-- stderr\n✓ hello/ekiden.yaml  1 app: /hello\n-- exit 0\n",
+        "-- stderr\n✓ hello/ekiden.yaml  1 app: /hello\na deploy would build /hello from `hello`, without a registry\n-- exit 0\n",
     );
     check(&user.run("", "init --update hello").await, "-- stderr\nalready up to date\n-- exit 0\n");
 

@@ -1,5 +1,6 @@
 //! `ekiden app add`.
 
+use crate::builds;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::commands::change::{self, Accepted, Wait};
@@ -27,6 +28,7 @@ impl Add {
             let err = Error::new(Kind::Usage, format!("{} has {} apps", source.file, source.apps().len()));
             return Err(err.hint("use `ekiden deploy` to create several apps"));
         }
+        builds::reject(source.apps(), "use `ekiden deploy`, or pass an image with `--image`")?;
         let request = self.reading.care.apply_to(Request::post("/v2/apps", source.body()));
         let posted = session.request::<AppInfo>(request).await;
         let (info, _) = posted.map_err(|err| match err.kind {

@@ -51,7 +51,8 @@ struct Planned<'a> {
 
 impl Import {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let project = ComposeProject { file: &self.from, name: self.name.as_deref(), options: &self.options };
+        let project =
+            ComposeProject { file: &self.from, name: self.name.as_deref(), app_file: "-", options: &self.options };
         let import = project.load(session)?;
         project.print_warnings(session, &import);
         if let Some(file) = import.missing_env_files.first() {

@@ -1,10 +1,11 @@
 //! `ekiden preview up`.
 
+use super::build::PreviewBuild;
 use super::{PreviewGroup, ReleaseOptions, copies, detect_pr, image, snapshot};
 use crate::client::session::Session;
 use crate::commands::change::{self, Wait};
 use crate::commands::delivery::env;
-use crate::error::Result;
+use crate::error::{Error, Kind, Result};
 use crate::text;
 use clap::Args;
 use wire::v3::EnvironmentRequest;
@@ -25,7 +26,7 @@ pub struct Up {
     #[arg(long, value_name = "ID", value_parser = text::id)]
     base: String,
     /// An app from the base to run with a new image; repeatable
-    #[arg(long = "set", value_name = "APP=IMAGE", required_unless_present_any = ["full", "data"], value_parser = image)]
+    #[arg(long = "set", visible_alias = "image", value_name = "APP=IMAGE", value_parser = image)]
     images: Vec<(String, String)>,
     /// An app from the base to run with its own data, starting from this snapshot; repeatable
     #[arg(long, value_name = "APP=SNAPSHOT", value_parser = snapshot)]
@@ -44,6 +45,8 @@ pub struct Up {
     link: Option<String>,
     #[command(flatten)]
     release: ReleaseOptions,
+    #[command(flatten)]
+    build: PreviewBuild,
     /// Override running deployments
     #[arg(long)]
     force: bool,
@@ -52,15 +55,23 @@ pub struct Up {
 }
 
 const AFTER_HELP: &str = "\
+Apps that have `build` in this directory's app file are built and copied into the preview, unless --set gives them an \
+image. All their other settings come from the base.
+
 Apps refer to each other with `${service.NAME}` in their environment variables. In a preview, this resolves to the \
 preview's copy of the app if there is one, and to the base's app otherwise.";
 
 impl Up {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let source = self.build.source(session)?;
+        if source.is_none() && self.images.is_empty() && self.data.is_empty() && !self.full {
+            let err = Error::new(Kind::Usage, "the preview has no apps");
+            return Err(err.hint("use `--set APP=IMAGE`, `--data` or `--full`, or add `build` to the app file"));
+        }
         let named = self.pr.map(|it| it.to_string()).or_else(|| self.name.clone());
         let name = named.map_or_else(|| detect_pr(session, "use --pr or --name"), Ok)?;
         let path = self.place.path(session, &name).await?;
-        let body = EnvironmentRequest {
+        let mut body = EnvironmentRequest {
             base: Some(text::app_id(&self.base)),
             ttl: Some(self.ttl.clone()),
             sleep_after: self.sleep_after.clone(),
@@ -71,6 +82,9 @@ impl Up {
             apps: copies(&self.images, &self.data),
             ..self.release.request()
         };
+        if let Some(source) = &source {
+            self.build.run(session, source, &path, &mut body).await?;
+        }
         let accepted = env::put(session, &path, &body).await?;
         change::finish(session, accepted, &self.wait).await?;
         if session.is_json() { Ok(()) } else { env::show(session, &path).await }

@@ -1,6 +1,7 @@
 //! `ekiden release create`.
 
 use super::{name_in, project};
+use crate::builds;
 use crate::changelog::{self, Bump, Commit};
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -56,6 +57,7 @@ impl Create {
             None => file::default_app_file(session)?,
         };
         let source = file::apps(session, &named, &self.reading)?;
+        builds::reject(source.apps(), "run `ekiden build --push`, then pass its images with `--image APP=IMAGE`")?;
         let text = source.text().to_owned();
         let project = project(&text, self.reading.env.as_deref());
         let images = images(session, &project, source.apps()).await?;

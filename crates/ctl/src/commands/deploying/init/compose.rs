@@ -21,7 +21,8 @@ pub(super) struct Compose {
 
 impl Compose {
     pub(super) fn run(&self, from: &str, init: &Init, session: &mut Session<'_>) -> Result<()> {
-        let project = ComposeProject { file: from, name: init.name.as_deref(), options: &self.options };
+        let project =
+            ComposeProject { file: from, name: init.name.as_deref(), app_file: &init.file, options: &self.options };
         let import = project.load(session)?;
         let is_written = init.save(session, &import.text)?;
         // When only printing, also list the keys that were imported unchanged.

@@ -3,6 +3,8 @@
 /// The settings of the Dockerfile's final stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Dockerfile {
+    /// The build context, relative to the app file. `None` if there is no Dockerfile.
+    pub(super) context: Option<String>,
     /// The first exposed port.
     pub(super) port: Option<u16>,
     /// `CMD`, as a shell command or a JSON list.

@@ -29,6 +29,8 @@ pub(crate) struct ComposeOptions {
 pub(crate) struct ComposeProject<'a> {
     pub(crate) file: &'a str,
     pub(crate) name: Option<&'a str>,
+    /// The app file that it becomes.
+    pub(crate) app_file: &'a str,
     pub(crate) options: &'a ComposeOptions,
 }
 
@@ -37,10 +39,12 @@ impl ComposeProject<'_> {
     pub(crate) fn load(&self, session: &Session<'_>) -> Result<Import> {
         let text = file::read_file(session, self.file)?;
         let path = std::path::absolute(session.path(self.file)).unwrap_or_else(|_| session.path(self.file));
+        let output = std::path::absolute(session.path(self.app_file)).unwrap_or_else(|_| session.path(self.app_file));
         let env_files: Vec<_> = self.options.env_files.iter().map(|it| (it.clone(), session.path(it))).collect();
         let around = ImportContext {
             file: self.file,
             dir: path.parent().unwrap_or(&path),
+            output_dir: output.parent().unwrap_or(&output),
             name: self.name,
             profiles: &self.options.profiles,
             env_files: &env_files,

@@ -30,7 +30,10 @@ const COMPOSE_FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose
 impl StarterOptions {
     pub(super) fn run(&self, init: &Init, session: &mut Session<'_>) -> Result<()> {
         let dockerfile = match std::fs::File::open(session.path("Dockerfile")).and_then(input::read) {
-            Ok(bytes) => Dockerfile::read(&input::decode(&bytes).text),
+            Ok(bytes) => {
+                let context = Some(init.working_dir_from_file(session));
+                Dockerfile { context, ..Dockerfile::read(&input::decode(&bytes).text) }
+            }
             Err(_) => Dockerfile::default(),
         };
         let id = match &init.id {
@@ -41,7 +44,11 @@ impl StarterOptions {
             return Ok(());
         }
         session.note(&format!("wrote {}; deploy it with `{}`", init.file, init.deploy_command()));
-        if self.image.is_none() {
+        if self.image.is_none() && dockerfile.context.is_some() {
+            session.note(
+                "it builds the Dockerfile; for a cluster other than `ekiden dev`, also set `image` to a registry",
+            );
+        } else if self.image.is_none() {
             session.note("the image is a placeholder; replace it with your own");
         }
         if let Some(file) = COMPOSE_FILES.into_iter().find(|it| session.path(it).exists()) {
@@ -69,7 +76,14 @@ impl StarterOptions {
         };
         line("apps:");
         line(&format!("  {name}:"));
-        line(&format!("    image: {}", quoted(&image)));
+        if let (None, Some(context)) = (&self.image, &dockerfile.context) {
+            line("    # `ekiden deploy` builds this directory with Docker.");
+            line(&format!("    build: {}", quoted(context)));
+            line("    # Where to push the image. `ekiden dev` needs no registry.");
+            line(&format!("    # image: registry.example/{name}"));
+        } else {
+            line(&format!("    image: {}", quoted(&image)));
+        }
         line("    # Overrides the image's command: a shell command or a list of arguments.");
         let own = dockerfile.command.as_deref().unwrap_or("[\"serve\", \"--verbose\"]");
         line(&format!("    # run: {}", if own.starts_with('[') { own.to_owned() } else { quoted(own) }));

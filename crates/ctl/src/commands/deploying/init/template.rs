@@ -67,7 +67,7 @@ impl TemplateOptions {
         let into = if dir.is_empty() { String::new() } else { format!("cd {} && ", text::shell_path(dir)) };
         let n = text::count(files.len(), "file");
         session.note(&format!("wrote {n}; README.md describes them. To run the app:"));
-        session.note(&format!("  {into}docker build --tag {0}:1 . && ekiden deploy --wait", requested.name));
+        session.note(&format!("  {into}ekiden deploy --wait"));
         Ok(())
     }
 

@@ -75,7 +75,9 @@ fn reworded(message: &str) -> Option<&'static str> {
 
 /// Whether a file is written in the app file format, as opposed to plain Marathon definitions.
 pub(super) fn uses_short_forms(root: &Node) -> bool {
-    root.get("image").is_some() || root.get("apps").is_some_and(|it| it.fields().is_some())
+    root.get("image").is_some()
+        || root.get("build").is_some()
+        || root.get("apps").is_some_and(|it| it.fields().is_some())
 }
 
 /// Returns the key path and the value at a position.

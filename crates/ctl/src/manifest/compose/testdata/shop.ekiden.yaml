@@ -17,9 +17,8 @@ defaults:
 
 apps:
   web:
-    # `docker compose build` builds the image on this host only; for other nodes, build and push it in CI and pass
-    # it to `ekiden deploy --image`.
-    image: shop-web
+    # `ekiden deploy` builds it, and pushes it if `image` names a registry; only `ekiden dev` works without one.
+    build: .
     instances: 2
     cpus: 0.5
     mem: 256MiB

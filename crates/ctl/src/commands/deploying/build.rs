@@ -1,0 +1,58 @@
+//! `ekiden build`.
+
+use crate::builds::{Builds, Push};
+use crate::client::session::Session;
+use crate::error::{Error, Kind, Result};
+use crate::manifest::appfile;
+use crate::manifest::file::{self, AppFileOptions};
+use crate::output::table::Table;
+use clap::Args;
+use serde_json::json;
+
+/// Build the images of the apps that have `build`, without deploying them.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Build {
+    /// App files, or `-` for stdin [default: ekiden.yaml]
+    #[arg(value_name = "FILE")]
+    files: Vec<String>,
+    #[command(flatten)]
+    reading: AppFileOptions,
+    /// Push each image to the registry that the app's `image` names
+    #[arg(long)]
+    push: bool,
+}
+
+const AFTER_HELP: &str = "\
+Prints each app's image, with its digest if it was pushed. Pass it to `--image` of `ekiden deploy` or `ekiden release \
+create`. This command needs the Docker CLI, but no cluster.";
+
+impl Build {
+    pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        let files = if self.files.is_empty() { vec![file::default_app_file(session)?] } else { self.files.clone() };
+        let mut sources = Vec::new();
+        for name in &files {
+            let source = file::apps(session, name, &self.reading)?;
+            let faults = source.apps().iter().flat_map(appfile::check).collect();
+            file::report_diagnostics(session, &source, faults, self.reading.care.lenient)?;
+            sources.push(source);
+        }
+        let builds = Builds::find(session, &sources, |app| app.build.as_ref().is_some_and(|it| !it.is_release_job))?;
+        if builds.is_empty() {
+            let err = Error::new(Kind::Invalid, format!("nothing to build in {}", files.join(", ")));
+            return Err(err.hint("add `build: .` to an app"));
+        }
+        if self.push {
+            builds.require_registry()?;
+        }
+        let images = builds.run(session, if self.push { Push::AllTags } else { Push::Nothing }).await?;
+        if session.is_json() {
+            return session.json(&json!({ "images": images, "pushed": self.push }));
+        }
+        let mut table = Table::new(&["APP", "IMAGE"]);
+        for (app, image) in &images {
+            table.row(vec![app.into(), image.into()]);
+        }
+        session.table(&table, "")
+    }
+}
