@@ -2,7 +2,7 @@
 
 use crate::harness::app::with_image;
 use crate::harness::cluster::Task;
-use crate::harness::ekiden::run_cli;
+use crate::harness::ekiden::{run_cli, run_cli_in};
 use crate::harness::process::{Process, Scratch, free_ports, run, stdout_of};
 use crate::harness::world::World;
 use crate::harness::{Cluster, Dev, Tool, docker, eventually, have, http, seconds, web};
@@ -90,6 +90,53 @@ fn version_keeps_its_digest_when_tag_moves() {
     for image in ["1", "2"] {
         let name = format!("ekiden-demo:{image}");
         assert!(docker::inspect(&name).is_none(), "no container is named {name}");
+    }
+}
+
+#[test]
+fn deploy_builds_with_and_without_a_registry() {
+    if !have(&[Tool::Docker, Tool::Registry]) {
+        return;
+    }
+    let dev = Dev::start(&[]);
+    let cluster = dev.cluster();
+    let (_registry, address) = registry(&dev.scratch);
+    let project = Scratch::new();
+    let health = "{ http: /health, interval: 1s, delay: 0s }";
+    let defaults = format!("{{ build: ., cpus: 0.01, mem: 32, ports: {{ http: 8080 }}, health: {health} }}");
+    let apps = format!("{{ local: {{}}, pushed: {{ build: {{}}, image: '{address}/web' }} }}");
+    project.write("ekiden.yaml", format!("project: built\ndefaults: {defaults}\napps: {apps}\n"));
+    let cli = |args: &[&str]| {
+        let output = run_cli_in(&cluster, &project.path(""), args);
+        assert_eq!(output.code, 0, "{output:?}");
+        output.out
+    };
+    let deploy = |source: &str| {
+        project.write("Dockerfile", format!("FROM ekiden-demo:1\nENV VERSION={source} ORIGIN={address}\n"));
+        cli(&["deploy", "--wait", "-o", "jsonpath=result"])
+    };
+    let ids = ["/built/local", "/built/pushed"];
+    let images =
+        || ids.map(|id| cluster.app(id)["container"]["docker"]["image"].as_str().expect("an image").to_owned());
+    let versions = || ids.map(|id| version(&cluster.settled(id, 1)[0]));
+
+    deploy("one");
+    let first = images();
+    assert!(first[0].starts_with("ekiden.localhost/") && first[1].starts_with(&format!("{address}/web@sha256:")));
+    assert_eq!(deploy("one"), "unchanged\n");
+    deploy("two");
+    let second = images();
+    assert_eq!(versions(), ["version two"; 2]);
+    for id in ids {
+        cli(&["rollback", id, "--yes"]);
+    }
+    cluster.wait_for_deployments();
+    assert_eq!((versions(), images()), (["version one"; 2].map(str::to_owned), first.clone()));
+
+    drop(dev);
+    for [local, _] in [first, second] {
+        let id = stdout_of("docker", &["image", "inspect", "--format", "{{.Id}}", &local]);
+        run("docker", &["rmi", "--force", id.trim()]);
     }
 }
 

@@ -67,7 +67,9 @@ impl AppBuilder<'_> {
                 || used.iter().any(|it| it.is_sensitive)
                 || self.project.context.secret_names.contains(&it.name);
             if let Some(value) = value.filter(|_| !is_confidential) {
-                used.iter().for_each(|it| self.log.copied(it));
+                for variable in used {
+                    self.log.copied(variable);
+                }
                 args.insert(it.name, value.into());
                 continue;
             }

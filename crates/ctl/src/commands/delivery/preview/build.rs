@@ -55,12 +55,11 @@ impl PreviewBuild {
             if candidates.iter().any(|it| request.apps.get(*it).is_some_and(|it| it.image.is_some())) {
                 continue;
             }
-            match first_existing(session, &base, &candidates).await? {
-                Some(name) => drop(names.insert(app.id.clone(), name)),
-                None => {
-                    let warning = format!("{} is not built, because {base} has no such app to copy", app.id);
-                    session.note_toned("warning: ", Tone::Busy, &warning);
-                }
+            if let Some(name) = first_existing(session, &base, &candidates).await? {
+                names.insert(app.id.clone(), name);
+            } else {
+                let warning = format!("{} is not built, because {base} has no such app to copy", app.id);
+                session.note_toned("warning: ", Tone::Busy, &warning);
             }
         }
         if names.is_empty() && request.apps.is_empty() && request.full.is_none() {
