@@ -88,6 +88,11 @@ impl Identity {
         self.inner.data_dir.as_deref()
     }
 
+    /// Returns the current credentials as PEM, including the private key.
+    pub fn credentials_pem(&self) -> String {
+        self.current().credentials.to_pem().to_owned()
+    }
+
     /// Returns the certificate's validity period.
     pub fn validity(&self) -> Validity {
         self.current().credentials.validity()
