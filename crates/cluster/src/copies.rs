@@ -3,13 +3,15 @@
 //! A copy may run on the same node as its original, under a different service name. It receives none of the original's
 //! traffic and shares none of its data.
 
-mod databases;
+pub(crate) mod databases;
 mod hostnames;
+mod hosts;
 
 use crate::state::State;
 use crate::state::environments::rebase_path;
 use databases::{Database, Shared};
 use hostnames::Hostnames;
+use hosts::PreviewHosts;
 use model::catalog::{LABEL, NAME_OVERRIDE, dns_label};
 use model::{
     AppId, AppSpec, CheckPort, DATA_LABEL, HealthKind, HostPortSpec, Network, PathId, Pod, RELEASE_COMMAND_LABEL,
@@ -18,7 +20,7 @@ use model::{
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lowercase prefixes of the labels that configure load balancer routes.
-const ROUTES: [&str; 3] = ["haproxy_", "traefik.", "urlprefix-"];
+const ROUTES: [&str; 4] = ["ekiden_ingress_", "haproxy_", "traefik.", "urlprefix-"];
 
 /// Number of existing app names listed when an app is not found.
 const NAMES_LISTED: usize = 10;
@@ -94,7 +96,8 @@ pub fn copies(
     let databases = specs().filter(|it| databases::is_database(it));
     let databases = databases.map(|spec| Database { spec, is_copied: is_copied(spec) }).collect();
     let hostnames = Hostnames::of(specs().filter(|it| is_copied(it)), suffix(path));
-    let copying = Copier { state, base, path, apps, release, databases, hostnames };
+    let hosts = PreviewHosts::of(state, base, path, specs());
+    let copying = Copier { state, base, path, apps, release, databases, hostnames, hosts };
     let (mut copies, mut wrong) = (Vec::new(), Vec::new());
     for (app, requested) in &all {
         let original = rebase_path(&PathId::from(app), &PathId::root(), base).map(|it| it.as_app());
@@ -142,6 +145,7 @@ struct Copier<'a> {
     release: ReleaseMode,
     databases: Vec<Database<'a>>,
     hostnames: Hostnames<'a>,
+    hosts: PreviewHosts<'a>,
 }
 
 impl Copier<'_> {
@@ -190,6 +194,7 @@ impl Copier<'_> {
         copy.run.addresses.clear();
         free_ports(&mut copy);
         self.rename(&mut copy);
+        copy.policy.labels.extend(self.hosts.labels(self.state, &original.id));
         self.hostnames.isolate(&mut copy.run);
         // The server orders a copy after its own release job.
         let release_job = self.state.release_command(original).and_then(|_| original.id.release_job());
@@ -219,20 +224,22 @@ impl Copier<'_> {
         if self.release == ReleaseMode::AllowBase || (command.is_none() && owner.is_none()) {
             return None;
         }
-        let (what, fix) = match databases::shared_database(owner.unwrap_or(original), requested, &self.databases)? {
-            Shared::App(app) => {
-                let name = app.as_str().strip_prefix(self.base.as_str()).unwrap_or_default().trim_start_matches('/');
-                (
+        let (what, fix) =
+            match databases::shared_database(self.state, owner.unwrap_or(original), requested, &self.databases)? {
+                Shared::App(app) => {
+                    let name =
+                        app.as_str().strip_prefix(self.base.as_str()).unwrap_or_default().trim_start_matches('/');
+                    (
+                        format!("'{app}'"),
+                        format!("Give the preview its own copy with `--data {name}=SNAPSHOT` or `--full`, "),
+                    )
+                }
+                Shared::FixedAddress(app) => (
                     format!("'{app}'"),
-                    format!("Give the preview its own copy with `--data {name}=SNAPSHOT` or `--full`, "),
-                )
-            }
-            Shared::FixedAddress(app) => (
-                format!("'{app}'"),
-                "Refer to it by its hostname or as `${service.NAME}` instead of by a fixed address, ".to_owned(),
-            ),
-            Shared::External => ("the database of the base".to_owned(), String::new()),
-        };
+                    "Refer to it by its name or as `${service.NAME}` instead of by a fixed address, ".to_owned(),
+                ),
+                Shared::External => ("the database of the base".to_owned(), String::new()),
+            };
         let skip = if fix.is_empty() { "Leave" } else { "leave" };
         Some(format!(
             "its release command could migrate {what}, which the preview would share with '{}'. {fix}{skip} the command \

@@ -136,7 +136,8 @@ pub struct RunSpec {
     /// instances on the same image even if a tag moves.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub digests: BTreeMap<String, String>,
-    /// The addresses of [`RunSpec::named_services`] when this was accepted.
+    /// The addresses of [`RunSpec::named_services`] when this was accepted, and of the apps in its environment that it
+    /// calls by plain name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub addresses: BTreeMap<String, String>,
     /// Whether the user specified the `MESOS` containerizer. Stored only to echo it back.

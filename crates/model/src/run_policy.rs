@@ -3,7 +3,7 @@
 //! An admin sets a policy for a group, and it applies on every node. Each node's operator separately sets its
 //! [`Grants`]. An app must satisfy both.
 
-use super::{Grants, HostVolume, Network, Resources, RunSpec, Volume, registry_of};
+use super::{Grants, HostVolume, Network, PathId, Resources, RunSpec, Volume, registry_of};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -27,6 +27,15 @@ pub struct RunPolicy {
     pub host_volumes: Option<BTreeSet<String>>,
     /// The limits for all apps together.
     pub quota: Quota,
+    /// Only apps in the group, in environments based on it and in [`RunPolicy::allow_from`] may call its apps.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub isolated: bool,
+    /// The groups whose apps may call into an isolated group.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub allow_from: BTreeSet<PathId>,
+    /// The lowercase domains that routes may use, including their subdomains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domains: Option<BTreeSet<String>>,
 }
 
 /// Limits on the total resources in app definitions. Rolling updates may exceed them temporarily.
@@ -222,7 +231,7 @@ mod tests {
             parameters: Some(Grants(set(&["cap-add=SYS_TIME"]))),
             no_root: true,
             host_volumes: Some(set(&["/srv/pay"])),
-            quota: Quota::default(),
+            ..RunPolicy::default()
         };
         let rules: Vec<&str> = strict.violations(&run).iter().map(|it| it.0).collect();
         assert_eq!(rules, ["registries", "digests", "networks", "parameters", "noRoot", "hostVolumes"]);

@@ -44,6 +44,15 @@ pub struct Settings {
     /// How long the volumes of removed apps and replaced volumes are kept, in milliseconds. 0 destroys them immediately.
     #[serde(skip_serializing_if = "is_default_retention")]
     pub volume_retention_ms: u64,
+    /// The values of `HAPROXY_GROUP` whose apps the gateway serves. `*` stands for every group.
+    #[serde(skip_serializing_if = "is_default_groups")]
+    pub haproxy_groups: BTreeSet<String>,
+    /// The domain under which the apps of previews get host names. Without it, they have no routes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub preview_domain: Option<String>,
+    /// Expand `${service.NAME}` to a Consul name even if the nodes' gateways provide service addresses.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub consul_references: bool,
 }
 
 /// The default for [`Settings::volume_retention_ms`]: seven days.
@@ -53,6 +62,13 @@ const VOLUME_RETENTION_MS: u64 = 7 * 24 * 3_600_000;
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_default_retention(ms: &u64) -> bool {
     *ms == VOLUME_RETENTION_MS
+}
+
+/// The group that marathon-lb's public instance serves.
+const HAPROXY_GROUP: &str = "external";
+
+fn is_default_groups(groups: &BTreeSet<String>) -> bool {
+    groups.iter().eq([HAPROXY_GROUP])
 }
 
 /// Marathon's default service port range.
@@ -78,6 +94,9 @@ impl Default for Settings {
             wait_for_consul: true,
             node_loss_after_ms: 10_000,
             volume_retention_ms: VOLUME_RETENTION_MS,
+            haproxy_groups: [HAPROXY_GROUP.to_owned()].into(),
+            preview_domain: None,
+            consul_references: false,
         }
     }
 }

@@ -4,8 +4,8 @@ use super::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::{DeployCommand, Rejected};
 use crate::event::Event;
-use crate::state::environments::Changed;
-use crate::state::format_version::{ADDRESSES, PROJECT_PREVIEWS, SUSPENSIONS};
+use crate::state::format_version::{ADDRESSES, GATEWAYS, PROJECT_PREVIEWS, SUSPENSIONS};
+use crate::state::names::references::Changed;
 use model::{
     AppId, ClusterTime, ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions,
     GroupSpec, HostPortSpec, LockEnd, PathId, PortRange, PortSpec, Suspension,
@@ -206,7 +206,10 @@ impl Applier<'_> {
                     had
                 } else {
                     let start = next.clamp(first, last);
-                    let is_free = |it: &u16| !self.state.service_ports.contains_key(it) && !taken.contains(it);
+                    let is_free = |it: &u16| {
+                        let is_routed = self.state.level() >= GATEWAYS && self.state.routes.has_port(*it);
+                        !self.state.service_ports.contains_key(it) && !taken.contains(it) && !is_routed
+                    };
                     let free = (start..=last).chain(first..start).find(is_free).ok_or(Rejected::NoServicePort)?;
                     next = free.checked_add(1).unwrap_or(first);
                     free
@@ -327,9 +330,11 @@ impl Applier<'_> {
         });
         let changed: Changed<'_> = changed.collect();
         let (mut found, mut wrong) = (Vec::new(), Vec::new());
-        for (n, target) in targets.apps.iter().enumerate().filter(|it| names(it.1)) {
+        let support = self.state.name_support();
+        let may_use_names = |it: &AppId| support.is_some() && self.state.environment_of(&PathId::from(it)).is_some();
+        for (n, target) in targets.apps.iter().enumerate().filter(|it| names(it.1) || may_use_names(it.1.app())) {
             let Target::Spec(spec, _) = target else { continue };
-            match self.state.addresses(spec, &changed) {
+            match self.state.addresses(spec, &changed, support) {
                 Ok(addresses) => found.push((n, addresses)),
                 Err(part) => wrong.extend(part),
             }
@@ -342,10 +347,12 @@ impl Applier<'_> {
         let around: BTreeSet<&PathId> = around.map(|it| &it.path).collect();
         let others = around.into_iter().flat_map(|it| self.state.apps_in(it));
         let others = others.filter(|it| !it.removing && !asked.contains(&it.id));
-        let anew = others.filter(|it| !it.current.spec.run.addresses.is_empty()).filter_map(|it| {
+        let adds_name = changed.keys().any(|it| may_use_names(it) && self.state.live_app(it).is_none());
+        let anew = others.filter(|it| adds_name || !it.current.spec.run.addresses.is_empty()).filter_map(|it| {
             let mut spec = it.current.spec.clone();
             // An app whose service no longer resolves keeps its old address.
-            let addresses = self.state.addresses(&spec, &changed).ok().filter(|it| *it != spec.run.addresses)?;
+            let addresses =
+                self.state.addresses(&spec, &changed, support).ok().filter(|it| *it != spec.run.addresses)?;
             spec.run.addresses = addresses;
             Some(Target::Spec(Box::new(spec), None))
         });

@@ -4,3 +4,4 @@ pub(crate) mod gates;
 pub(crate) mod job_plan;
 pub(crate) mod jobs;
 pub(crate) mod release_jobs;
+mod removed_databases;

@@ -4,8 +4,10 @@
 
 use super::CopyOptions;
 use super::hostnames::dns_names;
+use crate::state::State;
 use model::catalog::service_names;
-use model::{AppId, AppSpec, HostPortSpec, Volume};
+use model::gateway::{hosts_in, service_name};
+use model::{AppId, AppSpec, HostPortSpec, Network, Volume};
 
 /// Images of caches. They may have a volume, but no schema.
 const CACHES: [&str; 4] = ["redis", "valkey", "memcached", "keydb"];
@@ -33,7 +35,7 @@ pub(super) enum Shared {
 }
 
 /// Whether an app of the base may be a database.
-pub(super) fn is_database(spec: &AppSpec) -> bool {
+pub(crate) fn is_database(spec: &AppSpec) -> bool {
     let stores = spec.run.volumes.iter().any(|it| matches!(it, Volume::Persistent(_) | Volume::External(_)));
     let image = spec.run.image.rsplit('/').next().unwrap_or_default();
     stores && !CACHES.iter().any(|it| image.contains(it))
@@ -41,6 +43,7 @@ pub(super) fn is_database(spec: &AppSpec) -> bool {
 
 /// Returns the database that a copy of `original` would share with the base.
 pub(super) fn shared_database(
+    state: &State,
     original: &AppSpec,
     requested: &CopyOptions,
     databases: &[Database<'_>],
@@ -48,7 +51,9 @@ pub(super) fn shared_database(
     let is_inherited = |name: &&String| !requested.env.contains_key(*name);
     let values: Vec<&str> = original.run.env.iter().filter(|it| is_inherited(&it.0)).map(|it| it.1.as_str()).collect();
     let others = || databases.iter().filter(|it| it.spec.id != original.id);
-    if let Some(database) = others().find(|it| values.iter().any(|value| has_fixed_address(value, it.spec))) {
+    if let Some(database) =
+        others().find(|it| values.iter().any(|value| has_fixed_address(state, original, value, it.spec)))
+    {
         return Some(Shared::FixedAddress(database.spec.id.clone()));
     }
     let mut variables = original.run.env.keys().chain(original.run.secret_env.keys());
@@ -56,7 +61,7 @@ pub(super) fn shared_database(
     if variables.any(|it| requested.env.contains_key(it) && suggests_database(it)) {
         return None;
     }
-    let mut used: Vec<_> = others().filter(|it| refers_to(original, &values, it.spec)).collect();
+    let mut used: Vec<_> = others().filter(|it| is_named_by(state, original, &values, it.spec)).collect();
     if used.is_empty() {
         used = others().collect();
     }
@@ -68,20 +73,35 @@ pub(super) fn shared_database(
 }
 
 /// Whether `app` depends on `database` or names it in a variable.
-fn refers_to(app: &AppSpec, values: &[&str], database: &AppSpec) -> bool {
+pub(crate) fn refers_to(state: &State, app: &AppSpec, database: &AppSpec) -> bool {
+    let values: Vec<&str> = app.run.env.values().map(String::as_str).collect();
+    is_named_by(state, app, &values, database)
+}
+
+/// Like [`refers_to`], with only these values of its variables.
+fn is_named_by(state: &State, app: &AppSpec, values: &[&str], database: &AppSpec) -> bool {
+    let hosts = values.iter().flat_map(|it| hosts_in(it)).map(|it| it.0).collect();
     let is_service = |name: &str| {
         let path = name.strip_suffix(".host").or_else(|| name.strip_suffix(".port")).unwrap_or(name);
         database.id.as_str().ends_with(&format!("/{}", path.trim_start_matches('/')))
     };
     app.policy.dependencies.iter().any(|it| it.covers(database.id.as_str()))
         || app.run.named_services().into_iter().any(is_service)
+        || state.is_named_in(database, &hosts)
         || dns_names(&database.run).any(|name| values.iter().any(|value| words(value).any(|it| it == name)))
 }
 
-/// Whether a variable holds the database's Consul name or fixed host port, which always lead to the base.
-fn has_fixed_address(value: &str, database: &AppSpec) -> bool {
-    let is_resolved =
-        value.contains("${service.") || words(value).any(|it| dns_names(&database.run).any(|name| name == it));
+/// Whether a variable holds the database's Consul name or fixed host port, which always lead to the base. On the host
+/// network, so does its full service name.
+fn has_fixed_address(state: &State, app: &AppSpec, value: &str, database: &AppSpec) -> bool {
+    let is_host = app.run.network == Network::Host;
+    if is_host && words(value).any(|it| it == service_name(&database.id)) {
+        return true;
+    }
+    let with_port = hosts_in(value).filter(|it| it.1.is_some()).map(|it| it.0).collect();
+    let is_resolved = value.contains("${service.")
+        || words(value).any(|it| dns_names(&database.run).any(|name| name == it))
+        || (!is_host && state.name_support().is_some() && state.is_named_in(database, &with_port));
     let is_port = |word: &str| {
         let mut ports = database.run.host_ports();
         ports.any(|(port, _)| word.parse().is_ok_and(|it| port == HostPortSpec::Fixed(it)))

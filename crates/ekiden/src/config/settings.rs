@@ -54,9 +54,30 @@ pub(crate) struct SettingsArgs {
     /// Make updates wait until new instances are registered in Consul [default: true]
     #[arg(long, env = "EKIDEN_WAIT_FOR_CONSUL", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub(crate) wait_for_consul: Option<bool>,
+    /// Expand `${service.NAME}` to a Consul name even if the nodes have gateways [default: false]
+    #[arg(long, env = "EKIDEN_CONSUL_REFERENCES", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    pub(crate) consul_references: Option<bool>,
     /// Keep the volumes of removed apps and replaced volumes for this time; 0s destroys them immediately [default: 7d]
     #[arg(long, env = "EKIDEN_VOLUME_RETENTION", value_name = "TIME")]
     pub(crate) volume_retention: Option<String>,
+    /// A marathon-lb group (`HAPROXY_GROUP`) whose apps the gateway serves; repeatable or comma-separated [default:
+    /// external]
+    #[arg(long = "haproxy-group", env = "EKIDEN_HAPROXY_GROUPS", value_delimiter = ',', value_name = "NAME")]
+    pub(crate) haproxy_groups: Option<Vec<String>>,
+    /// The domain under which previews get their URLs, such as `preview.example.com` [default: none; `localhost` for
+    /// `ekiden dev`]
+    #[arg(long, env = "EKIDEN_PREVIEW_DOMAIN", value_name = "DOMAIN")]
+    pub(crate) preview_domain: Option<String>,
+}
+
+/// Checks a domain that must leave room for one more label.
+fn preview_domain(text: &str, wrong: &mut Violations) -> Option<String> {
+    let domain = text.strip_prefix("*.").unwrap_or(text);
+    let longest = cluster::gateway::parse_host(&format!("{}.{domain}", "a".repeat(63)));
+    if longest.is_err() {
+        wrong.add("settings.preview_domain", "must be a domain such as preview.example.com, of at most 189 characters");
+    }
+    Some(longest.ok()?.split_once('.')?.1.to_owned())
 }
 
 impl SettingsArgs {
@@ -76,7 +97,10 @@ impl SettingsArgs {
             service_ports: self.service_ports.or(file.service_ports),
             unique_services: self.unique_services.or(file.unique_services),
             wait_for_consul: self.wait_for_consul.or(file.wait_for_consul),
+            consul_references: self.consul_references.or(file.consul_references),
             volume_retention: self.volume_retention.or(file.volume_retention),
+            haproxy_groups: self.haproxy_groups.or(file.haproxy_groups),
+            preview_domain: self.preview_domain.or(file.preview_domain),
         }
     }
 
@@ -110,6 +134,10 @@ impl SettingsArgs {
                 "must be at least 1, which deregisters an instance on its first failure",
             );
         }
+        let haproxy_groups = self
+            .haproxy_groups
+            .map_or(defaults.haproxy_groups, |it| it.into_iter().filter(|it| !it.is_empty()).collect());
+        let preview_domain = self.preview_domain.filter(|it| !it.is_empty()).and_then(|it| preview_domain(&it, wrong));
         Settings {
             deployment_deadline_ms,
             min_live_ms,
@@ -125,6 +153,9 @@ impl SettingsArgs {
             unique_services: self.unique_services.unwrap_or(defaults.unique_services),
             wait_for_consul: self.wait_for_consul.unwrap_or(defaults.wait_for_consul),
             volume_retention_ms,
+            haproxy_groups,
+            preview_domain,
+            consul_references: self.consul_references.unwrap_or(defaults.consul_references),
             // Set by the caller.
             node_loss_after_ms: defaults.node_loss_after_ms,
         }

@@ -134,6 +134,9 @@ pub struct LocalInstance {
     pub version: Version,
     /// Its container's address, which identifies its outgoing connections. `None` on the host network.
     pub ip: Option<IpAddr>,
+    /// The host PID of the process that holds `ip`, if known. Once it has exited, another container may have the address.
+    #[serde(default)]
+    pub pid: Option<i32>,
     /// Where to connect for each of the app's ports, in order.
     pub ports: Vec<SocketAddr>,
     /// Whether it may receive traffic.

@@ -49,6 +49,8 @@ pub struct Service {
     pub scope: Scope,
     /// Additional short names, which apps in its group can use.
     pub aliases: Vec<String>,
+    /// The desired version of an app in an environment. A newer local instance shows that the table is out of date.
+    pub version: Version,
 }
 
 /// A port of an app.

@@ -15,9 +15,9 @@ pub const PART_BYTES: usize = 1 << 20;
 /// Upper bound on an encoded ID's size.
 const ID_BYTES: usize = 40;
 
-/// The mutable inputs of an assignment: the stop grace period if the instance must stop, and the version whose policy
-/// it follows. The instance count is not one of them.
-type AssignmentKey = (Option<u64>, Version);
+/// The mutable inputs of an assignment: the stop grace period and whether the stop was repeated, if the instance must
+/// stop, and the version whose policy it follows. The instance count is not one of them.
+type AssignmentKey = (Option<(u64, bool)>, Version);
 
 /// The assignments sent on one connection, and those still to send.
 #[derive(Debug)]
@@ -186,7 +186,7 @@ impl SentAssignments {
 
 fn assignment_key(state: &State, instance: &cluster::Instance) -> AssignmentKey {
     let followed = state.app(&instance.app).and_then(|it| it.policy_version(instance));
-    let stop = state.must_stop(instance).then(|| state.kill_grace_ms(instance));
+    let stop = state.must_stop(instance).then(|| (state.kill_grace_ms(instance), instance.hurried));
     (stop, followed.map_or(Version::default(), |it| it.configured))
 }
 

@@ -131,6 +131,7 @@ pub fn pod(
         pod: Some(Pod { containers: parts.into_iter().map(|it| it.container).collect(), volumes }),
     };
     let spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
+    super::routes::check(&mut problems, &spec);
     limits::check_definition(&mut problems, &spec);
     problems.into_result(spec)
 }
@@ -403,7 +404,7 @@ fn endpoint(problems: &mut Problems, object: &Object, network: &Network) -> Port
         }
         _ => {}
     }
-    PortSpec {
+    let port = PortSpec {
         container_port: container_port.filter(|_| *network != Network::Host).unwrap_or(0) as u16,
         host_port: match (host_port, network) {
             (None, Network::Container { .. }) => HostPortSpec::None,
@@ -414,7 +415,8 @@ fn endpoint(problems: &mut Problems, object: &Object, network: &Network) -> Port
         protocol: protocol(problems, object),
         name: Some(name(problems, object)),
         labels: labels(problems, object, "labels"),
-    }
+    };
+    super::ports::apply_publish_label(problems, object, network, port)
 }
 
 /// Parses `tcp`, `udp` or both. Marathon users also write application protocols such as `http`.

@@ -8,6 +8,7 @@ use super::duplicates::{Seen, SeenPorts};
 use super::limits::labels;
 use super::read::Object;
 use super::{Problems, networks};
+use cluster::gateway::PUBLISH_LABEL;
 use cluster::{HostPortSpec, Network, PortSpec, Protocol};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -186,7 +187,7 @@ fn mapping(problems: &mut Problems, mapping: &Object, network: &Network) -> Port
         problems.invalid(&mapping.at("networkNames"), "must be the name of the app's network, or be omitted");
     }
     let port = |problems: &mut Problems, name| mapping.int(problems, name, 0, 65_535).unwrap_or(0) as u16;
-    PortSpec {
+    let port = PortSpec {
         container_port: port(problems, "containerPort"),
         host_port: match port(problems, "hostPort") {
             0 if mapping.get("hostPort").is_none() => default_host_port(network),
@@ -197,7 +198,20 @@ fn mapping(problems: &mut Problems, mapping: &Object, network: &Network) -> Port
         protocol: protocol(problems, mapping),
         name: name(problems, mapping),
         labels: labels(problems, mapping, "labels"),
+    };
+    apply_publish_label(problems, mapping, network, port)
+}
+
+/// Removes the host port of a port whose label asks for that. Marathon's format cannot express this on a bridge.
+pub(super) fn apply_publish_label(problems: &mut Problems, at: &Object, network: &Network, port: PortSpec) -> PortSpec {
+    if *network == Network::Host || port.labels.get(PUBLISH_LABEL).is_none_or(|it| it != "false") {
+        return port;
     }
+    if matches!(port.host_port, HostPortSpec::Fixed(_)) {
+        problems
+            .invalid(&at.at("hostPort"), format!("conflicts with the label {PUBLISH_LABEL}=false: remove one of them"));
+    }
+    PortSpec { host_port: HostPortSpec::None, ..port }
 }
 
 fn protocol(problems: &mut Problems, port: &Object) -> Protocol {

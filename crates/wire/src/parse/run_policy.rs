@@ -4,7 +4,7 @@ use super::Problems;
 use super::limits::{BYTES_PER_MIB, MIB_MAX};
 use super::lock::strict_result;
 use super::read::Object;
-use cluster::{Grants, Quota, RunPolicy};
+use cluster::{Grants, PathId, Quota, RunPolicy};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
@@ -18,7 +18,20 @@ pub fn run_policy(body: &Map<String, Value>) -> Result<RunPolicy, Problems> {
     // Accept read-only fields so that a `GET` response can be sent back.
     object.check_known(
         &mut problems,
-        &["registries", "digests", "networks", "parameters", "noRoot", "hostVolumes", "quota", "path", "used"],
+        &[
+            "registries",
+            "digests",
+            "networks",
+            "parameters",
+            "noRoot",
+            "hostVolumes",
+            "isolated",
+            "allowFrom",
+            "domains",
+            "quota",
+            "path",
+            "used",
+        ],
     );
     let mut set = |name| -> Option<BTreeSet<String>> { Some(object.texts(&mut problems, name)?.into_iter().collect()) };
     let (registries, networks, host_volumes) = (set("registries"), set("networks"), set("hostVolumes"));
@@ -36,6 +49,7 @@ pub fn run_policy(body: &Map<String, Value>) -> Result<RunPolicy, Problems> {
         problems.invalid("/registries", error);
     }
     let quota = object.object(&mut problems, "quota").map_or_else(Quota::default, |it| quota(&mut problems, &it));
+    let isolated = object.boolean(&mut problems, "isolated").unwrap_or(false);
     let policy = RunPolicy {
         registries,
         digests: object.boolean(&mut problems, "digests").unwrap_or(false),
@@ -44,6 +58,9 @@ pub fn run_policy(body: &Map<String, Value>) -> Result<RunPolicy, Problems> {
         no_root: object.boolean(&mut problems, "noRoot").unwrap_or(false),
         host_volumes,
         quota,
+        isolated,
+        allow_from: allow_from(&mut problems, &object, isolated),
+        domains: domains(&mut problems, &object),
     };
     let policy = strict_result(problems, policy)?;
     if policy != RunPolicy::default() {
@@ -52,6 +69,31 @@ pub fn run_policy(body: &Map<String, Value>) -> Result<RunPolicy, Problems> {
     let mut problems = Problems::default();
     problems.invalid("/", "the policy is empty: use `ekiden policy rm` to remove a run policy");
     Err(problems)
+}
+
+fn allow_from(problems: &mut Problems, object: &Object, isolated: bool) -> BTreeSet<PathId> {
+    let mut groups = BTreeSet::new();
+    for text in object.texts(problems, "allowFrom").unwrap_or_default() {
+        match PathId::parse(&text) {
+            Ok(group) if !text.is_empty() => drop(groups.insert(group)),
+            _ => problems.invalid("/allowFrom", format!("'{text}' is not a group such as '/frontend'")),
+        }
+    }
+    if !isolated && !groups.is_empty() {
+        problems.invalid("/allowFrom", "applies only to an isolated group: set 'isolated' too");
+    }
+    groups
+}
+
+fn domains(problems: &mut Problems, object: &Object) -> Option<BTreeSet<String>> {
+    let domains = object.texts(problems, "domains")?;
+    let is_label =
+        |it: &str| (1..64).contains(&it.len()) && it.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-');
+    for domain in domains.iter().filter(|it| !it.split('.').all(is_label)) {
+        let error = format!("'{domain}' is not a domain such as 'example.com', which includes its subdomains");
+        problems.invalid("/domains", error);
+    }
+    Some(domains.iter().map(|it| it.to_ascii_lowercase()).collect())
 }
 
 fn quota(problems: &mut Problems, object: &Object) -> Quota {

@@ -24,6 +24,9 @@ pub fn run_policy(state: &State, path: &PathId, it: &RunPolicy) -> v3::RunPolicy
         parameters: it.parameters.as_ref().map(|it| list(&it.0)),
         no_root: it.no_root,
         host_volumes: it.host_volumes.as_ref().map(list),
+        isolated: it.isolated,
+        allow_from: it.allow_from.iter().map(ToString::to_string).collect(),
+        domains: it.domains.as_ref().map(list),
         quota: quota(&it.quota),
         used: Some(quota(&used)),
     }

@@ -37,6 +37,15 @@ pub struct RunPolicy {
     /// Host directories under which volumes are allowed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host_volumes: Option<Vec<String>>,
+    /// Whether only apps in the group, in environments based on it and in `allowFrom` may call its apps.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub isolated: bool,
+    /// Groups whose apps may call into the isolated group.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub allow_from: Vec<String>,
+    /// Domains that routes may use, including their subdomains.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domains: Option<Vec<String>>,
     /// Limits on the total resources of all apps.
     #[serde(default)]
     pub quota: Quota,

@@ -83,14 +83,17 @@ impl Applier<'_> {
         self.keep_service_ports(&mut targets);
         self.keep_digests(&mut targets);
         self.resolve_addresses(&mut targets)?;
+        self.mark_removed_databases(&mut targets);
         self.sync_release_jobs(&mut targets)?;
         let scaled_while_blocked = self.scaled_while_blocked(&targets);
         self.plan_jobs(&mut targets)?;
+        self.check_removed_databases(&targets)?;
         self.check_paths(&targets)?;
         self.check_persistent_volumes(&targets)?;
         self.check_external_volumes(&targets)?;
         self.check_secrets(&targets)?;
         self.check_run_policies(&targets)?;
+        self.check_routes(&targets)?;
         self.check_services(&targets)?;
         self.check_service_ports(&targets)?;
         self.check_locks(&targets)?;
@@ -127,7 +130,9 @@ impl Applier<'_> {
             self.scale_fallback(app, *instances);
             inherited.target_versions.remove(app);
         }
+        let defined: Vec<AppId> = targets.apps.iter().filter_map(Target::spec).map(|it| it.id.clone()).collect();
         self.deploy_as(id, targets, inherited, &steps);
+        self.note_route_problems(&defined);
         Ok(())
     }
 

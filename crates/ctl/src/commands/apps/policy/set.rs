@@ -36,6 +36,15 @@ pub struct Set {
     /// Allow host volumes under this directory; repeatable, and `none` allows none
     #[arg(long = "host-volume", value_name = "DIR")]
     host_volumes: Option<Vec<String>>,
+    /// Accept calls to service addresses only from the group and from previews based on it
+    #[arg(long)]
+    isolated: bool,
+    /// Accept calls from this group too; repeatable
+    #[arg(long, value_name = "GROUP", requires = "isolated")]
+    allow_from: Vec<String>,
+    /// Allow routes only for these domains and their subdomains; comma-separated, and `none` allows none
+    #[arg(long, alias = "domain", value_delimiter = ',', value_name = "DOMAIN")]
+    domains: Option<Vec<String>>,
     /// The maximum total number of instances
     #[arg(long, value_name = "N")]
     instances: Option<u64>,
@@ -55,7 +64,10 @@ pub struct Set {
 
 const AFTER_HELP: &str = "\
 Running apps are not affected. An app must comply with the policy the next time it is changed. Scaling that leaves \
-its containers unchanged is always allowed, within the quota.";
+its containers unchanged is always allowed, within the quota.
+
+`--isolated` applies to new connections immediately. Restart the group's apps to move their containers to a network of \
+their own.";
 
 impl Set {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -69,6 +81,9 @@ impl Set {
             parameters: list(&self.parameters),
             no_root: self.no_root,
             host_volumes: list(&self.host_volumes),
+            isolated: self.isolated,
+            allow_from: self.allow_from.clone(),
+            domains: list(&self.domains),
             quota: v3::Quota {
                 instances: self.instances,
                 cpus: self.cpus.map(Number),

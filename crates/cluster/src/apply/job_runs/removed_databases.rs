@@ -1,0 +1,89 @@
+//! Keeps a preview's release commands away from the base's database after the preview's own copy is removed.
+//!
+//! The database's name then leads to the base. The apps that used it get a label, which blocks their release commands
+//! until the database is back. Copying an app from the base again drops the label, and `copies` then decides.
+
+use crate::apply::Applier;
+use crate::apply::targets::{Target, Targets};
+use crate::command::Rejected;
+use crate::copies::databases::{is_database, refers_to};
+use crate::state::format_version::GATEWAYS;
+use model::{AppId, AppSpec, PathId};
+
+/// The label that lists the removed databases of an app's environment, separated by commas.
+const REMOVED_DATABASES_LABEL: &str = "EKIDEN_REMOVED_DATABASES";
+
+impl Applier<'_> {
+    /// Labels the apps whose release commands may use a database that the change removes from their environment.
+    pub(crate) fn mark_removed_databases(&self, targets: &mut Targets) {
+        if self.state.level() < GATEWAYS || self.state.environments.is_empty() {
+            return;
+        }
+        let removed = targets.apps.iter().filter(|it| matches!(it, Target::Removed(_)));
+        let removed = removed.filter_map(|it| self.state.live_app(it.app())).map(|it| &it.current.spec);
+        let has_original = |it: &AppSpec| self.state.base_ids(&it.id).any(|it| self.state.live_app(&it).is_some());
+        let removed: Vec<&AppSpec> = removed.filter(|it| is_database(it) && has_original(it)).collect();
+        for database in removed {
+            let Some(environment) = self.state.environment_of(&PathId::from(&database.id)) else { continue };
+            let remaining = self.state.apps_in(&environment.path).filter_map(|it| self.spec_with(targets, &it.id));
+            let remaining: Vec<&AppSpec> = remaining.collect();
+            let may_use = |app: &AppSpec| {
+                let mut others = remaining.iter().filter(|it| it.id != app.id && is_database(it));
+                refers_to(self.state, app, database) || !others.any(|it| refers_to(self.state, app, it))
+            };
+            let users = remaining.iter().filter(|it| self.state.release_command(it).is_some() && may_use(it));
+            let users: Vec<AppSpec> = users.map(|it| with_label(it, &database.id)).collect();
+            for mut spec in users {
+                match targets.apps.iter_mut().find(|it| *it.app() == spec.id) {
+                    Some(Target::Spec(requested, _)) => **requested = spec,
+                    Some(other) => {
+                        if let Target::Scaled(_, instances) = other {
+                            spec.instances = *instances;
+                        }
+                        *other = Target::Spec(Box::new(spec), None);
+                    }
+                    None => {
+                        targets.jobs.incidental.insert(spec.id.clone());
+                        targets.apps.push(Target::Spec(Box::new(spec), None));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Rejects a change that would run a release command while its app's database is missing from the environment.
+    pub(crate) fn check_removed_databases(&self, targets: &Targets) -> Result<(), Rejected> {
+        let jobs = targets.jobs.runs.iter().filter(|it| *it.1 && !targets.undo);
+        for app in jobs.filter_map(|it| self.spec_with(targets, &it.0.release_owner()?)) {
+            if let Some(database) = removed_databases(app).find(|it| self.spec_with(targets, it).is_none()) {
+                let why = format!(
+                    "it could migrate the base's database, because '{database}' was removed; run `ekiden preview up` \
+                     again with `--data` or `--full` to restore it, or with `--skip-release` or `--allow-base-migration`"
+                );
+                return Err(Rejected::ReleaseCommand { app: app.id.clone(), why });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns an app's definition after the change, apart from its number of instances.
+    fn spec_with<'a>(&'a self, targets: &'a Targets, app: &AppId) -> Option<&'a AppSpec> {
+        match targets.apps.iter().find(|it| it.app() == app && !it.keeps_definition()) {
+            Some(target) => target.spec(),
+            None => self.state.live_app(app).map(|it| &it.current.spec),
+        }
+    }
+}
+
+fn removed_databases(app: &AppSpec) -> impl Iterator<Item = AppId> {
+    let label = app.policy.labels.get(REMOVED_DATABASES_LABEL);
+    label.into_iter().flat_map(|it| it.split(',')).filter_map(|it| AppId::parse(it).ok())
+}
+
+fn with_label(app: &AppSpec, database: &AppId) -> AppSpec {
+    let all = removed_databases(app).filter(|it| it != database).chain([database.clone()]);
+    let all: Vec<String> = all.map(|it| it.to_string()).collect();
+    let mut app = app.clone();
+    app.policy.labels.insert(REMOVED_DATABASES_LABEL.to_owned(), all.join(","));
+    app
+}
