@@ -32,7 +32,10 @@ pub use messages::{
 };
 pub use route::{AppProtocol, HttpRoute, Route, TcpRoute, Tls};
 pub use scope::{SEARCH_DOMAIN, SERVICE_DOMAIN, Scope, app_of_name, service_name};
-pub use service::{PUBLISH_LABEL, SERVICE_ALIASES_LABEL, hosts_in, service_port_numbers};
+pub use service::{
+    BRIDGE_PREFIXES, PUBLISH_LABEL, SERVICE_ALIASES_LABEL, ZONE_BRIDGE_PREFIX, hosts_in, is_docker_bridge,
+    service_port_numbers,
+};
 pub use table::{Challenge, Endpoint, NodeEntry, Service, ServicePort, Table, TableUpdate, TlsCertificate};
 pub use traffic::{LATENCY_BOUNDS_MS, Traffic};
 

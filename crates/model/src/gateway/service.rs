@@ -9,6 +9,17 @@ pub const SERVICE_ALIASES_LABEL: &str = "EKIDEN_SERVICE_ALIASES";
 /// The port label that, with the value `false`, keeps a bridge port from being published on the node.
 pub const PUBLISH_LABEL: &str = "EKIDEN_PUBLISH";
 
+/// The prefixes of the interface names that Docker gives its bridges. Only containers on these reach the gateway.
+pub const BRIDGE_PREFIXES: [&str; 2] = ["docker", "br-"];
+
+/// The prefix of the interface names of the bridges for environments and isolated groups.
+pub const ZONE_BRIDGE_PREFIX: &str = "br-z";
+
+/// Returns whether containers behind this interface reach the gateway.
+pub fn is_docker_bridge(interface: &str) -> bool {
+    BRIDGE_PREFIXES.iter().any(|it| interface.starts_with(it))
+}
+
 /// The number of the first port whose real number differs between instances.
 const FIRST_DYNAMIC_PORT: u16 = 80;
 
