@@ -102,6 +102,18 @@ pub enum Input {
         /// The current step, such as `pulling image x`.
         message: String,
     },
+    /// A pod's network container is running, while the others are still starting.
+    NetworkStarted {
+        /// The instance.
+        instance: InstanceId,
+        /// The pod's IP address.
+        ip: String,
+    },
+    /// An instance in [`super::Agent::drains`] has no active requests, or the node's gateway is not running.
+    Drained {
+        /// The instance.
+        instance: InstanceId,
+    },
     /// A Docker call has been pending for several seconds.
     DockerSlow,
     /// Docker's disk usage.

@@ -11,6 +11,7 @@
 //! | `tracked_instance`, `pod` | The state of an instance and of its containers |
 //! | `health`, `readiness` | Scheduling and evaluating checks |
 //! | `assembler`, `reporter` | Receiving assignments and building reports |
+//! | `drain` | The wait before a stop signal |
 //! | `dial` | Choosing the server to connect to |
 //! | `daemon_status` | The Docker daemon's availability |
 //! | `volumes`, [`images`] | Volume directories and image garbage collection |
@@ -18,6 +19,7 @@
 mod assembler;
 mod daemon_status;
 mod dial;
+mod drain;
 mod effect;
 mod health;
 pub mod images;
@@ -39,7 +41,7 @@ pub use effect::{
     SaveDiagnosticsResult, SavedDiagnostics, SavedInstance, SavedState,
 };
 pub use health::{FailedResponse, HealthChecker, ProbeOutcome};
-pub use machine::{Agent, Counts, RunningInstance, Settings};
+pub use machine::{Agent, Counts, GatewayAccess, RunningInstance, Settings};
 pub use plan::{Container, ContainerAction, DesiredState, Exit, classify_exit, next};
 pub use pod::{ContainerRole, InstanceContainer, fold, fold_list};
 pub use volumes::{SANDBOX, VolumeDirAction, dir_name, mount_point, volume_dir_action};

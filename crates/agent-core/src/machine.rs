@@ -2,9 +2,12 @@
 
 mod assignments;
 mod disconnected;
+mod gateway;
 mod reconcile;
 mod results;
 mod volume_deletes;
+
+pub use gateway::GatewayAccess;
 
 use super::daemon_status::DaemonStatus;
 use super::readiness::ReadinessProber;
@@ -195,6 +198,8 @@ impl Agent {
             Input::Died { instance, exit } => self.on_exit(instance, exit, now),
             Input::Inspected { instance, epoch, container } => self.on_inspection(instance, epoch, container, now),
             Input::Progress { instance, message } => self.on_progress(instance, message),
+            Input::NetworkStarted { instance, ip } => self.on_network_started(instance, ip),
+            Input::Drained { instance } => self.on_drained(instance, now),
             Input::DockerSlow => self.daemon.on_slow_call(now),
             Input::DiskUsage { used, max } => self.daemon.on_disk_usage(used, max),
             Input::Completed { instance, result } => self.on_operation_result(instance, result, now),
@@ -230,9 +235,9 @@ impl Agent {
         let idle = self.instances.values().filter(|it| it.busy.is_none());
         let instances = idle.filter_map(|it| {
             let probe = it.checks.as_ref().filter(|_| it.assignment.spec.is_some()).and_then(HealthChecker::wake_at);
-            let step = (it.next() != ContainerAction::Nothing).then(|| match it.deregistration {
-                Some(leaving) => it.retry_at.max(leaving.until),
-                None => it.retry_at,
+            let step = (it.next() != ContainerAction::Nothing).then(|| {
+                let waits = it.deregistration.map(|it| it.until).into_iter().chain(it.drain_ends_at());
+                waits.fold(it.retry_at, Timestamp::max)
             });
             let question = it.readiness_probe.as_ref().map(ReadinessProber::wake_at);
             let trial = it.trial_wakes_at().filter(|_| it.assignment.spec.is_some());

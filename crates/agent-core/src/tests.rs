@@ -3,6 +3,7 @@
 mod checks;
 mod diagnostics;
 mod disconnected;
+mod gateway;
 mod orphans;
 mod pods;
 mod randomized;

@@ -1,5 +1,6 @@
 //! The agent's state for one instance.
 
+use super::drain::Drain;
 use super::readiness::ReadinessProber;
 use super::{
     Container, ContainerAction, DesiredState, HealthChecker, SavedDiagnostics, SavedInstance, classify_exit, next,
@@ -87,6 +88,10 @@ pub(super) struct TrackedInstance {
     pub(super) advertised: bool,
     /// Its deregistration from Consul, which precedes the stop.
     pub(super) deregistration: Option<Deregistration>,
+    /// The wait for its requests, which also precedes the stop.
+    pub(super) drain: Option<Drain>,
+    /// A pod's IP address while its start is in progress.
+    pub(super) starting_ip: Option<String>,
     /// The stop in progress.
     pub(super) stop: Option<PendingStop>,
 }
@@ -167,6 +172,8 @@ impl TrackedInstance {
             n_partial_saves: 0,
             advertised: false,
             deregistration: None,
+            drain: None,
+            starting_ip: None,
             stop: None,
         }
     }
@@ -223,6 +230,11 @@ impl TrackedInstance {
     pub(super) fn mark_stopping(&mut self, now: Timestamp) {
         self.stopping = true;
         self.stop = Some(PendingStop { began_at: now, grace_ms: self.assignment.kill_grace_ms, kill_at: None });
+    }
+
+    /// Returns when its drain allows the stop signal, if it is draining.
+    pub(super) fn drain_ends_at(&self) -> Option<Timestamp> {
+        self.drain.filter(|_| self.is_running()).map(|it| it.stop_at(self.assignment.gateway.as_deref()))
     }
 
     /// Returns when to cut short the stop in progress, if at all.

@@ -29,6 +29,8 @@ pub struct Args {
     pub servers: Vec<String>,
     /// The agent's data directory.
     pub data_dir: Option<PathBuf>,
+    /// The socket of the node's gateway. Defaults to `gateway/gateway.sock` next to the data directory.
+    pub gateway_socket: Option<PathBuf>,
     /// The `address:port` that serves `GET /metrics`. Disabled by default.
     pub listen: Option<String>,
     /// A `tracing` filter, such as `info` or `info,agent=debug`.
@@ -167,6 +169,8 @@ pub struct Config {
     pub servers: Vec<String>,
     /// The data directory, created if missing.
     pub data_dir: PathBuf,
+    /// The socket of the node's gateway, which need not exist.
+    pub gateway_socket: PathBuf,
     /// Attributes for use in constraints.
     pub attributes: BTreeMap<String, String>,
     /// Directories under which apps may mount host volumes.
@@ -248,6 +252,7 @@ impl Args {
         // Paths under it are passed to Docker and the snapshot store, which do not share our working directory.
         let data_dir = std::path::absolute(&data_dir)
             .map_err(|error| bad("data_dir", format!("'{}' is not a valid path: {error}", data_dir.display())))?;
+        let gateway_socket = self.gateway_socket.unwrap_or_else(|| data_dir.with_file_name("gateway/gateway.sock"));
         let ports = PortRange::default();
         let ports =
             PortRange { first: self.ports.first.unwrap_or(ports.first), last: self.ports.last.unwrap_or(ports.last) };
@@ -303,6 +308,7 @@ impl Args {
             name: NodeId::new(&name),
             servers: self.servers,
             data_dir,
+            gateway_socket,
             attributes,
             volumes_allowed: self.volumes_allowed,
             volume_drivers: self.volume_drivers,

@@ -188,6 +188,8 @@ pub(crate) struct StartListener {
     pub(crate) progress: Box<dyn Fn(String) + Send + Sync>,
     /// Called when the daemon is slow.
     pub(crate) slow: Box<dyn Fn() + Send + Sync>,
+    /// Receives a pod's IP address before its first container starts.
+    pub(crate) network: Box<dyn Fn(String) + Send + Sync>,
 }
 
 impl Docker {
@@ -360,7 +362,7 @@ impl Docker {
             }
             let turn = abandoned.run_until_cancelled(self.inner.starts.acquire()).await;
             let Some(Ok(turn)) = turn else { return OperationResult::Cancelled };
-            let mut start = std::pin::pin!(self.create_and_start(assignment, &pieces));
+            let mut start = std::pin::pin!(self.create_and_start(assignment, &pieces, &listener));
             let started = if let Ok(started) = timeout(SLOW, &mut start).await {
                 started
             } else {
@@ -435,6 +437,7 @@ impl Docker {
         &self,
         assignment: &Assignment,
         pieces: &[ContainerRequest],
+        listener: &StartListener,
     ) -> Result<(), (Error, usize)> {
         let instance = assignment.instance;
         if let Some(first) = pieces.first() {
@@ -452,6 +455,15 @@ impl Docker {
             let options = None::<StartContainerOptions>;
             let started = self.call("start", WRITE_DEADLINE, |it| it.start_container(&piece.name, options)).await;
             started.map_err(|it| (with_container_name(it, piece), n))?;
+            // The gateway identifies callers by address, and a pod's first container may call before the last starts.
+            if n == 0
+                && pieces.len() > 1
+                && assignment.gateway.is_some()
+                && let Ok(Some(found)) = self.find_container(&piece.name, instance).await
+                && let Container::Running { ip: Some(ip), .. } = found.part.container
+            {
+                (listener.network)(ip);
+            }
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use crate::data::Data;
 use crate::diagnostics::{DiagnosticsStore, ExitedInstance};
 use crate::dirs::Dirs;
 use crate::docker::{Docker, Error as DockerError, StartListener};
+use crate::gateway::Publisher;
 use crate::metrics::Metrics;
 use crate::probe::Prober;
 use crate::state::{Error as StateError, StateWriter};
@@ -100,6 +101,7 @@ pub(crate) struct Driver {
     pub(crate) inbox: mpsc::UnboundedReceiver<Event>,
     pub(crate) cluster: watch::Sender<Option<ClusterId>>,
     pub(crate) consul_requests: watch::Sender<Option<SyncRequest>>,
+    pub(crate) gateway: Publisher,
     pub(crate) outbox: Option<mpsc::UnboundedSender<FromAgent>>,
     pub(crate) starts: HashMap<InstanceId, CancellationToken>,
     pub(crate) probes: Arc<Semaphore>,
@@ -130,6 +132,7 @@ impl Driver {
         pulse.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.agent.handle(Input::Tick, self.clock.now());
         loop {
+            self.gateway.publish(&self.agent);
             keep_at = self.perform_all(keep_at);
             self.liveness.send_replace(Liveness::of(&self.agent));
             let wake_at = self.agent.wake_at().map(|it| Instant::from_std(self.clock.instant(it)));
@@ -306,8 +309,16 @@ impl Driver {
                 let slow = move || {
                     let _ = events.send(Event::Input(Input::DockerSlow));
                 };
+                let events = self.events.clone();
+                let network = move |ip| {
+                    let _ = events.send(Event::Input(Input::NetworkStarted { instance, ip }));
+                };
                 self.spawn(async move {
-                    let listener = StartListener { progress: Box::new(progress), slow: Box::new(slow) };
+                    let listener = StartListener {
+                        progress: Box::new(progress),
+                        slow: Box::new(slow),
+                        network: Box::new(network),
+                    };
                     let result = Box::pin(data.start(&docker, cluster, &assignment, listener, abandoned)).await;
                     Input::Completed { instance, result }
                 });

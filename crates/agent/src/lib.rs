@@ -12,7 +12,7 @@
 //! | `docker`, [`inventory`] | The Docker client, and listing the containers of all agents |
 //! | `disk`, `image_gc` | Docker's disk usage, and removal of unused images |
 //! | `probe`, `http_get`, `processes` | Health and readiness checks, and their HTTP client and host processes |
-//! | [`consul`] | Service registration |
+//! | [`consul`], `gateway` | Service registration, and the connection to the node's gateway |
 //! | `dirs`, `data`, `fetch` | Sandboxes and volumes, data snapshots, and fetched files |
 //! | `logs`, `capture`, `diagnostics` | Container logs, exact job output and failure diagnostics |
 //! | `stats`, `metrics` | Resource usage and Prometheus metrics |
@@ -34,6 +34,7 @@ mod docker;
 mod driver;
 mod exec;
 mod fetch;
+mod gateway;
 mod http_get;
 mod image_gc;
 pub mod inventory;
@@ -58,6 +59,7 @@ pub use docker::{
     LABEL_POD, LABEL_RESERVATION, LABEL_VERSION, VolumeError,
 };
 pub use fetch::{AllowedNetworks, FetchConfig};
+pub use gateway::shares_host_network;
 pub use state::{Error as StateError, is_in_use, node_id_of};
 #[cfg(feature = "testing")]
 pub use stats::samples::sample_metrics;
@@ -214,6 +216,19 @@ pub async fn run(
         cluster: watched_cluster.clone(),
     };
     tasks.spawn(image_gc.run());
+    let (local_state, watched_local_state) = watch::channel(gateway::LocalState::default());
+    let inputs = events.clone();
+    let gateway_client = gateway::Client {
+        socket: config.gateway_socket.clone(),
+        node: config.name.clone(),
+        identity: identity.clone(),
+        servers: config.servers.clone(),
+        known: watched_known.clone(),
+        state: watched_local_state,
+        send: move |input| drop(inputs.send(Event::Input(input))),
+    };
+    tasks.spawn(gateway_client.run());
+    let access = gateway::access(&config.address, &config.docker_host).await;
     tasks.spawn(known_servers::persist_changes(config.data_dir.clone(), watched_known));
     let line = Connector {
         identity: identity.clone(),
@@ -257,6 +272,7 @@ pub async fn run(
         inbox,
         cluster,
         consul_requests,
+        gateway: gateway::Publisher { access, state: local_state },
         outbox: None,
         starts: HashMap::new(),
         probes: Driver::probe_semaphore(),

@@ -1,6 +1,7 @@
 //! Reconciliation: derives operations, probes, reports and Consul registrations from the agent's state.
 
 use super::{Agent, DEREGISTER_TIMEOUT_MS};
+use crate::drain::Drain;
 use crate::reporter::Report;
 use crate::tracked_instance::{Deregistration, TrackedInstance};
 use crate::{Container, ContainerAction, HttpGet, Output, Probe, ProbeOutcome};
@@ -184,7 +185,10 @@ impl Agent {
         if next == ContainerAction::Stop {
             let until = if self.settings.consul && known.advertised { now.plus_ms(DEREGISTER_TIMEOUT_MS) } else { now };
             let leaving = Deregistration { revision: self.revision, confirmed: false, until };
-            if known.deregistration.get_or_insert(leaving).until > now {
+            if known.is_running() {
+                known.drain.get_or_insert(Drain::new(now));
+            }
+            if known.deregistration.get_or_insert(leaving).until > now || known.drain_ends_at() > Some(now) {
                 return;
             }
         }

@@ -139,12 +139,19 @@ impl Agent {
         }
     }
 
+    pub(super) fn on_network_started(&mut self, instance: InstanceId, ip: String) {
+        if let Some(known) = self.instances.get_mut(&instance).filter(|it| it.busy == Some(ContainerAction::Start)) {
+            known.starting_ip = Some(ip);
+        }
+    }
+
     pub(super) fn on_operation_result(&mut self, instance: InstanceId, result: OperationResult, now: Timestamp) {
         self.epoch += 1;
         let Some(known) = self.instances.get_mut(&instance) else { return };
         let Some(operation) = known.busy.take() else { return };
         known.epoch = self.epoch;
         known.start_cancelled = false;
+        known.starting_ip = None;
         self.dirty.insert(instance);
         self.reporter.changed(instance);
         match result {

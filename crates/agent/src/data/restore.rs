@@ -53,7 +53,7 @@ impl Data {
         };
         self.interrupted().remove(&instance);
         let shared = Arc::clone(&progress);
-        let listener = StartListener { progress: Box::new(move |message| shared(message)), slow: listener.slow };
+        let listener = StartListener { progress: Box::new(move |message| shared(message)), ..listener };
         let started = Box::pin(docker.start(cluster, assignment, listener, abandoned.clone())).await;
         let Some(pending) = pending else { return started };
         if !matches!(started, OperationResult::Succeeded(Container::Running { .. })) {
