@@ -22,6 +22,12 @@ tests:
       - { series: 'ekiden_link_certificate_until_seconds{instance="m1"}', values: "1300000x40" }
       - { series: 'ekiden_agent_certificate_until_seconds{instance="a1"}', values: "1300000x40" }
       - { series: 'ekiden_http_certificate_until_seconds{instance="m1"}', values: "1300000x40" }
+      # A six-day certificate has two days left, and an order succeeds on its third attempt.
+      - { series: 'ekiden_route_certificate_until_seconds{name="short.example"}', values: "172800x40" }
+      - { series: 'ekiden_route_certificate_lifetime_seconds{name="short.example"}', values: "518400x40" }
+      - { series: 'ekiden_route_certificate_until_seconds{name="year.example"}', values: "1300000x40" }
+      - { series: 'ekiden_route_certificate_lifetime_seconds{name="year.example"}', values: "31536000x40" }
+      - { series: 'ekiden_route_certificate_failures{name="short.example"}', values: "1 2x5 0x33" }
       # Backups are hourly, and the test clock starts at 0.
       - { series: 'ekiden_backup_last_success_seconds{instance="m1"}', values: "0x40" }
       - { series: 'ekiden_backup_every_seconds{instance="m1"}', values: "3600x40" }
@@ -69,6 +75,11 @@ tests:
       - { series: 'ekiden_backup_every_seconds{instance="m1"}', values: "300x40" }
       - { series: 'ekiden_http_request_duration_seconds_count{instance="m1",status="2xx"}', values: "0+10x40" }
       - { series: 'ekiden_http_request_duration_seconds_count{instance="m1",status="5xx"}', values: "0+10x40" }
+      - { series: 'ekiden_route_certificate_until_seconds{name="pay.example"}', values: "1100000x40" }
+      - { series: 'ekiden_route_certificate_lifetime_seconds{name="pay.example"}', values: "7776000x40" }
+      - { series: 'ekiden_route_certificate_until_seconds{name="short.example"}', values: "80000x40" }
+      - { series: 'ekiden_route_certificate_lifetime_seconds{name="short.example"}', values: "518400x40" }
+      - { series: 'ekiden_route_certificate_failures{name="pay.example"}', values: "4x40" }
       # Nine days is below the threshold for server and agent certificates, but above the one for the API certificate.
       - { series: 'ekiden_link_certificate_until_seconds{instance="m1"}', values: "777600x40" }
       - { series: 'ekiden_link_certificate_until_seconds{instance="m2"}', values: "2592000x40" }
@@ -127,6 +138,8 @@ tests:
           - { labels: '{alertname="EkidenOutOfMemory"}', value: 1 }
           - { labels: '{alertname="EkidenMemoryNearLimit"}', value: 1 }
           - { labels: '{alertname="EkidenCpuShort"}', value: 1 }
+          - { labels: '{alertname="EkidenRouteCertificateExpiring"}', value: 2 }
+          - { labels: '{alertname="EkidenRouteCertificateFailing"}', value: 1 }
 
   - name: EkidenNoLeader fires when there are no metrics
     interval: 1m

@@ -244,3 +244,23 @@ groups:
           summary: '{{ $labels.app }} on {{ $labels.node }} spends {{ $value | humanizePercentage }} of its time waiting for a CPU core.'
           description: The node is overloaded, which slows down its instances.
           runbook: ekiden runbook EkidenCpuShort
+
+      - alert: EkidenRouteCertificateExpiring
+        expr: >-
+          max by (name) (ekiden_route_certificate_until_seconds) - time()
+          < clamp_max(max by (name) (ekiden_route_certificate_lifetime_seconds) / 6, 14 * 86400)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate for {{ $labels.name }} expires in {{ $value | humanizeDuration }} and has not been renewed.
+          description: After it expires, clients reject HTTPS connections to that host.
+          runbook: ekiden runbook EkidenRouteCertificateExpiring
+
+      - alert: EkidenRouteCertificateFailing
+        expr: max by (name) (ekiden_route_certificate_failures) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate for {{ $labels.name }} cannot be obtained.
+          description: An earlier certificate stays in use. Without one, clients get a self-signed certificate.
+          runbook: ekiden runbook EkidenRouteCertificateFailing

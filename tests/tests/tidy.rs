@@ -15,6 +15,7 @@ use serde_json::Value;
 /// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
 /// is deployed rather than linked.
 const EDGES: [(&str, &[&str]); 18] = [
+    ("acme", &["http-client", "link", "model"]),
     ("agent", &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store"]),
     ("agent-core", &["model"]),
     ("api", &["cluster", "control", "http-client", "link", "model", "store", "wire"]),
@@ -27,6 +28,7 @@ const EDGES: [(&str, &[&str]); 18] = [
     (
         "ekiden",
         &[
+            "acme",
             "agent",
             "api",
             "cluster",
@@ -46,7 +48,7 @@ const EDGES: [(&str, &[&str]); 18] = [
     ("link", &["model"]),
     ("model", &[]),
     ("perf", &[]),
-    ("scheduler", &["agent-core", "cluster", "control", "identity", "link", "model", "wire"]),
+    ("scheduler", &["acme", "agent-core", "cluster", "control", "identity", "link", "model", "wire"]),
     ("store", &["model"]),
     ("wire", &["cluster", "control", "model"]),
 ];

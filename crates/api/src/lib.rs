@@ -11,6 +11,7 @@
 //! | `nodes` | Cordons, drains, rebalancing and orphans |
 //! | `servers` | Membership, leadership, backups and log levels |
 //! | `storage` | Volumes, data snapshots and imports |
+//! | `certificates` | The certificates of apps' routes |
 //! | `secrets` | Secrets and run policies |
 //! | `observability` | Events, logs, resource usage and exec |
 //! | `auth` | Tokens, sessions and the audit log; also authorizes every request |
@@ -26,6 +27,7 @@
 
 mod apps;
 mod auth;
+mod certificates;
 mod context;
 mod delivery;
 mod deployments;

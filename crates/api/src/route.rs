@@ -76,6 +76,8 @@ pub enum Endpoint {
     AppVersionList,
     Audit,
     BreakerForce,
+    CertificateList,
+    CertificateRenew,
     Deploy,
     DeploymentCancel,
     DeploymentContinue,

@@ -102,6 +102,16 @@ impl Scoped {
         })
     }
 
+    /// Renders the certificates of the apps under `path`. They depend on routes outside the scope, such as a wildcard.
+    pub(crate) async fn certificates(&self, path: &PathId) -> Result<Vec<wire::v3::Certificate>, SubmitError> {
+        let path = match self.filter.as_ref().map(|it| &it.scope) {
+            Some(scope) if path.covers(scope.as_str()) => scope,
+            Some(scope) if !scope.covers(path.as_str()) => return Ok(Vec::new()),
+            _ => path,
+        };
+        Ok(wire::render::certificates(&*self.inner.view(Freshness::Linearizable).await?, path, self.now()))
+    }
+
     pub(crate) fn events(&self, after: Option<u64>) -> BoxStream<'static, EventItem> {
         let events = self.inner.events(after);
         match self.filter.clone() {

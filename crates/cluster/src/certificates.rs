@@ -6,6 +6,6 @@ mod needs;
 mod schedule;
 mod status;
 
-pub use needs::{Need, Needs, Obstacle, needs};
+pub use needs::{Inputs, Need, Needs, Obstacle, needs};
 pub use schedule::{CertificatePlan, ORDERS_MAX, failure, plan, renewal_in_window, served};
 pub use status::{CertificateReport, CertificateStatus, reports};

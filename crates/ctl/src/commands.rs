@@ -15,7 +15,7 @@ mod short_names;
 use crate::client::session::Session;
 use crate::error::Result;
 use admin::{cluster, node, server};
-use apps::{app, data, group, job, pod, queue, run, secret, task, volume};
+use apps::{app, cert, data, group, job, pod, queue, run, secret, task, volume};
 use auth::context;
 use delivery::{env, perf, preview, release};
 use deploying::{build, convert, deploy, deployment, init, lock, locks, pin, plan, rollback, unlock, unpin, validate};
@@ -119,6 +119,9 @@ pub enum CliCommand {
     /// Manage environments: groups that are created and removed as a unit
     #[command(subcommand)]
     Env(env::Env),
+    /// List and renew the certificates of routes
+    #[command(subcommand)]
+    Cert(cert::Cert),
     /// Manage secrets
     #[command(subcommand)]
     Secret(secret::Secret),
@@ -191,6 +194,7 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Cluster(it) => it.run(session).await,
         CliCommand::Auth(it) => it.run(session).await,
         CliCommand::Server(it) => it.run(session).await,
+        CliCommand::Cert(it) => it.run(session).await,
         CliCommand::Secret(it) => it.run(session).await,
         CliCommand::Data(it) => it.run(session).await,
         CliCommand::Volume(it) => it.run(session).await,

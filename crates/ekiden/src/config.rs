@@ -3,6 +3,7 @@
 //! Each role has an `…Args` type with optional fields. Flags override the environment, which overrides the file, which
 //! overrides the defaults. `check` turns it into a `Config` or reports all errors at once.
 
+mod acme;
 mod agent;
 mod aliases;
 mod backup;
@@ -15,6 +16,7 @@ mod settings;
 mod tls;
 mod violations;
 
+pub(crate) use acme::AcmeArgs;
 pub(crate) use agent::{AgentArgs, AgentConfig};
 pub(crate) use backup::BackupArgs;
 pub(crate) use data_dir::{AgentDir, ServerDir};

@@ -25,6 +25,9 @@ const TICK: Duration = Duration::from_millis(25);
 /// The same as the server's default.
 const SNAPSHOT_ENTRIES: u64 = 10_000;
 
+/// The directory of the CA that signs names under `localhost`, in the data directory.
+const LOCAL_CA_DIR: &str = "local-ca";
+
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 const TEMPORARY_WARNING: &str = "\
@@ -54,6 +57,9 @@ pub(crate) async fn run(
         None => create_temp_dir()?,
     };
     let first_token = server::initial_token_path(listen, config.insecure, &data_dir);
+    let ca_dir = data_dir.join(LOCAL_CA_DIR);
+    let local_ca = acme::LocalCa::open(&ca_dir, SystemTime::now())
+        .with_context(|| format!("cannot use the local CA in {}", ca_dir.display()))?;
     let member = scheduler::Config {
         cluster: "dev".to_owned(),
         id: 1,
@@ -64,6 +70,7 @@ pub(crate) async fn run(
         snapshot_entries: SNAPSHOT_ENTRIES,
         pin_format_version: false,
         enrollment: scheduler::Enrollment::default(),
+        certificates: scheduler::CertificateConfig { acme: config.acme, local: Some(Arc::new(local_ca)) },
         settings: config.settings,
     };
     let agent = agent::Args {

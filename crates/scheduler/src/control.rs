@@ -3,6 +3,7 @@
 //! The leader loop is the I/O shell around [`Leader`]. It feeds events, heartbeats and time to that pure core and
 //! proposes the commands it returns. It also notifies agent sessions of changes.
 
+use crate::gateways::Publisher;
 use crate::hub::Hub;
 use crate::leader::{Bootstrap, Leader, LeaderProposal};
 use crate::machine::StateMachine;
@@ -17,8 +18,8 @@ use cluster::{
 };
 use control::truncated_sha256;
 use control::{
-    Channel, ControlPlane, EventBatch, EventItem, ExecSession, Freshness, Leadership, MemberState, OpenBreaker,
-    SubmitError,
+    Channel, ControlPlane, EventBatch, EventItem, ExecSession, Freshness, GatewayActivity, Leadership, MemberState,
+    OpenBreaker, SubmitError,
 };
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -183,6 +184,11 @@ impl Control {
     /// Returns the agent connection hub.
     pub fn hub(&self) -> &Hub {
         &self.inner.hub
+    }
+
+    /// Returns the publisher that serves gateways.
+    pub fn publisher(&self) -> &Publisher {
+        self.hub().publisher()
     }
 
     /// Returns the local state, which may be stale.
@@ -504,6 +510,10 @@ impl ControlPlane for Control {
             Some((response.ok()?.ok()?, (receiver, listens)))
         });
         Ok(ExecSession { input, output: responses.boxed() })
+    }
+
+    fn gateway_activity(&self) -> GatewayActivity {
+        self.publisher().activity()
     }
 
     fn open_breaker(&self) -> Option<OpenBreaker> {

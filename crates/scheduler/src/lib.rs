@@ -17,7 +17,9 @@
 //! | [`leader`], [`control`] | The leader's background work |
 //! | [`sessions`] | Agent admission and the messages sent to each agent |
 //! | [`hub`] | Agent connections |
+//! | [`gateways`] | Gateway connections: the routing table and traffic reports |
 //! | [`certificates`] | Certificate issuance |
+//! | `route_certificates` | Obtaining and renewing the routes' certificates |
 //! | `keys` | Synchronization of keys kept outside the log |
 //! | `vault` | Secret encryption |
 //! | [`recovery`], [`restoring`] | Recovery from quorum loss, and restore from a backup |
@@ -27,6 +29,7 @@
 
 pub mod certificates;
 pub mod control;
+pub mod gateways;
 pub mod hub;
 mod keys;
 pub mod leader;
@@ -37,6 +40,7 @@ pub mod peers;
 pub mod recovery;
 pub mod replica;
 pub mod restoring;
+mod route_certificates;
 pub mod sessions;
 pub mod start;
 pub mod state_machine;
@@ -45,4 +49,5 @@ mod vault;
 pub use certificates::Enrollment;
 pub use cluster::{MEMBERS_MAX, Member, PortRange, Settings};
 pub use control::Control;
+pub use route_certificates::CertificateConfig;
 pub use start::{Config, start};

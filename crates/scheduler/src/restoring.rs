@@ -5,6 +5,7 @@
 use crate::log::{Dir, Error as LogError, Frame, Log, LogPosition, Options, Recovered, SnapshotFile, write_snapshot};
 use crate::machine::StateMachine;
 use crate::recovery::chown_to_dir_owner;
+use crate::route_certificates::key_purpose;
 use cluster::restored::first_entry;
 use cluster::{Ciphertext, Member, PathId, State, Timestamp};
 use identity::Keyring;
@@ -67,9 +68,12 @@ pub fn restore(path: &Path, cluster: &str, state: State, now: SystemTime) -> Res
     Ok(id)
 }
 
-/// Returns the paths of secrets that have a value `keys` cannot decrypt.
+/// Returns the paths of the secrets, and then the names of the certificates, that `keys` cannot decrypt.
 pub fn undecryptable_secrets(state: &State, keys: &Keyring) -> Vec<String> {
     let opens = |path: &PathId, sealed: &Ciphertext| keys.decrypt(path.as_str(), sealed.as_bytes()).is_ok();
     let closed = state.secrets().filter(|it| it.values.values().any(|value| !opens(&it.path, &value.sealed)));
-    closed.map(|it| it.path.to_string()).collect()
+    let certificates = state.certificates().records.iter().filter(|(name, record)| {
+        record.issued.as_ref().is_some_and(|it| keys.decrypt(&key_purpose(name), it.key.as_bytes()).is_err())
+    });
+    closed.map(|it| it.path.to_string()).chain(certificates.map(|it| format!("the certificate for {}", it.0))).collect()
 }

@@ -5,6 +5,7 @@ use crate::control::{Control, random_cluster};
 use crate::keys::{self, KeySync};
 use crate::leader::Bootstrap;
 use crate::peers::{self, Accepted, ConnectionRejection, Listener, Peers};
+use crate::route_certificates::{self, CertificateConfig};
 use crate::{hub, log, replica};
 use cluster::{Member, Settings, State};
 use control::PeerConnection;
@@ -54,6 +55,8 @@ pub struct Config {
     pub pin_format_version: bool,
     /// When servers and agents may enroll without a join token.
     pub enrollment: Enrollment,
+    /// The CAs for the routes' certificates.
+    pub certificates: CertificateConfig,
 }
 
 /// Starts a server, which runs until `shutdown`.
@@ -83,6 +86,7 @@ pub fn start(
         settings,
         pin_format_version,
         enrollment,
+        certificates,
     } = config;
     let others = members.keys().copied().filter(|it| *it != id).collect();
     let disk = log::Dir::open(&data_dir)?;
@@ -126,6 +130,7 @@ pub fn start(
         Control::new(handle, (beginning, data_dir), members, settings.node_loss_after_ms, identity.clone(), registry);
     let upgrade_deadline = enrollment.is_first_start.then(|| Instant::now() + AGENT_UPGRADE_GRACE);
     tokio::spawn(control.clone().run(settings, tick, step_down, upgrade_deadline));
+    tokio::spawn(shutdown.clone().run_until_cancelled_owned(route_certificates::run(control.clone(), certificates)));
     let vault = Arc::clone(control.hub().vault());
     let keeper = KeySync { own: identity.clone(), vault, metrics: keys::Metrics::new(registry) };
     let all = control.clone();

@@ -11,6 +11,8 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::SystemTime;
 use tokio::sync::Notify;
 
+const NO_KEYS: &str = "the file 'secret-keys' in its data directory cannot be used";
+
 /// A server's secret encryption keys.
 pub(crate) struct Vault {
     /// Where the keys are persisted, if anywhere.
@@ -43,9 +45,23 @@ impl Vault {
     /// # Errors
     /// Returns a user-facing reason on failure.
     pub(crate) fn encrypt(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String> {
-        let keys = self.keys().ok_or("the file 'secret-keys' in its data directory cannot be used")?;
-        let sealed = keys.encrypt(path.as_str(), value.expose(), SystemTime::now());
+        self.encrypt_bytes(path.as_str(), value.expose())
+    }
+
+    /// Encrypts a value that can be decrypted only for the same `purpose`. A secret's purpose is its path.
+    pub(crate) fn encrypt_bytes(&self, purpose: &str, value: &[u8]) -> Result<Ciphertext, String> {
+        let sealed = self.keys().ok_or(NO_KEYS)?.encrypt(purpose, value, SystemTime::now());
         sealed.map(Ciphertext::new).map_err(|it| it.to_string())
+    }
+
+    /// Decrypts a value. If its key is missing, also requests that from the other servers.
+    pub(crate) fn decrypt_bytes(&self, purpose: &str, sealed: &Ciphertext) -> Result<Vec<u8>, String> {
+        self.keys().ok_or(NO_KEYS)?.decrypt(purpose, sealed.as_bytes()).map_err(|error| {
+            if matches!(error, DecryptError::OtherKey(_)) {
+                self.missing.notify_one();
+            }
+            error.to_string()
+        })
     }
 
     /// Decrypts the secrets of instances that have not started yet. Values that fail to decrypt are logged and omitted,
@@ -67,16 +83,8 @@ impl Vault {
     }
 
     fn decrypt(&self, path: &PathId, sealed: &Ciphertext) -> Option<Plaintext> {
-        match self.keys()?.decrypt(path.as_str(), sealed.as_bytes()) {
-            Ok(value) => Some(Plaintext::new(value)),
-            Err(error) => {
-                tracing::error!(secret = %path, %error, "cannot decrypt a secret");
-                if matches!(error, DecryptError::OtherKey(_)) {
-                    self.missing.notify_one();
-                }
-                None
-            }
-        }
+        let value = self.decrypt_bytes(path.as_str(), sealed).map(Plaintext::new);
+        value.inspect_err(|error| tracing::error!(secret = %path, %error, "cannot decrypt a secret")).ok()
     }
 
     /// Merges keys from other servers with those on disk, which `ekiden server rekey` may have changed. Blocks on disk

@@ -13,7 +13,12 @@ pub(crate) async fn app(api: &Api, request: &Request) -> Result<Response, Error>
     let id = request.app()?;
     let (state, now) = (api.state().await?, api.control.moment());
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
-    ok(&render::explanation(&state, app, now))
+    let mut explanation = render::explanation(&state, app, now);
+    if !state.routes_of(app).is_empty() {
+        explanation.certificates = api.control.certificates(&(&id).into()).await?;
+        explanation.certificates.retain(|it| it.status != "valid" || it.message.is_some());
+    }
+    ok(&explanation)
 }
 
 /// `GET /v3/deployments/{deployment}/explain`

@@ -8,7 +8,7 @@ use crate::route::operation::endpoint_spec;
 use crate::route::{Access, Action, Endpoint, Route};
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Params;
-use crate::{apps, auth, delivery, deployments, nodes, observability, secrets, servers, storage};
+use crate::{apps, auth, certificates, delivery, deployments, nodes, observability, secrets, servers, storage};
 use http::Method;
 use std::sync::LazyLock;
 use wire::schemas::Schema;
@@ -24,6 +24,7 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         servers::routes::ROUTES,
         delivery::routes::ROUTES,
         storage::routes::ROUTES,
+        certificates::routes::ROUTES,
         secrets::routes::ROUTES,
         observability::routes::ROUTES,
         auth::routes::ROUTES,

@@ -1,5 +1,6 @@
 //! Prometheus metrics for the API and the cluster state.
 
+mod certificates;
 #[cfg(feature = "testing")]
 pub mod samples;
 
@@ -115,6 +116,7 @@ pub(crate) fn state_metrics(state: &State, held: Option<&OpenBreaker>, now: Clus
         totals(state).map(|it| it.collect()),
         instances(state).map(|it| it.collect()),
         flow(state).map(|it| it.into_iter().flat_map(|it| it.collect()).collect()),
+        certificates::gauges(state, state.clock(now)).map(|it| it.into_iter().flat_map(|it| it.collect()).collect()),
         nodes(state, held).map(|it| it.into_iter().flat_map(|it| it.collect()).collect()),
     ];
     families.into_iter().filter_map(|it: Result<Vec<_>, _>| it.ok()).flatten().collect()

@@ -2,7 +2,7 @@
 
 use crate::state::State;
 use model::gateway::{CertificateSource, Certificates, Issuers, Route, Tls};
-use model::{AppId, PathId, Secret, Timestamp};
+use model::{AppId, PathId, Secret, Timestamp, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -45,6 +45,28 @@ pub enum Obstacle {
     /// The route's secret is missing or belongs to another group.
     #[error("the secret '{0}' does not exist or is not available to the app: create it with `ekiden secret set {0}`")]
     NoSecret(PathId),
+}
+
+/// What [`needs`] and the plan depend on, apart from time. Comparing it is much cheaper than evaluating them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Inputs {
+    /// Every change of a definition or a secret creates a version.
+    newest_version: Version,
+    level: u32,
+    preview_domain: Option<String>,
+    certificates: Certificates,
+}
+
+impl Inputs {
+    /// Extracts the inputs from a state.
+    pub fn of(state: &State) -> Self {
+        Self {
+            newest_version: state.newest_version,
+            level: state.level(),
+            preview_domain: state.settings.preview_domain.clone(),
+            certificates: state.certificates.clone(),
+        }
+    }
 }
 
 impl State {

@@ -135,9 +135,11 @@ impl Command {
             | Self::RemoveMember { .. } => MEMBERS,
             Self::Degrade { clock: Some(_), .. } => CLOCKS,
             Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
-            Self::RenewCertificate { .. } | Self::ChangeCertificates { .. } => GATEWAYS,
             Self::Hold { .. } => BREAKER_STATE,
-            Self::RegisterGateway { .. } | Self::RemoveGateway { .. } => GATEWAYS,
+            Self::RegisterGateway { .. }
+            | Self::RemoveGateway { .. }
+            | Self::RenewCertificate { .. }
+            | Self::ChangeCertificates { .. } => GATEWAYS,
             Self::ChangeVolumes { .. } => VOLUMES,
             Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,

@@ -1,6 +1,7 @@
 //! Commands that manage apps and their resources.
 
 pub(crate) mod app;
+pub(crate) mod cert;
 pub(crate) mod data;
 pub(crate) mod delay;
 pub(crate) mod group;

@@ -2,7 +2,7 @@
 
 use super::aliases::{check_environment, variable};
 use super::server::{allowed_hosts, callbacks};
-use super::{LogConfig, LogFormat, SettingsArgs, Violations, address, range};
+use super::{AcmeArgs, LogConfig, LogFormat, SettingsArgs, Violations, address, range};
 use agent::config::{FetchArgs, PortArgs};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -59,6 +59,9 @@ pub(crate) struct DevArgs {
     /// Cluster-wide settings
     #[command(flatten)]
     pub(crate) settings: SettingsArgs,
+    /// Automatic certificates for names outside localhost
+    #[command(flatten)]
+    pub(crate) acme: Box<AcmeArgs>,
     /// Allow event subscriptions to post to this address; repeatable or comma-separated
     #[arg(long = "event-callback", env = "EKIDEN_EVENT_CALLBACKS", value_delimiter = ',', value_name = "HOST:PORT")]
     pub(crate) event_callbacks: Option<Vec<String>>,
@@ -88,6 +91,7 @@ pub(crate) struct DevConfig {
     pub(crate) ports: PortArgs,
     pub(crate) allowed: HostPermissions,
     pub(crate) settings: scheduler::Settings,
+    pub(crate) acme: Option<acme::Client>,
     pub(crate) event_callbacks: Vec<String>,
     pub(crate) allowed_hosts: Vec<String>,
     pub(crate) insecure: bool,
@@ -152,6 +156,7 @@ impl DevArgs {
             violations.add(&key, problem);
         }
         let config = DevConfig {
+            acme: self.acme.check(&mut violations),
             listen,
             data_dir,
             consul,

@@ -2,7 +2,7 @@
 
 use super::aliases::{FormerKeys, check_environment, variable};
 use super::{
-    BackupArgs, LogConfig, LogFormat, OidcArgs, SettingsArgs, Tls, TlsArgs, Violations, address,
+    AcmeArgs, BackupArgs, LogConfig, LogFormat, OidcArgs, SettingsArgs, Tls, TlsArgs, Violations, address,
     check_advertised_address, duration, read_with_former_keys,
 };
 use agent::config::{ConfigError, ConsulArgs};
@@ -100,6 +100,9 @@ pub(crate) struct ServerArgs {
     #[arg(skip)]
     #[serde(alias = "login")]
     pub(crate) oidc: Option<Box<OidcArgs>>,
+    /// Automatic certificates for routes. File only.
+    #[arg(skip)]
+    pub(crate) acme: Option<Box<AcmeArgs>>,
     /// Scheduled backups. File only.
     #[arg(skip)]
     pub(crate) backup: Option<BackupArgs>,
@@ -217,6 +220,7 @@ impl ServerArgs {
             tls: self.tls.or(file.tls),
             grafana: self.grafana.or(file.grafana),
             oidc: self.oidc.or(file.oidc),
+            acme: self.acme.or(file.acme),
             backup: self.backup.or(file.backup),
             consul: self.consul.or(file.consul),
             log: self.log.or(file.log),
@@ -297,6 +301,7 @@ impl ServerArgs {
             settings,
             pin_format_version,
             enrollment: scheduler::Enrollment { insecure_network, is_first_start: false },
+            certificates: scheduler::CertificateConfig { acme: self.acme.and_then(|it| it.check(wrong)), local: None },
         };
         let config = ServerConfig {
             listen,
@@ -425,6 +430,16 @@ mod tests {
             .replace("# url", "url")
             .replace("# token_file", "token_file")
             .replace("# ca_file", "ca_file")
+            .replace("# [acme]", "[acme]")
+            .replace("# email", "email")
+            .replace("# accept_terms", "accept_terms")
+            .replace("# challenge", "challenge")
+            .replace("# [acme.dns]", "[acme.dns]")
+            .replace("# server =", "server =")
+            .replace("# tsig_", "tsig_")
+            .replace("# hook", "hook")
+            .replace("# propagation_wait", "propagation_wait")
+            .replace("# check_servers", "check_servers")
             .replace("# [backup]", "[backup]")
             .replace("# directory", "directory")
             .replace("# interval", "interval")
@@ -489,6 +504,7 @@ mod tests {
             insecure: Some(_),
             insecure_network: Some(_),
             grafana: Some(GrafanaArgs { token_file: Some(_), ca_file: Some(_), .. }),
+            acme: Some(_),
             oidc: Some(oidc),
             backup:
                 Some(BackupArgs {

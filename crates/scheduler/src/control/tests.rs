@@ -1,5 +1,6 @@
 //! In-process tests of complete servers with on-disk logs, real sockets and leader changes.
 
+mod gateways;
 mod membership;
 
 use super::*;
@@ -51,6 +52,7 @@ impl TestCluster {
                 snapshot_entries: 10_000,
                 pin_format_version: false,
                 enrollment: crate::Enrollment::default(),
+                certificates: crate::CertificateConfig::default(),
                 settings: cluster::Settings::default(),
             };
             let fatal = |error| panic!("{error}");

@@ -1,15 +1,15 @@
 //! Placeholder samples for the metrics reference. Prometheus omits a labelled metric until it has a sample.
 
-use super::{flow, instances, nodes, render};
+use super::{certificates, flow, instances, nodes, render};
 use cluster::State;
 use prometheus::core::{Collector, MetricVec, MetricVecBuilder};
 use prometheus::proto::MetricFamily;
 
-/// Renders the instance, release and node metrics in the Prometheus text format, each with a sample.
+/// Renders the instance, release, node and certificate metrics in the Prometheus text format, each with a sample.
 pub fn state_gauges() -> prometheus::Result<String> {
     let state = State::new();
     let mut families = sample(&instances(&state)?);
-    for gauge in flow(&state)?.iter().chain(&nodes(&state, None)?) {
+    for gauge in flow(&state)?.iter().chain(&nodes(&state, None)?).chain(&certificates::gauges(&state, state.time())?) {
         families.extend(sample(gauge));
     }
     Ok(render(&families))

@@ -54,6 +54,8 @@ impl Doctor {
             seen.queue = fetch(session, "apps", "/v2/queue", unchecked).await.map(|it: v2::Queue| it.queue);
             let apps = session.request::<v3::AppSummaryList>(Request::get("/v3/apps")).await;
             seen.apps = apps.map(|it| it.0.apps).unwrap_or_default();
+            let list = session.request::<v3::CertificateList>(Request::get("/v3/certificates")).await;
+            seen.certificates = list.map(|it| it.0.certificates).unwrap_or_default();
         }
         seen.servers = servers;
         if self.local {

@@ -3,6 +3,7 @@
 use super::status;
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::cert;
 use crate::commands::change::failure_lines;
 use crate::error::{Error, Kind, Result};
 use crate::text;
@@ -108,6 +109,9 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
     let prefix = format!("{}: ", it.app);
     for sentence in &it.waiting {
         page.line(sentence.strip_prefix(&prefix).unwrap_or(sentence));
+    }
+    for line in it.certificates.iter().filter_map(|it| cert::problem(it, session.now_ms())) {
+        page.line(&line);
     }
     for node in it.nodes.iter().take(NODES_MAX) {
         page.line(&format!("{}: {}: {}", node.node, node.reason, node.detail));

@@ -38,7 +38,7 @@ const PAGES: &[Page] = pages! {
     EkidenNodeLost EkidenManyNodesSilent EkidenNodeDegraded EkidenDiskPressure EkidenNodeClockWrong EkidenAgentDown
     EkidenDockerAway EkidenConsulAway EkidenLittleRoom
     EkidenAppDown EkidenAppCrashLooping EkidenAppWaiting EkidenAppDegraded EkidenDeploymentFailed EkidenOutOfMemory
-    EkidenMemoryNearLimit EkidenCpuShort
+    EkidenMemoryNearLimit EkidenCpuShort EkidenRouteCertificateExpiring EkidenRouteCertificateFailing
 };
 
 impl Page {

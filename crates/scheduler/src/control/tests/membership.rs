@@ -36,6 +36,7 @@ impl TestServer {
             snapshot_entries: 10_000,
             pin_format_version: false,
             enrollment: crate::Enrollment::default(),
+            certificates: crate::CertificateConfig::default(),
             settings: Settings::default(),
         };
         let shutdown = CancellationToken::new();

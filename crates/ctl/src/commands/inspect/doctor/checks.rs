@@ -1,6 +1,7 @@
 //! The checks of `ekiden cluster doctor`, as a pure function of the collected data.
 
 use super::apps;
+use crate::commands::apps::cert;
 use crate::follow::declines_everywhere;
 use crate::text;
 use serde::Serialize;
@@ -36,6 +37,7 @@ pub(super) struct ClusterData {
     pub(super) deployments: Option<Vec<v3::Deployment>>,
     pub(super) queue: Option<Vec<QueueItem>>,
     pub(super) apps: Vec<v3::AppSummary>,
+    pub(super) certificates: Vec<v3::Certificate>,
     /// The checks whose data the server did not return, and why.
     pub(super) unchecked: Vec<(&'static str, String)>,
     /// The results of the local checks.
@@ -122,6 +124,7 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     }
     all.extend(seen.deployments.iter().flat_map(|it| deployments(it, seen.now_ms)));
     all.extend(seen.queue.iter().flat_map(|it| app_health(it, seen)));
+    all.extend(certificates(seen));
     // Without a leader every other request fails too, so those failures are noise.
     if all.iter().all(|it| it.status != Severity::Wrong) {
         all.extend(unchecked(seen));
@@ -140,6 +143,23 @@ fn servers(seen: &ClusterData) -> Vec<Finding> {
         check.add(status, format!("{server}: {why}"), suggestion);
     }
     check.or(format!("{} reachable", seen.servers.len()))
+}
+
+/// Returns nothing if no route needs a certificate.
+fn certificates(seen: &ClusterData) -> Vec<Finding> {
+    let mut check = Check::new("certificates");
+    let needed: Vec<_> = seen.certificates.iter().filter(|it| it.status != "unused").collect();
+    for it in &needed {
+        let Some(what) = cert::problem(it, seen.now_ms) else { continue };
+        let is_down = it.status == "expired" || (it.status == "failing" && it.serial.is_none());
+        let remedy = if it.failure.is_some() && it.secret.is_none() {
+            format!("fix the cause, then run `ekiden cert renew {}`", text::shell_word(&it.name))
+        } else {
+            "run `ekiden cert list` to check it again".to_owned()
+        };
+        check.add(if is_down { Severity::Wrong } else { Severity::Odd }, what, remedy);
+    }
+    if needed.is_empty() { Vec::new() } else { check.or(format!("{} valid", needed.len())) }
 }
 
 fn members(members: &[v3::Member]) -> Vec<Finding> {

@@ -1,0 +1,66 @@
+//! A TCP connection to one name server.
+
+use hickory_net::client::{Client, ClientHandle};
+use hickory_net::runtime::TokioRuntimeProvider;
+use hickory_net::tcp::TcpClientStream;
+use hickory_net::xfer::DnsMultiplexer;
+use hickory_proto::op::DnsResponse;
+use hickory_proto::rr::{DNSClass, Name, RData, Record, RecordType, TSigner};
+use std::time::Duration;
+
+/// Timeout for connecting, and for each response.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A connection, which closes when it is dropped.
+pub(super) struct Connection {
+    pub(super) client: Client<TokioRuntimeProvider>,
+}
+
+impl Connection {
+    /// Connects to the first address of `server` that accepts. `signer` signs updates.
+    pub(super) async fn open(server: &str, signer: Option<TSigner>) -> Result<Self, String> {
+        let mut failure = "it has no address".to_owned();
+        for address in tokio::net::lookup_host(server).await.map_err(|it| it.to_string())? {
+            let (stream, sender) = TcpClientStream::new(address, None, Some(TIMEOUT), TokioRuntimeProvider::default());
+            match stream.await {
+                Ok(stream) => {
+                    let mut requests = DnsMultiplexer::new(stream, sender).with_timeout(TIMEOUT);
+                    if let Some(signer) = signer {
+                        requests = requests.with_signer(signer);
+                    }
+                    let (client, background) = Client::from_sender(requests);
+                    tokio::spawn(background);
+                    return Ok(Self { client });
+                }
+                Err(error) => failure = error.to_string(),
+            }
+        }
+        Err(failure)
+    }
+
+    /// Returns the values of a name's TXT records.
+    pub(super) async fn txt_values(&mut self, name: &str) -> Result<Vec<Vec<u8>>, String> {
+        let response = self.query(parse_name(name)?, RecordType::TXT).await?;
+        let value = |it: &Record| if let RData::TXT(txt) = &it.data { Some(txt.txt_data.concat()) } else { None };
+        Ok(response.answers.iter().filter_map(value).collect())
+    }
+
+    /// Returns the zone that contains a name.
+    pub(super) async fn zone_of(&mut self, name: &Name) -> Result<Name, String> {
+        let response = self.query(name.clone(), RecordType::SOA).await?;
+        let mut records = response.answers.iter().chain(&response.authorities);
+        let soa = records.find(|it| it.record_type() == RecordType::SOA && it.name.zone_of(name));
+        soa.map(|it| it.name.clone()).ok_or_else(|| "it has no zone that contains this name".to_owned())
+    }
+
+    async fn query(&mut self, name: Name, kind: RecordType) -> Result<DnsResponse, String> {
+        self.client.query(name, DNSClass::IN, kind).await.map_err(|it| it.to_string())
+    }
+}
+
+/// Parses a domain name, with or without the final dot.
+pub(super) fn parse_name(text: &str) -> Result<Name, String> {
+    let mut name = Name::from_ascii(text).map_err(|it| format!("`{text}` is not a domain name: {it}"))?;
+    name.set_fqdn(true);
+    Ok(name)
+}

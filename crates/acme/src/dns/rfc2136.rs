@@ -1,0 +1,70 @@
+//! Changes TXT records with dynamic updates (RFC 2136), signed with TSIG.
+
+use super::connection::{Connection, parse_name};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use hickory_net::client::ClientHandle;
+use hickory_proto::op::ResponseCode;
+use hickory_proto::rr::rdata::TXT;
+use hickory_proto::rr::rdata::tsig::TsigAlgorithm;
+use hickory_proto::rr::{RData, Record, TSigner};
+
+const TTL_SECONDS: u32 = 60;
+
+/// The clock difference that a signature tolerates, as RFC 8945 recommends.
+const FUDGE_SECONDS: u16 = 300;
+
+const KEY_HINT: &str = "check the TSIG key's name, algorithm and secret, and that it may update TXT records";
+
+/// A primary name server and the key that may update it. `Debug` hides the key.
+#[derive(Clone)]
+pub struct Rfc2136 {
+    server: String,
+    signer: TSigner,
+}
+
+impl Rfc2136 {
+    /// Checks the settings. `server` is `host:port` and `secret` is Base64.
+    ///
+    /// # Errors
+    /// Returns the invalid key of `[acme.dns]` and the reason.
+    pub fn new(server: String, key_name: &str, algorithm: &str, secret: &str) -> Result<Self, (&'static str, String)> {
+        let algorithm = match algorithm.to_ascii_lowercase().trim_end_matches('.') {
+            "hmac-sha256" => TsigAlgorithm::HmacSha256,
+            "hmac-sha384" => TsigAlgorithm::HmacSha384,
+            "hmac-sha512" => TsigAlgorithm::HmacSha512,
+            _ => {
+                let why = format!("`{algorithm}` is not supported; use hmac-sha256, hmac-sha384 or hmac-sha512");
+                return Err(("tsig_algorithm", why));
+            }
+        };
+        let secret = BASE64_STANDARD.decode(secret.trim()).ok().filter(|it| !it.is_empty());
+        let secret = secret.ok_or(("tsig_secret_file", "must contain only the key's secret, in Base64".to_owned()))?;
+        let name = parse_name(key_name).map_err(|it| ("tsig_key", it))?;
+        let signer = TSigner::new(secret, algorithm, name, FUDGE_SECONDS).map_err(|it| ("tsig_key", it.to_string()))?;
+        Ok(Self { server, signer })
+    }
+
+    /// Adds or removes one value.
+    pub(super) async fn change(&self, add: bool, name: &str, value: &str) -> Result<(), String> {
+        let update = async {
+            let name = parse_name(name)?;
+            let mut connection = Connection::open(&self.server, Some(self.signer.clone())).await?;
+            let zone = connection.zone_of(&name).await?;
+            let text = TXT::try_new([value.as_bytes()].into_iter()).map_err(|it| it.to_string())?;
+            let record = Record::from_rdata(name, TTL_SECONDS, RData::TXT(text));
+            let client = &mut connection.client;
+            let response = if add { client.append(record, zone, false) } else { client.delete_by_rdata(record, zone) };
+            match response.await.map_err(|it| format!("{it}; {KEY_HINT}"))?.response_code {
+                ResponseCode::NoError => Ok(()),
+                code => Err(format!("it responded with \"{code}\"; {KEY_HINT}")),
+            }
+        };
+        update.await.map_err(|why: String| format!("cannot update {name} on the DNS server {}: {why}", self.server))
+    }
+}
+
+impl std::fmt::Debug for Rfc2136 {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Rfc2136").field("server", &self.server).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,4 @@
+//! The routes' certificates.
+
+pub(crate) mod handlers;
+pub(crate) mod routes;
