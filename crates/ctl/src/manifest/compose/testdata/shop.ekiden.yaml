@@ -18,7 +18,7 @@ defaults:
 apps:
   web:
     # `ekiden deploy` builds it, and pushes it if `image` names a registry; only `ekiden dev` works without one.
-    build: .
+    build: '.'
     instances: 2
     cpus: 0.5
     mem: 256MiB
