@@ -14,7 +14,7 @@ use serde_json::Value;
 
 /// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
 /// is deployed rather than linked.
-const EDGES: [(&str, &[&str]); 18] = [
+const EDGES: [(&str, &[&str]); 20] = [
     ("acme", &["http-client", "link", "model"]),
     ("agent", &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store"]),
     ("agent-core", &["model"]),
@@ -35,6 +35,7 @@ const EDGES: [(&str, &[&str]); 18] = [
             "consul-agent",
             "control",
             "ctl",
+            "gateway",
             "http-client",
             "identity",
             "link",
@@ -43,6 +44,7 @@ const EDGES: [(&str, &[&str]); 18] = [
             "wire",
         ],
     ),
+    ("gateway", &["identity", "link", "model"]),
     ("http-client", &["link", "model"]),
     ("identity", &[]),
     ("link", &["model"]),
