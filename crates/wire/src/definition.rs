@@ -8,6 +8,7 @@ use model::pattern::Patterns;
 use serde_json::{Map, Value};
 
 pub use crate::parse::{KNOWN as FIELDS, nearest};
+pub use cluster::gateway::{PUBLISH_LABEL, SERVICE_ALIASES_LABEL};
 pub use cluster::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
 /// Read-only fields that `GET` returns alongside a definition.

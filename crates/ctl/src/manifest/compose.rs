@@ -254,8 +254,8 @@ fn check_top_level(root: &Node, log: &mut ImportLog) {
             "networks" => {
                 log.imported(key);
                 for it in inside().filter(|it| it.node.fields().is_some_and(|it| !it.is_empty())) {
-                    let what = "Ekiden creates one bridge network for all apps; to use an existing Docker network as it \
-                         is, put its name in `network`";
+                    let what = "the apps need no network of their own; to use an existing Docker network, \
+                         put its name in `network`";
                     log.differs(it.at, what);
                 }
             }

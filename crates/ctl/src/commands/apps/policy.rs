@@ -16,7 +16,7 @@ use wire::v3;
 #[derive(Clone, Debug, Subcommand)]
 pub enum Policy {
     /// Set a group's run policy
-    Set(set::Set),
+    Set(Box<set::Set>),
     /// List run policies and their quota usage
     #[command(alias = "ls")]
     List(list::List),

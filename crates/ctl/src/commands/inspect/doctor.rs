@@ -2,6 +2,7 @@
 
 mod apps;
 mod checks;
+mod isolation;
 mod local;
 
 use crate::client::remote::Request;
@@ -53,6 +54,7 @@ impl Doctor {
             seen.deployments = list.map(|it| it.deployments);
             seen.queue = fetch(session, "apps", "/v2/queue", unchecked).await.map(|it: v2::Queue| it.queue);
             let apps = session.request::<v3::AppSummaryList>(Request::get("/v3/apps")).await;
+            seen.published = isolation::published_apps(session).await;
             seen.apps = apps.map(|it| it.0.apps).unwrap_or_default();
             let list = session.request::<v3::CertificateList>(Request::get("/v3/certificates")).await;
             seen.certificates = list.map(|it| it.0.certificates).unwrap_or_default();

@@ -3,7 +3,7 @@
 
 use super::diagnostic::Diagnostic;
 use super::names::{self, KeyDoc};
-use super::ports::is_on_named_network;
+use super::ports::{is_on_named_network, keep_unpublished};
 use super::tree::{Data, Field, Node, Position};
 use super::units::{self, CapacityKind};
 use std::collections::BTreeMap;
@@ -224,7 +224,7 @@ impl Expander<'_> {
             .cloned()
             .collect::<Vec<_>>()
             .iter()
-            .filter_map(|it| self.port(it, is_named))
+            .filter_map(|it| self.port(it, is_named, is_on_host == Some(true)))
             .collect();
         if is_on_host == Some(true) {
             let is_fixed = specs.iter().any(|it| it.number != 0);
@@ -275,7 +275,7 @@ impl Expander<'_> {
     }
 
     /// Parses `http: 8080`, `dns: 53/udp` or a map.
-    fn port(&mut self, field: &Field, is_on_named_network: bool) -> Option<Port> {
+    fn port(&mut self, field: &Field, is_on_named_network: bool, is_on_host: bool) -> Option<Port> {
         let mut port = Port { name: field.name.clone(), at: field.at, number: 0, extra: Vec::new() };
         if field.node.fields().is_none() {
             let written = field.node.as_written().unwrap_or_default();
@@ -289,24 +289,27 @@ impl Expander<'_> {
             port.extra.extend(protocol.map(|it| ("protocol", Node::text(field.node.at, it))));
             return Some(port);
         }
+        let mut unpublished = None;
         for it in self.fields_of(field, names::PORT) {
             match it.name.as_str() {
                 "port" => match it.node.as_written().and_then(|it| it.parse().ok()) {
                     Some(number) => port.number = number,
                     None => self.report(it.node.at, "a port must be a number up to 65535"),
                 },
-                "host" if it.node.data == Data::Bool(false) => {
-                    if !is_on_named_network {
-                        let what = "`host: false` needs a named network: `bridge` and `host` publish every port";
-                        self.faults
-                            .push(Diagnostic::new(it.node.at, what).hint("set `network: NAME`, or remove the port"));
-                    }
-                }
+                "host" if it.node.data == Data::Bool(false) => unpublished = Some(it.node.at),
                 "host" => port.extra.push(("hostPort", it.node)),
                 "service" => port.extra.push(("servicePort", it.node)),
                 "protocol" => port.extra.push(("protocol", it.node)),
                 _ => port.extra.push(("labels", it.node)),
             }
+        }
+        match unpublished {
+            Some(at) if is_on_host => {
+                let what = "`host: false` does not work on the host network, where every port is the node's";
+                self.faults.push(Diagnostic::new(at, what).hint("remove `network: host`"));
+            }
+            Some(at) if !is_on_named_network => keep_unpublished(&mut port.extra, at),
+            _ => {}
         }
         Some(port)
     }

@@ -1,7 +1,23 @@
-//! Warnings about ports on a named network, where a port is published on the node only if it has a `host`.
+//! Ports that are not published on the node: those with `host: false`, and on a named network those without a `host`.
 
 use super::diagnostic::Diagnostic;
-use super::tree::{Field, Node};
+use super::tree::{Data, Field, Node, Position};
+use wire::definition::PUBLISH_LABEL;
+
+/// Adds the label that keeps a bridge port unpublished to the fields of its mapping.
+pub(super) fn keep_unpublished(mapping: &mut Vec<(&'static str, Node)>, at: Position) {
+    let label = Field { name: PUBLISH_LABEL.to_owned(), at, node: Node::text(at, "false") };
+    match mapping.iter_mut().find(|it| it.0 == "labels").map(|it| &mut it.1.data) {
+        Some(Data::Map(labels)) => {
+            labels.retain(|it| it.name != label.name);
+            labels.push(label);
+        }
+        Some(labels @ Data::Null) => *labels = Data::Map(vec![label]),
+        // Validation reports the wrong type.
+        Some(_) => {}
+        None => mapping.push(("labels", Node::new(at, Data::Map(vec![label])))),
+    }
+}
 
 /// Returns whether an unexpanded app joins a named Docker network.
 pub(super) fn is_on_named_network(fields: &[Field]) -> bool {
@@ -98,12 +114,22 @@ mod tests {
     }
 
     #[test]
-    fn host_false_is_rejected_where_every_port_is_published() {
-        for network in ["bridge", "host"] {
-            let text = format!("id: web\nimage: x\nnetwork: {network}\nports: {{ db: {{ port: 1, host: false }} }}");
-            let (_, faults) = read(&text, &Overrides::default());
-            assert!(faults[0].message.contains("needs a named network"), "{faults:?}");
-        }
+    fn host_false_is_rejected_on_the_host_network() {
+        let text = "id: web\nimage: x\nnetwork: host\nports: { db: { port: 1, host: false } }";
+        let (_, faults) = read(text, &Overrides::default());
+        assert!(faults[0].message.contains("does not work on the host network"), "{faults:?}");
+    }
+
+    #[test]
+    fn host_false_on_a_bridge_survives_an_export() {
+        let port = json!({ "port": 5432, "host": false, "labels": { "a": "b" } });
+        let (_, mappings) = read_app(&format!("ports: {{ db: {port} }}"));
+        assert_eq!(mappings[0]["labels"], json!({ "a": "b", "EKIDEN_PUBLISH": "false" }));
+        let definition = json!({
+            "id": "/db", "networks": [{ "mode": "container/bridge" }],
+            "container": { "docker": { "image": "x" }, "portMappings": mappings },
+        });
+        assert_eq!(shorten(definition.as_object().unwrap()).unwrap()["ports"], json!({ "db": port }));
     }
 
     #[test]

@@ -164,6 +164,15 @@ fn ports(listed: &[Value], number: &str, is_on_named_network: bool) -> Option<Fi
         let inside = rest.shift_remove(number).unwrap_or(json!(0));
         if is_on_named_network {
             rest.entry("hostPort").or_insert(json!(false));
+        } else if number == "containerPort"
+            && let Some(Value::Object(labels)) = rest.get_mut("labels")
+            && labels.get(wire::definition::PUBLISH_LABEL).is_some_and(|it| it == "false")
+        {
+            labels.shift_remove(wire::definition::PUBLISH_LABEL);
+            if labels.is_empty() {
+                rest.shift_remove("labels");
+            }
+            rest.insert("hostPort".to_owned(), json!(false));
         }
         let only_protocol = rest.len() == 1 && rest.contains_key("protocol");
         if rest.is_empty() {

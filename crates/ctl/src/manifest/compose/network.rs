@@ -5,6 +5,7 @@ use super::service::AppBuilder;
 use crate::manifest::appfile::{self, Field, Node, Position};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
+use wire::definition::SERVICE_ALIASES_LABEL;
 
 /// Larger port ranges are not imported.
 const RANGE_MAX: u16 = 100;
@@ -22,28 +23,19 @@ struct Port {
 }
 
 impl AppBuilder<'_> {
-    /// Converts the network, host name and ports.
+    /// Converts the service's names and ports.
     pub(super) fn network(&mut self, service: &Node) {
         let key =
             |name: &str| service.fields().unwrap_or_default().iter().find(|it| it.name == name && !it.node.is_null());
         if let Some(mode) = key("network_mode") {
             self.mode(mode);
         }
-        if let Some(networks) = key("networks") {
-            self.networks(networks);
-        }
-        let is_named = !self.fields.contains_key("network");
-        if is_named {
-            self.parameters.push(("hostname", self.service.to_owned()));
-        }
-        if let Some(hostname) = key("hostname") {
-            if !is_named {
-                self.option("hostname", &hostname.node);
-            } else if hostname.node.as_written() != Some(self.service) {
-                let what = format!("the host name is `{}`, because other apps resolve it by that name", self.service);
-                self.log.differs(hostname.at, what);
-            }
-        }
+        let mut names = vec![self.service.to_owned()];
+        names.extend(key("networks").map(|it| self.networks(it)).unwrap_or_default());
+        let others = ["container_name", "hostname"].into_iter().filter_map(|it| key(it)?.node.as_written());
+        names.extend(others.map(str::to_owned));
+        self.aliases(&names);
+        self.hostname(key("hostname"));
         let published = key("ports").map(|it| items(&it.node)).unwrap_or_default();
         let exposed = key("expose").map(|it| items(&it.node)).unwrap_or_default();
         let mut ports: Vec<Port> = published.iter().flat_map(|it| self.port(it)).collect();
@@ -53,40 +45,56 @@ impl AppBuilder<'_> {
                 ports.push(Port { is_published: false, ..it });
             }
         }
-        self.ports(&ports, is_named);
+        self.ports(&ports);
     }
 
     fn mode(&mut self, key: &Field) {
         match key.node.as_written().unwrap_or_default() {
-            "bridge" | "default" => self.put("network", "bridge"),
+            "bridge" | "default" => {}
             "host" => self.skip(key, "set `network: host` to use the host network, where `ports` are host ports"),
             "none" => self.skip(key, "every app has a network; omit `ports` to keep it unreachable"),
             _ => self.skip(key, "containers that share a network namespace must be in one pod; see `ekiden help pod`"),
         }
     }
 
-    /// Puts all apps on one network.
-    fn networks(&mut self, key: &Field) {
-        let networks = pairs(&key.node);
+    /// Returns the service's aliases on all of its networks.
+    fn networks(&mut self, key: &Field) -> Vec<String> {
+        let (networks, mut aliases) = (pairs(&key.node), Vec::new());
         if networks.iter().any(|it| it.name != "default") {
-            let what =
-                format!("all apps in the file share one network, `{}`, and can reach each other", self.project.name);
-            self.log.differs(key.at, what);
+            self.log.differs(key.at, "all apps in the file can reach each other");
         }
         for it in networks.iter().flat_map(|it| it.node.fields().unwrap_or_default()) {
             if it.name == "aliases" {
-                let others: Vec<_> = texts(&it.node).into_iter().filter(|it| *it != self.service).collect();
-                if !others.is_empty() {
-                    let what = format!(
-                        "the app resolves only as `{}`; use that name instead of {}",
-                        self.service,
-                        others.join(", ")
-                    );
-                    self.skip(it, what);
-                }
+                aliases.extend(texts(&it.node));
             } else {
                 self.skip(it, "Docker assigns container addresses");
             }
+        }
+        aliases
+    }
+
+    /// Makes the app resolve under the names that Compose gives it, in addition to its own.
+    fn aliases(&mut self, names: &[String]) {
+        let own = super::forms::name(self.service);
+        let names: BTreeSet<String> = names.iter().map(|it| it.to_ascii_lowercase()).collect();
+        let aliases: Vec<String> = names.into_iter().filter(|it| !it.is_empty() && *it != own).collect();
+        if !aliases.is_empty() {
+            self.fields.entry("labels").or_insert_with(|| json!({}))[SERVICE_ALIASES_LABEL] = aliases.join(",").into();
+        }
+    }
+
+    /// An app with a volume is always named after its service. Programs such as RabbitMQ store their data under the
+    /// host name, and would start empty if it changed.
+    fn hostname(&mut self, given: Option<&Field>) {
+        let mut volumes = self.fields.get("volumes").and_then(Value::as_object).into_iter().flat_map(Map::values);
+        if volumes.any(|it| it.get("secret").is_none() && it["readOnly"] != true) {
+            self.parameters.push(("hostname", self.service.to_owned()));
+            if let Some(given) = given.filter(|it| it.node.as_written() != Some(self.service)) {
+                let what = format!("the host name is `{}`; other apps resolve both names", self.service);
+                self.log.differs(given.at, what);
+            }
+        } else if let Some(given) = given {
+            self.option("hostname", &given.node);
         }
     }
 
@@ -124,16 +132,15 @@ impl AppBuilder<'_> {
         let address = address.unwrap_or_default();
         let is_loopback =
             address.starts_with("127.") || address.trim_matches(['[', ']']) == "::1" || address == "localhost";
-        // On Docker's default bridge, every port is published.
-        if is_loopback && !self.fields.contains_key("network") {
-            let what = "Compose publishes it on loopback only; here only apps in this file can reach it, unless you \
+        if is_loopback {
+            let what = "Compose publishes it on loopback only; here only other apps can reach it, unless you \
                      publish it with `host: 0`";
             self.log.differs(node.at, what);
             port.is_published = false;
         } else if !matches!(address.trim_matches(['[', ']']), "" | "0.0.0.0" | "::") {
             let message = format!(
-                "the address {address} is dropped, and the port is published on every address of the node; on a \
-                 named network, `host: false` keeps it private"
+                "the address {address} is dropped, and the port is published on every address of the node; \
+                 `host: false` keeps it private"
             );
             self.flag_for_review(node.at, "ports", message);
         }
@@ -157,7 +164,7 @@ impl AppBuilder<'_> {
         }
     }
 
-    fn ports(&mut self, ports: &[Port], is_named: bool) {
+    fn ports(&mut self, ports: &[Port]) {
         let mut named = Map::new();
         let mut fixed = Vec::new();
         for port in ports {
@@ -172,14 +179,16 @@ impl AppBuilder<'_> {
             } else {
                 name
             };
-            // On a named network, a port is published only if it has a host port.
             let host = if port.is_published { json!(0) } else { json!(false) };
-            let value = match (&port.protocol, is_named) {
-                (None, false) => json!(port.target),
-                (None, true) => json!({ "port": port.target, "host": host }),
-                (Some(protocol), false) => json!(format!("{}/{protocol}", port.target)),
-                (Some(protocol), true) => json!({ "port": port.target, "host": host, "protocol": protocol }),
-            };
+            let mut value = json!({ "port": port.target, "host": host });
+            if let Some(protocol) = &port.protocol {
+                value["protocol"] = protocol.as_str().into();
+                if !port.is_published {
+                    let what = "service names carry only TCP; for UDP between apps, publish the port or put them on \
+                         a named `network`";
+                    self.flag_for_review(port.at, "ports", what.to_owned());
+                }
+            }
             named.insert(name, value);
             fixed.extend(port.published.clone().filter(|_| port.is_published).map(|it| (port.at, it)));
         }

@@ -21,7 +21,7 @@ pub(super) const DOCKER_SOCKET_WARNING: &str = "access to the Docker socket give
 
 /// State shared by all services of a file.
 pub(super) struct Project<'a> {
-    /// The name of the apps' group and of their Docker network.
+    /// The name of the apps' group.
     pub(super) name: String,
     /// Compose's project name, as used in the names of built images.
     pub(super) compose_name: &'a str,
@@ -95,11 +95,14 @@ const UNSUPPORTED_KEYS: [(&str, &str); 32] = [
     ("credential_spec", "it applies only to Windows"),
     ("device_cgroup_rules", "list the individual devices instead"),
     ("domainname", "put the fully qualified name in the `hostname` parameter"),
-    ("external_links", "use the service's Consul name, such as `db-shop.service.consul`"),
+    ("external_links", "use the app's full name, such as `db.shop.ekiden.internal`"),
     ("gpus", "GPUs are not scheduled; restrict the app to nodes that have one with `place: { only: { gpu: … } }`"),
     ("isolation", "it applies only to Windows"),
     ("label_file", "copy its content to `labels`"),
-    ("links", "apps in this file already resolve each other by name"),
+    (
+        "links",
+        "apps in this file already resolve each other by name; add other names to the label `EKIDEN_SERVICE_ALIASES`",
+    ),
     ("mac_address", "Docker assigns the MAC address"),
     ("mem_swappiness", "set `vm.swappiness` on the nodes"),
     ("models", "run the model as a separate app and pass its address in `env`"),
@@ -257,8 +260,8 @@ impl<'a> AppBuilder<'a> {
             "sysctls" => self.sysctls(node),
             "ulimits" => self.ulimits(node),
             "container_name" => {
-                let what = "Ekiden names containers, because an app can have several; other apps resolve it by its \
-                         service name";
+                let what = "Ekiden names containers, because an app can have several; other apps still resolve \
+                         this name";
                 self.log.differs(key.at, what);
             }
             "stdin_open" => self.log.differs(key.at, "nothing is attached to stdin; use `ekiden exec` for a shell"),

@@ -177,17 +177,22 @@ fn keys_keep_their_compose_meaning() {
     check(
         "network_mode: bridge\nports: [80]",
         &json!({
-            "portMappings": [{ "name": "http", "containerPort": 80 }], "env": { "PORT": "80" },
+            "portMappings": [{ "name": "http", "containerPort": 80, "hostPort": 0 }], "env": { "PORT": "80" },
             "networks": [{ "mode": "container/bridge" }],
         }),
     );
+    check(
+        "container_name: Web_1\nhostname: www\nnetworks: { default: { aliases: [web, api.local] } }",
+        &json!({ "parameters": ["hostname=www"], "labels": { "EKIDEN_SERVICE_ALIASES": "api.local,web_1,www" } }),
+    );
+    let private = json!({ "EKIDEN_PUBLISH": "false" });
     let port = |name: &str, port: u16| json!({ "name": name, "containerPort": port, "hostPort": 0 });
     check(
         "ports: ['80:8080', '127.0.0.1:5432:5432', '[::1]:53:53/udp']",
         &json!({
             "portMappings": [
-                port("http", 8080), { "name": "port-5432", "containerPort": 5432 },
-                { "name": "port-53", "containerPort": 53, "protocol": "udp" },
+                port("http", 8080), { "name": "port-5432", "containerPort": 5432, "labels": private },
+                { "name": "port-53", "containerPort": 53, "protocol": "udp", "labels": private },
             ],
             "env": { "PORT": "8080" },
         }),

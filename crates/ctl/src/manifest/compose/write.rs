@@ -36,14 +36,10 @@ pub(super) fn write(
              help app-file` for all keys."
         ),
     );
-    let first = apps.first().map_or("web", |it| &it.name);
     if apps.len() > 1 {
-        let what = format!(
-            "\nOn a single host, the apps resolve each other by name on the Docker network `{project}`. With several \
-             hosts, first create a multi-host Docker network with that name, or use the apps' Consul names, such as \
-             `{first}-{project}.service.consul`."
-        );
-        comment(&mut text, 0, &what);
+        let what = "\nThe apps reach each other by name, over TCP, through the gateway. `ekiden dev` includes it; in a \
+             cluster, run `ekiden gateway` on every node.";
+        comment(&mut text, 0, what);
     }
     if let Some(command) = import_command {
         comment(&mut text, 0, "\nSet its secrets before the first deployment:");
@@ -58,9 +54,8 @@ pub(super) fn write(
     }
     if defaults != json!({}) {
         comment(&mut text, 0, "The Compose file does not set these. Use `ekiden top` to see actual usage.");
+        text.push_str(&to_yaml(&json!({ "defaults": defaults })));
     }
-    defaults["network"] = project.into();
-    text.push_str(&to_yaml(&json!({ "defaults": defaults })));
     text.push_str("\napps:\n");
     for app in apps {
         comments(&mut text, 2, app, "");

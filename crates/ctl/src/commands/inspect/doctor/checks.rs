@@ -38,6 +38,8 @@ pub(super) struct ClusterData {
     pub(super) queue: Option<Vec<QueueItem>>,
     pub(super) apps: Vec<v3::AppSummary>,
     pub(super) certificates: Vec<v3::Certificate>,
+    /// The isolated apps that publish ports, each with its environment or isolated group.
+    pub(super) published: Vec<(String, String)>,
     /// The checks whose data the server did not return, and why.
     pub(super) unchecked: Vec<(&'static str, String)>,
     /// The results of the local checks.
@@ -111,6 +113,16 @@ impl Check {
     }
 }
 
+/// Reports nothing unless an isolated app publishes a port.
+fn isolation(seen: &ClusterData) -> Vec<Finding> {
+    let mut check = Check::new("isolation");
+    for (app, zone) in &seen.published {
+        let what = format!("{app} is isolated in {zone}, but its host port is open to whatever reaches the node");
+        check.add(Severity::Odd, what, "set `host: false` on its ports; other apps reach it by name");
+    }
+    check.findings
+}
+
 /// Runs all checks, the most fundamental first.
 pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     let mut all = servers(seen);
@@ -125,6 +137,7 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     all.extend(seen.deployments.iter().flat_map(|it| deployments(it, seen.now_ms)));
     all.extend(seen.queue.iter().flat_map(|it| app_health(it, seen)));
     all.extend(certificates(seen));
+    all.extend(isolation(seen));
     // Without a leader every other request fails too, so those failures are noise.
     if all.iter().all(|it| it.status != Severity::Wrong) {
         all.extend(unchecked(seen));
@@ -485,6 +498,8 @@ mod tests {
 
     fn well() -> ClusterData {
         ClusterData {
+            certificates: Vec::new(),
+            published: Vec::new(),
             servers: vec![("http://a".to_owned(), None)],
             members: Some(vec![member(1, "leading"), member(2, "following"), member(3, "following")]),
             breaker: None,

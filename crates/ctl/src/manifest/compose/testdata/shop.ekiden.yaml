@@ -1,9 +1,8 @@
 # Generated from compose.yaml by `ekiden init --from`. Deploy it with `ekiden deploy --wait`. See `ekiden help
 # app-file` for all keys.
 #
-# On a single host, the apps resolve each other by name on the Docker network `shop`. With several hosts, first
-# create a multi-host Docker network with that name, or use the apps' Consul names, such as
-# `web-shop.service.consul`.
+# The apps reach each other by name, over TCP, through the gateway. `ekiden dev` includes it; in a cluster, run
+# `ekiden gateway` on every node.
 #
 # Set its secrets before the first deployment:
 #   ekiden secret import --from compose.yaml
@@ -13,7 +12,6 @@ project: shop
 defaults:
   cpus: 0.1
   mem: 512MiB
-  network: shop
 
 apps:
   web:
@@ -36,10 +34,6 @@ apps:
       LOG_LEVEL: info
       PORT: "3000"
     dependencies: [db, cache]
-    container:
-      docker:
-        parameters:
-        - {key: hostname, value: web}
     secrets:
       database-url: {source: shop/database-url}
 
@@ -47,10 +41,6 @@ apps:
     image: registry.example/shop:7
     run: [node, worker.js, --queue, a b]
     dependencies: [db, cache]
-    container:
-      docker:
-        parameters:
-        - {key: hostname, value: worker}
 
   db:
     image: postgres:17
@@ -76,7 +66,3 @@ apps:
     image: redis:8-alpine
     ports:
       port-6379: {port: 6379, host: false}
-    container:
-      docker:
-        parameters:
-        - {key: hostname, value: cache}
