@@ -26,8 +26,10 @@ mod parts;
 mod pause;
 mod post_mortem;
 mod registry;
+mod service_names;
 mod spec;
 mod volumes;
+mod zones;
 
 pub use networks::LABEL_NETWORK;
 pub use spec::{
@@ -115,6 +117,7 @@ struct Inner {
     log_limit: OnceCell<LogLimit>,
     /// Held while creating a network.
     networks: tokio::sync::Mutex<()>,
+    zones: zones::Zones,
 }
 
 /// The node-specific parts of a [`HostContext`].
@@ -216,6 +219,7 @@ impl Docker {
                 starts,
                 log_limit,
                 networks,
+                zones: zones::Zones::default(),
             }),
         }
     }
@@ -279,6 +283,10 @@ impl Docker {
         let containers = self.call("list", LIST_DEADLINE, |it| it.list_containers(Some(options))).await?;
         let (mut parts, mut names) = (Vec::new(), Vec::new());
         for container in containers {
+            let mut networks = container.network_settings.iter().flat_map(|it| &it.networks).flat_map(HashMap::keys);
+            if networks.any(|it| it.starts_with(zones::NAME_PREFIX)) {
+                self.inner.zones.note_use();
+            }
             // Legacy links add names of the form `/other/alias`.
             let mut own = container.names.iter().flatten().map(|it| it.trim_start_matches('/'));
             let name = own.find(|it| !it.contains('/')).map(str::to_owned);
@@ -295,6 +303,7 @@ impl Docker {
             self.inner.names.insert(instance, &name);
         }
         self.inner.names.expire();
+        self.collect_bridges();
         Ok(fold_list(parts))
     }
 
@@ -324,7 +333,7 @@ impl Docker {
             Ok(None) => names::name_for(&assignment.app, instance),
             Err(error) => return OperationResult::Unavailable { message: error.to_string() },
         };
-        let pieces = match spec::containers(assignment, &place, &name) {
+        let mut pieces = match spec::containers(assignment, &place, &name) {
             Ok(pieces) => pieces,
             Err(error) => return self.handle_failed_start(instance, local_rejection(error.to_string()), "").await,
         };
@@ -339,6 +348,10 @@ impl Docker {
         if let Err(error) = self.prepare_host(assignment, &place.dirs).await {
             return self.handle_failed_start(instance, error, "").await;
         }
+        let bridge = match self.attach_to_gateway(cluster, assignment, &mut pieces).await {
+            Ok(bridge) => bridge,
+            Err(error) => return self.handle_failed_start(instance, error, "").await,
+        };
         match fetch_into_sandboxes(assignment, &place.dirs, &fetcher, &listener, &abandoned).await {
             Ok(()) => {}
             Err(fetch::Error::Cancelled) => return OperationResult::Cancelled,
@@ -362,7 +375,7 @@ impl Docker {
             }
             let turn = abandoned.run_until_cancelled(self.inner.starts.acquire()).await;
             let Some(Ok(turn)) = turn else { return OperationResult::Cancelled };
-            let mut start = std::pin::pin!(self.create_and_start(assignment, &pieces, &listener));
+            let mut start = std::pin::pin!(self.create_and_start(assignment, &pieces, bridge.as_ref(), &listener));
             let started = if let Ok(started) = timeout(SLOW, &mut start).await {
                 started
             } else {
@@ -437,8 +450,13 @@ impl Docker {
         &self,
         assignment: &Assignment,
         pieces: &[ContainerRequest],
+        bridge: Option<&zones::Bridge>,
         listener: &StartListener,
     ) -> Result<(), (Error, usize)> {
+        let _bridge_in_use = match bridge {
+            Some(bridge) => Some(self.ensure_bridge(bridge).await.map_err(|it| (it, 0))?),
+            None => None,
+        };
         let instance = assignment.instance;
         if let Some(first) = pieces.first() {
             self.inner.names.insert(instance, &first.name);

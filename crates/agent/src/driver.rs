@@ -132,7 +132,7 @@ impl Driver {
         pulse.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.agent.handle(Input::Tick, self.clock.now());
         loop {
-            self.gateway.publish(&self.agent);
+            self.gateway.publish(&self.agent, &self.docker);
             keep_at = self.perform_all(keep_at);
             self.liveness.send_replace(Liveness::of(&self.agent));
             let wake_at = self.agent.wake_at().map(|it| Instant::from_std(self.clock.instant(it)));

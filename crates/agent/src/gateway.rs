@@ -1,6 +1,7 @@
 //! The connection to the node's gateway. The agent sends it the node's credentials and instances, and asks it to drain
 //! instances before they stop. A node needs no gateway, so a missing one is not an error.
 
+use crate::docker::Docker;
 use crate::known_servers::{self, ClusterInfo};
 use agent_core::{Agent, GatewayAccess, Input};
 use identity::Identity;
@@ -49,9 +50,12 @@ pub(crate) struct Publisher {
 
 impl Publisher {
     /// Passes the agent's current state to the client.
-    pub(crate) fn publish(&self, agent: &Agent) {
+    pub(crate) fn publish(&self, agent: &Agent, docker: &Docker) {
         self.state.send_if_modified(|state| {
-            let instances = agent.local_instances(self.access, state.instances.as_deref().unwrap_or_default());
+            let mut instances = agent.local_instances(self.access, state.instances.as_deref().unwrap_or_default());
+            for it in instances.iter_mut().flatten() {
+                it.pid = docker.network_pid(it.instance);
+            }
             let new = LocalState { instances: instances.or_else(|| state.instances.clone()), drains: agent.drains() };
             std::mem::replace(state, new) != *state
         });

@@ -31,27 +31,47 @@ pub(super) fn member_name(first: &str, container: &str) -> String {
     format!("{first}.{container}")
 }
 
+/// An instance's first container.
+struct Known {
+    name: String,
+    seen: Instant,
+    pid: Option<i32>,
+}
+
 /// The name of each instance's first container, as far as the agent has seen it.
 #[derive(Default)]
-pub(super) struct Names(Mutex<HashMap<InstanceId, (String, Instant)>>);
+pub(super) struct Names(Mutex<HashMap<InstanceId, Known>>);
 
 impl Names {
-    fn lock(&self) -> MutexGuard<'_, HashMap<InstanceId, (String, Instant)>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<InstanceId, Known>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The name to try first.
     pub(super) fn get(&self, instance: InstanceId) -> String {
-        self.lock().get(&instance).map_or_else(|| instance.to_string(), |it| it.0.clone())
+        self.lock().get(&instance).map_or_else(|| instance.to_string(), |it| it.name.clone())
     }
 
     pub(super) fn insert(&self, instance: InstanceId, name: &str) {
-        self.lock().insert(instance, (name.to_owned(), Instant::now()));
+        let mut known = self.lock();
+        let pid = known.get(&instance).and_then(|it| it.pid);
+        known.insert(instance, Known { name: name.to_owned(), seen: Instant::now(), pid });
+    }
+
+    /// The PID that the container had when it was last seen running.
+    pub(super) fn pid(&self, instance: InstanceId) -> Option<i32> {
+        self.lock().get(&instance)?.pid
+    }
+
+    pub(super) fn set_pid(&self, instance: InstanceId, pid: i32) {
+        if let Some(known) = self.lock().get_mut(&instance) {
+            known.pid = Some(pid);
+        }
     }
 
     /// Forgets the names of containers that are gone.
     pub(super) fn expire(&self) {
-        self.lock().retain(|_, it| it.1.elapsed() < REMEMBERED_FOR);
+        self.lock().retain(|_, it| it.seen.elapsed() < REMEMBERED_FOR);
     }
 }
 

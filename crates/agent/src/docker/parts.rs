@@ -45,6 +45,11 @@ impl Docker {
         Ok(self.parts(instance).await?.into_iter().filter_map(|it| Some((it.id, it.pid?))).collect())
     }
 
+    /// Returns the last known host PID of the process that holds an instance's network.
+    pub(crate) fn network_pid(&self, instance: InstanceId) -> Option<i32> {
+        self.inner.names.pid(instance)
+    }
+
     /// Returns the Docker name of an instance's container. `container` is empty except in pods.
     pub(super) async fn container_name(&self, instance: InstanceId, container: &str) -> Option<String> {
         let parts = self.parts(instance).await.ok()?;
@@ -78,6 +83,9 @@ impl Docker {
         let grace_ms = labels.and_then(|it| it.get(LABEL_GRACE)?.parse().ok());
         let log = seen.log_path.clone().filter(|it| !it.is_empty()).map(PathBuf::from);
         let (id, mut part) = (seen.id.clone().unwrap_or_default(), inspected(&seen));
+        if let Some(pid) = pid.filter(|_| !matches!(part.role, ContainerRole::Member(_))) {
+            self.inner.names.set_pid(instance, pid);
+        }
         if let Container::Exited(exit) = &mut part.container {
             self.inner.event_filter.complete(&id, exit).await;
         }

@@ -5,7 +5,9 @@ pub(crate) mod references;
 use crate::state::State;
 use crate::state::environments::{GROUPS_MAX, rebase_path};
 use crate::state::format_version::GATEWAYS;
-use model::gateway::{Attachment, NameMode, SERVICE_ALIASES_LABEL, Scope, Service, Table, service_name};
+use model::gateway::{
+    Attachment, NameMode, SERVICE_ALIASES_LABEL, Scope, Service, Table, drain_timeout_ms, service_name, stop_delay_ms,
+};
 use model::{App, AppId, AppSpec, Instance, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -52,10 +54,10 @@ impl State {
         let app = self.apps.get(&instance.app)?;
         // A repeated stop request skips all waiting.
         let policy = (!instance.hurried).then_some(&*app.current.spec.policy);
-        let mut attachment = Attachment { stop_delay_ms: policy.map_or(0, |_| 0), ..Attachment::default() };
+        let mut attachment = Attachment { stop_delay_ms: policy.map_or(0, stop_delay_ms), ..Attachment::default() };
         if let Some(gateway) = self.nodes.get(&instance.node).and_then(|it| self.gateways.get(&it.description.agent)) {
             attachment.names = gateway.names;
-            attachment.drain_timeout_ms = policy.map_or(0, |_| 30_000);
+            attachment.drain_timeout_ms = policy.map_or(0, drain_timeout_ms);
             match gateway.names {
                 NameMode::Off => {}
                 NameMode::Resolver(_) => attachment.zone = self.scope(&app.id).zone().cloned(),

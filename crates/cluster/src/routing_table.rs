@@ -1,0 +1,115 @@
+//! Derives the gateways' routing table from the state.
+//!
+//! An update compares two states instead of following events. The states share most of their memory, so the cost
+//! depends on what changed, and a change that has no event cannot be missed.
+
+use crate::state::State;
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+use model::gateway::{AppProtocol, Endpoint, NodeEntry, Service, ServicePort, Table, service_port_numbers};
+use model::{App, AppId, Goal, Instance, Node};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Derives the services and nodes of the table.
+pub fn derive(state: &State) -> Table {
+    let mut table = Table::default();
+    update(&mut table, &State::new(), state);
+    table
+}
+
+/// Turns the services and nodes of the table for `old` into those for `new`. Unchanged entries keep their memory.
+pub fn update(table: &mut Table, old: &State, new: &State) {
+    for id in affected_apps(old, new) {
+        set(&mut table.services, &id, new.app(&id).map(|it| Arc::new(service(new, it))));
+    }
+    let mut nodes: BTreeSet<_> = changes(&old.nodes, &new.nodes).map(|(id, ..)| id).collect();
+    if old.gateways.diff(&new.gateways).next().is_some() {
+        nodes.extend(new.nodes.keys());
+    }
+    for id in nodes {
+        set(&mut table.nodes, id, new.node(id).map(|it| node(new, it)));
+    }
+}
+
+/// Returns an app's entry in the table.
+pub fn service(state: &State, app: &App) -> Service {
+    let spec = &app.current.spec;
+    let ports = spec.run.ports.iter().zip(service_port_numbers(&spec.run));
+    let ports = ports.map(|(port, number)| ServicePort { number, protocol: AppProtocol::of(port) });
+    let scope = state.scope(&app.id);
+    Service {
+        ports: ports.collect(),
+        routes: state.routes_of(app),
+        endpoints: endpoints(state, app),
+        version: scope.environment.as_ref().map(|_| app.current.version).unwrap_or_default(),
+        scope,
+        aliases: state.service_aliases(spec),
+    }
+}
+
+/// Returns the instances that may receive traffic. Stopping instances count only while no other does; their own
+/// gateways know whether they still accept requests.
+pub fn endpoints(state: &State, app: &App) -> Vec<Endpoint> {
+    let serves = |it: &&Arc<Instance>| app.is_instance_healthy(it) && app.is_ready(it) && !state.is_unreachable(it);
+    let (staying, stopping): (Vec<_>, Vec<_>) =
+        state.instances_of(app).filter(serves).partition(|it| it.goal == Goal::Run);
+    let chosen = if staying.is_empty() { stopping } else { staying };
+    let endpoint = |it: &Arc<Instance>| {
+        let spec = &app.versions.get(&it.run).unwrap_or(&app.current).spec;
+        let host_ports = (0..spec.run.ports.len()).map(|n| spec.host_port(n, &it.ports)).collect();
+        Endpoint { instance: it.id, node: it.node.clone(), version: it.version, host_ports }
+    };
+    chosen.into_iter().map(endpoint).collect()
+}
+
+fn node(state: &State, node: &Node) -> NodeEntry {
+    let (agent, address) = (node.description.agent, node.description.address.clone());
+    NodeEntry { agent, address, peer_port: state.gateway(agent).map(|it| it.peer_port) }
+}
+
+/// Returns the apps whose entries may differ between two states.
+pub fn affected_apps(old: &State, new: &State) -> BTreeSet<AppId> {
+    let mut apps: BTreeSet<&AppId> = changes(&old.apps, &new.apps).map(|(id, ..)| id).collect();
+    let is_global = old.settings != new.settings || old.level != new.level;
+    if is_global || old.run_policies.diff(&new.run_policies).next().is_some() {
+        return apps.into_iter().chain(new.apps.keys()).cloned().collect();
+    }
+    apps.extend(changes(&old.instances, &new.instances).filter_map(|(_, was, is)| Some(&is.or(was)?.app)));
+    for (_, was, is) in changes(&old.nodes, &new.nodes) {
+        if let Some(node) = is.filter(|is| was.is_none_or(|was| was.is_lost() != is.is_lost())) {
+            apps.extend(new.instances_on(node).map(|it| &it.app));
+        }
+    }
+    for (_, was, is) in changes(&old.routes.by_name, &new.routes.by_name) {
+        apps.extend([was, is].into_iter().filter_map(|claims| Some(&claims?.get_min()?.app)));
+    }
+    // An environment can be the base of others, whose scopes then include its own base.
+    let mut environments = changes(&old.environments, &new.environments);
+    if environments.any(|(_, was, is)| was.map(|it| &it.base) != is.map(|it| &it.base)) {
+        let all = old.environments.keys().chain(new.environments.keys());
+        apps.extend(all.flat_map(|it| new.apps_in(it)).map(|it| &it.id));
+    }
+    apps.into_iter().cloned().collect()
+}
+
+/// Returns the keys whose values differ, each with its old and new value.
+fn changes<'a, K: Ord, V: PartialEq>(
+    old: &'a OrdMap<K, V>,
+    new: &'a OrdMap<K, V>,
+) -> impl Iterator<Item = (&'a K, Option<&'a V>, Option<&'a V>)> {
+    old.diff(new).map(|it| match it {
+        DiffItem::Add(key, value) => (key, None, Some(value)),
+        DiffItem::Update { old, new } => (new.0, Some(old.1), Some(new.1)),
+        DiffItem::Remove(key, value) => (key, Some(value), None),
+    })
+}
+
+fn set<K: Ord + Clone, V: Clone + PartialEq>(map: &mut OrdMap<K, V>, key: &K, value: Option<V>) {
+    if map.get(key) != value.as_ref() {
+        match value {
+            Some(value) => map.insert(key.clone(), value),
+            None => map.remove(key),
+        };
+    }
+}

@@ -1,0 +1,248 @@
+//! Service names: scopes, attachments, references and the release commands of previews.
+
+use crate::job_runs::release_commands::{JOB, cluster, deploy, exit, order, web};
+use crate::support::{Cluster, app, id, image, node};
+use cluster::copies::{CopyOptions, ReleaseMode, copies};
+use cluster::gateway::{GatewayInfo, NameMode, service_name};
+use cluster::*;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+
+const RESOLVER: NameMode = NameMode::Resolver(std::net::Ipv4Addr::new(198, 18, 0, 1));
+
+fn path(text: &str) -> PathId {
+    PathId::parse(text).unwrap()
+}
+
+fn start_gateway(cluster: &mut Cluster, on: &str, names: NameMode) {
+    let info = GatewayInfo { peer_port: 4801, names, ..GatewayInfo::default() };
+    cluster.submit(Command::RegisterGateway { agent: node(on, &[]).agent, info }).unwrap();
+}
+
+fn with_gateways(names: NameMode) -> Cluster {
+    let mut cluster = cluster();
+    start_gateway(&mut cluster, "n1", names);
+    start_gateway(&mut cluster, "n2", names);
+    cluster
+}
+
+fn database(name: &str, host_port: HostPortSpec) -> AppSpec {
+    let mut spec = app(name, 1);
+    (spec.run.ports[0].container_port, spec.run.ports[0].host_port) = (5432, host_port);
+    let volume = PersistentVolume { container_path: "/data".to_owned(), size_mib: 10, mode: VolumeMode::Rw };
+    spec.run.volumes = vec![Volume::Persistent(volume)];
+    spec
+}
+
+fn calling(mut spec: AppSpec, address: &str) -> AppSpec {
+    spec.run.env = [("DB".to_owned(), address.to_owned())].into();
+    spec
+}
+
+/// Deploys an app, and returns its expanded variable.
+fn expand(cluster: &mut Cluster, spec: AppSpec) -> Result<String, String> {
+    let app = spec.id.to_string();
+    cluster.put(spec).map_err(|it| it.to_string())?;
+    cluster.settle();
+    let instance = cluster.state.instance(cluster.wanted(&app)[0]).unwrap();
+    Ok(cluster.state.spec_of(instance).unwrap().run.env["DB"].clone())
+}
+
+fn put_environment(cluster: &mut Cluster, at: &str, base: &str, apps: Vec<AppSpec>) -> Result<Applied, Rejected> {
+    let terms = EnvironmentOptions { base: Some(path(base)), ..EnvironmentOptions::default() };
+    let applied = cluster.submit(Command::PutEnvironment { path: path(at), terms, order: order(apps) });
+    cluster.settle();
+    applied
+}
+
+/// Copies apps from `/shop` to `/pr`.
+fn preview(cluster: &mut Cluster, apps: &[&str], mode: ReleaseMode) -> Result<(), String> {
+    let requests = apps.iter().map(|it| (id(it), CopyOptions::default())).collect();
+    let apps = copies(&cluster.state, &path("/shop"), &path("/pr"), &requests, false, mode);
+    put_environment(cluster, "/pr", "/shop", apps.map_err(|it| it[0].why.clone())?).unwrap();
+    Ok(())
+}
+
+fn isolate(cluster: &mut Cluster, group: &str, allow_from: &[&str]) {
+    let allow_from = allow_from.iter().map(|it| path(it)).collect();
+    let policy = Some(Box::new(RunPolicy { isolated: true, allow_from, ..RunPolicy::default() }));
+    cluster.submit(Command::SetRunPolicy { path: path(group), policy }).unwrap();
+}
+
+#[test]
+fn references_use_service_addresses_once_every_node_has_a_gateway() {
+    let mut cluster = cluster();
+    deploy(&mut cluster, vec![database("/pay/db", HostPortSpec::None)]);
+    let caller = || calling(app("/pay/web", 1), "${service.db} ${service.db.host} ${service.db.port}");
+    start_gateway(&mut cluster, "n1", RESOLVER);
+    assert!(expand(&mut cluster, caller()).unwrap_err().contains("node 'n2' has no gateway"));
+
+    start_gateway(&mut cluster, "n2", RESOLVER);
+    let expect = Ok("db.pay.ekiden.internal:5432 db.pay.ekiden.internal 5432".to_owned());
+    assert_eq!(expand(&mut cluster, caller()), expect);
+    cluster.register("n3", &[]).unwrap();
+    assert_eq!(expand(&mut cluster, image(caller(), "web:2")), expect, "a new node must not block deploys");
+}
+
+#[test]
+fn earlier_definitions_and_the_setting_keep_the_consul_form() {
+    let mut cluster = cluster();
+    deploy(&mut cluster, vec![database("/pay/db", HostPortSpec::Fixed(31_005))]);
+    let callers =
+        || [("/pay/a", "${service.db}"), ("/pay/b", "${service.db.port}")].map(|it| calling(app(it.0, 1), it.1));
+    deploy(&mut cluster, callers().into());
+    let before = [cluster.wanted("/pay/a"), cluster.wanted("/pay/b")];
+    start_gateway(&mut cluster, "n1", RESOLVER);
+    start_gateway(&mut cluster, "n2", RESOLVER);
+    deploy(&mut cluster, callers().into());
+    assert_eq!([cluster.wanted("/pay/a"), cluster.wanted("/pay/b")], before);
+
+    let new = |name| calling(app(name, 1), "${service.db}");
+    assert_eq!(expand(&mut cluster, new("/pay/c")).unwrap(), "db.pay.ekiden.internal:5432");
+    let settings = Settings { consul_references: true, ..crate::support::settings() };
+    cluster.submit(Command::Configure { settings }).unwrap();
+    assert_eq!(expand(&mut cluster, new("/pay/d")).unwrap(), "db-pay.service.consul:31005");
+}
+
+#[test]
+fn a_reference_across_isolation_needs_consul_or_permission() {
+    let mut cluster = with_gateways(RESOLVER);
+    let apps = vec![database("/prod/db", HostPortSpec::None), database("/prod/open", HostPortSpec::Fixed(31_005))];
+    deploy(&mut cluster, apps);
+    isolate(&mut cluster, "/prod", &[]);
+    let caller = |address| calling(app("/tools/report", 1), address);
+    assert_eq!(expand(&mut cluster, caller("${service.prod/open}")).unwrap(), "open-prod.service.consul:31005");
+    assert!(expand(&mut cluster, caller("${service.prod/db}")).unwrap_err().contains("--allow-from /tools"));
+
+    isolate(&mut cluster, "/prod", &["/tools"]);
+    assert_eq!(expand(&mut cluster, caller("${service.prod/db}")).unwrap(), "db.prod.ekiden.internal:5432");
+    let mut on_host = caller("${service.prod/db}");
+    on_host.run.network = Network::Host;
+    assert!(expand(&mut cluster, on_host).unwrap_err().contains("host network"));
+}
+
+#[test]
+fn attachments_follow_the_gateway_of_the_node() {
+    let attachment = |cluster: &Cluster, app| {
+        cluster.state.assignment(cluster.state.instance(cluster.wanted(app)[0]).unwrap()).gateway
+    };
+    let mut cluster = cluster();
+    let mut delayed = app("/prod/db", 1);
+    delayed.policy.labels.insert("EKIDEN_STOP_DELAY".to_owned(), "7".to_owned());
+    deploy(&mut cluster, vec![app("/shop/web", 1), app("/shop/db", 1), delayed]);
+    preview(&mut cluster, &["web", "db"], ReleaseMode::Skip).unwrap();
+    assert_eq!(attachment(&cluster, "/pr/web"), None);
+    assert_eq!(attachment(&cluster, "/prod/db").map(|it| (it.stop_delay_ms, it.drain_timeout_ms)), Some((7_000, 0)));
+
+    start_gateway(&mut cluster, "n1", RESOLVER);
+    start_gateway(&mut cluster, "n2", RESOLVER);
+    isolate(&mut cluster, "/prod", &[]);
+    let zones = ["/shop/web", "/pr/web", "/prod/db"].map(|it| attachment(&cluster, it).unwrap().zone);
+    assert_eq!(zones, [None, Some(path("/pr")), Some(path("/prod"))]);
+
+    start_gateway(&mut cluster, "n1", NameMode::Aliases);
+    start_gateway(&mut cluster, "n2", NameMode::Aliases);
+    let aliases = attachment(&cluster, "/pr/web").unwrap().aliases;
+    let targets = ["db", "db.shop.ekiden.internal", "db.prod.ekiden.internal"].map(|it| aliases[it].as_deref());
+    assert_eq!(targets, [Some("db.pr.ekiden.internal"), Some("db.pr.ekiden.internal"), None]);
+}
+
+/// `/shop`, whose web app has a release command and depends on one database, but also names another.
+fn shop(address: &str) -> Cluster {
+    let mut cluster = with_gateways(RESOLVER);
+    let mut web = calling(web("shop:1"), address);
+    web.policy.dependencies = vec![path("/shop/search")];
+    let mut db = database("/shop/db", HostPortSpec::None);
+    db.policy.labels.insert("EKIDEN_SERVICE_ALIASES".to_owned(), "Main_DB".to_owned());
+    deploy(&mut cluster, vec![db, database("/shop/search", HostPortSpec::None), web]);
+    exit(&mut cluster, JOB, 0);
+    cluster
+}
+
+#[test]
+fn release_guard_covers_databases_that_are_called_by_name() {
+    for address in ["db", "postgres://app@main_db:5432/app", "db.shop.ekiden.internal"] {
+        let mut cluster = shop(address);
+        let why = preview(&mut cluster, &["web", "search"], ReleaseMode::default()).unwrap_err();
+        assert!(why.contains("could migrate '/shop/db'"), "{address}: {why}");
+        assert_eq!(preview(&mut cluster, &["web", "search", "db"], ReleaseMode::default()), Ok(()), "{address}");
+    }
+}
+
+#[test]
+fn a_new_copy_restarts_the_apps_that_call_it_by_name() {
+    let mut cluster = shop("db");
+    preview(&mut cluster, &["web", "search"], ReleaseMode::Skip).unwrap();
+    let before = [cluster.wanted("/pr/web"), cluster.wanted("/pr/search")];
+    preview(&mut cluster, &["db"], ReleaseMode::Skip).unwrap();
+    assert_ne!(cluster.wanted("/pr/web"), before[0], "it may have connections to the base");
+    assert_eq!(cluster.wanted("/pr/search"), before[1]);
+}
+
+#[test]
+fn release_command_is_blocked_while_the_database_of_the_preview_is_removed() {
+    for address in ["db", "${service.db}"] {
+        let mut cluster = shop(address);
+        preview(&mut cluster, &["web", "search", "db"], ReleaseMode::default()).unwrap();
+        exit(&mut cluster, "/pr/web-release", 0);
+        cluster.submit(Command::RemoveApp { app: id("/pr/db"), force: false }).unwrap();
+        cluster.settle();
+        assert_eq!(cluster.wanted("/pr/web-release"), [], "{address}");
+
+        let update = |cluster: &mut Cluster| cluster.put(image(cluster.app("/pr/web").current.spec.clone(), "shop:2"));
+        let rerun = cluster.submit(Command::RestartApp { app: id("/pr/web-release"), force: false });
+        for rejected in [rerun, update(&mut cluster)] {
+            assert!(rejected.unwrap_err().to_string().contains("'/pr/db' was removed"), "{address}");
+        }
+        preview(&mut cluster, &["db"], ReleaseMode::default()).unwrap();
+        exit(&mut cluster, "/pr/web-release", 0);
+        update(&mut cluster).unwrap();
+    }
+}
+
+const GROUPS: [&str; 2] = ["/prod", "/staging"];
+const ENVIRONMENTS: [&str; 4] = ["/previews/a", "/previews/b", "/staging/c", "/prod/d"];
+const APPS: [&str; 4] = ["db", "web", "pay/db", "pay/web"];
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(31), failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// Each environment is based on a group or on an earlier environment, and has a random subset of the apps.
+    #[test]
+    fn no_name_resolves_across_environments(layout in any::<[(u8, u8); 4]>(), is_isolated in any::<[bool; 2]>()) {
+        let mut cluster = with_gateways(RESOLVER);
+        let apps = |group: &str, mask: u8| -> Vec<AppSpec> {
+            let chosen = APPS.iter().enumerate().filter(|it| mask >> it.0 & 1 == 1);
+            chosen.map(|it| app(&format!("{group}/{}", it.1), 0)).collect()
+        };
+        // Each place, followed by its bases.
+        let mut chains: Vec<Vec<&str>> = GROUPS.map(|it| vec![it]).into();
+        for (group, is_isolated) in GROUPS.into_iter().zip(is_isolated) {
+            deploy(&mut cluster, apps(group, u8::MAX));
+            if is_isolated {
+                isolate(&mut cluster, group, &[]);
+            }
+        }
+        for (at, (base, mask)) in ENVIRONMENTS.into_iter().zip(layout) {
+            let bases = chains[usize::from(base) % chains.len()].clone();
+            put_environment(&mut cluster, at, bases[0], apps(at, mask)).unwrap();
+            chains.push([vec![at], bases].concat());
+        }
+        let table = routing_table::derive(&cluster.state);
+        let chain = |app: &AppId| chains.iter().rfind(|it| path(it[0]).contains(app.as_str())).unwrap();
+        for caller in table.services.keys() {
+            let own = chain(caller);
+            let mut nearest = own.iter().map(|it| id(&caller.as_str().replacen(own[0], it, 1).replace("web", "db")));
+            let nearest = nearest.find(|it| table.services.contains_key(it));
+            prop_assert_eq!(table.resolve(Some(caller), "db"), nearest, "db from {}", caller);
+            for target in table.services.keys() {
+                let found = table.resolve(Some(caller), &service_name(target));
+                let reached = found.into_iter().chain(table.may_call(Some(caller), target).then(|| target.clone()));
+                for theirs in reached.map(|it| chain(&it)) {
+                    let are_plain = own.len() == 1 && theirs.len() == 1;
+                    prop_assert!(are_plain || own.contains(&theirs[0]), "{} reaches {}", caller, target);
+                }
+            }
+        }
+    }
+}
