@@ -65,6 +65,7 @@ tests:
     input_series:
       - { series: 'up{job="ekiden-members",instance="m2"}', values: "0x40" }
       - { series: 'up{job="ekiden-agents",instance="a2"}', values: "0x40" }
+      - { series: 'up{job="ekiden-gateways",instance="g2"}', values: "0x40" }
       - { series: 'ekiden_raft_leading{instance="m1"}', values: "0x40" }
       - { series: 'ekiden_raft_refused_total{instance="m1"}', values: "0+60x40" }
       - { series: 'ekiden_raft_sync_seconds_bucket{instance="m1",le="0.005"}', values: "0+900x40" }
@@ -127,6 +128,7 @@ tests:
           - { labels: '{alertname="EkidenDiskPressure"}', value: 1 }
           - { labels: '{alertname="EkidenNodeClockWrong"}', value: 1 }
           - { labels: '{alertname="EkidenAgentDown"}', value: 1 }
+          - { labels: '{alertname="EkidenGatewayDown"}', value: 1 }
           - { labels: '{alertname="EkidenDockerAway"}', value: 1 }
           - { labels: '{alertname="EkidenConsulAway"}', value: 1 }
           - { labels: '{alertname="EkidenLittleRoom"}', value: 1 }

@@ -139,6 +139,15 @@ groups:
           description: Unless the node is also lost, only its metrics are affected.
           runbook: ekiden runbook EkidenAgentDown
 
+      - alert: EkidenGatewayDown
+        expr: up{job="ekiden-gateways"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus cannot reach the gateway at {{ $labels.instance }}.
+          description: Without its gateway, a node's instances get no routed traffic and cannot reach other apps by name.
+          runbook: ekiden runbook EkidenGatewayDown
+
       - alert: EkidenDockerAway
         expr: sum by (instance) (rate(ekiden_agent_docker_seconds_count{result="away"}[5m])) > 0
         for: 5m

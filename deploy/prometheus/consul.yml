@@ -1,8 +1,8 @@
-# Prometheus configuration that discovers servers, agents and apps through Consul. Copy it and alerts.yml to
+# Prometheus configuration that discovers servers, agents, gateways and apps through Consul. Copy it and alerts.yml to
 # /etc/prometheus.
 #
-# Register the services in consul/: copy ekiden-member.json to /etc/consul.d on each server and ekiden-agent.json on each
-# node, set the port to that of `listen`, and run `consul reload`.
+# Register the services in consul/: copy ekiden-member.json to /etc/consul.d on each server, and ekiden-agent.json and
+# ekiden-gateway.json on each node. Set each port to the one that serves metrics, and run `consul reload`.
 #
 # Debian's Prometheus package is built without Consul discovery; use the build from prometheus.io.
 
@@ -23,6 +23,11 @@ scrape_configs:
     consul_sd_configs:
       - server: 127.0.0.1:8500
         services: [ekiden-agent]
+
+  - job_name: ekiden-gateways
+    consul_sd_configs:
+      - server: 127.0.0.1:8500
+        services: [ekiden-gateway]
 
   # Scrapes every port of apps that have the label `"prometheus": "tag"`. For per-port tags, see docs/how-to/consul.md.
   - job_name: apps

@@ -1,7 +1,7 @@
 # Prometheus configuration with static targets. Copy it and alerts.yml to /etc/prometheus, and replace the addresses with
 # your own. To discover targets through Consul, use consul.yml instead.
 #
-# Keep the two job names: alerts.yml and the dashboards in deploy/grafana depend on them.
+# Keep the job names: alerts.yml and the dashboards in deploy/grafana depend on them.
 
 global:
   # Agents sample every five seconds. The dashboards and alerts need at least two scrapes per minute.
@@ -31,6 +31,11 @@ scrape_configs:
   - job_name: ekiden-agents
     static_configs:
       - targets: ["10.0.0.11:9480", "10.0.0.12:9480"]
+
+  # Gateways, at their `metrics_listen` address in gateway.toml.
+  - job_name: ekiden-gateways
+    static_configs:
+      - targets: ["10.0.0.11:4804", "10.0.0.12:4804"]
 
   # Scrapes /metrics on every port of apps that have the label `"prometheus": "true"`.
   # - job_name: apps

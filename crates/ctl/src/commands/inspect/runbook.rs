@@ -36,7 +36,7 @@ const PAGES: &[Page] = pages! {
     EkidenNoLeader EkidenMemberDown EkidenCommandsRefused EkidenDiskSlow EkidenClocksApart EkidenCertificateRunsOut
     EkidenBackupOld EkidenErrors
     EkidenNodeLost EkidenManyNodesSilent EkidenNodeDegraded EkidenDiskPressure EkidenNodeClockWrong EkidenAgentDown
-    EkidenDockerAway EkidenConsulAway EkidenLittleRoom
+    EkidenGatewayDown EkidenDockerAway EkidenConsulAway EkidenLittleRoom
     EkidenAppDown EkidenAppCrashLooping EkidenAppWaiting EkidenAppDegraded EkidenDeploymentFailed EkidenOutOfMemory
     EkidenMemoryNearLimit EkidenCpuShort EkidenRouteCertificateExpiring EkidenRouteCertificateFailing
 };
