@@ -1,12 +1,11 @@
 project: notes
 
-# The apps share one Docker network, on which they reach `db` and `redis` by their host names.
 defaults:
-  network: notes
   cpus: 0.1
   mem: 256MiB
 
-# The settings that the web app, the worker and the nightly job share.
+# The settings that the web app, the worker and the nightly job share. They reach `db` and `redis` by name, so
+# those publish no port.
 x-app: &app
   image: notes:1
   secrets: { password: { source: notes/db-password } }
@@ -22,7 +21,8 @@ apps:
   web:
     <<: *app
     instances: 2
-    ports: { http: { port: 8000, host: 0 } }
+    ports: { http: 8000 }
+    ingress: notes.localhost
     health: { http: /healthz, interval: 5s, delay: 1s }
     # Runs before the first instance of each new version. If it fails, the old version keeps running.
     release: [python, migrate.py]
@@ -49,11 +49,9 @@ apps:
       restore: >-
         until pg_isready -q -h 127.0.0.1; do sleep 0.2; done;
         pg_restore -U notes --clean --if-exists --single-transaction --dbname notes
-    container: { docker: { parameters: [{ key: hostname, value: db }] } }
 
   redis:
     image: redis:7
     run: [redis-server, --appendonly, "yes"]
     volumes: { data: { path: /data, size: 100MiB } }
     health: { command: redis-cli ping | grep -q PONG, interval: 5s, delay: 1s }
-    container: { docker: { parameters: [{ key: hostname, value: redis }] } }

@@ -44,6 +44,7 @@ mod restart;
 mod rolling;
 mod secrets;
 mod servers;
+mod service_names;
 mod stats;
 mod tls;
 mod tokens;

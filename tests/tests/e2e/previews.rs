@@ -37,7 +37,7 @@ fn previews_route_to_own_or_base_apps_and_clean_up() {
         return;
     }
     let consul = Consul::start();
-    let dev = Dev::start(&["--consul", &consul.url()]);
+    let dev = Dev::start(&["--consul", &consul.url(), "--consul-references"]);
     let cluster = dev.cluster();
     let [api, worker] = free_ports();
     cluster.deploy(&base_app("/staging/pay/worker", worker, &json!({})));

@@ -1,4 +1,4 @@
-//! Runs the `sh` blocks of the tutorials in one shell, replacing only ports, image names and the Docker network.
+//! Runs the `sh` blocks of the tutorials in one shell, replacing only ports and image names.
 
 use super::project::{build_images, image_id, replace, repository};
 use crate::harness::ekiden::ekiden;
@@ -18,8 +18,7 @@ fn quickstart_runs_as_written() {
     let [api, registry] = free_ports();
     // Tags are looked up in their registry. Nothing listens on this one, so the local images are used.
     let image = format!("127.0.0.1:{registry}/notes");
-    let network = format!("ekiden-test-quickstart-{}", std::process::id());
-    let mut shell = Shell::new(api, format!("docker network rm {network}; docker rmi --no-prune {image}:1 {image}:2"));
+    let mut shell = Shell::new(api, format!("docker rmi --no-prune {image}:1 {image}:2"));
 
     let example = shell.scratch.path("examples/web-postgres");
     fs::create_dir(shell.scratch.path("examples")).expect("create a directory");
@@ -32,7 +31,6 @@ fn quickstart_runs_as_written() {
             ("image: notes", &format!("image: {image}")),
             ("postgres:17", &image_id("ekiden-test-postgres:1")),
             ("redis:7", &image_id("ekiden-test-redis:1")),
-            ("network: notes", &format!("network: {network}")),
         ],
     );
 

@@ -4,7 +4,7 @@
 use super::project::{Project, image_id, replace, repository};
 use super::writer::{WORDS, Writer, titles};
 use crate::harness::cluster::text;
-use crate::harness::process::{Scratch, run, stdout_of};
+use crate::harness::process::{Scratch, stdout_of};
 use crate::harness::{docker, eventually, seconds};
 use std::collections::BTreeSet;
 use std::fs;
@@ -25,10 +25,9 @@ const MIGRATIONS: [&str; 3] = [
 
 #[test]
 fn a_web_app_with_a_database_loses_no_rows() {
-    let network = Network(format!("ekiden-test-notes-{}", std::process::id()));
     let Some(project) = Project::start() else { return };
     build_versions();
-    let mut stack = Stack { project, network: &network.0 };
+    let mut stack = Stack { project };
 
     stack.deploy_with_a_secret();
     let writer = stack.writer(0);
@@ -42,15 +41,6 @@ fn a_web_app_with_a_database_loses_no_rows() {
 
     assert_eq!(stack.sql(DB, "SELECT count(*) FROM reports"), "0", "the nightly job ran outside its schedule");
     assert_eq!(stack.project.run("run /notes/report"), format!("{saved} notes, {} words", saved * WORDS));
-}
-
-/// A Docker network, which is removed after the cluster's containers.
-struct Network(String);
-
-impl Drop for Network {
-    fn drop(&mut self) {
-        run("sh", &["-c", "docker network rm \"$0\"", &self.0]);
-    }
 }
 
 fn tag(version: usize) -> String {
@@ -78,12 +68,11 @@ fn build_versions() {
     }
 }
 
-struct Stack<'a> {
+struct Stack {
     project: Project,
-    network: &'a str,
 }
 
-impl Stack<'_> {
+impl Stack {
     fn deploy_with_a_secret(&self) {
         let rejected = self.project.deploy(65, &self.file(1));
         assert!(rejected.err.contains("db-password"), "{rejected:?}");
@@ -197,8 +186,8 @@ impl Stack<'_> {
         writer.save_more(5);
         let containers = docker::running(self.project.dev.id());
         assert!(self.project.dev.terminate().success());
-        writer.save_more(5);
         self.project.dev.restart();
+        writer.save_more(5);
         self.project.dev.cluster().settled("/notes/web", 2);
         assert_eq!(docker::running(self.project.dev.id()), containers);
 
@@ -209,14 +198,13 @@ impl Stack<'_> {
         saved
     }
 
-    /// The example's app file with the test's images and network.
+    /// The example's app file with the test's images.
     fn file(&self, version: usize) -> String {
         let file = fs::read_to_string(repository(EXAMPLE).join("ekiden.yaml")).expect("the example has an app file");
         let changes = [
             ("image: notes:1", format!("image: {}", image(version))),
             ("postgres:17", image_id("ekiden-test-postgres:1")),
             ("redis:7", image_id("ekiden-test-redis:1")),
-            ("network: notes", format!("network: {}", self.network)),
             // The nightly job must not become due during the test.
             ("30 3 * * *", "30 3 29 2 *".to_owned()),
         ];

@@ -74,14 +74,14 @@ pub(crate) fn kill(container: &str) {
     stdout_of("docker", &["kill", &container_of(container)]);
 }
 
-/// Removes all containers of a cluster whose agents have stopped.
+/// Removes all containers and bridges of a cluster whose agents have stopped.
 pub(crate) fn remove_all(cluster: &str) {
     let filter = format!("label=ekiden.cluster={cluster}");
     // Docker may still be creating a container that an agent requested just before it stopped.
     let mut empty_looks = 0;
     for _ in 0..20 {
         if empty_looks == 3 {
-            return;
+            break;
         }
         let ids = run("docker", &["ps", "--all", "--quiet", "--filter", &filter]);
         let ids = String::from_utf8_lossy(&ids.stdout).into_owned();
@@ -93,6 +93,10 @@ pub(crate) fn remove_all(cluster: &str) {
             empty_looks = 0;
             run("docker", &[&["rm", "--force", "--volumes"], &ids[..]].concat());
         }
+    }
+    let networks = run("docker", &["network", "ls", "--quiet", "--filter", &filter]).stdout;
+    for network in String::from_utf8_lossy(&networks).lines() {
+        run("docker", &["network", "rm", network]);
     }
 }
 

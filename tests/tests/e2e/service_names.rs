@@ -1,0 +1,92 @@
+//! Service names on `ekiden dev`, through the gateway and through Docker aliases.
+
+use crate::harness::app::{with, with_image};
+use crate::harness::ekiden::run_cli;
+use crate::harness::process::run;
+use crate::harness::tools::skip;
+use crate::harness::{Cluster, Dev, Tool, docker, eventually, have, seconds, web};
+use serde_json::{Value, json};
+
+/// An app with a shell that publishes no port.
+fn private(id: &str, env: &Value) -> Value {
+    let mut app = with(with_image(web(id, 1), docker::image_with_shell()), json!({ "env": env }));
+    app["container"]["portMappings"][0]["labels"] = json!({ "EKIDEN_PUBLISH": "false" });
+    app
+}
+
+/// Requests `address` from inside an app's container. The demo app responds with its task id.
+fn call(cluster: &Cluster, from: &str, address: &str) -> Option<String> {
+    let container = docker::container_of(cluster.tasks(from)[0].instance());
+    let output = run("docker", &["exec", &container, "sh", "-c", &format!("wget -q -T 2 -O - http://{address}/")]);
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Retries while there is no response, and fails on one from another app.
+#[track_caller]
+fn assert_reaches(cluster: &Cluster, from: &str, address: &str, expect: &str) {
+    let response = eventually("the name leads to an app", seconds(30), || call(cluster, from, address).ok_or(address));
+    let task = format!("{}.", expect[1..].replace('/', "_"));
+    assert!(response.contains(&task), "{address} from {from} does not reach {expect}: {response}");
+}
+
+fn cli(cluster: &Cluster, command: &str) {
+    let done = run_cli(cluster, &command.split(' ').collect::<Vec<_>>());
+    assert_eq!(done.code, 0, "{command}: {done:?}");
+}
+
+/// Checks what both modes offer, and leaves the preview `/previews/pr-1` running without its database.
+fn check_names(cluster: &Cluster) {
+    const PREVIEW: &str = "/previews/pr-1/web";
+    cluster.deploy(&private("/shop/db", &json!({})));
+    cluster.deploy(&private("/shop/web", &json!({ "DB": "${service.db}" })));
+    cluster.deploy(&private("/prod/db", &json!({})));
+    for address in ["db:8080", "db.shop.ekiden.internal:8080", "$DB"] {
+        assert_reaches(cluster, "/shop/web", address, "/shop/db");
+    }
+    assert_reaches(cluster, "/shop/web", "db.prod.ekiden.internal:8080", "/prod/db");
+
+    cli(cluster, "preview up --pr 1 --base /shop --full --wait");
+    cli(cluster, "app restart /shop/db --wait");
+    for address in ["db:8080", "db.shop.ekiden.internal:8080", "$DB"] {
+        assert_reaches(cluster, PREVIEW, address, "/previews/pr-1/db");
+        assert_reaches(cluster, "/shop/web", address, "/shop/db");
+    }
+    assert_eq!(call(cluster, PREVIEW, "db.prod.ekiden.internal:8080"), None);
+
+    cli(cluster, "app scale /previews/pr-1/db 0 --yes --wait");
+    assert_eq!(call(cluster, PREVIEW, "db:8080"), None, "a stopped copy must not fall back to the base");
+}
+
+#[test]
+fn gateway_resolves_names_and_isolates_previews() {
+    let is_root = || run("iptables", &["-t", "nat", "-S"]).status.success() || skip("service addresses need root");
+    if !(have(&[Tool::Docker]) && is_root()) {
+        return;
+    }
+    let dev = Dev::start(&[]);
+    let cluster = &dev.cluster();
+    check_names(cluster);
+
+    let container = |app: &str| docker::container_of(cluster.tasks(app)[0].instance());
+    let inside = |app: &str, command: &str| {
+        let output = run("docker", &["exec", &container(app), "sh", "-c", command]);
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+    };
+    // wget prints `Connecting to NAME:PORT (ADDRESS:PORT)`.
+    let printed = inside("/shop/web", "wget -O /dev/null http://db.prod.ekiden.internal:8080/");
+    let service_address = printed.split(['(', ')']).nth(1).expect("wget prints the address");
+    let container_address = format!("{}:8080", inside("/prod/db", "hostname -i").trim());
+    for address in [service_address, &container_address] {
+        assert_reaches(cluster, "/shop/web", address, "/prod/db");
+        assert_eq!(call(cluster, "/previews/pr-1/web", address), None, "{address}");
+    }
+    assert_eq!(call(cluster, "/shop/web", "web.pr-1.previews.ekiden.internal:8080"), None);
+}
+
+#[test]
+fn docker_aliases_provide_the_same_names() {
+    if have(&[Tool::Docker]) {
+        let dev = Dev::start(&["--docker-aliases"]);
+        check_names(&dev.cluster());
+    }
+}
