@@ -16,6 +16,7 @@ mod data;
 mod databases;
 mod dependencies;
 mod deploys;
+mod dev_gateway;
 mod discovery;
 mod docker_conformance;
 mod draining;
