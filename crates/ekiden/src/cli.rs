@@ -1,9 +1,10 @@
-//! The top-level command line: the three daemons and the client commands.
+//! The top-level command line: the daemons and the client commands.
 
 mod help;
 
 use crate::bootstrap::{AgentCommand, ServerCommand};
-use crate::config::{AgentArgs, DevArgs, ServerArgs};
+use crate::config::{AgentArgs, DevArgs, GatewayArgs, ServerArgs};
+use crate::gateway::GatewayCommand;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{ArgAction, CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
@@ -68,6 +69,9 @@ pub(crate) enum Command {
     /// Run a node agent
     #[command(display_order = 3)]
     Agent(Agent),
+    /// Run a node's gateway, which routes traffic to apps
+    #[command(display_order = 4)]
+    Gateway(Box<Gateway>),
     #[command(flatten)]
     Client(ctl::CliCommand),
 }
@@ -99,6 +103,16 @@ pub(crate) struct Agent {
     pub(crate) subcommand: Option<AgentCommand>,
     #[command(flatten)]
     pub(crate) args: AgentArgs,
+}
+
+/// Runs a gateway unless a subcommand is given.
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct Gateway {
+    #[command(subcommand)]
+    pub(crate) subcommand: Option<GatewayCommand>,
+    #[command(flatten)]
+    pub(crate) args: GatewayArgs,
 }
 
 /// Prints help, the version or a usage error, and returns the exit code.

@@ -1,10 +1,14 @@
-//! `ekiden dev`: a server and an agent in one process, for development.
+//! `ekiden dev`: a server, an agent and a gateway in one process, for development.
 
+mod gateway;
+
+use self::gateway::{Embedded, Listeners};
 use crate::bootstrap;
 use crate::config::{DevArgs, DevConfig, LogConfig, Violations};
 use crate::leftovers::{self, TEMPORARY_PREFIX, shell_word};
 use crate::process::print_stderr;
 use crate::server::{self, Server};
+use ::gateway::Edge;
 use anyhow::Context;
 use api::shared::logging::Logging;
 use api::transport::origin::AllowedHosts;
@@ -50,6 +54,7 @@ pub(crate) async fn run(
     let registry = server::registry()?;
     let http = server::listen(config.listen).await?;
     let link = server::listen(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await?;
+    let listeners = config.gateway.map(Listeners::bind).transpose()?;
     let listen = http.local_addr().context("cannot get the API's listen address")?;
     let link_address = link.local_addr().context("cannot get the RPC listen address")?;
     let data_dir = match &config.data_dir {
@@ -89,18 +94,35 @@ pub(crate) async fn run(
         exec: listen.ip().is_loopback(),
         ..config.allowed.into_agent()
     };
-    let agent = agent.check().context("invalid agent configuration")?;
+    let mut agent = agent.check().context("invalid agent configuration")?;
 
-    let mut welcome = welcome(listen, &data_dir);
+    let mut warnings = listeners.as_ref().map(|it| it.warnings.clone()).unwrap_or_default();
     if config.data_dir.is_none() {
-        welcome += &leftovers::report(&agent.docker_host).await;
-        welcome += TEMPORARY_WARNING;
+        warnings += &leftovers::report(&agent.docker_host).await;
+        warnings += TEMPORARY_WARNING;
     }
 
     let (known_member, known_agent) = identities(&member, &agent.data_dir).context("cannot create certificates")?;
     let server = Server::start(member, known_member, link, &registry)?;
     let agent_shutdown = CancellationToken::new();
-    let agent = tokio::spawn(agent::run(agent, known_agent, registry.clone(), agent_shutdown.clone()));
+    let edge = listeners.as_ref().map(|it| it.edge);
+    let embedded = match listeners {
+        Some(it) => Box::pin(Embedded::start(it, data_dir.join("gateway"), &agent.docker_host, &registry)).await,
+        None => None,
+    };
+    if let Some(embedded) = &embedded {
+        agent.gateway_socket = embedded.agent_socket();
+    }
+    let welcome = welcome(listen, edge.filter(|_| embedded.is_some()), &data_dir) + &warnings;
+    let (control, node_registry, stop) = (server.control.clone(), registry.clone(), agent_shutdown.clone());
+    let agent = tokio::spawn(async move {
+        let running = Box::pin(agent::run(agent.clone(), known_agent.clone(), node_registry, stop.clone()));
+        let Some(embedded) = embedded else {
+            stop.run_until_cancelled(gateway::unregister(&control, agent.name.clone())).await;
+            return running.await;
+        };
+        Box::pin(embedded.run_with(running, (&agent, &known_agent), &control, stop)).await
+    });
     let greeting = tokio::spawn(print_when_ready(server.control.clone(), welcome));
     let control = server.control.clone();
     let api = api::Config {
@@ -163,18 +185,38 @@ fn create_temp_dir() -> anyhow::Result<PathBuf> {
     Ok(dir)
 }
 
-fn welcome(listen: SocketAddr, data_dir: &Path) -> String {
+fn welcome(listen: SocketAddr, edge: Option<Edge>, data_dir: &Path) -> String {
     let url = format!("http://{listen}");
     let option = if url == "http://127.0.0.1:8080" { String::new() } else { format!(" --url {url}") };
+    let gateway = edge.map(|it| gateway_lines(it, data_dir)).unwrap_or_default();
     format!(
         "\n\
          Ekiden is running at {url}\n  \
-         web UI        {url}/\n  \
+         web UI        {url}/\n{gateway}  \
          data          {}\n  \
          deploy        ekiden init web --image nginx --port 80 && ekiden{option} deploy --wait\n  \
          list apps     ekiden{option} app list\n  \
          Marathon API  curl {url}/v2/apps\n  \
          stop          Ctrl-C; containers keep running\n\n",
         data_dir.display()
+    )
+}
+
+/// Describes where routes are served. Browsers and curl resolve every name under `localhost` to the loopback address.
+fn gateway_lines(edge: Edge, data_dir: &Path) -> String {
+    let url = |scheme: &str, address: SocketAddr| {
+        if address.ip() == Ipv4Addr::LOCALHOST || address.ip().is_unspecified() {
+            format!("{scheme}://NAME.localhost:{}", address.port())
+        } else {
+            format!("{scheme}://{address}")
+        }
+    };
+    format!(
+        "  gateway       {} and {}\n  \
+         add a route   put `ingress: {{ host: NAME.localhost }}` in an app file\n  \
+         local CA      {} (for curl --cacert)\n",
+        url("https", edge.https),
+        url("http", edge.http),
+        data_dir.join(LOCAL_CA_DIR).join(acme::LOCAL_CA_FILE).display()
     )
 }

@@ -1,9 +1,9 @@
-//! The `ekiden` binary: server, agent and CLI.
+//! The `ekiden` binary: server, agent, gateway and CLI.
 //!
-//! [`main`] dispatches the commands, and `config` parses and validates their settings. `dev`, `server` and `agent`
-//! start and stop the daemons. `bootstrap` creates and joins clusters, `restore` restores one from a snapshot, `ca`
-//! manages the CA, and `certificate` renews the API's certificate. `enrollment` gets the first certificate of a process
-//! that starts without `init` or `join`.
+//! [`main`] dispatches the commands, and `config` parses and validates their settings. `dev`, `server`, `agent` and
+//! `gateway` start and stop the daemons. `bootstrap` creates and joins clusters, `restore` restores one from a
+//! snapshot, `ca` manages the CA, and `certificate` renews the API's certificate. `enrollment` gets the first
+//! certificate of a process that starts without `init` or `join`.
 
 mod agent;
 mod bootstrap;
@@ -16,6 +16,7 @@ mod config;
 mod dev;
 mod enrollment;
 mod files;
+mod gateway;
 mod leftovers;
 mod logs;
 mod panics;
@@ -26,7 +27,7 @@ mod stale_registrations;
 mod ui;
 
 use clap::CommandFactory;
-use cli::{Agent, Cli, Command, Server, ServerSubcommand};
+use cli::{Agent, Cli, Command, Gateway, Server, ServerSubcommand};
 use mimalloc::MiMalloc;
 use std::process::ExitCode;
 
@@ -53,6 +54,12 @@ fn main() -> ExitCode {
         Command::Agent(Agent { args, .. }) => {
             process::daemon(|| agent::prepare(args), |config, _, shutdown| agent::run(config, shutdown))
         }
+        Command::Gateway(it) => match *it {
+            Gateway { subcommand: Some(it), .. } => process::run_local(gateway::command(it)),
+            Gateway { args, .. } => {
+                process::daemon(|| args.check(), |config, _, shutdown| gateway::run(config, shutdown))
+            }
+        },
         Command::Client(it) => client(it),
     }
 }

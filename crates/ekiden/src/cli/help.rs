@@ -11,9 +11,9 @@ use std::fmt::Write as _;
 const HEADINGS: [(&str, &[&str]); 5] = [
     ("Deploy", &["init", "plan", "deploy", "rollback", "release", "preview"]),
     ("Inspect", &["status", "logs", "explain", "exec"]),
-    ("Manage", &["app", "deployment", "secret"]),
+    ("Manage", &["app", "deployment", "route", "secret"]),
     ("Administer", &["node", "cluster", "auth", "context"]),
-    ("Run", &["dev", "server", "agent"]),
+    ("Run", &["dev", "server", "agent", "gateway"]),
 ];
 
 /// The heading in `ekiden help --all` for the remaining commands.
@@ -38,7 +38,7 @@ pub(super) fn concise(program: Command) -> Command {
         .mut_args(|it| if it.is_global_set() && it.get_id() != "help" { it.hide(true) } else { it })
         .mut_subcommands(|it| match it.get_name() {
             // The daemons and the commands that work on their data directories ignore the global options.
-            "dev" | "agent" => it,
+            "dev" | "agent" | "gateway" => it,
             "server" => it.mut_subcommands(|it| {
                 if <ctl::ServerAdmin as clap::Subcommand>::has_subcommand(it.get_name()) {
                     mention_global_options(it)

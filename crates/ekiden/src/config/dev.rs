@@ -14,6 +14,15 @@ pub(crate) struct DevArgs {
     /// The listen address of the HTTP API
     #[arg(long, env = "EKIDEN_LISTEN", default_value = "127.0.0.1:8080", value_name = "IP:PORT")]
     pub(crate) listen: String,
+    /// The gateway's HTTP address [default: 127.0.0.1:8000, or a free port if that is taken]
+    #[arg(long, env = "EKIDEN_GATEWAY_LISTEN", value_name = "IP:PORT")]
+    pub(crate) gateway_listen: Option<String>,
+    /// The gateway's HTTPS address [default: 127.0.0.1:8443, or a free port if that is taken]
+    #[arg(long, env = "EKIDEN_GATEWAY_TLS_LISTEN", value_name = "IP:PORT")]
+    pub(crate) gateway_tls_listen: Option<String>,
+    /// Run without a gateway, so that apps get no routes or service names
+    #[arg(long, env = "EKIDEN_NO_GATEWAY", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
+    pub(crate) no_gateway: bool,
     /// Keep apps and volumes in this directory across restarts [default: a new temporary directory]
     #[arg(long, env = "EKIDEN_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
@@ -83,6 +92,8 @@ pub(crate) struct DevArgs {
 #[derive(Clone, Debug)]
 pub(crate) struct DevConfig {
     pub(crate) listen: SocketAddr,
+    /// `None` disables the gateway.
+    pub(crate) gateway: Option<DevGateway>,
     /// Defaults to a new temporary directory.
     pub(crate) data_dir: Option<PathBuf>,
     pub(crate) consul: Option<String>,
@@ -95,6 +106,13 @@ pub(crate) struct DevConfig {
     pub(crate) event_callbacks: Vec<String>,
     pub(crate) allowed_hosts: Vec<String>,
     pub(crate) insecure: bool,
+}
+
+/// The gateway's public addresses, if the user chose them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DevGateway {
+    pub(crate) http: Option<SocketAddr>,
+    pub(crate) https: Option<SocketAddr>,
 }
 
 /// The host resources that apps may use, as in `agent.toml`.
@@ -112,6 +130,9 @@ impl DevArgs {
         let mut violations = Violations::default();
         check_environment(&mut violations);
         let listen = address("listen", &self.listen, &mut violations);
+        let http = self.gateway_listen.map(|it| address("gateway_listen", &it, &mut violations));
+        let https = self.gateway_tls_listen.map(|it| address("gateway_tls_listen", &it, &mut violations));
+        let gateway = (!self.no_gateway).then_some(DevGateway { http, https });
         if let Some(consul) = self.consul.as_ref().filter(|it| !it.starts_with("http://")) {
             violations.add(
                 "consul",
@@ -148,7 +169,9 @@ impl DevArgs {
             attributes,
             fetch,
         };
-        let settings = self.settings.check(&mut violations);
+        let preview_domain = gateway.map(|_| "localhost".to_owned());
+        let defaults = SettingsArgs { preview_domain, ..SettingsArgs::default() };
+        let settings = self.settings.or(defaults).check(&mut violations);
         let (data_dir, consul, insecure) = (self.data_dir, self.consul, self.insecure);
         // Report errors in the agent's settings before anything starts.
         let agent = agent::Args { servers: vec!["127.0.0.1:1".to_owned()], ..allowed.clone().into_agent() };
@@ -158,6 +181,7 @@ impl DevArgs {
         let config = DevConfig {
             acme: self.acme.check(&mut violations),
             listen,
+            gateway,
             data_dir,
             consul,
             docker,
@@ -230,6 +254,7 @@ mod tests {
             ("--volumes-allowed srv", "volumes_allowed"),
             ("--parameters-allowed volume", "parameters_allowed"),
             ("--fetch-allowed-networks far", "fetch.allowed_networks"),
+            ("--gateway-listen 8000", "gateway_listen"),
             ("--attribute rack", "attribute"),
             ("--service-ports 5-1", "settings.service_ports"),
             ("--role *", "settings.roles"),

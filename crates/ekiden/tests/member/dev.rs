@@ -32,6 +32,7 @@ fn output_of_dev(dir: &Path, args: &[&str], last: &str) -> String {
     let (log, docker) = (dir.join("log"), format!("unix://{}/docker.sock", dir.display()));
     let mut dev = Command::new(env!("CARGO_BIN_EXE_ekiden"));
     dev.args(["dev", "--listen", &free_address().to_string(), "--docker", &docker]).args(args).env("TMPDIR", dir);
+    dev.args(["--gateway-listen", "127.0.0.1:0", "--gateway-tls-listen", "127.0.0.1:0"]);
     let _dev = Daemon(dev.stdin(Stdio::null()).stderr(File::create(&log).unwrap()).spawn().unwrap());
     eventually("the start-up message", || {
         let text = fs::read_to_string(&log).unwrap();

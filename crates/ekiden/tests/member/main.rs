@@ -5,6 +5,7 @@ mod browser;
 mod connection_limits;
 mod dev;
 mod enrollment;
+mod gateway;
 mod released;
 mod shell;
 
