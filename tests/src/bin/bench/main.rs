@@ -4,8 +4,8 @@
 //! bench [--quick] [SECTION...]
 //! ```
 //!
-//! The sections are `plan`, `containers`, `commands`, `api`, `groups`, `events`, `agents`, `data`, `logs` and
-//! `secured`; the default is all. `--quick` is a one-minute smoke test that writes nothing.
+//! The sections are `plan`, `containers`, `commands`, `api`, `groups`, `events`, `agents`, `data`, `logs`,
+//! `secured` and `gateway`; the default is all. `--quick` is a one-minute smoke test that writes nothing.
 
 mod agents;
 mod api;
@@ -16,6 +16,7 @@ mod docker;
 mod etcd;
 mod events;
 mod fleet;
+mod gateway;
 mod groups;
 mod host;
 mod http;
@@ -36,7 +37,7 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The sections, in document order.
-const SECTIONS: [(&str, &str); 10] = [
+const SECTIONS: [(&str, &str); 11] = [
     ("plan", PLAN_TITLE),
     ("containers", containers::TITLE),
     ("commands", commands::TITLE),
@@ -47,6 +48,7 @@ const SECTIONS: [(&str, &str); 10] = [
     ("data", data::TITLE),
     ("logs", logs::TITLE),
     ("secured", secured::TITLE),
+    ("gateway", gateway::TITLE),
 ];
 
 const PLAN_TITLE: &str = "Scheduler throughput on one core";
@@ -134,14 +136,14 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
     if let Some(unknown) = wanted.iter().find(|it| SECTIONS.iter().all(|(name, _)| name != it)) {
         bail!(
             "unknown section {unknown}; expected one of: plan containers commands api groups events agents data \
-                 logs secured"
+                 logs secured gateway"
         );
     }
     let scratch = Scratch::take()?;
     let scale = if quick { &QUICK } else { &FULL };
     let document = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/benchmarks.md");
-    let disk = scratch.fresh("disk")?;
-    let head = host::head(&disk);
+    // A partial run changes only its own sections.
+    let head = if wanted.is_empty() { Some(host::head(&scratch.fresh("disk")?)) } else { None };
     let titles = SECTIONS.map(|(_, title)| title);
     let mut summary = String::new();
     for (name, title) in SECTIONS {
@@ -168,11 +170,14 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
             "data" => data::run(&mut table, &scratch, scale).await?,
             "logs" => logs::run(&mut table, &scratch, scale).await?,
             "secured" => secured::run(&mut table, &scratch, scale).await?,
+            "gateway" => gateway::run(&mut table, &scratch, quick)?,
             _ => api::run(&mut table, &scratch, scale).await?,
         }
         summary.push_str(&table.summary());
-        if !quick {
-            table.write(&document, &head, &when, &titles)?;
+        match &head {
+            _ if quick => {}
+            Some(head) => table.write(&document, head, &when, &titles)?,
+            None => table.update(&document, &when)?,
         }
     }
     println!("{summary}");

@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result, bail};
 use std::fs::File;
+use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -18,18 +19,31 @@ impl Process {
     ///
     /// If the benchmark is killed, the kernel terminates the child.
     pub(crate) fn start(command: &[&str], envs: &[(&str, &str)], log: &Path) -> Result<Self> {
+        Self::spawn(command, envs, Stdio::null(), log)
+    }
+
+    /// Like [`Process::start`], for a process that receives [`Process::send_line`].
+    pub(crate) fn start_with_input(command: &[&str], log: &Path) -> Result<Self> {
+        Self::spawn(command, &[], Stdio::piped(), log)
+    }
+
+    fn spawn(command: &[&str], envs: &[(&str, &str)], input: Stdio, log: &Path) -> Result<Self> {
         let out = File::create(log).with_context(|| log.display().to_string())?;
         let child = Command::new("setpriv")
             .args(["--pdeathsig", "TERM"])
             .args(command)
             .envs(envs.iter().copied())
-            .stdin(Stdio::null())
+            .stdin(input)
             .stdout(out.try_clone()?)
             .stderr(out)
             .process_group(0)
             .spawn()
             .with_context(|| format!("cannot start {}", command.join(" ")))?;
         Ok(Self { child, log: log.to_owned() })
+    }
+
+    pub(crate) fn send_line(&mut self, line: &str) -> Result<()> {
+        Ok(writeln!(self.child.stdin.as_mut().context("the process has no input")?, "{line}")?)
     }
 
     pub(crate) fn id(&self) -> u32 {

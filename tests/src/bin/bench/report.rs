@@ -132,6 +132,19 @@ impl Table {
         }
         std::fs::write(path, text)
     }
+
+    /// Replaces or appends the measured sections, and leaves the rest of the file as it is.
+    pub(crate) fn update(&self, path: &Path, when: &str) -> std::io::Result<()> {
+        let mut text = std::fs::read_to_string(path)?;
+        for (title, section) in self.markdown(when) {
+            let section = format!("{}\n", section.trim_end());
+            text = match existing_section(&text, title) {
+                Some(old) => text.replacen(&old, &section, 1),
+                None => format!("{text}\n{section}"),
+            };
+        }
+        std::fs::write(path, text)
+    }
 }
 
 impl Section {
@@ -152,6 +165,6 @@ impl Section {
 fn existing_section(document: &str, title: &str) -> Option<String> {
     let start = document.find(&format!("## {title}\n"))?;
     let rest = &document[start..];
-    let end = rest[3..].find("\n## ").map_or(rest.len(), |it| it + 4);
+    let end = rest[3..].find("\n## ").map_or(rest.len(), |it| it + 3);
     Some(rest[..end].to_owned())
 }

@@ -1,7 +1,7 @@
 //! A cluster in which every host runs a server, an agent and an edge gateway.
 
 use crate::harness::cluster::{Task, text};
-use crate::harness::ekiden::{ekiden, run_cli_in};
+use crate::harness::ekiden::run_cli_in;
 use crate::harness::process::{Scratch, stdout_of};
 use crate::harness::{Cluster, Tool, eventually, seconds};
 use crate::lab::{Lab, N, address, lab_command};
@@ -53,7 +53,7 @@ impl Hosts {
         }
         hosts.cli("secret set lab/certificate --file bundle.pem");
         eventually("all gateways are registered", seconds(60), || {
-            let listed = hosts.api().get("/v3/routes");
+            let listed = hosts.api().get("/v3/gateways");
             let count = listed["gateways"].as_array().map_or(0, Vec::len);
             if count as u64 == N { Ok(()) } else { Err(listed) }
         });

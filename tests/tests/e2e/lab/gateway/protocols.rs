@@ -94,7 +94,9 @@ fn websocket_and_grpc_work_across_nodes() {
     let direct = autobahn(&hosts, edge, "direct", &format!("ws://{}", task.address()));
     let proxied = autobahn(&hosts, edge, "gateway", "ws://socket.lab.test");
     let mut counts = BTreeMap::new();
-    proxied.values().for_each(|it| *counts.entry(it).or_insert(0) += 1);
+    for verdict in proxied.values() {
+        *counts.entry(verdict).or_insert(0) += 1;
+    }
     print_measurement("Autobahn", format!("{} cases through the gateway: {counts:?}", proxied.len()));
     assert!(direct.values().any(|it| it == "OK/OK"), "{direct:?}");
     let differences: Vec<_> =
