@@ -3,7 +3,7 @@
 use crate::blocking::Outgoing;
 use crate::credentials::{Credentials, Validity, subject_name};
 use crate::stream::Stream;
-use crate::subject::Subject;
+use crate::subject::{Role, Subject};
 use crate::{Error, files, tls, tls_errors};
 use rustls::{ClientConfig, ServerConfig};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +12,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::SystemTime;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
@@ -148,6 +149,37 @@ impl Identity {
     pub async fn accept(&self, stream: TcpStream) -> io::Result<Stream> {
         let server = Arc::clone(&self.current().server);
         Ok(Stream(TlsAcceptor::from(server).accept(stream).await?.into()))
+    }
+
+    /// Verifies that `stream` leads to this cluster's agent `agent`, and waits until that has
+    /// [accepted](Identity::accept_agent) this identity.
+    pub async fn connect_agent(&self, stream: TcpStream, agent: u64) -> io::Result<Stream> {
+        let mut stream = tls::connect_agent(Arc::clone(&self.current().client), stream, agent).await?;
+        match stream.read(&mut [0]).await? {
+            0 => Err(io::Error::new(io::ErrorKind::PermissionDenied, "the peer does not know this node")),
+            _ => Ok(stream),
+        }
+    }
+
+    /// Accepts a connection from an agent of this cluster for which `is_known` holds, and returns that agent's ID.
+    pub async fn accept_agent(
+        &self,
+        stream: TcpStream,
+        is_known: impl FnOnce(u64) -> bool,
+    ) -> io::Result<(Stream, u64)> {
+        let mut stream = self.accept(stream).await?;
+        let role = stream.subject().filter(|it| it.cluster == self.subject().cluster).map(|it| it.role);
+        let agent = role.and_then(|it| if let Role::Agent(id) = it { Some(id) } else { None });
+        let Some(agent) = agent.filter(|it| is_known(*it)) else {
+            return Err(io::Error::new(
+                io::ErrorKind::PermissionDenied,
+                "the peer is not a known agent of this cluster",
+            ));
+        };
+        // A TLS 1.3 client finishes its handshake first. This byte tells it that what it sends will be read.
+        stream.write_all(&[1]).await?;
+        stream.flush().await?;
+        Ok((stream, agent))
     }
 
     /// Explains a connection error, if a certificate caused it.

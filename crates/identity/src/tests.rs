@@ -46,6 +46,32 @@ async fn accepts_valid_certificate_of_same_cluster() {
     }
 }
 
+#[tokio::test]
+async fn agents_connect_only_to_the_expected_agent_and_accept_only_known_ones() {
+    let (authority, now) = (Ca::generate("test", SystemTime::now()).unwrap(), SystemTime::now());
+    let agent = |id| identity(&authority, Role::Agent(id), now);
+    let of_other_cluster = |id| {
+        let subject = Subject { cluster: "other".to_owned(), ..subject(Role::Agent(id)) };
+        Identity::new(authority.issue_credentials(&subject, now).unwrap()).unwrap()
+    };
+    let server = |id| identity(&authority, Role::Member(id), now);
+    // The client expects agent 2, which knows only agent 1.
+    let connect = async |client: Identity, listening: Identity| {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = tokio::net::TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let accepting = async { listening.accept_agent(listener.accept().await?.0, |it| it == 1).await };
+        let (connected, accepted) = tokio::join!(client.connect_agent(stream, 2), accepting);
+        (connected.is_ok(), accepted.ok().map(|it| it.1))
+    };
+    assert_eq!(connect(agent(1), agent(2)).await, (true, Some(1)));
+    for wrong in [agent(3), server(2), of_other_cluster(2)] {
+        assert_eq!(connect(agent(1), wrong).await, (false, None));
+    }
+    for unknown in [agent(3), server(1), of_other_cluster(1)] {
+        assert_eq!(connect(unknown, agent(2)).await, (false, None));
+    }
+}
+
 #[test]
 fn https_certificate_is_not_valid_for_rpc() {
     let authority = Ca::generate("test", SystemTime::now()).unwrap();

@@ -1,7 +1,8 @@
 //! Peer verification: mutual TLS 1.3 without host names.
 //!
-//! The client puts the expected server, or "any", where TLS has the host name. Session resumption is off, so every
-//! connection presents currently valid certificates and the server never writes data that the client does not read.
+//! The client puts the expected server or agent, or "any" server, where TLS has the host name. Session resumption is
+//! off, so every connection presents currently valid certificates and the server never writes data that the client
+//! does not read.
 
 use crate::credentials::{Credentials, fingerprint};
 use crate::stream::Stream;
@@ -18,7 +19,7 @@ use rustls::{
 };
 use std::io;
 use std::sync::Arc;
-use tokio::net::lookup_host;
+use tokio::net::{TcpStream, lookup_host};
 use tokio_rustls::TlsConnector;
 
 /// The peer has a valid certificate but is not the expected server.
@@ -90,6 +91,15 @@ pub(crate) async fn connect(config: Arc<ClientConfig>, address: &str, member: Op
     let addresses: Vec<_> = lookup_host(address).await?.collect();
     let stream = tcp::connect_staggered(&addresses).await?;
     Ok(Stream(TlsConnector::from(config).connect(expected_name(member), stream).await?.into()))
+}
+
+/// Performs the handshake on `stream`, expecting the agent with this ID.
+pub(crate) async fn connect_agent(config: Arc<ClientConfig>, stream: TcpStream, agent: u64) -> io::Result<Stream> {
+    Ok(Stream(TlsConnector::from(config).connect(agent_name(agent), stream).await?.into()))
+}
+
+fn agent_name(agent: u64) -> ServerName<'static> {
+    ServerName::try_from(format!("{agent:016x}.agent")).expect("two short labels form a valid DNS name")
 }
 
 /// Encodes the expected server as a TLS server name.
@@ -171,16 +181,16 @@ impl ServerCertVerifier for ServerVerifier {
                 cluster.is_none_or(|cluster| *cluster == it.cluster)
                     && [expected_name(None), expected_name(Some(id))].contains(&server_name.to_owned())
             }
-            Role::Agent(_) => false,
+            Role::Agent(id) => cluster == Some(&it.cluster) && agent_name(id) == server_name.to_owned(),
         });
         if is_meant {
             return Ok(ServerCertVerified::assertion());
         }
         let name = server_name.to_str();
-        let meant = name.strip_suffix(".member").map_or("a server".to_owned(), |id| match id {
-            "any" => "a server".to_owned(),
-            id => format!("member {id}"),
-        });
+        let meant = match name.split_once('.') {
+            Some(("any", _)) | None => "a server".to_owned(),
+            Some((id, role)) => format!("{role} {id}"),
+        };
         Err(CertificateError::Other(OtherError(Arc::new(UnexpectedPeer { found, expected_name: meant }))).into())
     }
 
