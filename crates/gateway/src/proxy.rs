@@ -1,0 +1,181 @@
+//! The gateway's data plane: accepts connections, routes them and forwards them to instances.
+//!
+//! Each worker thread has a single-threaded runtime and its own connection pool. Workers read an immutable view of the
+//! table, which an update replaces without touching any open connection.
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | `inbound` | listeners, handshakes, HTTP connections and requests |
+//! | `outbound` | connection pools, retries and request bodies |
+//! | `view`, `router`, `certificates` | the table in the form that workers need |
+//! | `balance`, `load`, `node` | choosing instances, ejecting and draining them, and noticing lost nodes |
+//! | `call`, `headers` | what is sent to apps and other gateways |
+//! | `relay`, `websocket` | plain TCP and upgraded connections |
+//! | `stats`, `metrics`, `access_log` | observability |
+
+mod access_log;
+mod activity;
+mod balance;
+mod call;
+mod certificates;
+mod config;
+mod headers;
+mod inbound;
+mod load;
+mod metrics;
+mod node;
+mod outbound;
+mod relay;
+mod router;
+mod shared;
+mod signal;
+mod socket;
+mod stats;
+mod view;
+mod websocket;
+mod worker;
+
+pub use config::{AccessLog, Limits, Listener, ProxyConfig};
+
+use access_log::Logger;
+use certificates::Certificates;
+use identity::Identity;
+use inbound::accept::{Arrival, Workers};
+use metrics::Metrics;
+use model::gateway::{LocalInstance, Table, TableUpdate, Traffic};
+use model::{AppId, InstanceId, NodeId};
+use shared::{Connections, Shared};
+use signal::Flag;
+use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fmt, io};
+use view::ViewBuilder;
+
+/// A running proxy. Its methods may be called from any thread, and changes apply before they return.
+///
+/// Clones share the proxy. Dropping the last one closes all connections.
+#[derive(Clone)]
+pub struct Proxy {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    shared: Arc<Shared>,
+    workers: Workers,
+    certificates: Arc<Certificates>,
+    builder: Mutex<ViewBuilder>,
+}
+
+impl Proxy {
+    /// Starts the worker threads and registers the metrics.
+    pub fn start(mut config: ProxyConfig, registry: &prometheus::Registry) -> io::Result<Self> {
+        config.workers = config.workers.max(1);
+        let (builder, view) = (ViewBuilder::default(), Arc::default());
+        let metrics = Metrics::register(registry, Arc::clone(&view)).map_err(io::Error::other)?;
+        let certificates = Certificates::new().map_err(io::Error::other)?;
+        let shared = Arc::new(Shared {
+            view,
+            view_changed: tokio::sync::Notify::new(),
+            identity: Arc::clone(&builder.identity),
+            tls: Arc::new(Arc::clone(&certificates).server_config().map_err(io::Error::other)?).into(),
+            logger: Logger::start(&config.access_log, metrics.dropped_log_entries.clone())?,
+            metrics,
+            connections: Connections::new(config.workers),
+            stopping: Flag::default(),
+            going_away: Flag::default(),
+            stopped: Flag::default(),
+            config,
+        });
+        let workers = Workers::start(&shared)?;
+        Ok(Self { inner: Arc::new(Inner { shared, workers, certificates, builder: Mutex::new(builder) }) })
+    }
+
+    /// Applies changes to the table. `table` already includes them.
+    pub fn update(&self, table: &Table, changes: &TableUpdate) {
+        self.change(|builder| {
+            self.inner.certificates.update(changes);
+            builder.update(table, changes);
+        });
+    }
+
+    /// Replaces the list of instances on this node.
+    pub fn set_local(&self, instances: Vec<LocalInstance>) {
+        self.change(|builder| builder.set_local(instances));
+    }
+
+    /// Sets this node's name, and the credentials for connections to and from other gateways.
+    pub fn set_identity(&self, node: NodeId, identity: Identity) {
+        self.change(|builder| builder.set_identity(node, identity));
+    }
+
+    /// Accepts connections on `socket`, instead of any earlier socket of this kind.
+    pub fn listen(&self, kind: Listener, socket: TcpListener) {
+        self.inner.workers.listen(kind, Some(socket));
+    }
+
+    /// Closes a listener shortly after returning. Its open connections continue.
+    pub fn close(&self, kind: Listener) {
+        self.inner.workers.listen(kind, None);
+    }
+
+    /// Serves a connection to `port` of the service address of `target`. Closes it if `caller` may not call that app.
+    pub fn forward(&self, stream: TcpStream, caller: Option<AppId>, target: AppId, port: u16) {
+        self.inner.workers.serve(stream, Arrival::Service { caller, target, port });
+    }
+
+    /// Waits until a local instance has no active request, or for `timeout`. It receives nothing afterwards.
+    ///
+    /// Meanwhile it receives only what no other instance can take, and its WebSockets are closed with code 1001.
+    pub async fn drain(&self, instance: InstanceId, timeout: Duration) {
+        let load = self.builder().load(instance);
+        load.drain(timeout).await;
+    }
+
+    /// Returns the traffic since the previous call, for the routes that had any.
+    pub fn take_traffic(&self) -> Vec<Traffic> {
+        self.inner.shared.view.load_full().targets().filter_map(|it| it.stats.take(&it.app.id, &it.name)).collect()
+    }
+
+    /// Stops accepting, and returns when all connections have ended or after `timeout`.
+    ///
+    /// HTTP/1 connections close after their next response. Busy HTTP/2 connections and WebSockets are told to reconnect
+    /// only in the last quarter of `timeout`, and at most 30 s before its end.
+    pub async fn shutdown(&self, timeout: Duration) {
+        let shared = &self.inner.shared;
+        // A client that is told to reconnect must not reach this process again.
+        self.inner.workers.stop_accepting().await;
+        shared.stopping.set();
+        let last_part = (timeout / 4).min(Duration::from_secs(30));
+        let _ = tokio::time::timeout(timeout.saturating_sub(last_part), shared.connections.wait_closed()).await;
+        shared.going_away.set();
+        let _ = tokio::time::timeout(last_part, shared.connections.wait_closed()).await;
+        shared.stopped.set();
+        if let Some(logger) = &shared.logger {
+            logger.flush().await;
+        }
+    }
+
+    fn builder(&self) -> MutexGuard<'_, ViewBuilder> {
+        self.inner.builder.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn change(&self, change: impl FnOnce(&mut ViewBuilder)) {
+        let mut builder = self.builder();
+        change(&mut builder);
+        self.inner.shared.view.store(Arc::new(builder.view.clone()));
+        self.inner.shared.view_changed.notify_waiters();
+    }
+}
+
+impl fmt::Debug for Proxy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Proxy").field("config", &self.inner.shared.config).finish_non_exhaustive()
+    }
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        self.shared.stopped.set();
+    }
+}

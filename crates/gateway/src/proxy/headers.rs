@@ -1,0 +1,353 @@
+//! Rewrites the headers of requests and responses.
+
+use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, FORWARDED, HOST, TRANSFER_ENCODING, UPGRADE};
+use http::request::Parts;
+use http::{HeaderMap, HeaderName, HeaderValue, Uri, Version};
+use ipnet::IpNet;
+use std::borrow::Cow;
+use std::net::IpAddr;
+
+const INTERNAL_NAME: &str = "x-ekiden-gateway";
+
+/// Carries calls and reports between gateways. Neither clients nor apps can send or see it.
+pub(crate) static INTERNAL: HeaderName = HeaderName::from_static(INTERNAL_NAME);
+pub(crate) static REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+pub(crate) static FORWARDED_PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
+static FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
+static FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
+static FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
+static FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+static REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
+
+const STICKY_COOKIE: &str = "ekiden_sticky=";
+
+/// The other end of a public connection.
+pub(crate) struct Remote {
+    pub(crate) ip: IpAddr,
+    /// `ip` as text.
+    text: HeaderValue,
+    pub(crate) is_trusted: bool,
+    is_tls: bool,
+}
+
+/// A valid `Host` header.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Host<'a> {
+    /// The name in lowercase, without a final dot.
+    pub(crate) name: Cow<'a, str>,
+    port: Option<u16>,
+}
+
+impl Remote {
+    pub(crate) fn new(ip: IpAddr, is_tls: bool, trusted: &[IpNet]) -> Self {
+        let ip = ip.to_canonical();
+        Self { ip, text: ip_value(ip), is_trusted: is_trusted(ip, trusted), is_tls }
+    }
+
+    /// Returns whether the client used HTTPS, to the gateway or to a trusted proxy.
+    pub(crate) fn is_https(&self, headers: &HeaderMap) -> bool {
+        let claimed = self.is_trusted.then(|| list(headers, &FORWARDED_PROTO).next()).flatten();
+        claimed.map_or(self.is_tls, |it| it.eq_ignore_ascii_case("https") || it.eq_ignore_ascii_case("wss"))
+    }
+
+    /// Returns the client's address: the last one in the chain of proxies that is not trusted.
+    pub(crate) fn client(&self, headers: &HeaderMap, trusted: &[IpNet]) -> IpAddr {
+        let mut client = self.ip;
+        if self.is_trusted {
+            let name = if headers.contains_key(&FORWARDED_FOR) { &FORWARDED_FOR } else { &REAL_IP };
+            for ip in list(headers, name).rev().map_while(|it| it.parse::<IpAddr>().ok()) {
+                client = ip.to_canonical();
+                if !is_trusted(client, trusted) {
+                    break;
+                }
+            }
+        }
+        client
+    }
+
+    /// Adds the forwarding headers to a request whose untrusted ones were [removed](clean).
+    pub(crate) fn add_forwarding(&self, headers: &mut HeaderMap, value: &HeaderValue, host: &Host<'_>, client: IpAddr) {
+        let is_https = self.is_https(headers);
+        let (scheme, port) = if is_https { ("https", "443") } else { ("http", "80") };
+        headers.reserve(6);
+        if self.is_trusted {
+            extend_list(headers, &FORWARDED_FOR, self.text.as_bytes());
+            if headers.contains_key(FORWARDED) {
+                let node =
+                    if self.ip.is_ipv4() { format!("for={}", self.ip) } else { format!("for=\"[{}]\"", self.ip) };
+                extend_list(headers, &FORWARDED, node.as_bytes());
+            }
+        } else {
+            headers.insert(&FORWARDED_FOR, self.text.clone());
+        }
+        headers.insert(&REAL_IP, if client == self.ip { self.text.clone() } else { ip_value(client) });
+        headers.entry(&FORWARDED_PROTO).or_insert(HeaderValue::from_static(scheme));
+        headers.entry(&FORWARDED_HOST).or_insert_with(|| value.clone());
+        headers.entry(&FORWARDED_PORT).or_insert_with(|| host.port.map_or(HeaderValue::from_static(port), Into::into));
+    }
+}
+
+impl<'a> Host<'a> {
+    pub(crate) fn parse(value: &'a HeaderValue) -> Option<Self> {
+        let text = value.to_str().ok()?;
+        let (name, port) = match text.bytes().rposition(|it| it == b':') {
+            Some(colon) if !text.ends_with(']') => (&text[..colon], &text[colon + 1..]),
+            _ => (text, ""),
+        };
+        let is_valid = match name.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
+            Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
+            None => name.bytes().all(|it| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'.' | b'_')),
+        };
+        if !is_valid || name.is_empty() || port.starts_with('+') {
+            return None;
+        }
+        let port = if port.is_empty() { None } else { Some(port.parse().ok()?) };
+        let name = name.strip_suffix('.').unwrap_or(name);
+        let has_uppercase = name.bytes().any(|it| it.is_ascii_uppercase());
+        Some(Self { name: if has_uppercase { name.to_ascii_lowercase().into() } else { name.into() }, port })
+    }
+}
+
+pub(crate) fn is_trusted(ip: IpAddr, trusted: &[IpNet]) -> bool {
+    trusted.iter().any(|it| it.contains(&ip.to_canonical()))
+}
+
+/// Gives a request the form of HTTP/1.1, with a path as its target and one `Host` header, and returns that header.
+pub(crate) fn normalize(head: &mut Parts) -> Result<HeaderValue, &'static str> {
+    const BAD_HOST: &str = "the request needs exactly one valid Host header";
+    if head.version == Version::HTTP_2 && head.headers.get_all(COOKIE).iter().nth(1).is_some() {
+        join(&mut head.headers, &COOKIE, b"; ", None);
+    }
+    if let Some(authority) = head.uri.authority() {
+        let host = HeaderValue::from_str(authority.as_str()).map_err(|_| BAD_HOST)?;
+        head.headers.insert(HOST, host.clone());
+        head.uri = match head.uri.path_and_query() {
+            Some(it) if it.as_str().starts_with('?') => format!("/{}", it.as_str()).parse().unwrap_or_default(),
+            Some(it) => it.clone().into(),
+            None => Uri::default(),
+        };
+        return Ok(host);
+    }
+    let mut hosts = head.headers.get_all(HOST).iter();
+    match (hosts.next(), hosts.next()) {
+        (Some(host), None) => Ok(host.clone()),
+        (None, _) if head.version == Version::HTTP_10 => {
+            Ok(head.headers.entry(HOST).or_insert(HeaderValue::from_static("localhost")).clone())
+        }
+        _ => Err(BAD_HOST),
+    }
+}
+
+/// Removes hop-by-hop and internal headers and, unless `is_trusted`, those that only a proxy may set.
+pub(crate) fn clean(headers: &mut HeaderMap, is_trusted: bool) {
+    let mut names = Vec::new();
+    for (name, value) in &*headers {
+        match name.as_str() {
+            "connection" => {
+                let kept = ["keep-alive", "close", "host", "te"];
+                let listed = items(value).filter(|it| !kept.iter().any(|kept| it.eq_ignore_ascii_case(kept)));
+                names.extend(listed.filter_map(|it| HeaderName::from_bytes(it.as_bytes()).ok()));
+            }
+            "transfer-encoding" => names.push(CONTENT_LENGTH),
+            "keep-alive"
+            | "proxy-connection"
+            | "proxy-authenticate"
+            | "proxy-authorization"
+            | "upgrade"
+            | "expect"
+            | "http2-settings"
+            | INTERNAL_NAME => {}
+            "te" if value != "trailers" => {}
+            other if !is_trusted && is_forwarding(other) => {}
+            _ => continue,
+        }
+        names.push(name.clone());
+    }
+    for name in names {
+        headers.remove(name);
+    }
+}
+
+/// Returns whether the body has a transfer coding besides `chunked`, which would be lost in forwarding.
+pub(crate) fn has_unknown_coding(headers: &HeaderMap) -> bool {
+    list(headers, &TRANSFER_ENCODING).any(|it| !it.eq_ignore_ascii_case("chunked"))
+}
+
+/// Returns the protocol that a request asks to switch to. `h2c` is ignored, since its requests would bypass routing.
+pub(crate) fn requested_upgrade(headers: &HeaderMap) -> Option<HeaderValue> {
+    let is_requested = list(headers, &CONNECTION).any(|it| it.eq_ignore_ascii_case("upgrade"));
+    let is_http2 = |it: &str| it.get(..2).is_some_and(|it| it.eq_ignore_ascii_case("h2"));
+    headers.get(UPGRADE).filter(|_| is_requested && !list(headers, &UPGRADE).any(is_http2)).cloned()
+}
+
+pub(crate) fn set_upgrade(headers: &mut HeaderMap, protocol: HeaderValue) {
+    headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
+    headers.insert(UPGRADE, protocol);
+}
+
+/// Returns 32 random hexadecimal digits.
+pub(crate) fn new_request_id() -> HeaderValue {
+    let random = fastrand::u128(..).to_le_bytes();
+    let digits: [u8; 32] = std::array::from_fn(|n| b"0123456789abcdef"[usize::from(random[n / 2] >> (n % 2 * 4) & 15)]);
+    HeaderValue::from_bytes(&digits).expect("hexadecimal digits")
+}
+
+/// Returns the instance keys in the sticky cookies. Routes with nested paths each set one.
+pub(crate) fn sticky_keys(headers: &HeaderMap) -> impl Iterator<Item = u64> {
+    let cookies = headers.get_all(COOKIE).iter().flat_map(|it| it.as_bytes().split(|it| *it == b';'));
+    cookies.filter_map(|it| u64::from_str_radix(str::from_utf8(it).ok()?.trim().strip_prefix(STICKY_COOKIE)?, 16).ok())
+}
+
+pub(crate) fn sticky_cookie(key: u64, path: &str, is_https: bool) -> Option<HeaderValue> {
+    let secure = if is_https { "; Secure" } else { "" };
+    HeaderValue::try_from(format!("{STICKY_COOKIE}{key:x}; Path={path}; HttpOnly; SameSite=Lax{secure}")).ok()
+}
+
+/// Removes a route's prefix from a target that starts with it.
+pub(crate) fn strip_prefix(uri: &Uri, prefix: &str) -> Option<Uri> {
+    let rest = uri.path_and_query()?.as_str().strip_prefix(prefix)?;
+    if rest.starts_with('/') { rest.parse().ok() } else { format!("/{rest}").parse().ok() }
+}
+
+/// Returns the HTTPS URL of a request.
+pub(crate) fn https_location(host: &str, port: u16, uri: &Uri) -> Option<HeaderValue> {
+    let port = if port == 443 { String::new() } else { format!(":{port}") };
+    HeaderValue::try_from(format!("https://{host}{port}{uri}")).ok()
+}
+
+/// Some app servers read underscores in a name as hyphens, so those spellings count too.
+fn is_forwarding(name: &str) -> bool {
+    let starts_with = |prefix: &str| {
+        name.len() >= prefix.len() && name.bytes().zip(prefix.bytes()).all(|(a, b)| a == b || (a, b) == (b'_', b'-'))
+    };
+    let is = |other: &str| name.len() == other.len() && starts_with(other);
+    starts_with("x-forwarded-") || is("forwarded") || is("x-real-ip") || is("x-request-id")
+}
+
+fn items(value: &HeaderValue) -> impl DoubleEndedIterator<Item = &str> {
+    value.as_bytes().split(|it| *it == b',').map(|it| str::from_utf8(it.trim_ascii()).unwrap_or_default())
+}
+
+fn list<'a>(headers: &'a HeaderMap, name: &HeaderName) -> impl DoubleEndedIterator<Item = &'a str> + use<'a> {
+    headers.get_all(name).into_iter().flat_map(items)
+}
+
+fn extend_list(headers: &mut HeaderMap, name: &HeaderName, item: &[u8]) {
+    join(headers, name, b", ", Some(item));
+}
+
+/// Replaces all values of a header, followed by `last`, with one value.
+fn join(headers: &mut HeaderMap, name: &HeaderName, separator: &[u8], last: Option<&[u8]>) {
+    let values: Vec<&[u8]> = headers.get_all(name).iter().map(HeaderValue::as_bytes).chain(last).collect();
+    if let Ok(joined) = HeaderValue::from_bytes(&values.join(separator)) {
+        headers.insert(name, joined);
+    }
+}
+
+fn ip_value(ip: IpAddr) -> HeaderValue {
+    HeaderValue::try_from(ip.to_string()).expect("an IP address is printable")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn map(lines: &[&str]) -> HeaderMap {
+        let pairs = lines.iter().map(|it| it.split_once(": ").unwrap());
+        pairs.map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect()
+    }
+
+    fn forward(from: &str, lines: &[&str]) -> HeaderMap {
+        let trusted = ["10.0.0.0/8".parse().unwrap()];
+        let (remote, mut headers) = (Remote::new(from.parse().unwrap(), false, &trusted), map(lines));
+        let value = HeaderValue::from_static("a.test");
+        clean(&mut headers, remote.is_trusted);
+        let client = remote.client(&headers, &trusted);
+        remote.add_forwarding(&mut headers, &value, &Host::parse(&value).unwrap(), client);
+        headers
+    }
+
+    const CLAIMS: [&str; 5] = [
+        "x-forwarded-for: 192.0.2.1, 192.0.2.2",
+        "x-forwarded-for: 10.0.0.2",
+        "x-forwarded-proto: https",
+        "x-real-ip: 192.0.2.3",
+        "forwarded: for=192.0.2.2",
+    ];
+
+    #[test]
+    fn untrusted_clients_cannot_forge_forwarding_headers() {
+        let others = ["x_forwarded_for: 1", "x-forwarded-ssl: on", "x-request-id: 1", "connection: x-real-ip"];
+        let expect = [
+            "x-forwarded-for: 192.0.2.9",
+            "x-real-ip: 192.0.2.9",
+            "x-forwarded-proto: http",
+            "x-forwarded-host: a.test",
+            "x-forwarded-port: 80",
+        ];
+        assert_eq!(forward("::ffff:192.0.2.9", &[&CLAIMS[..], &others].concat()), map(&expect));
+    }
+
+    #[test]
+    fn trusted_proxies_name_the_client() {
+        let expect = [
+            "x-forwarded-for: 192.0.2.1, 192.0.2.2, 10.0.0.2, 10.0.0.1",
+            "x-real-ip: 192.0.2.2",
+            "forwarded: for=192.0.2.2, for=10.0.0.1",
+            "x-forwarded-proto: https",
+            "x-forwarded-host: a.test",
+            "x-forwarded-port: 443",
+        ];
+        assert_eq!(forward("10.0.0.1", &CLAIMS), map(&expect));
+    }
+
+    #[test]
+    fn removes_hop_by_hop_and_internal_headers() {
+        let kept = ["host: a.test", "te: trailers", "trailer: digest", "accept: */*"];
+        let hop = ["connection: X-Hop, TE, Host", "x-hop: 1", "keep-alive: 5", "upgrade: h2c", "x-ekiden-gateway: 1"];
+        let mut headers = map(&[&kept[..], &hop, &["transfer-encoding: chunked", "content-length: 1"]].concat());
+        clean(&mut headers, true);
+        assert_eq!(headers, map(&kept));
+    }
+
+    #[test]
+    fn upgrades_to_anything_but_http2() {
+        let upgrade = |lines: &[&str]| requested_upgrade(&map(lines)).is_some();
+        assert!(upgrade(&["connection: keep-alive, Upgrade", "upgrade: websocket"]));
+        assert!(!upgrade(&["upgrade: websocket"]));
+        assert!(!upgrade(&["connection: upgrade", "upgrade: websocket, H2C"]));
+    }
+
+    #[test]
+    fn parses_hosts() {
+        for (text, name, port) in
+            [("A.Test.:80", "a.test", Some(80)), ("[::1]", "[::1]", None), ("[::1]:1", "[::1]", Some(1))]
+        {
+            assert_eq!(Host::parse(&HeaderValue::from_static(text)), Some(Host { name: name.into(), port }));
+        }
+        for text in ["", ":80", "a b", "a/b", "user@a", "a:b", "a:1:2", "a:70000", "a:+1", "[a]", "*.test"] {
+            assert_eq!(Host::parse(&HeaderValue::from_static(text)), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn normalizes_http2_and_absolute_targets() {
+        let mut head = http::Request::get("https://a.test?q").version(Version::HTTP_2).body(()).unwrap().into_parts().0;
+        head.headers = map(&["host: b.test", "cookie: a=1", "cookie: ekiden_sticky=ff"]);
+        assert_eq!(normalize(&mut head).unwrap(), "a.test");
+        assert_eq!(head.uri.path_and_query().unwrap().as_str(), "/?q");
+        assert_eq!(head.headers, map(&["host: a.test", "cookie: a=1; ekiden_sticky=ff"]));
+        assert_eq!(sticky_keys(&head.headers).collect::<Vec<_>>(), [255]);
+        head.headers = map(&["host: a.test", "host: b.test"]);
+        assert!(normalize(&mut head).is_err());
+    }
+
+    #[test]
+    fn strips_prefixes() {
+        for (target, expect) in
+            [("/api", "/"), ("/api?a=/api", "/?a=/api"), ("/api/a%2Fb?c", "/a%2Fb?c"), ("/api//a", "//a")]
+        {
+            assert_eq!(strip_prefix(&target.parse().unwrap(), "/api").unwrap().to_string(), expect);
+        }
+    }
+}

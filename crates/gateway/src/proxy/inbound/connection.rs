@@ -1,0 +1,160 @@
+//! Serves HTTP on one connection, and closes it on a timeout or shutdown.
+
+use super::client::{Client, Origin};
+use super::request::handle;
+use crate::proxy::activity::{Activity, Phase, Timeouts, Tracked};
+use crate::proxy::metrics::Rejection;
+use crate::proxy::outbound::pool::{self, LocalExecutor};
+use crate::proxy::shared::Permit;
+use crate::proxy::signal::{Flag, instant, now_ms};
+use crate::proxy::socket::Io;
+use crate::proxy::worker::Worker;
+use futures::FutureExt as _;
+use hyper::server::conn::{http1, http2};
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+/// During a shutdown, a connection without a request for this long is unlikely to be about to send one.
+pub(super) const STOPPING_IDLE_MS: u64 = 2_000;
+/// How long a closing connection may go without progress.
+const CLOSING_MS: u64 = 10_000;
+/// How long unread input is discarded after the last response. Closing at once would reset the connection, and the
+/// client might lose that response.
+const LINGER: Duration = Duration::from_secs(2);
+/// The size up to which an HTTP/1 connection's buffers grow.
+const BUFFER_MAX: usize = 128 * 1024;
+/// Streams on a client's HTTP/2 connection.
+const STREAMS_MAX: u32 = 250;
+const STREAM_WINDOW: u32 = 1024 * 1024;
+/// Bounds the memory for one client's uploads.
+const CONNECTION_WINDOW: u32 = 8 * STREAM_WINDOW;
+
+pub(super) async fn serve(worker: Rc<Worker>, io: Box<dyn Io>, is_http2: bool, origin: Origin, permit: Permit) {
+    let activity = Arc::new(Activity::new(is_http2));
+    let io = TokioIo::new(Tracked { io, activity: Arc::clone(&activity) });
+    let client = Rc::new(Client { worker, origin, activity, _permit: permit });
+    if is_http2 { Box::pin(serve_http2(&client, io)).await } else { serve_http1(&client, io).await }
+}
+
+async fn serve_http1(client: &Rc<Client>, io: TokioIo<Tracked>) {
+    let header_bytes = header_bytes_max(client);
+    let mut builder = http1::Builder::new();
+    builder.max_header_size(header_bytes).max_buf_size(header_bytes.max(BUFFER_MAX)).header_read_timeout(None);
+    if matches!(client.origin, Origin::Peer { .. }) {
+        builder.max_headers(pool::HEADERS_MAX);
+    }
+    let service = service_fn(|request| handle(Rc::clone(client), request));
+    let mut connection = builder.serve_connection(io, service).with_upgrades();
+    let close = |it: Pin<&mut http1::UpgradeableConnection<_, _>>| it.graceful_shutdown();
+    let Some(result) = supervise(client, Pin::new(&mut connection), close, None).await else { return };
+    if result.as_ref().is_err_and(hyper::Error::is_parse) {
+        client.worker.shared.metrics.reject(Rejection::BadRequest);
+    } else if result.is_err() {
+        return;
+    }
+    if let Some(mut io) = connection.into_parts().map(|it| it.io.into_inner().io) {
+        let _ = tokio::time::timeout(LINGER, tokio::io::copy(&mut io, &mut tokio::io::sink())).await;
+    }
+}
+
+async fn serve_http2(client: &Rc<Client>, io: TokioIo<Tracked>) {
+    let shared = &client.worker.shared;
+    let mut builder = http2::Builder::new(LocalExecutor);
+    builder.timer(TokioTimer::new()).max_header_list_size(header_bytes_max(client) as u32);
+    // Gateways reconnect without losing a request. Some clients do not, so they get as much time as possible.
+    let go_away = if matches!(client.origin, Origin::Peer { .. }) {
+        builder.max_concurrent_streams(pool::STREAMS_MAX).initial_stream_window_size(pool::STREAM_WINDOW);
+        builder.initial_connection_window_size(pool::CONNECTION_WINDOW).keep_alive_interval(Duration::from_secs(10));
+        // The connection carries many clients' requests, so one that cancels many must not close it.
+        builder.max_pending_accept_reset_streams(usize::MAX).max_local_error_reset_streams(None);
+        &shared.stopping
+    } else {
+        builder.max_concurrent_streams(STREAMS_MAX).initial_stream_window_size(STREAM_WINDOW);
+        builder.initial_connection_window_size(CONNECTION_WINDOW);
+        &shared.going_away
+    };
+    let service = service_fn(|request| handle(Rc::clone(client), request));
+    let connection = pin!(builder.serve_connection(io, service));
+    supervise(client, connection, http2::Connection::graceful_shutdown, Some(go_away)).await;
+}
+
+fn header_bytes_max(client: &Client) -> usize {
+    let limit = client.worker.shared.config.limits.max_header_bytes;
+    // The first gateway has applied its limit, and has added headers since.
+    if matches!(client.origin, Origin::Peer { .. }) { limit + pool::HEADER_BYTES_MAX as usize } else { limit }
+}
+
+/// Runs a connection until it ends or, with `None` as the result, times out. `close` starts an orderly close.
+///
+/// One timer serves all timeouts. It is moved only when a deadline comes closer, so most requests never touch it.
+async fn supervise<C: Future>(
+    client: &Client,
+    mut connection: Pin<&mut C>,
+    close: impl Fn(Pin<&mut C>),
+    go_away: Option<&Flag>,
+) -> Option<C::Output> {
+    let shared = &client.worker.shared;
+    let mut timeouts = timeouts(client);
+    let mut stopping = pin!(shared.stopping.wait().fuse());
+    let mut go_away = pin!(go_away.map(|it| it.wait().fuse()));
+    let mut armed_ms = now_ms() + timeouts.head;
+    let mut timer = pin!(tokio::time::sleep_until(instant(armed_ms)));
+    let mut is_closing = false;
+    poll_fn(|cx| {
+        loop {
+            if let Poll::Ready(output) = connection.as_mut().poll(cx) {
+                return Poll::Ready(Some(output));
+            }
+            if stopping.as_mut().poll(cx).is_ready() && !is_closing {
+                timeouts.between_requests = timeouts.between_requests.min(STOPPING_IDLE_MS);
+            }
+            let mut should_close = go_away.as_mut().as_pin_mut().is_some_and(|it| it.poll(cx).is_ready());
+            let (phase, deadline_ms) = client.activity.deadline(timeouts);
+            while !should_close && (deadline_ms < armed_ms || timer.as_mut().poll(cx).is_ready()) {
+                let now = now_ms();
+                if now < deadline_ms {
+                    armed_ms = deadline_ms.min(now + 3_600_000);
+                    timer.as_mut().reset(instant(armed_ms));
+                } else if phase == Phase::BetweenRequests && !is_closing {
+                    should_close = true;
+                } else {
+                    if phase == Phase::Head {
+                        shared.metrics.reject(Rejection::HeaderTimeout);
+                    }
+                    return Poll::Ready(None);
+                }
+            }
+            if !should_close {
+                return Poll::Pending;
+            }
+            if !std::mem::replace(&mut is_closing, true) {
+                timeouts.between_requests = CLOSING_MS;
+                client.activity.touch();
+                close(connection.as_mut());
+            }
+        }
+    })
+    .await
+}
+
+fn timeouts(client: &Client) -> Timeouts {
+    let limits = &client.worker.shared.config.limits;
+    let head = limits.header_timeout.as_millis() as u64;
+    match client.origin {
+        Origin::Public { .. } => Timeouts {
+            head,
+            // Later than the request's own timeout, which can still respond with 504.
+            in_request: limits.idle_timeout.as_millis() as u64 + 1_000,
+            between_requests: limits.keepalive_timeout.as_millis() as u64,
+        },
+        Origin::Service { .. } | Origin::Peer { .. } => {
+            Timeouts { head, in_request: u64::MAX, between_requests: u64::MAX }
+        }
+    }
+}

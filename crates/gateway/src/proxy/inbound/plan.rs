@@ -1,0 +1,192 @@
+//! Decides what happens to a request, and prepares its head for the app.
+
+use super::client::{Client, Origin};
+use super::record::Record;
+use crate::proxy::access_log::{self, Entry, text};
+use crate::proxy::balance::App;
+use crate::proxy::call::{Call, Caller, Failure, Hop, Port};
+use crate::proxy::headers::{self, FORWARDED_PREFIX, Host, INTERNAL, REQUEST_ID, Remote};
+use crate::proxy::metrics::Rejection;
+use crate::proxy::router::Miss;
+use crate::proxy::view::{Target, View};
+use http::header::{HOST, USER_AGENT};
+use http::request::Parts;
+use http::{HeaderValue, Method, StatusCode, Version};
+use hyper::upgrade::OnUpgrade;
+use model::gateway::{Challenge, HttpRoute, Route};
+use std::sync::Arc;
+
+const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
+/// The status in the access log when the client leaves before the response.
+const CLIENT_CLOSED: u16 = 499;
+
+/// A request that goes to an app.
+pub(super) struct Plan {
+    pub(super) target: Arc<Target>,
+    pub(super) call: Call,
+    pub(super) upgrade: Option<OnUpgrade>,
+    pub(super) is_https: bool,
+}
+
+/// A response that the gateway gives itself.
+pub(super) enum Answer {
+    Reject(Rejection, StatusCode, &'static str),
+    Fail(Failure),
+    Redirect(HeaderValue),
+    Challenge(String),
+}
+
+/// Routes a request and rewrites its head. Also gives it an ID, if its connection is public.
+pub(super) fn plan(client: &Client, head: &mut Parts, has_body: bool, record: &mut Record) -> Result<Plan, Answer> {
+    let shared = &client.worker.shared;
+    let host = headers::normalize(head);
+    let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| !has_body);
+    let upgrade = upgrade.and_then(|it| Some((it, headers::requested_upgrade(&head.headers)?)));
+    let has_unknown_coding = has_body && headers::has_unknown_coding(&head.headers);
+    let (call, remote) = match &client.origin {
+        Origin::Public { remote, .. } => (None, Some(remote)),
+        Origin::Service { .. } => (None, None),
+        Origin::Peer { .. } => (head.headers.remove(&INTERNAL), None),
+    };
+    headers::clean(&mut head.headers, remote.is_none_or(|it| it.is_trusted));
+    if let Some(remote) = remote {
+        head.headers.reserve(6);
+        head.headers.entry(&REQUEST_ID).or_insert_with(headers::new_request_id);
+        if shared.logger.is_some() {
+            record.entry = Some(log_entry(head, remote.client(&head.headers, &shared.config.trusted_proxies)));
+        }
+    }
+
+    let value = host.map_err(bad_request)?;
+    let host = Host::parse(&value).ok_or_else(|| bad_request("the Host header is malformed"))?;
+    if head.method == Method::CONNECT || has_unknown_coding {
+        let reason = "the gateway supports neither CONNECT nor transfer codings other than chunked";
+        return Err(Answer::Reject(Rejection::BadRequest, StatusCode::NOT_IMPLEMENTED, reason));
+    }
+    if !head.uri.path().starts_with('/') {
+        return Err(bad_request("the request target must be a path"));
+    }
+    let view = shared.view.load();
+    let mut plan = match &client.origin {
+        Origin::Public { remote, port } => {
+            let target = find_route(&view, &host, head.uri.path(), *port)?;
+            record.set_target(target);
+            public(client, remote, target, head, &value, &host)?
+        }
+        Origin::Service { caller, target, port } => {
+            let target = view.service(target.as_str()).ok_or(Answer::Fail(Failure::NoInstance))?;
+            let call = first_call(target.app.port(*port), Caller::Service(caller.clone()));
+            authorize(&view, &call, &target.app)?;
+            record.set_target(target);
+            Plan { target: Arc::clone(target), call, upgrade: None, is_https: false }
+        }
+        Origin::Peer { agent } => {
+            let call = call.as_ref().and_then(Call::decode).filter(|_| view.agents.contains(agent));
+            let (app, call) = call.ok_or(Answer::Fail(Failure::Unreachable))?;
+            let target = view.service(app).ok_or(Answer::Fail(Failure::NoInstance))?;
+            authorize(&view, &call, &target.app)?;
+            Plan { target: Arc::clone(target), call, upgrade: None, is_https: false }
+        }
+    };
+    if let Some((upgrade, protocol)) = upgrade {
+        headers::set_upgrade(&mut head.headers, protocol);
+        plan.upgrade = Some(upgrade);
+    }
+    Ok(plan)
+}
+
+impl Plan {
+    pub(super) fn sticky_route(&self) -> Option<&HttpRoute> {
+        match &self.target.route {
+            Some(Route::Http(route)) if route.sticky => Some(route),
+            _ => None,
+        }
+    }
+}
+
+/// Returns an HTTP call from a client of this gateway.
+pub(super) const fn first_call(port: Port, caller: Caller) -> Call {
+    Call { port, caller, prefer: None, hop: Hop::First, is_tcp: false }
+}
+
+fn find_route<'a>(view: &'a View, host: &Host<'_>, path: &str, port: Option<u16>) -> Result<&'a Arc<Target>, Answer> {
+    let not_found = |reason| Answer::Reject(Rejection::NoRoute, StatusCode::NOT_FOUND, reason);
+    if let Some(port) = port {
+        return view.ports.get(&port).ok_or_else(|| not_found("no app has a route for this port"));
+    }
+    if let Some(requested) = path.strip_prefix(CHALLENGE_PATH)
+        && let Some(Challenge::Http { token, response }) = view.table.challenges.get(&*host.name)
+        && token == requested
+    {
+        return Err(Answer::Challenge(response.clone()));
+    }
+    view.router.find(&host.name, path).map_err(|miss| match miss {
+        Miss::NotFound => not_found("no app has a route for this host and path"),
+        Miss::Ambiguous => bad_request("the path could belong to more than one route; remove dot segments and escapes"),
+    })
+}
+
+fn public(
+    client: &Client,
+    remote: &Remote,
+    target: &Arc<Target>,
+    head: &mut Parts,
+    value: &HeaderValue,
+    host: &Host<'_>,
+) -> Result<Plan, Answer> {
+    const BAD_TARGET: &str = "the request target is malformed";
+    let config = &client.worker.shared.config;
+    let is_https = remote.is_https(&head.headers);
+    let mut call = first_call(Port::Declared(0), Caller::Public);
+    match &target.route {
+        Some(Route::Http(route)) => {
+            if route.redirect && !is_https {
+                let location = headers::https_location(&host.name, config.https_port, &head.uri);
+                return Err(location.map_or_else(|| bad_request(BAD_TARGET), Answer::Redirect));
+            }
+            if route.strip_path && route.path != "/" {
+                head.uri = headers::strip_prefix(&head.uri, &route.path).ok_or_else(|| bad_request(BAD_TARGET))?;
+                let prefix = HeaderValue::from_str(&route.path).map_err(|_| bad_request(BAD_TARGET))?;
+                head.headers.insert(&FORWARDED_PREFIX, prefix);
+            }
+            if route.sticky {
+                call.prefer = headers::sticky_keys(&head.headers).take(8).find(|it| target.app.backend(*it).is_some());
+            }
+            call.port = Port::Declared(route.port);
+        }
+        Some(Route::Tcp(route)) => call.port = Port::Declared(route.port),
+        None => {}
+    }
+    let address = remote.client(&head.headers, &config.trusted_proxies);
+    remote.add_forwarding(&mut head.headers, value, host, address);
+    Ok(Plan { target: Arc::clone(target), call, upgrade: None, is_https })
+}
+
+fn authorize(view: &View, call: &Call, app: &App) -> Result<(), Answer> {
+    match &call.caller {
+        Caller::Service(caller) if !view.table.may_call(caller.as_ref(), &app.id) => Err(Answer::Fail(Failure::Denied)),
+        _ => Ok(()),
+    }
+}
+
+const fn bad_request(reason: &'static str) -> Answer {
+    Answer::Reject(Rejection::BadRequest, StatusCode::BAD_REQUEST, reason)
+}
+
+fn log_entry(head: &Parts, client: std::net::IpAddr) -> Box<Entry> {
+    let header = |name: &http::HeaderName| head.headers.get(name).map(|it| text(it.as_bytes())).unwrap_or_default();
+    let request = access_log::Request {
+        method: text(head.method.as_str().as_bytes()),
+        host: header(&HOST),
+        path: text(head.uri.path().as_bytes()),
+        status: CLIENT_CLOSED,
+        id: header(&REQUEST_ID),
+        user_agent: header(&USER_AGENT),
+    };
+    let protocol = match head.version {
+        Version::HTTP_2 => "HTTP/2",
+        Version::HTTP_10 => "HTTP/1.0",
+        _ => "HTTP/1.1",
+    };
+    Entry::new(client, protocol, Some(request))
+}

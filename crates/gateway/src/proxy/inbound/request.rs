@@ -1,0 +1,188 @@
+//! Handles one HTTP request: forwards it, or answers it.
+
+use super::client::{Client, Origin};
+use super::plan::{Answer, Plan, plan};
+use super::response::{Active, ResponseBody};
+use crate::proxy::call::{Failure, Hop, Report};
+use crate::proxy::headers::{self, INTERNAL, REQUEST_ID};
+use crate::proxy::load::Lease;
+use crate::proxy::metrics::Rejection;
+use crate::proxy::outbound::exchange::{self, Outgoing, Reply, Served};
+use crate::proxy::outbound::upload::Upload;
+use crate::proxy::relay::relay;
+use crate::proxy::signal::{instant, now_ms};
+use crate::proxy::socket::Io;
+use futures::future::select;
+use http::header::{CONNECTION, CONTENT_TYPE, LOCATION, SET_COOKIE, UPGRADE};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Version};
+use hyper::body::{Body as _, Incoming};
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+use std::convert::Infallible;
+use std::pin::pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(super) fn handle(
+    client: Rc<Client>,
+    request: Request<Incoming>,
+) -> impl Future<Output = Result<Response<ResponseBody>, Infallible>> {
+    let mut active = Active::new(Rc::clone(&client));
+    let (mut head, body) = request.into_parts();
+    let planned = plan(&client, &mut head, !body.is_end_stream(), &mut active.record);
+    let upload = Upload::new(body, &client.activity);
+    async move {
+        let is_head = head.method == Method::HEAD;
+        let is_public = matches!(client.origin, Origin::Public { .. });
+        let mut response = match planned {
+            Err(it) => answer(it, is_head, active),
+            Ok(plan) if plan.call.is_tcp => Box::pin(open_tunnel(plan, active)).await,
+            Ok(plan) => {
+                let outgoing = Outgoing { head: &head, upload: &upload, is_upgrade: plan.upgrade.is_some() };
+                let idle_timeout = is_public.then_some(client.worker.shared.config.limits.idle_timeout);
+                let reply = tokio::select! {
+                    biased;
+                    reply = exchange::send(&client.worker, &plan.target.app, &plan.call, &outgoing) => reply,
+                    () = stalled(&upload, idle_timeout) => Err(Failure::Timeout),
+                };
+                match reply {
+                    Ok(reply) if reply.response.status().is_informational() => {
+                        Box::pin(switch_protocols(plan, reply, active)).await
+                    }
+                    Ok(reply) => forward(&plan, reply, active),
+                    Err(failure) => answer(Answer::Fail(failure), is_head, active),
+                }
+            }
+        };
+        if is_public && let Some(id) = head.headers.get(&REQUEST_ID) {
+            response.headers_mut().entry(&REQUEST_ID).or_insert_with(|| id.clone());
+        }
+        // The client learns of the close before it can send another request, so no request is lost.
+        if client.worker.shared.stopping.is_set() && head.version != Version::HTTP_2 {
+            response.headers_mut().entry(CONNECTION).or_insert(HeaderValue::from_static("close"));
+        }
+        Ok(response)
+    }
+}
+
+/// Returns when the request has made no progress for `timeout`.
+async fn stalled(upload: &Upload, timeout: Option<Duration>) {
+    let Some(timeout_ms) = timeout.map(|it| it.as_millis() as u64) else { return std::future::pending().await };
+    let mut progress_ms = now_ms();
+    loop {
+        tokio::time::sleep_until(instant(progress_ms + timeout_ms)).await;
+        if upload.progress_ms() <= progress_ms {
+            return;
+        }
+        progress_ms = upload.progress_ms();
+    }
+}
+
+fn forward(plan: &Plan, reply: Reply, mut active: Active) -> Response<ResponseBody> {
+    let Reply { mut response, link, lease, served } = reply;
+    active.record.count_response(response.status().as_u16(), Some(served));
+    *response.version_mut() = Version::HTTP_11;
+    rewrite(response.headers_mut(), plan, served);
+    let is_event_stream = response.body().size_hint().exact().is_none()
+        && response.headers().get(CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(b"text/event-stream"));
+    response.map(|body| ResponseBody::download(body, link, lease, is_event_stream, active))
+}
+
+/// Cleans the headers of an app's response, and names the instance if the client or first gateway expected another.
+fn rewrite(headers: &mut HeaderMap, plan: &Plan, served: Served) {
+    headers::clean(headers, true);
+    if plan.call.prefer == Some(served.key) {
+        return;
+    }
+    if plan.call.hop != Hop::First {
+        headers.insert(&INTERNAL, Report::ServedBy(served.key).encode());
+    } else if let Some(cookie) =
+        plan.sticky_route().and_then(|it| headers::sticky_cookie(served.key, &it.path, plan.is_https))
+    {
+        headers.append(SET_COOKIE, cookie);
+    }
+}
+
+async fn switch_protocols(mut plan: Plan, reply: Reply, mut active: Active) -> Response<ResponseBody> {
+    let Reply { mut response, link, lease, served } = reply;
+    let protocol = response.headers().get(UPGRADE).cloned();
+    let Some((upgrade, protocol)) = plan.upgrade.take().zip(protocol) else {
+        return answer(Answer::Fail(Failure::Broken), false, active);
+    };
+    let app = match exchange::upgraded(&mut response, link).await {
+        Ok(app) => app,
+        Err(failure) => return answer(Answer::Fail(failure), false, active),
+    };
+    active.record.count_response(response.status().as_u16(), Some(served));
+    let is_websocket = protocol.as_bytes().eq_ignore_ascii_case(b"websocket");
+    let lease = if is_websocket { lease } else { lease.into_stream() };
+    tokio::task::spawn_local(tunnel(upgrade, app, lease, is_websocket, active));
+    rewrite(response.headers_mut(), &plan, served);
+    headers::set_upgrade(response.headers_mut(), protocol);
+    response.map(|_| ResponseBody::text("", None))
+}
+
+/// Connects another gateway's plain TCP stream to a local instance.
+async fn open_tunnel(mut plan: Plan, active: Active) -> Response<ResponseBody> {
+    let Some(upgrade) = plan.upgrade.take() else { return answer(Answer::Fail(Failure::Unreachable), false, active) };
+    let (app, lease, served) = match exchange::open(&active.client.worker, &plan.target.app, &plan.call).await {
+        Ok(opened) => opened,
+        Err(failure) => return answer(Answer::Fail(failure), false, active),
+    };
+    tokio::task::spawn_local(tunnel(upgrade, app, lease, false, active));
+    let mut response = Response::new(ResponseBody::text("", None));
+    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
+    rewrite(response.headers_mut(), &plan, served);
+    headers::set_upgrade(response.headers_mut(), HeaderValue::from_static("tcp"));
+    response
+}
+
+async fn tunnel(upgrade: OnUpgrade, mut app: Box<dyn Io>, lease: Lease, is_websocket: bool, mut active: Active) {
+    let Ok(client) = upgrade.await else { return };
+    let mut client = TokioIo::new(client);
+    let shared = Arc::clone(&active.client.worker.shared);
+    let close = async {
+        select(pin!(lease.load.draining.wait()), pin!(shared.going_away.wait())).await;
+    };
+    tokio::select! {
+        biased;
+        sent = relay(&mut client, &mut app, is_websocket.then_some(close)) => active.record.log_bytes(sent),
+        () = lease.load.drained.wait(), if is_websocket => {}
+    }
+}
+
+fn answer(answer: Answer, is_head: bool, mut active: Active) -> Response<ResponseBody> {
+    let mut headers = HeaderMap::new();
+    let metrics = &active.client.worker.shared.metrics;
+    let (status, text) = match answer {
+        Answer::Reject(rejection, status, reason) => {
+            metrics.reject(rejection);
+            (status, Err(reason))
+        }
+        Answer::Fail(failure) => {
+            if failure == Failure::Denied {
+                metrics.reject(Rejection::Denied);
+            }
+            if matches!(active.client.origin, Origin::Peer { .. }) {
+                headers.insert(&INTERNAL, Report::Failed(failure).encode());
+            }
+            let (status, reason) = failure.describe();
+            (status, Err(reason))
+        }
+        Answer::Redirect(location) => {
+            headers.insert(LOCATION, location);
+            (StatusCode::PERMANENT_REDIRECT, Ok(String::new()))
+        }
+        Answer::Challenge(response) => (StatusCode::OK, Ok(response)),
+    };
+    let text = text.unwrap_or_else(|reason| {
+        active.record.log_error(reason);
+        format!("{status}: {reason} (Ekiden gateway)\n")
+    });
+    active.record.count_response(status.as_u16(), None);
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    let mut response = Response::new(ResponseBody::text(if is_head { String::new() } else { text }, Some(active)));
+    (*response.status_mut(), *response.headers_mut()) = (status, headers);
+    response
+}

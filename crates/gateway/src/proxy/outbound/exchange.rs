@@ -1,0 +1,295 @@
+//! Sends a request or opens a TCP stream to an instance, and tries another when that is safe.
+
+use super::pool::{self, Http1, Key, Link, STREAM_WINDOW};
+use super::search::Search;
+use super::upload::{RequestBody, Upload};
+use crate::proxy::balance::{Address, App, Backend, Choice};
+use crate::proxy::call::{Call, Failure, Report};
+use crate::proxy::headers::{self, INTERNAL};
+use crate::proxy::load::Lease;
+use crate::proxy::socket::Io;
+use crate::proxy::worker::Worker;
+use futures::FutureExt as _;
+use http::header::{HOST, TRANSFER_ENCODING};
+use http::request::Parts;
+use http::{HeaderValue, Request, Response, StatusCode, Uri};
+use hyper::body::Incoming;
+use hyper_util::rt::TokioIo;
+use model::gateway::AppProtocol;
+use model::{InstanceId, Version};
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// Without an alternative, waiting longer is better than failing.
+const LAST_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How much of a request body is kept for a retry.
+const KEEP: usize = 64 * 1024;
+/// More than flow control lets through before another gateway refuses, so that any upload can go elsewhere then.
+const KEEP_FOR_GATEWAY: usize = 2 * STREAM_WINDOW as usize;
+
+/// The instance that took a call.
+#[derive(Clone, Copy)]
+pub(crate) struct Served {
+    pub(crate) instance: InstanceId,
+    pub(crate) key: u64,
+    pub(crate) version: Version,
+}
+
+/// An app's response.
+pub(crate) struct Reply {
+    pub(crate) response: Response<Incoming>,
+    pub(crate) link: Link,
+    pub(crate) lease: Lease,
+    pub(crate) served: Served,
+}
+
+/// A request in the form of HTTP/1.1.
+pub(crate) struct Outgoing<'a> {
+    pub(crate) head: &'a Parts,
+    pub(crate) upload: &'a Upload,
+    pub(crate) is_upgrade: bool,
+}
+
+/// One try with one instance.
+struct Attempt<'a> {
+    worker: &'a Worker,
+    app: &'a App,
+    backend: &'a Backend,
+    address: Address<'a>,
+    call: &'a Call,
+    is_last_resort: bool,
+}
+
+type Sent = Result<(Response<Incoming>, Link), Failure>;
+
+pub(crate) async fn send(
+    worker: &Worker,
+    app: &Arc<App>,
+    call: &Call,
+    request: &Outgoing<'_>,
+) -> Result<Reply, Failure> {
+    let mut search = Search::new(&worker.shared, app, call);
+    loop {
+        let (choice, lease) = search.next().await?;
+        let attempt = Attempt::new(worker, &search, choice, call)?;
+        let sent = attempt.send(request).await;
+        match sent.and_then(|(mut response, link)| Ok((attempt.served(&mut response)?, response, link))) {
+            Ok((served, response, link)) => {
+                lease.load.record_success(call.port);
+                request.upload.commit();
+                return Ok(Reply { response, link, lease, served });
+            }
+            Err(_) if request.upload.has_failed() => return Err(Failure::ClientBody),
+            Err(failure) => search.record(choice, failure, request.head.method.is_idempotent())?,
+        }
+        if !request.upload.rewind() {
+            return Err(search.failure());
+        }
+    }
+}
+
+/// Opens a plain TCP stream.
+pub(crate) async fn open(
+    worker: &Worker,
+    app: &Arc<App>,
+    call: &Call,
+) -> Result<(Box<dyn Io>, Lease, Served), Failure> {
+    let mut search = Search::new(&worker.shared, app, call);
+    loop {
+        let (choice, lease) = search.next().await?;
+        match Attempt::new(worker, &search, choice, call)?.open().await {
+            Ok((io, served)) => {
+                lease.load.record_success(call.port);
+                return Ok((io, lease.into_stream(), served));
+            }
+            // None of the client's bytes were sent yet.
+            Err(failure) => {
+                search.record(choice, if failure.is_unsent() { failure } else { Failure::Unreachable }, false)?
+            }
+        }
+    }
+}
+
+/// Returns the connection of a response that switched protocols.
+pub(crate) async fn upgraded(response: &mut Response<Incoming>, link: Link) -> Result<Box<dyn Io>, Failure> {
+    let Link::Http1(mut connection, _) = link else { return Err(Failure::Broken) };
+    let mut upgrade = hyper::upgrade::on(response);
+    let upgraded = poll_fn(|cx| {
+        connection.drive(cx);
+        upgrade.poll_unpin(cx)
+    });
+    Ok(Box::new(TokioIo::new(upgraded.await.map_err(|_| Failure::Broken)?)))
+}
+
+impl<'a> Attempt<'a> {
+    fn new(worker: &'a Worker, search: &'a Search<'_>, choice: Choice, call: &'a Call) -> Result<Self, Failure> {
+        let backend = search.backend(choice);
+        let address = backend.address(call.port).ok_or(Failure::NoInstance)?;
+        if let Address::Gateway(node, port) = address {
+            node.keep_watching(port);
+        }
+        Ok(Self { worker, app: &search.app, backend, address, call, is_last_resort: choice.is_last_resort })
+    }
+
+    async fn send(&self, outgoing: &Outgoing<'_>) -> Sent {
+        let is_gateway = matches!(self.address, Address::Gateway(..));
+        if outgoing.is_upgrade {
+            Box::pin(self.send_alone(outgoing)).await
+        } else if is_gateway || self.app.protocol(self.call.port) == AppProtocol::H2c {
+            Box::pin(self.send_http2(outgoing)).await
+        } else {
+            self.send_http1(outgoing).await
+        }
+    }
+
+    async fn send_http1(&self, outgoing: &Outgoing<'_>) -> Sent {
+        let idle = self.worker.pool.idle(Key::Instance(self.backend.key, self.call.port));
+        let (mut connection, is_reused) = match Http1::reuse(&idle) {
+            Some(connection) => (connection, true),
+            None => (Box::pin(self.connect(Http1::open(self.address))).await?, false),
+        };
+        let is_idempotent = outgoing.head.method.is_idempotent();
+        let response = connection.send(self.http1_request(outgoing, if is_idempotent { KEEP } else { 0 }));
+        let result = match self.address {
+            Address::Local(_) => response.await,
+            _ => Box::pin(self.unless_lost(response, is_idempotent)).await,
+        };
+        let failure = match result {
+            Ok(response) => return Ok((response, Link::Http1(connection, Some(idle)))),
+            Err(failure) => failure,
+        };
+        // The other idle connections are older, so they are no better.
+        idle.borrow_mut().clear();
+        Err(match failure {
+            Failure::Broken if is_reused && !self.backend.load.is_ejected(self.call.port) => Failure::Stale,
+            Failure::Unprocessed if !is_reused => Failure::Unreachable,
+            other => other,
+        })
+    }
+
+    /// Sends a request on an HTTP/1 connection of its own, which an upgrade can take over.
+    async fn send_alone(&self, outgoing: &Outgoing<'_>) -> Sent {
+        let mut connection = self.connect(Http1::open(self.address)).await?;
+        let response = self.unless_lost(connection.send(self.http1_request(outgoing, KEEP)), true).await?;
+        Ok((response, Link::Http1(connection, None)))
+    }
+
+    async fn send_http2(&self, outgoing: &Outgoing<'_>) -> Sent {
+        let (key, keep) = match self.address {
+            Address::Gateway(node, port) => (Key::Gateway(node.entry.agent, port), KEEP_FOR_GATEWAY),
+            _ => (Key::Instance(self.backend.key, self.call.port), KEEP),
+        };
+        let (pool, losses) = (&self.worker.pool, self.losses());
+        let connection = match pool.find_http2(key, losses) {
+            Some(connection) => connection,
+            None => Box::pin(self.connect(pool.open_http2(key, self.address, losses))).await?,
+        };
+        let mut request = self.request(outgoing, keep);
+        let host = request.headers_mut().remove(HOST).ok_or(Failure::Unprocessed)?;
+        let mut uri = outgoing.head.uri.clone().into_parts();
+        (uri.scheme, uri.authority) = (Some(http::uri::Scheme::HTTP), host.as_bytes().try_into().ok());
+        *request.uri_mut() = Uri::from_parts(uri).map_err(|_| Failure::Unprocessed)?;
+        let response = self.unless_lost(connection.send(request), outgoing.head.method.is_idempotent()).await?;
+        Ok((response, Link::Http2(connection)))
+    }
+
+    async fn open(&self) -> Result<(Box<dyn Io>, Served), Failure> {
+        if !matches!(self.address, Address::Gateway(..)) {
+            return Ok((self.connect(pool::connect(self.address)).await?, self.backend.into()));
+        }
+        let mut head = Request::new(()).into_parts().0;
+        head.headers.insert(HOST, HeaderValue::from_static("gateway"));
+        headers::set_upgrade(&mut head.headers, HeaderValue::from_static("tcp"));
+        let outgoing = Outgoing { head: &head, upload: &Upload::default(), is_upgrade: true };
+        let sent = timeout(3 * LAST_CONNECT_TIMEOUT, self.send_alone(&outgoing)).await;
+        let (mut response, link) = sent.map_err(|_| Failure::Unreachable)??;
+        let served = self.served(&mut response)?;
+        if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+            return Err(Failure::Unreachable);
+        }
+        Ok((upgraded(&mut response, link).await?, served))
+    }
+
+    fn request(&self, outgoing: &Outgoing<'_>, keep: usize) -> Request<RequestBody> {
+        let mut request = Request::new(outgoing.upload.attempt(keep));
+        *request.method_mut() = outgoing.head.method.clone();
+        *request.headers_mut() = outgoing.head.headers.clone();
+        if matches!(self.address, Address::Gateway(..)) {
+            let call = self.call.encode(&self.app.id, self.backend.key, self.is_last_resort);
+            request.headers_mut().insert(&INTERNAL, call);
+        }
+        request
+    }
+
+    fn http1_request(&self, outgoing: &Outgoing<'_>, keep: usize) -> Request<RequestBody> {
+        let mut request = self.request(outgoing, keep);
+        *request.uri_mut() = outgoing.head.uri.clone();
+        // Without this header, hyper would drop the body of a GET request.
+        if outgoing.upload.has_unknown_size() {
+            request.headers_mut().insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
+        }
+        request
+    }
+
+    async fn connect<T>(&self, connecting: impl Future<Output = io::Result<T>>) -> Result<T, Failure> {
+        let limit = if self.is_last_resort { LAST_CONNECT_TIMEOUT } else { CONNECT_TIMEOUT };
+        timeout(limit, connecting).await.unwrap_or_else(|elapsed| Err(elapsed.into())).map_err(|error| {
+            tracing::debug!(app = %self.app.id, instance = %self.backend.instance, %error, "cannot connect");
+            Failure::Unreachable
+        })
+    }
+
+    /// Waits for a response, but not from a node that has vanished while another instance is available.
+    async fn unless_lost<T>(
+        &self,
+        response: impl Future<Output = Result<T, Failure>>,
+        may_repeat: bool,
+    ) -> Result<T, Failure> {
+        let losses = self.losses();
+        let lost = async {
+            match self.address {
+                Address::Gateway(node, _) if !self.is_last_resort => node.wait_lost(losses).await,
+                // A full listen queue looks the same as a lost node, so only repeatable requests rely on a probe.
+                Address::HostPort(node, port) if !self.is_last_resort && may_repeat => {
+                    tokio::select! { () = node.wait_lost(losses) => {}, () = Box::pin(node.probe(port)) => {} }
+                }
+                _ => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            response = response => response,
+            () = lost => {
+                self.worker.shared.metrics.ejections.inc_by(self.backend.load.eject(self.call.port).into());
+                Err(Failure::Broken)
+            }
+        }
+    }
+
+    fn losses(&self) -> u64 {
+        match self.address {
+            Address::Local(_) => 0,
+            Address::HostPort(node, _) | Address::Gateway(node, _) => node.losses(),
+        }
+    }
+
+    /// Returns the instance that responded, or the failure that its node's gateway reported.
+    fn served(&self, response: &mut Response<Incoming>) -> Result<Served, Failure> {
+        let is_gateway = matches!(self.address, Address::Gateway(..));
+        match is_gateway.then(|| response.headers_mut().remove(&INTERNAL)).flatten().as_ref().map(Report::decode) {
+            Some(Report::Failed(failure)) => Err(failure),
+            Some(Report::ServedBy(key)) => Ok(self.app.backend(key).unwrap_or(self.backend).into()),
+            None => Ok(self.backend.into()),
+        }
+    }
+}
+
+impl From<&Backend> for Served {
+    fn from(backend: &Backend) -> Self {
+        Self { instance: backend.instance, key: backend.key, version: backend.version }
+    }
+}

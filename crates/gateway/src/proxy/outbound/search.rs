@@ -1,0 +1,118 @@
+//! Finds the instances to try for one call, one after another, and waits briefly when there is none.
+
+use crate::proxy::balance::{App, Backend, Choice};
+use crate::proxy::call::{Call, Failure, Hop};
+use crate::proxy::load::Lease;
+use crate::proxy::shared::Shared;
+use crate::proxy::signal::{instant, now_ms};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// The pause before instances that have failed are tried again.
+const PAUSE_MS: u64 = 100;
+/// How long after the first failure further instances are tried, when each takes long to fail.
+const RETRY_MS: u64 = 10_000;
+/// How often a request may reach apps without a response. It may be the request that crashes them.
+const SENT_MAX: u32 = 3;
+/// How often a request is repeated at once because its connection was closing.
+const RECONNECTS_MAX: u32 = 4;
+
+/// The progress of one call.
+pub(super) struct Search<'a> {
+    shared: &'a Shared,
+    call: &'a Call,
+    pub(super) app: Cow<'a, Arc<App>>,
+    tried: Vec<u64>,
+    sent: u32,
+    reconnects: u32,
+    /// When the first attempt failed or found no instance.
+    since_ms: Option<u64>,
+    failure: Failure,
+}
+
+impl<'a> Search<'a> {
+    pub(super) const fn new(shared: &'a Shared, app: &'a Arc<App>, call: &'a Call) -> Self {
+        let (app, failure) = (Cow::Borrowed(app), Failure::NoInstance);
+        Self { shared, call, app, tried: Vec::new(), sent: 0, reconnects: 0, since_ms: None, failure }
+    }
+
+    /// Returns the next instance to try, or the failure to report.
+    pub(super) async fn next(&mut self) -> Result<(Choice, Lease), Failure> {
+        if self.since_ms.is_none()
+            && let Some(found) = self.lease()
+        {
+            return Ok(found);
+        }
+        Box::pin(self.look_again()).await
+    }
+
+    pub(super) fn backend(&self, choice: Choice) -> &Backend {
+        &self.app.backends[choice.index]
+    }
+
+    /// Records a failed attempt. Returns the failure if the call must not be tried again.
+    pub(super) fn record(&mut self, choice: Choice, failure: Failure, is_idempotent: bool) -> Result<(), Failure> {
+        let Backend { load, key, .. } = &self.app.backends[choice.index];
+        let is_ejected = match failure {
+            Failure::NoInstance | Failure::Unreachable => load.eject(self.call.port),
+            Failure::Broken => load.record_broken(self.call.port),
+            _ => false,
+        };
+        self.shared.metrics.ejections.inc_by(is_ejected.into());
+        self.reconnects += 1;
+        if !matches!(failure, Failure::Stale | Failure::Unprocessed) || self.reconnects > RECONNECTS_MAX {
+            self.tried.push(*key);
+        }
+        self.sent += u32::from(!failure.is_unsent());
+        self.since_ms.get_or_insert_with(now_ms);
+        // Once an app may have the request, a later refusal must not be reported as if none had.
+        if self.failure.is_unsent() {
+            self.failure = failure;
+        }
+        // The first gateway counts the attempts, so the second only replaces a stale connection.
+        let may_repeat =
+            is_idempotent && self.sent < SENT_MAX && (self.call.hop == Hop::First || failure == Failure::Stale);
+        if failure.is_unsent() || may_repeat { Ok(()) } else { Err(failure) }
+    }
+
+    /// Returns the failure to report if the search ends here.
+    pub(super) const fn failure(&self) -> Failure {
+        self.failure
+    }
+
+    fn lease(&self) -> Option<(Choice, Lease)> {
+        loop {
+            // A lease fails only if the instance has just drained, and then it is not chosen again.
+            let choice = self.app.choose(self.call, &self.tried)?;
+            if let Some(lease) = self.backend(choice).load.lease() {
+                return Some((choice, lease));
+            }
+        }
+    }
+
+    async fn look_again(&mut self) -> Result<(Choice, Lease), Failure> {
+        let shared = self.shared;
+        let is_retry = self.since_ms.is_some();
+        let since_ms = *self.since_ms.get_or_insert_with(now_ms);
+        let wait_until = since_ms + shared.config.limits.endpoint_wait.as_millis() as u64;
+        while now_ms() < wait_until + RETRY_MS {
+            let changed = shared.view_changed.notified();
+            let Some(app) = shared.view.load().service(self.app.id.as_str()).map(|it| Arc::clone(&it.app)) else {
+                break;
+            };
+            self.app = Cow::Owned(app);
+            if let Some(found) = self.lease() {
+                shared.metrics.retries.inc_by(is_retry.into());
+                return Ok(found);
+            }
+            if self.call.hop != Hop::First || now_ms() >= wait_until {
+                break;
+            }
+            let until = if self.tried.is_empty() { wait_until } else { wait_until.min(now_ms() + PAUSE_MS) };
+            if tokio::time::timeout_at(instant(until), changed).await.is_err() {
+                self.tried.clear();
+            }
+        }
+        Err(self.failure)
+    }
+}

@@ -1,0 +1,164 @@
+//! Streams a request body to an app, and keeps its beginning so that it can be sent again.
+
+use crate::proxy::activity::Activity;
+use crate::proxy::headers;
+use crate::proxy::signal::now_ms;
+use bytes::Bytes;
+use http::HeaderMap;
+use hyper::body::{Body, Frame, Incoming, SizeHint};
+use std::cell::RefCell;
+use std::io;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+/// A client's request body. `None` if it has none.
+#[derive(Default)]
+pub(crate) struct Upload(Option<Rc<RefCell<Source>>>);
+
+/// The body of one attempt to send a request.
+pub(crate) struct RequestBody {
+    source: Option<Rc<RefCell<Source>>>,
+    attempt: u32,
+    sent: u64,
+    has_sent_trailers: bool,
+}
+
+struct Source {
+    body: Incoming,
+    activity: Arc<Activity>,
+    size: Option<u64>,
+    /// Only the latest attempt may read.
+    attempt: u32,
+    read: u64,
+    /// Everything that was read, unless that exceeds `keep`. Copied, since a small chunk can pin a large buffer.
+    kept: Vec<u8>,
+    keep: usize,
+    trailers: Option<HeaderMap>,
+    has_ended: bool,
+    has_failed: bool,
+    progress_ms: u64,
+}
+
+impl Upload {
+    pub(crate) fn new(body: Incoming, activity: &Arc<Activity>) -> Self {
+        if body.is_end_stream() {
+            return Self(None);
+        }
+        let (size, activity) = (body.size_hint().exact(), Arc::clone(activity));
+        let (attempt, read, kept, keep, trailers, has_ended, has_failed, progress_ms) = Default::default();
+        let source =
+            Source { body, activity, size, attempt, read, kept, keep, trailers, has_ended, has_failed, progress_ms };
+        Self(Some(Rc::new(RefCell::new(source))))
+    }
+
+    /// Starts an attempt, which remains repeatable until it has sent more than `keep` bytes.
+    pub(crate) fn attempt(&self, keep: usize) -> RequestBody {
+        let attempt = self.0.as_ref().map_or(0, |source| {
+            let source = &mut *source.borrow_mut();
+            source.keep = keep;
+            source.attempt += 1;
+            source.attempt
+        });
+        RequestBody { source: self.0.clone(), attempt, sent: 0, has_sent_trailers: false }
+    }
+
+    /// Stops the current attempt from reading. Returns whether another one could send the whole body.
+    pub(crate) fn rewind(&self) -> bool {
+        self.0.as_ref().is_none_or(|source| {
+            let source = &mut *source.borrow_mut();
+            source.attempt += 1;
+            source.read == source.kept.len() as u64
+        })
+    }
+
+    /// Keeps no more bytes, because the request has its response.
+    pub(crate) fn commit(&self) {
+        if let Some(source) = &self.0 {
+            source.borrow_mut().keep = 0;
+        }
+    }
+
+    pub(crate) fn has_unknown_size(&self) -> bool {
+        self.0.as_ref().is_some_and(|it| it.borrow().size.is_none())
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.0.as_ref().is_some_and(|it| it.borrow().has_failed)
+    }
+
+    /// Returns when the last part of the body was read, or 0.
+    pub(crate) fn progress_ms(&self) -> u64 {
+        self.0.as_ref().map_or(0, |it| it.borrow().progress_ms)
+    }
+}
+
+impl Source {
+    fn poll_data(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Option<Bytes>>> {
+        if self.has_ended {
+            return Poll::Ready(Ok(None));
+        }
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)).transpose();
+        self.progress_ms = now_ms();
+        self.activity.record_frame();
+        self.has_failed |= frame.is_err();
+        match frame.map_err(io::Error::other)?.map(Frame::into_data) {
+            Some(Ok(data)) => {
+                let is_complete = self.read == self.kept.len() as u64;
+                self.read += data.len() as u64;
+                if is_complete && (data.is_empty() || self.read <= self.keep as u64) {
+                    self.kept.extend_from_slice(&data);
+                } else {
+                    self.kept = Vec::new();
+                }
+                self.has_ended = self.body.is_end_stream();
+                return Poll::Ready(Ok(Some(data)));
+            }
+            Some(Err(frame)) => {
+                self.trailers = frame.into_trailers().ok();
+                self.trailers.iter_mut().for_each(|it| headers::clean(it, false));
+            }
+            None => {}
+        }
+        self.has_ended = true;
+        Poll::Ready(Ok(None))
+    }
+}
+
+impl Body for RequestBody {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        let this = self.get_mut();
+        let Some(mut source) = this.source.as_ref().map(|it| it.borrow_mut()) else { return Poll::Ready(None) };
+        if source.attempt != this.attempt || source.has_failed {
+            return Poll::Ready(Some(Err(io::Error::other("the attempt was abandoned"))));
+        }
+        let data = if this.sent < source.read {
+            Some(Bytes::copy_from_slice(&source.kept))
+        } else {
+            ready!(source.poll_data(cx))?
+        };
+        Poll::Ready(match data {
+            Some(data) => {
+                this.sent += data.len() as u64;
+                Some(Ok(Frame::data(data)))
+            }
+            None if std::mem::replace(&mut this.has_sent_trailers, true) => None,
+            None => source.trailers.clone().map(|it| Ok(Frame::trailers(it))),
+        })
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.source.as_ref().map(|it| it.borrow()).is_none_or(|source| {
+            source.has_ended && self.sent == source.read && (source.trailers.is_none() || self.has_sent_trailers)
+        })
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        let size = self.source.as_ref().map_or(Some(0), |it| it.borrow().size);
+        size.map_or_else(SizeHint::default, |it| SizeHint::with_exact(it.saturating_sub(self.sent)))
+    }
+}

@@ -1,0 +1,186 @@
+//! Finds the route for a host and path.
+//!
+//! Apps differ in how they read a path: some decode `%2F`, merge slashes or ignore `;parameters`. The router matches
+//! the most lenient reading, and rejects the request unless the literal path is in the same route. Paths are therefore
+//! forwarded unchanged, and no app can be led to a path that belongs to another route.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// Routes by host and path prefix. Clones are cheap.
+#[derive(Clone)]
+pub(crate) struct Router<T> {
+    /// By exact name, by `.example.com` for a wildcard, and by `*`.
+    hosts: imbl::HashMap<String, Arc<Paths<T>>>,
+}
+
+/// Why a request has no route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Miss {
+    NotFound,
+    /// Its route depends on how the path is read.
+    Ambiguous,
+}
+
+#[derive(Clone)]
+struct Paths<T> {
+    root: Option<T>,
+    /// The literal prefix and the route, by the prefix's lenient reading.
+    prefixes: HashMap<Vec<u8>, (String, T)>,
+    /// No key in `prefixes` is longer, which bounds the work for a long path.
+    longest: usize,
+}
+
+impl<T> Default for Router<T> {
+    fn default() -> Self {
+        Self { hosts: imbl::HashMap::new() }
+    }
+}
+
+impl<T: Clone> Router<T> {
+    pub(crate) fn insert(&mut self, host: &str, path: &str, route: T) {
+        let empty = || Arc::new(Paths { root: None, prefixes: HashMap::new(), longest: 0 });
+        let paths = Arc::make_mut(self.hosts.entry(host_key(host).to_owned()).or_insert_with(empty));
+        if path == "/" {
+            paths.root = Some(route);
+        } else {
+            let key = lenient(path).into_owned();
+            paths.longest = paths.longest.max(key.len());
+            paths.prefixes.insert(key, (path.to_owned(), route));
+        }
+    }
+
+    /// Removes a route unless another has replaced it.
+    pub(crate) fn remove(&mut self, host: &str, path: &str, is_same: impl Fn(&T) -> bool) {
+        let Some(paths) = self.hosts.get_mut(host_key(host)).map(Arc::make_mut) else { return };
+        let key = lenient(path);
+        if path == "/" {
+            paths.root.take_if(|it| is_same(it));
+        } else if paths.prefixes.get(&*key).is_some_and(|it| is_same(&it.1)) {
+            paths.prefixes.remove(&*key);
+        }
+        if paths.root.is_none() && paths.prefixes.is_empty() {
+            self.hosts.remove(host_key(host));
+        }
+    }
+
+    /// Finds the route for a lowercase host name and a path that starts with a slash.
+    pub(crate) fn find(&self, host: &str, path: &str) -> Result<&T, Miss> {
+        let wildcard = || host.find('.').filter(|dot| *dot > 0).map(|dot| &host[dot..]);
+        let exact = Some(host).filter(|it| !it.starts_with('.'));
+        let keys = exact.into_iter().chain(std::iter::once_with(wildcard).flatten()).chain(["*"]);
+        let mut reading = None;
+        for paths in keys.filter_map(|key| self.hosts.get(key)) {
+            if !paths.prefixes.is_empty() {
+                let reading: &Cow<'_, [u8]> = reading.get_or_insert_with(|| lenient(path));
+                if reading.split(|it| *it == b'/').any(|it| it == b"..") {
+                    return Err(Miss::Ambiguous);
+                }
+                if let Some((prefix, route)) = paths.longest_prefix(reading) {
+                    let is_literal = path.strip_prefix(prefix).is_some_and(|it| it.is_empty() || it.starts_with('/'));
+                    return if is_literal { Ok(route) } else { Err(Miss::Ambiguous) };
+                }
+            }
+            if let Some(route) = &paths.root {
+                return Ok(route);
+            }
+        }
+        Err(Miss::NotFound)
+    }
+}
+
+impl<T> Paths<T> {
+    fn longest_prefix(&self, path: &[u8]) -> Option<&(String, T)> {
+        let ends = (1..=path.len().min(self.longest)).rev().filter(|end| path.get(*end).is_none_or(|it| *it == b'/'));
+        ends.into_iter().find_map(|end| self.prefixes.get(&path[..end]))
+    }
+}
+
+fn host_key(host: &str) -> &str {
+    host.strip_prefix('*').filter(|it| !it.is_empty()).unwrap_or(host)
+}
+
+/// Decodes a path, reads backslashes as slashes, and drops parameters and empty and `.` segments.
+fn lenient(path: &str) -> Cow<'_, [u8]> {
+    let bytes = path.as_bytes();
+    let is_plain = !bytes.iter().any(|it| matches!(it, b'%' | b'\\' | b';'))
+        && !bytes.windows(2).any(|it| matches!(it, [b'/', b'/' | b'.']));
+    if is_plain {
+        return Cow::Borrowed(bytes);
+    }
+    let decoded: Cow<'_, [u8]> = percent_encoding::percent_decode(bytes).into();
+    let segments = decoded.split(|it| matches!(it, b'/' | b'\\')).filter_map(|it| it.split(|it| *it == b';').next());
+    let mut reading = Vec::with_capacity(bytes.len());
+    for segment in segments.filter(|it| !matches!(it, [] | [b'.'])) {
+        reading.push(b'/');
+        reading.extend_from_slice(segment);
+    }
+    Cow::Owned(reading)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn router(routes: &[&'static str]) -> Router<&'static str> {
+        let mut router = Router::default();
+        for route in routes {
+            let (host, path) = route.split_at(route.find('/').unwrap());
+            router.insert(host, path, *route);
+        }
+        router
+    }
+
+    #[test]
+    fn exact_host_wins_and_then_the_longest_prefix() {
+        let router = router(&["a.test/", "a.test/api", "a.test/api/v2", "b.test/api", "*.test/", "*.test/x", "*/all"]);
+        for (host, path, expect) in [
+            ("a.test", "/", Ok("a.test/")),
+            ("a.test", "/x", Ok("a.test/")),
+            ("a.test", "/api", Ok("a.test/api")),
+            ("a.test", "/api/", Ok("a.test/api")),
+            ("a.test", "/apis", Ok("a.test/")),
+            ("a.test", "/api/v2/users", Ok("a.test/api/v2")),
+            ("a.test", "/api/v22", Ok("a.test/api")),
+            ("b.test", "/x/y", Ok("*.test/x")),
+            ("c.test", "/all", Ok("*.test/")),
+            ("a.b.test", "/all", Ok("*/all")),
+            ("a.b.test", "/", Err(Miss::NotFound)),
+            ("test", "/", Err(Miss::NotFound)),
+            (".test", "/", Err(Miss::NotFound)),
+        ] {
+            assert_eq!(router.find(host, path).copied(), expect, "{host}{path}");
+        }
+    }
+
+    #[test]
+    fn no_reading_of_a_path_crosses_routes() {
+        let router = router(&["a.test/", "a.test/admin", "b.test/public", "c.test/"]);
+        for path in
+            ["/x/../admin", "/%61dmin", "//admin", "/./admin", "/admin%2Fx", "/admin;x", "/x/..;/admin", "/\\admin"]
+        {
+            assert_eq!(router.find("a.test", path), Err(Miss::Ambiguous), "{path}");
+            assert_eq!(router.find("c.test", path), Ok(&"c.test/"), "{path}");
+        }
+        for path in ["/public/../x", "/public/%2e%2E/x", "/public/..%2fx", "/public/a%2fb/../../x", "/public/..%5cx"] {
+            assert_eq!(router.find("b.test", path), Err(Miss::Ambiguous), "{path}");
+        }
+        for path in ["/public/a%2Fb", "/public//a", "/public/.well-known/a..b", "/public/a;b", "/public/%zz"] {
+            assert_eq!(router.find("b.test", path), Ok(&"b.test/public"), "{path}");
+        }
+    }
+
+    #[test]
+    fn removal_spares_a_replacement_and_earlier_clones() {
+        let before = router(&["a.test/", "a.test/api"]);
+        let mut after = before.clone();
+        after.insert("a.test", "/api", "new");
+        after.remove("a.test", "/api", |it| *it == "a.test/api");
+        after.remove("a.test", "/", |it| *it == "a.test/");
+        assert_eq!((after.find("a.test", "/api"), after.find("a.test", "/")), (Ok(&"new"), Err(Miss::NotFound)));
+        after.remove("a.test", "/api", |_| true);
+        assert!(after.hosts.is_empty());
+        assert_eq!(before.find("a.test", "/api"), Ok(&"a.test/api"));
+    }
+}

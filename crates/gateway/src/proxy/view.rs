@@ -1,0 +1,180 @@
+//! Turns the table and the local instances into the immutable view that workers read.
+
+use super::balance::{App, Backend, Place};
+use super::load::Load;
+use super::node::Node;
+use super::router::Router;
+use super::signal::now_ms;
+use super::stats::RouteStats;
+use arc_swap::ArcSwapOption;
+use identity::Identity;
+use model::gateway::{InstanceState, LocalInstance, Route, Service, Table, TableUpdate};
+use model::{AppId, InstanceId, NodeId};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+/// How long a drained instance is remembered after it was last listed, in case a stale list names it again.
+const DRAINED_MS: u64 = 3_600_000;
+
+/// Everything that a worker needs to route. Clones are cheap.
+#[derive(Clone, Default)]
+pub(crate) struct View {
+    pub(crate) table: Table,
+    pub(crate) router: Router<Arc<Target>>,
+    /// TCP routes by port.
+    pub(crate) ports: imbl::HashMap<u16, Arc<Target>>,
+    /// By app ID: its service address, and then its routes.
+    pub(crate) apps: imbl::HashMap<String, Arc<[Arc<Target>]>>,
+    /// The agent IDs of the table's nodes.
+    pub(crate) agents: Arc<HashSet<u64>>,
+}
+
+/// A route or service address, with its app.
+pub(crate) struct Target {
+    pub(crate) app: Arc<App>,
+    /// `None` for the service address.
+    pub(crate) route: Option<Route>,
+    /// The route's name, or empty for the service address.
+    pub(crate) name: String,
+    pub(crate) stats: Arc<RouteStats>,
+}
+
+/// Maintains the view. Each change rebuilds only the apps that it affects.
+#[derive(Default)]
+pub(crate) struct ViewBuilder {
+    pub(crate) view: View,
+    pub(crate) identity: Arc<ArcSwapOption<Identity>>,
+    own_node: Option<NodeId>,
+    nodes: HashMap<NodeId, Arc<Node>>,
+    local: HashMap<AppId, Vec<LocalInstance>>,
+    /// The load of each local or drained instance, and when it was last mentioned.
+    loads: HashMap<InstanceId, (Arc<Load>, u64)>,
+}
+
+impl View {
+    /// Returns an app's service address.
+    pub(crate) fn service(&self, app: &str) -> Option<&Arc<Target>> {
+        self.apps.get(app)?.first()
+    }
+
+    pub(crate) fn targets(&self) -> impl Iterator<Item = &Arc<Target>> {
+        self.apps.values().flat_map(|it| it.iter())
+    }
+}
+
+impl ViewBuilder {
+    pub(crate) fn update(&mut self, table: &Table, changes: &TableUpdate) {
+        self.view.table = table.clone();
+        let mut changed_nodes = HashSet::new();
+        for (name, _) in &changes.nodes {
+            match table.nodes.get(name) {
+                Some(entry) if self.nodes.get(name).is_some_and(|it| it.entry == *entry) => continue,
+                Some(entry) => {
+                    let node = Node::new(name.clone(), entry.clone(), Arc::clone(&self.identity));
+                    self.nodes.insert(name.clone(), Arc::new(node))
+                }
+                None => self.nodes.remove(name),
+            };
+            changed_nodes.insert(name);
+        }
+        let mut apps: BTreeSet<&AppId> = changes.services.iter().map(|it| &it.0).collect();
+        if !changed_nodes.is_empty() {
+            self.view.agents = Arc::new(table.nodes.values().map(|it| it.agent).collect());
+            let is_affected = |it: &Service| it.endpoints.iter().any(|it| changed_nodes.contains(&it.node));
+            apps.extend(table.services.iter().filter(|it| is_affected(it.1)).map(|it| it.0));
+        }
+        for app in apps {
+            self.rebuild(app);
+        }
+    }
+
+    pub(crate) fn set_local(&mut self, instances: Vec<LocalInstance>) {
+        let now = now_ms();
+        let listed: HashSet<InstanceId> = instances.iter().map(|it| it.instance).collect();
+        self.loads.retain(|id, (load, mentioned_ms)| {
+            let is_needed = load.draining.is_set() || load.active() > 0;
+            listed.contains(id) || (is_needed && now < *mentioned_ms + DRAINED_MS)
+        });
+        let mut local: HashMap<AppId, Vec<LocalInstance>> = HashMap::new();
+        for instance in instances {
+            self.load(instance.instance);
+            local.entry(instance.app.clone()).or_default().push(instance);
+        }
+        let before = std::mem::replace(&mut self.local, local);
+        let apps = before.keys().chain(self.local.keys());
+        let changed: BTreeSet<AppId> = apps.filter(|it| before.get(it) != self.local.get(it)).cloned().collect();
+        for app in &changed {
+            self.rebuild(app);
+        }
+    }
+
+    pub(crate) fn set_identity(&mut self, node: NodeId, identity: Identity) {
+        self.identity.store(Some(Arc::new(identity)));
+        if self.own_node.as_ref() != Some(&node) {
+            self.own_node = Some(node);
+            for app in self.view.table.services.clone().keys() {
+                self.rebuild(app);
+            }
+        }
+    }
+
+    /// Returns the load of a local instance, even one that is not listed yet.
+    pub(crate) fn load(&mut self, instance: InstanceId) -> Arc<Load> {
+        let (load, mentioned_ms) = self.loads.entry(instance).or_default();
+        *mentioned_ms = now_ms();
+        Arc::clone(load)
+    }
+
+    fn rebuild(&mut self, id: &AppId) {
+        let old = self.view.apps.remove(id.as_str()).unwrap_or_default();
+        if let Some(service) = self.view.table.services.get(id).cloned() {
+            let backends = self.backends(id, &service, old.first().map_or(&[], |it| &it.app.backends));
+            let app = Arc::new(App { id: id.clone(), ports: service.ports.clone(), backends, turn: 0.into() });
+            let stats: HashMap<&str, &Arc<RouteStats>> = old.iter().map(|it| (it.name.as_str(), &it.stats)).collect();
+            let target = |route: Option<&Route>| {
+                let name = route.map(Route::name).unwrap_or_default();
+                let stats = stats.get(name.as_str()).map(|it| Arc::clone(it)).unwrap_or_default();
+                Arc::new(Target { app: Arc::clone(&app), route: route.cloned(), name, stats })
+            };
+            let targets: Arc<[_]> = [None].into_iter().chain(service.routes.iter().map(Some)).map(target).collect();
+            for target in targets.iter() {
+                match &target.route {
+                    Some(Route::Http(it)) => self.view.router.insert(&it.host, &it.path, Arc::clone(target)),
+                    Some(Route::Tcp(it)) => drop(self.view.ports.insert(it.listen, Arc::clone(target))),
+                    None => {}
+                }
+            }
+            self.view.apps.insert(id.as_str().to_owned(), targets);
+        }
+        // A route that moved to another app in the same update may already have been replaced.
+        for target in old.iter() {
+            let is_same = |it: &Arc<Target>| Arc::ptr_eq(it, target);
+            match &target.route {
+                Some(Route::Http(it)) => self.view.router.remove(&it.host, &it.path, is_same),
+                Some(Route::Tcp(it)) if self.view.ports.get(&it.listen).is_some_and(is_same) => {
+                    self.view.ports.remove(&it.listen);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The agent knows best which of its own instances serve, so the table counts only for other nodes.
+    fn backends(&self, id: &AppId, service: &Service, old: &[Backend]) -> Vec<Backend> {
+        let local = self.local.get(id).into_iter().flatten().filter(|it| it.state != InstanceState::Unavailable);
+        let local = local.filter_map(|it| {
+            let is_draining = it.state == InstanceState::Draining;
+            let place = Place::Local { ip: it.ip, ports: it.ports.clone(), is_draining };
+            Some(Backend::new(it.instance, it.version, place, Arc::clone(&self.loads.get(&it.instance)?.0)))
+        });
+        let loads: HashMap<InstanceId, &Arc<Load>> = old.iter().map(|it| (it.instance, &it.load)).collect();
+        let remote = service.endpoints.iter().filter(|it| Some(&it.node) != self.own_node.as_ref());
+        let remote = remote.filter(|it| !self.loads.contains_key(&it.instance)).filter_map(|it| {
+            let place =
+                Place::Remote { node: Arc::clone(self.nodes.get(&it.node)?), host_ports: it.host_ports.clone() };
+            let load = loads.get(&it.instance).map(|it| Arc::clone(it)).unwrap_or_default();
+            Some(Backend::new(it.instance, it.version, place, load))
+        });
+        local.chain(remote).collect()
+    }
+}
