@@ -116,7 +116,7 @@ impl Account {
         Ok(Order {
             config: Arc::clone(&self.config),
             name: name.to_owned(),
-            order,
+            remote: order,
             key: KeyPair::generate()?,
             resumed: false,
         })
@@ -128,7 +128,7 @@ impl Account {
     /// The CA cannot be reached or no longer has the order.
     pub async fn resume(&self, name: &str, url: &str, key: &str) -> Result<Order, Error> {
         let (order, key) = (self.account.order(url.to_owned()).await?, KeyPair::from_pem(key)?);
-        Ok(Order { config: Arc::clone(&self.config), name: name.to_owned(), order, key, resumed: true })
+        Ok(Order { config: Arc::clone(&self.config), name: name.to_owned(), remote: order, key, resumed: true })
     }
 
     /// Asks when to renew a certificate. Returns `None` if the CA gives no such advice.

@@ -22,7 +22,7 @@ const POLL_DELAYS: (Duration, Duration) = (Duration::from_millis(250), Duration:
 pub struct Order {
     pub(crate) config: Arc<AcmeConfig>,
     pub(crate) name: String,
-    pub(crate) order: instant_acme::Order,
+    pub(crate) remote: instant_acme::Order,
     pub(crate) key: KeyPair,
     /// Whether an earlier attempt created it, and may have left a DNS record behind.
     pub(crate) resumed: bool,
@@ -41,7 +41,7 @@ struct Offer {
 impl Order {
     /// Returns the URL with which it can be resumed.
     pub fn url(&self) -> &str {
-        self.order.url()
+        self.remote.url()
     }
 
     /// Returns the future certificate's private key as PEM. Store it before completing the order.
@@ -60,14 +60,14 @@ impl Order {
         F: Future<Output = Result<(), String>>,
     {
         self.authorize(publish).await?;
-        if self.order.state().status == OrderStatus::Ready {
+        if self.remote.state().status == OrderStatus::Ready {
             let mut params = CertificateParams::new([self.name.clone()])?;
             params.distinguished_name = DistinguishedName::new();
             let request = params.serialize_request(&self.key)?;
-            self.order.finalize_csr(request.der()).await?;
+            self.remote.finalize_csr(request.der()).await?;
         }
         self.wait_while(OrderStatus::Processing, "sign the certificate").await?;
-        let chain = self.order.certificate().await?.ok_or_else(|| Error::temporary("the CA sent no certificate"))?;
+        let chain = self.remote.certificate().await?.ok_or_else(|| Error::temporary("the CA sent no certificate"))?;
         let now = Timestamp::from(SystemTime::now());
         check_pem(format!("{chain}\n{}", self.key()).as_bytes(), &self.name, now)
             .map_err(|it| Error::rejected(format!("the CA's certificate cannot be used: {it}")))
@@ -115,7 +115,7 @@ impl Order {
     /// Returns the configured challenge, or `None` if the name was validated in another way.
     async fn offer(&mut self) -> Result<Option<Offer>, Error> {
         let kind = self.kind();
-        let mut authorizations = self.order.authorizations();
+        let mut authorizations = self.remote.authorizations();
         let Some(mut authorization) = authorizations.next().await.transpose()? else { return Ok(None) };
         let is_needed = authorization.status == AuthorizationStatus::Pending;
         match authorization.challenge(challenge_type(kind)) {
@@ -134,7 +134,7 @@ impl Order {
     async fn validate(&mut self, start: bool) -> Result<(), Error> {
         let kind = self.kind();
         if start
-            && let Some(mut authorization) = self.order.authorizations().next().await.transpose()?
+            && let Some(mut authorization) = self.remote.authorizations().next().await.transpose()?
             && let Some(mut challenge) = authorization.challenge(challenge_type(kind))
         {
             challenge.set_ready().await?;
@@ -145,23 +145,23 @@ impl Order {
     /// Polls the order until it leaves `status`. Fails if it has become invalid.
     async fn wait_while(&mut self, status: OrderStatus, task: &str) -> Result<(), Error> {
         let (deadline, mut delay) = (Instant::now() + STEP_TIMEOUT, POLL_DELAYS.0);
-        while self.order.state().status == status {
+        while self.remote.state().status == status {
             if Instant::now() > deadline {
                 return Err(Error::temporary(format!("the CA did not {task} within {} s", STEP_TIMEOUT.as_secs())));
             }
             sleep(delay).await;
             delay = POLL_DELAYS.1.min(delay * 2);
-            self.order.refresh().await?;
+            self.remote.refresh().await?;
         }
-        if self.order.state().status == OrderStatus::Invalid { Err(self.rejection().await) } else { Ok(()) }
+        if self.remote.state().status == OrderStatus::Invalid { Err(self.rejection().await) } else { Ok(()) }
     }
 
     /// Returns why the order is invalid. The challenge has the most specific reason.
     async fn rejection(&mut self) -> Error {
-        let mut problem = self.order.state().error.clone();
+        let mut problem = self.remote.state().error.clone();
         let mut hint = String::new();
         let (kind, name) = (self.kind(), self.name.clone());
-        if let Some(Ok(mut authorization)) = self.order.authorizations().next().await
+        if let Some(Ok(mut authorization)) = self.remote.authorizations().next().await
             && let Ok(state) = authorization.refresh().await
             && let Some(found) = state.challenges.iter().find_map(|it| it.error.clone())
         {

@@ -1,6 +1,7 @@
 //! Integration tests of the cluster state machine, from commands to instances.
 
 mod access;
+mod certificates;
 mod consistency_check;
 mod deployments;
 mod diagnostics;
