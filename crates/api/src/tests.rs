@@ -2,6 +2,7 @@
 
 mod apps;
 pub(crate) mod auth;
+mod certificates;
 mod cluster;
 mod conformance;
 mod data;
@@ -9,6 +10,7 @@ mod deployments;
 mod documented;
 mod draining;
 mod harness;
+mod ingress;
 pub(crate) mod input;
 pub(crate) mod observability;
 mod raml;
