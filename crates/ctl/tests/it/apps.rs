@@ -1,6 +1,7 @@
 //! Tests of apps and their resources.
 
 pub(crate) mod app;
+pub(crate) mod certificates;
 pub(crate) mod data;
 pub(crate) mod group;
 pub(crate) mod pod;
