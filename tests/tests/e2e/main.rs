@@ -9,6 +9,7 @@ mod backups;
 mod bad_input;
 mod breaker;
 mod browser;
+mod certificates;
 mod cli;
 mod clients;
 mod containers;
