@@ -1508,6 +1508,8 @@ export interface Explanation {
   suggestions?: Suggestion[];
   /** Diagnostics of the last failed instance, if any. */
   evidence?: Evidence | null;
+  /** The certificates of its routes that have a problem. */
+  certificates?: Certificate[];
 }
 
 /** An app's instance counts by version. */
@@ -1552,6 +1554,50 @@ export interface Suggestion {
   set: Record<string, unknown>;
   /** The equivalent CLI command. Absent for pods, which are updated from a file. */
   command?: string;
+}
+
+/** A certificate that a route needs, or that is kept until it expires. */
+export interface Certificate {
+  /** The host name or wildcard. */
+  name: string;
+  /** `valid`, `expiring`, `expired`, `pending`, `failing`, `unavailable` or `unused`. */
+  status: string;
+  /** The problem and its fix, if there is one. */
+  message?: string;
+  /** The route hosts that it serves. */
+  hosts: string[];
+  /** The apps that have those routes. */
+  apps: string[];
+  /** `acme`, `local` or `secret`. Absent if there is no certificate and none can be obtained. */
+  source?: string;
+  /** The secret that holds it. */
+  secret?: string;
+  /** The CA that signed the current certificate. Absent, like the next three fields, until there is one. */
+  issuer?: string;
+  /** Its serial number in hexadecimal. */
+  serial?: string;
+  /** The start of its validity. */
+  notBefore?: string;
+  /** The end of its validity. */
+  notAfter?: string;
+  /** When it is due for renewal. Absent if the cluster does not renew it. */
+  renewAt?: string;
+  /** Whether a new certificate has been requested or is being ordered. */
+  renewing: boolean;
+  /** Why the last attempt to obtain a certificate failed. */
+  failure?: CertificateFailure | null;
+}
+
+/** A failed attempt to obtain a certificate. */
+export interface CertificateFailure {
+  /** What went wrong. */
+  reason: string;
+  /** The number of consecutive failures. */
+  attempts: number;
+  /** When it failed. */
+  at: string;
+  /** When the next attempt is due. */
+  retryAt: string;
 }
 
 /** A deployment in progress (RAML `DeploymentStepInfo`). */
@@ -1878,6 +1924,86 @@ export interface LockRequest {
   for?: string;
   /** A related URL, such as an issue or a build. */
   link?: string;
+}
+
+/** Response of `GET /v3/routes`. */
+export interface RouteList {
+  /** The routes, sorted by app and then in the order of its definition. */
+  routes: Route[];
+  /** Why declared routes are not served, or not as declared. */
+  problems: RouteProblem[];
+}
+
+/** A public address of an app. */
+export interface Route {
+  /** Its name in metrics and logs, such as `pay.example.com/api` or `tcp:5432`. */
+  name: string;
+  /** Where clients reach it, with the edge's port unless that is the default. */
+  url: string;
+  /** The app's path. */
+  app: string;
+  /** `ingress` or `marathon-lb`. */
+  source: string;
+  /** The host name or wildcard. Absent for a route that has a port of its own. */
+  host?: string;
+  /** The source of the certificate: `auto`, `secret` or `off`. */
+  tls: string;
+  /** The secret that holds the certificate. */
+  secret?: string;
+  /** Number of instances that receive traffic. */
+  endpoints: number;
+  /** Its recent traffic. */
+  traffic: RouteTraffic;
+}
+
+/** A route's traffic during the last minute, over all gateways. For plain TCP, a request is a connection. */
+export interface RouteTraffic {
+  /** Requests per second. */
+  requestRate: number;
+  /** The share of requests that failed, from 0 to 1: 5xx responses, and connections that reached no instance. */
+  errorRate: number;
+  /** The estimated median time to the response headers, in milliseconds. Absent without responses. */
+  p50Ms?: number;
+  /** The estimated 99th percentile of that time. Absent without responses. */
+  p99Ms?: number;
+  /** Requests in progress. */
+  active: number;
+}
+
+/** A problem with an app's routes. */
+export interface RouteProblem {
+  /** The app's path. */
+  app: string;
+  /** The problem and the fix. */
+  message: string;
+}
+
+/** Response of `GET /v3/gateways`. */
+export interface GatewayList {
+  /** The registered gateways, sorted by node. */
+  gateways: Gateway[];
+}
+
+/** A node's gateway. */
+export interface Gateway {
+  /** The node's name. */
+  node: string;
+  /** The node's host name or IP address. */
+  address: string;
+  /** Whether it accepts public traffic. */
+  edge: boolean;
+  /** Its public HTTP port. */
+  httpPort?: number;
+  /** Its public HTTPS port. */
+  httpsPort?: number;
+  /** The port on which it accepts other gateways. */
+  peerPort: number;
+  /** How its node's containers resolve service names: `resolver`, `aliases` or `off`. */
+  names: string;
+  /** Whether it is connected to the leader. If not, it is down or serves the last table that it received. */
+  connected: boolean;
+  /** The problems that it reports, such as a port that is in use. Empty for callers with a limited scope. */
+  problems: string[];
 }
 
 /** Response of `GET /v3/nodes`. */
@@ -2376,6 +2502,8 @@ export interface EnvironmentApp {
   services: string[];
   /** The host and first port of each running instance. */
   addresses: string[];
+  /** The URLs of its routes. */
+  urls: string[];
 }
 
 /** Body of `PUT /v3/environments/{id}`. Omitted fields of an existing environment are unchanged. */
@@ -2744,6 +2872,18 @@ export interface VolumeRestoreRequest {
   replace?: string[];
 }
 
+/** Response of `GET /v3/certificates`. */
+export interface CertificateList {
+  /** The certificates, sorted by name. */
+  certificates: Certificate[];
+}
+
+/** Body of `POST /v3/certificates/renew`. */
+export interface RenewalRequest {
+  /** The certificate's name, or a route host that it serves. */
+  host: string;
+}
+
 /** Response of `GET /v3/secrets`. */
 export interface SecretList {
   /** The secrets, sorted by path. */
@@ -2814,6 +2954,12 @@ export interface RunPolicy {
   noRoot: boolean;
   /** Host directories under which volumes are allowed. */
   hostVolumes?: string[];
+  /** Whether only apps in the group, in environments based on it and in `allowFrom` may call its apps. */
+  isolated?: boolean;
+  /** Groups whose apps may call into the isolated group. */
+  allowFrom?: string[];
+  /** Domains that routes may use, including their subdomains. */
+  domains?: string[];
   /** Limits on the total resources of all apps. */
   quota: Quota;
   /** Current usage of each resource, whether or not it has a quota. Only in responses. */
