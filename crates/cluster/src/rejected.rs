@@ -144,6 +144,27 @@ pub enum Rejected {
         .0.app, .0.service, .0.other
     )]
     ServiceTaken(SharedService),
+    /// Another app has this route.
+    #[error(
+        "App '{app}' cannot have the route {route}: app '{owner}' already uses it. Choose another one, or remove it \
+         from that app."
+    )]
+    RouteTaken {
+        /// The route's name.
+        route: String,
+        /// The app being changed.
+        app: AppId,
+        /// The app that has the route.
+        owner: AppId,
+    },
+    /// An app declares a malformed route.
+    #[error("App '{app}' has an invalid route: {why}")]
+    InvalidRoute {
+        /// The app.
+        app: AppId,
+        /// The problem and the fix.
+        why: String,
+    },
     /// Too many deployments are active.
     #[error(
         "Max number ({max}) of running deployments is achieved. Wait for existing deployments to complete or cancel \

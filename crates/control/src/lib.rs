@@ -13,11 +13,14 @@ use cluster::{
 };
 use futures::stream::BoxStream;
 use hyper_util::client::legacy::connect::{Connected, Connection};
+use model::AppId;
+use model::gateway::Traffic;
 use model::protocol::{
     DataQuery, DataResponse, ExecQuery, FromExec, ImageResponse, LogQuery, LogResponse, OrphanResponse, StatsQuery,
     StatsResponse, ToExec,
 };
 use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -75,6 +78,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Returns the node-loss circuit breaker's state if it is open. Only the leader has it.
     fn open_breaker(&self) -> Option<OpenBreaker>;
 
+    /// Returns what the gateways have reported. Only the leader has it.
+    fn gateway_activity(&self) -> GatewayActivity;
+
     /// Returns leadership as this server sees it.
     fn leadership(&self) -> Leadership;
 
@@ -108,6 +114,17 @@ pub struct OpenBreaker {
     pub unresponsive: Vec<NodeId>,
     /// When the breaker opened.
     pub since: Timestamp,
+}
+
+/// What the gateways have reported to the leader.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GatewayActivity {
+    /// The problems of each connected gateway, by agent ID.
+    pub connected: BTreeMap<u64, Vec<String>>,
+    /// Recent traffic by app and route name, summed over all gateways.
+    pub traffic: BTreeMap<(AppId, String), Traffic>,
+    /// The time that `traffic` covers, in milliseconds.
+    pub window_ms: u64,
 }
 
 /// A byte stream that carries HTTP requests.

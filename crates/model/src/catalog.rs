@@ -353,7 +353,7 @@ pub fn dns_label(text: &str) -> String {
 }
 
 /// FNV-1a, 32 bits.
-fn fnv1a(text: &str) -> u32 {
+pub fn fnv1a(text: &str) -> u32 {
     text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }
 

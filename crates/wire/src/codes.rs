@@ -169,6 +169,8 @@ codes! {
     VolumeConflict = "E0222",
     /// The app cannot load the snapshot.
     NotImportable = "E0223",
+    /// Another app uses the route.
+    RouteTaken = "E0230",
     /// Deployments in progress have locked the app.
     Locked = "E0301",
     /// Another user holds a lock.

@@ -28,6 +28,7 @@ mod problems;
 mod read;
 mod readiness;
 mod release;
+mod routes;
 mod run_policy;
 mod secrets;
 mod token;
@@ -143,6 +144,7 @@ fn app_in(
     let spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
     policy::check_job(&mut problems, &spec);
     policy::check_release(&mut problems, &spec);
+    routes::check(&mut problems, &spec);
     policy::check_data(&mut problems, &spec, base_ids);
     limits::check_instances(&mut problems, &spec);
     limits::check_definition(&mut problems, &spec);

@@ -63,6 +63,11 @@ pub enum Warning {
     NoHealthCheck,
     /// There is only one instance, so any exit causes downtime.
     OneInstance,
+    /// A route would not be served, or not as declared.
+    Route {
+        /// The problem and the fix.
+        message: String,
+    },
 }
 
 /// Predicts the effect of a command at cluster time `now`.
@@ -102,6 +107,8 @@ fn predict_app(
     let tally = dry_run.tally(app);
     let there = before.app(app).into_iter().flat_map(|it| before.instances_of(it)).filter(|it| it.is_desired());
     let (ended, stay): (Vec<_>, Vec<_>) = there.partition(|it| tally.stopped.contains(&it.id));
+    let routes = dry_run.state.app(app).into_iter().flat_map(|it| dry_run.state.route_problems(it, false));
+    let routes = routes.map(|message| Warning::Route { message });
     AppPrediction {
         app: app.clone(),
         before: before.live_app(app).map(|it| Arc::clone(&it.current)),
@@ -115,7 +122,7 @@ fn predict_app(
             .live_app(app)
             .zip(wanted)
             .map_or_else(Vec::new, |(now, then)| secrets(before, &now.current, then)),
-        warnings: wanted.map_or_else(Vec::new, |it| warnings(&it.spec)),
+        warnings: wanted.into_iter().flat_map(|it| warnings(&it.spec)).chain(routes).collect(),
     }
 }
 

@@ -71,6 +71,7 @@ fn warning(it: &Warning) -> String {
             format!("the tag of image '{image}' may change; use a versioned tag")
         }
         Warning::NoHealthCheck => "no health check: a hung instance counts as healthy".to_owned(),
+        Warning::Route { message } => message.clone(),
         Warning::OneInstance => "only one instance: the app is unavailable while it is replaced".to_owned(),
     }
 }

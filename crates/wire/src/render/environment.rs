@@ -33,5 +33,6 @@ fn app(state: &State, it: &App, now: ClusterTime) -> v3::EnvironmentApp {
         image: image(&spec.run).map(str::to_owned),
         services: catalog::service_names(spec).iter().map(|it| format!("{it}.service.consul")).collect(),
         addresses: running.map(|it| address(host(state, &it.node), it.ports.first())).collect(),
+        urls: state.served_routes(&it.id).map(|(_, route)| state.edge().url(route)).collect(),
     }
 }

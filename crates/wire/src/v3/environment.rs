@@ -57,6 +57,9 @@ pub struct EnvironmentApp {
     pub services: Vec<String>,
     /// The host and first port of each running instance.
     pub addresses: Vec<String>,
+    /// The URLs of its routes.
+    #[serde(default)]
+    pub urls: Vec<String>,
 }
 
 /// Body of `PUT /v3/environments/{id}`. Omitted fields of an existing environment are unchanged.

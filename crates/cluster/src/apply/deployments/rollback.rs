@@ -62,6 +62,7 @@ impl Applier<'_> {
         self.plan_jobs(&mut targets)?;
         self.check_paths(&targets)?;
         self.check_external_volumes(&targets)?;
+        self.check_duplicate_routes(&targets)?;
         Ok(targets)
     }
 
@@ -89,6 +90,7 @@ impl Applier<'_> {
         let targets = Targets::of(staying.iter().map(spec).collect());
         self.check_paths(&targets)?;
         self.check_external_volumes(&targets)?;
+        self.check_duplicate_routes(&targets)?;
         for app in staying {
             self.put_app(App { removing: false, ..App::clone(&app) });
         }

@@ -182,6 +182,7 @@ impl Applier<'_> {
             self.forget_reservation(*reservation);
         }
         self.delete_node(id);
+        self.state.gateways.remove(&node.description.agent);
         if self.state.level() >= REVOCATIONS {
             self.revoke(node.description.agent);
         }

@@ -1,0 +1,127 @@
+//! Checks the routes of deployments, and registers and removes gateways.
+
+use super::Applier;
+use crate::apply::targets::{Target, Targets};
+use crate::command::{PolicyViolation, Rejected};
+use crate::event::Event;
+use crate::state::format_version::GATEWAYS;
+use crate::state::routes::{Declared, RouteSource};
+use model::gateway::{GatewayInfo, Route, ingress, is_in_domain, marathon_lb};
+use model::{AppId, AppSpec, NodeId, PathId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+impl Applier<'_> {
+    pub(super) fn register_gateway(&mut self, agent: u64, info: GatewayInfo) -> Result<(), Rejected> {
+        if self.state.gateway(agent) == Some(&info) {
+            return Err(Rejected::NoChange);
+        }
+        self.state.gateways.insert(agent, info);
+        self.reassign_instances_of(agent);
+        Ok(())
+    }
+
+    pub(super) fn remove_gateway(&mut self, node: &NodeId) -> Result<(), Rejected> {
+        let agent = self.node(node)?.description.agent;
+        self.state.gateways.remove(&agent).ok_or(Rejected::NoChange)?;
+        self.reassign_instances_of(agent);
+        Ok(())
+    }
+
+    /// Has a node's assignments sent again, since they depend on its gateway.
+    fn reassign_instances_of(&mut self, agent: u64) {
+        let node = self.state.nodes.values().find(|it| it.description.agent == agent);
+        let instances = node.into_iter().flat_map(|it| self.state.instances_on(it)).filter(|it| it.is_desired());
+        let events: Vec<Event> = instances.map(|it| Event::InstanceReassigned { instance: Arc::clone(it) }).collect();
+        self.applied.events.extend(events);
+    }
+
+    /// Rejects malformed routes, hosts outside a group's domains, and duplicates.
+    pub(super) fn check_routes(&self, targets: &Targets) -> Result<(), Rejected> {
+        if self.state.level() < GATEWAYS {
+            return Ok(());
+        }
+        let mut violations = Vec::new();
+        for spec in targets.apps.iter().filter_map(Target::spec) {
+            let before = self.state.live_app(&spec.id).map(|it| &it.current.spec);
+            let (found, had) = (ingress(spec), before.map(ingress).unwrap_or_default());
+            if let Some(error) = found.errors.iter().find(|it| !had.errors.contains(it)) {
+                let why = format!("label {} {}", error.label, error.why);
+                return Err(Rejected::InvalidRoute { app: spec.id.clone(), why });
+            }
+            self.check_domains(spec, before, &mut violations);
+        }
+        if !violations.is_empty() {
+            return Err(Rejected::PolicyViolations(violations));
+        }
+        self.check_duplicate_routes(targets)
+    }
+
+    /// Checks the hosts that a definition adds. Like other rules, a newer limit leaves existing hosts alone.
+    fn check_domains(&self, spec: &AppSpec, before: Option<&AppSpec>, violations: &mut Vec<PolicyViolation>) {
+        if self.state.run_policies.is_empty() {
+            return;
+        }
+        let is_preview = |host: &str| {
+            host.split_once('.').is_some_and(|(label, domain)| {
+                label != "*" && Some(domain) == self.state.settings.preview_domain.as_deref()
+            }) && self.state.environment_of(&PathId::from(&spec.id)).is_some()
+        };
+        for (path, policy) in self.state.run_policies_over(&spec.id) {
+            let Some(domains) = &policy.domains else { continue };
+            let (hosts, had) = (hosts(spec), before.map(hosts).unwrap_or_default());
+            let is_allowed = |host: &str| domains.iter().any(|it| is_in_domain(host, it)) || is_preview(host);
+            for host in hosts.difference(&had).filter(|it| !is_allowed(it)) {
+                let allowed: Vec<&str> = domains.iter().map(String::as_str).collect();
+                let allowed = if allowed.is_empty() { "none".to_owned() } else { allowed.join(", ") };
+                let why = format!("app '{}': it has a route for {host}; allowed domains: {allowed}", spec.id);
+                violations.push(PolicyViolation { path: path.clone(), rule: "domains", why });
+            }
+        }
+    }
+
+    /// Rejects a new ingress route that another app has after the change. Duplicates in marathon-lb's labels are
+    /// accepted, as they are by Marathon.
+    pub(super) fn check_duplicate_routes(&self, targets: &Targets) -> Result<(), Rejected> {
+        if self.state.level() < GATEWAYS {
+            return Ok(());
+        }
+        let specs = targets.apps.iter().filter_map(Target::spec);
+        let declared: Vec<Declared> = specs.flat_map(|it| self.state.declared_routes(it)).collect();
+        if declared.is_empty() {
+            return Ok(());
+        }
+        let changed: BTreeSet<&AppId> =
+            targets.apps.iter().filter(|it| !it.keeps_definition()).map(Target::app).collect();
+        let mut in_change: BTreeMap<&str, Vec<&AppId>> = BTreeMap::new();
+        for (name, claim, _) in &declared {
+            in_change.entry(name).or_default().push(&claim.app);
+        }
+        for (name, claim, _) in declared.iter().filter(|it| it.1.source == RouteSource::Ingress) {
+            let claims = || self.state.routes.claims(name);
+            if claims().next().is_some_and(|it| it.app == claim.app) {
+                continue;
+            }
+            let unchanged = claims().map(|it| &it.app).filter(|it| !changed.contains(it));
+            let mut others = unchanged.chain(in_change[name.as_str()].iter().copied());
+            if let Some(owner) = others.find(|it| **it != claim.app) {
+                return Err(Rejected::RouteTaken { route: name.clone(), app: claim.app.clone(), owner: owner.clone() });
+            }
+        }
+        Ok(())
+    }
+
+    /// Reports the route problems of apps that were just deployed.
+    pub(super) fn note_route_problems(&mut self, apps: &[AppId]) {
+        for app in apps.iter().filter_map(|it| self.state.apps.get(it)) {
+            let problems = self.state.route_problems(app, false);
+            self.applied.route_problems.extend(problems.into_iter().map(|it| (app.id.clone(), it)));
+        }
+    }
+}
+
+/// Returns the hosts of a definition, including those in marathon-lb groups that are not served yet.
+fn hosts(spec: &AppSpec) -> BTreeSet<String> {
+    let routes = ingress(spec).routes.into_iter().chain(marathon_lb(spec, &["*".to_owned()].into()).routes);
+    routes.filter_map(|it| if let Route::Http(it) = it { Some(it.host) } else { None }).collect()
+}

@@ -1,0 +1,71 @@
+//! Gives the copies in a preview their own routes under the preview domain.
+
+use crate::state::State;
+use model::catalog::{dns_label, fnv1a};
+use model::gateway::{HttpRoute, Route, ingress_labels};
+use model::{AppId, AppSpec, PathId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Everything that a host routes to: each path with its app and port, shortest path first.
+type Layout<'a> = BTreeSet<(usize, &'a str, &'a AppId, usize)>;
+
+/// Maps the hosts of a base to those of one preview.
+#[derive(Debug, Default)]
+pub(super) struct PreviewHosts<'a>(BTreeMap<&'a str, String>);
+
+impl<'a> PreviewHosts<'a> {
+    /// Names each host of `originals` after the app with its shortest path. All of the base's apps count, so that a
+    /// name does not depend on which of them are copied.
+    pub(super) fn of(
+        state: &'a State,
+        base: &PathId,
+        preview: &PathId,
+        originals: impl Iterator<Item = &'a AppSpec>,
+    ) -> Self {
+        let Some(domain) = &state.settings.preview_domain else { return Self::default() };
+        let (mut order, mut layouts) = (Vec::new(), BTreeMap::<&str, Layout<'_>>::new());
+        for spec in originals {
+            for route in http_routes(state, &spec.id) {
+                if !layouts.contains_key(route.host.as_str()) {
+                    order.push(route.host.as_str());
+                }
+                layouts.entry(&route.host).or_default().insert((route.path.len(), &route.path, &spec.id, route.port));
+            }
+        }
+        let name = preview.segments().next_back().unwrap_or_default();
+        let (mut hosts, mut by_layout, mut used) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
+        for host in order {
+            let layout = &layouts[host];
+            let Some((.., owner, _)) = layout.first() else { continue };
+            // Hosts that route alike, such as example.com and www.example.com, need only one name.
+            let chosen: &String = by_layout.entry(layout).or_insert_with(|| {
+                let app = owner.as_str().strip_prefix(base.as_str()).unwrap_or(owner.as_str());
+                let app = app.rsplit('/').collect::<Vec<_>>().join("-");
+                let label = dns_label(&format!("{app}-{name}"));
+                let short = format!("{label}.{domain}");
+                let unique =
+                    format!("{}.{domain}", dns_label(&format!("{label}-{:08x}", fnv1a(&format!("{preview} {host}")))));
+                let is_ours = |it: &AppId| preview.contains(it.as_str());
+                let is_free = !used.contains(&short) && state.routes.apps_on_host(&short).all(is_ours);
+                let chosen = if is_free && !state.routes.apps_on_host(&unique).any(is_ours) { short } else { unique };
+                used.insert(chosen.clone());
+                chosen
+            });
+            hosts.insert(host, chosen.clone());
+        }
+        Self(hosts)
+    }
+
+    /// Returns the labels that give a copy of `original` its routes.
+    pub(super) fn labels(&self, state: &State, original: &AppId) -> Vec<(String, String)> {
+        let mut seen = BTreeSet::new();
+        let moved = |it: &HttpRoute| Some(HttpRoute { host: self.0.get(it.host.as_str())?.clone(), ..it.clone() });
+        let routes =
+            http_routes(state, original).filter_map(moved).filter(|it| seen.insert((it.host.clone(), it.path.clone())));
+        routes.enumerate().flat_map(|(n, route)| ingress_labels(n, &route)).collect()
+    }
+}
+
+fn http_routes<'a>(state: &'a State, app: &AppId) -> impl Iterator<Item = &'a HttpRoute> + use<'a> {
+    state.served_routes(app).filter_map(|(_, it)| if let Route::Http(it) = it { Some(it) } else { None })
+}

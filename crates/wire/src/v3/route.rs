@@ -1,0 +1,99 @@
+//! Routes and gateways.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Response of `GET /v3/routes`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct RouteList {
+    /// The routes, sorted by app and then in the order of its definition.
+    pub routes: Vec<Route>,
+    /// Why declared routes are not served, or not as declared.
+    pub problems: Vec<RouteProblem>,
+}
+
+/// A public address of an app.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Route {
+    /// Its name in metrics and logs, such as `pay.example.com/api` or `tcp:5432`.
+    pub name: String,
+    /// Where clients reach it, with the edge's port unless that is the default.
+    pub url: String,
+    /// The app's path.
+    pub app: String,
+    /// `ingress` or `marathon-lb`.
+    pub source: String,
+    /// The host name or wildcard. Absent for a route that has a port of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// The source of the certificate: `auto`, `secret` or `off`.
+    pub tls: String,
+    /// The secret that holds the certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<String>,
+    /// Number of instances that receive traffic.
+    pub endpoints: u32,
+    /// Its recent traffic.
+    pub traffic: RouteTraffic,
+}
+
+/// A route's traffic during the last minute, over all gateways. For plain TCP, a request is a connection.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RouteTraffic {
+    /// Requests per second.
+    pub request_rate: f64,
+    /// The share of requests that failed, from 0 to 1: 5xx responses, and connections that reached no instance.
+    pub error_rate: f64,
+    /// The estimated median time to the response headers, in milliseconds. Absent without responses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub p50_ms: Option<f64>,
+    /// The estimated 99th percentile of that time. Absent without responses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub p99_ms: Option<f64>,
+    /// Requests in progress.
+    pub active: u64,
+}
+
+/// A problem with an app's routes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RouteProblem {
+    /// The app's path.
+    pub app: String,
+    /// The problem and the fix.
+    pub message: String,
+}
+
+/// Response of `GET /v3/gateways`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct GatewayList {
+    /// The registered gateways, sorted by node.
+    pub gateways: Vec<Gateway>,
+}
+
+/// A node's gateway.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Gateway {
+    /// The node's name.
+    pub node: String,
+    /// The node's host name or IP address.
+    pub address: String,
+    /// Whether it accepts public traffic.
+    pub edge: bool,
+    /// Its public HTTP port.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http_port: Option<u16>,
+    /// Its public HTTPS port.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub https_port: Option<u16>,
+    /// The port on which it accepts other gateways.
+    pub peer_port: u16,
+    /// How its node's containers resolve service names: `resolver`, `aliases` or `off`.
+    pub names: String,
+    /// Whether it is connected to the leader. If not, it is down or serves the last table that it received.
+    pub connected: bool,
+    /// The problems that it reports, such as a port that is in use. Empty for callers with a limited scope.
+    pub problems: Vec<String>,
+}
