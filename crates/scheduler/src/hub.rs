@@ -3,6 +3,7 @@
 //! One task per connection receives and sends concurrently, so a heartbeat never waits for a commit or for an agent
 //! that is not reading. A follower relays agents that cannot reach the leader.
 
+use crate::gateways::{self, Publisher};
 use crate::member::RequestError;
 use crate::replica::{Handle, SubmitError};
 use crate::sessions::{Config, Effect, LinkAction, LinkId, LogResult, SentAssignments, Sessions};
@@ -13,6 +14,7 @@ use identity::{Identity, Stream};
 use link::{
     Budget, Error, Frame, Greeting, Link, MAX_FRAME_BYTES, Receiver, SMALL_FRAME_BYTES, Sender, decode, encode,
 };
+use model::gateway::GATEWAY_TICKET;
 use model::protocol::{AgentQuery, FromAgent, ToAgent};
 use model::protocol::{NEEDED_IMAGES_TICKET, NeededImagesRequest};
 use std::collections::BTreeMap;
@@ -56,6 +58,7 @@ struct Inner {
     /// Authenticates this server to the leader when relaying.
     identity: Identity,
     replica: Handle<State>,
+    publisher: Publisher,
     /// Decrypts secrets.
     vault: Arc<Vault>,
     /// Server addresses known at startup.
@@ -83,6 +86,7 @@ impl Hub {
         Self {
             inner: Arc::new(Inner {
                 pending_streams: Mutex::default(),
+                publisher: Publisher::new(replica.clone()),
                 identity,
                 replica,
                 vault,
@@ -97,6 +101,11 @@ impl Hub {
     /// Returns the vault that encrypts and decrypts secrets.
     pub(crate) fn vault(&self) -> &Arc<Vault> {
         &self.inner.vault
+    }
+
+    /// Returns the publisher that serves gateways.
+    pub fn publisher(&self) -> &Publisher {
+        &self.inner.publisher
     }
 
     /// Returns a server's RPC address.
@@ -169,7 +178,8 @@ impl Hub {
     pub async fn query(&self, node: &NodeId, question: &AgentQuery) -> Result<Link<Stream>, String> {
         let state = self.state();
         let agent = state.node(node).ok_or_else(|| format!("node {node} not found"))?.description.agent;
-        let ticket = RandomState::new().build_hasher().finish().max(NEEDED_IMAGES_TICKET + 1);
+        // Lower tickets are reserved for streams that nodes open on their own.
+        let ticket = RandomState::new().build_hasher().finish().max(GATEWAY_TICKET + 1);
         let (asking, arrived) = oneshot::channel();
         {
             let mut all = self.pending_streams();
@@ -197,6 +207,10 @@ impl Hub {
             // The agent removes no image if it gets no response.
             let _ = timeout(SEND_TIMEOUT, self.send_needed_images(stream)).await;
             return;
+        }
+        if ticket == GATEWAY_TICKET && self.inner.replica.status().leading {
+            let link = Link::limited(stream, MAX_FRAME_BYTES, self.inner.read_budget.clone());
+            return gateways::serve(self.publisher(), agent, link).await;
         }
         let asking = match self.pending_streams().entry(ticket) {
             Entry::Occupied(it) if it.get().0 == agent => Some(it.remove().1),

@@ -168,7 +168,11 @@ impl SentAssignments {
     /// Adds removals of orphaned containers. They carry no definition, so they are few and small.
     fn remove_orphans(&mut self, state: &State, node: &NodeId, part: &mut Part) {
         for removal in state.node(node).into_iter().flat_map(|it| state.orphan_removals(it)) {
-            if self.instances.insert(removal.instance, (Some(removal.kill_grace_ms), Version::default())).is_none() {
+            if self
+                .instances
+                .insert(removal.instance, (Some((removal.kill_grace_ms, false)), Version::default()))
+                .is_none()
+            {
                 part.add(state, removal);
             }
         }

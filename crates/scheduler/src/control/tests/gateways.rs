@@ -1,0 +1,124 @@
+//! Gateways' connections to real servers.
+
+use super::*;
+use cluster::Expect;
+use imbl::OrdMap;
+use model::gateway::{Challenge, FromGateway, GATEWAY_TICKET, GatewayInfo, Table, TlsCertificate, ToGateway, Traffic};
+
+/// A scripted gateway.
+struct Gateway {
+    link: Link<Stream>,
+    table: Table,
+    revision: u64,
+}
+
+impl Gateway {
+    async fn connect(server: &Control, agent: u64, is_edge: bool, cluster: Option<ClusterId>) -> Self {
+        let mut link = dial(&server.hub().rpc_address(server.inner.id).unwrap(), agent).await;
+        link.send(&Greeting::<()>::Stream { ticket: GATEWAY_TICKET, relay: true, passed_on: None }).await.unwrap();
+        let info = GatewayInfo { peer_port: 4801, http_port: is_edge.then_some(80), ..GatewayInfo::default() };
+        link.send(&FromGateway::Hello { cluster, info }).await.unwrap();
+        Self { link, table: Table::default(), revision: 0 }
+    }
+
+    /// Receives the next message, or `None` if the connection closed.
+    async fn next(&mut self) -> Option<ToGateway> {
+        tokio::time::timeout(TIMEOUT, self.link.receive()).await.expect("in time").ok()
+    }
+
+    /// Applies updates, without confirming them, until there is a table that satisfies `is_done`.
+    async fn wait_for(&mut self, is_done: impl Fn(&Table) -> bool) {
+        while self.revision == 0 || !is_done(&self.table) {
+            if let ToGateway::Update { revision, update, .. } = self.next().await.expect("an open connection") {
+                self.table.apply(&update);
+                self.revision = revision;
+            }
+        }
+    }
+}
+
+async fn deploy_web(control: &Control) {
+    let mut spec = model::testing::app("/web", 1);
+    spec.policy.labels.insert("EKIDEN_INGRESS_0_HOST".to_owned(), "web.example.com".to_owned());
+    spec.policy.labels.insert("EKIDEN_INGRESS_0_TLS".to_owned(), "off".to_owned());
+    let command = Command::PutApps { apps: vec![(spec, Expect::Any)], force: false };
+    control.submit(Principal::anonymous("test"), command).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn relayed_gateway_follows_the_table_until_the_leader_changes() {
+    let group = TestCluster::start(3).await;
+    let first = group.leader(None).await;
+    let (leader, follower) = (&group.controls[&first], &group.controls[&(first % 3 + 1)]);
+    deploy_web(leader).await;
+    let mut gateway = Gateway::connect(follower, 7, true, None).await;
+    assert_eq!(gateway.next().await, Some(ToGateway::Welcome { cluster: leader.local().cluster() }));
+    assert!(leader.local().gateway(7).is_some_and(GatewayInfo::is_edge));
+    gateway.wait_for(|_| true).await;
+    let (app, service) = gateway.table.services.get_min().cloned().expect("the first table is complete");
+    assert_eq!(service.routes.len(), 1);
+
+    let route = service.routes[0].name();
+    let traffic = Traffic { app: app.clone(), route, requests: 5, errors: 1, latency: [0; _], active: 2 };
+    let unknown = Traffic { route: "other/".to_owned(), ..traffic.clone() };
+    let problems = vec!["port 81 is in use".to_owned()];
+    gateway.link.send(&FromGateway::Report { traffic: vec![traffic.clone(), unknown], problems }).await.unwrap();
+    let reported = async {
+        while leader.gateway_activity().connected[&7].is_empty() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, reported).await.expect("the report arrives");
+    assert_eq!(leader.gateway_activity().traffic.into_values().collect::<Vec<_>>(), [traffic]);
+
+    leader.submit(Principal::anonymous("test"), Command::RemoveApp { app, force: true }).await.unwrap();
+    gateway.wait_for(|it| it.services.is_empty()).await;
+    leader.step_down().await.unwrap();
+    while gateway.next().await.is_some() {}
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_edges_get_keys_and_a_challenge_waits_for_them() {
+    let group = TestCluster::start(1).await;
+    let leader = &group.controls[&group.leader(None).await];
+    let (publisher, host) = (leader.publisher(), || "web.example.com".to_owned());
+    let challenge = Challenge::Http { token: "token".to_owned(), response: "response".to_owned() };
+    assert_eq!(
+        publisher.publish_challenge(host(), challenge.clone()).await.unwrap_err(),
+        "no edge gateway is connected"
+    );
+    publisher.remove_challenge(&host());
+    let mut edge = Gateway::connect(leader, 1, true, None).await;
+    let mut inner = Gateway::connect(leader, 2, false, None).await;
+    edge.wait_for(|_| true).await;
+
+    let certificate = TlsCertificate { chain: "chain".to_owned(), key: "key".to_owned() };
+    publisher.set_certificates(OrdMap::unit(host(), Arc::new(certificate)));
+    edge.wait_for(|it| !it.certificates.is_empty()).await;
+    let mut published = Box::pin(publisher.publish_challenge(host(), challenge));
+    tokio::select! {
+        biased;
+        result = &mut published => panic!("returned before the edge confirmed: {result:?}"),
+        () = edge.wait_for(|it| !it.challenges.is_empty()) => {}
+    }
+    edge.link.send(&FromGateway::Applied { revision: edge.revision }).await.unwrap();
+    published.await.unwrap();
+
+    deploy_web(leader).await;
+    inner.wait_for(|it| !it.services.is_empty()).await;
+    assert!(inner.table.certificates.is_empty() && inner.table.challenges.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn gateway_of_another_cluster_is_rejected() {
+    let group = TestCluster::start(1).await;
+    let leader = &group.controls[&group.leader(None).await];
+    deploy_web(leader).await;
+    let other = ClusterId(leader.local().cluster().0 ^ 1);
+    let message = Gateway::connect(leader, 1, true, Some(other)).await.next().await;
+    assert!(
+        matches!(&message, Some(ToGateway::Rejected { reason }) if reason.contains("empty data directory")),
+        "{message:?}"
+    );
+    assert!(leader.local().gateways().is_empty());
+}

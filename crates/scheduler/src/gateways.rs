@@ -1,0 +1,10 @@
+//! The leader's side of gateway connections: it streams the routing table, and collects traffic and problems.
+
+mod connection;
+mod feed;
+mod parts;
+mod publisher;
+mod traffic;
+
+pub(crate) use connection::serve;
+pub use publisher::Publisher;

@@ -1,0 +1,210 @@
+//! The state that all gateway connections share.
+
+use super::feed::Feed;
+use super::traffic::{self, Window};
+use crate::replica::Handle;
+use cluster::State;
+use control::GatewayActivity;
+use imbl::OrdMap;
+use model::gateway::{Challenge, TlsCertificate, Traffic};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+
+/// How long edges have to apply a challenge. A dead one is disconnected sooner.
+const CHALLENGE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Maximum connections per node. A node has two while its gateway is upgraded.
+const CONNECTIONS_PER_NODE_MAX: usize = 8;
+
+/// Maximum number of problems kept per gateway.
+const PROBLEMS_MAX: usize = 32;
+
+/// Maximum length of a problem.
+const PROBLEM_CHARS_MAX: usize = 512;
+
+/// Publishes the routing table, certificates and challenges to gateways. Clones share state.
+#[derive(Clone)]
+pub struct Publisher {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    replica: Handle<State>,
+    started: Instant,
+    feed: Mutex<Weak<Feed>>,
+    keys: watch::Sender<Keys>,
+    /// The connections by ID.
+    gateways: watch::Sender<BTreeMap<u64, Connected>>,
+    next_id: AtomicU64,
+    window: Mutex<Window>,
+}
+
+/// The part of the table that only edges receive.
+#[derive(Clone, Default)]
+pub(super) struct Keys {
+    /// The leader term in which the certificates were set.
+    pub(super) term: Option<u64>,
+    /// Increases with each published challenge.
+    pub(super) generation: u64,
+    pub(super) certificates: OrdMap<String, Arc<TlsCertificate>>,
+    pub(super) challenges: OrdMap<String, Challenge>,
+}
+
+/// A connected gateway.
+#[derive(Default)]
+struct Connected {
+    agent: u64,
+    is_edge: bool,
+    /// The newest [`Keys::generation`] that it has applied.
+    applied: u64,
+    problems: Vec<String>,
+    /// Its routes with requests in progress.
+    active: Vec<Traffic>,
+}
+
+impl Publisher {
+    pub(crate) fn new(replica: Handle<State>) -> Self {
+        let inner = Inner {
+            replica,
+            started: Instant::now(),
+            feed: Mutex::default(),
+            keys: watch::Sender::default(),
+            gateways: watch::Sender::default(),
+            next_id: AtomicU64::new(0),
+            window: Mutex::default(),
+        };
+        Self { inner: Arc::new(inner) }
+    }
+
+    /// Sets the certificates of the edges. An edge gets no table in a leader's term before the term's first call, which
+    /// also drops the challenges of earlier terms.
+    pub fn set_certificates(&self, certificates: OrdMap<String, Arc<TlsCertificate>>) {
+        let term = Some(self.inner.replica.status().term);
+        self.inner.keys.send_modify(|keys| {
+            if keys.term != term {
+                keys.challenges.clear();
+            }
+            (keys.term, keys.certificates) = (term, certificates);
+        });
+    }
+
+    /// Sends a challenge to the edges, and waits until every connected one has applied it.
+    ///
+    /// # Errors
+    /// Returns a user-facing reason if no edge is connected, or one does not respond.
+    pub async fn publish_challenge(&self, host: String, challenge: Challenge) -> Result<(), String> {
+        let mut generation = 0;
+        self.inner.keys.send_modify(|keys| {
+            keys.challenges.insert(host, challenge);
+            keys.generation += 1;
+            generation = keys.generation;
+        });
+        let mut gateways = self.inner.gateways.subscribe();
+        let applied = gateways.wait_for(|all| all.values().all(|it| !it.is_edge || it.applied >= generation));
+        let has_edge = tokio::time::timeout(CHALLENGE_TIMEOUT, applied).await;
+        match has_edge.map(|all| all.is_ok_and(|all| all.values().any(|it| it.is_edge))) {
+            Ok(true) => Ok(()),
+            Ok(false) => Err("no edge gateway is connected".to_owned()),
+            Err(_) => {
+                Err(format!("an edge gateway did not apply the challenge within {} s", CHALLENGE_TIMEOUT.as_secs()))
+            }
+        }
+    }
+
+    /// Withdraws a host's challenge.
+    pub fn remove_challenge(&self, host: &str) {
+        self.inner.keys.send_if_modified(|keys| keys.challenges.remove(host).is_some());
+    }
+
+    /// Returns whether an edge is connected.
+    pub fn has_edge(&self) -> bool {
+        self.inner.gateways.borrow().values().any(|it| it.is_edge)
+    }
+
+    /// Returns what the gateways have reported.
+    pub fn activity(&self) -> GatewayActivity {
+        let (mut traffic, window_ms) = lock(&self.inner.window).sum(self.now_ms());
+        let mut connected = BTreeMap::new();
+        // Of two connections from one node, the newer gateway's problems count.
+        for gateway in self.inner.gateways.borrow().values() {
+            connected.insert(gateway.agent, gateway.problems.clone());
+            gateway.active.iter().for_each(|it| traffic::add(&mut traffic, it));
+        }
+        GatewayActivity { connected, traffic, window_ms }
+    }
+
+    pub(super) fn replica(&self) -> &Handle<State> {
+        &self.inner.replica
+    }
+
+    pub(super) fn keys(&self) -> watch::Receiver<Keys> {
+        self.inner.keys.subscribe()
+    }
+
+    /// Records a gateway's connection in this leader term, unless its node has too many.
+    pub(super) fn subscribe(&self, term: u64, agent: u64, is_edge: bool) -> Option<Subscription> {
+        let id = self.inner.next_id.fetch_add(1, Ordering::Relaxed);
+        let has_room = self.inner.gateways.send_if_modified(|all| {
+            all.values().filter(|it| it.agent == agent).count() < CONNECTIONS_PER_NODE_MAX
+                && all.insert(id, Connected { agent, is_edge, ..Connected::default() }).is_none()
+        });
+        has_room.then(|| Subscription { publisher: self.clone(), id, feed: self.feed(term) })
+    }
+
+    fn feed(&self, term: u64) -> Arc<Feed> {
+        let mut shared = lock(&self.inner.feed);
+        shared.upgrade().filter(|it| it.term == term).unwrap_or_else(|| {
+            *lock(&self.inner.window) = Window::new(self.now_ms());
+            let feed = Arc::new(Feed::start(&self.inner.replica, term));
+            *shared = Arc::downgrade(&feed);
+            feed
+        })
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.inner.started.elapsed().as_millis() as u64
+    }
+}
+
+/// One connection's place in the [`Publisher`]. Dropping it marks the gateway as disconnected.
+pub(super) struct Subscription {
+    publisher: Publisher,
+    id: u64,
+    pub(super) feed: Arc<Feed>,
+}
+
+impl Subscription {
+    /// Records that the gateway has applied the challenges of this generation.
+    pub(super) fn set_applied(&self, generation: u64) {
+        self.change(|it| it.applied = generation);
+    }
+
+    /// Records a report. Only the traffic of current routes is kept.
+    pub(super) fn report(&self, mut traffic: Vec<Traffic>, problems: &[String]) {
+        let state = self.publisher.replica().local();
+        traffic.retain(|it| state.served_routes(&it.app).any(|(_, route)| route.name() == it.route));
+        lock(&self.publisher.inner.window).record(&traffic, self.publisher.now_ms());
+        let active = traffic.into_iter().filter(|it| it.active > 0);
+        let active = active.map(|it| Traffic { requests: 0, errors: 0, latency: [0; _], ..it }).collect();
+        let clip = |it: &String| it.chars().filter(|it| !it.is_control()).take(PROBLEM_CHARS_MAX).collect();
+        let problems = problems.iter().take(PROBLEMS_MAX).map(clip).collect();
+        self.change(|it| (it.active, it.problems) = (active, problems));
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Connected)) {
+        self.publisher.inner.gateways.send_if_modified(|all| all.get_mut(&self.id).map(change).is_some());
+    }
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        self.publisher.inner.gateways.send_modify(|all| drop(all.remove(&self.id)));
+    }
+}
+
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
