@@ -8,6 +8,7 @@
 //! | `apps` | Apps, pods, groups and instances |
 //! | `deployments` | Deployments, dry runs and locks |
 //! | `delivery` | Releases, environments and performance reports |
+//! | `ingress` | Apps' public routes, gateways and the Traefik feed |
 //! | `nodes` | Cordons, drains, rebalancing and orphans |
 //! | `servers` | Membership, leadership, backups and log levels |
 //! | `storage` | Volumes, data snapshots and imports |
@@ -32,6 +33,7 @@ mod context;
 mod delivery;
 mod deployments;
 mod images;
+mod ingress;
 pub mod login;
 mod nodes;
 mod observability;

@@ -7,8 +7,8 @@ use cluster::{
     AppSpec, Applied, Ciphertext, ClusterTime, Command, NodeId, PathId, Plaintext, Principal, State, Timestamp,
 };
 use control::{
-    Channel, ControlPlane, EventBatch, EventItem, ExecSession, Freshness, Leadership, MemberState, OpenBreaker,
-    SubmitError,
+    Channel, ControlPlane, EventBatch, EventItem, ExecSession, Freshness, GatewayActivity, Leadership, MemberState,
+    OpenBreaker, SubmitError,
 };
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -184,6 +184,16 @@ impl Scoped {
 
     pub(crate) fn held(&self) -> Option<OpenBreaker> {
         self.inner.open_breaker()
+    }
+
+    pub(crate) fn gateway_activity(&self) -> GatewayActivity {
+        let mut activity = self.inner.gateway_activity();
+        if let Some(part) = self.filter.as_ref().filter(|it| !it.scope.is_root()) {
+            activity.traffic.retain(|(app, _), _| part.scope.covers(app.as_str()));
+            // Problems may name other groups' apps.
+            activity.connected.values_mut().for_each(Vec::clear);
+        }
+        activity
     }
 
     pub(crate) fn leadership(&self) -> Leadership {

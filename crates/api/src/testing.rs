@@ -69,6 +69,7 @@ struct Inner {
     /// Data snapshots.
     data: Vec<DataSnapshot>,
     held: Option<OpenBreaker>,
+    gateways: control::GatewayActivity,
 }
 
 impl Inner {
@@ -115,6 +116,7 @@ impl FakeControlPlane {
             remembered: BTreeMap::new(),
             data: Vec::new(),
             held: None,
+            gateways: control::GatewayActivity::default(),
         })));
         let _ = fake.apply(Principal::Leader, Command::Found { cluster: ClusterId(0x00e1_de40_e1de) });
         // Deployments pile up because agents act only on demand, and the clock does not advance, so no minimum healthy
@@ -205,6 +207,11 @@ impl FakeControlPlane {
         let mut inner = self.inner();
         inner.held =
             Some(OpenBreaker { unresponsive: silent.iter().map(|it| NodeId::new(it)).collect(), since: inner.now });
+    }
+
+    /// Sets what the gateways have reported.
+    pub fn set_gateway_activity(&self, activity: control::GatewayActivity) {
+        self.inner().gateways = activity;
     }
 
     /// Sets an agent's records of its orphans.
@@ -478,6 +485,10 @@ impl ControlPlane for FakeControlPlane {
             Some((response, output))
         });
         Ok(ExecSession { input, output: stream::iter([FromExec::Started]).chain(responses).boxed() })
+    }
+
+    fn gateway_activity(&self) -> control::GatewayActivity {
+        self.inner().gateways.clone()
     }
 
     fn open_breaker(&self) -> Option<OpenBreaker> {

@@ -1,6 +1,7 @@
 //! `GET /v3/…/explain`: explains the state of an app, deployment, instance or node, and suggests fixes.
 
 use crate::context::Api;
+use crate::ingress::problems;
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::ok;
@@ -18,6 +19,8 @@ pub(crate) async fn app(api: &Api, request: &Request) -> Result<Response, Error>
         explanation.certificates = api.control.certificates(&(&id).into()).await?;
         explanation.certificates.retain(|it| it.status != "valid" || it.message.is_some());
     }
+    let are_edges_down = problems::are_edges_down(&state, &api.control.gateway_activity());
+    explanation.waiting.extend(problems::of(&state, app, are_edges_down).iter().map(|it| format!("{id}: {it}")));
     ok(&explanation)
 }
 

@@ -8,7 +8,9 @@ use crate::route::operation::endpoint_spec;
 use crate::route::{Access, Action, Endpoint, Route};
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Params;
-use crate::{apps, auth, certificates, delivery, deployments, nodes, observability, secrets, servers, storage};
+use crate::{
+    apps, auth, certificates, delivery, deployments, ingress, nodes, observability, secrets, servers, storage,
+};
 use http::Method;
 use std::sync::LazyLock;
 use wire::schemas::Schema;
@@ -20,6 +22,7 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         &[HELP.at("GET", "/help"), OPEN_API.at("GET", "/v3/openapi.json")],
         apps::routes::ROUTES,
         deployments::routes::ROUTES,
+        ingress::routes::ROUTES,
         nodes::routes::ROUTES,
         servers::routes::ROUTES,
         delivery::routes::ROUTES,

@@ -290,6 +290,8 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::TooDeep { .. }
         | Rejected::Resident { .. }
         | Rejected::ServiceTaken(_)
+        | Rejected::RouteTaken { .. }
+        | Rejected::InvalidRoute { .. }
         | Rejected::KeyTaken { .. }
         | Rejected::ReleaseExists { .. }
         | Rejected::SecretMissing { .. }

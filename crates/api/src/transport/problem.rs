@@ -192,6 +192,8 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::VolumeTaken { .. } => Code::VolumeTaken,
         Rejected::NoVolume { .. } => Code::NoVolume,
         Rejected::VolumeConflict(_) => Code::VolumeConflict,
+        Rejected::RouteTaken { .. } => Code::RouteTaken,
+        Rejected::InvalidRoute { .. } => Code::Invalid,
         Rejected::ServiceTaken(_) => Code::ServiceTaken,
         Rejected::TooManyDeployments { .. } => Code::TooManyDeployments,
         Rejected::Locked { .. } => Code::Locked,

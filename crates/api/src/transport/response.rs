@@ -70,12 +70,15 @@ pub(crate) fn add_location_of(response: &mut Response, request: &Request, path: 
     }
 }
 
-/// Adds a warning for each Consul service name that two apps now share, and for each app that starts on new volumes.
+/// Adds a warning for each Consul service name that two apps now share, each route problem, and each app that starts on new volumes.
 pub(crate) fn with_applied_warnings(mut warnings: Vec<Warning>, applied: &Applied) -> Vec<Warning> {
     for SharedService { app, service, other } in &applied.shared_services {
         tracing::warn!(%app, service, %other, "two apps share a Consul service name");
         let message = format!("shares the Consul service name '{service}' with app '{other}'");
         warnings.push(Warning { path: app.to_string(), message, has_no_effect: false });
+    }
+    for (app, message) in &applied.route_problems {
+        warnings.push(Warning { path: app.to_string(), message: message.clone(), has_no_effect: false });
     }
     for (app, notice) in &applied.volume_notices {
         let message = render::volume_notice(app.as_str(), *notice);

@@ -1,0 +1,8 @@
+//! Apps' public routes, the gateways that serve them, and the feed for Traefik.
+
+mod gateways;
+mod listing;
+pub(crate) mod problems;
+pub(crate) mod routes;
+mod traefik;
+mod traffic;

@@ -1,0 +1,54 @@
+//! `/v3/gateways`: lists and removes gateways.
+
+use crate::context::Api;
+use crate::transport::error::{Error, Missing};
+use crate::transport::request::Request;
+use crate::transport::response::ok;
+use axum::response::{IntoResponse, Response};
+use cluster::{Command, Rejected};
+use http::StatusCode;
+use model::gateway::NameMode;
+use wire::v3;
+
+/// `GET /v3/gateways`
+pub(super) async fn list(api: &Api) -> Result<Response, Error> {
+    let state = api.state().await?;
+    let mut connected = api.control.gateway_activity().connected;
+    let gateways = state.nodes().filter_map(|node| {
+        let info = state.gateway(node.description.agent)?;
+        let problems = connected.remove(&node.description.agent);
+        let names = match info.names {
+            NameMode::Off => "off",
+            NameMode::Resolver(_) => "resolver",
+            NameMode::Aliases => "aliases",
+        };
+        Some(v3::Gateway {
+            node: node.id().to_string(),
+            address: node.description.address.clone(),
+            edge: info.is_edge(),
+            http_port: info.http_port,
+            https_port: info.https_port,
+            peer_port: info.peer_port,
+            names: names.to_owned(),
+            connected: problems.is_some(),
+            problems: problems.unwrap_or_default(),
+        })
+    });
+    ok(&v3::GatewayList { gateways: gateways.collect() })
+}
+
+/// `DELETE /v3/gateways/{node}`
+pub(super) async fn remove(api: &Api, request: &Request) -> Result<Response, Error> {
+    let node = request.node()?;
+    let state = api.state().await?;
+    let agent = state.node(&node).ok_or_else(|| Rejected::NoNode { node: node.clone() })?.description.agent;
+    if state.gateway(agent).is_none() {
+        return Err(Error::NotFound(Missing::Other, format!("node '{node}' has no gateway")));
+    }
+    if api.control.gateway_activity().connected.contains_key(&agent) {
+        let why = format!("the gateway on node '{node}' is running and would register again: stop it first");
+        return Err(Error::Conflict(why));
+    }
+    api.submit(request, Command::RemoveGateway { node }).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}

@@ -1,0 +1,54 @@
+//! The API routes for apps' routes and for gateways.
+
+use super::{gateways, listing};
+use crate::route::operation::{endpoint_spec, text, texts};
+use crate::route::{Access, Action, Endpoint, Route};
+use ::cluster::Role;
+use wire::schemas::Schema;
+use wire::v3;
+
+pub(crate) const ROUTES: &[Route] = &[
+    ROUTE_LIST.at("GET", "/v3/routes"),
+    GATEWAY_LIST.at("GET", "/v3/gateways"),
+    GATEWAY_REMOVE.at("DELETE", "/v3/gateways/{node}"),
+];
+
+const ROUTE_LIST: Action = Action {
+    endpoint: Endpoint::RouteList,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(listing::list(api, request)),
+    describe: || {
+        endpoint_spec("Lists the public routes of apps, with their URLs, traffic and problems")
+            .query(&[
+                texts("app", "Only the routes of this app, or of the apps in this group."),
+                text("format", "`traefik` responds with a configuration for Traefik's HTTP provider instead."),
+                text("certResolver", "With `format=traefik`, the certificate resolver for routes with automatic TLS."),
+            ])
+            .responses(200, "The routes.", Schema::of::<v3::RouteList>())
+            .errors(&[400])
+    },
+};
+
+const GATEWAY_LIST: Action = Action {
+    endpoint: Endpoint::GatewayList,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, _| Box::pin(gateways::list(api)),
+    describe: || {
+        endpoint_spec("Lists the nodes' gateways and their problems").responses(
+            200,
+            "The gateways, sorted by node.",
+            Schema::of::<v3::GatewayList>(),
+        )
+    },
+};
+
+const GATEWAY_REMOVE: Action = Action {
+    endpoint: Endpoint::GatewayRemove,
+    access: Access::ClusterWide(Role::Operator),
+    handler: |api, request| Box::pin(gateways::remove(api, request)),
+    describe: || {
+        endpoint_spec("Removes a stopped gateway, so that its node's instances are reached by host port")
+            .empty_response(204, "The gateway is removed.")
+            .errors(&[404, 409])
+    },
+};

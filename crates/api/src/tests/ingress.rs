@@ -1,0 +1,114 @@
+//! Routes, gateways and the Traefik feed.
+
+use super::harness::{TestApi, app};
+use cluster::state::format_version::GATEWAYS;
+use cluster::{AppId, Command, NodeId, PathId, Principal};
+use control::GatewayActivity;
+use model::gateway::{GatewayInfo, Traffic};
+use serde_json::{Value, json};
+
+fn api() -> TestApi {
+    let api = TestApi::new();
+    let _ = api.fake.apply(Principal::Leader, Command::Raise { level: GATEWAYS });
+    api
+}
+
+/// Registers an edge on `n1`, and returns its agent ID.
+fn add_edge(api: &TestApi) -> u64 {
+    let agent = api.fake.state().node(&NodeId::new("n1")).unwrap().description.agent;
+    let info = GatewayInfo { peer_port: 4801, http_port: Some(80), https_port: Some(8443), ..GatewayInfo::default() };
+    api.fake.apply(Principal::Leader, Command::RegisterGateway { agent, info }).unwrap();
+    agent
+}
+
+fn routed(id: &str, fields: &[(&str, &str)]) -> Value {
+    let mut app = app(id, 1);
+    app["labels"] = fields.iter().map(|(name, it)| (format!("EKIDEN_INGRESS_{name}"), json!(it))).collect();
+    app
+}
+
+async fn get(api: &TestApi, path: &str) -> Value {
+    api.call(&format!("GET {path}"), Value::Null).await.json()
+}
+
+#[tokio::test]
+async fn routes_have_urls_endpoints_and_traffic() {
+    let api = api();
+    let agent = add_edge(&api);
+    api.run(routed("/pay/api", &[("0_HOST", "pay.example.com"), ("0_PATH", "/api"), ("1_TCP", "5000")])).await;
+    api.run(routed("/shop/web", &[("0_HOST", "shop.example.com"), ("0_TLS", "off")])).await;
+    let (app, route) = (AppId::parse("/pay/api").unwrap(), "pay.example.com/api".to_owned());
+    let mut latency = [0; _];
+    latency[0] = 120;
+    let traffic = Traffic { app: app.clone(), route: route.clone(), requests: 120, errors: 30, latency, active: 1 };
+    let (connected, traffic) = ([(agent, Vec::new())].into(), [((app, route), traffic)].into());
+    api.fake.set_gateway_activity(GatewayActivity { connected, traffic, window_ms: 60_000 });
+
+    let all = get(&api, "/v3/routes").await;
+    let urls: Vec<&Value> = all["routes"].as_array().unwrap().iter().map(|it| &it["url"]).collect();
+    assert_eq!(urls, ["https://pay.example.com:8443/api", "tcp://n1.example:5000", "http://shop.example.com"]);
+    let traffic = json!({ "requestRate": 2.0, "errorRate": 0.25, "p50Ms": 0.5, "p99Ms": 0.99, "active": 1 });
+    assert_eq!((&all["routes"][0]["traffic"], &all["routes"][0]["endpoints"]), (&traffic, &json!(1)));
+    assert_eq!(all["problems"], json!([]));
+    for filter in ["/shop", "shop/web"] {
+        assert_eq!(get(&api, &format!("/v3/routes?app={filter}")).await["routes"], json!([all["routes"][2]]));
+    }
+    assert_eq!(api.call("GET /v3/routes?format=nginx", Value::Null).await.status, 400);
+    let scoped = crate::scoped::Scoped::new(api.fake.clone()).within(PathId::parse("/shop").unwrap());
+    assert!(scoped.gateway_activity().traffic.is_empty());
+}
+
+#[tokio::test]
+async fn bad_routes_are_rejected_and_unserved_ones_warn() {
+    let api = api();
+    let created = api.call("POST /v2/apps", routed("/a", &[("0_HOST", "a.example.com")])).await;
+    assert!(created.header("x-ekiden-warnings").contains("no edge gateway"));
+    assert!(get(&api, "/v3/apps/a/explain").await["waiting"].to_string().contains("no edge gateway"));
+    for line in ["POST /v3/deploy", "POST /v3/plan"] {
+        let taken = api.call(line, json!({ "apps": [routed("/b", &[("0_HOST", "A.example.com")])] })).await;
+        assert!(taken.json().to_string().contains("app '/a' already uses it"), "{line}: {}", taken.json());
+    }
+    let malformed = api.call("POST /v2/apps", routed("/b", &[("0_HOST", "https://b")])).await;
+    assert_eq!(
+        (malformed.status, &malformed.json()["details"][0]["path"]),
+        (422, &json!("/labels/EKIDEN_INGRESS_0_HOST"))
+    );
+    let container =
+        json!({ "name": "c", "resources": { "cpus": 0.1, "mem": 32 }, "image": { "kind": "DOCKER", "id": "x" } });
+    let pod = json!({ "id": "/p", "containers": [container], "labels": { "EKIDEN_INGRESS_0_HOST": "p" } });
+    assert!(api.call("POST /v2/pods", pod).await.json().to_string().contains("has no port"));
+}
+
+#[tokio::test]
+async fn only_a_stopped_gateway_can_be_removed() {
+    let api = api();
+    let connected = [(add_edge(&api), vec!["port 81 is in use".to_owned()])].into();
+    api.fake.set_gateway_activity(GatewayActivity { connected, ..GatewayActivity::default() });
+    let gateway = &get(&api, "/v3/gateways").await["gateways"][0];
+    assert_eq!((&gateway["connected"], &gateway["problems"]), (&json!(true), &json!(["port 81 is in use"])));
+    assert_eq!(api.call("DELETE /v3/gateways/n1", Value::Null).await.status, 409);
+    api.fake.set_gateway_activity(GatewayActivity::default());
+    api.run(routed("/a", &[("0_HOST", "a.example.com")])).await;
+    assert!(get(&api, "/v3/routes").await["problems"].to_string().contains("no edge gateway is connected"));
+    for status in [204, 404] {
+        assert_eq!(api.call("DELETE /v3/gateways/n1", Value::Null).await.status, status);
+    }
+}
+
+#[tokio::test]
+async fn traefik_feed_has_rules_and_published_ports() {
+    let api = api();
+    let fields = [("0_HOST", "*.example.com"), ("0_PATH", "/api"), ("0_STRIP_PATH", "true"), ("1_TCP", "5000")];
+    api.run(routed("/a", &fields)).await;
+    let state = api.fake.state();
+    let instance = state.instances().next().unwrap();
+    let address = format!("{}.example:{}", instance.node, instance.ports[0]);
+    let feed = get(&api, "/v3/routes?format=traefik&certResolver=le").await;
+    let (name, service) = feed["http"]["services"].as_object().unwrap().iter().next().unwrap();
+    assert_eq!(service["loadBalancer"]["servers"], json!([{ "url": format!("http://{address}") }]));
+    let (plain, secure) = (&feed["http"]["routers"][name], &feed["http"]["routers"][format!("{name}-tls")]);
+    assert_eq!(secure["rule"], r"HostRegexp(`^[^.]+\.example\.com$`) && (Path(`/api`) || PathPrefix(`/api/`))");
+    assert_eq!((&secure["middlewares"], &secure["tls"]), (&json!([name]), &json!({ "certResolver": "le" })));
+    assert_eq!(plain["middlewares"][0], "ekiden-https");
+    assert!(feed["tcp"].to_string().contains(&address) && feed["tcp"].to_string().contains("tcp-5000"));
+}
