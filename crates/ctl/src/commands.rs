@@ -15,7 +15,7 @@ mod short_names;
 use crate::client::session::Session;
 use crate::error::Result;
 use admin::{cluster, node, server};
-use apps::{app, cert, data, group, job, pod, queue, run, secret, task, volume};
+use apps::{app, cert, data, group, job, pod, queue, route, run, secret, task, volume};
 use auth::context;
 use delivery::{env, perf, preview, release};
 use deploying::{build, convert, deploy, deployment, init, lock, locks, pin, plan, rollback, unlock, unpin, validate};
@@ -122,6 +122,9 @@ pub enum CliCommand {
     /// List and renew the certificates of routes
     #[command(subcommand)]
     Cert(cert::Cert),
+    /// List the public addresses of apps, and the gateways
+    #[command(subcommand)]
+    Route(route::Route),
     /// Manage secrets
     #[command(subcommand)]
     Secret(secret::Secret),
@@ -195,6 +198,7 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Auth(it) => it.run(session).await,
         CliCommand::Server(it) => it.run(session).await,
         CliCommand::Cert(it) => it.run(session).await,
+        CliCommand::Route(it) => it.run(session).await,
         CliCommand::Secret(it) => it.run(session).await,
         CliCommand::Data(it) => it.run(session).await,
         CliCommand::Volume(it) => it.run(session).await,

@@ -15,8 +15,10 @@ apps:
     health: { command: "find /tmp/alive -mmin -1 | grep -q .", interval: 10s, grace: 1m }
 [% else %]
     instances: 2
-    # The container port. Ekiden assigns the host port; find it with `ekiden app show [= name =]` or in Consul.
+    # The container port.
     ports: { http: 8080 }
+    # The public host name. This one works with `ekiden dev`; set your own for other environments.
+    ingress: [= name =].localhost
     # An instance is healthy and discoverable while this check passes.
     health: { http: /healthz, interval: 10s, timeout: 2s, grace: 30s }
 [% endif %]

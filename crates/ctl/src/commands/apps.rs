@@ -9,6 +9,7 @@ pub(crate) mod job;
 pub(crate) mod pod;
 pub(crate) mod policy;
 pub(crate) mod queue;
+pub(crate) mod route;
 pub(crate) mod run;
 pub(crate) mod secret;
 pub(crate) mod task;

@@ -11,7 +11,7 @@ use crate::text;
 use serde_json::{Value, json};
 use std::time::Duration;
 use wire::v2::{AppInfo, AppSingle, DeploymentResult};
-use wire::v3::{Deployment, Provenance};
+use wire::v3::{Deployment, Provenance, Route};
 
 /// A change that the cluster has accepted.
 #[derive(Clone, Debug)]
@@ -83,6 +83,16 @@ pub(crate) async fn group_result(
 
 /// Reports the accepted changes and waits for them if requested.
 pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, wait: &Wait) -> Result<()> {
+    finish_with_urls(session, accepted, wait, &[]).await
+}
+
+/// Like [`finish`], and also reports the URLs of `routes`.
+pub(crate) async fn finish_with_urls(
+    session: &mut Session<'_>,
+    accepted: Vec<Accepted>,
+    wait: &Wait,
+    routes: &[Route],
+) -> Result<()> {
     session.print_warnings();
     for it in &accepted {
         let action = if it.action == IN_PROGRESS { "already in progress" } else { it.action };
@@ -98,14 +108,14 @@ pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, w
     ids.dedup();
     if wait.is_wanted {
         let ends = follow::follow(session, ids, wait).await?;
-        return report_outcomes(session, &accepted, &ends, wait);
+        return report(session, &accepted, &ends, wait, routes);
     }
     if wait.fail_fast {
         session.note_toned("warning: ", Tone::Busy, "--fail-fast has no effect without --wait");
     }
     if session.is_json() {
         let result = if ids.is_empty() { UNCHANGED } else { "started" };
-        return session.json(&result_json(result, 0, None, &accepted, |_| "started"));
+        return session.json(&with_urls(result_json(result, 0, None, &accepted, |_| "started"), routes));
     }
     for id in &ids {
         session.data(&format!("{}\n", text::line(id)))?;
@@ -151,6 +161,16 @@ pub(crate) fn report_outcomes(
     ends: &[WatchResult],
     wait: &Wait,
 ) -> Result<()> {
+    report(session, accepted, ends, wait, &[])
+}
+
+fn report(
+    session: &mut Session<'_>,
+    accepted: &[Accepted],
+    ends: &[WatchResult],
+    wait: &Wait,
+    routes: &[Route],
+) -> Result<()> {
     let is_unchanged = |app: &str| accepted.iter().any(|it| it.app == app && it.is_unchanged());
     for end in ends.iter().filter(|it| it.outcome == WatchOutcome::Succeeded) {
         let took = text::duration(end.elapsed);
@@ -160,6 +180,9 @@ pub(crate) fn report_outcomes(
     }
     let failed = ends.iter().find(|it| it.outcome != WatchOutcome::Succeeded);
     let failure = failed.map(|it| failure(it, wait));
+    for route in routes.iter().filter(|_| failure.is_none()) {
+        session.note(&format!("{}  {}", route.app, route.url));
+    }
     if session.is_json() {
         let word = match failed {
             Some(end) => end.outcome.as_str(),
@@ -172,7 +195,7 @@ pub(crate) fn report_outcomes(
             let end = ends.iter().find(|end| end.deployment == it.deployment);
             end.map_or(UNCHANGED, |end| end.outcome.as_str())
         };
-        let mut json = result_json(word, code, took, accepted, of);
+        let mut json = with_urls(result_json(word, code, took, accepted, of), routes);
         if let Some(end) = failed.filter(|it| !it.evidence.is_empty()) {
             json["evidence"] = json!(end.evidence);
         }
@@ -181,6 +204,23 @@ pub(crate) fn report_outcomes(
         return failure.map_or(printed, Err);
     }
     failure.map_or(Ok(()), Err)
+}
+
+/// Adds the URLs to a result: all of them, and those of each change.
+fn with_urls(mut result: Value, routes: &[Route]) -> Value {
+    let add = |to: &mut Value, app: Option<Value>| {
+        let own = routes.iter().filter(|route| app.as_ref().is_none_or(|it| *it == route.app));
+        let urls: Vec<&str> = own.map(|it| it.url.as_str()).collect();
+        if !urls.is_empty() {
+            to["urls"] = urls.into();
+        }
+    };
+    for change in result["changes"].as_array_mut().into_iter().flatten() {
+        let app = change["app"].clone();
+        add(change, Some(app));
+    }
+    add(&mut result, None);
+    result
 }
 
 fn result_json(

@@ -5,6 +5,7 @@ use super::admin::cluster::Cluster;
 use super::apps::app::App;
 use super::apps::data::Data;
 use super::apps::job::Job;
+use super::apps::route::Route;
 use super::apps::task::Task;
 use super::apps::volume::Volume;
 use super::deploying::deployment::Deployment;
@@ -29,6 +30,7 @@ pub(crate) async fn resolve(mut command: CliCommand, session: &Session<'_>) -> C
             | CliCommand::Unlock(_)
             | CliCommand::Locks(_)
             | CliCommand::Volume(_)
+            | CliCommand::Route(_)
             | CliCommand::Rollback(_)
             | CliCommand::App(App::Rollback(_))
     );
@@ -82,6 +84,7 @@ fn app_id(command: &mut CliCommand) -> Option<&mut String> {
         CliCommand::Data(Data::Reset(it)) => Some(&mut it.options.app),
         CliCommand::Data(Data::Clear(it)) => Some(&mut it.options.app),
         CliCommand::Data(Data::Cancel(it)) => Some(&mut it.app),
+        CliCommand::Route(Route::List(it)) => it.app.as_mut(),
         CliCommand::Volume(Volume::List(it)) => it.app.as_mut(),
         _ => None,
     }

@@ -82,16 +82,21 @@ pub(crate) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
     if session.is_json() {
         return session.json(&value);
     }
+    let has_urls = environment.apps.iter().any(|it| !it.urls.is_empty());
     let row = |_: &Session<'_>, it: &v3::EnvironmentApp| -> Vec<Cell> {
-        vec![
+        let mut row = vec![
             (&it.id).into(),
             (&it.status).into(),
             it.image.as_deref().unwrap_or("-").into(),
             text::list(it.services.iter().cloned()).into(),
             text::list(it.addresses.iter().cloned()).into(),
-        ]
+        ];
+        row.extend(has_urls.then(|| text::list(it.urls.iter().cloned()).into()));
+        row
     };
-    let rows = (&["ID", "STATUS", "IMAGE", "SERVICE", "ADDRESS"][..], row);
+    let heading: Vec<&str> =
+        ["ID", "STATUS", "IMAGE", "SERVICE", "ADDRESS"].into_iter().chain(has_urls.then_some("URL")).collect();
+    let rows = (&heading[..], row);
     session.list((&environment.apps, &value["apps"]), |_| true, rows, "The environment has no apps.")
 }
 

@@ -3,6 +3,7 @@
 use crate::builds::{self, BuildOptions, Builds, Push};
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::route::urls;
 use crate::commands::change::{self, Accepted, Wait};
 use crate::diff;
 use crate::error::{Kind, Result};
@@ -67,6 +68,7 @@ impl Deploy {
         let id_of_it = &deployed.deployment.id;
         let after = fetch_existing(session, &wanted.ids).await?;
 
+        let routes = urls::of(session, &wanted.ids).await;
         let mut accepted = Vec::new();
         for id in wanted.ids {
             let version = after.get(&id).and_then(|it| it["version"].as_str()).unwrap_or(&deployed.deployment.version);
@@ -90,7 +92,7 @@ impl Deploy {
             };
             accepted.push(Accepted::new(id, result, did));
         }
-        change::finish(session, accepted, &self.wait).await
+        change::finish_with_urls(session, accepted, &self.wait, &routes).await
     }
 
     /// Puts the final image of each app that has `build` into the request.

@@ -4,6 +4,7 @@ mod apps;
 mod checks;
 mod isolation;
 mod local;
+mod routes;
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -55,6 +56,10 @@ impl Doctor {
             seen.queue = fetch(session, "apps", "/v2/queue", unchecked).await.map(|it: v2::Queue| it.queue);
             let apps = session.request::<v3::AppSummaryList>(Request::get("/v3/apps")).await;
             seen.published = isolation::published_apps(session).await;
+            // Older servers have neither.
+            seen.routes = session.request(Request::get("/v3/routes")).await.map(|it| it.0).unwrap_or_default();
+            let gateways = session.request::<v3::GatewayList>(Request::get("/v3/gateways")).await;
+            seen.gateways = gateways.map(|it| it.0.gateways).unwrap_or_default();
             seen.apps = apps.map(|it| it.0.apps).unwrap_or_default();
             let list = session.request::<v3::CertificateList>(Request::get("/v3/certificates")).await;
             seen.certificates = list.map(|it| it.0.certificates).unwrap_or_default();

@@ -2,6 +2,7 @@
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::route::urls;
 use crate::error::{Kind, Result};
 use crate::output::table::{Card, Cell, Table, Tone};
 use crate::text;
@@ -14,6 +15,9 @@ use wire::v3::{AppStatus, AppSummary, AppSummaryList, Node, NodeList};
 
 /// Further problems are only counted, unless the output is wide.
 const LISTED_MAX: usize = 30;
+
+/// Further URLs are only counted.
+const URLS_MAX: usize = 5;
 
 /// Show the status of nodes and apps, and list any problems.
 #[derive(Clone, Debug, Args)]
@@ -30,7 +34,7 @@ impl Status {
             return print_cluster(session, &id).await;
         }
         match summary(session, &id).await {
-            Ok((app, value)) => print_app(session, &app, &value),
+            Ok((app, value)) => print_app(session, &app, &value).await,
             Err(err) if err.kind == Kind::NotFound => {
                 let is_group = in_group(session, &id).await.is_ok_and(|it| !it.is_empty());
                 if is_group { print_cluster(session, &id).await } else { Err(err) }
@@ -97,6 +101,7 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
             "attention": attention.collect::<Vec<Value>>(),
         }));
     }
+    let routes = urls::of(session, &[group]).await;
     let mut glance = String::new();
     let mut line = |name: &str, value: &str| {
         writeln!(glance, "{name:<8}{}", text::line(value)).expect("writing to a String cannot fail");
@@ -104,6 +109,12 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     line("leader", leader.as_deref().unwrap_or("none"));
     line("nodes", &format_counts(nodes.nodes.iter().map(|it| it.status.as_str())));
     line("apps", &format_counts(apps.apps.iter().map(|it| it.how.status.as_str())));
+    for route in routes.iter().take(URLS_MAX) {
+        line("url", &format!("{}  {}", route.url, route.app));
+    }
+    if routes.len() > URLS_MAX {
+        line("", &format!("and {} more; list them all with `ekiden route list`", routes.len() - URLS_MAX));
+    }
     if session.is_human_readable() {
         session.data(&glance)?;
     }
@@ -148,12 +159,15 @@ fn format_counts<'a>(words: impl Iterator<Item = &'a str>) -> String {
     if counts.is_empty() { "none".to_owned() } else { format!("{all}: {}", counts.join(", ")) }
 }
 
-fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -> Result<()> {
+async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -> Result<()> {
     if session.is_json() {
         return session.json(value);
     }
     let mut card = card(app);
     let mut field = |name, value: String| card.field(name, value);
+    for route in urls::of(session, &[&app.id]).await {
+        field("url", route.url);
+    }
     let now_ms = session.now_ms();
     field("since", format!("{} ({} ago)", app.how.since, text::age(now_ms, &app.how.since)));
     if let Some(restarts) = restarts(session, &app.how) {

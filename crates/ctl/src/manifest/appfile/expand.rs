@@ -1,6 +1,8 @@
 //! Expands short forms into Marathon fields. An app can mix both, but cannot set a short form and the field that it
 //! expands to.
 
+mod ingress;
+
 use super::diagnostic::Diagnostic;
 use super::names::{self, KeyDoc};
 use super::ports::{is_on_named_network, keep_unpublished};
@@ -14,7 +16,7 @@ const UNSUPPORTED: [(&str, &str); 9] = [
     ("autoscale", "set `instances`, or run `ekiden app scale`"),
     ("budget", "remove it"),
     ("build", "set it on an app, or in `defaults`"),
-    ("ingress", "set your load balancer's labels, such as Traefik's, in `labels`"),
+    ("ingress", "set it on an app"),
     ("performance", "remove it"),
     ("preview", "use `ekiden preview up` to create a preview environment for a pull request"),
     ("schedule", "write `job: { schedule: \"30 3 * * *\" }`"),
@@ -61,6 +63,8 @@ pub(super) fn expand(app: Node, faults: &mut Vec<Diagnostic>) -> Node {
     app.update();
     app.job();
     app.data();
+    app.ingress();
+    app.drain_times();
     Node::new(at, Data::Map(app.fields))
 }
 
@@ -290,6 +294,7 @@ impl Expander<'_> {
             return Some(port);
         }
         let mut unpublished = None;
+        let mut app_protocol = None;
         for it in self.fields_of(field, names::PORT) {
             match it.name.as_str() {
                 "port" => match it.node.as_written().and_then(|it| it.parse().ok()) {
@@ -298,6 +303,7 @@ impl Expander<'_> {
                 },
                 "host" if it.node.data == Data::Bool(false) => unpublished = Some(it.node.at),
                 "host" => port.extra.push(("hostPort", it.node)),
+                "appProtocol" => app_protocol = Some(it),
                 "service" => port.extra.push(("servicePort", it.node)),
                 "protocol" => port.extra.push(("protocol", it.node)),
                 _ => port.extra.push(("labels", it.node)),
@@ -310,6 +316,9 @@ impl Expander<'_> {
             }
             Some(at) if !is_on_named_network => keep_unpublished(&mut port.extra, at),
             _ => {}
+        }
+        if let Some(it) = app_protocol {
+            self.app_protocol(&mut port, &it);
         }
         Some(port)
     }

@@ -19,6 +19,9 @@ pub(super) const APP: &[KeyDoc] = &[
     ("run", "Overrides the image's command: a shell command or a list of arguments."),
     ("network", "`bridge`, `host`, or the name of a Docker network."),
     ("ports", "Ports by name: `http: 8080`, `dns: 53/udp`, or a map."),
+    ("ingress", "The public address: a host name such as `pay.example.com`, a map, or a list of either."),
+    ("drainTimeout", "How long a stopping instance may finish its requests before the stop signal. Defaults to `30s`."),
+    ("stopDelay", "How long to wait before the stop signal, so that another proxy notices: `10s`."),
     ("health", "The health check: a path such as `/healthz`, a map, or a list of maps."),
     ("volumes", "Volumes, by name."),
     ("place", "Placement constraints."),
@@ -48,9 +51,50 @@ pub(super) const PORT: &[KeyDoc] = &[
     ("port", "The container port."),
     ("host", "The host port: 0 for any free port, `false` to keep it unpublished on a named network."),
     ("protocol", "`tcp`, `udp` or `udp,tcp`."),
+    ("appProtocol", "What the app speaks: `http`, `h2c`, `grpc` or `tcp`. Routes use HTTP/1.1 by default."),
     ("service", "The service port for load balancers."),
     ("labels", "The port's labels."),
 ];
+
+/// A route.
+pub(super) const INGRESS: &[KeyDoc] = &[
+    ("host", "The host name. `*.example.com` matches one label, and `*` every host."),
+    ("path", "Serves only this path and those below it: `/api`."),
+    ("stripPath", "Whether to remove `path` before forwarding a request."),
+    ("port", "The app's port, by name or number. Defaults to the first TCP port."),
+    ("tls", "`auto` to obtain a certificate, `off`, or `{ secret: NAME }` for your own. Defaults to `auto`."),
+    ("redirect", "Whether to redirect HTTP to HTTPS. Defaults to true unless `tls` is `off`."),
+    ("sticky", "Whether to keep each client on one instance, with a cookie."),
+    ("tcp", "Instead of `host`: a port of the edge nodes, whose connections are forwarded as they are."),
+];
+
+/// A route's own certificate.
+pub(super) const TLS: &[KeyDoc] =
+    &[("secret", "The secret that holds the certificate chain and the private key as PEM.")];
+
+/// The keys of a route, each with the last part of its label.
+pub(super) const ROUTE_LABELS: [(&str, &str); 8] = [
+    ("host", "HOST"),
+    ("tcp", "TCP"),
+    ("path", "PATH"),
+    ("stripPath", "STRIP_PATH"),
+    ("port", "PORT"),
+    ("tls", "TLS"),
+    ("redirect", "REDIRECT"),
+    ("sticky", "STICKY"),
+];
+
+/// The keys for an app's drain times, each with its label.
+pub(super) const DRAIN_LABELS: [(&str, &str); 2] =
+    [("drainTimeout", "EKIDEN_DRAIN_TIMEOUT"), ("stopDelay", "EKIDEN_STOP_DELAY")];
+
+/// The port label for `appProtocol`.
+pub(super) const APP_PROTOCOL_LABEL: &str = "EKIDEN_APP_PROTOCOL";
+
+/// Returns a label of an app's `n`th route.
+pub(super) fn route_label(n: usize, field: &str) -> String {
+    format!("EKIDEN_INGRESS_{n}_{field}")
+}
 
 /// A health check.
 pub(super) const HEALTH: &[KeyDoc] = &[
@@ -126,12 +170,14 @@ pub(super) fn current<'a>(form: &str, key: &'a str) -> &'a str {
 }
 
 /// Returns every table with its heading.
-pub(crate) fn all() -> [(&'static str, &'static [KeyDoc]); 11] {
+pub(crate) fn all() -> [(&'static str, &'static [KeyDoc]); 13] {
     [
         ("Top level:", FILE),
         ("An app:", APP),
         ("`build`:", BUILD),
         ("A port in `ports`:", PORT),
+        ("A route in `ingress`:", INGRESS),
+        ("A certificate in `tls`:", TLS),
         ("`health`:", HEALTH),
         ("A volume in `volumes`:", VOLUME),
         ("`place`:", PLACE),

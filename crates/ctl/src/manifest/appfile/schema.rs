@@ -76,12 +76,15 @@ fn short(name: &str) -> Value {
             let port = object(names::PORT, &|it| match it {
                 "labels" => json!({ "type": "object" }),
                 "host" => either(&[number(), json!({ "const": false })]),
+                "appProtocol" => json!({ "enum": ["http", "h2c", "grpc", "tcp"] }),
                 "protocol" => json!({ "enum": ["tcp", "udp", "udp,tcp"] }),
                 _ => number(),
             });
             let named = json!({ "type": "object", "additionalProperties": either(&[text_or_number(), port]) });
             either(&[named, json!({ "type": "array", "items": number() })])
         }
+        "ingress" => either(&[route(), json!({ "type": "array", "items": route() }), json!({ "type": "null" })]),
+        "drainTimeout" | "stopDelay" => text_or_number(),
         "health" => either(&[health(), json!({ "type": "array", "items": health() })]),
         "volumes" => {
             let volume = object(names::VOLUME, &|it| match it {
@@ -106,6 +109,17 @@ fn short(name: &str) -> Value {
         "data" => either(&[text(), object(names::DATA, &|_| text())]),
         _ => object(names::RESTART, &|it| if it == "factor" { number() } else { text_or_number() }),
     }
+}
+
+fn route() -> Value {
+    let route = object(names::INGRESS, &|it| match it {
+        "stripPath" | "redirect" | "sticky" => json!({ "type": "boolean" }),
+        "tls" => either(&[json!({ "enum": ["auto", "off", true, false] }), object(names::TLS, &|_| text())]),
+        "port" => text_or_number(),
+        "tcp" => number(),
+        _ => text(),
+    });
+    either(&[text(), route])
 }
 
 /// Returns the schema of a map with these keys and any `x-` extensions.
@@ -169,7 +183,8 @@ mod tests {
         let schema = schema();
         for (form, _) in names::APP {
             let table = names::all().into_iter().find(|it| it.0.contains(&format!("`{form}`")));
-            let expect: BTreeSet<&str> = table.map_or(&[][..], |it| it.1).iter().map(|it| it.0).collect();
+            let nested = if *form == "ingress" { names::TLS } else { &[] };
+            let expect: BTreeSet<&str> = table.map_or(&[][..], |it| it.1).iter().chain(nested).map(|it| it.0).collect();
             assert_eq!(names_in(&schema["definitions"]["app"]["properties"][form]), expect, "{form}");
         }
     }

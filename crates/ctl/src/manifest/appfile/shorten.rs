@@ -3,7 +3,10 @@
 //! Each rule proposes a shorter form, which is accepted only if it parses back to the same definition. A faulty rule
 //! therefore cannot lose information.
 
+mod ingress;
+
 use super::expand::{JOB, JOB_LABELS, expand};
+use super::names::APP_PROTOCOL_LABEL;
 use super::ports::unpublished;
 use super::tree::{Node, Position};
 use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
@@ -16,7 +19,7 @@ use wire::v2;
 type Fields = Map<String, Value>;
 
 /// The output order of fields. Other fields follow.
-const ORDER: [&str; 22] = [
+const ORDER: [&str; 25] = [
     "id",
     "image",
     "build",
@@ -28,12 +31,15 @@ const ORDER: [&str; 22] = [
     "disk",
     "network",
     "ports",
+    "ingress",
     "health",
     "env",
     "labels",
     "volumes",
     "place",
     "update",
+    "drainTimeout",
+    "stopDelay",
     "restart",
     "dependencies",
     "networks",
@@ -58,7 +64,9 @@ pub(crate) fn shorten(definition: &Fields) -> Result<Fields, Problems> {
         return Ok(definition.clone());
     }
     prune(&mut app, &means_the_same);
-    for rule in [image, run, sizes, volumes, health, place, update, restart, job] {
+    for rule in
+        [image, run, sizes, volumes, health, place, update, restart, job, ingress::ingress, ingress::drain_times]
+    {
         if let Some(shorter) = rule(&app).filter(&means_the_same) {
             app = shorter;
         }
@@ -182,6 +190,12 @@ fn ports(listed: &[Value], number: &str, is_on_named_network: bool) -> Option<Fi
             return Some((name, json!(format!("{inside}/{}", rest["protocol"].as_str()?))));
         }
         let mut port = Fields::from_iter([("port".to_owned(), inside)]);
+        if let Some(Value::Object(labels)) = rest.get_mut("labels") {
+            port.extend(labels.shift_remove(APP_PROTOCOL_LABEL).map(|it| ("appProtocol".to_owned(), it)));
+            if labels.is_empty() {
+                rest.shift_remove("labels");
+            }
+        }
         for (from, to) in
             [("hostPort", "host"), ("protocol", "protocol"), ("servicePort", "service"), ("labels", "labels")]
         {

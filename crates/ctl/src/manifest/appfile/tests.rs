@@ -290,8 +290,8 @@ fn errors_have_position_and_suggestion() {
         ("apps: { web: { image: x, mem: 512M } }", "f:1:31: `512M` is ambiguous (1000 or 1024); write 512MiB"),
         ("apps: { web: { image: x, env: { A: } } }", "f:1:33: `A` has no value; write \"\" for an empty value"),
         (
-            "apps: { web: { image: x, ingress: { host: a } } }",
-            "f:1:26: `ingress` is not supported here; set your load balancer's labels, such as Traefik's, in `labels`",
+            "apps: { web: { image: x, autoscale: { max: 3 } } }",
+            "f:1:26: `autoscale` is not supported here; set `instances`, or run `ekiden app scale`",
         ),
         (
             "use: { db: {} }\napps: { web: { image: x } }",

@@ -3,7 +3,7 @@
 use super::list;
 use crate::client::remote::Request;
 use crate::client::session::Session;
-use crate::commands::apps::{task, volume};
+use crate::commands::apps::{route, task, volume};
 use crate::commands::history;
 use crate::commands::inspect::status;
 use crate::error::Result;
@@ -38,6 +38,9 @@ impl Show {
         let versions = Request::get(format!("/v3/apps{}/versions", text::app_id(&self.id)));
         let versions = session.request_optional::<VersionList>(versions).await?.map(|it| it.0.versions);
         let mut card = card(session, &info, &summary, &versions.unwrap_or_default());
+        for route in route::urls::of(session, &[&info.app.id]).await {
+            card.field("url", route.url);
+        }
         let import = Request::get(format!("/v3/imports{}", info.app.id));
         if info.app.residency.is_some()
             && let Some((import, _)) = session.request_optional::<Import>(import).await?

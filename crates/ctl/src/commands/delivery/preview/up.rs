@@ -3,6 +3,7 @@
 use super::build::PreviewBuild;
 use super::{PreviewGroup, ReleaseOptions, copies, detect_pr, image, snapshot};
 use crate::client::session::Session;
+use crate::commands::apps::route::urls;
 use crate::commands::change::{self, Wait};
 use crate::commands::delivery::env;
 use crate::error::{Error, Kind, Result};
@@ -86,7 +87,9 @@ impl Up {
             self.build.run(session, source, &path, &mut body).await?;
         }
         let accepted = env::put(session, &path, &body).await?;
-        change::finish(session, accepted, &self.wait).await?;
+        // Other formats have the URLs in the table.
+        let routes = if session.is_json() { urls::of(session, &[&path]).await } else { Vec::new() };
+        change::finish_with_urls(session, accepted, &self.wait, &routes).await?;
         if session.is_json() { Ok(()) } else { env::show(session, &path).await }
     }
 }

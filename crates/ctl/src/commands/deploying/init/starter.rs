@@ -24,6 +24,9 @@ pub(super) struct StarterOptions {
     instances: u32,
 }
 
+/// The usual ports of mail, DNS, databases, caches and message brokers, which get no `ingress`.
+const NON_HTTP_PORTS: [u16; 12] = [22, 25, 53, 1433, 1883, 3306, 4222, 5432, 5672, 6379, 11_211, 27_017];
+
 /// Compose's default file names.
 const COMPOSE_FILES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
@@ -97,6 +100,11 @@ impl StarterOptions {
                      and PORT0.",
             );
             line(&format!("    ports: {{ http: {port} }}"));
+            if !NON_HTTP_PORTS.contains(&port) {
+                let host: Vec<&str> = id.rsplit('/').filter(|it| !it.is_empty()).collect();
+                line("    # The app's public host name. A name under .localhost works with `ekiden dev`.");
+                line(&format!("    ingress: {}.localhost", host.join(".")));
+            }
             line("    # An instance is healthy and discoverable while this check passes.");
             match (&self.health, &dockerfile.health) {
                 (Some(path), _) => {

@@ -1,6 +1,7 @@
 //! The checks of `ekiden cluster doctor`, as a pure function of the collected data.
 
 use super::apps;
+use super::routes;
 use crate::commands::apps::cert;
 use crate::follow::declines_everywhere;
 use crate::text;
@@ -37,6 +38,8 @@ pub(super) struct ClusterData {
     pub(super) deployments: Option<Vec<v3::Deployment>>,
     pub(super) queue: Option<Vec<QueueItem>>,
     pub(super) apps: Vec<v3::AppSummary>,
+    pub(super) routes: v3::RouteList,
+    pub(super) gateways: Vec<v3::Gateway>,
     pub(super) certificates: Vec<v3::Certificate>,
     /// The isolated apps that publish ports, each with its environment or isolated group.
     pub(super) published: Vec<(String, String)>,
@@ -138,6 +141,7 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     all.extend(seen.queue.iter().flat_map(|it| app_health(it, seen)));
     all.extend(certificates(seen));
     all.extend(isolation(seen));
+    all.extend(route_health(seen));
     // Without a leader every other request fails too, so those failures are noise.
     if all.iter().all(|it| it.status != Severity::Wrong) {
         all.extend(unchecked(seen));
@@ -430,6 +434,21 @@ fn app_health(queue: &[QueueItem], seen: &ClusterData) -> Vec<Finding> {
     check.or(format!("{}, no problems", text::count(seen.apps.len(), "app")))
 }
 
+fn route_health(seen: &ClusterData) -> Vec<Finding> {
+    let mut check = Check::new("routes");
+    for (what, remedy) in routes::problems(&seen.routes, &seen.gateways) {
+        check.add(Severity::Odd, what, remedy);
+    }
+    if seen.gateways.is_empty() {
+        return check.findings;
+    }
+    check.or(format!(
+        "{}, {}",
+        text::count(seen.routes.routes.len(), "route"),
+        text::count(seen.gateways.len(), "gateway")
+    ))
+}
+
 fn machine(name: &'static str, seen: &Result<String, String>) -> Vec<Finding> {
     let mut check = Check::new(name);
     match seen {
@@ -511,6 +530,7 @@ mod tests {
             machine: vec![("docker", Ok("answers".to_owned()))],
             version: "1.0.0".to_owned(),
             now_ms: NOW_MS,
+            ..ClusterData::default()
         }
     }
 

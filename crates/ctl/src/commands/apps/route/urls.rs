@@ -1,0 +1,22 @@
+//! Looks up the URLs that other commands print.
+
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use wire::v3::{Route, RouteList};
+
+/// With more paths than this, one request for all routes is shorter than a list of them.
+const FILTERS_MAX: usize = 20;
+
+/// Returns the routes of these apps or groups. Errors give none: older servers have no routes, and the caller's output
+/// is useful without them.
+pub(crate) async fn of(session: &Session<'_>, paths: &[impl AsRef<str>]) -> Vec<Route> {
+    let filters = paths.iter().filter(|_| paths.len() <= FILTERS_MAX);
+    let request = filters.fold(Request::get("/v3/routes"), |request, it| request.with("app", it.as_ref()));
+    let mut routes = session.request::<RouteList>(request).await.map(|it| it.0.routes).unwrap_or_default();
+    let covers = |path: &str, app: &str| {
+        app.strip_prefix(path.trim_end_matches('/')).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    // Without an edge, a port has no address.
+    routes.retain(|route| paths.iter().any(|it| covers(it.as_ref(), &route.app)) && !route.url.contains("://*:"));
+    routes
+}
