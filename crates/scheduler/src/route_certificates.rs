@@ -33,6 +33,9 @@ const EVALUATION_INTERVAL_MS: u64 = 10_000;
 /// The time between evaluations while a key cannot be decrypted.
 const KEY_RETRY_MS: u64 = 2_000;
 
+/// How long a new leader waits for the remaining edges before it orders. The CA may ask any of them for a challenge.
+const EDGE_RECONNECT_WAIT: Duration = Duration::from_secs(30);
+
 /// An evaluation reads every route, so the manager rests this many times as long as the last one took.
 const REST_FACTOR: u32 = 10;
 
@@ -47,6 +50,7 @@ pub(crate) async fn run(control: Control, config: CertificateConfig) {
             issuing: Arc::clone(&issuing),
             edges: EdgeCertificates::default(),
             published: None,
+            awaits_edges_until: Some(Instant::now() + EDGE_RECONNECT_WAIT),
             tasks: JoinSet::new(),
             busy: BTreeMap::new(),
         };
@@ -66,6 +70,8 @@ struct Manager<'a> {
     edges: EdgeCertificates,
     /// `None` until the first evaluation, for which edges wait.
     published: Option<imbl::OrdMap<String, Arc<TlsCertificate>>>,
+    /// Set until all edges have connected to this leader.
+    awaits_edges_until: Option<Instant>,
     tasks: JoinSet<()>,
     /// The certificates being obtained.
     busy: BTreeMap<String, (CertificateSource, AbortHandle)>,
@@ -75,7 +81,7 @@ impl Manager<'_> {
     async fn run(&mut self) {
         let mut watch = self.control.replica().watch();
         loop {
-            let (has_edge, started) = (self.control.publisher().has_edge(), Instant::now());
+            let (has_edge, started) = (self.can_order(), Instant::now());
             // A finished task's result is already in the state, so the state must be read second.
             self.busy.retain(|_, (_, task)| !task.is_finished());
             let state = self.control.local();
@@ -87,7 +93,7 @@ impl Manager<'_> {
             }
             sleep(rest).await;
             while self.control.now() < next
-                && self.control.publisher().has_edge() == has_edge
+                && self.can_order() == has_edge
                 && Inputs::of(&self.control.local()) == inputs
             {
                 tokio::select! {
@@ -97,6 +103,21 @@ impl Manager<'_> {
                 }
             }
         }
+    }
+
+    /// Returns whether an edge is connected, and the others have had time to connect.
+    fn can_order(&mut self) -> bool {
+        if !self.control.publisher().has_edge() {
+            return false;
+        }
+        if self.awaits_edges_until.is_some_and(|it| Instant::now() < it) {
+            let (state, connected) = (self.control.local(), self.control.publisher().activity().connected);
+            if state.gateways().iter().any(|(agent, it)| it.is_edge() && !connected.contains_key(agent)) {
+                return false;
+            }
+        }
+        self.awaits_edges_until = None;
+        true
     }
 
     /// Publishes the certificates and starts what is due. Returns when to look again, and the commands to submit.

@@ -108,11 +108,20 @@ fn http_and_dns_hook_orders_survive_a_leader_change_and_a_failure_keeps_the_cert
     gateways[1].signal("CONT");
     for (name, host) in [("two.ekiden.test", "two.ekiden.test"), ("*.apps.ekiden.test", "a.apps.ekiden.test")] {
         let serial = issued(cluster, name);
-        edges.iter().for_each(|edge| wait_until_served(edge, host, &ca.root(), &serial));
+        for edge in &edges {
+            wait_until_served(edge, host, &ca.root(), &serial);
+        }
     }
     assert_eq!((ca.count("Added order"), ca.count("Issued certificate")), (2, 2), "the new leader resumes both orders");
     assert_eq!(ca.count("POST /sign-me-up"), 1, "all leaders share one account");
     assert!(!ca.zone().contains("TXT"), "{}", ca.zone());
+
+    add_routes(cluster, "/typo", &["missing.two.ekiden.test"]);
+    listed(cluster, "missing.two.ekiden.test", |it| it["status"] == "failing");
+    for (line, code) in [("explain /typo", 0), ("cert list", 0), ("cluster doctor", 1)] {
+        let output = cli(cluster, line, code);
+        assert!(output.contains("the CA reported") && output.contains("resolves to the edge nodes"), "{output}");
+    }
 
     let first = issued(cluster, "two.ekiden.test");
     assert!(cli(cluster, "cert renew two.ekiden.test", 0).contains("renewed; expires in 89d"));
@@ -120,12 +129,8 @@ fn http_and_dns_hook_orders_survive_a_leader_change_and_a_failure_keeps_the_cert
     assert_ne!(first, second);
     wait_until_served(&edges[0], "two.ekiden.test", &ca.root(), &second);
 
-    ca.knot.kill_hard();
-    assert!(cli(cluster, "cert renew two.ekiden.test", 3).contains("check that two.ekiden.test resolves"));
-    for line in ["explain /web", "cert list", "cluster doctor"] {
-        let output = run_cli(&cluster, &line.split(' ').collect::<Vec<_>>());
-        assert!((output.out.clone() + &output.err).contains("the last order failed: the CA reported"), "{output:?}");
-    }
+    ca.pebble.kill_hard();
+    assert!(cli(cluster, "cert renew two.ekiden.test", 3).contains("cannot reach the CA"));
     assert_eq!(presented(&edges[0], "two.ekiden.test", &ca.root()), Ok(second));
 }
 

@@ -84,7 +84,7 @@ impl Issuing {
                 let failure = certificates::failure(record.as_deref(), source, &error.reason, error.retry_after, now);
                 tracing::warn!(name, reason = failure.reason, retry = %failure.retry_at, "cannot obtain a certificate");
                 // Every third failure drops the order, in case it is stuck at the CA.
-                let keep_order = error.kind == ErrorKind::Temporary && failure.attempts % 3 != 0;
+                let keep_order = error.kind == ErrorKind::Temporary && !failure.attempts.is_multiple_of(3);
                 CertificateChange::Failed { name, failure, keep_order }
             }
         };
@@ -162,7 +162,8 @@ impl Issuing {
             // An outdated address must not stop a renewal.
             match account.update_contact().await {
                 Ok(()) => {
-                    self.store(CertificateChange::Account { directory, account: AcmeAccount { email, ..stored } }).await
+                    self.store(CertificateChange::Account { directory, account: AcmeAccount { email, ..stored } })
+                        .await;
                 }
                 Err(error) => tracing::warn!(%error, "cannot change the ACME account's email address"),
             }

@@ -13,8 +13,8 @@ const ZONE: &str = "$ORIGIN ekiden.test.\n$TTL 1\n@ SOA ns ops 1 60 60 60 1\n@ N
 
 /// The CA and the name server.
 pub(super) struct Ca {
-    pebble: Process,
-    pub(super) knot: Process,
+    pub(super) pebble: Process,
+    knot: Process,
     /// The ports on which the CA validates HTTP-01 and TLS-ALPN-01.
     pub(super) edge_ports: [u16; 2],
     directory_port: u16,

@@ -34,7 +34,9 @@ impl Renew {
             let timed_out = |_| {
                 let what =
                     format!("the certificate for {name} was not renewed within {}", text::duration(self.timeout));
-                Error::new(Kind::TimedOut, what).hint("the request stays in effect; follow it with `ekiden cert list`")
+                Error::new(Kind::TimedOut, what).hint(
+                    "the request stays in effect; check that an edge gateway is connected, and see `ekiden cert list`",
+                )
             };
             let renewed = tokio::time::timeout(self.timeout, wait(session, &certificate)).await;
             certificate = renewed.map_err(timed_out)??;
