@@ -23,6 +23,9 @@ pub(crate) struct DevArgs {
     /// Run without a gateway, so that apps get no routes or service names
     #[arg(long, env = "EKIDEN_NO_GATEWAY", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
     pub(crate) no_gateway: bool,
+    /// Provide service names as Docker aliases and change no firewall rules, as without root
+    #[arg(long, env = "EKIDEN_DOCKER_ALIASES", num_args = 0..=1, default_missing_value = "true", default_value = "false", value_name = "BOOL")]
+    pub(crate) docker_aliases: bool,
     /// Keep apps and volumes in this directory across restarts [default: a new temporary directory]
     #[arg(long, env = "EKIDEN_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
@@ -108,11 +111,12 @@ pub(crate) struct DevConfig {
     pub(crate) insecure: bool,
 }
 
-/// The gateway's public addresses, if the user chose them.
+/// The gateway's options. An address is set if the user chose it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DevGateway {
     pub(crate) http: Option<SocketAddr>,
     pub(crate) https: Option<SocketAddr>,
+    pub(crate) docker_aliases: bool,
 }
 
 /// The host resources that apps may use, as in `agent.toml`.
@@ -132,7 +136,7 @@ impl DevArgs {
         let listen = address("listen", &self.listen, &mut violations);
         let http = self.gateway_listen.map(|it| address("gateway_listen", &it, &mut violations));
         let https = self.gateway_tls_listen.map(|it| address("gateway_tls_listen", &it, &mut violations));
-        let gateway = (!self.no_gateway).then_some(DevGateway { http, https });
+        let gateway = (!self.no_gateway).then_some(DevGateway { http, https, docker_aliases: self.docker_aliases });
         if let Some(consul) = self.consul.as_ref().filter(|it| !it.starts_with("http://")) {
             violations.add(
                 "consul",

@@ -36,6 +36,7 @@ pub(super) struct Listeners {
     pub(super) edge: Edge,
     /// Reports the default ports that were taken.
     pub(super) warnings: String,
+    docker_aliases: bool,
 }
 
 impl Listeners {
@@ -55,7 +56,7 @@ impl Listeners {
         };
         let http = bind(Purpose::Http, config.http, 8000, "--gateway-listen")?;
         let https = bind(Purpose::Https, config.https, 8443, "--gateway-tls-listen")?;
-        Ok(Self { sockets, edge: Edge { http, https }, warnings })
+        Ok(Self { sockets, edge: Edge { http, https }, warnings, docker_aliases: config.docker_aliases })
     }
 }
 
@@ -74,7 +75,7 @@ impl Embedded {
         docker_host: &str,
         registry: &Registry,
     ) -> Option<Self> {
-        let Listeners { mut sockets, edge, .. } = listeners;
+        let Listeners { mut sockets, edge, docker_aliases, .. } = listeners;
         let mut config = Config {
             edge: Some(edge),
             peer_listen: (Ipv4Addr::LOCALHOST, 0).into(),
@@ -83,7 +84,7 @@ impl Embedded {
             ..Config::new(dir)
         };
         let mut reservation = None;
-        if rustix::process::geteuid().is_root() && agent::shares_host_network(docker_host) {
+        if !docker_aliases && rustix::process::geteuid().is_root() && agent::shares_host_network(docker_host) {
             match redirect_range(&config.data_dir, &mut sockets).await {
                 Ok((reserved, names)) => (reservation, config.names) = (Some(reserved), names),
                 Err(error) => tracing::warn!(%error, "cannot set up service addresses; using Docker's network aliases"),
