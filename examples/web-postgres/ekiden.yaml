@@ -7,7 +7,7 @@ defaults:
 # The settings that the web app, the worker and the nightly job share. They reach `db` and `redis` by name, so
 # those publish no port.
 x-app: &app
-  image: notes:1
+  build: .
   secrets: { password: { source: notes/db-password } }
   env:
     PGHOST: db

@@ -71,7 +71,10 @@ impl Docker {
         let temporary = format!("{LOCAL_REGISTRY}/building:{:016x}", RandomState::new().hash_one(()));
         let mut command = command(session);
         command.args(build_arguments(recipe, self.has_buildx, &temporary, |name| session.raw_var(name)));
-        command.env("DOCKER_BUILDKIT", if self.has_buildx { "1" } else { "0" });
+        // Without buildx, Docker refuses to build if this asks for BuildKit.
+        if session.var("DOCKER_BUILDKIT").as_deref() != Some("0") {
+            command.env_remove("DOCKER_BUILDKIT");
+        }
         // An attestation has a timestamp, which would give every build a new digest.
         command.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
         for secret in recipe.secrets.values() {

@@ -15,10 +15,9 @@ fn quickstart_runs_as_written() {
     if !(have_tools() && build_images()) {
         return;
     }
-    let [api, registry] = free_ports();
-    // Tags are looked up in their registry. Nothing listens on this one, so the local images are used.
-    let image = format!("127.0.0.1:{registry}/notes");
-    let mut shell = Shell::new(api, format!("docker rmi --no-prune {image}:1 {image}:2"));
+    let [api] = free_ports();
+    let built = "docker images --format '{{.Repository}}:{{.Tag}}' 'ekiden.localhost/notes-*'";
+    let mut shell = Shell::new(api, format!("docker rmi --no-prune $({built})"));
 
     let example = shell.scratch.path("examples/web-postgres");
     fs::create_dir(shell.scratch.path("examples")).expect("create a directory");
@@ -27,11 +26,7 @@ fn quickstart_runs_as_written() {
     edit(&example.join("Dockerfile"), &[("python:3.13-slim", "ekiden-test-python:1"), ("RUN pip", "# pip")]);
     edit(
         &example.join("ekiden.yaml"),
-        &[
-            ("image: notes", &format!("image: {image}")),
-            ("postgres:17", &image_id("ekiden-test-postgres:1")),
-            ("redis:7", &image_id("ekiden-test-redis:1")),
-        ],
+        &[("postgres:17", &image_id("ekiden-test-postgres:1")), ("redis:7", &image_id("ekiden-test-redis:1"))],
     );
 
     let (first, last) = port_range();
@@ -40,7 +35,7 @@ fn quickstart_runs_as_written() {
         "export EKIDEN_URL=http://127.0.0.1:{api} EKIDEN_LISTEN=127.0.0.1:{api} EKIDEN_PORTS={first}-{last} \
          EKIDEN_MIN_HEALTHY_TIME=0s\n"
     );
-    let output = shell.run(&(environment + &replace(&commands("quickstart"), "-t notes", &format!("-t {image}"))));
+    let output = shell.run(&(environment + &commands("quickstart")));
     assert!(output.contains("1 notes, "), "the report does not count the saved note:\n{output}");
 }
 

@@ -202,7 +202,7 @@ impl Stack {
     fn file(&self, version: usize) -> String {
         let file = fs::read_to_string(repository(EXAMPLE).join("ekiden.yaml")).expect("the example has an app file");
         let changes = [
-            ("image: notes:1", format!("image: {}", image(version))),
+            ("build: .", format!("image: {}", image(version))),
             ("postgres:17", image_id("ekiden-test-postgres:1")),
             ("redis:7", image_id("ekiden-test-redis:1")),
             // The nightly job must not become due during the test.

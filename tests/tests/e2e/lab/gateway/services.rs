@@ -32,7 +32,7 @@ fn example_and_preview_use_their_own_databases() {
     let notes = load_notes_image(&hosts);
     let redis = hosts.load_image("ekiden-test-redis:1");
     let changes = [
-        ("image: notes:1", format!("image: {notes}")),
+        ("build: .", format!("image: {notes}")),
         ("postgres:17", hosts.load_image("ekiden-test-postgres:1")),
         ("redis:7", redis.clone()),
         ("instances: 2", "instances: 3\n    place: { spread: hostname }".to_owned()),
