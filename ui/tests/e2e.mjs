@@ -106,6 +106,7 @@ await test("create, scale, edit, break, diagnose, roll back and delete an app", 
   await lead(page, "3 of 3 instances healthy.");
 
   await page.getByRole("link", { name: "Configuration" }).click();
+  await page.getByRole("button", { name: "JSON", exact: true }).click();
   const text = page.getByRole("textbox", { name: "Definition" });
   const given = await text.inputValue();
   await text.fill(given.replace('"cpus": 0.01', '"cpus": -1'));
@@ -313,7 +314,7 @@ await test("create, inspect, update, extend and delete a preview", async () => {
   await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
   await page.keyboard.press("g");
   await page.keyboard.press("p");
-  await page.getByRole("heading", { name: "No environments" }).waitFor();
+  await page.getByRole("heading", { name: "No previews" }).waitFor();
   await page.getByRole("button", { name: "New preview…" }).click();
   await dialog.getByLabel("Pull request or name").fill("7");
   await dialog.getByLabel("Base", { exact: true }).fill("/base");
@@ -325,7 +326,9 @@ await test("create, inspect, update, extend and delete a preview", async () => {
   await dialog.getByRole("button", { name: "Create" }).click();
   await page.getByRole("heading", { name: "/previews/pr-7" }).waitFor();
   await lead(page, /^Runs 1 app; the rest come from \/base\. Expires .*, in (2 d 23 h|3 d)\.$/);
-  await page.getByRole("row", { name: /^api Running ekiden-demo-shell:1 \S+:\d+ api-pr-7-previews\.service\.consul/ }).waitFor();
+  await page.getByRole("row", { name: /^api Running ekiden-demo-shell:1 .*\S+:\d+/ }).waitFor();
+  await page.getByText("Consul names").click();
+  await page.getByText("api-pr-7-previews.service.consul").waitFor();
 
   // The app's page shows that it belongs to a preview.
   await page.getByRole("link", { name: "api", exact: true }).click();
@@ -365,7 +368,7 @@ await test("create, inspect, update, extend and delete a preview", async () => {
   assert.ok(await dialog.getByRole("button", { name: "Delete" }).isDisabled(), "the name must be typed first");
   await dialog.getByLabel("To confirm, type").fill("/previews/pr-7");
   await dialog.getByRole("button", { name: "Delete" }).click();
-  await page.getByRole("heading", { name: "No environments" }).waitFor();
+  await page.getByRole("heading", { name: "No previews" }).waitFor();
   assert.equal((await api("GET", "/v2/apps/previews/pr-7/api")).status, 404);
   assert.equal((await api("GET", "/v2/apps/base/api")).status, 200);
   await api("DELETE", "/v2/groups/base?force=true");
@@ -417,23 +420,24 @@ await test("a release shows its notes, its promote command and its lead time as 
 
   await release("/shop/1.4.0");
   await page.getByRole("link", { name: "Releases" }).last().click();
-  await page.getByRole("row", { name: /^1\.4\.0 \/shop \d+ s ago 9f31c2e0 main anna feat: sorting$/ }).waitFor();
+  await page.getByRole("row", { name: /^1\.4\.0 \/shop \d+ s ago 9f31c2e0 main anna feat: sorting Promote / }).waitFor();
   assert.equal(await page.getByRole("link", { name: "9f31c2e0" }).getAttribute("href"), "https://git.example/shop/commit/9f31c2e0aa");
   await page.getByRole("link", { name: "1.4.0" }).click();
   await page.getByRole("heading", { name: "1.4.0", level: 1 }).waitFor();
   await page.getByRole("region", { name: "Release notes" }).getByRole("listitem").getByText("sorting (9f31c2e0)").waitFor();
   await page.getByRole("region", { name: "Images" }).getByText("ekiden-demo:1@sha256:5e1f").waitFor();
   await page.getByText(/^This release has not been promoted/).waitFor();
-  await page.getByRole("button", { name: "Show promote command" }).click();
+  await page.getByRole("button", { name: "Promote…" }).click();
   await page.locator("dialog").getByText("ekiden promote /shop/1.4.0 --to ENV").waitFor();
-  await page.keyboard.type("production");
+  await page.locator("dialog").getByLabel("Environment").fill("production");
+  await page.locator("dialog").getByText("The deployment history shows no release in production.").waitFor();
   await page.locator("dialog").getByText("ekiden promote /shop/1.4.0 --to production").waitFor();
   await page.keyboard.press("Escape");
 
   // Do what that command does.
   await promote("/shop/1.4.0", "production");
   await page.getByRole("row", { name: /^production \d+ s ago 2 h build$/ }).waitFor();
-  await page.getByRole("row", { name: /^production/ }).getByRole("link").click();
+  await page.getByRole("row", { name: /^production \d/ }).getByRole("link").click();
   await page.getByRole("link", { name: "/shop/1.4.0", exact: true }).waitFor();
 
   await page.goto(`${BASE}/ui/flow?to=production`);
@@ -490,19 +494,24 @@ await test("performance regressions are shown with earlier reports, as plots and
   await page.getByText("No reports for branch none.").waitFor();
 });
 
-await test("snapshots are listed with their import commands", async () => {
+await test("snapshots are listed, and one can be removed", async () => {
   const page = await (await open(browser)).newPage();
   await page.goto(`${BASE}/ui/environments`);
-  await page.getByRole("link", { name: "Data", exact: true }).click();
+  await page.getByRole("link", { name: "Data snapshots" }).click();
   await page.getByRole("heading", { name: "No snapshots" }).waitFor();
   await page.getByText("ekiden data snapshot /staging/db --name staging-db").waitFor();
   await takeSnapshot("/kept/db", "kept-db");
   const { id } = (await api("GET", "/v3/data")).json.snapshots[0];
   await page.reload();
-  await page.getByRole("row", { name: new RegExp(`^/kept-db /kept/db \\d+ s ago .* MiB ready \\S+ ekiden data import APP ${id} `) }).waitFor();
-  await page.getByRole("button", { name: `Copy the command for ${id}` }).waitFor();
+  await page.getByRole("row", { name: /^\/kept-db \/kept\/db \d+ s ago .* MiB ready / }).waitFor();
   await page.getByRole("link", { name: "/kept/db" }).click();
   await status(page, "Running");
+  await page.getByRole("link", { name: "Snapshots of this app" }).click();
+  await page.getByRole("button", { name: /^Remove \/kept-db/ }).click();
+  await page.locator("dialog").getByText(`ekiden data rm ${id}`).waitFor();
+  await page.locator("dialog").getByLabel("To confirm, type").fill("/kept-db");
+  await page.locator("dialog").getByRole("button", { name: "Remove" }).click();
+  await page.getByRole("heading", { name: "No snapshots" }).waitFor();
   await api("DELETE", "/v2/groups/kept?force=true");
 });
 
@@ -530,7 +539,7 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
   const click = (name) => async (page) => page.getByRole("button", { name, exact: true }).first().click();
   const pages = [
     ["/", "Apps"], ["/ui/apps?view=flat&filter=status:waiting", "Apps"], ["/ui/apps?filter=none-such", "Apps"], ["/ui/new", "New app"],
-    ["/ui/new", "New app", click("JSON")], ["/ui/new", "New app", click("Paste JSON or docker run…")],
+    ["/ui/new", "New app", click("JSON")], ["/ui/new", "New app", click("Paste a definition…")],
     ["/ui/app/seen/web", "web"], ["/ui/app/seen/large", "large"], ["/ui/app/seen/missing", "missing"], ["/ui/app/seen/crash", "crash"], ["/ui/app/none", "/none"],
     ["/ui/app/seen/web?tab=instances", "web"], ["/ui/app/seen/web?tab=logs", "web"], ["/ui/app/seen/web?tab=logs&grep=GET", "web"], ["/ui/app/seen/web?tab=terminal", "web"], ["/ui/app/seen/web?tab=metrics", "web"], ["/ui/app/seen/web?tab=deployments", "web"], ["/ui/app/seen/web?tab=configuration", "web"],
     ["/ui/app/seen/web?tab=configuration", "web", click("Form")], ["/ui/app/seen/web?tab=versions", "web"],
@@ -542,10 +551,10 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
     ["/ui/environments", "Environments"], ["/ui/environments", "Environments", click("New preview…")],
     ["/ui/environment/previews/seen", "/previews/seen"], ["/ui/environment/previews/seen", "/previews/seen", click("Delete")],
     ["/ui/environment/none", "/none"], ["/ui/app/previews/seen/web", "web"],
-    ["/ui/releases", "Releases"], ["/ui/release/seen/1.0.0", "1.0.0"], ["/ui/release/seen/1.0.0", "1.0.0", click("Show promote command")], ["/ui/release/none", "none"],
+    ["/ui/releases", "Releases"], ["/ui/release/seen/1.0.0", "1.0.0"], ["/ui/release/seen/1.0.0", "1.0.0", click("Promote…")], ["/ui/release/none", "none"],
     ["/ui/flow", "Release stats"], ["/ui/flow?view=table", "Release stats"], ["/ui/flow?to=none", "Release stats"],
     ["/ui/performance", "Performance"], ["/ui/performance/seen/web", "/seen/web"], ["/ui/performance/seen/web?view=table", "/seen/web"], ["/ui/performance/none", "/none"],
-    ["/ui/data", "Data"], ["/ui/volumes", "Volumes"],
+    ["/ui/cluster", "Cluster"], ["/ui/jobs", "Jobs"], ["/ui/data", "Data snapshots"], ["/ui/volumes", "Volumes"],
     ["/ui/none", "Page not found"], ["/ui/apps", "Apps", async (page) => page.keyboard.press("Control+k")],
   ];
   const found = [];
@@ -555,6 +564,8 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
   // Navigate as a link does, without reloading the page.
   const follow = (path) => page.evaluate((to) => (history.pushState(null, "", to), dispatchEvent(new PopStateEvent("popstate"))), path);
   for (const [path, heading, prepare] of pages) {
+    // Some buttons are shown only in wide windows.
+    await page.setViewportSize({ width: 1280, height: 900 });
     await follow(path);
     await page.getByRole("heading", { name: heading, level: 1, exact: true }).waitFor();
     await page.locator("[aria-busy=true]").first().waitFor({ state: "detached" });
@@ -631,6 +642,8 @@ await test("follow, search, pause and download logs, and reach a crash's logs in
   assert.match(text, /^GET \/hello-1 .*\nGET \/hello-2 .*\nGET \/hello-1 .*\n$/);
   await page.getByLabel("Find").fill("(");
   await page.getByRole("alert").getByText("not a valid regular expression").waitFor();
+  await page.getByLabel("Plain text").check();
+  await page.getByText("No matching log lines.").waitFor();
 
   await api("POST", "/v2/apps", web("/lines/crash", { args: ["--exit-after-ms", "200"], healthChecks: [] }));
   await eventually("the app fails", async () => (await api("GET", "/v2/apps/lines/crash")).json.app.lastTaskFailure);
@@ -796,6 +809,8 @@ await test("pages report a server outage and the age of their data, then recover
     const one = await context.newPage();
     await one.goto(`${BASE}/ui/${path}`);
     await one.getByRole("status").getByText("Live").waitFor();
+    // Most pages are loaded on demand, which needs the server.
+    await one.locator("[aria-busy=true]").first().waitFor({ state: "detached" });
     all.push(one);
   }
   tolerated.outage = true;

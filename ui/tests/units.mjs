@@ -379,3 +379,89 @@ test("API errors that are written for programs are reworded", () => {
   const [text, command] = it.summarize({ status: 409, message: `pinned to ${time}: \`--to ${time}\`` }).split("`");
   assert.deepEqual([text.includes(time), command], [false, `--to ${time}`]);
 });
+
+test("failing apps come first, the most severe on top, with the log line that names the cause", () => {
+  const all = ["running", "waiting", "deploying", "crash-looping", "suspended", "failed"].map((status) => ({ id: `/${status}`, status }));
+  assert.deepEqual(it.failing(all).map((one) => one.status), ["crash-looping", "failed", "waiting"]);
+  const cause = (...texts) => it.likelyCause({ lines: texts.map((text) => ({ text })) });
+  assert.equal(cause("starting", "TypeError: no key", "    at error.js:1", "bye"), "TypeError: no key");
+  assert.equal(cause("starting", "\u001b[31mno such column\u001b[0m", " "), "no such column");
+  assert.equal(cause(), undefined);
+});
+
+test("the apps of a group are listed before its subgroups", () => {
+  assert.deepEqual(["/shop/web", "/shop/staging/api", "/zoo", "/shop-2/a", "/shop/api"].sort(it.treeOrder), ["/zoo", "/shop/api", "/shop/web", "/shop/staging/api", "/shop-2/a"]);
+});
+
+test("attaching and detaching a secret leaves other references alone", () => {
+  const data = { containerPath: "/data", mode: "RW", persistent: { size: 1 } };
+  const file = { containerPath: "/run/key", secret: "key" };
+  const app = { secrets: { key: { source: "pay/key" } }, env: { KEY: { secret: "key" }, A: "1" }, container: { volumes: [data, file] } };
+  assert.deepEqual(it.attachPatch(app, "/key", "env", "B"), { secrets: { "key-2": { source: "/key" } }, env: { B: { secret: "key-2" } } });
+  assert.deepEqual(it.attachPatch(app, "/pay/key", "file", "/k").container.volumes, [data, file, { containerPath: "/k", secret: "key" }]);
+  const [variable, mount] = it.secretUses(app);
+  assert.deepEqual(it.detachPatch(app, variable), { env: { KEY: null } });
+  assert.deepEqual(it.detachPatch({ ...app, env: {} }, mount), { container: { volumes: [data] }, secrets: { key: null } });
+  assert.deepEqual(["/smtp", "/pay/key", "/pay/api/key", "/pay/web/key", "/pa/key"].map((secret) => it.canUse("/pay/api", secret)), [true, true, true, false, false]);
+});
+
+test("a release is promoted only if replacing images gives what its app file describes", () => {
+  const file = "project: pay\napps: { api: { mem: 64 } }\nenvironments: { staging: { project: /staging/pay }, production: {} }\n";
+  const [old, next] = [{ file, images: { api: "api:1" } }, { file: `# A comment\n${file}`, images: { api: "api:2" } }];
+  const apps = ["/pay/api", "/staging/pay/api"];
+  assert.deepEqual(it.promotion(old, next, "production", apps), { images: [{ id: "/pay/api", image: "api:2" }] });
+  assert.deepEqual(it.promotion(old, next, "staging", apps), { images: [{ id: "/staging/pay/api", image: "api:2" }] });
+  assert.match(it.promotion(old, { ...next, file: file.replace("64", "65") }, "staging", apps).obstacle, /app file differs/);
+  assert.match(it.promotion(old, { ...next, images: {} }, "staging", apps).obstacle, /same apps/);
+  assert.match(it.promotion(old, next, "staging", ["/pay/api"]).obstacle, /does not exist/);
+});
+
+test("an environment runs the last release that was not rolled back", () => {
+  const deployed = (name, environment, status, by) => ({ release: `/pay/${name}`, environment, status, by });
+  const history = [deployed("4", "live", "failed", "undo"), deployed("3", "live", "rolled-back"), { status: "succeeded" }, deployed("3", "test", "running"), deployed("2", "live", "succeeded"), deployed("1", "live", "succeeded")];
+  assert.deepEqual(it.placements(history).map((one) => `${one.environment} ${one.release}`), ["live /pay/2", "test /pay/3"]);
+});
+
+test("YAML keeps the type of each value, and its errors have positions", () => {
+  const value = { env: { PORT: "8080", ON: "true", NONE: "null", EMPTY: "", PEM: "a\nb\n", CR: "a\r\nb", "<<": "x" }, cpus: 0.1, args: ["#", " x "] };
+  assert.deepEqual(it.readYaml(it.printYaml(value)).value, value);
+  assert.deepEqual(it.readYaml("a:\n  - b: 12\n").places.get("/a(0)/b"), [10, 12]);
+  for (const [text, at] of [["a: 1\na: 2", 5], ["cpus: .inf", 6], ["a: !env B", 3], ["a: &x [*x]", 0], ["a: *x", 0]]) {
+    const found = it.readYaml(text);
+    assert.deepEqual([found.ok, found.at], [false, at], text);
+  }
+});
+
+test("the policy form tells an empty list from an absent one, and keeps unknown fields", () => {
+  const stored = { path: "/pay", used: {}, parameters: [], future: 1, quota: { mem: 64 } };
+  const texts = it.policyTexts(stored);
+  assert.deepEqual([texts.parameters, texts.networks, texts.mem], ["none", "", "64"]);
+  const { policy } = it.applyPolicy(stored, { ...texts, networks: "bridge, host", mem: "", cpus: "0.5" });
+  assert.deepEqual(JSON.parse(JSON.stringify(policy)), { parameters: [], future: 1, networks: ["bridge", "host"], quota: { cpus: 0.5 } });
+  assert.equal(it.policyCommand("/pay", policy), "ekiden auth policy set /pay --network bridge --network host --parameter none --cpus 0.5");
+  assert.deepEqual(Object.keys(it.applyPolicy(stored, { ...texts, mem: "1GB" }).errors), ["mem"]);
+});
+
+test("the form sets a schedule, a public host and volumes without touching other entries", () => {
+  const mount = { containerPath: "/etc/x", hostPath: "/x", mode: "RO" };
+  const original = { labels: { team: "pay", EKIDEN_INGRESS_0_HOST: "a.example", EKIDEN_INGRESS_0_PATH: "/a" }, container: { type: "DOCKER", volumes: [mount] } };
+  const apply = (typed) => it.applyForm(original, typed);
+  assert.deepEqual(apply({ kind: "job", schedule: "@daily", host: "" }).definition.labels, { team: "pay", EKIDEN_JOB: "true", EKIDEN_SCHEDULE: "@daily" });
+  assert.deepEqual(apply({ kind: "service", schedule: "@daily" }).definition, original);
+  assert.deepEqual(apply({ volumes: "/data 16" }).definition.container.volumes, [mount, { containerPath: "/data", mode: "RW", persistent: { size: 16 } }]);
+  assert.match(apply({ volumes: "/data" }).errors.volumes, /not a volume/);
+});
+
+test("audit entries and colour codes are decoded", () => {
+  assert.equal(it.describeRequest("PUT", "/v3/secrets/pay/key?force=false"), "Set secret /pay/key");
+  assert.equal(it.describeRequest("POST", "/v2/apps/pay/api/restart"), "Restart /pay/api");
+  assert.equal(it.describeRequest("PUT", "/v3/policies"), "Set the policy of /");
+  assert.equal(it.describeRequest("POST", "/logging"), "Other change");
+  const runs = it.colorRuns("a\u001b[1;31mb\u001b[48;5;32mc\u001b[md");
+  assert.deepEqual(runs.map(({ text, color }) => [text, color]), [["a", undefined], ["b", 1], ["c", 1], ["d", undefined]]);
+});
+
+test("amounts in server messages are shown in the UI's units", () => {
+  assert.equal(it.withUnits("needs 524288 MiB of memory, 2048 are free"), "needs 512 GiB of memory, 2 GiB are free");
+  assert.equal(it.withUnits("1.420 cpus, 512 MiB"), "1.42 CPUs, 512 MiB");
+});

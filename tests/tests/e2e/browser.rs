@@ -50,6 +50,15 @@ fn script(path: &str, dev: &Dev) -> Command {
 }
 
 #[test]
+fn a_teams_first_week_works_in_a_browser() {
+    let Some(dev) = start_server() else { return };
+    let output = script("tests/week.mjs", &dev).stderr(Stdio::inherit()).output().expect("node starts");
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{}:\n{printed}", output.status);
+    println!("{printed}");
+}
+
+#[test]
 fn forms_rollbacks_and_volumes_work_in_a_browser() {
     let Some(dev) = start_server() else { return };
     let output = script("tests/changes.mjs", &dev).stderr(Stdio::inherit()).output().expect("node starts");

@@ -4,12 +4,12 @@
 // reads (`lock.ts`), and tells the others over a BroadcastChannel, a new one all that is known by then; when it closes the
 // next one goes on behind what all have heard of.
 import { signal } from "@preact/signals";
-import { heardAt } from "./client.ts";
+import { ask, heardAt } from "./client.ts";
 import { takeTurn } from "./lock.ts";
 import { ApiError } from "./refusal.ts";
 import { turnAway } from "./session.ts";
 import { stream } from "./sse.ts";
-import type { StreamPart } from "./types.ts";
+import type { Session, StreamPart } from "./types.ts";
 
 /** How the stream is. */
 export type Link = "connecting" | "live" | "lost";
@@ -117,10 +117,14 @@ function begin(): void {
 }
 
 async function lead(): Promise<void> {
+  let isDenied = false;
   for (let failures = 0; leads; ) {
     connection = new AbortController();
     const opened = (streamAt = Date.now());
     try {
+      // Each denied request is an audit log entry, so wait until a tab has logged in.
+      if (isDenied && (await ask<Session>("GET", "/v3/session")).role === undefined) throw new Error("not logged in");
+      isDenied = false;
       // Whoever knows nothing yet has nothing to go on behind.
       await stream("/v3/stream", known() ? lastId : undefined, connection.signal, heard, ({ data, id }) => {
         const part = JSON.parse(data) as StreamPart;
@@ -130,6 +134,7 @@ async function lead(): Promise<void> {
     } catch (error) {
       // All else is said by the state of the link.
       if (error instanceof ApiError && error.status === 401) {
+        isDenied = true;
         channel.postMessage({ kind: "stranger" } satisfies Message);
         turnAway();
       }

@@ -23,3 +23,6 @@ export const may = (role: Role): boolean => {
   const own = session.value?.role;
   return own === undefined ? !isStranger() : ROLES.indexOf(own) >= ROLES.indexOf(role);
 };
+
+/** Whether the user has this role for the whole cluster. */
+export const mayEverywhere = (role: Role): boolean => may(role) && (session.value?.scope ?? "/") === "/";

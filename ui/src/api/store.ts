@@ -45,6 +45,12 @@ export const waiting = computed(() => {
   return [...summaries.values()].map((it) => it.peek()).filter((it) => it.waits).sort((a, b) => (a.id < b.id ? -1 : 1));
 });
 
+/** The summaries of all apps and pods. */
+export const everything = computed(() => {
+  appsChanged.value;
+  return [...summaries.values()].map((it) => it.peek());
+});
+
 /** Deployments under way, by id. */
 export const active = computed(() => new Map(deployments.value.filter((it) => it.status === "running").map((it) => [it.id, it])));
 

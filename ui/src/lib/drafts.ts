@@ -10,6 +10,10 @@ export interface Edit {
   /** What the user typed into the form since `json` last changed. */
   typed: FieldTexts;
   isForm: boolean;
+  /** Whether the text view shows JSON instead of YAML. */
+  isJson?: boolean;
+  /** The YAML as the user typed it. While it is invalid, `json` is the last valid state. */
+  yaml?: string;
 }
 
 export interface Draft {

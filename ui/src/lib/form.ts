@@ -10,7 +10,8 @@ import { splitArguments } from "./shell.ts";
 export type Definition = Record<string, Json>;
 
 export type FieldName =
-  | "id" | "image" | "commandMode" | "command" | "instances" | "cpus" | "mem" | "network" | "ports" | "env" | "labels" | "check" | "checkPath";
+  | "id" | "image" | "commandMode" | "command" | "instances" | "cpus" | "mem" | "network" | "ports" | "env" | "labels" | "check" | "checkPath"
+  | "kind" | "schedule" | "timeZone" | "volumes" | "host";
 
 /** A text for some of the form's fields. */
 export type FieldTexts = Partial<Record<FieldName, string>>;
@@ -184,6 +185,40 @@ function writeCheck(app: Definition, protocol: string): Definition {
   }));
 }
 
+const withLabels = (app: Definition, changes: Record<string, Json | undefined>): Definition => assign(app, { labels: assign(object(app.labels), changes) });
+
+/** The form edits the first route only. */
+const FIRST_ROUTE = "EKIDEN_INGRESS_0_";
+
+const readKind = (app: Definition): string => (object(app.labels).EKIDEN_JOB === "true" || object(app.labels).EKIDEN_SCHEDULE ? "job" : "service");
+
+/** A setting of a job. The job stays one when its schedule is removed. */
+const jobField = (label: string): Field => ({
+  read: (app) => oneLine(object(app.labels)[label]),
+  write: (app, text) => (readKind(app) === "job" ? withLabels(app, { EKIDEN_JOB: "true", [label]: text.trim() || undefined }) : app),
+});
+
+const persistent = (app: Definition): Definition[] => list(container(app).volumes).map(object).filter((it) => it.persistent);
+
+/** A relative path is a volume that another entry mounts, which the form cannot show. */
+function readVolumes(app: Definition): string | undefined {
+  const volumes = persistent(app);
+  return volumes.every((it) => /^\/[^\s,]*$/.test(String(it.containerPath))) ? volumes.map((it) => `${it.containerPath} ${object(it.persistent).size}`).join(", ") : undefined;
+}
+
+/** Two instances cannot share a volume, so an app that gets its first one stops an instance before replacing it. */
+function writeVolumes(app: Definition, text: string): Definition {
+  const before = persistent(app);
+  const volumes = text.split(",").map((it) => it.trim()).filter(Boolean).map((entry) => {
+    const [, containerPath, size] = /^(\/\S*)\s+(\d{1,12})$/.exec(entry) ?? [];
+    if (containerPath === undefined) throw new Error(`"${entry}" is not a volume. Enter a path and a size in MiB, such as /data 1024.`);
+    const old = before.find((it) => it.containerPath === containerPath) ?? { containerPath, mode: "RW" };
+    return assign(old, { persistent: assign(object(old.persistent), { size: Number(size) }) });
+  });
+  const next = withContainer(app, { volumes: [...list(container(app).volumes).filter((it) => !object(it).persistent), ...volumes] });
+  return before.length === 0 && volumes.length > 0 ? assign(next, { upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 }, unreachableStrategy: undefined }) : next;
+}
+
 /** In the order in which edits are applied: a field may depend on the ones before it. */
 const FIELDS: Record<FieldName, Field> = {
   id: { read: (app) => oneLine(app.id), write: (app, id) => assign(app, { id }) },
@@ -200,6 +235,19 @@ const FIELDS: Record<FieldName, Field> = {
   },
   env: pairsField("env", "a secret reference"),
   labels: pairsField("labels", "part of the release command"),
+  kind: {
+    read: readKind,
+    write: (app, kind) => withLabels(app, kind === "job" ? { EKIDEN_JOB: "true" } : { EKIDEN_JOB: undefined, EKIDEN_SCHEDULE: undefined, EKIDEN_TIME_ZONE: undefined, EKIDEN_ATTEMPTS: undefined, EKIDEN_TIMEOUT: undefined }),
+  },
+  schedule: jobField("EKIDEN_SCHEDULE"),
+  timeZone: jobField("EKIDEN_TIME_ZONE"),
+  host: {
+    read: (app) => (object(app.labels)[`${FIRST_ROUTE}TCP`] ? undefined : oneLine(object(app.labels)[`${FIRST_ROUTE}HOST`])),
+    write: (app, host) => withLabels(app, host.trim()
+      ? { [`${FIRST_ROUTE}HOST`]: host.trim() }
+      : Object.fromEntries(Object.keys(object(app.labels)).filter((it) => it.startsWith(FIRST_ROUTE)).map((it) => [it, undefined]))),
+  },
+  volumes: { read: readVolumes, write: writeVolumes },
   check: {
     read: (app) => (list(app.healthChecks).length === 0 ? "" : oneLine(firstCheck(app).protocol ?? "HTTP")?.replace("MESOS_", "")),
     write: writeCheck,

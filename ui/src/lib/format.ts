@@ -28,10 +28,15 @@ export const ago = (time: string): string => `${span(now.value - Date.parse(time
 
 const clockForm = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
 const dayForm = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+const yearForm = new Intl.DateTimeFormat(undefined, { year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+
+/** The time zone in which times are shown. */
+export const { timeZone } = clockForm.resolvedOptions();
 
 /** `12:04:31`, with the day where that is another one than today. */
 export function clock(time: string | number): string {
   const date = new Date(time);
+  if (date.getFullYear() !== new Date(now.peek()).getFullYear()) return yearForm.format(date);
   return date.toDateString() === new Date(now.peek()).toDateString() ? clockForm.format(date) : dayForm.format(date);
 }
 
@@ -50,8 +55,14 @@ export const count = (n: number, one: string, many = `${one}s`): string => `${n}
 /** The end of an id, by which people tell ids apart: its last block holds which entry of the log made it, and which of many. */
 export const short = (id: string): string => `…${id.slice(-12).replace(/^0+/, "")}`;
 
+/** A server message with its amounts in the units that the UI uses. */
+export const withUnits = (text: string): string => text
+  .replace(/\b(\d+) MiB( of \w+, )(\d+)(?= are free)/g, (_, needed: string, between: string, free: string) => `${needed} MiB${between}${free} MiB`)
+  .replace(/(?<![\d.])(\d{4,}) MiB/g, (_, amount: string) => mib(Number(amount)))
+  .replace(/\b(\d+\.\d{3}) cpus\b/g, (_, amount: string) => `${Number(amount)} CPUs`);
+
 /** What the server says of an app, as a sentence where that app is named already. */
 export const sentence = (text: string, id: string): string => {
-  const bare = text.startsWith(`${id}: `) ? text.slice(id.length + 2) : text;
+  const bare = withUnits(text.startsWith(`${id}: `) ? text.slice(id.length + 2) : text);
   return `${bare[0]?.toUpperCase() ?? ""}${bare.slice(1)}.`;
 };

@@ -17,6 +17,8 @@ export interface Chart {
   times: number[];
   lines: Line[];
   print: (value: number) => string;
+  /** Whether its values are bytes, whose ticks are powers of two. */
+  isBinary: boolean;
 }
 
 /** Something that happened, beside what was used. */
@@ -43,7 +45,7 @@ interface Kind {
 const sum = (a: number | undefined, b: number | undefined): number | undefined => (a === undefined ? b : a + (b ?? 0));
 
 const KINDS: Kind[] = [
-  { title: "CPU cores", total: [["used", (it) => it.cpus], ["reserved", (it) => it.cpusAsked, true]], each: (it) => it.cpus, print: figure },
+  { title: "CPU cores", total: [["used", (it) => it.cpus], ["reserved", (it) => it.cpusAsked, true]], each: (it) => it.cpus, print: (it) => `${Number(it.toPrecision(3))}` },
   { title: "Memory", total: [["used", (it) => it.memoryBytes], ["limit", (it) => it.memoryLimitBytes, true]], each: (it) => it.memoryBytes, print: bytes },
   {
     title: "Network",
@@ -51,7 +53,7 @@ const KINDS: Kind[] = [
     each: (it) => sum(it.receivedBytesPerSecond, it.sentBytesPerSecond),
     print: (it) => `${bytes(it)}/s`,
   },
-  { title: "CPU wait", total: [["max", (it) => it.waiting]], each: (it) => it.waiting, print: (it) => `${figure(it * 100)} %` },
+  { title: "CPU wait", total: [["max", (it) => it.waiting]], each: (it) => it.waiting, print: (it) => `${Number((it * 100).toPrecision(3))} %` },
 ];
 
 const seconds = (time: string): number => Date.parse(time) / 1000;
@@ -73,6 +75,7 @@ export function charts(of: Usage, isEach: boolean): Chart[] {
     title,
     times,
     print,
+    isBinary: title === "Memory" || title === "Network",
     lines: isEach
       ? of.instances.slice(0, LINES_MAX).map((it) => ({ name: `${short(it.instance)} on ${it.node}`, values: row(it.values, each), isBound: false }))
       : total.map(([name, pick, isBound]) => ({ name, values: row(of.total, pick), isBound: isBound ?? false })),

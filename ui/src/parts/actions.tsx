@@ -2,7 +2,7 @@
 // same is typed, done, and followed until its end.
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { appPath, ask, encodeId } from "../api/client.ts";
 import { ApiError } from "../api/refusal.ts";
 import { type App, type Deployment, active, app, deployments, touch } from "../api/store.ts";
@@ -53,12 +53,17 @@ export const open = (it: () => ComponentChildren): void => {
   dialog.value = it;
 };
 
+/** A dialog that stays open when the login page appears. */
+export const lastingDialog = signal<(() => ComponentChildren) | undefined>(undefined);
+
 /** What a dialog asks for before it does something. */
 interface Asked {
   title: string;
   verb: string;
   /** The label of the button that closes the dialog. */
   dismiss?: string;
+  /** What the notice says if no deployment follows. */
+  result?: string;
   danger?: boolean;
   line: (force: boolean) => string;
   run: (force: boolean) => Promise<string | undefined>;
@@ -67,7 +72,7 @@ interface Asked {
 }
 
 /** Asks, does it, and says what went wrong beside what was asked. */
-export function Ask({ title, verb, dismiss = "Cancel", danger, line, run, ready = true, children }: Asked) {
+export function Ask({ title, verb, dismiss = "Cancel", result = "done", danger, line, run, ready = true, children }: Asked) {
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError>();
   const held = (error?.deployments.length ?? 0) > 0;
@@ -78,7 +83,7 @@ export function Ask({ title, verb, dismiss = "Cancel", danger, line, run, ready 
     try {
       const deployment = await run(held);
       close();
-      done(title, deployment, deployment === undefined ? "done" : undefined);
+      done(title, deployment, deployment === undefined ? result : undefined);
     } catch (caught) {
       if (!(caught instanceof ApiError)) throw caught;
       setError(caught);
@@ -91,7 +96,7 @@ export function Ask({ title, verb, dismiss = "Cancel", danger, line, run, ready 
         {children}
         <Cli line={line(held)} />
         {error && <Failure error={error} />}
-        <div class="row buttons">
+        <div class="row buttons footer">
           <button type="submit" class={danger || held ? "danger solid" : "primary"} disabled={busy || !ready}>
             {busy ? "Working…" : held ? `Take over and ${verb.toLowerCase()}` : verb}
           </button>
@@ -103,15 +108,18 @@ export function Ask({ title, verb, dismiss = "Cancel", danger, line, run, ready 
 }
 
 /** Shows a server message with its `commands` as code. */
-const Message = ({ text }: { text: string }) => <>{text.split(/`([^`]+)`/).map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}</>;
+export const Message = ({ text }: { text: string }) => <>{text.split(/`([^`]+)`/).map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}</>;
 
 /** Why something was not done. */
 export function Failure({ error }: { error: ApiError }) {
   const held = error.deployments.length > 0;
   // These hints are for API clients. The UI shows the invalid fields, a login form or a button instead.
   const hint = held || error.hint?.includes("violations") || error.status === 401 ? undefined : error.hint;
+  // In a long dialog, the error may be below the visible part.
+  const box = useRef<HTMLDivElement>(null);
+  useEffect(() => void (box.current?.closest("dialog") && box.current.scrollIntoView({ block: "nearest" })), [error]);
   return (
-    <div class="failure" role="alert">
+    <div class="failure" role="alert" ref={box}>
       <p><strong>{held ? "Another deployment is in progress." : <Message text={summarize(error)} />}</strong>{error.isUnclear && " The change may have been applied. Check before you retry."}</p>
       {error.details.length > 0 && (
         <ul>

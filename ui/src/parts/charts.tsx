@@ -50,7 +50,7 @@ export function Charts({ of, marks = [] }: { of: Record<string, string>; marks?:
           )}
           {seen.length > 0 && (
             <details>
-              <summary>{count(seen.length, "annotation")} in the charts</summary>
+              <summary>{count(seen.length, "annotation")} in the charts: solid red lines are failures, dashed lines are deployments</summary>
               <ul class="plain">{seen.map((it, n) => <li key={n}>{clock(it.at * 1000)} {it.what}</li>)}</ul>
             </details>
           )}

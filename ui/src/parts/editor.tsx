@@ -1,13 +1,20 @@
-// Edits an app definition as a form or as JSON.
+// Edits an app definition as a form, as YAML or as JSON.
 import { useEffect, useId, useRef } from "preact/hooks";
 import type { ErrorDetail } from "../api/types.ts";
 import { type Json, isObject } from "../lib/diff.ts";
 import { type Edit, discardDraft, drafts } from "../lib/drafts.ts";
 import { type Definition, type FormResult, applyForm } from "../lib/form.ts";
 import { place, position, read } from "../lib/json.ts";
+import { printYaml, readYaml } from "../lib/yaml.ts";
 import { Form } from "./form.tsx";
 
-export const print = (it: unknown): string => JSON.stringify(it, null, 2);
+/** The fields that users edit most come first. */
+const FIRST = ["id", "instances", "cpus", "mem", "cmd", "args", "env", "secrets", "labels", "container", "networks", "healthChecks"];
+
+export function print(it: unknown): string {
+  const fields = it as Json;
+  return JSON.stringify(isObject(fields) ? { ...Object.fromEntries(FIRST.map((name) => [name, fields[name]])), ...fields } : it, null, 2);
+}
 
 /** A text's definition, if it is one. */
 export function parse(text: string): Definition | undefined {
@@ -24,8 +31,14 @@ export interface Evaluated {
   text: string;
 }
 
-export function evaluate({ json, typed }: Edit): Evaluated {
-  const original = parse(json);
+/** A YAML text's definition, if it is one. */
+export function parseYaml(text: string): Definition | undefined {
+  const found = readYaml(text);
+  return found.ok && isObject(found.value) ? found.value : undefined;
+}
+
+export function evaluate({ json, typed, yaml }: Edit): Evaluated {
+  const original = yaml === undefined || parseYaml(yaml) ? parse(json) : undefined;
   const form = original && applyForm(original, typed);
   return {
     form,
@@ -46,26 +59,33 @@ export function Editor({ edit, onEdit, errors, isNew }: { edit: Edit; onEdit: (e
   const isForm = edit.isForm && form !== undefined;
   // The other view could not show the invalid input, which would be lost.
   const isInvalid = wanted === undefined;
+  const mode = isForm ? "Form" : edit.isJson || !parse(edit.json) ? "JSON" : "YAML";
+  const onYaml = (yaml: string): void => {
+    const parsed = parseYaml(yaml);
+    onEdit({ json: parsed ? print(parsed) : text, typed: {}, isForm: false, yaml });
+  };
   return (
     <div class="col">
       <div class="row">
         <span class="seg" role="group" aria-label="Editor mode">
-          <button type="button" aria-pressed={isForm} disabled={isInvalid && !isForm} onClick={() => onEdit({ ...edit, isForm: true })}>Form</button>
-          <button type="button" aria-pressed={!isForm} disabled={isInvalid && isForm} onClick={() => onEdit({ ...edit, isForm: false })}>JSON</button>
+          {["Form", "YAML", "JSON"].map((it) => (
+            <button key={it} type="button" aria-pressed={it === mode} disabled={isInvalid && it !== mode} onClick={() => it !== mode && onEdit({ ...edit, yaml: undefined, isForm: it === "Form", isJson: it === "JSON" })}>{it}</button>
+          ))}
         </span>
-        <span class="muted">{isInvalid ? "Fix the errors below to continue." : isForm ? "Common fields only. Use JSON for the rest." : "All fields, in Marathon's format."}</span>
+        <span class="muted">{isInvalid ? "Fix the errors below to continue." : isForm ? "Common fields only. Use YAML or JSON for the rest." : mode === "JSON" ? "All fields, in Marathon's format." : "All fields, with the API's names. Comments are not saved."}</span>
       </div>
       {isForm
         ? <Form form={form} original={applyForm(parse(edit.json)!, {})} serverErrors={errors} isNew={isNew} onType={(name, it) => onEdit({ ...edit, typed: { ...edit.typed, [name]: it } })} />
-        : <Text text={text} onText={(json) => onEdit({ json, typed: {}, isForm: false })} errors={errors} />}
+        : mode === "YAML" ? <Text text={edit.yaml ?? printYaml(wanted)} isYaml onText={onYaml} errors={errors} />
+        : <Text text={text} isYaml={false} onText={(json) => onEdit({ json, typed: {}, isForm: false, isJson: true })} errors={errors} />}
     </div>
   );
 }
 
-function Text({ text, onText, errors }: { text: string; onText: (text: string) => void; errors: ErrorDetail[] }) {
+function Text({ text, isYaml, onText, errors }: { text: string; isYaml: boolean; onText: (text: string) => void; errors: ErrorDetail[] }) {
   const area = useRef<HTMLTextAreaElement>(null);
   const id = useId();
-  const found = read(text);
+  const found = isYaml ? readYaml(text) : read(text);
   const show = (from: number, to: number): void => {
     const it = area.current;
     if (!it) return;
@@ -77,7 +97,7 @@ function Text({ text, onText, errors }: { text: string; onText: (text: string) =
   };
   const wrong = !found.ok
     ? [{ path: "", why: found.why, range: [found.at, found.at + 1] as [number, number] }]
-    : !isObject(found.value as Json) ? [{ path: "", why: "expected a JSON object that defines one app", range: place(found.places, "/") }]
+    : !isObject(found.value as Json) ? [{ path: "", why: `expected ${isYaml ? "a mapping" : "a JSON object"} that defines one app`, range: place(found.places, "/") }]
     : errors.map((it) => ({ path: it.path, why: it.errors.join("; "), range: place(found.places, it.path) }));
   return (
     <div>

@@ -5,7 +5,7 @@ import { plain } from "../lib/lines.ts";
 export function Left({ of: it }: { of: Evidence }) {
   const ended = [
     it.container && `container ${it.container}`,
-    it.exitCode !== undefined && `exit code ${it.exitCode}`,
+    it.exitCode !== undefined && !it.message.includes(`code ${it.exitCode}`) && `exit code ${it.exitCode}`,
     it.signal && `signal ${it.signal}`,
     it.outOfMemory && "out of memory",
   ].filter(Boolean);

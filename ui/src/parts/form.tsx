@@ -8,6 +8,7 @@ import { type FieldName, type FormResult, hiddenEntries } from "../lib/form.ts";
 const PATHS: Partial<Record<FieldName, string[]>> = {
   id: ["/id"], image: ["/container/docker", "/container/type"], command: ["/cmd", "/args"], instances: ["/instances"], cpus: ["/cpus"], mem: ["/mem"],
   network: ["/networks"], ports: ["/container/portMappings"], env: ["/env"], labels: ["/labels"], check: ["/healthChecks"],
+  host: ["/labels/EKIDEN_INGRESS_0_HOST"], volumes: ["/container/volumes"], schedule: ["/labels/EKIDEN_SCHEDULE"], timeZone: ["/labels/EKIDEN_TIME_ZONE"],
 };
 
 const belongsTo = (paths: string[], { path }: ErrorDetail): boolean => paths.some((it) => path === it || path.startsWith(`${it}/`) || path.startsWith(`${it}(`));
@@ -28,7 +29,7 @@ export function Form({ form, original, onType, serverErrors, isNew }: Props) {
   const field = (name: FieldName, label: string, hint: string, control: ComponentChildren, isWide = false) => {
     const error = errorOf(name);
     return (
-      <div key={name} class={`field-label ${isWide ? "whole" : ""}`}>
+      <div key={name} class={`field-label ${isWide ? "whole" : ""} ${name === "command" && texts.kind !== "job" ? "beside" : ""}`}>
         <label for={prefix + name}>{label}</label>
         {control}
         <span id={`${prefix}${name}-hint`}>
@@ -39,7 +40,7 @@ export function Form({ form, original, onType, serverErrors, isNew }: Props) {
     );
   };
   const errorOf = (name: FieldName): string =>
-    form.errors[name] ?? serverErrors.filter((it) => belongsTo(PATHS[name] ?? [], it)).flatMap((it) => it.errors).join("; ");
+    form.errors[name] ?? serverErrors.filter((it) => belongsTo(PATHS[name] ?? [], it) && !(name === "labels" && belongsTo(texts.kind === "job" ? [...PATHS.schedule!, ...PATHS.timeZone!] : PATHS.host!, it))).flatMap((it) => it.errors).join("; ");
   const bind = (name: FieldName) => ({
     id: prefix + name,
     value: texts[name] ?? "",
@@ -62,6 +63,14 @@ export function Form({ form, original, onType, serverErrors, isNew }: Props) {
     <div class="form">
       {field("id", "ID", isNew ? "A path, such as /pay/api." : "The ID cannot be changed.", <input {...bind("id")} {...verbatim} readOnly={!isNew} />)}
       {field("image", "Image", "For example, registry.example/pay-api:1.2.", <input {...bind("image")} {...verbatim} />)}
+      {field("kind", "Type", texts.kind === "job" ? "Runs to completion." : "Runs until you stop it.", (
+        <select {...bind("kind")}>
+          <option value="service">Service</option>
+          <option value="job">Job</option>
+        </select>
+      ))}
+      {texts.kind === "job" && field("schedule", "Schedule", "Cron syntax, such as 30 3 * * * or @hourly. Without one, the job runs when it is deployed.", <input {...bind("schedule")} {...verbatim} />)}
+      {texts.kind === "job" && field("timeZone", "Time zone", "Such as Europe/Berlin. The default is UTC.", <input {...bind("timeZone")} {...verbatim} />)}
       {field("commandMode", "Run as", "", (
         <select {...bind("commandMode")}>
           <option value="shell">Shell script (/bin/sh -c)</option>
@@ -84,6 +93,7 @@ export function Form({ form, original, onType, serverErrors, isNew }: Props) {
         </select>
       ))}
       {texts.network !== "host" && field("ports", "Container ports", "Comma-separated, with optional names: 8080 http, 9090 admin", <input {...bind("ports")} {...verbatim} />)}
+      {texts.kind !== "job" && field("host", "Public host", "Routes HTTPS traffic for this host name to the first port.", <input {...bind("host")} {...verbatim} />)}
       {field(
         "env", "Environment",
         `One NAME=value per line, as in a .env file. Quote a value that spans several lines. Variables are not expanded.${kept("env", "Secret references")}`,
@@ -100,6 +110,7 @@ export function Form({ form, original, onType, serverErrors, isNew }: Props) {
         </select>
       ))}
       {texts.check?.startsWith("HTTP") && field("checkPath", "Check path", "", <input {...bind("checkPath")} {...verbatim} />)}
+      {field("volumes", "Persistent volumes", "Comma-separated, each a path and a size in MiB: /data 1024", <input {...bind("volumes")} {...verbatim} />)}
       {otherErrors.length > 0 && (
         <ul class="plain whole" role="alert">
           {otherErrors.map((it) => <li key={it.path} class="wrong"><code>{it.path}</code> {it.errors.join("; ")}</li>)}

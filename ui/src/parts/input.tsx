@@ -4,6 +4,9 @@ import { useState } from "preact/hooks";
 interface Props {
   value: string;
   onValue: (value: string) => void;
+  id?: string;
+  "aria-describedby"?: string;
+  "aria-invalid"?: boolean;
   name?: string;
   class?: string;
   /** The id of a list of suggestions. */

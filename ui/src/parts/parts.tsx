@@ -17,6 +17,8 @@ const PATHS: Record<string, string> = {
   down: "M8 2v9M4 8l4 4 4-4",
   search: "M7 2.500a4.500 4.500 0 1 1 0 9 4.500 4.500 0 0 1 0-9M10.500 10.500 14 14",
   right: "M6 3l5 5-5 5",
+  menu: "M2.500 4h11M2.500 8h11M2.500 12h11",
+  user: "M8 2.500a2.750 2.750 0 1 1 0 5.500 2.750 2.750 0 0 1 0-5.500M2.750 14a5.250 4 0 0 1 10.500 0",
   lock: "M4 7.500h8v6H4zM5.500 7.500V5a2.500 2.500 0 0 1 5 0v2.500",
 };
 
@@ -116,7 +118,8 @@ async function toClipboard(text: string): Promise<boolean> {
 /** The same on the command line. */
 export const Cli = ({ line }: { line: string }) => (
   <p class="cli">
-    <code>{line}</code>
+    {/* A line must not break at the hyphens of a flag. */}
+    <code>{line.split(/(?<= )(--[a-z-]{1,28})/).map((it, n) => (n % 2 ? <span key={n} class="nowrap">{it}</span> : it))}</code>
     <Copy text={line} what="the command" />
   </p>
 );
@@ -183,17 +186,18 @@ export const Differences = ({ of }: { of: Difference[] }) =>
   );
 
 /** A dialog of the browser's own: it keeps the keyboard inside, and gives it back. */
-export function Dialog({ title, onClose, wide, children }: {
-  title: string; onClose: () => void; wide?: boolean; children: ComponentChildren;
+export function Dialog({ title, onClose, wide, isSticky = false, children }: {
+  title: string; onClose: () => void; wide?: boolean; isSticky?: boolean; children: ComponentChildren;
 }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
   // A stray click outside the dialog must not discard what the user has entered.
-  const isEdited = useRef(false);
+  const isEdited = useRef(isSticky);
   // Before anything else is drawn: who types at once types here, and not the keys of the page.
   useLayoutEffect(() => {
     const before = document.activeElement as HTMLElement | null;
     dialog.current?.showModal();
+    if (!dialog.current?.querySelector("[autofocus]")) (dialog.current?.querySelector<HTMLElement>(".field-label input") ?? dialog.current?.querySelector<HTMLElement>(".field-label select"))?.focus();
     return () => before?.focus?.();
   }, []);
   return (
@@ -218,5 +222,10 @@ export function Dialog({ title, onClose, wide, children }: {
 
 /** A table that scrolls by itself where it is too wide; then the keyboard can scroll it too. */
 export function Scroll({ label, children }: { label: string; children: ComponentChildren }) {
-  return <div class="scroll" tabIndex={0} role="group" aria-label={label}>{children}</div>;
+  const box = useRef<HTMLDivElement>(null);
+  // In narrow windows, the style sheet shows each cell under its column's title.
+  useLayoutEffect(() => {
+    box.current?.querySelectorAll("thead tr > *").forEach((it, n) => box.current?.style.setProperty(`--column-${n + 1}`, it.textContent ? JSON.stringify(it.textContent) : "none"));
+  });
+  return <div ref={box} class="scroll" tabIndex={0} role="group" aria-label={label}>{children}</div>;
 }

@@ -1,11 +1,13 @@
 // Lines on a canvas; loaded when a chart is to be seen.
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
+import { clock } from "../lib/format.ts";
 import type { Chart, Mark } from "../lib/stats.ts";
 
 /** Tokens that lines have in turns; from the second round on they are dotted, so that colour alone tells nothing. */
 const COLOURS = ["--accent", "--wait", "--ok", "--warn", "--info"];
 const HEIGHT = 180;
+const POWERS_OF_TWO = Array.from({ length: 50 }, (_, n) => 2 ** n);
 
 /** A drawn chart. */
 export interface Plot {
@@ -39,16 +41,21 @@ export function plot(box: HTMLElement, chart: Chart, marks: Mark[]): Plot {
     }
     ctx.restore();
   };
-  const value = (_: uPlot, it: number | null): string => (it === null ? "–" : print(it));
+  // Without the cursor, the legend shows the latest values.
+  const value = (self: uPlot, it: number | null, line: number, at: number | null): string => {
+    const shown = at === null ? self.data[line]?.at(-1) : it;
+    return shown == null ? "–" : print(shown);
+  };
   const made = new uPlot(
     {
       width: box.clientWidth,
       height: HEIGHT,
       cursor: { sync: { key: "ekiden" }, drag: { x: false, y: false }, points: { size: 6 } },
       scales: { y: { range: (_, __, most) => [0, Math.max(most * 1.1, Number.MIN_VALUE) || 1] } },
-      axes: [{ ...axis, space: 80 }, { ...axis, size: 76, values: (_, ticks) => ticks.map((it) => print(it)) }],
+      padding: [8, 28, 0, 0],
+      axes: [{ ...axis, space: 90, size: 30, values: (_, ticks) => ticks.map((it) => clock(it * 1000).replace(ticks.every((at) => at % 60 === 0) ? /:00$/ : /^$/, "")) }, { ...axis, size: 76, ...(chart.isBinary && { incrs: POWERS_OF_TWO }), values: (_, ticks) => ticks.map((it) => print(it)) }],
       series: [
-        { value: (_, it) => (it === null ? "–" : new Date(it * 1000).toLocaleTimeString()) },
+        { value: (self, it) => clock((it ?? self.data[0].at(-1) ?? 0) * 1000) },
         ...chart.lines.map((line, n) => ({
           label: line.name,
           stroke: line.isBound ? text : token(COLOURS[n % COLOURS.length]!),

@@ -1,6 +1,6 @@
 // Why no node takes an instance: at which hurdle nodes fail, and what the nearest ones lack.
 import type { Explanation } from "../api/types.ts";
-import { count, figure, mib, now, span } from "../lib/format.ts";
+import { count, figure, mib, now, span, withUnits } from "../lib/format.ts";
 import { href } from "../shell/router.ts";
 import { REASONS } from "../status.ts";
 import { adjust } from "./actions.tsx";
@@ -20,7 +20,7 @@ export function Reasons({ of, needs }: { of: Explanation; needs: { cpus: number;
       <p>
         {failing.length > 0 && <>Each instance needs {figure(needs.cpus)} CPU, {mib(needs.mem)} of memory{needs.disk ? `, ${mib(needs.disk)} of disk` : ""}
           {(needs.constraints ?? []).map((it) => <>, <code>{it.join(" ")}</code></>)}.</>}
-        {of.nextRetryAt && <> Next retry in <strong>{span(Date.parse(of.nextRetryAt) - now.value)}</strong>.</>}
+        {of.nextRetryAt && (Date.parse(of.nextRetryAt) > now.value ? <> Next retry in <strong>{span(Date.parse(of.nextRetryAt) - now.value)}</strong>.</> : " Retrying now.")}
       </p>
       {failing.length > 0 && (
         <ul class="why">
@@ -33,7 +33,7 @@ export function Reasons({ of, needs }: { of: Explanation; needs: { cpus: number;
           ))}
         </ul>
       )}
-      {of.closest && <p>The closest fit, <a href={href(`/node/${encodeURIComponent(of.closest.node)}`)}>{of.closest.node}</a>, lacks <strong>{of.closest.lacks.join(", ")}</strong>.</p>}
+      {of.closest && <p>The closest fit, <a href={href(`/node/${encodeURIComponent(of.closest.node)}`)}>{of.closest.node}</a>, lacks <strong>{withUnits(of.closest.lacks.join(", "))}</strong>.</p>}
       {(of.suggestions ?? []).length > 0 && (
         <>
           <h3>Suggested changes</h3>
@@ -49,7 +49,7 @@ export function Reasons({ of, needs }: { of: Explanation; needs: { cpus: number;
           <h3>Nodes, closest fit first</h3>
           <ul class="plain">
             {nearest.slice(0, NODES_MAX).map((it) => (
-              <li key={it.node}><a href={href(`/node/${encodeURIComponent(it.node)}`)}>{it.node}</a>: {it.detail}</li>
+              <li key={it.node}><a href={href(`/node/${encodeURIComponent(it.node)}`)}>{it.node}</a>: {withUnits(it.detail)}</li>
             ))}
           </ul>
           {nearest.length > NODES_MAX && <p class="muted">and {nearest.length - NODES_MAX} more.</p>}

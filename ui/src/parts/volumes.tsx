@@ -1,4 +1,5 @@
 // Lists persistent volumes, with the dialogs that restore and remove them.
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { ask } from "../api/client.ts";
 import { type App, ids, touch } from "../api/store.ts";
@@ -46,10 +47,10 @@ export const VolumeTable = ({ of, showsApp }: { of: Volume[]; showsApp: boolean 
               <td class="num">{mib(it.size)}</td>
               <td class="nowrap">
                 {(it.status === "unused" || it.status === "retained") && (
-                  <>
-                    <Act class="small" aria-label={`Restore volume ${volumeName(it.id)}`} onClick={() => open(() => <Restore volume={it} />)}>Restore</Act>{" "}
+                  <span class="actions">
+                    <Act class="small" aria-label={`Restore volume ${volumeName(it.id)}`} onClick={() => open(() => <Restore volume={it} />)}>Restore</Act>
                     <Act class="small danger" aria-label={`Remove volume ${volumeName(it.id)}`} onClick={() => open(() => <Remove volume={it} />)}>Remove</Act>
-                  </>
+                  </span>
                 )}
               </td>
             </tr>
@@ -61,12 +62,12 @@ export const VolumeTable = ({ of, showsApp }: { of: Volume[]; showsApp: boolean 
 );
 
 /** An app's volumes of every kind. `app` is absent if the app has been deleted. */
-export function AppVolumes({ id, app }: { id: string; app?: App }) {
+export function AppVolumes({ id, app, hasData, children }: { id: string; app?: App; hasData?: boolean; children?: ComponentChildren }) {
   const { value, error } = useVolumes({ app: id });
   const persistent = (value?.volumes ?? []).filter((it) => it.app === id);
   const mounts = (app?.container?.volumes ?? []).filter((it) => it.external || it.hostPath?.startsWith("/"));
   const isDeclared = app !== undefined && hasPersistentVolume(app);
-  if (persistent.length === 0 && mounts.length === 0 && !isDeclared) return null;
+  if (persistent.length === 0 && mounts.length === 0 && !isDeclared && !hasData) return null;
   return (
     <Card title="Volumes" actions={<a href={href("/volumes")}>All volumes</a>}>
       {mounts.length > 0 && (
@@ -80,6 +81,7 @@ export function AppVolumes({ id, app }: { id: string; app?: App }) {
       {error ? <p class="wrong">Cannot list the persistent volumes: {error.message}</p>
       : persistent.length > 0 ? <VolumeTable of={persistent} showsApp={false} />
       : isDeclared && <p class="muted" aria-busy={!value}>{value ? "No persistent volume exists yet. Each instance gets its own when it first starts." : "Loading…"}</p>}
+      {children}
       {persistent.length > 0 && <Cli line={cli.volumes(id)} />}
     </Card>
   );

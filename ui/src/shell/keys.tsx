@@ -12,7 +12,12 @@ export const isHelpOpen = signal(false);
 
 const KEYS: [string, string][] = [
   ["Ctrl K", "search pages, apps and actions"],
+  ["g c", "cluster overview"],
   ["g a", "apps"],
+  ["g j", "jobs"],
+  ["g u", "routes and certificates"],
+  ["g v", "volumes and snapshots"],
+  ["g t", "tokens, policies and the audit log"],
   ["g d", "deployments"],
   ["g r", "releases, stats and performance"],
   ["g w", "waiting apps"],

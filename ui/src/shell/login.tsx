@@ -6,6 +6,7 @@ import { ask } from "../api/client.ts";
 import { ApiError } from "../api/refusal.ts";
 import { session } from "../api/session.ts";
 import type { LoginBegun, Session } from "../api/types.ts";
+import logo from "../icon.svg";
 import { Failure } from "../parts/actions.tsx";
 import { Cli, Heading } from "../parts/parts.tsx";
 import { href } from "./router.ts";
@@ -82,15 +83,21 @@ export function Login() {
   };
   return (
     <main id="main" class="login" tabIndex={-1}>
-      <Heading title="Log in" />
-      {refused.value && <Failure error={refused.value} />}
-      {provider && <p class="row buttons"><button type="button" class="primary" disabled={busy} onClick={() => void attempt(byProvider)}>Log in with {provider}</button></p>}
-      <form class="card" onSubmit={(event) => (event.preventDefault(), token !== "" && void attempt(byToken))} noValidate>
-        <p><label>Token <input name="token" type="password" class="full" autocomplete="current-password" autofocus={!provider} value={token} onInput={(event) => setToken(event.currentTarget.value.trim())} /></label></p>
-        <div class="row buttons"><button type="submit" class={provider ? "" : "primary"} disabled={busy || token === ""}>{busy ? "Logging in…" : "Log in"}</button></div>
-        <p class="muted">An admin can create a token for you:</p>
-        <Cli line="ekiden token create NAME --role viewer" />
-      </form>
+      <p class="brand"><img src={logo} alt="" width={40} height={40} />Ekiden</p>
+      <div class="card">
+        <Heading title="Log in" />
+        <p class="muted">to the cluster at {location.host}</p>
+        {refused.value && <Failure error={refused.value} />}
+        {provider && <><button type="button" class="primary full" disabled={busy} onClick={() => void attempt(byProvider)}>Log in with {provider}</button><p class="or">or</p></>}
+        <form class="stack" onSubmit={(event) => (event.preventDefault(), token !== "" && void attempt(byToken))} noValidate>
+          <label class="field-label">Token <input name="token" type="password" autocomplete="current-password" autofocus={!provider} value={token} onInput={(event) => setToken(event.currentTarget.value.trim())} /></label>
+          <button type="submit" class={provider ? "full" : "primary full"} disabled={busy || token === ""}>{busy ? "Logging in…" : "Log in"}</button>
+        </form>
+      </div>
+      <div>
+        <p class="muted">No token? An admin can create one on the Access page, or with the CLI:</p>
+        <Cli line="ekiden auth token create NAME" />
+      </div>
     </main>
   );
 }

@@ -2,7 +2,7 @@
 import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { environments, readEnvironments } from "../api/environments.ts";
-import { may } from "../api/session.ts";
+import { may, mayEverywhere } from "../api/session.ts";
 import { ids, nodes, summary, waiting } from "../api/store.ts";
 import { cli } from "../lib/cli.ts";
 import { usePolled } from "../lib/poll.ts";
@@ -28,23 +28,33 @@ function entries(): Entry[] {
   const here = path.peek();
   const current = here.startsWith("/app/") ? summary(decodeURIComponent(here.slice(4)))?.peek() : undefined;
   const lines: Record<string, string> = {
-    Apps: cli.apps(), Deployments: cli.deployments(), Releases: cli.releases(), Waiting: cli.queue(), Nodes: cli.nodes(), Volumes: cli.volumes(), Environments: cli.environments(), Locks: cli.locks(), Secrets: cli.secrets(), Events: cli.events(), About: cli.version(),
+    Cluster: "ekiden cluster doctor", Jobs: "ekiden job list", Routes: "ekiden route list", Apps: cli.apps(), Deployments: cli.deployments(), Releases: cli.releases(), Waiting: cli.queue(), Nodes: cli.nodes(), Volumes: cli.volumes(), Environments: cli.environments(), Locks: cli.locks(), Secrets: cli.secrets(), Events: cli.events(), About: cli.version(),
   };
   const all = ids.value.flatMap((id) => summary(id)?.peek() ?? []);
   const acts = may("deployer");
   const does = (it: typeof all) => (acts ? it : []).flatMap((one) => verbs(one).map((verb) => ({ name: `${verb.name} ${one.id}`, line: verb.line, run: verb.run })));
+  const opens = (it: typeof all) => it.flatMap(({ id }) => [
+    { name: `Logs of ${id}`, line: cli.logs(id), run: () => go(appHref(id, "logs")) },
+    ...(acts ? [
+      { name: `Roll back ${id}`, line: `ekiden rollback ${id}`, run: () => go(appHref(id, "versions")) },
+      { name: `Edit ${id}`, line: cli.edit(id), run: () => go(appHref(id, "configuration")) },
+    ] : []),
+  ]);
   return [
-    ...(current ? does([current]) : []),
+    ...(current ? [...does([current]), ...opens([current])] : []),
     ...PLACES.map((it) => ({ name: it.name, line: lines[it.name] ?? "", run: () => go(href(it.page)) })),
     { name: "Release stats", line: cli.flow(), run: () => go(href("/flow")) },
     { name: "Performance", line: cli.compare("APP"), run: () => go(href("/performance")) },
-    { name: "Data", line: cli.data(), run: () => go(href("/data")) },
+    { name: "Policies and quotas", line: "ekiden auth policy list", run: () => go(href("/policies")) },
+    { name: "Data snapshots", line: cli.data(), run: () => go(href("/data")) },
     ...(acts ? [
       { name: "New app", line: cli.create(), run: () => go(href("/new")) },
+      { name: "New job", line: cli.create(), run: () => go(href("/new", { kind: "job" })) },
       { name: "New preview", line: "ekiden preview up", run: preview },
       { name: "Lock a group", line: cli.lock("", "", "2h"), run: () => lock() },
     ] : []),
-    ...(may("admin") ? [{ name: "Audit", line: cli.audit(false), run: () => go(href("/audit")) }] : []),
+    ...(may("admin") ? [{ name: "Users and tokens", line: "ekiden auth token list", run: () => go(href("/tokens")) }] : []),
+    ...(mayEverywhere("admin") ? [{ name: "Audit log", line: cli.audit(false), run: () => go(href("/audit")) }] : []),
     ...all.map((it) => ({ name: it.id, line: cli.app(it.id), run: () => go(appHref(it.id)) })),
     ...(environments.value ?? []).flatMap((it) => [
       { name: it.path, line: cli.environment(it.path), run: () => go(environmentHref(it.path)) },
@@ -52,6 +62,7 @@ function entries(): Entry[] {
     ]),
     ...(nodes.value ?? []).map((it) => ({ name: `node ${it.name}`, line: cli.nodes(), run: () => go(href(`/node/${encodeURIComponent(it.name)}`)) })),
     ...does(all.filter((it) => it !== current)),
+    ...opens(all.filter((it) => it !== current)),
     ...waiting.value.filter((it) => acts && it.nextRetryAt).map(({ id }) => ({ name: `Retry ${id} now`, line: cli.reset(id), run: () => void resetDelay(id) })),
   ];
 }

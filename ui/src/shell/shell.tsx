@@ -1,27 +1,20 @@
 // The frame around every page: where to go, how the server is, what was done.
 import { signal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import { heardAt } from "../api/client.ts";
 import { link, tryNow } from "../api/live.ts";
-import { isStranger } from "../api/session.ts";
+import { isStranger, may } from "../api/session.ts";
 import { active, refresh, trouble, waiting } from "../api/store.ts";
 import { clock, now, span } from "../lib/format.ts";
-import { deeds, dialog, dismiss, outcome } from "../parts/actions.tsx";
+import { deeds, dialog, dismiss, lastingDialog, outcome } from "../parts/actions.tsx";
 import { later } from "../parts/later.tsx";
-import { Chip, Heading, Icon, showCurrent } from "../parts/parts.tsx";
+import { Chip, Heading, Icon } from "../parts/parts.tsx";
 import { UnsavedEdits } from "../parts/unsaved.tsx";
 import { AboutPage } from "../pages/about/about.tsx";
-import { AuditPage } from "../pages/audit/audit.tsx";
-import { AppPage } from "../pages/app/app.tsx";
 import { AppsPage } from "../pages/apps/apps.tsx";
-import { DeploymentPage } from "../pages/deployments/deployment.tsx";
-import { DeploymentsPage } from "../pages/deployments/deployments.tsx";
-import { EventsPage } from "../pages/events/events.tsx";
 import { LocksPage } from "../pages/locks/locks.tsx";
-import { NodePage } from "../pages/nodes/node.tsx";
-import { NodesPage } from "../pages/nodes/nodes.tsx";
-import { SecretsPage } from "../pages/secrets/secrets.tsx";
-import { WaitingPage } from "../pages/waiting/waiting.tsx";
+import logo from "../icon.svg";
+import { AccountButton } from "./account.tsx";
 import { Login } from "./login.tsx";
 import { Palette, isPaletteOpen } from "./palette.tsx";
 import { PLACES } from "./places.ts";
@@ -30,6 +23,22 @@ import { areKeysOn, Help, isHelpOpen } from "./keys.tsx";
 import { theme } from "./theme.ts";
 
 const CreatePage = later("New app", () => import("../pages/editing.ts").then((it) => it.CreatePage));
+const AppPage = later("App", () => import("../pages/app/app.tsx").then((it) => it.AppPage));
+const operations = () => import("../pages/operations.ts");
+const ClusterPage = later("Cluster", () => operations().then((it) => it.ClusterPage));
+const DeploymentPage = later("Deployment", () => operations().then((it) => it.DeploymentPage));
+const DeploymentsPage = later("Deployments", () => operations().then((it) => it.DeploymentsPage));
+const EventsPage = later("Events", () => operations().then((it) => it.EventsPage));
+const JobsPage = later("Jobs", () => operations().then((it) => it.JobsPage));
+const NodePage = later("Node", () => operations().then((it) => it.NodePage));
+const NodesPage = later("Nodes", () => operations().then((it) => it.NodesPage));
+const RoutesPage = later("Routes", () => operations().then((it) => it.RoutesPage));
+const WaitingPage = later("Waiting", () => operations().then((it) => it.WaitingPage));
+const security = () => import("../pages/security.ts");
+const AuditPage = later("Audit log", () => security().then((it) => it.AuditPage));
+const PoliciesPage = later("Policies", () => security().then((it) => it.PoliciesPage));
+const SecretsPage = later("Secrets", () => security().then((it) => it.SecretsPage));
+const TokensPage = later("Tokens", () => security().then((it) => it.TokensPage));
 const together = () => import("../pages/together.ts");
 const ReleasesPage = later("Releases", () => together().then((it) => it.ReleasesPage));
 const ReleasePage = later("Release", () => together().then((it) => it.ReleasePage));
@@ -38,24 +47,32 @@ const PerformancePage = later("Performance", () => together().then((it) => it.Pe
 const AppPerformancePage = later("Performance", () => together().then((it) => it.AppPerformancePage));
 const EnvironmentsPage = later("Environments", () => together().then((it) => it.EnvironmentsPage));
 const EnvironmentPage = later("Environment", () => together().then((it) => it.EnvironmentPage));
-const DataPage = later("Data", () => together().then((it) => it.DataPage));
+const DataPage = later("Data snapshots", () => together().then((it) => it.DataPage));
 const VolumesPage = later("Volumes", () => together().then((it) => it.VolumesPage));
+
+/** Whether the navigation is shown in a narrow window. */
+const isMenuOpen = signal(false);
 
 export function Shell() {
   useKeys();
   theme.value;
-  if (isStranger()) return <Login />;
+  return <>{isStranger() ? <Login /> : <Frame />}{lastingDialog.value?.()}</>;
+}
+
+function Frame() {
   return (
     <>
       <a class="skip" href="#main">Skip to content</a>
       <div class="frame">
         <header>
-          <a class="brand" href={href("/apps")}>Ekiden</a>
+          <button type="button" class="narrow-only" aria-label="Menu" aria-expanded={isMenuOpen.value} aria-controls="menu" onClick={() => (isMenuOpen.value = !isMenuOpen.value)}><Icon name="menu" /></button>
+          <a class="brand" href={href("/cluster")}><img src={logo} alt="" width={24} height={24} class="wide-only" />Ekiden</a>
           <span class="end" />
           <button type="button" class="find" aria-keyshortcuts="Control+K" aria-haspopup="dialog" onClick={() => (isPaletteOpen.value = true)}>
-            <Icon name="search" /> <span class="wide-only">Search or run… </span><kbd>Ctrl K</kbd>
+            <Icon name="search" /> <span class="wide-only">Search or run… </span><kbd class="wide-only">Ctrl K</kbd><span class="vh narrow-only">Search or run</span>
           </button>
           <LinkChip />
+          <AccountButton />
         </header>
         <Navigation />
         <main id="main" tabIndex={-1}>
@@ -75,24 +92,21 @@ export function Shell() {
 function Navigation() {
   const here = path.value;
   const counts: Record<string, number> = { Waiting: waiting.value.length, Deployments: active.value.size };
-  const strip = useRef<HTMLElement>(null);
-  // A number beside a name makes it wider.
-  const counted = Object.values(counts).filter((n) => n > 0).length;
-  useEffect(() => showCurrent(strip.current), [here, counted]);
   return (
-    <nav aria-label="Main" ref={strip}>
+    <nav aria-label="Main" id="menu" class={isMenuOpen.value ? "open" : ""}>
       <ul>
-        {PLACES.map((it) => {
+        {PLACES.map((it, at) => {
           const isHere = it.of.some((part) => here === part || (part.length > 1 && part.endsWith("/") && here.startsWith(part)));
           const n = counts[it.name] ?? 0;
-          return (
+          return [
+            it.section && it.section !== PLACES[at - 1]?.section && <li key={`${it.section}:`} class="section" aria-hidden="true">{it.section}</li>,
             <li key={it.name}>
-              <a href={href(it.page)} aria-current={isHere ? "page" : undefined}>
+              <a href={href(it.page)} onClick={() => (isMenuOpen.value = false)} aria-current={isHere ? "page" : undefined}>
                 {it.name}
                 {n > 0 && <span class="badge">{n}</span>}
               </a>
-            </li>
-          );
+            </li>,
+          ];
         })}
       </ul>
     </nav>
@@ -102,6 +116,9 @@ function Navigation() {
 function Page() {
   const here = path.value;
   if (here === "/" || here === "/apps") return <AppsPage />;
+  if (here === "/cluster") return <ClusterPage />;
+  if (here === "/jobs") return <JobsPage />;
+  if (here === "/routes") return <RoutesPage />;
   if (here === "/new") return <CreatePage />;
   if (here.startsWith("/app/")) return <AppPage id={decodeURIComponent(here.slice(4))} key={here} />;
   if (here === "/deployments") return <DeploymentsPage />;
@@ -121,6 +138,8 @@ function Page() {
   if (here === "/locks") return <LocksPage />;
   if (here === "/secrets") return <SecretsPage />;
   if (here === "/events") return <EventsPage />;
+  if (here === "/tokens" || (here === "/access" && may("admin"))) return <TokensPage />;
+  if (here === "/policies" || here === "/access") return <PoliciesPage />;
   if (here === "/audit") return <AuditPage />;
   if (here === "/about") return <AboutPage />;
   return (

@@ -2,12 +2,12 @@
 import { heardAt } from "../../api/client.ts";
 import { ask } from "../../api/client.ts";
 import { link } from "../../api/live.ts";
-import { may, session } from "../../api/session.ts";
+import { mayEverywhere, session } from "../../api/session.ts";
 import { ids, nodes } from "../../api/store.ts";
 import type { Info, Session } from "../../api/types.ts";
 import { CHARS_MAX, call, who } from "../../api/who.ts";
 import { cli } from "../../lib/cli.ts";
-import { clock, now, span } from "../../lib/format.ts";
+import { clock, now, span, timeZone } from "../../lib/format.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { Card, Cli, Heading } from "../../parts/parts.tsx";
 import { leave } from "../../shell/login.tsx";
@@ -36,12 +36,13 @@ export function AboutPage() {
               <dt>Nodes</dt><dd>{nodes.value?.length ?? "–"}</dd>
             </dl>
           )}
-          {may("admin") && <p><a href={href("/audit")}>Audit log</a></p>}
+          {mayEverywhere("admin") && <p><a href={href("/audit")}>Audit log</a></p>}
           <Cli line={cli.version()} />
         </Card>
         <Card title="This browser">
           <dl class="kv">
             <dt>Event stream</dt><dd>{link.value.how === "live" ? "live" : link.value.how}, since {clock(link.value.since)}</dd>
+            <dt>Time zone</dt><dd>{timeZone}</dd>
             <dt>Last update</dt><dd>{heardAt.value === 0 ? "none yet" : `${span(now.value - heardAt.value)} ago`}</dd>
           </dl>
           <fieldset>

@@ -4,8 +4,9 @@ import { appPath, ask, summaryPath } from "../../api/client.ts";
 import { ApiError } from "../../api/refusal.ts";
 import { may } from "../../api/session.ts";
 import { type App, app, summary } from "../../api/store.ts";
-import type { AppSingle, AppSummary, Explanation } from "../../api/types.ts";
+import type { AppSingle, AppSummary, Evidence, Explanation } from "../../api/types.ts";
 import { watch } from "../../api/store.ts";
+import { likelyCause } from "../../lib/attention.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { changing, remove, restart, resume, run, scale, suspend } from "../../parts/actions.tsx";
 import { Act, Empty, Heading, StatusChip, showCurrent } from "../../parts/parts.tsx";
@@ -63,9 +64,14 @@ export function AppPage({ id }: { id: string }) {
   const isGone = wasThere.current && !it;
   const shown = isGone ? undefined : (it ?? found.value?.[0].app);
   const how = known ?? found.value?.[1];
+  // Between two crashes, the explanation has no log lines for a moment.
+  const lastLogged = useRef<Evidence>(undefined);
+  const evidence = explained.value?.evidence;
+  if (evidence && (evidence.lines.length > 0 || evidence.version !== lastLogged.current?.version)) lastLogged.current = evidence;
   if (!shown || !how) return <Missing id={id} error={isGone ? new ApiError(404, "The app was deleted.") : found.error} />;
   const isCurrent = explained.value?.deployment === changing(shown)?.id || !rests;
-  const why = isCurrent ? explained.value : undefined;
+  const why = isCurrent && explained.value ? { ...explained.value, evidence: evidence && lastLogged.current } : undefined;
+  const cause = why?.evidence && (how.status === "crash-looping" || how.status === "failed") ? likelyCause(why.evidence) : undefined;
   const tab = TABS.find((part) => part.tab === parameter("tab")) ?? TABS[0]!;
   const groups = id.split("/").slice(1, -1);
   const { job } = how;
@@ -78,7 +84,7 @@ export function AppPage({ id }: { id: string }) {
       <div class="row head-row">
         <Heading title={id.slice(id.lastIndexOf("/") + 1)} />
         <span role="status"><StatusChip of={how} /></span>
-        <span class="row end">
+        <span class="row end toolbar">
           {job ? <Act class="primary" onClick={() => run(shown, job)} disabled={shown.instances === 0}>Run now</Act> : (
             <>
               <Act onClick={() => scale(shown)}>Scale</Act>
@@ -91,6 +97,7 @@ export function AppPage({ id }: { id: string }) {
         </span>
       </div>
       <p class="lead">{headline(how, why)}</p>
+      {cause && <p class="cause"><code>{cause}</code></p>}
       <Inside id={id} />
       <Held id={id} />
       <nav aria-label={`Sections of ${id}`}>

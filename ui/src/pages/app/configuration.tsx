@@ -2,11 +2,13 @@
 import { useState } from "preact/hooks";
 import { appPath, ask } from "../../api/client.ts";
 import { ApiError } from "../../api/refusal.ts";
+import { may } from "../../api/session.ts";
 import { type App, touch } from "../../api/store.ts";
 import type { AppSingle, DeploymentResult } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { definition, differences, merge } from "../../lib/diff.ts";
 import { type Edit, discardDraft, drafts, keepDraft } from "../../lib/drafts.ts";
+import { printYaml } from "../../lib/yaml.ts";
 import { Editor, evaluate, print, useDraftCleanup } from "../../parts/editor.tsx";
 import { Failure, done } from "../../parts/actions.tsx";
 import { Act, Card, Cli, Differences } from "../../parts/parts.tsx";
@@ -18,9 +20,9 @@ export function Configuration({ app }: Part) {
   const [saved, setSaved] = useState<App>();
   const latest = saved && saved.version > app.version ? saved : app;
   const draft = drafts.value.get(app.id);
-  const [isForm, setForm] = useState(draft?.edit.isForm ?? false);
+  const [view, setView] = useState({ isForm: draft?.edit.isForm ?? false, isJson: draft?.edit.isJson });
   const base = draft?.base ?? latest;
-  const edit = draft?.edit ?? { json: print(definition(base)), typed: {}, isForm };
+  const edit = draft?.edit ?? { json: print(definition(base)), typed: {}, ...view };
   useDraftCleanup(app.id);
   const [strict, setStrict] = useState(true);
   const [isReviewing, setReviewing] = useState(false);
@@ -33,10 +35,10 @@ export function Configuration({ app }: Part) {
 
   const change = (next: Edit, from = base): void => {
     const { wanted: after, text: textAfter } = evaluate(next);
-    const isUntouched = Object.keys(next.typed).length === 0 && next.json === print(definition(from));
+    const isUntouched = Object.keys(next.typed).length === 0 && next.yaml === undefined && next.json === print(definition(from));
     if (isUntouched) discardDraft(app.id);
     else keepDraft(app.id, { edit: next, base: from, hasChanges: !after || differences(definition(from), after).length > 0 });
-    setForm(next.isForm);
+    setView({ isForm: next.isForm, isJson: next.isJson });
     if (after && textAfter === text) return;
     setError(undefined);
     setReviewing(false);
@@ -46,7 +48,7 @@ export function Configuration({ app }: Part) {
     setError(undefined);
     setReviewing(false);
   };
-  const rebase = (): void => change({ json: print(merge(definition(base), wanted, definition(latest))), typed: {}, isForm }, latest);
+  const rebase = (): void => change({ json: print(merge(definition(base), wanted, definition(latest))), typed: {}, ...view }, latest);
   /** What is wrong with the definition is shown where it stands. */
   const fail = (why: ApiError): void => {
     setError(why);
@@ -80,6 +82,7 @@ export function Configuration({ app }: Part) {
     setBusy(false);
   };
 
+  if (!may("deployer")) return <Card title="Configuration"><pre class="log file" tabIndex={0} role="group" aria-label="Definition">{printYaml(JSON.parse(print(definition(latest))))}</pre></Card>;
   return (
     <div class="col">
       {theirs.length > 0 && !busy && (

@@ -1,12 +1,13 @@
 // What runs of an app.
 import { useState } from "preact/hooks";
+import { may } from "../../api/session.ts";
 import { type App, isOutdated } from "../../api/store.ts";
 import type { Task } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { ago, clock, short } from "../../lib/format.ts";
 import { kill } from "../../parts/actions.tsx";
 import { Act, Ago, Card, Chip, Cli, Empty, Scroll } from "../../parts/parts.tsx";
-import { href } from "../../shell/router.ts";
+import { appHref, href } from "../../shell/router.ts";
 import type { Tone } from "../../status.ts";
 import type { Part } from "./app.tsx";
 
@@ -39,10 +40,8 @@ export function Cards({ app }: { app: App }) {
         const { tone, word, why } = taskState(it, (app.healthChecks ?? []).length > 0);
         return (
           <li key={it.id} class={`inst ${tone}`}>
-            <strong>{it.slaveId ?? it.host}{(it.ports ?? []).length > 0 ? `:${it.ports![0]}` : ""}</strong>
-            <code title={it.id}>{short(it.id)}</code>
-            <span><Chip tone={tone}>{word}</Chip></span>
-            <span class="muted">{isOutdated(app.id, it.version) ? "older version, " : ""}{it.startedAt ? ago(it.startedAt).replace(" ago", "") : "not started yet"}</span>
+            <span class="row"><a href={appHref(app.id, "logs", it.id)} title={`Show the logs of ${it.id}`}><code>{short(it.id)}</code></a><span class="end"><Chip tone={tone}>{word}</Chip></span></span>
+            <span class="muted">{it.slaveId ?? it.host}{(it.ports ?? []).length > 0 ? `:${it.ports![0]}` : ""}, {isOutdated(app.id, it.version) ? "older version, " : ""}{it.startedAt ? `up ${ago(it.startedAt).replace(" ago", "")}` : "not started yet"}</span>
             {why && <span class="hint">{why}</span>}
           </li>
         );
@@ -63,7 +62,7 @@ export function Instances({ app, how }: Part) {
     choose(next);
   };
   return (
-    <Card title="Instances" aside={how.job ? "of the current run" : `${app.instances} desired`} actions={<Act class="danger" disabled={hit.length === 0} onClick={() => kill(app, hit)}>Kill {hit.length > 0 ? hit.length : "selected"}</Act>}>
+    <Card title="Instances" aside={how.job ? "of the current run" : `${app.instances} desired`} actions={<Act class="danger wide-only" disabled={hit.length === 0} onClick={() => kill(app, hit)}>Kill {hit.length > 0 ? hit.length : "selected"}</Act>}>
       {tasks.length === 0 ? <Empty>No instances.</Empty> : (
         <Scroll label={`Instances of ${app.id}`}>
           <table>
@@ -73,14 +72,20 @@ export function Instances({ app, how }: Part) {
                 const { tone, word, why } = taskState(it, isChecked);
                 return (
                   <tr key={it.id}>
-                    <td><input type="checkbox" aria-label={`Select ${short(it.id)}`} checked={chosen.has(it.id)} onChange={() => toggle(it.id)} /></td>
+                    <td class="opt">{may("deployer") && <input type="checkbox" aria-label={`Select ${short(it.id)}`} checked={chosen.has(it.id)} onChange={() => toggle(it.id)} />}</td>
                     <th scope="row"><code class="nowrap" title={it.id}>{short(it.id)}</code></th>
                     <td><Chip tone={tone}>{word}</Chip>{why && <div class="hint">{why}</div>}</td>
                     <td><a href={href(`/node/${encodeURIComponent(it.slaveId ?? it.host)}`)}>{it.slaveId ?? it.host}</a></td>
                     <td class="num">{(it.ports ?? []).join(", ") || "–"}</td>
                     <td>{it.version === undefined ? "–" : !isOutdated(app.id, it.version) ? "current" : <span title={it.version}>older: {clock(it.version)}</span>}</td>
                     <td>{it.startedAt ? <Ago time={it.startedAt} /> : it.stagedAt ? <>placed <Ago time={it.stagedAt} /></> : "–"}</td>
-                    <td><Act class="small danger" aria-label={`Kill ${short(it.id)}`} onClick={() => kill(app, [it])}>Kill</Act></td>
+                    <td>
+                      <span class="actions">
+                        <a class="button small" href={appHref(app.id, "logs", it.id)} aria-label={`Logs of ${short(it.id)}`}>Logs</a>
+                        {may("operator") && it.state === "TASK_RUNNING" && <a class="button small" href={appHref(app.id, "terminal", it.id)} aria-label={`Shell in ${short(it.id)}`}>Shell</a>}
+                        <Act class="small danger" aria-label={`Kill ${short(it.id)}`} onClick={() => kill(app, [it])}>Kill</Act>
+                      </span>
+                    </td>
                   </tr>
                 );
               })}

@@ -4,6 +4,7 @@ import { ApiError } from "../../api/refusal.ts";
 import { stream } from "../../api/sse.ts";
 import type { App } from "../../api/store.ts";
 import type { LogLines, LoggedLine } from "../../api/types.ts";
+import { colorRuns } from "../../lib/ansi.ts";
 import { cli } from "../../lib/cli.ts";
 import { clock, short } from "../../lib/format.ts";
 import { type Piece, marked, plain } from "../../lib/lines.ts";
@@ -30,6 +31,7 @@ const TYPING = 400;
 export function question(app: App): Record<string, string> {
   const asked: Record<string, string> = { app: app.id };
   for (const name of ["grep", "stream", "instance", "since"]) if (parameter(name)) asked[name] = parameter(name);
+  if (parameter("literal") && asked.grep) asked.grep = asked.grep.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&");
   if (parameter("invert") && asked.grep) asked.invert = "true";
   return asked;
 }
@@ -42,6 +44,8 @@ export function Logs({ app }: Part) {
   const [refusal, refuse] = useState("");
   const [held, setHeld] = useState(0);
   const isHeld = parameter("follow") === "off";
+  const isWrapped = parameter("wrap") !== "off";
+  const [hasOptions, setOptions] = useState(false);
   const holding = useRef(isHeld);
   holding.current = isHeld;
   const release = useRef(() => {});
@@ -115,7 +119,7 @@ export function Logs({ app }: Part) {
         } catch (error) {
           if (stop.signal.aborted) return;
           // To ask the same again would be answered the same.
-          if (error instanceof ApiError && error.status >= 400 && error.status < 500) return refuse(error.message.includes("is not a valid regular expression") ? "The search is not a valid regular expression. To match a character such as ( or [ literally, put a backslash before it." : error.message);
+          if (error instanceof ApiError && error.status >= 400 && error.status < 500) return refuse(error.message.includes("is not a valid regular expression") ? "The search is not a valid regular expression. Select Plain text to search for it as typed." : error.message);
           say("The log stream was interrupted. Retrying…");
         }
         await new Promise((done) => setTimeout(done, AGAIN));
@@ -132,11 +136,17 @@ export function Logs({ app }: Part) {
   const instances = [...new Set([...(app.tasks ?? []).map((it) => it.id), ...(asked.instance ? [asked.instance] : [])])];
   const file = (kind: string): string => `/v3/logs?${key}&download=${kind}`;
   return (
-    <Card title="Logs" aside="from all instances, including stopped ones, oldest first" actions={
-      <button type="button" aria-pressed={!isHeld} onClick={() => setParameters({ follow: isHeld ? "" : "off" })}>Follow</button>
+    <Card title="Logs" aside={<span class="wide-only">including stopped instances, oldest first</span>} actions={
+      <>
+        <button type="button" class="small" aria-pressed={!isHeld} onClick={() => setParameters({ follow: isHeld ? "" : "off" })}>Follow</button>
+        <button type="button" class="small" aria-pressed={isWrapped} onClick={() => setParameters({ wrap: isWrapped ? "off" : "" })}>Wrap</button>
+        {document.fullscreenEnabled && <button type="button" class="small" onClick={() => void list.current?.requestFullscreen().catch(() => {})}>Full screen</button>}
+      </>
     }>
-      <div class="row fields">
+      <div class={`row fields ${hasOptions ? "open" : ""}`}>
         <Search />
+        <button type="button" class="narrow-only" aria-expanded={hasOptions} onClick={() => setOptions(!hasOptions)}>Options</button>
+        <label><input type="checkbox" checked={parameter("literal") !== ""} onChange={(event) => setParameters({ literal: event.currentTarget.checked ? "yes" : "" })} /> Plain text</label>
         <label><input type="checkbox" checked={parameter("invert") !== ""} disabled={!parameter("grep")} onChange={(event) => setParameters({ invert: event.currentTarget.checked ? "yes" : "" })} /> Invert match</label>
         <label>Stream <select value={parameter("stream")} onChange={(event) => setParameters({ stream: event.currentTarget.value })}>
           <option value="">both</option><option value="stdout">stdout</option><option value="stderr">stderr</option>
@@ -148,10 +158,10 @@ export function Logs({ app }: Part) {
           <option value="">any time</option>{["5m", "1h", "6h", "1d"].map((it) => <option key={it} value={it}>{it}</option>)}
         </select></label>
       </div>
-      {refusal && <p key="refusal" class="bad" role="alert">{refusal}</p>}
+      {refusal && <p key="refusal" class="wrong" role="alert">{refusal}</p>}
       {state && !refusal && <p key="state" class="muted" role="status">{state}</p>}
       {isHeld && held > 0 && <p key="held" class="muted" role="status">Paused. New lines: {held === KEPT ? `${held} or more` : held}</p>}
-      <div key="lines" class="log lines" ref={list} tabIndex={0} role="log" aria-live="off" aria-label={`Logs of ${app.id}`} />
+      <div key="lines" class={`log lines ${isWrapped ? "" : "unwrapped"}`} ref={list} tabIndex={0} role="log" aria-live="off" aria-label={`Logs of ${app.id}`} />
       <p class="row"><a href={file("plain")} download>Download</a> <a href={file("gz")} download>Download compressed</a> <span class="muted">Downloads include all matching lines.</span></p>
       <Cli line={cli.logs(app.id, asked)} />
     </Card>
@@ -229,8 +239,26 @@ function row(it: LoggedLine, search: RegExp | undefined): HTMLElement {
   time.textContent = second.printed;
   name.textContent = short(it.instance) + (it.container ? `/${it.container}` : "");
   name.title = `${it.instance} on ${it.node}`;
-  said.append(...marked(plain(it.text), search).map(piece));
+  name.dataset.color = instanceColor(it.instance);
+  if (search || it.text.length > COLORED_MAX || !it.text.includes("\u001b[")) said.append(...marked(plain(it.text), search).map(piece));
+  else {
+    for (const { text, color } of colorRuns(it.text)) {
+      const run = said.appendChild(document.createElement("span"));
+      run.textContent = plain(text);
+      if (color !== undefined) run.dataset.color = `${color}`;
+    }
+  }
   return line;
+}
+
+/** Longer lines are shown without their colours. */
+const COLORED_MAX = 4000;
+
+/** Instances take the colours from green to cyan in turn; red is left to errors. */
+const instanceColors = new Map<string, string>();
+function instanceColor(instance: string): string {
+  if (!instanceColors.has(instance)) instanceColors.set(instance, "45236"[instanceColors.size % 5]!);
+  return instanceColors.get(instance)!;
 }
 
 function piece({ text, isFound }: Piece): Node {

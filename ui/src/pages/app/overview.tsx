@@ -1,13 +1,15 @@
 // The app at a glance: why it fails, what changes it, what runs, where it answers.
 import { ask, summaryPath } from "../../api/client.ts";
+import { may } from "../../api/session.ts";
 import { type App, isOutdated } from "../../api/store.ts";
-import type { Evidence, VersionList } from "../../api/types.ts";
+import type { Evidence, VersionList2 as VersionList } from "../../api/types.ts";
 import { services } from "../../lib/consul.ts";
 import { cli, word } from "../../lib/cli.ts";
 import { ago, clock, count, figure, mib, short } from "../../lib/format.ts";
 import { plain } from "../../lib/lines.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { changing, resetDelay } from "../../parts/actions.tsx";
+import { hasPersistentVolume } from "../../parts/data-loss.tsx";
 import { Act, Card, Cli, Copy } from "../../parts/parts.tsx";
 import { Reasons } from "../../parts/reasons.tsx";
 import { DeploymentActions } from "../../parts/rollback.tsx";
@@ -15,16 +17,21 @@ import { Steps } from "../../parts/steps.tsx";
 import { AppVolumes } from "../../parts/volumes.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
+import { LastRestore, takeSnapshot } from "../data/dialogs.tsx";
 import type { Part } from "./app.tsx";
+import { Variables } from "./environment.tsx";
 import { Cards } from "./instances.tsx";
+import { AppRoutes } from "./routes.tsx";
 import { Runs } from "./runs.tsx";
 
 export function Overview({ app, why, how }: Part) {
   const isWell = isAtRest(how.status);
   const deployment = changing(app);
   const command = app.cmd || (app.args ?? []).map(word).join(" ");
+  const hasData = hasPersistentVolume(app) || "EKIDEN_DUMP" in app.labels;
+  const labels = Object.entries(app.labels);
   const isFailing = how.status === "crash-looping" || how.status === "delayed";
-  const failure = app.lastTaskFailure && !(how.job && isWell) && <LastFailure app={app} isOver={isWell} left={why?.evidence?.task === app.lastTaskFailure.taskId ? why.evidence : undefined} />;
+  const failure = app.lastTaskFailure && !(how.job && isWell) && <LastFailure app={app} configuredAt={how.configuredAt} isOver={isWell} left={why?.evidence?.version === app.lastTaskFailure.version ? why.evidence : undefined} />;
   return (
     <div class="two">
       <div class="col">
@@ -32,19 +39,10 @@ export function Overview({ app, why, how }: Part) {
         {why && how.waits && (
           <Card title={isFailing ? "Retries" : "Waiting for placement"} tone="held" aside={`${why.missing > 0 ? `${count(why.missing, "instance")} missing ` : ""}since ${clock(how.since)}${how.restarts > 0 ? `, ${count(how.restarts, "restart")}` : ""}`}
             actions={how.nextRetryAt && <Act onClick={() => void resetDelay(app.id)}>Retry now</Act>}>
-            <Reasons of={why} needs={app} />
+            <Reasons of={isFailing ? { ...why, nodes: [], reasons: [], closest: undefined } : why} needs={app} />
             {how.nextRetryAt ? <Cli line={cli.reset(app.id)} /> : <Cli line={cli.explain(app.id)} />}
           </Card>
         )}
-        {!isFailing && !isWell && failure}
-        {how.job ? <Runs id={app.id} job={how.job} /> : <Card title="Instances" aside={`${app.instances} desired, ${app.tasksRunning} running${(app.healthChecks ?? []).length > 0 ? `, ${app.tasksHealthy} healthy` : ""}`}
-          actions={<a href={appHref(app.id, "instances")}>All instances</a>}>
-          <Cards app={app} />
-        </Card>}
-        {isWell && failure}
-        <AppVolumes id={app.id} app={app} />
-      </div>
-      <div class="col">
         {deployment && (
           <Card title="Deployment in progress" tone="busy" aside={`since ${clock(deployment.version)}`}
             actions={<DeploymentActions of={deployment} />}>
@@ -52,6 +50,24 @@ export function Overview({ app, why, how }: Part) {
             <p><a href={href(`/deployment/${deployment.id}`)}>Deployment details</a></p>
           </Card>
         )}
+        {!isFailing && !isWell && failure}
+        {!how.job && <AppRoutes app={app} />}
+        {how.job ? <Runs id={app.id} job={how.job} /> : <Card title="Instances" aside={`${app.instances} desired, ${app.tasksRunning} running${(app.healthChecks ?? []).length > 0 ? `, ${app.tasksHealthy} healthy` : ""}`}
+          actions={<a href={appHref(app.id, "instances")}>All instances</a>}>
+          <Cards app={app} />
+        </Card>}
+        <Variables app={app} />
+        <AppVolumes id={app.id} app={app} hasData={hasData}>
+          {hasData && (
+            <>
+              <LastRestore app={app.id} />
+              <p class="row"><Act class="small" onClick={() => takeSnapshot(app.id)}>Take snapshot</Act><a href={href("/data", { filter: app.id })}>Snapshots of this app</a></p>
+            </>
+          )}
+        </AppVolumes>
+        {isWell && failure}
+      </div>
+      <div class="col">
         {!how.job && <Endpoints app={app} />}
         <Card title="Definition">
           <dl class="kv">
@@ -59,8 +75,10 @@ export function Overview({ app, why, how }: Part) {
             {command && <><dt>Command</dt><dd><code class="verbatim">{command}</code></dd></>}
             <dt>Resources</dt><dd>{figure(app.cpus)} CPU, {mib(app.mem)} per instance</dd>
             <dt>Version</dt><dd><a href={appHref(app.id, "versions")}>{clock(app.version)}</a> <span class="muted">{ago(app.version)}</span></dd>
-            {Object.entries(app.labels).map(([name, it]) => [<dt key={name}>{name}</dt>, <dd key={`${name}=`} class="verbatim">{it || "–"}</dd>])}
+            {!how.job && <><dt>Health check</dt><dd>{(app.healthChecks ?? []).map((it) => `${it.protocol.replace("MESOS_", "")} ${it.path ?? it.command?.value ?? ""} every ${it.intervalSeconds} s`).join("; ") || "none"}</dd></>}
           </dl>
+          {labels.some(isOwn) && <><h3>Labels</h3><Labels of={labels.filter(isOwn)} /></>}
+          {!labels.every(isOwn) && <details><summary>Ekiden settings</summary><Labels of={labels.filter((it) => !isOwn(it))} /></details>}
           <Cli line={cli.app(app.id)} />
         </Card>
       </div>
@@ -68,8 +86,13 @@ export function Overview({ app, why, how }: Part) {
   );
 }
 
+/** Whether a label is the user's own, and not a setting. */
+const isOwn = ([name]: [string, string]): boolean => !name.startsWith("EKIDEN_");
+
+const Labels = ({ of }: { of: [string, string][] }) => <ul class="labels">{of.map(([name, it]) => <li key={name}><code class="verbatim">{name}={it}</code></li>)}</ul>;
+
 /** How the last one failed. */
-function LastFailure({ app, isOver, left }: { app: App; isOver: boolean; left: Evidence | undefined }) {
+function LastFailure({ app, configuredAt, isOver, left }: { app: App; configuredAt: string; isOver: boolean; left: Evidence | undefined }) {
   const it = app.lastTaskFailure!;
   const isOld = isOutdated(app.id, it.version);
   const versions = usePolled(`${app.id} ${app.version}`, () => ask<VersionList>("GET", `${summaryPath(app.id)}/versions`), false).value?.versions;
@@ -78,17 +101,15 @@ function LastFailure({ app, isOver, left }: { app: App; isOver: boolean; left: E
     <Card title="Last failure" tone={isOld || isOver ? "" : "evidence"} aside={`instance ${short(it.taskId)} on ${it.slaveId ?? it.host}, ${ago(it.timestamp)}`} actions={<Copy text={text} what="the failure details" />}>
       <dl class="kv">
         <dt>Error</dt><dd><strong>{it.message}</strong></dd>
-        <dt>Time</dt><dd>{clock(it.timestamp)}</dd>
-        {left?.health && <><dt>Health check</dt><dd>{left.health.cause}{left.health.body && <>: <code>{left.health.body}</code></>}</dd></>}
-        <dt>Version</dt><dd>{clock(it.version)}{isOld ? " (superseded)" : ""}</dd>
-        <dt>Instance</dt><dd><code>{it.taskId}</code></dd>
+        {left?.health && (left.exitCode === undefined || left.health.status !== undefined) && <><dt>Health check</dt><dd>{left.health.cause}{left.health.body && <>: <code>{left.health.body}</code></>}</dd></>}
+        <dt>Version</dt><dd>from {clock(it.version)}{isOld ? " (superseded)" : ""}</dd>
       </dl>
       {left && left.lines.length > 0 && (
         <div class="log last" tabIndex={0} role="group" aria-label="Last log lines">
           {left.lines.map((line, n) => <div key={n}>{plain(line.text)}</div>)}
         </div>
       )}
-      <p>{!isOld && !isOver && (versions?.length ?? 0) > 1 && <><a href={appHref(app.id, "versions")}>Choose a version to roll back to</a> · </>}<a href={appHref(app.id, "logs", it.taskId)}>Show logs</a> · <a href={href("/events", { filter: app.id })}>Show events</a></p>
+      <p>{!isOld && !isOver && may("deployer") && versions?.some((one) => one.version < configuredAt) && <><a href={appHref(app.id, "versions")}>Choose a version to roll back to</a> · </>}<a href={appHref(app.id, "logs", it.taskId)}>Show logs</a> · <a href={href("/events", { filter: app.id })}>Show events</a></p>
     </Card>
   );
 }
@@ -111,13 +132,15 @@ function Endpoints({ app }: { app: App }) {
           ];
         })}
         {ports.length > 0 && <><dt>Service port</dt><dd>{ports.map((it) => ("servicePort" in it ? it.servicePort : it.port)).join(", ")}</dd></>}
-        {names.map((it) => [
-          <dt key={it.name}>Consul{it.port ? `, ${it.port}` : ""}</dt>,
-          <dd key={`${it.name}.`}><code>{it.name}.service.consul</code> <Copy text={`${it.name}.service.consul`} what={`${it.name}.service.consul`} /></dd>,
-        ])}
       </dl>
       {ports.length === 0 && <p class="muted">This app has no ports.</p>}
-      {names.length > 0 && <p class="hint">Consul names resolve only if the agents are configured to use Consul. Only healthy instances are registered.</p>}
+      {names.length > 0 && (
+        <details>
+          <summary>Consul names</summary>
+          <ul class="labels">{names.map((it) => <li key={it.name}><code>{it.name}.service.consul</code> <Copy text={`${it.name}.service.consul`} what={`${it.name}.service.consul`} /></li>)}</ul>
+          <p class="hint">These names resolve only if the agents are configured to use Consul. Only healthy instances are registered.</p>
+        </details>
+      )}
     </Card>
   );
 }

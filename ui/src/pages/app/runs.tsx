@@ -2,7 +2,7 @@
 import { runs } from "../../api/store.ts";
 import type { Job, JobRun } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
-import { clock, now, span } from "../../lib/format.ts";
+import { clock, now, span, timeZone } from "../../lib/format.ts";
 import { Ago, Card, Chip, Cli, Empty, Scroll } from "../../parts/parts.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import type { Tone } from "../../status.ts";
@@ -17,7 +17,7 @@ export function Runs({ id, job }: { id: string; job: Job }) {
       {all.length === 0 ? <Empty>No runs yet.</Empty> : (
         <Scroll label={`Runs of ${id}`}>
           <table>
-            <thead><tr><th scope="col" class="num">Run</th><th scope="col">Result</th><th scope="col">Started</th><th scope="col" class="num">Duration</th><th scope="col">Details</th><td /></tr></thead>
+            <thead><tr><th scope="col" class="num">Run</th><th scope="col">Result</th><th scope="col">Started ({timeZone})</th><th scope="col" class="num">Duration</th><th scope="col">Details</th><td /></tr></thead>
             <tbody>{all.map((it) => <Row key={it.number} id={id} of={it} />)}</tbody>
           </table>
         </Scroll>

@@ -3,6 +3,7 @@ import { useRef } from "preact/hooks";
 import { appPath, ask, summaryPath } from "../../api/client.ts";
 import { type App, deployments, locksOver } from "../../api/store.ts";
 import type { VersionList2 as VersionList } from "../../api/types.ts";
+import { requester } from "../../lib/attention.ts";
 import { cli } from "../../lib/cli.ts";
 import { definition, differences, type Json } from "../../lib/diff.ts";
 import { clock, short } from "../../lib/format.ts";
@@ -12,6 +13,7 @@ import { Act, Ago, Card, Chip, Cli, Differences, Scroll } from "../../parts/part
 import { rollBackApp } from "../../parts/rollback.tsx";
 import { RESULTS } from "../../parts/steps.tsx";
 import { href, parameter, setParameters } from "../../shell/router.ts";
+import { ChangedFields, DETAILED_ROWS } from "../deployments/changed.tsx";
 import type { Part } from "./app.tsx";
 
 export function Versions({ app, how }: Part) {
@@ -23,6 +25,10 @@ export function Versions({ app, how }: Part) {
   const all = [...new Set([app.version, ...versions.map((it) => it.version)])].sort().reverse();
   const from = parameter("from") || all[1] || app.version;
   const to = parameter("to") || app.version;
+  const describe = (version: string): string => {
+    const info = versions.find((it) => it.version === version);
+    return info ? `${clock(version)} by ${requester(info)}` : clock(version);
+  };
   const pinned = locksOver(app.id).find((it) => it.kind === "pin")?.version;
   return (
     <div class="col">
@@ -30,24 +36,28 @@ export function Versions({ app, how }: Part) {
         {error && <p role="alert">{error.message}</p>}
         <Scroll label={`Versions of ${app.id}`}>
           <table>
-            <thead><tr><th scope="col">Created</th><th scope="col">Result</th><th scope="col">Deployment</th><td /></tr></thead>
+            <thead><tr><th scope="col">Created</th><th scope="col">Result</th><th scope="col">Change</th><th scope="col">By</th><th scope="col">Deployment</th><td /></tr></thead>
             <tbody>
-              {all.map((version) => {
+              {all.map((version, n) => {
                 // The app's own result: it may have succeeded in a deployment that failed for another app.
-                const { status = "", deployment } = versions.find((it) => it.version === version) ?? {};
+                const info = versions.find((it) => it.version === version);
+                const { status = "", deployment } = info ?? {};
                 const isUndone = wasRolledBack(app.id, version, deployments.value);
                 const result = RESULTS[isUndone && status === "superseded" ? "rolled-back" : status];
                 return (
                   <tr key={version}>
-                    <th scope="row">{clock(version)} <span class="muted"><Ago time={version} /></span>{version === pinned && <> <Chip tone="warn" icon="lock">pinned</Chip></>}</th>
+                    <th scope="row"><span class="nowrap">{clock(version)}</span><div class="hint nowrap"><Ago time={version} /></div>{version === pinned && <> <Chip tone="warn" icon="lock">pinned</Chip></>}</th>
                     <td>{result ? <Chip tone={result.tone}>{result.word}</Chip> : <span class="muted">–</span>}{isUndone && result !== RESULTS["rolled-back"] && <span class="muted"> then rolled back</span>}</td>
+                    <td class="changes"><code>{info?.image}</code>{n < DETAILED_ROWS && all[n + 1] && <ChangedFields app={app.id} from={all[n + 1]!} to={version} />}</td>
+                    <td>{info ? requester(info) : "–"}<div class="hint">{info?.comment ?? info?.git?.subject}</div></td>
                     <td>{deployment ? <a class="nowrap" href={href(`/deployment/${deployment}`)}>{short(deployment)}</a> : "–"}</td>
                     <td>
-                      <span class="row">
+                      <span class="actions">
                         {version === app.version ? <Chip tone="mute" icon="ok">current</Chip> : (
                           <>
                             <button type="button" class="small" aria-label={`Compare ${clock(version)} with the current version`} onClick={() => setParameters({ from: version, to: app.version })}>Compare</button>
-                            <Act class="small" aria-label={`Roll back to ${clock(version)}`} onClick={() => rollBackApp(app.id, version)}>Roll back</Act>
+                            {/* Later versions differ only in the instance count, which a rollback keeps. */}
+                            {version < how.configuredAt && <Act class="small" aria-label={`Roll back to ${clock(version)}`} onClick={() => rollBackApp(app.id, version)}>Roll back</Act>}
                           </>
                         )}
                       </span>
@@ -63,8 +73,8 @@ export function Versions({ app, how }: Part) {
       {all.length > 1 && (
         <Card title="Compare">
           <div class="row">
-            <label>From <select value={from} onChange={(event) => setParameters({ from: event.currentTarget.value })}>{all.map((it) => <option key={it} value={it}>{clock(it)}</option>)}</select></label>
-            <label>to <select value={to} onChange={(event) => setParameters({ to: event.currentTarget.value })}>{all.map((it) => <option key={it} value={it}>{clock(it)}</option>)}</select></label>
+            <label>From <select value={from} onChange={(event) => setParameters({ from: event.currentTarget.value })}>{all.map((it) => <option key={it} value={it}>{describe(it)}</option>)}</select></label>
+            <label>to <select value={to} onChange={(event) => setParameters({ to: event.currentTarget.value })}>{all.map((it) => <option key={it} value={it}>{describe(it)}</option>)}</select></label>
           </div>
           <Compared app={app.id} from={from} to={to} />
         </Card>

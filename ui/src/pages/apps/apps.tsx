@@ -2,14 +2,20 @@
 import { computed } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { may } from "../../api/session.ts";
-import { appsChanged, ids, isLoaded, summary } from "../../api/store.ts";
+import { appsChanged, everything, ids, isLoaded, summary } from "../../api/store.ts";
+import { needsAttention } from "../../lib/attention.ts";
 import { cli } from "../../lib/cli.ts";
 import { passes, toggleStatus } from "../../lib/filter.ts";
-import { clock, figure, mib } from "../../lib/format.ts";
+import { clock, count, figure, mib } from "../../lib/format.ts";
+import { absolute, treeOrder } from "../../lib/paths.ts";
+import { later } from "../../parts/later.tsx";
 import { Ago, Card, Cli, Empty, HealthBar, Heading, Icon, Scroll, StatusChip } from "../../parts/parts.tsx";
 import { LockChips } from "../../parts/locks.tsx";
 import { appHref, href, parameter, setParameters } from "../../shell/router.ts";
 import { WORDS, capital, tone } from "../../status.ts";
+
+const GroupActions = later(undefined, () => import("./group.tsx").then((it) => it.GroupActions));
+const Pods = later(undefined, () => import("./group.tsx").then((it) => it.Pods));
 
 /** So many rows are drawn at once; more come as they are scrolled to. */
 const ROWS = 120;
@@ -34,13 +40,23 @@ export function AppsPage() {
   const isFlat = parameter("view") === "flat";
   const shown = ids.value.filter((id) => words.value.has(id) && passes(summary(id)!.peek(), filter));
   const closed = new Set(parameter("closed").split(",").filter(Boolean));
-  const rows = isFlat ? shown.map((id) => ({ app: id, depth: 0 })) : tree(shown, filter ? new Set() : closed);
+  const rows = isFlat ? shown.map((id) => ({ app: id, depth: 0 })) : tree(shown.toSorted(treeOrder), filter ? new Set() : closed);
   const all = ids.value.length;
+  const failing = [...counts.value].reduce((sum, [word, n]) => sum + (needsAttention(word) ? n : 0), 0);
+  const group = absolute(/^group:(\/\S+)$/.exec(filter.trim())?.[1] ?? "");
+  const pods = everything.value.filter((it) => it.kind === "pod" && passes(it, filter));
   return (
     <>
       <Heading title="Apps" aside={isLoaded.value && all > 0 && (shown.length === all ? `${all}` : `${shown.length} of ${all} shown`)}>
+        {all > 0 && (
+          <span class="seg" role="group" aria-label="View">
+            <button type="button" aria-pressed={!isFlat} onClick={() => setParameters({ view: "" })}>Tree</button>
+            <button type="button" aria-pressed={isFlat} onClick={() => setParameters({ view: "flat" })}>Flat</button>
+          </span>
+        )}
         {may("deployer") && <a class="button primary" href={href("/new")}>New app</a>}
       </Heading>
+      {failing > 0 && !filter && <div class="notice"><Icon name="warn" /><p>{count(failing, "app")} {failing === 1 ? "needs" : "need"} attention. <a href={href("/cluster")}>Show the causes</a></p></div>}
       {all > 0 && (
         <div class="row" role="search">
           <label class="row">
@@ -56,18 +72,16 @@ export function AppsPage() {
               </button>
             ))}
           </span>
-          <span class="seg end" role="group" aria-label="View">
-            <button type="button" aria-pressed={!isFlat} onClick={() => setParameters({ view: "" })}>Tree</button>
-            <button type="button" aria-pressed={isFlat} onClick={() => setParameters({ view: "flat" })}>Flat</button>
-          </span>
         </div>
       )}
+      {group !== "/" && shown.length > 0 && may("deployer") && <GroupActions group={group} />}
       {!isLoaded.value ? <p class="muted" aria-busy="true">Loading…</p>
       : all === 0 ? <First />
       : shown.length === 0 ? (
         <Empty><p><strong>No apps match the filter.</strong></p><button type="button" onClick={() => setParameters({ filter: "" })}>Show all {all}</button></Empty>
       ) : <Table rows={rows} closed={closed} />}
       {all > 0 && <Cli line={cli.apps()} />}
+      {pods.length > 0 && <Pods pods={pods} />}
     </>
   );
 }
@@ -121,20 +135,20 @@ function Table({ rows, closed }: { rows: Row[]; closed: Set<string> }) {
   return (
     <div class="card">
       <Scroll label="Apps">
-        <table aria-rowcount={rows.length + 1}>
+        <table class="bare" aria-rowcount={rows.length + 1}>
           <thead>
             <tr>
-              <th scope="col">App</th><th scope="col">Status</th><th scope="col">Health</th><th scope="col" class="num">Instances</th>
-              <th scope="col" class="num opt" title="Reserved for all instances">CPU</th><th scope="col" class="num opt" title="Reserved for all instances">Memory</th><th scope="col" class="opt">Image</th><th scope="col" class="opt">Changed</th>
+              <th scope="col">App</th><th scope="col">Status</th><th scope="col" class="opt">Health</th><th scope="col" class="num">Instances</th>
+              <th scope="col" class="num opt" title="Reserved for all instances">Reserved<br />CPUs</th><th scope="col" class="num opt" title="Reserved for all instances">Reserved<br />memory</th><th scope="col" class="opt">Image</th><th scope="col" class="opt">Changed</th>
             </tr>
           </thead>
           <tbody>
             {rows.slice(0, n).map((row) =>
               "app" in row ? <AppRow key={row.app} id={row.app} depth={row.depth} /> : (
                 <tr key={`${row.group}/`} class="group">
-                  <th scope="row" colSpan={8} style={{ paddingLeft: `${4 + row.depth * 20}px` }}>
+                  <th scope="row" colSpan={8} style={{ "--depth": row.depth }} class="indented">
                     <button type="button" class="twist" aria-expanded={row.isOpen} aria-label={`Group ${row.group}`} onClick={() => toggle(row.group)}><Icon name="right" /></button>
-                    <code>{row.group}</code> <span class="muted">{row.n}</span>
+                    <a href={href("/apps", { filter: `group:${row.group}` })}><code>{row.group}</code></a> <span class="muted">{row.n}</span>
                   </th>
                 </tr>
               ),
@@ -153,7 +167,7 @@ function AppRow({ id, depth }: { id: string; depth: number }) {
   const isBad = it.status === "crash-looping" || it.status === "delayed" || it.status === "degraded";
   return (
     <tr>
-      <th scope="row" style={{ paddingLeft: `${8 + depth * 20}px` }}>
+      <th scope="row" style={{ "--depth": depth }} class="indented">
         <a href={appHref(id)}>{depth > 0 ? id.slice(id.lastIndexOf("/") + 1) : id}</a>
       </th>
       <td>
@@ -162,7 +176,7 @@ function AppRow({ id, depth }: { id: string; depth: number }) {
       </td>
       {it.job && !it.job.run ? <td colSpan={2} class="muted">{it.job.nextRunAt ? `next run ${clock(it.job.nextRunAt)}` : it.status === "suspended" ? "not scheduled" : "runs when deployed"}</td> : (
         <>
-          <td><HealthBar of={it.instances} /></td>
+          <td class="opt"><HealthBar of={it.instances} /></td>
           <td class="num">{`${it.instances.running} / ${it.instances.wanted}`}</td>
         </>
       )}

@@ -2,17 +2,18 @@
 import { useState } from "preact/hooks";
 import { ask } from "../../api/client.ts";
 import { ApiError } from "../../api/refusal.ts";
+import { may } from "../../api/session.ts";
 import { touch } from "../../api/store.ts";
 import type { AppInfo, ErrorDetail } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { differences } from "../../lib/diff.ts";
 import { convert } from "../../lib/docker.ts";
 import { type Edit, NEW_APP, discardDraft, drafts, keepDraft } from "../../lib/drafts.ts";
-import { Editor, evaluate, parse, print, useDraftCleanup } from "../../parts/editor.tsx";
+import { Editor, evaluate, parse, parseYaml, print, useDraftCleanup } from "../../parts/editor.tsx";
 import { Failure, done } from "../../parts/actions.tsx";
-import { Card, Cli, Dialog, Heading } from "../../parts/parts.tsx";
+import { Card, Cli, Dialog, Empty, Heading } from "../../parts/parts.tsx";
 import { Planned } from "../../parts/plan.tsx";
-import { appHref, go } from "../../shell/router.ts";
+import { appHref, go, parameter } from "../../shell/router.ts";
 
 /** What a form begins with: small, and found by others. */
 const BLANK = {
@@ -24,9 +25,13 @@ const BLANK = {
   networks: [{ mode: "container/bridge" }],
 };
 
+const BLANK_JOB = { ...BLANK, container: { type: "DOCKER", docker: { image: "" } }, labels: { EKIDEN_JOB: "true" } };
+
 export function CreatePage() {
+  const isJob = parameter("kind") === "job";
+  const blank = isJob ? BLANK_JOB : BLANK;
   const draft = drafts.value.get(NEW_APP);
-  const edit = draft?.edit ?? { json: print(BLANK), typed: {}, isForm: true };
+  const edit = draft?.edit ?? { json: print(blank), typed: {}, isForm: true };
   useDraftCleanup(NEW_APP);
   const [notes, setNotes] = useState<string[]>([]);
   const [strict, setStrict] = useState(true);
@@ -38,7 +43,7 @@ export function CreatePage() {
   const id = wanted?.id;
   const change = (next: Edit): void => {
     const { wanted: after, text: textAfter } = evaluate(next);
-    keepDraft(NEW_APP, { edit: next, hasChanges: !after || differences(BLANK, after).length > 0 });
+    keepDraft(NEW_APP, { edit: next, hasChanges: !after || differences(blank, after).length > 0 });
     if (after && textAfter === text) return;
     setError(undefined);
     setReviewing(false);
@@ -65,10 +70,11 @@ export function CreatePage() {
     setBusy(false);
   };
   const errors: ErrorDetail[] = error?.details ?? [];
+  if (!may("deployer")) return <><Heading title="New app" /><Empty>Creating an app requires the deployer role.</Empty></>;
   return (
     <>
-      <Heading title="New app">
-        <button type="button" onClick={() => setPasting(true)}>Paste JSON or docker run…</button>
+      <Heading title={isJob ? "New job" : "New app"}>
+        <button type="button" onClick={() => setPasting(true)}>Paste a definition…</button>
       </Heading>
       <form onSubmit={(event) => void create(event)} noValidate class="col">
         <Card title="Definition">
@@ -107,6 +113,11 @@ function Paste({ replacesEdits, onClose, onApp }: { replacesEdits: boolean; onCl
         // Where it is not JSON the editor says where.
         const app = given && typeof given.app === "object" && given.app !== null ? given.app : given;
         onApp(app ? print(app) : text, []);
+      } else if (!/^\s*(\$\s*)?(sudo\s+)?docker\s/.test(text) && parseYaml(text)) {
+        const app = parseYaml(text)!;
+        if ("services" in app) throw new Error("This is a Compose file. Convert it to an app file with the CLI: ekiden init --from compose.yaml");
+        if ("apps" in app || "image" in app) throw new Error("This is an app file, which only the CLI can read. Deploy it with: ekiden deploy FILE");
+        onApp(print(app), []);
       } else {
         const { app, notes } = convert(text);
         onApp(print(app), notes);
@@ -116,9 +127,9 @@ function Paste({ replacesEdits, onClose, onApp }: { replacesEdits: boolean; onCl
     }
   };
   return (
-    <Dialog title="Paste JSON or docker run" onClose={onClose} wide>
+    <Dialog title="Paste a definition" onClose={onClose} wide>
       <form onSubmit={(event) => take(event)}>
-        <label class="field-label" for="pasted"><span>App JSON from Marathon or <code>ekiden app show -o json</code>, or a command such as <code class="nowrap">docker run -p 80:8080 web:1</code></span></label>
+        <label class="field-label" for="pasted"><span>An app as YAML or JSON, from Marathon or <code>ekiden app show -o json</code>, or a command such as <code class="nowrap">docker run -p 80:8080 web:1</code></span></label>
         <textarea id="pasted" class="prose" rows={8} autofocus spellcheck={false} value={text} aria-invalid={wrong !== ""} onInput={(event) => setText(event.currentTarget.value)} />
         {replacesEdits && <p class="caution">This replaces everything that you have entered for the new app.</p>}
         {wrong && <p class="wrong" role="alert">{wrong}</p>}

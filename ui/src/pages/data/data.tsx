@@ -1,67 +1,70 @@
-// Data of apps that were taken at one moment: which there are, and how an app begins with them.
-import { ask } from "../../api/client.ts";
-import type { DataList, DataSnapshot } from "../../api/types.ts";
+// Data snapshots: list, take, restore and remove them.
+import { useEffect, useState } from "preact/hooks";
+import { useResource } from "../../api/resource.ts";
+import type { DataList } from "../../api/types.ts";
+import { AppLink } from "../../kit/app-link.tsx";
+import { Loading } from "../../kit/loading.tsx";
+import { Table } from "../../kit/table.tsx";
 import { cli } from "../../lib/cli.ts";
-import { mib } from "../../lib/format.ts";
+import { clock, mib } from "../../lib/format.ts";
 import { labelOf } from "../../lib/labels.ts";
-import { usePolled } from "../../lib/poll.ts";
-import { Ago, Card, Chip, Cli, Copy, Empty, Heading, Icon, Scroll } from "../../parts/parts.tsx";
-import { appHref, href } from "../../shell/router.ts";
+import { Act, Ago, Card, Chip, Cli, Empty, Heading, Icon } from "../../parts/parts.tsx";
+import { parameter, setParameters } from "../../shell/router.ts";
 import type { Tone } from "../../status.ts";
+import { removeSnapshot, restoreSnapshot, takeSnapshot } from "./dialogs.tsx";
+import { StorageTabs } from "./tabs.tsx";
 
-/** Each look asks all nodes for what is in their stores; so often, milliseconds. */
-const PACE = 10_000;
+/** Each request queries the stores of all nodes, so it is frequent only while a snapshot is in progress. */
+const [PACE, BUSY_PACE] = [10_000, 1000];
 
 const TONES: Record<string, Tone> = { kept: "ok", making: "info", failed: "bad", broken: "bad" };
 
 export function DataPage() {
-  const { value, error } = usePolled("data", () => ask<DataList>("GET", "/v3/data"), true, PACE);
+  const [pace, setPace] = useState(PACE);
+  const { value, error } = useResource<DataList>("/v3/data", pace);
   const all = value?.snapshots;
+  useEffect(() => setPace(all?.some((it) => it.status === "making") ? BUSY_PACE : PACE), [all]);
+  const filter = parameter("filter");
+  const shown = all?.filter((it) => [it.name, it.app].some((name) => name.includes(filter.trim()))) ?? [];
   return (
     <>
-      <p class="crumb"><a href={href("/environments")}>Environments</a> /</p>
-      <Heading title="Data" aside={all && all.length > 0 && `${all.length}`} />
+      <Heading title="Data snapshots" aside={all && all.length > 0 && `${all.length}`}>
+        {all && all.length > 0 && <label>Filter <input type="search" data-filter size={16} value={filter} placeholder="Snapshot or app" spellcheck={false} onInput={(event) => setParameters({ filter: event.currentTarget.value })} /></label>}
+        <Act class="primary" onClick={() => takeSnapshot()}>Take snapshot</Act>
+      </Heading>
+      <StorageTabs current="/data" />
       {value?.unreachable?.map((it) => <div key={it.node} class="notice" role="status"><Icon name="warn" /><p>Cannot list the snapshots on {it.node}: {it.reason}.</p></div>)}
-      {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
-      : !all ? <p class="muted" aria-busy="true">Loading…</p>
+      {!all ? <Loading error={error} />
       : all.length === 0 ? (
         <Card title="No snapshots">
-          <p>A snapshot is a point-in-time copy of an app's persistent volumes. Use one to seed a preview with the staging database, or to debug with last night's data.</p>
+          <p>A snapshot is a point-in-time copy of an app's persistent volumes. Use one to restore a database, or to seed a preview with the staging data.</p>
           <Cli line={cli.snapshot("/staging/db", "staging-db")} />
           <p class="muted">To start a preview's database from the snapshot:</p>
           <Cli line={`${cli.preview("/previews/pr-1423", { base: "/staging", ttl: "72h", apps: { "pay/api": {} } })} --data db=/staging-db`} />
         </Card>
-      ) : <Taken all={all} />}
+      ) : (
+        <>
+          <div class="card">
+            {shown.length === 0 ? <Empty>No snapshot matches the filter.</Empty> : (
+              <Table label="Snapshots" rows={shown} keyOf={(it) => it.id} columns={[
+                { title: "Snapshot", cell: (it) => it.name },
+                { title: "App", cell: (it) => <AppLink id={it.app} /> },
+                { title: "Created", class: "nowrap", cell: (it) => <span title={clock(it.taken)}><Ago time={it.taken} /></span> },
+                { title: "Size", class: "num", cell: (it) => (it.size < 1 ? "< 1 MiB" : mib(it.size)) },
+                { title: "Status", cell: (it) => <><Chip tone={TONES[it.status] ?? "mute"}>{labelOf(it.status)}</Chip>{it.reason && <div class="hint">{it.reason}</div>}</> },
+                { title: "Nodes", cell: (it) => it.nodes.join(", ") || "–" },
+                { title: "", cell: (it) => (
+                  <>
+                    {it.status === "kept" && <Act class="small" aria-label={`Restore ${it.name} of ${clock(it.taken)}`} onClick={() => restoreSnapshot(it)}>Restore</Act>}
+                    {it.status !== "making" && <Act needs="operator" class="small danger" aria-label={`Remove ${it.name} of ${clock(it.taken)}`} onClick={() => removeSnapshot(it)}>Remove</Act>}
+                  </>
+                ) },
+              ]} />
+            )}
+          </div>
+          <Cli line={cli.data()} />
+        </>
+      )}
     </>
   );
 }
-
-const Taken = ({ all }: { all: DataSnapshot[] }) => (
-  <>
-    <div class="card">
-      <Scroll label="Snapshots">
-        <table>
-          <thead><tr><th scope="col">Snapshot</th><th scope="col">App</th><th scope="col">Created</th><th scope="col" class="num">Size</th><th scope="col">Status</th><th scope="col">Nodes</th><th scope="col">Restore command</th></tr></thead>
-          <tbody>
-            {all.map((it) => {
-              const line = cli.begin(it.id);
-              return (
-                <tr key={it.id}>
-                  <th scope="row" class="nowrap">{it.name}</th>
-                  <td class="nowrap"><a href={appHref(it.app)}>{it.app}</a></td>
-                  <td class="nowrap"><Ago time={it.taken} /></td>
-                  <td class="num">{mib(it.size)}</td>
-                  <td><Chip tone={TONES[it.status] ?? "mute"}>{labelOf(it.status)}</Chip> {it.reason}</td>
-                  <td>{it.nodes.join(", ") || "–"}</td>
-                  <td class="nowrap">{it.status === "kept" ? <><code>{line}</code> <Copy text={line} what={`the command for ${it.id}`} /></> : "–"}</td>
-                </tr>
-              );
-            })}
-          </tbody>
-        </table>
-      </Scroll>
-    </div>
-    <p class="muted">The command asks for confirmation, then replaces the data of APP. After a successful import, the previous <a href={href("/volumes")}>volume</a> is retained.</p>
-    <Cli line={cli.data()} />
-  </>
-);

@@ -1,6 +1,6 @@
 // One deployment: its steps, what it waits for, what it changes.
 import { ask } from "../../api/client.ts";
-import { type Deployment, active, deployments } from "../../api/store.ts";
+import { type Deployment, active, deployments, summary } from "../../api/store.ts";
 import type { Evidence } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { ago, clock, short, span } from "../../lib/format.ts";
@@ -78,7 +78,7 @@ export function DeploymentPage({ id }: { id: string }) {
         <Origin of={it} />
         {failedFirst(it.changes, failed).slice(0, CARDS_MAX).map((change) => (
           <Card key={change.app} title={<a href={appHref(change.app)}>{change.app}</a>}
-            actions={change.from && change.to && change.from !== change.to && it.status !== "running" && <Act class="small" onClick={() => rollBackApp(change.app, change.from!)}>Roll back</Act>}>
+            actions={change.from && change.to && change.from !== change.to && change.from < (summary(change.app)?.value.configuredAt ?? "") && it.status !== "running" && <Act class="small" onClick={() => rollBackApp(change.app, change.from!)}>Roll back</Act>}>
             <dl class="kv">
               {change.from && <><dt>Before</dt><dd>{clock(change.from)}</dd></>}
               {change.to && <><dt>After</dt><dd>{clock(change.to)}</dd></>}

@@ -5,6 +5,7 @@ import { type Deployment, active, deployments } from "../../api/store.ts";
 import type { DeploymentList } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { displayStatus } from "../../lib/history.ts";
+import { usePolled } from "../../lib/poll.ts";
 import { Card, Cli, Empty, Heading } from "../../parts/parts.tsx";
 import { RESULTS } from "../../parts/steps.tsx";
 import { parameter, setParameters } from "../../shell/router.ts";
@@ -19,6 +20,9 @@ export function DeploymentsPage() {
   const past = deployments.value.filter((it) => it.status !== "running");
   const [older, setOlder] = useState<Deployment[]>([]);
   const [isEnd, setEnd] = useState(false);
+  const oldest = past.at(-1)?.version;
+  const earlier = usePolled(`${oldest}`, async () => (oldest ? ask<DeploymentList>("GET", `/v3/deployments?before=${oldest}&limit=1`) : undefined), false);
+  const hasOlder = !isEnd && (earlier.error !== undefined || (earlier.value?.deployments.length ?? 0) > 0);
   const passes = (it: Deployment): boolean => (!wanted || displayStatus(it, deployments.value) === wanted) && (!text || it.changes.some((change) => change.app.includes(text)));
   const more = async (): Promise<void> => {
     const before = (older.at(-1) ?? past.at(-1))?.version;
@@ -44,7 +48,7 @@ export function DeploymentsPage() {
           </select></label>
         </>}>
         {shown.length === 0 ? <Empty>{past.length === 0 ? "No deployments yet." : "No deployments match the filter."}</Empty> : <DeploymentTable of={shown.slice(0, n)} />}
-        {past.length > 0 && !(isEnd && shown.length <= n) && (
+        {(hasOlder || shown.length > n) && (
           <p><button type="button" onClick={() => (setN(n + SHOWN), shown.length <= n + SHOWN && void more())}>Load older deployments</button></p>
         )}
         <Cli line={cli.deployments()} />

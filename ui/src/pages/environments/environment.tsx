@@ -2,6 +2,7 @@
 import { environments, readEnvironments } from "../../api/environments.ts";
 import { summary } from "../../api/store.ts";
 import type { Environment, EnvironmentApp } from "../../api/types.ts";
+import { Url } from "../../kit/url.tsx";
 import { cli } from "../../lib/cli.ts";
 import { original } from "../../lib/environments.ts";
 import { ago, count, now, span } from "../../lib/format.ts";
@@ -53,7 +54,7 @@ export function EnvironmentPage({ path }: { path: string }) {
   );
 }
 
-function Row({ of, app: { id, status, image, services, addresses } }: { of: Environment; app: EnvironmentApp }) {
+function Row({ of, app: { id, status, image, services, addresses, urls } }: { of: Environment; app: EnvironmentApp }) {
   const how = summary(id)?.value;
   const name = id.slice(of.path.length + 1);
   const first = original(of, id);
@@ -62,9 +63,10 @@ function Row({ of, app: { id, status, image, services, addresses } }: { of: Envi
       <th scope="row">{how?.kind === "pod" ? name : <a href={appHref(id)}>{name}</a>}</th>
       <td><StatusChip of={how ?? { status }} /></td>
       <td class="image"><code>{image ?? "–"}</code></td>
-      <td class="nowrap">
+      <td class="endpoints">
+        {urls?.map((it) => <div key={it}><Url of={it} /></div>)}
         {addresses.map((it) => <div key={it}><a href={`http://${it}/`} target="_blank" rel="noreferrer noopener"><code>{it}</code></a></div>)}
-        {services.map((it) => <div key={it}><code>{it}</code> <Copy text={it} what={it} /></div>)}
+        {services.length > 0 && <details><summary>Consul names</summary>{services.map((it) => <div key={it}><code>{it}</code> <Copy text={it} what={it} /></div>)}</details>}
       </td>
       <td>{first && summary(first) && <Act class="small" aria-label={`Change image of ${name}`} onClick={() => swap(of, name, image)}>Change image</Act>}</td>
     </tr>

@@ -3,11 +3,12 @@ import { useEffect, useState } from "preact/hooks";
 import { onPart } from "../../api/live.ts";
 import { stream } from "../../api/sse.ts";
 import type { ClusterEvent } from "../../api/types.ts";
+import { AppLink } from "../../kit/app-link.tsx";
 import { cli } from "../../lib/cli.ts";
 import { clock } from "../../lib/format.ts";
 import { eventLabel } from "../../lib/labels.ts";
 import { Card, Cli, Empty, Heading } from "../../parts/parts.tsx";
-import { appHref, parameter, setParameters } from "../../shell/router.ts";
+import { parameter, setParameters } from "../../shell/router.ts";
 
 /** So many are kept here, and so many shown at once: the newest. */
 const KEPT = 5000;
@@ -17,6 +18,8 @@ const PACE = 300;
 
 /** What nobody wishes to see. */
 const BAD = /-(lost|degraded|unhealthy|exited)$/;
+/** An exit that was requested, or a job that finished. */
+const EXPECTED = /^(stopped by|exited with code 0\b)/;
 
 interface Line extends ClusterEvent {
   id: string;
@@ -73,12 +76,12 @@ export function EventsPage() {
       {held && lines.length > held.length && <p class="muted" role="status">Paused. New events: {lines.length - held.length}</p>}
       <Card title="Newest first">
         {shown.length === 0 ? <Empty>{isReading ? <span aria-busy="true">Loading…</span> : all.length === 0 ? "No events." : "No events match the filter."}</Empty> : (
-          <ol class="log" tabIndex={0} aria-label="Events, newest first">
+          <ol class="log events" tabIndex={0} aria-label="Events, newest first">
             {shown.slice(0, SHOWN).map((it) => (
               <li key={it.id}>
                 <time dateTime={it.at}>{clock(it.at)}</time>
-                <span class={BAD.test(it.type) || it.message.startsWith("failed") ? "bad" : "kind"}>{eventLabel(it.type)}</span>
-                {it.app && (it.type.startsWith("lock-") ? <span>{it.app}</span> : <a href={appHref(it.app)}>{it.app}</a>)}
+                <span class={(BAD.test(it.type) && !EXPECTED.test(it.message)) || it.message.startsWith("failed") ? "bad" : "kind"}>{eventLabel(it.type)}</span>
+                <span>{it.app && <AppLink id={it.app} />}</span>
                 <span class="said">{[it.message, it.node && `on ${it.node}`, it.by && `by ${it.by}`].filter(Boolean).join(", ")}</span>
               </li>
             ))}

@@ -1,6 +1,7 @@
 // Closing a node, emptying it, and opening it again: what goes where is said before.
 import { useState } from "preact/hooks";
 import { ask } from "../../api/client.ts";
+import { mayEverywhere } from "../../api/session.ts";
 import type { Drain, Node } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { count } from "../../lib/format.ts";
@@ -14,8 +15,8 @@ import { appHref, go, href } from "../../shell/router.ts";
 const path = (name: string): string => `/v3/nodes/${encodeURIComponent(name)}`;
 
 /** The buttons of a node's page. */
-export const NodeActions = ({ of }: { of: Node }) => (
-  <span class="end">
+export const NodeActions = ({ of }: { of: Node }) => mayEverywhere("operator") && (
+  <span class="row end">
     {of.cordon && <Act needs="operator" onClick={() => uncordon(of)}>Uncordon</Act>}
     {!of.cordon && <Act needs="operator" onClick={() => open(() => <Close of={of} drain={false} />)}>Cordon</Act>}
     {!of.cordon?.drain && of.status !== "lost" && <Act needs="operator" onClick={() => open(() => <Close of={of} drain />)}>Drain</Act>}

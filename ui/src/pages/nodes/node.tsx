@@ -54,7 +54,7 @@ export function NodePage({ name }: { name: string }) {
                         <td><code class="nowrap" title={task.id}>{short(task.id)}</code></td>
                         <td><Chip tone={tone}>{word}</Chip></td>
                         <td class="num">{(task.ports ?? []).join(", ") || "–"}</td>
-                        <td>{task.startedAt ? <Ago time={task.startedAt} /> : "–"}</td>
+                        <td class="nowrap">{task.startedAt ? <Ago time={task.startedAt} /> : "–"}</td>
                       </tr>
                     );
                   })}
@@ -73,7 +73,7 @@ export function NodePage({ name }: { name: string }) {
           <Card title="Details">
             <dl class="kv">
               <dt>Address</dt><dd><code>{it.address}</code></dd>
-              {Object.entries(it.versions).map(([key, text]) => [<dt key={key}>{key}</dt>, <dd key={`${key}.`}>{text}</dd>])}
+              {Object.entries(it.versions).filter(([key]) => key !== "docker-id").map(([key, text]) => [<dt key={key}>{key}</dt>, <dd key={`${key}.`}>{text}</dd>])}
               {Object.entries(it.attributes).map(([key, text]) => [<dt key={key}>{key}</dt>, <dd key={`${key}.`}>{text}</dd>])}
             </dl>
             <Cli line={cli.nodes()} />

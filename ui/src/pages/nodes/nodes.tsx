@@ -1,6 +1,8 @@
 // The machines: as a map with a dot for each instance, or as a table of the same.
 import { signal } from "@preact/signals";
 import { ask } from "../../api/client.ts";
+import { useResource } from "../../api/resource.ts";
+import { mayEverywhere } from "../../api/session.ts";
 import { appsChanged, nodes } from "../../api/store.ts";
 import type { Breaker, Node, NodeList, Orphan, OrphanList, Task, TaskList } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
@@ -29,12 +31,13 @@ export function NodesPage() {
   const all = nodes.value?.map((it) => (breaker?.silent?.includes(it.name) ? { ...it, status: "silent" } : it));
   // Drawn anew with what changes, and not more often than it is asked for.
   const { value } = usePolled(`tasks ${isTable}`, () => ask<TaskList>("GET", "/v2/tasks"), !isTable && appsChanged.value >= 0);
-  const orphans = usePolled("orphans", () => ask<OrphanList>("GET", "/v3/orphans"), true);
+  // Other users are denied, and each denial is an audit log entry.
+  const orphans = useResource<OrphanList>(mayEverywhere("viewer") ? "/v3/orphans" : undefined, 2000);
   const byNode = Map.groupBy(value?.tasks ?? [], (it: Task) => it.slaveId ?? it.host);
   return (
     <>
       <Heading title="Nodes" aside={all && `${all.filter((it) => it.status === "ready").length} of ${all.length} ready`}>
-        {(all?.length ?? 0) > 1 && <RebalanceButton />}
+        {(all?.length ?? 0) > 1 && mayEverywhere("viewer") && <RebalanceButton />}
         <span class="seg" role="group" aria-label="View">
           <button type="button" aria-pressed={!isTable} onClick={() => setParameters({ view: "" })}>Map</button>
           <button type="button" aria-pressed={isTable} onClick={() => setParameters({ view: "table" })}>Table</button>
@@ -111,7 +114,7 @@ const NodeTable = ({ of }: { of: Node[] }) => (
               <td class="num">{mib(it.used.mem)} / {mib(it.capacity.mem)}</td>
               <td class="num">{mib(it.used.disk)} / {mib(it.capacity.disk)}</td>
               <td class="num">{it.usedPorts} / {it.ports.last - it.ports.first + 1}</td>
-              <td class="muted">{Object.entries(it.versions).map(([name, version]) => `${name} ${version}`).join(", ")}</td>
+              <td class="muted">{Object.entries(it.versions).filter(([name]) => name !== "docker-id").map(([name, version]) => `${name} ${version}`).join(", ")}</td>
             </tr>
           ))}
         </tbody>

@@ -70,7 +70,7 @@ function Figures({ of: it }: { of: Flow }) {
 /** How long something takes beside how long it may. */
 const Goal = ({ seconds, scale }: { seconds: number; scale: number }) => (
   <>
-    {took(seconds)} <span class="muted">target: {took(TARGET)}</span>
+    {took(seconds)} <span class="muted nowrap">target: {took(TARGET)}</span>
     <div class="goal" aria-hidden="true"><span class="bar"><b style={{ width: `${(seconds / scale) * 100}%` }} /></span><i style={{ left: `${(TARGET / scale) * 100}%` }} /></div>
   </>
 );

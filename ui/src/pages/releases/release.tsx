@@ -1,5 +1,4 @@
 // One release: what has changed, what is in it, and where it has arrived.
-import { useState } from "preact/hooks";
 import { ask, encodeId } from "../../api/client.ts";
 import type { Flow, Release } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
@@ -7,12 +6,13 @@ import { ago } from "../../lib/format.ts";
 import { labelOf } from "../../lib/labels.ts";
 import { pieces } from "../../lib/notes.ts";
 import { usePolled } from "../../lib/poll.ts";
-import { close, open } from "../../parts/actions.tsx";
 import { Origin } from "../../parts/origin.tsx";
-import { TextInput } from "../../parts/input.tsx";
-import { Act, Ago, Card, Cli, Copy, Dialog, Empty, Heading, Scroll } from "../../parts/parts.tsx";
+import { Act, Ago, Card, Cli, Copy, Empty, Heading, Scroll } from "../../parts/parts.tsx";
 import { href } from "../../shell/router.ts";
-import { PACE, places } from "./parts.tsx";
+import { Compare } from "./compare.tsx";
+import { PACE } from "./parts.tsx";
+import { Placements } from "./placements.tsx";
+import { promote } from "./promote.tsx";
 import { took } from "./way.tsx";
 
 /** As far back as the server looks, days. */
@@ -35,14 +35,15 @@ export function ReleasePage({ id }: { id: string }) {
     <>
       {crumb}
       <Heading title={name} aside={it.project}>
-        <Act onClick={() => open(() => <Promote id={id} />)}>Show promote command</Act>
+        <Act class="primary" onClick={() => promote(id)}>Promote…</Act>
       </Heading>
       <p class="lead">Created {ago(it.at)}{it.git?.subject && <>: {it.git.subject}</>}.</p>
+      <Placements project={it.project} />
+      <Compare release={it} />
       <Arrived id={id} />
       <div class="grid">
         <Card title="Release notes">
           <Notes of={it.content?.notes ?? ""} />
-          <p class="hint">Generated notes list commits only. To compare the contents of two releases, run <code>ekiden release diff</code>.</p>
         </Card>
         <Card title="Images" aside={`${images.length}`}>
           {images.length === 0 ? <Empty>The release uses the images in its app file.</Empty> : (
@@ -51,7 +52,7 @@ export function ReleasePage({ id }: { id: string }) {
         </Card>
         <Origin of={it} />
         <Card title="App file">
-          <details><summary>Show the released file</summary><pre class="log last" tabIndex={0} role="group" aria-label="App file">{it.content?.file}</pre></details>
+          <details><summary>Show the released file</summary><pre class="log last file" tabIndex={0} role="group" aria-label="App file">{it.content?.file}</pre></details>
         </Card>
       </div>
       <Cli line={cli.release(id)} />
@@ -97,18 +98,4 @@ function Notes({ of }: { of: string }) {
     : "items" in it ? <ul key={n} class="plain">{it.items.map((one, at) => <li key={at}>{one}</li>)}</ul>
     : <p key={n}>{it.line}</p>
   ))}</>;
-}
-
-/** The app file is read where it is deployed from: on the command line. */
-function Promote({ id }: { id: string }) {
-  const [to, setTo] = useState("");
-  return (
-    <Dialog title={`Promote ${id}`} onClose={close}>
-      <p>Run this command to deploy the release's images with the environment's overrides from the app file.</p>
-      <p><label>Environment name in the app file <TextInput class="full" autofocus spellcheck={false} list="places" value={to} onValue={setTo} /></label></p>
-      <datalist id="places">{places().map((it) => <option key={it} value={it} />)}</datalist>
-      <Cli line={cli.promote(id, to)} />
-      <p class="muted">If the environment runs a newer release, this rolls it back.</p>
-    </Dialog>
-  );
 }

@@ -5,9 +5,11 @@ import { cli } from "../../lib/cli.ts";
 import { commitHref } from "../../lib/origin.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { Shown } from "../../parts/origin.tsx";
-import { Ago, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
+import { Act, Ago, Card, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
 import { parameter, releaseHref, setParameters } from "../../shell/router.ts";
 import { Begin, PACE, Tabs, idOf } from "./parts.tsx";
+import { Placements } from "./placements.tsx";
+import { promote } from "./promote.tsx";
 
 export function ReleasesPage() {
   const { value, error } = usePolled("releases", () => ask<ReleaseList>("GET", "/v3/releases"), true, PACE);
@@ -26,15 +28,16 @@ export function ReleasesPage() {
         )}
       </Heading>
       <Tabs />
+      <Placements project={project} />
       {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
       : !all ? <p class="muted" aria-busy="true">Loading…</p>
       : all.length === 0 ? <Begin title="No releases" />
       : shown.length === 0 ? <Empty>{project} has no releases.</Empty>
       : (
-        <div class="card">
+        <Card title="All releases">
           <Scroll label="Releases">
             <table>
-              <thead><tr><th scope="col">Release</th><th scope="col">Project</th><th scope="col">Created</th><th scope="col">Commit</th><th scope="col">Branch</th><th scope="col">Author</th><th scope="col">Subject</th></tr></thead>
+              <thead><tr><th scope="col">Release</th><th scope="col">Project</th><th scope="col">Created</th><th scope="col">Commit</th><th scope="col">Branch</th><th scope="col">Author</th><th scope="col">Subject</th><td /></tr></thead>
               <tbody>
                 {shown.map((it) => (
                   <tr key={idOf(it)}>
@@ -45,12 +48,13 @@ export function ReleasesPage() {
                     <td>{it.git?.branch ?? "–"}</td>
                     <td>{it.requestedBy.name ?? it.ci?.actor ?? "–"}</td>
                     <td class="changes">{it.git?.subject ?? "–"}</td>
+                    <td><span class="actions"><Act class="small" aria-label={`Promote ${idOf(it)}`} onClick={() => promote(idOf(it))}>Promote</Act></span></td>
                   </tr>
                 ))}
               </tbody>
             </table>
           </Scroll>
-        </div>
+        </Card>
       )}
       <Cli line={cli.releases(project)} />
     </>

@@ -22,7 +22,7 @@ export function Way({ of: { stages, slowest } }: { of: ReleaseFlow }) {
   );
 }
 
-/** Which pattern is which stage. */
+/** Which colour is which stage. */
 export const Legend = () => (
   <ul class="stages" aria-label="Stages">
     {Object.entries(STAGES).map(([name, what]) => <li key={name}><i class={`s-${name}`} /><strong>{labelOf(name)}</strong> <span class="muted">{what}</span></li>)}

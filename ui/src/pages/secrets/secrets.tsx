@@ -1,50 +1,56 @@
-// What secrets there are, and which apps have them. Nobody reads a value, and none is typed in here.
-import { ask } from "../../api/client.ts";
-import { summary } from "../../api/store.ts";
-import type { SecretList } from "../../api/types.ts";
+// The secrets and the apps that use them. No user can read a value.
+import { useResource } from "../../api/resource.ts";
+import type { Secret, SecretList } from "../../api/types.ts";
+import { AppLink } from "../../kit/app-link.tsx";
+import { Loading } from "../../kit/loading.tsx";
+import { Table } from "../../kit/table.tsx";
 import { cli } from "../../lib/cli.ts";
 import { clock } from "../../lib/format.ts";
-import { usePolled } from "../../lib/poll.ts";
-import { Ago, Card, Chip, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
-import { appHref } from "../../shell/router.ts";
+import { Act, Ago, Card, Chip, Cli, Empty, Heading } from "../../parts/parts.tsx";
+import { parameter, setParameters } from "../../shell/router.ts";
+import { attachSecret, removeSecret, setSecret, showVersions } from "./dialogs.tsx";
 
 export function SecretsPage() {
-  const { value, error } = usePolled("secrets", () => ask<SecretList>("GET", "/v3/secrets"), true);
+  const { value, error } = useResource<SecretList>("/v3/secrets");
   const all = value?.secrets;
+  const filter = parameter("filter");
+  const shown = all?.filter((it) => [it.path, ...it.users.map((user) => user.app)].some((name) => name.includes(filter.trim()))) ?? [];
   return (
     <>
-      <Heading title="Secrets" aside={all && all.length > 0 && `${all.length}`} />
-      {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
-      : !all ? <p class="muted" aria-busy="true">Loading…</p>
-      : all.length === 0 ? (
-        <Card title="No secrets">
-          <p class="muted">Apps receive a secret as an environment variable or a file. Users cannot read its value. Set secrets with the CLI.</p>
-        </Card>
-      ) : (
+      <Heading title="Secrets" aside={all && all.length > 0 && `${all.length}`}>
+        {all && all.length > 0 && <label>Filter <input type="search" data-filter size={16} value={filter} placeholder="Secret or app" spellcheck={false} onInput={(event) => setParameters({ filter: event.currentTarget.value })} /></label>}
+        <Act class="primary" onClick={() => setSecret()}>New secret</Act>
+      </Heading>
+      {!all ? <Loading error={error} />
+      : all.length === 0 ? <Card title="No secrets"><p class="muted">Apps receive a secret as an environment variable or a file. Users cannot read its value.</p></Card>
+      : shown.length === 0 ? <Empty>No secret matches the filter.</Empty>
+      : (
         <div class="card">
-          <Scroll label="Secrets">
-            <table>
-              <thead><tr><th scope="col">Secret</th><th scope="col">Updated</th><th scope="col">Updated by</th><th scope="col">Used by</th></tr></thead>
-              <tbody>
-                {all.map((it) => (
-                  <tr key={it.path}>
-                    <th scope="row">{it.path}</th>
-                    <td class="nowrap" title={it.version}><Ago time={it.version} /></td>
-                    <td>{it.by}</td>
-                    <td>
-                      {it.users.length === 0 && "none"}
-                      {it.users.map(({ app, outdated }) => (
-                        <div key={app}>{summary(app)?.peek().kind === "app" ? <a href={appHref(app)}>{app}</a> : app} {outdated && <Chip tone="warn"><span title={`Uses the value from ${clock(outdated)}`}>Outdated value: restart to apply</span></Chip>}</div>
-                      ))}
-                    </td>
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </Scroll>
+          <Table label="Secrets" rows={shown} keyOf={(it) => it.path} columns={[
+            { title: "Secret", cell: (it) => it.path },
+            { title: "Updated", cell: (it) => <><span class="nowrap" title={clock(it.version)}><Ago time={it.version} /></span><div class="hint">by {it.by}</div></> },
+            { title: "Used by", cell: (it) => <Users of={it} /> },
+            { title: "", cell: (it) => (
+              <>
+                <Act class="small" aria-label={`Rotate ${it.path}`} onClick={() => setSecret(it)}>Rotate</Act>
+                <Act class="small" aria-label={`Attach ${it.path}`} onClick={() => attachSecret({ secret: it.path })}>Attach</Act>
+                <button type="button" class="small" aria-label={`History of ${it.path}`} onClick={() => showVersions(it.path)}>History</button>
+                {it.users.length === 0 && <Act class="small danger" aria-label={`Remove ${it.path}`} onClick={() => removeSecret(it.path)}>Remove</Act>}
+              </>
+            ) },
+          ]} />
         </div>
       )}
       <Cli line={all?.length === 0 ? cli.setSecret() : cli.secrets()} />
     </>
   );
 }
+
+const Users = ({ of }: { of: Secret }) => (
+  <div class="list">
+    {of.users.length === 0 && <span class="muted">no app</span>}
+    {of.users.map(({ app, outdated }) => (
+      <div key={app}><AppLink id={app} /> {outdated && <Chip tone="warn"><span title={`Uses the value from ${clock(outdated)}`}>Outdated value: restart to apply</span></Chip>}</div>
+    ))}
+  </div>
+);

@@ -5,6 +5,7 @@ import { retention } from "../../lib/volumes.ts";
 import { Cli, Empty, Heading } from "../../parts/parts.tsx";
 import { STATUSES, VolumeTable } from "../../parts/volumes.tsx";
 import { parameter, setParameters } from "../../shell/router.ts";
+import { StorageTabs } from "../data/tabs.tsx";
 
 export function VolumesPage() {
   const { value, error } = useVolumes({});
@@ -20,6 +21,7 @@ export function VolumesPage() {
           {Object.entries(STATUSES).map(([name, { word }]) => <option key={name} value={name}>{word}</option>)}
         </select></label>
       </Heading>
+      <StorageTabs current="/volumes" />
       {error ? <Empty><p role="alert"><strong>{error.message}</strong></p></Empty>
       : !value ? <p class="muted" aria-busy="true">Loading…</p>
       : (

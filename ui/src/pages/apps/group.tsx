@@ -1,0 +1,111 @@
+// Actions on a whole group, and the list of pods.
+import { useState } from "preact/hooks";
+import { ask, encodeId, summaryPath } from "../../api/client.ts";
+import { everything } from "../../api/store.ts";
+import type { AppSummary, DeploymentResult, Rollback } from "../../api/types.ts";
+import { Check, Field } from "../../kit/fields.tsx";
+import { Table } from "../../kit/table.tsx";
+import { word } from "../../lib/cli.ts";
+import { count } from "../../lib/format.ts";
+import { isWithin } from "../../lib/paths.ts";
+import { Ask, Typed, done, open } from "../../parts/actions.tsx";
+import { VolumesOfDeleted } from "../../parts/data-loss.tsx";
+import { lock } from "../../parts/locks.tsx";
+import { Act, Card, Cli, HealthBar, StatusChip } from "../../parts/parts.tsx";
+import { setParameters } from "../../shell/router.ts";
+
+/** A dialog lists at most this many apps. */
+const LISTED_MAX = 10;
+
+const groupPath = (group: string, force: boolean): string => `/v2/groups${encodeId(group)}?force=${force}`;
+const forced = (force: boolean): string => (force ? " --force" : "");
+const membersOf = (group: string): AppSummary[] => everything.value.filter((it) => isWithin(it.id, group));
+
+export const GroupActions = ({ group }: { group: string }) => (
+  <section class="card row slim" aria-label={`Group ${group}`}>
+    <span>Group <strong>{group}</strong> <span class="muted">{count(membersOf(group).length, "app")}</span></span>
+    <span class="row end">
+      <Act class="small" onClick={() => open(() => <Scale group={group} />)}>Scale group</Act>
+      <Act class="small" onClick={() => open(() => <RollBack group={group} />)}>Roll back group</Act>
+      <Act class="small" onClick={() => lock(group)}>Lock group</Act>
+      <Act class="small danger" onClick={() => open(() => <Delete group={group} />)}>Delete group</Act>
+    </span>
+  </section>
+);
+
+function Members({ group, text }: { group: string; text: (app: AppSummary) => string }) {
+  const all = membersOf(group);
+  return (
+    <div class="hit">
+      <ul>{all.slice(0, LISTED_MAX).map((it) => <li key={it.id}>{it.id}: {text(it)}</li>)}</ul>
+      {all.length > LISTED_MAX && <p>and {all.length - LISTED_MAX} more.</p>}
+    </div>
+  );
+}
+
+function Scale({ group }: { group: string }) {
+  const [text, setText] = useState("");
+  const factor = /^\d{1,6}(\.\d+)?$/.test(text) ? Number(text) : undefined;
+  return (
+    <Ask
+      title={`Scale group ${group}`} verb="Scale" danger={factor === 0} ready={factor !== undefined && factor !== 1}
+      line={(force) => `ekiden group scale ${word(group)} ${factor ?? "FACTOR"}${forced(force)}`}
+      run={async (force) => (await ask<DeploymentResult>("PUT", groupPath(group, force), { scaleBy: factor })).deploymentId}
+    >
+      <Field label="Factor" value={text} onValue={setText} hint="2 doubles, 0.5 halves and 0 stops all instances. Counts are rounded up." error={text && factor === undefined ? "Enter a number, such as 2 or 0.5." : undefined} />
+      <Members group={group} text={({ instances: { wanted } }) => `${wanted} → ${Math.ceil(wanted * (factor ?? 1))}`} />
+    </Ask>
+  );
+}
+
+function RollBack({ group }: { group: string }) {
+  const [pin, setPin] = useState(true);
+  return (
+    <Ask
+      title={`Roll back group ${group}`} verb="Roll back" danger
+      line={(force) => `ekiden rollback ${word(group)}${pin ? "" : " --no-pin"}${forced(force)}`}
+      run={async (force) => {
+        const { deploymentId, kept } = await ask<Rollback>("POST", `${summaryPath(group)}/rollback?force=${force}`, { pin });
+        if (kept?.length) done(kept.join(", "), undefined, "not rolled back, because there is no earlier version");
+        return deploymentId;
+      }}
+    >
+      <p>Each app returns to its last successful version that has a different definition, however old that is.</p>
+      <Members group={group} text={(it) => it.image ?? "no image"} />
+      <Check label="Pin the apps: reject further deployments until the pins are removed" checked={pin} onChecked={setPin} />
+    </Ask>
+  );
+}
+
+function Delete({ group }: { group: string }) {
+  const [typed, setTyped] = useState("");
+  return (
+    <Ask
+      title={`Delete group ${group}`} verb="Delete" danger ready={typed === group}
+      line={(force) => `ekiden group remove ${word(group)}${forced(force)}`}
+      run={async (force) => {
+        const { deploymentId } = await ask<DeploymentResult>("DELETE", groupPath(group, force));
+        setParameters({ filter: "" });
+        return deploymentId;
+      }}
+    >
+      <p>This deletes {count(membersOf(group).length, "app")} and the stored versions.</p>
+      <Members group={group} text={(it) => count(it.instances.running, "running instance")} />
+      <VolumesOfDeleted apps={membersOf(group).map((it) => it.id)} />
+      <Typed name={group} typed={typed} onTyped={setTyped} />
+    </Ask>
+  );
+}
+
+export const Pods = ({ pods }: { pods: AppSummary[] }) => (
+  <Card title="Pods" aside={`${pods.length}`}>
+    <Table label="Pods" rows={pods} keyOf={(it) => it.id} columns={[
+      { title: "Pod", cell: (it) => it.id },
+      { title: "Status", cell: (it) => <><StatusChip of={it} />{it.waits && it.lastFailure && <div class="hint">{it.lastFailure.message}</div>}</> },
+      { title: "Health", cell: (it) => <HealthBar of={it.instances} /> },
+      { title: "Instances", class: "num", cell: (it) => `${it.instances.running} / ${it.instances.wanted}` },
+      { title: "First image", cell: (it) => <code>{it.image ?? "–"}</code> },
+    ]} />
+    <Cli line="ekiden pod list" />
+  </Card>
+);

@@ -1,0 +1,132 @@
+// The dialogs that take, restore and remove data snapshots, and the progress of a restore.
+import { useState } from "preact/hooks";
+import { encodeId } from "../../api/client.ts";
+import { mutate, useResource } from "../../api/resource.ts";
+import { everything, ids, touch } from "../../api/store.ts";
+import type { DataSnapshot, Import, VolumeList } from "../../api/types.ts";
+import { Choice, Field } from "../../kit/fields.tsx";
+import { Loading } from "../../kit/loading.tsx";
+import { word } from "../../lib/cli.ts";
+import { clock } from "../../lib/format.ts";
+import { absolute, isWithin, parentOf } from "../../lib/paths.ts";
+import { retention, volumeName } from "../../lib/volumes.ts";
+import { Ask, Typed, open } from "../../parts/actions.tsx";
+import { Act, Ago, Chip } from "../../parts/parts.tsx";
+import { appHref, go, href } from "../../shell/router.ts";
+
+const importPath = (app: string): string => `/v3/imports${encodeId(app)}`;
+
+const pairs = (values: string[]): (readonly [string, string])[] => [["", "Choose…"], ...values.map((it) => [it, it] as const)];
+
+/** The apps that have a persistent volume or the given dump or restore label. */
+const appsWithData = (list: VolumeList, label: string): string[] => [...new Set([
+  ...list.volumes.map((it) => it.app).filter((it) => ids.value.includes(it)),
+  ...everything.value.filter((it) => label in it.labels).map((it) => it.id),
+])].sort();
+
+export const takeSnapshot = (app = ""): void => open(() => <Take given={app} />);
+
+function Take({ given }: { given: string }) {
+  const { value, error } = useResource<VolumeList>("/v3/volumes");
+  const [chosen, choose] = useState(given);
+  const [name, setName] = useState("");
+  const [keep, setKeep] = useState("5");
+  const [instance, setInstance] = useState("");
+  const apps = value ? appsWithData(value, "EKIDEN_DUMP") : [];
+  const app = chosen || (apps.length === 1 ? apps[0]! : "");
+  const volumes = value?.volumes.filter((it) => it.app === app && it.status === "in-use") ?? [];
+  const isKeepValid = /^[1-9]\d{0,3}$/.test(keep);
+  return (
+    <Ask
+      title={app ? `Take a snapshot of ${app}` : "Take a snapshot"}
+      verb="Take snapshot"
+      result="started"
+      ready={app !== "" && isKeepValid && (volumes.length < 2 || instance !== "")}
+      line={() => `ekiden data snapshot ${word(app || "APP")}${name && ` --name ${word(name)}`} --keep ${word(keep)}${instance && ` --instance ${word(instance)}`}`}
+      run={async () => {
+        await mutate("POST", "/v3/data", { app, keep: Number(keep), ...(name && { name: absolute(name) }), ...(instance && { instance }) });
+        go(href("/data"));
+        return undefined;
+      }}
+    >
+      {!value ? <Loading error={error} /> : apps.length === 0 && !given ? <p>No app has a persistent volume or a dump command.</p> : (
+        <div class="stack">
+          {!given && <Choice label="App" value={app} options={pairs(apps)} onValue={(it) => { choose(it); setInstance(""); }} />}
+          {volumes.length > 1 && <Choice label="Volume" value={instance} onValue={setInstance} options={[["", "Choose…"], ...volumes.map((it) => [it.instance ?? "", `${volumeName(it.id)} on ${it.node}`] as const)]} />}
+          <Field label="Name" value={name} onValue={setName} placeholder={app} hint="Apps in the name's group can be restored from the snapshot. The default is the app's path." />
+          <Field label="Snapshots to keep" value={keep} onValue={setKeep} hint="Older snapshots with this name are removed." error={isKeepValid ? undefined : "Enter a number from 1 to 1000."} />
+        </div>
+      )}
+    </Ask>
+  );
+}
+
+export const restoreSnapshot = (snapshot: DataSnapshot): void => open(() => <Restore snapshot={snapshot} />);
+
+function Restore({ snapshot }: { snapshot: DataSnapshot }) {
+  const { value, error } = useResource<VolumeList>("/v3/volumes");
+  const [chosen, choose] = useState(snapshot.app);
+  const [typed, setTyped] = useState("");
+  const apps = value ? appsWithData(value, "EKIDEN_RESTORE").filter((it) => isWithin(it, parentOf(snapshot.name))) : [];
+  const app = apps.includes(chosen) ? chosen : "";
+  return (
+    <Ask
+      title={`Restore ${snapshot.name}`}
+      verb="Replace data"
+      result="started"
+      danger
+      ready={app !== "" && typed === app}
+      line={() => `ekiden data import ${word(app || "APP")} ${word(snapshot.id)}`}
+      run={async () => {
+        await mutate("POST", importPath(app), { snapshot: snapshot.id });
+        touch(app);
+        go(appHref(app));
+        return undefined;
+      }}
+    >
+      <p>The snapshot was taken from {snapshot.app} at {clock(snapshot.taken)}.</p>
+      {!value ? <Loading error={error} /> : <Choice label="Restore to app" value={app} onValue={choose} options={pairs(apps)} hint={`Apps with data in ${parentOf(snapshot.name)} can use this snapshot.`} />}
+      {value && app && (
+        <>
+          <div class="hit">
+            <p><strong>{app} is unavailable while its data is replaced.</strong> If the restore fails, the app restarts on its current volumes.</p>
+            <p>{value.retentionSeconds > 0 ? `If it succeeds, the current volumes are retained for ${retention(value.retentionSeconds)}.` : <strong>If it succeeds, the current data is destroyed.</strong>}</p>
+          </div>
+          <Typed name={app} typed={typed} onTyped={setTyped} />
+        </>
+      )}
+    </Ask>
+  );
+}
+
+export const removeSnapshot = (snapshot: DataSnapshot): void => open(() => <Remove snapshot={snapshot} />);
+
+function Remove({ snapshot: { id, name, taken } }: { snapshot: DataSnapshot }) {
+  const [typed, setTyped] = useState("");
+  return (
+    <Ask title={`Remove snapshot ${name}`} verb="Remove" danger ready={typed === name} line={() => `ekiden data rm ${word(id)}`} run={() => mutate<undefined>("DELETE", `/v3/data${encodeId(name)}?${new URLSearchParams({ taken })}`)}>
+      <p>This removes the snapshot from {clock(taken)} from every node. Apps that were restored from it keep their data.</p>
+      <Typed name={name} typed={typed} onTyped={setTyped} />
+    </Ask>
+  );
+}
+
+const IMPORT_TONES = { running: "info", succeeded: "ok", failed: "bad" } as const;
+
+/** The progress or the result of an app's last restore, if it has had one. */
+export function LastRestore({ app }: { app: string }) {
+  const it = useResource<Import>(importPath(app), 2000).value;
+  if (!it) return null;
+  const cancel = (): void => open(() => (
+    <Ask title={`Cancel the restore of ${app}`} verb="Cancel restore" dismiss="Keep restoring" danger line={() => `ekiden data cancel ${word(app)}`} run={async () => void await mutate("DELETE", importPath(app))}>
+      <p>The app restarts on its previous volumes.</p>
+    </Ask>
+  ));
+  return (
+    <p class="row" role="status">
+      <Chip tone={IMPORT_TONES[it.status as keyof typeof IMPORT_TONES] ?? "mute"}>Restore {it.status === "running" ? "in progress" : it.status}</Chip>
+      <span>From {it.snapshot?.replace(/@(.+)$/, (_, time: string) => ` of ${clock(time)}`) ?? "empty volumes"}, started <Ago time={it.startedAt} />{it.error ?? it.progress ? `: ${it.error ?? it.progress}` : "."}</span>
+      {it.status === "running" && <Act class="small danger" onClick={cancel}>Cancel restore</Act>}
+    </p>
+  );
+}

@@ -1,0 +1,10 @@
+// The pages about the cluster and its activity. They are loaded on demand.
+export { ClusterPage } from "./cluster/cluster.tsx";
+export { DeploymentPage } from "./deployments/deployment.tsx";
+export { DeploymentsPage } from "./deployments/deployments.tsx";
+export { EventsPage } from "./events/events.tsx";
+export { JobsPage } from "./jobs/jobs.tsx";
+export { NodePage } from "./nodes/node.tsx";
+export { NodesPage } from "./nodes/nodes.tsx";
+export { RoutesPage } from "./routes/routes.tsx";
+export { WaitingPage } from "./waiting/waiting.tsx";
