@@ -60,10 +60,10 @@ fn package_is_complete_and_reproducible() {
         assert!(fs::metadata(root.join(path)).is_ok_and(|it| it.len() > 0), "{path} is missing");
     }
     let read = |path: &str| fs::read_to_string(root.join(path)).expect(path);
-    assert_eq!(read("DEBIAN/conffiles"), "/etc/ekiden/agent.toml\n/etc/ekiden/server.toml\n");
+    assert_eq!(read("DEBIAN/conffiles"), "/etc/ekiden/agent.toml\n/etc/ekiden/gateway.toml\n/etc/ekiden/server.toml\n");
     let control = read("DEBIAN/control");
     assert!(control.contains("\nVersion: 0.") && control.contains("\nDepends: libc6 (>= "), "{control}");
-    for role in ["agent", "server"] {
+    for role in ["agent", "gateway", "server"] {
         let unit = read(&format!("usr/lib/systemd/system/ekiden-{role}.service"));
         let start = format!("\nExecStart=/usr/bin/ekiden {role} --config /etc/ekiden/{role}.toml\n");
         assert!(unit.contains(&start) && !unit.contains("useradd") && !unit.contains("/usr/local"), "{unit}");
