@@ -201,7 +201,7 @@ impl Docker {
         let (images, inside) = (Images::new(place.credentials.clone(), &place.data_dir), ExecTracker::new(place.agent));
         let (host, client) = (host.to_owned(), OnceLock::new());
         let (starts, networks) = (Semaphore::new(MAX_STARTS), tokio::sync::Mutex::new(()));
-        let log_limit = OnceCell::new();
+        let (log_limit, zones) = (OnceCell::new(), zones::Zones::new(&place.data_dir));
         Self {
             inner: Arc::new(Inner {
                 host,
@@ -219,7 +219,7 @@ impl Docker {
                 starts,
                 log_limit,
                 networks,
-                zones: zones::Zones::default(),
+                zones,
             }),
         }
     }
@@ -283,10 +283,6 @@ impl Docker {
         let containers = self.call("list", LIST_DEADLINE, |it| it.list_containers(Some(options))).await?;
         let (mut parts, mut names) = (Vec::new(), Vec::new());
         for container in containers {
-            let mut networks = container.network_settings.iter().flat_map(|it| &it.networks).flat_map(HashMap::keys);
-            if networks.any(|it| it.starts_with(zones::NAME_PREFIX)) {
-                self.inner.zones.note_use();
-            }
             // Legacy links add names of the form `/other/alias`.
             let mut own = container.names.iter().flatten().map(|it| it.trim_start_matches('/'));
             let name = own.find(|it| !it.contains('/')).map(str::to_owned);

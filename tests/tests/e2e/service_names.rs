@@ -8,16 +8,18 @@ use crate::harness::{Cluster, Dev, Tool, docker, eventually, have, seconds, web}
 use serde_json::{Value, json};
 
 /// An app with a shell that publishes no port.
-fn private(id: &str, env: &Value) -> Value {
+fn private(id: &str, env: &Value, parameters: &Value) -> Value {
     let mut app = with(with_image(web(id, 1), docker::image_with_shell()), json!({ "env": env }));
     app["container"]["portMappings"][0]["labels"] = json!({ "EKIDEN_PUBLISH": "false" });
+    app["container"]["docker"]["parameters"] = parameters.clone();
     app
 }
 
 /// Requests `address` from inside an app's container. The demo app responds with its task id.
 fn call(cluster: &Cluster, from: &str, address: &str) -> Option<String> {
     let container = docker::container_of(cluster.tasks(from)[0].instance());
-    let output = run("docker", &["exec", &container, "sh", "-c", &format!("wget -q -T 2 -O - http://{address}/")]);
+    let output =
+        run("docker", &["exec", &container, "sh", "-c", &format!("busybox timeout 3 wget -q -O - http://{address}/")]);
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
@@ -35,11 +37,11 @@ fn cli(cluster: &Cluster, command: &str) {
 }
 
 /// Checks what both modes offer, and leaves the preview `/previews/pr-1` running without its database.
-fn check_names(cluster: &Cluster) {
+fn check_names(cluster: &Cluster, parameters: &Value) {
     const PREVIEW: &str = "/previews/pr-1/web";
-    cluster.deploy(&private("/shop/db", &json!({})));
-    cluster.deploy(&private("/shop/web", &json!({ "DB": "${service.db}" })));
-    cluster.deploy(&private("/prod/db", &json!({})));
+    cluster.deploy(&private("/shop/db", &json!({}), parameters));
+    cluster.deploy(&private("/shop/web", &json!({ "DB": "${service.db}" }), parameters));
+    cluster.deploy(&private("/prod/db", &json!({}), parameters));
     for address in ["db:8080", "db.shop.ekiden.internal:8080", "$DB"] {
         assert_reaches(cluster, "/shop/web", address, "/shop/db");
     }
@@ -65,7 +67,7 @@ fn gateway_resolves_names_and_isolates_previews() {
     }
     let dev = Dev::start(&[]);
     let cluster = &dev.cluster();
-    check_names(cluster);
+    check_names(cluster, &json!([]));
 
     let container = |app: &str| docker::container_of(cluster.tasks(app)[0].instance());
     let inside = |app: &str, command: &str| {
@@ -87,6 +89,8 @@ fn gateway_resolves_names_and_isolates_previews() {
 fn docker_aliases_provide_the_same_names() {
     if have(&[Tool::Docker]) {
         let dev = Dev::start(&["--docker-aliases"]);
-        check_names(&dev.cluster());
+        // Docker passes unknown names on. This keeps those queries inside the container.
+        let parameters = [("dns", "127.0.0.1"), ("dns-option", "timeout:1"), ("dns-option", "attempts:1")];
+        check_names(&dev.cluster(), &json!(parameters.map(|(key, value)| json!({ "key": key, "value": value }))));
     }
 }

@@ -12,12 +12,16 @@ use model::protocol::Assignment;
 use model::{ClusterId, Network, PathId};
 use std::collections::{BTreeSet, HashMap};
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
 /// The prefix of the networks' names.
-pub(super) const NAME_PREFIX: &str = "ekiden-zone-";
+const NAME_PREFIX: &str = "ekiden-zone-";
+
+/// The file in the data directory that tells a restarted agent to look for its bridges.
+const MARKER: &str = "has-bridges";
 
 /// Label: the environment or isolated group.
 const LABEL_ZONE: &str = "ekiden.zone";
@@ -50,8 +54,16 @@ pub(super) struct Zones {
 }
 
 impl Zones {
+    pub(super) fn new(data_dir: &Path) -> Self {
+        let zones = Self::default();
+        if data_dir.join(MARKER).exists() {
+            zones.note_use();
+        }
+        zones
+    }
+
     /// Notes that the agent has a bridge.
-    pub(super) fn note_use(&self) {
+    fn note_use(&self) {
         self.due
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -160,6 +172,8 @@ impl Docker {
         }
         let taken =
             networks.into_iter().filter_map(|it| it.ipam?.config).flatten().filter_map(|it| it.subnet).collect();
+        // Without the file, an unused bridge merely stays until the agent creates another.
+        let _ = tokio::fs::write(self.inner.place.data_dir.join(MARKER), "").await;
         let mut problem = String::new();
         // The last attempt leaves the choice to Docker.
         for subnet in bridge.free_subnets(&taken).into_iter().take(ATTEMPTS).map(Some).chain([None]) {
