@@ -40,6 +40,15 @@ fn metrics_page_is_up_to_date() {
     }
 }
 
+#[test]
+fn metrics_page_lists_every_gateway_metric() {
+    let page = std::fs::read_to_string(format!("{ROOT}/docs/reference/metrics.md")).expect("the page exists");
+    let names = stdout_of("grep", &["-rhoE", r#""ekiden_gateway_[a-z_]+""#, &format!("{ROOT}/crates/gateway/src")]);
+    for name in names.lines().map(|it| it.trim_matches('"')) {
+        assert!(page.contains(&format!("| `{name}` |")), "docs/reference/metrics.md lacks {name}");
+    }
+}
+
 /// Scrapes a server with TLS, backups, an app and a peer, since each of those adds metrics.
 fn scrape_server() -> String {
     let scratch = Scratch::new();

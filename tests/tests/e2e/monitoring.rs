@@ -1,5 +1,6 @@
 //! Checks that the shipped Prometheus and Grafana files work unmodified and use only metrics that Ekiden exports.
 
+use crate::harness::ekiden::ekiden;
 use crate::harness::process::{Process, Scratch, free_ports, run};
 use crate::harness::world::World;
 use crate::harness::{Consul, Tool, eventually, have, http, seconds, web};
@@ -18,7 +19,7 @@ fn read(path: &str) -> String {
     fs::read_to_string(deploy(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
-const DASHBOARDS: [&str; 4] = ["overview", "app", "node", "control-plane"];
+const DASHBOARDS: [&str; 5] = ["overview", "app", "node", "control-plane", "gateway"];
 
 /// Returns a dashboard's queries by panel title, with the app and node variables substituted.
 fn queries(name: &str) -> BTreeMap<String, String> {
@@ -71,6 +72,19 @@ fn metric_names(text: &str) -> BTreeSet<String> {
     ours.map(whole).collect()
 }
 
+/// Starts an edge gateway. Returns it with its metrics address and its HTTP address.
+fn start_gateway(scratch: &Scratch, name: &str) -> (Process, String, SocketAddr) {
+    let [metrics, public] = free_ports().map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+    let config = format!(
+        "data_dir = '{}'\nedge = true\nhttp_listen = '{public}'\nhttps_listen = '127.0.0.1:0'\n\
+         peer_listen = '127.0.0.1:0'\nmetrics_listen = '{metrics}'\nnames.enabled = false\n",
+        scratch.path(name).display()
+    );
+    let config = scratch.write(&format!("{name}.toml"), config).display().to_string();
+    let log = scratch.path(&format!("{name}.log"));
+    (Process::start(name, &ekiden(), &["gateway", "--config", &config], &log), metrics.to_string(), public)
+}
+
 #[test]
 fn alert_rules_pass_promtool() {
     if !have(&[Tool::Promtool]) {
@@ -100,14 +114,18 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     let backup = format!("[backup]\ndirectory = \"{}\"\n", saved.path("").display());
     let mut world = World::<3>::set_up(IpAddr::from([127, 0, 0, 1]), &backup);
     let ports: [u16; 2] = free_ports();
+    let gateways = ["gateway-1", "gateway-2"].map(|name| start_gateway(&world.scratch, name));
     for (n, port) in ports.iter().enumerate() {
-        let settings = format!("listen = \"127.0.0.1:{port}\"\n[consul]\naddress = \"{}\"", consul.url());
+        let socket = world.scratch.path(&format!("gateway-{}/gateway.sock", n + 1)).display().to_string();
+        let settings =
+            format!("listen = '127.0.0.1:{port}'\ngateway_socket = '{socket}'\n[consul]\naddress = '{}'", consul.url());
         world.agent(&format!("agent-{}", n + 1), &format!("node-{}", n + 1), &settings);
     }
     world.wait_for_nodes(2);
     let cluster = world.servers[0].cluster;
     let mut app = web("/watch/web", 2);
     app["constraints"] = json!([["hostname", "UNIQUE"]]);
+    app["labels"] = json!({ "EKIDEN_INGRESS_0_HOST": "ekiden", "EKIDEN_INGRESS_0_TLS": "off" });
     cluster.deploy(&app);
 
     // Use the shipped file, changing only addresses and intervals.
@@ -119,6 +137,7 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
         [("10.0.0.1:8080", &members[0]), ("10.0.0.2:8080", &members[1]), ("10.0.0.3:8080", &members[2])]
             .into_iter()
             .chain([("10.0.0.11:9480", &agents[0]), ("10.0.0.12:9480", &agents[1])])
+            .chain([("10.0.0.11:4804", &gateways[0].1), ("10.0.0.12:4804", &gateways[1].1)])
     {
         assert!(config.contains(theirs), "{theirs}");
         config = config.replace(theirs, ours);
@@ -139,7 +158,7 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     eventually("Prometheus scrapes all targets", seconds(30), || {
         prometheus.check();
         let up = prometheus_query(address, "sum(up)")?;
-        if up.first().is_some_and(|it| it["value"][1] == "5") { Ok(()) } else { Err(format!("{up:?}")) }
+        if up.first().is_some_and(|it| it["value"][1] == "7") { Ok(()) } else { Err(format!("{up:?}")) }
     });
 
     // Generate activity: one failing app and one update.
@@ -152,6 +171,7 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     let all: BTreeMap<String, String> = DASHBOARDS.iter().flat_map(|it| queries(it)).collect();
     assert!(all.len() > 60, "{}", all.len());
     eventually("every query returns data", seconds(90), || {
+        http::get(gateways[0].2, "/").map_err(|it| it.to_string())?;
         let is_number = |it: &Value| it["value"][1].as_str().is_some_and(|it| it != "NaN");
         let without = all.iter().filter_map(|(name, query)| match prometheus_query(address, query) {
             Ok(found) if found.iter().any(is_number) => None,
@@ -176,9 +196,12 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     let texts: String = files.chain([read("prometheus/alerts.yml"), read("prometheus/alerts.test.yml")]).collect();
     // No server exports this one here, because loopback APIs do not use TLS.
     let mut printed = BTreeSet::from(["ekiden_http_certificate_until_seconds".to_owned()]);
+    // Nor these, because no route has a certificate.
+    printed
+        .extend(["until_seconds", "lifetime_seconds", "failures"].map(|it| format!("ekiden_route_certificate_{it}")));
     // Retry, because a new instance has no measurements yet.
     eventually("every referenced metric is exported", seconds(30), || {
-        for address in members.iter().chain(&agents) {
+        for address in members.iter().chain(&agents).chain(gateways.iter().map(|it| &it.1)) {
             let request = http::request("GET", "/metrics", &[("accept", "text/plain")], b"");
             let text = http::exchange(address.parse().expect("an address"), &request).expect("read metrics").text();
             let types = text.lines().filter_map(|it| it.strip_prefix("# TYPE ")?.split(' ').next());
