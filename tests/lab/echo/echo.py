@@ -11,6 +11,7 @@ import os
 import signal
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 
 PORT = 8080
 
@@ -30,15 +31,34 @@ def serve_http() -> None:
 
 
 async def serve_websocket() -> None:
-    """Return every message."""
-    from websockets.asyncio.server import ServerConnection, serve
+    """Return every message. wsproto parses one frame at a time, so results do not depend on how packets arrive."""
+    from wsproto import ConnectionType, WSConnection, events
+    from wsproto.extensions import PerMessageDeflate
 
-    async def echo(connection: ServerConnection) -> None:
-        async for message in connection:
-            await connection.send(message)
+    async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        connection = WSConnection(ConnectionType.SERVER)
+        while data := await reader.read(1 << 16):
+            connection.receive_data(data)
+            for event in connection.events():
+                if isinstance(event, events.Request):
+                    writer.write(connection.send(events.AcceptConnection(extensions=[PerMessageDeflate()])))
+                elif isinstance(event, events.Message):
+                    writer.write(connection.send(event))
+                elif isinstance(event, events.Ping):
+                    writer.write(connection.send(event.response()))
+                elif isinstance(event, events.CloseConnection):
+                    writer.write(connection.send(event.response()))
+                    # Closing with unread data would reset the connection and could discard the last frames.
+                    writer.write_eof()
+                    await reader.read()
+                    return
 
-    async with serve(echo, "0.0.0.0", PORT, max_size=None, ping_interval=None) as server:
-        await server.serve_forever()
+    async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            await echo(reader, writer)
+
+    server = await asyncio.start_server(handle, "0.0.0.0", PORT)
+    await server.serve_forever()
 
 
 def serve_grpc() -> None:

@@ -183,7 +183,8 @@ fn configure(lab: &Lab, n: u64, program: &str, ca: &Path) {
     let server = format!(
         "data_dir = \"{disk}/member\"\nlisten = \"{ip}:8080\"\nrpc_listen = \"{ip}:4800\"\ninsecure = true\n\
          [tls]\ndisabled = true\n[settings]\nmin_healthy_time = \"0s\"\npreview_domain = \"lab.test\"\n\
-         [acme]\ndirectory = \"https://{CLIENT}:14000/dir\"\nemail = \"ops@lab.test\"\nca_file = \"{}\"\n",
+         [acme]\naccept_terms = true\n\
+         directory = \"https://{CLIENT}:14000/dir\"\nemail = \"ops@lab.test\"\nca_file = \"{}\"\n",
         ca.display()
     );
     let agent = format!(

@@ -69,10 +69,7 @@ fn websocket_and_grpc_work_across_nodes() {
     let task = hosts.api().settled("/lab/socket", 1).remove(0);
     let edge = host_of(&task) % N + 1;
 
-    let mut client = hosts.client(edge, "python3");
-    client.env("PYTHONPATH", Tool::Echo.path()).env("SSL_CERT_FILE", "ca.pem");
-    let mut socket =
-        Conversation::start(client.args([&repository("tests/lab/echo/echo.py"), "client", "wss://socket.lab.test"]));
+    let mut socket = Conversation::start(&mut python_client(&hosts, edge, "wss://socket.lab.test"));
     socket.exchange("opened", "opened");
     for version in 1..=2 {
         hosts.deploy(&echo(&image, "grpc", "grpc", version));
@@ -87,9 +84,9 @@ fn websocket_and_grpc_work_across_nodes() {
     // Autobahn's Python 2 has no TLS.
     hosts.deploy(&echo(&image, "socket", "websocket", 1).replace("{ secret: lab/certificate }", "off"));
     eventually("the route no longer redirects", seconds(30), || {
-        let output = hosts.curl(edge).args(["--write-out", "%{http_code}", "http://socket.lab.test"]).output();
-        let output = String::from_utf8_lossy(&output.expect("start curl").stdout).into_owned();
-        if output.ends_with("426") { Ok(()) } else { Err(output) }
+        let mut client = python_client(&hosts, edge, "ws://socket.lab.test");
+        let output = client.output().expect("start Python");
+        if output.status.success() { Ok(()) } else { Err(format!("{output:?}")) }
     });
     let direct = autobahn(&hosts, edge, "direct", &format!("ws://{}", task.address()));
     let proxied = autobahn(&hosts, edge, "gateway", "ws://socket.lab.test");
@@ -102,6 +99,13 @@ fn websocket_and_grpc_work_across_nodes() {
     let differences: Vec<_> =
         direct.iter().map(|(case, it)| (case, it, proxied.get(case))).filter(|it| Some(it.1) != it.2).collect();
     assert!(differences.is_empty(), "case, direct and through the gateway: {differences:?}");
+}
+
+fn python_client(hosts: &Hosts, edge: u64, url: &str) -> Command {
+    let mut client = hosts.client(edge, "python3");
+    client.env("PYTHONPATH", Tool::Echo.path()).env("SSL_CERT_FILE", "ca.pem");
+    client.args([&repository("tests/lab/echo/echo.py"), "client", url]);
+    client
 }
 
 /// Each response arrives before the next message is sent, so neither direction is buffered.
