@@ -30,7 +30,7 @@ impl List {
         if session.is_human_readable() {
             let now_ms = session.now_ms();
             for line in list.certificates.iter().filter_map(|it| problem(it, now_ms)) {
-                session.note_toned("!", Tone::Busy, &line);
+                session.note_toned("! ", Tone::Busy, &line);
             }
         }
         Ok(())
