@@ -189,7 +189,7 @@ fn configure(lab: &Lab, n: u64, program: &str, ca: &Path) {
     );
     let agent = format!(
         "data_dir = \"{disk}/agent\"\nname = \"machine-{n}\"\naddress = \"{ip}\"\nservers = [{servers}]\n\
-         [docker]\nhost = \"unix://{own}/docker.sock\"\ndisk_max_percent = 100\n"
+         [docker]\nhost = \"unix://{own}/docker.sock\"\ndisk_max_percent = 100\n[resources]\ndisk = 10240\n"
     );
     let boot = format!(
         "#!/bin/bash\nrun() {{ echo $BASHPID >{own}/$1.pid; exec {program} $1 --config {own}/$1.toml; }}\n\
