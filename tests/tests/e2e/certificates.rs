@@ -97,10 +97,11 @@ fn http_and_dns_hook_orders_survive_a_leader_change_and_a_failure_keeps_the_cert
     });
 
     // Both orders stall before their validation: one in the hook, and one on the paused edge that the CA will ask.
-    let leader = world.leader();
-    let (cluster, hold) = (world.servers[(leader + 1) % 3].cluster, ca.scratch.write("hold", ""));
-    add_routes(cluster, "/all", &["*.apps.ekiden.test"]);
+    let hold = ca.scratch.write("hold", "");
+    add_routes(world.servers[0].cluster, "/all", &["*.apps.ekiden.test"]);
     eventually("the hook runs", seconds(60), || if hold.exists() { Err("it has not started") } else { Ok(()) });
+    let leader = world.leader();
+    let cluster = world.servers[(leader + 1) % 3].cluster;
     gateways[1].signal("STOP");
     add_routes(cluster, "/web", &["two.ekiden.test"]);
     listed(cluster, "two.ekiden.test", |it| it["renewing"] == true);
@@ -226,5 +227,6 @@ fn dev_signs_localhost_and_serves_a_secret_until_its_next_good_value() {
     assert!(text(&failing["message"]).contains("is for other.ekiden.test, not for own.ekiden.test"), "{failing}");
     assert_eq!(presented(&edge, "own.ekiden.test", &first), Ok(serial));
     let second = set("second", "own.ekiden.test");
-    wait_until_served(&edge, "own.ekiden.test", &second, &issued(cluster, "own.ekiden.test"));
+    eventually("the new value is served", seconds(60), || presented(&edge, "own.ekiden.test", &second));
+    issued(cluster, "own.ekiden.test");
 }

@@ -2,6 +2,7 @@
 
 use super::connection::{Connection, parse_name};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use hickory_net::NetError;
 use hickory_net::client::ClientHandle;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::rdata::TXT;
@@ -54,7 +55,12 @@ impl Rfc2136 {
             let record = Record::from_rdata(name, TTL_SECONDS, RData::TXT(text));
             let client = &mut connection.client;
             let response = if add { client.append(record, zone, false) } else { client.delete_by_rdata(record, zone) };
-            match response.await.map_err(|it| format!("{it}; {KEY_HINT}"))?.response_code {
+            let describe = |error| match error {
+                // A server that rejects the signature responds without one.
+                NetError::Proto(_) => format!("it did not accept the signature; {KEY_HINT}"),
+                other => other.to_string(),
+            };
+            match response.await.map_err(describe)?.response_code {
                 ResponseCode::NoError => Ok(()),
                 code => Err(format!("it responded with \"{code}\"; {KEY_HINT}")),
             }
