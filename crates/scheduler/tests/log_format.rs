@@ -393,7 +393,40 @@ fn commands() -> Vec<(&'static str, Command)> {
         ("execute_expire_volume", Command::Execute { steps: vec![Step::ExpireVolume { volume: instance(1) }] }),
         ("execute_end_environment", Command::Execute { steps: vec![Step::EndEnvironment { path: path() }] }),
     ];
-    all.into_iter().map(|it| (name(&it), it)).chain(later).chain(volume_changes()).collect()
+    all.into_iter()
+        .map(|it| (name(&it), it))
+        .chain(later)
+        .chain(volume_changes())
+        .chain(certificate_changes())
+        .collect()
+}
+
+/// Each change to certificates.
+fn certificate_changes() -> [(&'static str, Command); 8] {
+    use cluster::gateway::{
+        AcmeAccount, CertificateChange as Change, CertificateFacts, CertificateFailure, CertificateSource,
+        IssuedCertificate, Issuers, PendingOrder,
+    };
+    let change = |change| Command::ChangeCertificates { change: Box::new(change) };
+    let (text, key, at) = (|| "a".to_owned(), || cluster::Ciphertext::new(vec![1]), Timestamp(5));
+    let facts = CertificateFacts { issuer: text(), serial: text(), not_before: at, not_after: at };
+    let source = CertificateSource::Secret(path(), at);
+    let certificate = IssuedCertificate { source, chain: text(), key: key(), facts, renew_at: at };
+    let source = CertificateSource::Acme(text());
+    let failure = CertificateFailure { source, reason: text(), attempts: 2, at, retry_at: at };
+    let account = AcmeAccount { email: text(), credentials: key() };
+    let order = PendingOrder { directory: text(), url: text(), key: key() };
+    let issuers = Issuers { acme: Some(text()), dns: true, local: Some(text()) };
+    [
+        ("renew_certificate", Command::RenewCertificate { name: text() }),
+        ("change_certificates", change(Change::Issued { name: text(), certificate })),
+        ("change_certificates_issuers", change(Change::Issuers(issuers))),
+        ("change_certificates_account", change(Change::Account { directory: text(), account })),
+        ("change_certificates_ordered", change(Change::Ordered { name: text(), order })),
+        ("change_certificates_failed", change(Change::Failed { name: text(), failure, keep_order: true })),
+        ("change_certificates_rescheduled", change(Change::Rescheduled { name: text(), serial: text(), renew_at: at })),
+        ("change_certificates_deleted", change(Change::Deleted { names: vec![text()] })),
+    ]
 }
 
 /// Each change to volumes, and the setting for their retention.
