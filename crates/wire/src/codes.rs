@@ -171,6 +171,8 @@ codes! {
     NotImportable = "E0223",
     /// Another app uses the route.
     RouteTaken = "E0230",
+    /// The gateway is still running.
+    GatewayRunning = "E0231",
     /// Deployments in progress have locked the app.
     Locked = "E0301",
     /// Another user holds a lock.

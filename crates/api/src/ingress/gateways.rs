@@ -46,8 +46,7 @@ pub(super) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
         return Err(Error::NotFound(Missing::Other, format!("node '{node}' has no gateway")));
     }
     if api.control.gateway_activity().connected.contains_key(&agent) {
-        let why = format!("the gateway on node '{node}' is running and would register again: stop it first");
-        return Err(Error::Conflict(why));
+        return Err(Error::GatewayRunning(node));
     }
     api.submit(request, Command::RemoveGateway { node }).await?;
     Ok(StatusCode::NO_CONTENT.into_response())

@@ -2,6 +2,7 @@
 //!
 //! Hosts and paths were validated at deploy time and contain no quote or backtick, so they cannot alter a rule.
 
+use cluster::state::routes::RouteSource;
 use cluster::{App, State, routing_table};
 use model::catalog::fnv1a;
 use model::gateway::{ANY_HOST, AppProtocol, HttpRoute, Route, TcpRoute, Tls};
@@ -15,7 +16,7 @@ pub(super) fn configuration<'a>(state: &State, apps: impl Iterator<Item = &'a Ap
     let redirect = json!({ "redirectScheme": { "scheme": "https", "permanent": true } });
     let mut config = json!({ "http": { "middlewares": { REDIRECT: redirect } } });
     for app in apps {
-        for route in state.routes_of(app) {
+        for (source, route) in state.served_routes(&app.id) {
             let name = route.name();
             let name = format!("{}-{:08x}", name.replace(|it: char| !it.is_ascii_alphanumeric(), "-"), fnv1a(&name));
             match route {
@@ -23,11 +24,13 @@ pub(super) fn configuration<'a>(state: &State, apps: impl Iterator<Item = &'a Ap
                     let protocol = app.current.spec.run.ports.get(route.port).map(AppProtocol::of);
                     let scheme = if protocol == Some(AppProtocol::H2c) { "h2c" } else { "http" };
                     let urls = addresses(state, app, route.port).map(|it| json!({ "url": format!("{scheme}://{it}") }));
-                    add_http(&mut config["http"], &name, &route, urls.collect(), resolver);
+                    add_http(&mut config["http"], &name, route, urls.collect(), resolver);
                 }
+                // Traefik would log an error for every service port without an entry point.
+                Route::Tcp(_) if source == RouteSource::MarathonLb => {}
                 Route::Tcp(route) => {
                     let servers = addresses(state, app, route.port).map(|it| json!({ "address": it }));
-                    add_tcp(&mut config, &name, &route, servers.collect());
+                    add_tcp(&mut config, &name, route, servers.collect());
                 }
             }
         }

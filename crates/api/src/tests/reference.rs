@@ -11,9 +11,10 @@ const BEGIN: &str = "<!-- BEGIN GENERATED: UPDATE_EXPECT=1 cargo test -p api --l
 const END: &str = "<!-- END GENERATED -->\n";
 
 /// The page's sections, each with the OpenAPI tags that it covers.
-const SECTIONS: [(&str, &[&str]); 12] = [
+const SECTIONS: [(&str, &[&str]); 13] = [
     ("Apps and instances", &["apps", "instances"]),
     ("Deployments", &["deploy", "plan", "deployments"]),
+    ("Routes, gateways and certificates", &["routes", "gateways", "certificates"]),
     ("Locks", &["locks"]),
     ("Environments, releases and performance reports", &["environments", "releases", "flow", "perf"]),
     ("Secrets and run policies", &["secrets", "policies"]),

@@ -115,6 +115,9 @@ pub enum Error {
     /// The node is responsive, or will be marked lost without an override.
     #[error("{0}")]
     NotHeld(String),
+    /// The gateway of this node is connected.
+    #[error("the gateway on node '{0}' is running and would register again")]
+    GatewayRunning(cluster::NodeId),
     /// The deployment has already finished.
     #[error("deployment {deployment} has already finished: {how}")]
     Ended {
@@ -216,9 +219,12 @@ impl Error {
             Self::Argument(_) | Self::NotImportable(_) => plain(StatusCode::UNPROCESSABLE_ENTITY),
             Self::Bad(_) | Self::TlsRequired { .. } => plain(StatusCode::BAD_REQUEST),
             Self::NotFound(..) => plain(StatusCode::NOT_FOUND),
-            Self::Conflict(_) | Self::Ended { .. } | Self::NotHeld(_) | Self::NotRun(_) | Self::NoData(_) => {
-                plain(StatusCode::CONFLICT)
-            }
+            Self::Conflict(_)
+            | Self::Ended { .. }
+            | Self::NotHeld(_)
+            | Self::GatewayRunning(_)
+            | Self::NotRun(_)
+            | Self::NoData(_) => plain(StatusCode::CONFLICT),
             Self::Stale { .. } | Self::StalePlan => plain(StatusCode::PRECONDITION_FAILED),
             Self::Method { .. } => plain(StatusCode::METHOD_NOT_ALLOWED),
             Self::NotAcceptable => plain(StatusCode::NOT_ACCEPTABLE),

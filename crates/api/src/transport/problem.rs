@@ -123,6 +123,7 @@ fn code(error: &Error) -> Code {
         Error::Conflict(_) => Code::Exists,
         Error::Stale { .. } => Code::Changed,
         Error::StalePlan => Code::StalePlan,
+        Error::GatewayRunning(_) => Code::GatewayRunning,
         Error::NotHeld(_) => Code::NotHeld,
         Error::Ended { .. } => Code::Ended,
         Error::Locked { .. } => Code::Locked,
