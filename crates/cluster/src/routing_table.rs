@@ -37,7 +37,12 @@ pub fn service(state: &State, app: &App) -> Service {
     let spec = &app.current.spec;
     let ports = spec.run.ports.iter().zip(service_port_numbers(&spec.run));
     let ports = ports.map(|(port, number)| ServicePort { number, protocol: AppProtocol::of(port) });
-    let scope = state.scope(&app.id);
+    let mut scope = state.scope(&app.id);
+    // When a preview is removed, its database may go first. An app that is still stopping must not find the base's.
+    if let Some(environment) = scope.environment.as_ref().filter(|_| app.removing) {
+        scope.search.retain(|it| environment.covers(it.as_str()));
+        scope.bases.clear();
+    }
     Service {
         ports: ports.collect(),
         routes: state.routes_of(app),

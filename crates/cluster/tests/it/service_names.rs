@@ -200,6 +200,19 @@ fn release_command_is_blocked_while_the_database_of_the_preview_is_removed() {
     }
 }
 
+#[test]
+fn a_preview_that_is_being_removed_never_reaches_the_base() {
+    let mut cluster = shop("db");
+    preview(&mut cluster, &["web", "search", "db"], ReleaseMode::Skip).unwrap();
+    cluster.submit(Command::EndEnvironment { path: path("/pr") }).unwrap();
+    let (mut table, web) = (routing_table::derive(&cluster.state), id("/pr/web"));
+    assert_eq!(table.resolve(Some(&web), "db"), Some(id("/pr/db")));
+    table.services.remove(&id("/pr/db"));
+    for name in ["db", "db.shop.ekiden.internal"] {
+        assert_eq!(table.resolve(Some(&web), name), None, "{name}");
+    }
+}
+
 const GROUPS: [&str; 2] = ["/prod", "/staging"];
 const ENVIRONMENTS: [&str; 4] = ["/previews/a", "/previews/b", "/staging/c", "/prod/d"];
 const APPS: [&str; 4] = ["db", "web", "pay/db", "pay/web"];
