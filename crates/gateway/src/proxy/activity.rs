@@ -5,18 +5,19 @@ use super::socket::Io;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A connection's activity. Only its worker uses it; it has atomics because hyper's upgrades require `Send`.
 #[derive(Debug)]
 pub(crate) struct Activity {
-    is_http2: bool,
+    pub(crate) is_http2: bool,
     requests: AtomicU64,
     progress_ms: AtomicU64,
     /// When the first byte of an unfinished HTTP/1 request head arrived, or 0.
     head_started_ms: AtomicU64,
+    has_timed_out: AtomicBool,
 }
 
 /// How long a connection may stay in each state, in milliseconds.
@@ -47,6 +48,7 @@ impl Activity {
         Self {
             is_http2,
             requests: 0.into(),
+            has_timed_out: false.into(),
             progress_ms: now.into(),
             head_started_ms: if is_http2 { 0 } else { now }.into(),
         }
@@ -55,6 +57,7 @@ impl Activity {
     pub(crate) fn begin_request(&self) {
         self.requests.store(self.requests.load(Relaxed) + 1, Relaxed);
         self.head_started_ms.store(0, Relaxed);
+        self.has_timed_out.store(false, Relaxed);
         self.record_frame();
     }
 
@@ -72,6 +75,15 @@ impl Activity {
 
     pub(crate) fn touch(&self) {
         self.progress_ms.store(now_ms(), Relaxed);
+    }
+
+    /// Tells the current HTTP/1 request that it has timed out. Returns whether it had not been told yet.
+    pub(crate) fn time_out_request(&self) -> bool {
+        !self.is_http2 && !self.has_timed_out.swap(true, Relaxed)
+    }
+
+    pub(crate) fn has_timed_out(&self) -> bool {
+        self.has_timed_out.load(Relaxed)
     }
 
     /// Returns the current phase and when it times out.

@@ -38,7 +38,7 @@ impl Certificates {
     pub(crate) fn new() -> Result<Arc<Self>, BoxError> {
         let mut params = rcgen::CertificateParams::new(["gateway.invalid".to_owned()])?;
         params.distinguished_name.push(rcgen::DnType::CommonName, "Ekiden gateway: no certificate for this host");
-        let key = rcgen::KeyPair::generate()?;
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let fallback = parse(&TlsCertificate { chain: params.self_signed(&key)?.pem(), key: key.serialize_pem() })?;
         Ok(Arc::new(Self { hosts: ArcSwap::default(), challenges: ArcSwap::default(), fallback }))
     }

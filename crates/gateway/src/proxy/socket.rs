@@ -22,13 +22,16 @@ pub(crate) fn configure(socket: &impl AsFd) -> io::Result<()> {
     socket.set_tcp_keepalive(&keepalive)
 }
 
-/// A stream whose first bytes can be inspected before they are read.
-pub(crate) struct Peekable<T> {
+/// Up to this size, copying a message's parts together costs less than a vectored system call.
+const GATHER_MAX: usize = 2048;
+
+/// A stream whose first bytes can be inspected before they are read. It also joins small vectored writes.
+pub(crate) struct Socket<T> {
     peeked: Vec<u8>,
     io: T,
 }
 
-impl<T: Io> Peekable<T> {
+impl<T: Io> Socket<T> {
     pub(crate) const fn new(io: T) -> Self {
         Self { peeked: Vec::new(), io }
     }
@@ -52,7 +55,7 @@ impl<T: Io> Peekable<T> {
     }
 }
 
-impl<T: Io> AsyncRead for Peekable<T> {
+impl<T: Io> AsyncRead for Socket<T> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         if self.peeked.is_empty() {
             return Pin::new(&mut self.io).poll_read(cx, into);
@@ -64,7 +67,7 @@ impl<T: Io> AsyncRead for Peekable<T> {
     }
 }
 
-impl<T: Io> AsyncWrite for Peekable<T> {
+impl<T: Io> AsyncWrite for Socket<T> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.io).poll_write(cx, bytes)
     }
@@ -74,7 +77,19 @@ impl<T: Io> AsyncWrite for Peekable<T> {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write_vectored(cx, slices)
+        let io = Pin::new(&mut self.io);
+        if let [only] = slices {
+            return io.poll_write(cx, only);
+        }
+        if slices.iter().map(|it| it.len()).sum::<usize>() > GATHER_MAX {
+            return io.poll_write_vectored(cx, slices);
+        }
+        let (mut joined, mut length) = ([0; GATHER_MAX], 0);
+        for slice in slices {
+            joined[length..length + slice.len()].copy_from_slice(slice);
+            length += slice.len();
+        }
+        io.poll_write(cx, &joined[..length])
     }
 
     fn is_write_vectored(&self) -> bool {

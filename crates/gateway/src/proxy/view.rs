@@ -161,9 +161,12 @@ impl ViewBuilder {
 
     /// The agent knows best which of its own instances serve, so the table counts only for other nodes.
     fn backends(&self, id: &AppId, service: &Service, old: &[Backend]) -> Vec<Backend> {
+        let oldest_listed = service.endpoints.iter().map(|it| it.version).min();
         let local = self.local.get(id).into_iter().flatten().filter(|it| it.state != InstanceState::Unavailable);
         let local = local.filter_map(|it| {
-            let is_draining = it.state == InstanceState::Draining;
+            // While the agent is down, its list keeps instances that the cluster has replaced with a newer version.
+            let is_outdated = oldest_listed.is_some_and(|oldest| it.version < oldest);
+            let is_draining = is_outdated || it.state == InstanceState::Draining;
             let place = Place::Local { ip: it.ip, ports: it.ports.clone(), is_draining };
             Some(Backend::new(it.instance, it.version, place, Arc::clone(&self.loads.get(&it.instance)?.0)))
         });

@@ -29,6 +29,8 @@ const CLOSING_MS: u64 = 10_000;
 const LINGER: Duration = Duration::from_secs(2);
 /// The size up to which an HTTP/1 connection's buffers grow.
 const BUFFER_MAX: usize = 128 * 1024;
+/// More than the 100 headers that hyper allows a client, since the first gateway adds some.
+const PEER_HEADERS_MAX: usize = 128;
 /// Streams on a client's HTTP/2 connection.
 const STREAMS_MAX: u32 = 250;
 const STREAM_WINDOW: u32 = 1024 * 1024;
@@ -47,7 +49,7 @@ async fn serve_http1(client: &Rc<Client>, io: TokioIo<Tracked>) {
     let mut builder = http1::Builder::new();
     builder.max_header_size(header_bytes).max_buf_size(header_bytes.max(BUFFER_MAX)).header_read_timeout(None);
     if matches!(client.origin, Origin::Peer { .. }) {
-        builder.max_headers(pool::HEADERS_MAX);
+        builder.max_headers(PEER_HEADERS_MAX);
     }
     let service = service_fn(|request| handle(Rc::clone(client), request));
     let mut connection = builder.serve_connection(io, service).with_upgrades();
@@ -107,7 +109,7 @@ async fn supervise<C: Future>(
     let mut timer = pin!(tokio::time::sleep_until(instant(armed_ms)));
     let mut is_closing = false;
     poll_fn(|cx| {
-        loop {
+        'poll: loop {
             if let Poll::Ready(output) = connection.as_mut().poll(cx) {
                 return Poll::Ready(Some(output));
             }
@@ -123,6 +125,8 @@ async fn supervise<C: Future>(
                     timer.as_mut().reset(instant(armed_ms));
                 } else if phase == Phase::BetweenRequests && !is_closing {
                     should_close = true;
+                } else if phase == Phase::InRequest && client.activity.time_out_request() {
+                    continue 'poll;
                 } else {
                     if phase == Phase::Head {
                         shared.metrics.reject(Rejection::HeaderTimeout);
@@ -149,8 +153,8 @@ fn timeouts(client: &Client) -> Timeouts {
     match client.origin {
         Origin::Public { .. } => Timeouts {
             head,
-            // Later than the request's own timeout, which can still respond with 504.
-            in_request: limits.idle_timeout.as_millis() as u64 + 1_000,
+            // Later than an HTTP/2 request's own timeout, which can still respond with 504.
+            in_request: limits.idle_timeout.as_millis() as u64 + if client.activity.is_http2 { 1_000 } else { 0 },
             between_requests: limits.keepalive_timeout.as_millis() as u64,
         },
         Origin::Service { .. } | Origin::Peer { .. } => {

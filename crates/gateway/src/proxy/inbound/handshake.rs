@@ -13,7 +13,7 @@ use crate::proxy::metrics::Rejection;
 use crate::proxy::outbound::exchange;
 use crate::proxy::relay::relay;
 use crate::proxy::shared::{Permit, Shared};
-use crate::proxy::socket::{self, Io, Peekable};
+use crate::proxy::socket::{self, Io, Socket};
 use crate::proxy::view::Target;
 use crate::proxy::worker::Worker;
 use model::AppId;
@@ -78,7 +78,7 @@ async fn prepare(shared: &Shared, stream: std::net::TcpStream, arrival: Arrival)
 
 async fn public(shared: &Shared, stream: TcpStream, kind: Listener, mut ip: IpAddr) -> io::Result<Ready> {
     let trusted = &shared.config.trusted_proxies;
-    let mut stream = Peekable::new(stream);
+    let mut stream = Socket::new(stream);
     if shared.config.proxy_protocol && is_trusted(ip, trusted) {
         ip = read_proxy_header(&mut stream).await?.unwrap_or(ip);
     }
@@ -110,7 +110,7 @@ async fn peer(shared: &Shared, stream: TcpStream) -> io::Result<Ready> {
     let identity = shared.identity.load_full().ok_or_else(|| io::Error::other("this node has no credentials yet"))?;
     identity::set_low_latency(&stream)?;
     let (stream, agent) = identity.accept_agent(stream, |it| shared.view.load().agents.contains(&it)).await?;
-    detect_version(Peekable::new(stream), Origin::Peer { agent }).await
+    detect_version(Socket::new(stream), Origin::Peer { agent }).await
 }
 
 async fn service(
@@ -139,13 +139,13 @@ async fn service(
     };
     tokio::select! {
         biased;
-        ready = detect_version(Peekable::new(stream), Origin::Service { caller, target: app, port }) => ready,
+        ready = detect_version(Socket::new(stream), Origin::Service { caller, target: app, port }) => ready,
         () = stopped => Ok(Ready::Finished),
     }
 }
 
 /// Tells HTTP/2 with prior knowledge from HTTP/1 by the method of its preface, which is reserved for that purpose.
-async fn detect_version(mut stream: Peekable<impl Io + 'static>, origin: Origin) -> io::Result<Ready> {
+async fn detect_version(mut stream: Socket<impl Io + 'static>, origin: Origin) -> io::Result<Ready> {
     const PREFACE: &[u8] = b"PRI ";
     while stream.peeked().len() < PREFACE.len() && PREFACE.starts_with(stream.peeked()) {
         stream.peek_more().await?;
@@ -155,7 +155,7 @@ async fn detect_version(mut stream: Peekable<impl Io + 'static>, origin: Origin)
 }
 
 /// Reads a PROXY protocol header. Returns the client's address, unless the proxy connected on its own behalf.
-async fn read_proxy_header(stream: &mut Peekable<impl Io>) -> io::Result<Option<IpAddr>> {
+async fn read_proxy_header(stream: &mut Socket<impl Io>) -> io::Result<Option<IpAddr>> {
     loop {
         stream.peek_more().await?;
         if let Some((length, source)) = parse_proxy_header(stream.peeked())? {

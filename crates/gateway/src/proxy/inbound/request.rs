@@ -19,9 +19,11 @@ use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 pub(super) fn handle(
@@ -38,17 +40,26 @@ pub(super) fn handle(
         let mut response = match planned {
             Err(it) => answer(it, is_head, active),
             Ok(plan) if plan.call.is_tcp => Box::pin(open_tunnel(plan, active)).await,
-            Ok(plan) => {
-                let outgoing = Outgoing { head: &head, upload: &upload, is_upgrade: plan.upgrade.is_some() };
-                let idle_timeout = is_public.then_some(client.worker.shared.config.limits.idle_timeout);
-                let reply = tokio::select! {
-                    biased;
-                    reply = exchange::send(&client.worker, &plan.target.app, &plan.call, &outgoing) => reply,
-                    () = stalled(&upload, idle_timeout) => Err(Failure::Timeout),
-                };
+            Ok(mut plan) => {
+                let upgrade = plan.upgrade.take();
+                let outgoing = Outgoing { head: &head, upload: &upload, is_upgrade: upgrade.is_some() };
+                let mut send = pin!(exchange::send(&client.worker, &plan.target.app, &plan.call, &outgoing));
+                // An HTTP/1 request needs no timer, since its connection has one and polls it when that expires.
+                let idle_timeout = client.worker.shared.config.limits.idle_timeout;
+                let mut stalled =
+                    (is_public && client.activity.is_http2).then(|| Box::pin(stalled(&upload, idle_timeout)));
+                let reply = poll_fn(|cx| {
+                    let reply = send.as_mut().poll(cx);
+                    let mut is_stalled = || stalled.as_mut().is_some_and(|it| it.as_mut().poll(cx).is_ready());
+                    if reply.is_pending() && (client.activity.has_timed_out() || is_stalled()) {
+                        return Poll::Ready(Err(Failure::Timeout));
+                    }
+                    reply
+                })
+                .await;
                 match reply {
                     Ok(reply) if reply.response.status().is_informational() => {
-                        Box::pin(switch_protocols(plan, reply, active)).await
+                        Box::pin(switch_protocols(&plan, upgrade, reply, active)).await
                     }
                     Ok(reply) => forward(&plan, reply, active),
                     Err(failure) => answer(Answer::Fail(failure), is_head, active),
@@ -67,8 +78,8 @@ pub(super) fn handle(
 }
 
 /// Returns when the request has made no progress for `timeout`.
-async fn stalled(upload: &Upload, timeout: Option<Duration>) {
-    let Some(timeout_ms) = timeout.map(|it| it.as_millis() as u64) else { return std::future::pending().await };
+async fn stalled(upload: &Upload, timeout: Duration) {
+    let timeout_ms = timeout.as_millis() as u64;
     let mut progress_ms = now_ms();
     loop {
         tokio::time::sleep_until(instant(progress_ms + timeout_ms)).await;
@@ -104,10 +115,15 @@ fn rewrite(headers: &mut HeaderMap, plan: &Plan, served: Served) {
     }
 }
 
-async fn switch_protocols(mut plan: Plan, reply: Reply, mut active: Active) -> Response<ResponseBody> {
+async fn switch_protocols(
+    plan: &Plan,
+    upgrade: Option<OnUpgrade>,
+    reply: Reply,
+    mut active: Active,
+) -> Response<ResponseBody> {
     let Reply { mut response, link, lease, served } = reply;
     let protocol = response.headers().get(UPGRADE).cloned();
-    let Some((upgrade, protocol)) = plan.upgrade.take().zip(protocol) else {
+    let Some((upgrade, protocol)) = upgrade.zip(protocol) else {
         return answer(Answer::Fail(Failure::Broken), false, active);
     };
     let app = match exchange::upgraded(&mut response, link).await {
@@ -118,7 +134,7 @@ async fn switch_protocols(mut plan: Plan, reply: Reply, mut active: Active) -> R
     let is_websocket = protocol.as_bytes().eq_ignore_ascii_case(b"websocket");
     let lease = if is_websocket { lease } else { lease.into_stream() };
     tokio::task::spawn_local(tunnel(upgrade, app, lease, is_websocket, active));
-    rewrite(response.headers_mut(), &plan, served);
+    rewrite(response.headers_mut(), plan, served);
     headers::set_upgrade(response.headers_mut(), protocol);
     response.map(|_| ResponseBody::text("", None))
 }

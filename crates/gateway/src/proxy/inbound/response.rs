@@ -12,7 +12,7 @@ use std::io;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, ready};
 
 /// A request in progress on a client's connection.
 pub(super) struct Active {
@@ -84,15 +84,10 @@ impl Download {
     }
 
     fn poll_app(&mut self, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
-        let Some(Link::Http1(connection, _)) = &mut self.link else { return Pin::new(&mut self.body).poll_frame(cx) };
-        // Only `drive` fills the body, so the body needs no waker.
-        let mut poll = || Pin::new(&mut self.body).poll_frame(&mut Context::from_waker(Waker::noop()));
-        let frame = poll();
-        if frame.is_ready() {
-            return frame;
+        match &mut self.link {
+            Some(Link::Http1(connection, _)) => connection.poll_body(&mut self.body, cx),
+            _ => Pin::new(&mut self.body).poll_frame(cx),
         }
-        connection.drive(cx);
-        poll()
     }
 }
 

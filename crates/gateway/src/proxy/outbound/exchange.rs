@@ -107,9 +107,8 @@ pub(crate) async fn open(
                 return Ok((io, lease.into_stream(), served));
             }
             // None of the client's bytes were sent yet.
-            Err(failure) => {
-                search.record(choice, if failure.is_unsent() { failure } else { Failure::Unreachable }, false)?
-            }
+            Err(failure) if failure.is_unsent() => search.record(choice, failure, false)?,
+            Err(_) => search.record(choice, Failure::Unreachable, false)?,
         }
     }
 }

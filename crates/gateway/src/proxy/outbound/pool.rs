@@ -5,11 +5,13 @@ use crate::proxy::balance::Address;
 use crate::proxy::call::{Failure, Port};
 use crate::proxy::node::UNRESPONSIVE;
 use crate::proxy::signal::now_ms;
-use crate::proxy::socket::{self, Io};
+use crate::proxy::socket::{self, Io, Socket};
+use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::LocalBoxFuture;
+use futures::task::AtomicWaker;
 use http::{Request, Response};
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Frame, Incoming};
 use hyper::client::conn::{TrySendError, http1, http2};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use std::cell::{Cell, RefCell};
@@ -17,9 +19,10 @@ use std::collections::HashMap;
 use std::error::Error as _;
 use std::future::poll_fn;
 use std::io;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
-use std::task::{Context, Waker};
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::task::{coop, spawn_local};
@@ -38,8 +41,6 @@ pub(crate) const STREAMS_MAX: u32 = 1_000;
 pub(crate) const CONNECTION_WINDOW: u32 = 2 * STREAMS_MAX * STREAM_WINDOW;
 /// The size of the headers from an app or another gateway.
 pub(crate) const HEADER_BYTES_MAX: u32 = 256 * 1024;
-/// The number of headers in an HTTP/1 message from an app or another gateway.
-pub(crate) const HEADERS_MAX: usize = 256;
 
 /// Runs hyper's HTTP/2 tasks on the current worker.
 #[derive(Clone, Copy)]
@@ -68,7 +69,14 @@ pub(crate) type Idle = RefCell<Vec<(Http1, u64)>>;
 pub(crate) struct Http1 {
     sender: http1::SendRequest<RequestBody>,
     connection: Option<LocalBoxFuture<'static, ()>>,
+    driver: Arc<Driver>,
+    /// Wakes `driver`.
+    waker: Waker,
 }
+
+/// The task that drives an HTTP/1 connection, for as long as it needs to hear from it.
+#[derive(Default)]
+struct Driver(AtomicWaker);
 
 /// An HTTP/2 connection. Each active request holds a reference.
 pub(crate) struct Http2 {
@@ -99,6 +107,16 @@ impl<F: Future + 'static> hyper::rt::Executor<F> for LocalExecutor {
     }
 }
 
+impl Wake for Driver {
+    fn wake(self: Arc<Self>) {
+        self.0.wake();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        self.0.wake();
+    }
+}
+
 impl Pool {
     pub(crate) fn idle(&self, key: Key) -> Rc<Idle> {
         Rc::clone(self.http1.borrow_mut().entry(key).or_default())
@@ -121,6 +139,8 @@ impl Pool {
         let mut builder = http2::Builder::new(LocalExecutor);
         builder.initial_stream_window_size(STREAM_WINDOW).initial_connection_window_size(CONNECTION_WINDOW);
         builder.max_header_list_size(HEADER_BYTES_MAX).timer(TokioTimer::new());
+        // The connection carries many clients' requests, so cancelled ones must not close it.
+        builder.max_local_error_reset_streams(None);
         // gRPC servers close connections that ping often, so only gateways get pings.
         if matches!(address, Address::Gateway(..)) {
             builder.keep_alive_interval(Duration::from_secs(2)).keep_alive_timeout(UNRESPONSIVE);
@@ -162,7 +182,8 @@ impl Http1 {
         builder.max_buf_size(HEADER_BYTES_MAX as usize);
         let io = TokioIo::new(connect(address).await?);
         let (sender, connection) = builder.handshake(io).await.map_err(io::Error::other)?;
-        Ok(Self { sender, connection: Some(connection.with_upgrades().map(drop).boxed_local()) })
+        let (connection, driver) = (Some(connection.with_upgrades().map(drop).boxed_local()), Arc::<Driver>::default());
+        Ok(Self { sender, connection, waker: Arc::clone(&driver).into(), driver })
     }
 
     /// Takes the most recently used connection, if it is recent enough.
@@ -188,10 +209,29 @@ impl Http1 {
     }
 
     /// Reads and writes as much as possible.
-    pub(crate) fn drive(&mut self, cx: &mut Context<'_>) {
-        if self.connection.as_mut().is_some_and(|it| it.poll_unpin(cx).is_ready()) {
+    pub(crate) fn drive(&mut self, cx: &Context<'_>) {
+        self.driver.0.register(cx.waker());
+        if self.connection.as_mut().is_some_and(|it| it.poll_unpin(&mut Context::from_waker(&self.waker)).is_ready()) {
             self.connection = None;
         }
+    }
+
+    /// Polls the body of this connection's response.
+    pub(crate) fn poll_body(
+        &mut self,
+        body: &mut Incoming,
+        cx: &Context<'_>,
+    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        // Taking a frame wakes the connection. The task polls again anyway when it wants more, so it is not told.
+        self.driver.0.take();
+        // Only `drive` fills the body, so the body needs no waker.
+        let mut poll = || Pin::new(&mut *body).poll_frame(&mut Context::from_waker(Waker::noop()));
+        let frame = poll();
+        if frame.is_ready() {
+            return frame;
+        }
+        self.drive(cx);
+        poll()
     }
 }
 
@@ -208,8 +248,10 @@ impl Link {
     pub(crate) fn release(self) {
         match self {
             Self::Http1(mut http1, Some(idle)) => {
-                // Also replaces the wakers, so that the next request does not wake this one's task.
-                http1.drive(&mut Context::from_waker(Waker::noop()));
+                if !http1.sender.is_ready() {
+                    http1.drive(&Context::from_waker(Waker::noop()));
+                }
+                http1.driver.0.take();
                 if http1.connection.is_some() && http1.sender.is_ready() {
                     idle.borrow_mut().push((http1, now_ms()));
                 }
@@ -225,9 +267,9 @@ pub(crate) async fn connect(address: Address<'_>) -> io::Result<Box<dyn Io>> {
         Address::Local(address) => {
             let stream = TcpStream::connect(address).await?;
             socket::configure(&stream)?;
-            Box::new(stream)
+            Box::new(Socket::new(stream))
         }
-        Address::HostPort(node, port) => Box::new(node.connect(port).await?),
+        Address::HostPort(node, port) => Box::new(Socket::new(node.connect(port).await?)),
         Address::Gateway(node, port) => Box::new(node.handshake(node.connect(port).await?).await?),
     })
 }
