@@ -1,0 +1,85 @@
+//! Service addresses, and who may use them.
+
+use crate::app::{App, tcp_app};
+use crate::client::{Client, finish, get};
+use crate::cluster::{Cluster, EDGE, FAR, PORT};
+use model::PathId;
+use model::gateway::AppProtocol;
+use serde_json::json;
+use std::time::Duration;
+
+#[tokio::test]
+async fn balances_http_per_request_and_leaves_headers_alone() {
+    let mut cluster = Cluster::start();
+    cluster.web("api", EDGE, App::start("near").await.address);
+    cluster.run("api", FAR, App::start("far").await.address);
+    for is_http2 in [false, true] {
+        let mut client = Client::over(cluster.call(None, "api", PORT).await, is_http2).await;
+        for app in ["near", "far"] {
+            crate::eventually(async || {
+                let seen = client.get("Api:8080/").await.seen();
+                assert_eq!(seen["headers"], json!({ "host": "Api:8080" }));
+                seen["app"] == app
+            })
+            .await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn forwards_declared_and_undeclared_tcp_ports() {
+    let mut cluster = Cluster::start();
+    for (name, node) in [("near", EDGE), ("far", FAR)] {
+        cluster.define(name, AppProtocol::Tcp, Vec::new());
+        cluster.run(name, node, tcp_app().await);
+        for port in [PORT, tcp_app().await.port()] {
+            assert_eq!(finish(cluster.call(None, name, port).await, name).await, format!("hello {name}"));
+        }
+    }
+}
+
+#[tokio::test]
+async fn both_gateways_enforce_isolation() {
+    let mut cluster = Cluster::with(|it| it.limits.endpoint_wait = Duration::ZERO);
+    for name in ["vault/db", "vault/web", "other"] {
+        cluster.define(name, AppProtocol::Tcp, Vec::new());
+    }
+    cluster.run("vault/db", FAR, tcp_app().await);
+    assert_eq!(finish(cluster.call(Some("other"), "vault/db", PORT).await, "").await, "hello ");
+    cluster.service("vault/db").scope.isolated = PathId::parse("/vault").ok();
+    // The first gateway still has the old table, and then the new one.
+    for node in [FAR, EDGE] {
+        cluster.nodes[node].apply(&cluster.table);
+        for (caller, expect) in [(Some("other"), ""), (None, ""), (Some("vault/web"), "hello ")] {
+            assert_eq!(finish(cluster.call(caller, "vault/db", PORT).await, "").await, expect, "{caller:?}");
+        }
+        assert_eq!(cluster.nodes[node].metric(r#"rejections_total{reason="denied"}"#), Some(2));
+    }
+}
+
+#[tokio::test]
+async fn isolation_applies_to_open_http_connections() {
+    let mut cluster = Cluster::start();
+    cluster.web("api", EDGE, App::start("api").await.address);
+    let mut client = Client::over(cluster.call(None, "api", PORT).await, false).await;
+    assert_eq!(client.get("api/").await.status, 200);
+    cluster.service("api").scope.isolated = PathId::parse("/api").ok();
+    cluster.publish();
+    assert_eq!(client.get("api/").await.status, 403);
+    assert_eq!(get(cluster.http, "api.test/").await.status, 200);
+}
+
+#[tokio::test]
+async fn a_gateway_serves_only_the_nodes_in_its_table() {
+    let mut cluster = Cluster::with(|it| it.limits.endpoint_wait = Duration::ZERO);
+    let app = App::start("app").await;
+    cluster.web("a", FAR, app.address);
+    let mut client = Client::http1(cluster.http).await;
+    assert_eq!(client.get("a.test/").await.status, 200);
+    cluster.table.nodes.remove(&cluster.nodes[EDGE].name);
+    cluster.publish();
+    // One request uses the open connection between the gateways, and a call over TCP needs a new one.
+    assert_eq!(client.get("a.test/").await.status, 502);
+    assert_eq!(finish(cluster.call(None, "a", tcp_app().await.port()).await, "").await, "");
+    assert_eq!(app.requests(), 1);
+}
