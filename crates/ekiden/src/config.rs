@@ -22,7 +22,7 @@ pub(crate) use agent::{AgentArgs, AgentConfig};
 pub(crate) use backup::BackupArgs;
 pub(crate) use data_dir::{AgentDir, ServerDir};
 pub(crate) use dev::{DevArgs, DevConfig, DevGateway};
-pub(crate) use gateway::GatewayArgs;
+pub(crate) use gateway::{GatewayArgs, Redirect};
 pub(crate) use log::{LogConfig, LogFormat};
 pub(crate) use oidc::OidcArgs;
 pub(crate) use server::{ServerArgs, ServerConfig};

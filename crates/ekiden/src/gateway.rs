@@ -1,6 +1,6 @@
 //! `ekiden gateway`: runs the node's gateway, replaces it without downtime, and manages its firewall rules.
 
-use crate::config::GatewayArgs;
+use crate::config::{GatewayArgs, Redirect};
 use crate::process::print_stderr;
 use crate::server::registry;
 use anyhow::{Context, bail};
@@ -16,6 +16,8 @@ const RELOAD_TIMEOUT: Duration = Duration::from_mins(1);
 
 const RELOAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+const NO_FIREWALL: &str = "cannot change the firewall rules, which needs root and iptables";
+
 /// The subcommands of `ekiden gateway`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum GatewayCommand {
@@ -27,8 +29,14 @@ pub(crate) enum GatewayCommand {
     Reload(GatewayArgs),
     /// Install the firewall rules for service addresses; needs root
     Setup(GatewayArgs),
-    /// Remove the firewall rules for service addresses; needs root
-    Teardown(GatewayArgs),
+    /// Stop redirecting service addresses to the gateway; needs root
+    Teardown {
+        #[command(flatten)]
+        args: GatewayArgs,
+        /// Also remove the rule that lets running containers resolve external names without the gateway
+        #[arg(long)]
+        all: bool,
+    },
 }
 
 /// Runs until `shutdown`, or until another process has taken over.
@@ -72,25 +80,47 @@ pub(crate) async fn command(command: GatewayCommand) -> anyhow::Result<()> {
     match command {
         GatewayCommand::Reload(args) => reload(&args.check()?.0).await,
         GatewayCommand::Setup(args) => {
-            let ServiceNames::Resolver { config, tcp_port, dns_port } = args.check()?.0.names else {
-                print_stderr("Service addresses are disabled, so no firewall rules are needed.\n");
-                return Ok(());
-            };
-            redirect::install(config.range, tcp_port, dns_port)
-                .context("cannot install the firewall rules, which needs root and iptables")?;
+            let rules = args.redirect()?;
+            if matches!(args.check()?.0.names, ServiceNames::Off) {
+                print_stderr("Service addresses are disabled.\n");
+                // A host that never had them may lack iptables.
+                return if is_installed(rules).unwrap_or(false) { park(rules) } else { Ok(()) };
+            }
+            redirect::install(rules.range, rules.tcp_port, rules.dns_port).context(NO_FIREWALL)?;
             print_stderr(&format!(
                 "Installed the firewall rules for {}. They last until the host restarts.\n",
-                config.range
+                rules.range
             ));
             Ok(())
         }
-        GatewayCommand::Teardown(args) => {
-            let range = args.range()?;
-            redirect::remove(range).context("cannot remove the firewall rules, which needs root and iptables")?;
-            print_stderr(&format!("Removed the firewall rules for {range}.\n"));
+        GatewayCommand::Teardown { args, all } => {
+            let rules = args.redirect()?;
+            if all {
+                redirect::remove(rules.range).context(NO_FIREWALL)?;
+                print_stderr(&format!("Removed all firewall rules for {}.\n", rules.range));
+            } else if is_installed(rules).context(NO_FIREWALL)? {
+                park(rules)?;
+            } else {
+                print_stderr(&format!("{} is not redirected to the gateway's ports; nothing changed.\n", rules.range));
+            }
             Ok(())
         }
     }
+}
+
+fn is_installed(rules: Redirect) -> std::io::Result<bool> {
+    redirect::is_installed(rules.range, rules.tcp_port, rules.dns_port)
+}
+
+/// Removes the redirect. Running containers keep the gateway's address as their resolver, so their queries go to the
+/// host's resolver from now on.
+fn park(rules: Redirect) -> anyhow::Result<()> {
+    redirect::park(rules.range).context(NO_FIREWALL)?;
+    print_stderr(&format!(
+        "Removed the redirect for {}. Running containers now use the host's resolver, if they can reach it.\n",
+        rules.range
+    ));
+    Ok(())
 }
 
 /// Starts a new gateway process, and waits until it has taken over.

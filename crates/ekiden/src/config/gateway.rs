@@ -5,7 +5,7 @@ use super::{LogConfig, LogFormat, Violations, address, duration, read};
 use gateway::names::{DEFAULT_RANGE, NamesConfig, check_range};
 use gateway::proxy::{AccessLog, Limits, ProxyConfig};
 use gateway::{AGENT_SOCKET, Config, Edge, SOCKET_PATH_MAX, ServiceNames};
-use ipnet::IpNet;
+use ipnet::{IpNet, Ipv4Net};
 use serde::Deserialize;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
@@ -90,6 +90,14 @@ struct NameArgs {
     dns_port: Option<u16>,
 }
 
+/// What the firewall rules redirect, and to which local ports.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Redirect {
+    pub(crate) range: Ipv4Net,
+    pub(crate) tcp_port: u16,
+    pub(crate) dns_port: u16,
+}
+
 impl ConfigFile for GatewayArgs {
     const ALIASES: &[(&str, &str)] = &[];
 }
@@ -149,12 +157,12 @@ impl GatewayArgs {
         violations.or((config, log))
     }
 
-    /// Returns the configured range, even if service names are disabled.
-    pub(crate) fn range(&self) -> Result<ipnet::Ipv4Net, Violations> {
+    /// Returns the configured redirect, even if service names are disabled.
+    pub(crate) fn redirect(&self) -> Result<Redirect, Violations> {
         let file = self.config.as_deref().map(read::<Self>).transpose()?.unwrap_or_default();
         let mut violations = Violations::default();
-        let range = file.names.range(&mut violations);
-        violations.or(range)
+        let redirect = file.names.redirect(&mut violations);
+        violations.or(redirect)
     }
 }
 
@@ -189,7 +197,7 @@ impl LimitArgs {
 
 impl NameArgs {
     fn check(self, wrong: &mut Violations) -> ServiceNames {
-        let range = self.range(wrong);
+        let Redirect { range, tcp_port, dns_port } = self.redirect(wrong);
         let upstream = |typed: &String| {
             let parsed = typed.parse().or_else(|_| typed.parse::<IpAddr>().map(|ip| SocketAddr::new(ip, 53)));
             parsed
@@ -197,15 +205,21 @@ impl NameArgs {
                 .ok()
         };
         let upstreams = self.upstreams.iter().filter_map(upstream).collect();
-        let tcp_port = number("names.tcp_port", self.tcp_port, 4802, 1..=u16::MAX, wrong);
-        let dns_port = number("names.dns_port", self.dns_port, 4803, 1..=u16::MAX, wrong);
         if self.enabled == Some(false) {
             return ServiceNames::Off;
         }
         ServiceNames::Resolver { config: NamesConfig { range, upstreams }, tcp_port, dns_port }
     }
 
-    fn range(&self, wrong: &mut Violations) -> ipnet::Ipv4Net {
+    fn redirect(&self, wrong: &mut Violations) -> Redirect {
+        Redirect {
+            range: self.range(wrong),
+            tcp_port: number("names.tcp_port", self.tcp_port, 4802, 1..=u16::MAX, wrong),
+            dns_port: number("names.dns_port", self.dns_port, 4803, 1..=u16::MAX, wrong),
+        }
+    }
+
+    fn range(&self, wrong: &mut Violations) -> Ipv4Net {
         let Some(typed) = &self.range else { return DEFAULT_RANGE };
         let parsed = typed.parse().map_err(|_| format!("`{typed}` is not an IPv4 network such as {DEFAULT_RANGE}"));
         parsed.and_then(|it| check_range(it).map(|()| it)).unwrap_or_else(|why| {

@@ -66,7 +66,7 @@ impl Routing {
                 if let Some(names) = &self.names {
                     names.set_local(&instances);
                 }
-                self.state.instances = instances;
+                self.state.set_instances(instances);
             }
             Change::Membership(membership) => {
                 if let Err(error) = self.set_membership(membership) {

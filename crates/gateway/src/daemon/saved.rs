@@ -4,6 +4,8 @@
 
 use model::gateway::{LocalInstance, Table};
 use model::{ClusterId, NodeId};
+use rustix::io::Errno;
+use rustix::process::{Pid, test_kill_process};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -33,6 +35,15 @@ pub(super) struct State {
     pub(super) instances: Vec<LocalInstance>,
     /// The boot of the host in which `instances` ran.
     boot: String,
+    /// The gateway can see the instances' processes, which it cannot from a PID namespace of its own.
+    sees_processes: bool,
+}
+
+impl State {
+    pub(super) fn set_instances(&mut self, instances: Vec<LocalInstance>) {
+        self.sees_processes = self.sees_processes || instances.iter().filter_map(|it| it.pid).any(is_alive);
+        self.instances = instances;
+    }
 }
 
 /// How the gateway reaches the cluster.
@@ -62,12 +73,22 @@ pub(super) fn load(data_dir: &Path) -> State {
         State::default()
     });
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    in_boot(state, boot)
+    without_exited(state, boot, is_alive)
 }
 
-/// Forgets the instances of an earlier boot, because other containers may have their addresses now.
-fn in_boot(state: State, boot: String) -> State {
-    if state.boot == boot { state } else { State { instances: Vec::new(), boot, ..state } }
+/// Forgets the instances that have exited since the save, because other containers may have their addresses now.
+fn without_exited(mut state: State, boot: String, is_alive: impl Fn(i32) -> bool) -> State {
+    if state.boot != boot {
+        return State { instances: Vec::new(), boot, sees_processes: false, ..state };
+    }
+    if state.sees_processes {
+        state.instances.retain(|it| it.pid.is_none_or(&is_alive));
+    }
+    state
+}
+
+fn is_alive(pid: i32) -> bool {
+    pid > 0 && Pid::from_raw(pid).is_some_and(|it| test_kill_process(it) != Err(Errno::SRCH))
 }
 
 fn decode(bytes: &[u8]) -> Result<State, String> {
@@ -161,8 +182,19 @@ mod tests {
     }
 
     #[test]
+    fn forgets_exited_instances_if_it_can_see_processes() {
+        let own = std::process::id() as i32;
+        for (pid, is_still_alive, is_kept) in [(own, true, true), (own, false, false), (i32::MAX, false, true)] {
+            let mut state = state(tempfile::tempdir().unwrap().path());
+            state.set_instances(vec![LocalInstance { pid: Some(pid), ..state.instances[0].clone() }]);
+            let boot = state.boot.clone();
+            assert_eq!(without_exited(state, boot, |_| is_still_alive).instances.len(), usize::from(is_kept));
+        }
+    }
+
+    #[test]
     fn keeps_the_table_but_no_instances_after_a_reboot() {
-        let state = in_boot(state(tempfile::tempdir().unwrap().path()), "another boot".to_owned());
+        let state = without_exited(state(tempfile::tempdir().unwrap().path()), "another boot".to_owned(), |_| true);
         assert_eq!((state.cluster, state.instances), (Some(ClusterId(7)), Vec::new()));
     }
 }
