@@ -31,5 +31,5 @@ pub(crate) fn run(table: &mut Table, scratch: &Scratch, quick: bool) -> Result<(
     throughput::run(table, &testbed, rounds, seconds)?;
     connections::measure_idle_memory(table, &testbed)?;
     connections::measure_route_change(table, &testbed)?;
-    postgres::run(table, &testbed, rounds, seconds)
+    postgres::run(table, &testbed, rounds, seconds.min(2))
 }

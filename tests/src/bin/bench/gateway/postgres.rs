@@ -58,5 +58,7 @@ fn transactions_per_second(port: u16, workload: &str, seconds: u32) -> Result<f6
 }
 
 fn pgbench(port: u16, args: &[&str]) -> Result<String> {
-    output_of(&[&["pgbench", "-h", "127.0.0.1", "-p", &port.to_string(), "-U", "postgres"], args].concat())
+    output_of(
+        &[&["pgbench", "-h", "127.0.0.1", "-p", &port.to_string(), "-U", "postgres"], args, &["postgres"]].concat(),
+    )
 }

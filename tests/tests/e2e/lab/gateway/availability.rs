@@ -2,7 +2,7 @@
 
 use super::hosts::{Hosts, host_of, output_of};
 use super::load::{Generator, without_failures};
-use crate::harness::process::{Process, stdout_of};
+use crate::harness::process::Process;
 use crate::harness::wait::print_measurement;
 use crate::harness::{Tool, eventually, http, seconds};
 use crate::lab::{N, StopOnDrop, address, lab_command};
@@ -176,5 +176,4 @@ fn traefik_follows_the_feed_through_an_update() {
         hosts.deploy(&web(&image, 2, DELAY));
     });
     assert!(task_ids(&hosts).is_disjoint(&old));
-    print_measurement("Traefik", stdout_of(Tool::Traefik.path(), &["version"]).lines().next().unwrap_or_default());
 }
