@@ -114,7 +114,7 @@ ifneq ($(filter gateway,$(or $(ONLY),gateway)),)
 endif
 ifeq ($(ONLY),gateway)
 	cargo build --locked -p tests --bin bench --features bench
-	target/debug/bench gateway
+	ulimit -Sn 20000; target/debug/bench gateway
 else
 	scripts/setup build docker etcd
 	cargo build --release --locked -p ekiden -p tests --bin ekiden --bin bench --features tests/bench

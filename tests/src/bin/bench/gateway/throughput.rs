@@ -24,8 +24,10 @@ pub(super) fn run(table: &mut Table, testbed: &Testbed, rounds: usize, seconds: 
     let mut lines = Vec::new();
     for (label, tls) in [("Plain", false), ("TLS", true)] {
         table.progress(&format!("{label}: {rounds} rounds of {seconds} s for each proxy"));
-        // Warm up the connection pools.
-        proxies.iter().try_for_each(|it| measure(testbed, it, tls, 1).map(drop))?;
+        for proxy in &proxies {
+            // Warm up the connection pools. A lasting failure also fails the first round.
+            let _ = measure(testbed, proxy, tls, 1);
+        }
         let mut results: [Vec<Round>; 4] = Default::default();
         for round in 0..rounds {
             // Each round starts with another proxy.
