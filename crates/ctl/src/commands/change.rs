@@ -1,5 +1,6 @@
 //! Shared code for commands that change apps: sends the change and follows its deployment.
 
+use super::apps::route::urls;
 use super::inspect::status;
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -86,12 +87,12 @@ pub(crate) async fn finish(session: &mut Session<'_>, accepted: Vec<Accepted>, w
     finish_with_urls(session, accepted, wait, &[]).await
 }
 
-/// Like [`finish`], and also reports the URLs of `routes`.
+/// Like [`finish`], and also reports the URLs of the apps at or below `paths`.
 pub(crate) async fn finish_with_urls(
     session: &mut Session<'_>,
     accepted: Vec<Accepted>,
     wait: &Wait,
-    routes: &[Route],
+    paths: &[String],
 ) -> Result<()> {
     session.print_warnings();
     for it in &accepted {
@@ -108,14 +109,16 @@ pub(crate) async fn finish_with_urls(
     ids.dedup();
     if wait.is_wanted {
         let ends = follow::follow(session, ids, wait).await?;
-        return report(session, &accepted, &ends, wait, routes);
+        let routes = urls::of(session, paths).await;
+        return report(session, &accepted, &ends, wait, &routes);
     }
     if wait.fail_fast {
         session.note_toned("warning: ", Tone::Busy, "--fail-fast has no effect without --wait");
     }
     if session.is_json() {
         let result = if ids.is_empty() { UNCHANGED } else { "started" };
-        return session.json(&with_urls(result_json(result, 0, None, &accepted, |_| "started"), routes));
+        let routes = urls::of(session, paths).await;
+        return session.json(&with_urls(result_json(result, 0, None, &accepted, |_| "started"), &routes));
     }
     for id in &ids {
         session.data(&format!("{}\n", text::line(id)))?;

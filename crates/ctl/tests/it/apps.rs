@@ -7,5 +7,6 @@ pub(crate) mod group;
 pub(crate) mod pod;
 pub(crate) mod policies;
 pub(crate) mod queue;
+pub(crate) mod routes;
 pub(crate) mod secrets;
 pub(crate) mod task;

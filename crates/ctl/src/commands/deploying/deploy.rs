@@ -3,7 +3,6 @@
 use crate::builds::{self, BuildOptions, Builds, Push};
 use crate::client::remote::Request;
 use crate::client::session::Session;
-use crate::commands::apps::route::urls;
 use crate::commands::change::{self, Accepted, Wait};
 use crate::diff;
 use crate::error::{Kind, Result};
@@ -68,9 +67,8 @@ impl Deploy {
         let id_of_it = &deployed.deployment.id;
         let after = fetch_existing(session, &wanted.ids).await?;
 
-        let routes = urls::of(session, &wanted.ids).await;
         let mut accepted = Vec::new();
-        for id in wanted.ids {
+        for id in wanted.ids.clone() {
             let version = after.get(&id).and_then(|it| it["version"].as_str()).unwrap_or(&deployed.deployment.version);
             let result = DeploymentResult { deployment_id: id_of_it.clone(), version: version.to_owned() };
             let did = match (before.get(&id), after.get(&id)) {
@@ -92,7 +90,7 @@ impl Deploy {
             };
             accepted.push(Accepted::new(id, result, did));
         }
-        change::finish_with_urls(session, accepted, &self.wait, &routes).await
+        change::finish_with_urls(session, accepted, &self.wait, &wanted.ids).await
     }
 
     /// Puts the final image of each app that has `build` into the request.

@@ -10,6 +10,9 @@ const FILTERS_MAX: usize = 20;
 /// Returns the routes of these apps or groups. Errors give none: older servers have no routes, and the caller's output
 /// is useful without them.
 pub(crate) async fn of(session: &Session<'_>, paths: &[impl AsRef<str>]) -> Vec<Route> {
+    if paths.is_empty() {
+        return Vec::new();
+    }
     let filters = paths.iter().filter(|_| paths.len() <= FILTERS_MAX);
     let request = filters.fold(Request::get("/v3/routes"), |request, it| request.with("app", it.as_ref()));
     let mut routes = session.request::<RouteList>(request).await.map(|it| it.0.routes).unwrap_or_default();

@@ -3,7 +3,6 @@
 use super::build::PreviewBuild;
 use super::{PreviewGroup, ReleaseOptions, copies, detect_pr, image, snapshot};
 use crate::client::session::Session;
-use crate::commands::apps::route::urls;
 use crate::commands::change::{self, Wait};
 use crate::commands::delivery::env;
 use crate::error::{Error, Kind, Result};
@@ -88,8 +87,8 @@ impl Up {
         }
         let accepted = env::put(session, &path, &body).await?;
         // Other formats have the URLs in the table.
-        let routes = if session.is_json() { urls::of(session, &[&path]).await } else { Vec::new() };
-        change::finish_with_urls(session, accepted, &self.wait, &routes).await?;
+        let paths = if session.is_json() { std::slice::from_ref(&path) } else { &[] };
+        change::finish_with_urls(session, accepted, &self.wait, paths).await?;
         if session.is_json() { Ok(()) } else { env::show(session, &path).await }
     }
 }

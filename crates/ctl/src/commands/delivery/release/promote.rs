@@ -1,7 +1,6 @@
 //! `ekiden release promote`.
 
 use crate::client::session::Session;
-use crate::commands::apps::route::urls;
 use crate::commands::change::{self, Wait};
 use crate::commands::delivery::{env, release};
 use crate::commands::deploying::deploy;
@@ -60,7 +59,7 @@ impl Promote {
         }
         let request = deploy::request(&body, deploy::random_key());
         let (response, _) = session.request::<Value>(request).await?;
-        let routes = urls::of(session, &apps.iter().map(|it| &it.id).collect::<Vec<_>>()).await;
-        change::finish_with_urls(session, env::accepted(&response), &self.wait, &routes).await
+        let ids: Vec<String> = apps.into_iter().map(|it| it.id).collect();
+        change::finish_with_urls(session, env::accepted(&response), &self.wait, &ids).await
     }
 }

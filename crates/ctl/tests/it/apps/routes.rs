@@ -1,0 +1,63 @@
+//! Tests of `ekiden route`, and of the URLs that other commands print.
+
+use crate::fake::wire::{deployed, summary};
+use crate::fake::{FakeServer, check};
+use serde_json::json;
+
+fn cluster() -> FakeServer {
+    let traffic = json!({ "requestRate": 41.25, "errorRate": 0.002, "p50Ms": 3.12, "p99Ms": 24.0, "active": 1 });
+    let route = json!({
+        "name": "web.test/", "url": "https://web.test", "app": "/demo/web", "source": "ingress", "host": "web.test",
+        "tls": "auto", "endpoints": 3, "traffic": traffic,
+    });
+    let gateway = |node: &str, edge: bool, connected: bool| {
+        json!({
+            "node": node, "address": "10.0.0.1", "edge": edge, "httpPort": edge.then_some(80), "peerPort": 4801,
+            "names": "resolver", "connected": connected, "problems": [],
+        })
+    };
+    let gateways = [gateway("edge", true, true), gateway("quiet", false, true), gateway("down", false, false)];
+    let problems = [json!({ "app": "/old", "message": "label HAPROXY_0_AUTH is not supported" })];
+    let fake = FakeServer::new().on("GET /v3/gateways", 200, json!({ "gateways": gateways }));
+    let routes = json!({ "routes": [route], "problems": problems });
+    fake.on("GET /v3/routes", 200, &routes).on("GET /v3/routes?app=/demo/web", 200, &routes)
+}
+
+#[tokio::test]
+async fn list_shows_traffic_edges_and_problems() {
+    check(
+        &cluster().run("route list").await,
+        "
+-- stdout
+URL               APP        TLS   ENDPOINTS  REQ/S  ERRORS     P50    P99
+https://web.test  /demo/web  auto          3   41.2    0.2%  3.1 ms  24 ms
+
+GATEWAY  STATUS        ADDRESS   HTTP  HTTPS  NAMES     PROBLEMS
+edge     connected     10.0.0.1    80      -  resolver  -
+down     disconnected  10.0.0.1     -      -  resolver  -
+-- stderr
+warning: /old: label HAPROXY_0_AUTH is not supported
+-- exit 0
+",
+    );
+}
+
+#[tokio::test]
+async fn deploy_and_status_print_the_url() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("web.yaml");
+    std::fs::write(&file, "id: /demo/web\nimage: web\nports: { http: 80 }\ningress: web.test\n").unwrap();
+    let fake = cluster().on("POST /v3/deploy?strict=true", 200, deployed(&["/demo/web"]));
+    let fake = fake.on("GET /v2/apps/demo/web", 404, json!({ "message": "not found" }));
+    let fake = fake.on("GET /v3/apps/demo/web", 200, summary("/demo/web", "running", "", [1, 1, 1]));
+    let deploy = format!("deploy {}", file.display());
+    for (line, expect) in [
+        (format!("{deploy} --wait"), "/demo/web  https://web.test\n-- exit 0"),
+        (format!("{deploy} -o jsonpath={{.urls[0]}}"), "-- stdout\nhttps://web.test\n"),
+        (format!("{deploy} -o jsonpath={{.changes[0].urls[0]}}"), "-- stdout\nhttps://web.test\n"),
+        ("status /demo/web".to_owned(), "url          https://web.test\n"),
+    ] {
+        let printed = fake.run(&line).await;
+        assert!(printed.contains(expect), "{line}: {printed}");
+    }
+}
