@@ -117,7 +117,7 @@ impl Account {
             config: Arc::clone(&self.config),
             name: name.to_owned(),
             remote: order,
-            key: KeyPair::generate()?,
+            key: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
             resumed: false,
         })
     }

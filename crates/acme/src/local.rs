@@ -70,7 +70,8 @@ impl LocalCa {
     /// # Errors
     /// The name cannot be put into a certificate.
     pub fn issue(&self, name: &str, now: SystemTime) -> Result<Certified, Error> {
-        let (mut params, key) = (CertificateParams::new([name.to_owned()])?, KeyPair::generate()?);
+        let (mut params, key) =
+            (CertificateParams::new([name.to_owned()])?, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?);
         params.distinguished_name = DistinguishedName::new();
         params.distinguished_name.push(DnType::OrganizationName, "Ekiden development");
         (params.not_before, params.not_after) = ((now - BACKDATING).into(), (now + LEAF_LIFETIME).into());
@@ -90,7 +91,7 @@ impl std::fmt::Debug for LocalCa {
 
 /// Returns a new CA's certificate and key as PEM.
 fn generate(now: SystemTime) -> Result<(String, String), rcgen::Error> {
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate()?);
+    let (mut params, key) = (CertificateParams::default(), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?);
     // Trust stores confuse CAs that share a name.
     let tag = key.public_key_raw().iter().rev().take(4).fold(0, |tag, byte| tag << 8 | u32::from(*byte));
     params.distinguished_name.push(DnType::CommonName, format!("Ekiden local CA {tag:08x}"));

@@ -196,7 +196,8 @@ const fn challenge_type(kind: ChallengeKind) -> ChallengeType {
 
 /// Creates the self-signed certificate that answers TLS-ALPN-01 (RFC 8737).
 fn alpn_certificate(name: &str, proof: &KeyAuthorization) -> Result<TlsCertificate, Error> {
-    let (mut params, key) = (CertificateParams::new([name.to_owned()])?, KeyPair::generate()?);
+    let (mut params, key) =
+        (CertificateParams::new([name.to_owned()])?, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?);
     params.custom_extensions.push(CustomExtension::new_acme_identifier(proof.digest().as_ref()));
     Ok(TlsCertificate { chain: params.self_signed(&key)?.pem(), key: key.serialize_pem() })
 }

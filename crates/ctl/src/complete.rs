@@ -40,6 +40,7 @@ enum ObjectKind {
     Environment,
     /// A preview environment, by its path below `/previews/`.
     Preview,
+    Certificate,
     Context,
     File,
 }
@@ -65,6 +66,7 @@ fn object_kind(path: &[String], arg: &Arg) -> Option<ObjectKind> {
     match name {
         "file" | "files" | "ca" => return Some(ObjectKind::File),
         "context" => return Some(ObjectKind::Context),
+        "host" if path.first().is_some_and(|it| it == "cert") => return Some(ObjectKind::Certificate),
         "node" | "host" => return Some(ObjectKind::Node),
         "deployment" => return Some(ObjectKind::Deployment),
         "instances" if !arg.is_positional() => return Some(ObjectKind::Task),
@@ -145,6 +147,10 @@ async fn names(noun: ObjectKind) -> Result<Vec<String>> {
     let session = Session::new(&global, &mut io);
     let ids = |all: Vec<Named>| all.into_iter().map(|it| it.id).collect::<Vec<_>>();
     Ok(match noun {
+        ObjectKind::Certificate => {
+            let (list, _) = session.request::<v3::CertificateList>(Request::get("/v3/certificates")).await?;
+            list.certificates.into_iter().map(|it| it.name).collect()
+        }
         ObjectKind::App => {
             let (list, _) = session.request::<v2::AppList>(Request::get("/v2/apps")).await?;
             list.apps.into_iter().map(|it| it.app.id).collect()

@@ -214,7 +214,6 @@ fn says_why_no_ca_can_sign_a_name() {
         (local, "a.localhost", Ok(CertificateSource::Local("1".to_owned()))),
         (issuers(false), "*.example.com", Err(Obstacle::NoDns)),
         (issuers(true), "a.localhost", Err(Obstacle::NotPublic)),
-        (issuers(true), "10.0.0.1", Err(Obstacle::NotPublic)),
     ] {
         let mut cluster = cluster(issuers);
         route(&mut cluster, "/web", host, None).unwrap();

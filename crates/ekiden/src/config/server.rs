@@ -422,6 +422,7 @@ mod tests {
             .replace("# roles", "roles")
             .replace("# event_callbacks", "event_callbacks")
             .replace("# allowed_hosts", "allowed_hosts")
+            .replace("# preview_domain", "preview_domain")
             .replace("# [tls]", "[tls]")
             .replace("# certificate", "certificate")
             .replace("# key", "key")

@@ -14,14 +14,14 @@ use wire::v3;
 pub struct List {
     /// Only those of this app, pod or group
     #[arg(value_parser = text::id)]
-    path: Option<String>,
+    id: Option<String>,
 }
 
 impl List {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let mut request = Request::get("/v3/certificates");
-        if let Some(path) = &self.path {
-            request = request.with("app", text::app_id(path));
+        if let Some(id) = &self.id {
+            request = request.with("app", text::app_id(id));
         }
         let (list, value) = session.request::<v3::CertificateList>(request).await?;
         let rows = (&["NAME", "STATUS", "SOURCE", "EXPIRES", "RENEWS", "APPS"][..], row);
