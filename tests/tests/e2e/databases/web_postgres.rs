@@ -74,17 +74,17 @@ struct Stack {
 
 impl Stack {
     fn deploy_with_a_secret(&self) {
-        let rejected = self.project.deploy(65, &self.file(1));
+        let rejected = self.project.deploy(65, &Self::file(1));
         assert!(rejected.err.contains("db-password"), "{rejected:?}");
         self.project.set_secret("notes/db-password");
-        self.project.deploy(0, &self.file(1));
+        self.project.deploy(0, &Self::file(1));
         self.assert_running("/notes", 1);
         self.assert_schema(DB, 1);
     }
 
     fn migrate(&self, writer: &Writer) {
         writer.save_more(5);
-        self.project.deploy(0, &self.file(2));
+        self.project.deploy(0, &Self::file(2));
         self.assert_running("/notes", 2);
         self.assert_schema(DB, 2);
         self.assert_nothing_lost(writer);
@@ -93,13 +93,13 @@ impl Stack {
     fn fail_a_migration_and_retry(&self, writer: &Writer) {
         self.sql(DB, "INSERT INTO reports (notes, words) VALUES (-1, 0)");
         for _ in 0..2 {
-            let failed = self.project.deploy(3, &self.file(3));
+            let failed = self.project.deploy(3, &Self::file(3));
             assert!(failed.err.contains("not_negative"), "{failed:?}");
             self.assert_running("/notes", 2);
             self.assert_schema(DB, 2);
         }
         self.sql(DB, "DELETE FROM reports WHERE notes < 0");
-        self.project.deploy(0, &self.file(3));
+        self.project.deploy(0, &Self::file(3));
         self.assert_running("/notes", 3);
         self.assert_schema(DB, 3);
         self.assert_nothing_lost(writer);
@@ -162,12 +162,12 @@ impl Stack {
         let saved = self.writer(in_backup).stop();
         self.assert_exactly(saved);
 
-        self.project.deploy(0, &replace(&self.file(2), "--dbname notes", "--dbname mistyped"));
+        self.project.deploy(0, &replace(&Self::file(2), "--dbname notes", "--dbname mistyped"));
         let failed = self.project.exits(3, &["data", "import", DB, &backup, "--yes", "--timeout", "3m"]);
         assert!(failed.err.contains(r#"database "mistyped" does not exist"#), "{failed:?}");
         self.project.dev.cluster().settled(DB, 1);
         self.assert_exactly(saved);
-        self.project.deploy(0, &self.file(2));
+        self.project.deploy(0, &Self::file(2));
         self.assert_exactly(saved);
 
         self.project.run(&format!("data import {DB} {backup} --yes --timeout 3m"));
@@ -199,7 +199,7 @@ impl Stack {
     }
 
     /// The example's app file with the test's images.
-    fn file(&self, version: usize) -> String {
+    fn file(version: usize) -> String {
         let file = fs::read_to_string(repository(EXAMPLE).join("ekiden.yaml")).expect("the example has an app file");
         let changes = [
             ("build: .", format!("image: {}", image(version))),
