@@ -91,7 +91,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     if let Some(listener) = args.service.map(bind).transpose()? {
         let proxy = proxy.clone();
         std::thread::spawn(move || {
-            listener.incoming().flatten().for_each(|it| proxy.forward(it, None, app(0), TCP_PORT))
+            listener.incoming().flatten().for_each(|it| proxy.forward(it, None, app(0), TCP_PORT));
         });
     }
     println!("ready");

@@ -10,6 +10,7 @@ use arc_swap::ArcSwapOption;
 use identity::{Identity, Stream};
 use model::NodeId;
 use model::gateway::NodeEntry;
+use socket2::{SockRef, TcpKeepalive};
 use std::io::{self, ErrorKind};
 use std::pin::pin;
 use std::sync::Arc;
@@ -132,7 +133,10 @@ impl Node {
     /// Pings the gateway until the connection ends or the node is no longer in use.
     async fn ping(&self, port: u16, has_responded: &mut bool) -> io::Result<()> {
         let stream = self.connect_in_time(port).await?;
-        socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(ACK_TIMEOUT))?;
+        let options = SockRef::from(&stream);
+        options.set_tcp_user_timeout(Some(ACK_TIMEOUT))?;
+        // A node can vanish after it acknowledged a ping and before it answered. Only keepalives are sent then.
+        options.set_tcp_keepalive(&TcpKeepalive::new().with_time(ACK_TIMEOUT).with_interval(ACK_TIMEOUT))?;
         let stream = self.await_answer(self.handshake(stream)).await?;
         let (_keeps_open, mut connection) = h2::client::handshake(stream).await.map_err(io_error)?;
         let mut pings = connection.ping_pong().ok_or(ErrorKind::Unsupported)?;
