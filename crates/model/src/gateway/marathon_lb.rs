@@ -167,7 +167,7 @@ impl<'a> Port<'a, '_> {
                 Ok(path) => drop(paths.insert(path, false)),
                 Err(_) if text == "-i" => self.warn("PATH", "has the flag -i, but paths are case-sensitive"),
                 Err(why) => {
-                    self.warn("PATH", format!("has a path that is not served: '{}' {why}", text.escape_debug()))
+                    self.warn("PATH", format!("has a path that is not served: '{}' {why}", text.escape_debug()));
                 }
             }
         }
