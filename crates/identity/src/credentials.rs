@@ -114,7 +114,8 @@ impl fmt::Debug for Credentials {
 impl SigningRequest {
     /// Generates a key.
     pub fn new() -> Result<Self, Error> {
-        let key = KeyPair::generate()?;
+        // Gateways shake hands for every TCP stream between nodes, and P-256 is far faster than the default P-384.
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let text = CertificateParams::default().serialize_request(&key)?.pem()?;
         Ok(Self { key, text })
     }
