@@ -28,7 +28,6 @@ pub mod scheduling;
 pub mod apply;
 pub mod state;
 
-pub mod certificates;
 pub mod copies;
 pub mod liveness;
 mod rejected;
@@ -47,4 +46,5 @@ pub use command::{
 pub use event::Event;
 pub use model::*;
 pub use scheduling::plan::{Plan, WorkQueue, plan};
+pub use state::certificates;
 pub use state::{DEREGISTER_AFTER_LABEL, InstanceCounts, MIN_HEALTHY_TIME_LABEL, State, Tally};

@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub mod capacity;
+pub mod certificates;
 pub mod divergence;
 pub(crate) mod environments;
 pub(crate) mod external_volumes;

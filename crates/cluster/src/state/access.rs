@@ -194,7 +194,7 @@ impl State {
                 std::iter::once(path.clone()).chain(restarted).collect()
             }
             Command::RenewCertificate { name } => {
-                let users = crate::certificates::needs(self, self.time).remove(name).map(|it| it.users);
+                let users = super::certificates::needs(self, self.time).remove(name).map(|it| it.users);
                 let apps: Vec<PathId> = users.iter().flatten().map(|it| PathId::from(&it.1)).collect();
                 if apps.is_empty() { vec![PathId::root()] } else { apps }
             }
