@@ -68,6 +68,8 @@ fn gateway_resolves_names_and_isolates_previews() {
     let dev = Dev::start(&[]);
     let cluster = &dev.cluster();
     check_names(cluster, &json!([]));
+    let one_off = run_cli(cluster, &["run", "/shop/web", "--", "sh", "-c", "wget -q -O - http://db:8080/"]);
+    assert!(one_off.code == 0 && format!("{one_off:?}").contains("shop_db."), "{one_off:?}");
 
     let container = |app: &str| docker::container_of(cluster.tasks(app)[0].instance());
     let inside = |app: &str, command: &str| {

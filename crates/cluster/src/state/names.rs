@@ -8,7 +8,7 @@ use crate::state::format_version::GATEWAYS;
 use model::gateway::{
     Attachment, NameMode, SERVICE_ALIASES_LABEL, Scope, Service, Table, drain_timeout_ms, service_name, stop_delay_ms,
 };
-use model::{App, AppId, AppSpec, Instance, PathId};
+use model::{App, AppId, AppSpec, Environment, Instance, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -18,10 +18,16 @@ const ALIASES_MAX: usize = 32;
 /// Maximum length of an alias, which is that of a DNS name.
 const ALIAS_BYTES_MAX: usize = 253;
 
+/// The start of the name of the temporary environment that `ekiden run APP -- COMMAND` creates beside the app.
+const ONE_OFF_PREFIX: &str = "run-";
+
 impl State {
     /// Returns an app's place among environments and isolated groups. The app need not exist.
     pub fn scope(&self, app: &AppId) -> Scope {
         let environment = self.environment_of(&PathId::from(app));
+        if let Some(original) = environment.and_then(|it| one_off_origin(it, app)) {
+            return self.scope(&original);
+        }
         let next_base = |base: &PathId| {
             let around = self.environment_of(base)?;
             rebase_path(base, &around.path, around.base.as_ref()?)
@@ -98,4 +104,12 @@ impl State {
         app.id.segments().next_back().is_some_and(|it| hosts.contains(it))
             || full.chain(self.service_aliases(app)).any(|it| hosts.contains(it.as_str()))
     }
+}
+
+/// Returns the app that a one-off command runs for. The command must reach whatever that app reaches.
+fn one_off_origin(environment: &Environment, app: &AppId) -> Option<AppId> {
+    let path = &environment.path;
+    let is_one_off = environment.base.is_none() && path.segments().next_back()?.starts_with(ONE_OFF_PREFIX);
+    let name = app.segments().next_back().filter(|_| is_one_off && app.group() == *path)?;
+    Some(path.parent().child(name).as_app())
 }
