@@ -1,5 +1,7 @@
 //! Formats field-level differences between two definitions.
 
+mod label_keys;
+
 use serde_json::{Map, Value};
 use wire::definition::READ_ONLY_FIELDS;
 use wire::v3::FieldChange;
@@ -29,6 +31,7 @@ pub(crate) fn lines(changes: &[FieldChange]) -> Vec<String> {
 
 fn line(change: &FieldChange) -> String {
     let path = change.path.trim_start_matches('/').replace('/', ".");
+    let path = label_keys::key_path(&path).unwrap_or(path);
     let is_told = |it: &Value| !path.starts_with("env.") && plain(it).len() <= VALUE_MAX;
     let value = |it: &Value| if is_told(it) { format!(" {}", plain(it)) } else { String::new() };
     match (&change.before, &change.after) {
@@ -67,8 +70,10 @@ mod tests {
             change("/healthChecks(0)/path", json!("/ok"), Value::Null),
             change("/env/B", Value::Null, json!("x")),
             change("/cmd", json!("x"), json!("x".repeat(41))),
+            change("/labels/EKIDEN_INGRESS_0_HOST", Value::Null, json!("a.b")),
         ];
-        let expect = ["~ cpus 0.5 → 0.75", "~ env.A", "- healthChecks(0).path /ok", "+ env.B", "~ cmd"];
+        let expect =
+            ["~ cpus 0.5 → 0.75", "~ env.A", "- healthChecks(0).path /ok", "+ env.B", "~ cmd", "+ ingress.host a.b"];
         assert_eq!(lines(&changes), expect);
     }
 
