@@ -1,6 +1,6 @@
 //! Runs the proxy alone in front of one upstream server, so that benchmarks need neither a cluster nor the full binary.
 //!
-//! It prints `ready` once it listens. Each line of standard input adds a route for that host, and is answered with
+//! It prints `ready` once it listens. Each line of standard input adds a route for that host, and is acknowledged with
 //! `applied MICROSECONDS`.
 
 use clap::Parser;

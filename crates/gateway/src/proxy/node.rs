@@ -1,7 +1,7 @@
 //! Other nodes: connects to them, and notices when they vanish.
 //!
 //! While a node's gateway is in use, a separate connection pings it. A busy node still acknowledges packets in its
-//! kernel, so unacknowledged pings show within 1.5 s that it is gone, while late answers only make other nodes
+//! kernel, so unacknowledged pings show within 1.5 s that it is gone, while late responses only make other nodes
 //! preferable. Connections that carry data cannot use such a short limit, because it also applies to a full window.
 
 use super::signal::now_ms;
@@ -135,14 +135,14 @@ impl Node {
         let stream = self.connect_in_time(port).await?;
         let options = SockRef::from(&stream);
         options.set_tcp_user_timeout(Some(ACK_TIMEOUT))?;
-        // A node can vanish after it acknowledged a ping and before it answered. Only keepalives are sent then.
+        // A node can vanish after it acknowledged a ping and before it responded. Only keepalives are sent then.
         options.set_tcp_keepalive(&TcpKeepalive::new().with_time(ACK_TIMEOUT).with_interval(ACK_TIMEOUT))?;
-        let stream = self.await_answer(self.handshake(stream)).await?;
+        let stream = self.await_response(self.handshake(stream)).await?;
         let (_keeps_open, mut connection) = h2::client::handshake(stream).await.map_err(io_error)?;
         let mut pings = connection.ping_pong().ok_or(ErrorKind::Unsupported)?;
         let pinging = async {
             while self.is_in_use() {
-                self.await_answer(async { pings.ping(h2::Ping::opaque()).await.map_err(io_error) }).await?;
+                self.await_response(async { pings.ping(h2::Ping::opaque()).await.map_err(io_error) }).await?;
                 *has_responded = true;
                 self.is_avoided.store(false, Relaxed);
                 sleep(PING_INTERVAL).await;
@@ -162,13 +162,13 @@ impl Node {
         timeout(ACK_TIMEOUT, identity::connect_staggered(&addresses)).await?
     }
 
-    async fn await_answer<T>(&self, answer: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-        let mut answer = pin!(answer);
-        if let Ok(result) = timeout(SLOW, &mut answer).await {
+    async fn await_response<T>(&self, response: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+        let mut response = pin!(response);
+        if let Ok(result) = timeout(SLOW, &mut response).await {
             return result;
         }
         self.is_avoided.store(true, Relaxed);
-        timeout(UNRESPONSIVE, answer).await?
+        timeout(UNRESPONSIVE, response).await?
     }
 
     fn is_in_use(&self) -> bool {

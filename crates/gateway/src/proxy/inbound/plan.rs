@@ -29,7 +29,7 @@ pub(super) struct Plan {
 }
 
 /// A response that the gateway gives itself.
-pub(super) enum Answer {
+pub(super) enum LocalResponse {
     Reject(Rejection, StatusCode, &'static str),
     Fail(Failure),
     Redirect(HeaderValue),
@@ -37,7 +37,12 @@ pub(super) enum Answer {
 }
 
 /// Routes a request and rewrites its head. Also gives it an ID, if its connection is public.
-pub(super) fn plan(client: &Client, head: &mut Parts, has_body: bool, record: &mut Record) -> Result<Plan, Answer> {
+pub(super) fn plan(
+    client: &Client,
+    head: &mut Parts,
+    has_body: bool,
+    record: &mut Record,
+) -> Result<Plan, LocalResponse> {
     let shared = &client.worker.shared;
     let host = headers::normalize(head);
     let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| !has_body);
@@ -61,7 +66,7 @@ pub(super) fn plan(client: &Client, head: &mut Parts, has_body: bool, record: &m
     let host = Host::parse(&value).ok_or_else(|| bad_request("the Host header is malformed"))?;
     if head.method == Method::CONNECT || has_unknown_coding {
         let reason = "the gateway supports neither CONNECT nor transfer codings other than chunked";
-        return Err(Answer::Reject(Rejection::BadRequest, StatusCode::NOT_IMPLEMENTED, reason));
+        return Err(LocalResponse::Reject(Rejection::BadRequest, StatusCode::NOT_IMPLEMENTED, reason));
     }
     if !head.uri.path().starts_with('/') {
         return Err(bad_request("the request target must be a path"));
@@ -74,7 +79,7 @@ pub(super) fn plan(client: &Client, head: &mut Parts, has_body: bool, record: &m
             public(client, remote, target, head, &value, &host)?
         }
         Origin::Service { caller, target, port } => {
-            let target = view.service(target.as_str()).ok_or(Answer::Fail(Failure::NoInstance))?;
+            let target = view.service(target.as_str()).ok_or(LocalResponse::Fail(Failure::NoInstance))?;
             let call = first_call(target.app.port(*port), Caller::Service(caller.clone()));
             authorize(&view, &call, &target.app)?;
             record.set_target(target);
@@ -82,8 +87,8 @@ pub(super) fn plan(client: &Client, head: &mut Parts, has_body: bool, record: &m
         }
         Origin::Peer { agent } => {
             let call = call.as_ref().and_then(Call::decode).filter(|_| view.agents.contains(agent));
-            let (app, call) = call.ok_or(Answer::Fail(Failure::Unreachable))?;
-            let target = view.service(app).ok_or(Answer::Fail(Failure::NoInstance))?;
+            let (app, call) = call.ok_or(LocalResponse::Fail(Failure::Unreachable))?;
+            let target = view.service(app).ok_or(LocalResponse::Fail(Failure::NoInstance))?;
             authorize(&view, &call, &target.app)?;
             Plan { target: Arc::clone(target), call, upgrade: None, is_https: false }
         }
@@ -109,8 +114,13 @@ pub(super) const fn first_call(port: Port, caller: Caller) -> Call {
     Call { port, caller, prefer: None, hop: Hop::First, is_tcp: false }
 }
 
-fn find_route<'a>(view: &'a View, host: &Host<'_>, path: &str, port: Option<u16>) -> Result<&'a Arc<Target>, Answer> {
-    let not_found = |reason| Answer::Reject(Rejection::NoRoute, StatusCode::NOT_FOUND, reason);
+fn find_route<'a>(
+    view: &'a View,
+    host: &Host<'_>,
+    path: &str,
+    port: Option<u16>,
+) -> Result<&'a Arc<Target>, LocalResponse> {
+    let not_found = |reason| LocalResponse::Reject(Rejection::NoRoute, StatusCode::NOT_FOUND, reason);
     if let Some(port) = port {
         return view.ports.get(&port).ok_or_else(|| not_found("no app has a route for this port"));
     }
@@ -118,7 +128,7 @@ fn find_route<'a>(view: &'a View, host: &Host<'_>, path: &str, port: Option<u16>
         && let Some(Challenge::Http { token, response }) = view.table.challenges.get(&*host.name)
         && token == requested
     {
-        return Err(Answer::Challenge(response.clone()));
+        return Err(LocalResponse::Challenge(response.clone()));
     }
     view.router.find(&host.name, path).map_err(|miss| match miss {
         Miss::NotFound => not_found("no app has a route for this host and path"),
@@ -133,7 +143,7 @@ fn public(
     head: &mut Parts,
     value: &HeaderValue,
     host: &Host<'_>,
-) -> Result<Plan, Answer> {
+) -> Result<Plan, LocalResponse> {
     const BAD_TARGET: &str = "the request target is malformed";
     let config = &client.worker.shared.config;
     let is_https = remote.is_https(&head.headers);
@@ -142,7 +152,7 @@ fn public(
         Some(Route::Http(route)) => {
             if route.redirect && !is_https {
                 let location = headers::https_location(&host.name, config.https_port, &head.uri);
-                return Err(location.map_or_else(|| bad_request(BAD_TARGET), Answer::Redirect));
+                return Err(location.map_or_else(|| bad_request(BAD_TARGET), LocalResponse::Redirect));
             }
             if route.strip_path && route.path != "/" {
                 head.uri = headers::strip_prefix(&head.uri, &route.path).ok_or_else(|| bad_request(BAD_TARGET))?;
@@ -162,15 +172,17 @@ fn public(
     Ok(Plan { target: Arc::clone(target), call, upgrade: None, is_https })
 }
 
-fn authorize(view: &View, call: &Call, app: &App) -> Result<(), Answer> {
+fn authorize(view: &View, call: &Call, app: &App) -> Result<(), LocalResponse> {
     match &call.caller {
-        Caller::Service(caller) if !view.table.may_call(caller.as_ref(), &app.id) => Err(Answer::Fail(Failure::Denied)),
+        Caller::Service(caller) if !view.table.may_call(caller.as_ref(), &app.id) => {
+            Err(LocalResponse::Fail(Failure::Denied))
+        }
         _ => Ok(()),
     }
 }
 
-const fn bad_request(reason: &'static str) -> Answer {
-    Answer::Reject(Rejection::BadRequest, StatusCode::BAD_REQUEST, reason)
+const fn bad_request(reason: &'static str) -> LocalResponse {
+    LocalResponse::Reject(Rejection::BadRequest, StatusCode::BAD_REQUEST, reason)
 }
 
 fn log_entry(head: &Parts, client: std::net::IpAddr) -> Box<Entry> {

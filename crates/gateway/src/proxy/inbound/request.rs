@@ -1,7 +1,7 @@
-//! Handles one HTTP request: forwards it, or answers it.
+//! Handles one HTTP request: forwards it, or responds to it.
 
 use super::client::{Client, Origin};
-use super::plan::{Answer, Plan, plan};
+use super::plan::{LocalResponse, Plan, plan};
 use super::response::{Active, ResponseBody};
 use crate::proxy::call::{Failure, Hop, Report};
 use crate::proxy::headers::{self, INTERNAL, REQUEST_ID};
@@ -38,7 +38,7 @@ pub(super) fn handle(
         let is_head = head.method == Method::HEAD;
         let is_public = matches!(client.origin, Origin::Public { .. });
         let mut response = match planned {
-            Err(it) => answer(it, is_head, active),
+            Err(it) => respond(it, is_head, active),
             Ok(plan) if plan.call.is_tcp => Box::pin(open_tunnel(plan, active)).await,
             Ok(mut plan) => {
                 let upgrade = plan.upgrade.take();
@@ -62,7 +62,7 @@ pub(super) fn handle(
                         Box::pin(switch_protocols(&plan, upgrade, reply, active)).await
                     }
                     Ok(reply) => forward(&plan, reply, active),
-                    Err(failure) => answer(Answer::Fail(failure), is_head, active),
+                    Err(failure) => respond(LocalResponse::Fail(failure), is_head, active),
                 }
             }
         };
@@ -124,11 +124,11 @@ async fn switch_protocols(
     let Reply { mut response, link, lease, served } = reply;
     let protocol = response.headers().get(UPGRADE).cloned();
     let Some((upgrade, protocol)) = upgrade.zip(protocol) else {
-        return answer(Answer::Fail(Failure::Broken), false, active);
+        return respond(LocalResponse::Fail(Failure::Broken), false, active);
     };
     let app = match exchange::upgraded(&mut response, link).await {
         Ok(app) => app,
-        Err(failure) => return answer(Answer::Fail(failure), false, active),
+        Err(failure) => return respond(LocalResponse::Fail(failure), false, active),
     };
     active.record.count_response(response.status().as_u16(), Some(served));
     let is_websocket = protocol.as_bytes().eq_ignore_ascii_case(b"websocket");
@@ -141,10 +141,12 @@ async fn switch_protocols(
 
 /// Connects another gateway's plain TCP stream to a local instance.
 async fn open_tunnel(mut plan: Plan, active: Active) -> Response<ResponseBody> {
-    let Some(upgrade) = plan.upgrade.take() else { return answer(Answer::Fail(Failure::Unreachable), false, active) };
+    let Some(upgrade) = plan.upgrade.take() else {
+        return respond(LocalResponse::Fail(Failure::Unreachable), false, active);
+    };
     let (app, lease, served) = match exchange::open(&active.client.worker, &plan.target.app, &plan.call).await {
         Ok(opened) => opened,
-        Err(failure) => return answer(Answer::Fail(failure), false, active),
+        Err(failure) => return respond(LocalResponse::Fail(failure), false, active),
     };
     tokio::task::spawn_local(tunnel(upgrade, app, lease, false, active));
     let mut response = Response::new(ResponseBody::text("", None));
@@ -168,15 +170,15 @@ async fn tunnel(upgrade: OnUpgrade, mut app: Box<dyn Io>, lease: Lease, is_webso
     }
 }
 
-fn answer(answer: Answer, is_head: bool, mut active: Active) -> Response<ResponseBody> {
+fn respond(local: LocalResponse, is_head: bool, mut active: Active) -> Response<ResponseBody> {
     let mut headers = HeaderMap::new();
     let metrics = &active.client.worker.shared.metrics;
-    let (status, text) = match answer {
-        Answer::Reject(rejection, status, reason) => {
+    let (status, text) = match local {
+        LocalResponse::Reject(rejection, status, reason) => {
             metrics.reject(rejection);
             (status, Err(reason))
         }
-        Answer::Fail(failure) => {
+        LocalResponse::Fail(failure) => {
             if failure == Failure::Denied {
                 metrics.reject(Rejection::Denied);
             }
@@ -186,11 +188,11 @@ fn answer(answer: Answer, is_head: bool, mut active: Active) -> Response<Respons
             let (status, reason) = failure.describe();
             (status, Err(reason))
         }
-        Answer::Redirect(location) => {
+        LocalResponse::Redirect(location) => {
             headers.insert(LOCATION, location);
             (StatusCode::PERMANENT_REDIRECT, Ok(String::new()))
         }
-        Answer::Challenge(response) => (StatusCode::OK, Ok(response)),
+        LocalResponse::Challenge(response) => (StatusCode::OK, Ok(response)),
     };
     let text = text.unwrap_or_else(|reason| {
         active.record.log_error(reason);
