@@ -1,6 +1,7 @@
 //! Byte streams and their socket options.
 
 use socket2::{SockRef, TcpKeepalive};
+use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::os::fd::AsFd;
 use std::pin::Pin;
@@ -20,6 +21,23 @@ pub(crate) fn configure(socket: &impl AsFd) -> io::Result<()> {
     let socket = SockRef::from(socket);
     socket.set_tcp_nodelay(true)?;
     socket.set_tcp_keepalive(&keepalive)
+}
+
+/// Lets the worker's other ready tasks run before the caller writes, so that their writes go out together.
+///
+/// A write wakes the receiving process, which on a busy host takes over the CPU. Writing in batches causes one such
+/// switch per batch instead of one per request. Unlike `tokio::task::yield_now`, this polls for no new events, so an
+/// idle worker continues immediately.
+pub(crate) async fn batch_write() {
+    let mut has_yielded = false;
+    poll_fn(|cx| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }
 
 /// Up to this size, copying a message's parts together costs less than a vectored system call.

@@ -11,7 +11,7 @@ use crate::proxy::outbound::exchange::{self, Outgoing, Reply, Served};
 use crate::proxy::outbound::upload::Upload;
 use crate::proxy::relay::relay;
 use crate::proxy::signal::{instant, now_ms};
-use crate::proxy::socket::Io;
+use crate::proxy::socket::{Io, batch_write};
 use futures::future::select;
 use http::header::{CONNECTION, CONTENT_TYPE, LOCATION, SET_COOKIE, UPGRADE};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Version};
@@ -68,6 +68,9 @@ pub(super) fn handle(
         };
         if is_public && let Some(id) = head.headers.get(&REQUEST_ID) {
             response.headers_mut().entry(&REQUEST_ID).or_insert_with(|| id.clone());
+        }
+        if head.version != Version::HTTP_2 {
+            batch_write().await;
         }
         // The client learns of the close before it can send another request, so no request is lost.
         if client.worker.shared.stopping.is_set() && head.version != Version::HTTP_2 {

@@ -7,7 +7,7 @@ use crate::proxy::balance::{Address, App, Backend, Choice};
 use crate::proxy::call::{Call, Failure, Report};
 use crate::proxy::headers::{self, INTERNAL};
 use crate::proxy::load::Lease;
-use crate::proxy::socket::Io;
+use crate::proxy::socket::{Io, batch_write};
 use crate::proxy::worker::Worker;
 use futures::FutureExt as _;
 use http::header::{HOST, TRANSFER_ENCODING};
@@ -146,6 +146,7 @@ impl<'a> Attempt<'a> {
     }
 
     async fn send_http1(&self, outgoing: &Outgoing<'_>) -> Sent {
+        batch_write().await;
         let idle = self.worker.pool.idle(Key::Instance(self.backend.key, self.call.port));
         let (mut connection, is_reused) = match Http1::reuse(&idle) {
             Some(connection) => (connection, true),
@@ -179,7 +180,9 @@ impl<'a> Attempt<'a> {
 
     async fn send_http2(&self, outgoing: &Outgoing<'_>) -> Sent {
         let (key, keep) = match self.address {
-            Address::Gateway(node, port) => (Key::Gateway(node.entry.agent, port), KEEP_FOR_GATEWAY),
+            Address::Gateway(node, port) => {
+                (Key::Gateway(node.entry.agent, node.entry.revoked_before, port), KEEP_FOR_GATEWAY)
+            }
             _ => (Key::Instance(self.backend.key, self.call.port), KEEP),
         };
         let (pool, losses) = (&self.worker.pool, self.losses());
