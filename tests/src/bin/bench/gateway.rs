@@ -19,17 +19,18 @@ It sets `X-Forwarded-For` and forwards over keep-alive connections to one nginx,
 Ekiden's figures come from a release build of `crates/gateway/examples/bench_proxy.rs`, which runs the proxy code of `ekiden gateway` without a cluster.
 A route change is therefore timed from the gateway's receipt of it to the first successful request, and the service address is one hop within a node, without the firewall redirect.
 Memory is the growth in resident size after each connection has carried one request.
-`pgbench` uses 8 clients at scale 10.
+`pgbench` uses 8 clients at scale 10, and also runs through HAProxy in TCP mode.
 `make bench ONLY=gateway` does not optimize the driver, which generates no timed load itself.";
 
 /// `quick` runs one short round.
 pub(crate) fn run(table: &mut Table, scratch: &Scratch, quick: bool) -> Result<()> {
-    let (rounds, seconds) = if quick { (1, 1) } else { (3, 3) };
+    // Many short rounds cancel out changes in the machine's speed better than a few long ones.
+    let (rounds, seconds) = (if quick { 1 } else { 15 }, 1);
     table.section(TITLE);
     table.describe_method(METHOD);
     let testbed = Testbed::start(scratch)?;
     throughput::run(table, &testbed, rounds, seconds)?;
     connections::measure_idle_memory(table, &testbed)?;
     connections::measure_route_change(table, &testbed)?;
-    postgres::run(table, &testbed, rounds, seconds.min(2))
+    postgres::run(table, &testbed, rounds.div_ceil(2), seconds)
 }

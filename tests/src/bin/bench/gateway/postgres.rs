@@ -1,4 +1,4 @@
-//! `pgbench` through a service address, compared with a direct connection.
+//! `pgbench` through a service address, compared with a direct connection and with HAProxy.
 
 use super::proxies::{Kind, Testbed, log, output_of, wait_until};
 use crate::load::median;
@@ -9,30 +9,28 @@ use std::time::Duration;
 
 pub(super) fn run(table: &mut Table, testbed: &Testbed, rounds: usize, seconds: u32) -> Result<()> {
     table.progress("pgbench");
-    let [direct, service] = free_ports()?;
+    let [direct, service, haproxy] = free_ports()?;
     let mut server = start(testbed, direct)?;
     let [upstream, listen] = [direct, service].map(|it| format!("127.0.0.1:{it}"));
     let _proxy = testbed.proxy(Kind::Ekiden, &["--service", &listen, "--tcp-upstream", &upstream])?;
+    let _haproxy = testbed.haproxy_tcp(haproxy, direct)?;
+    let ports = [direct, service, haproxy];
     let mut lines = Vec::new();
     for workload in ["tpcb-like", "select-only"] {
-        let rate = |port| transactions_per_second(port, workload, seconds);
-        let mut results = Vec::new();
+        let mut rates: [Vec<f64>; 3] = Default::default();
         for round in 0..rounds {
-            // Alternate the order, because the tables grow.
-            results.push(if round % 2 == 0 {
-                (rate(direct)?, rate(service)?)
-            } else {
-                let proxied = rate(service)?;
-                (rate(direct)?, proxied)
-            });
+            // Rotate the order, because the tables grow.
+            for n in (0..ports.len()).map(|it| (it + round) % ports.len()) {
+                rates[n].push(transactions_per_second(ports[n], workload, seconds)?);
+            }
         }
-        let ratio = median(results.iter().map(|(direct, proxied)| proxied / direct));
-        let what = format!("`pgbench` {workload} through a service address, relative to direct");
-        table.push(Row::at_least(what, ratio, 0.8, "×"));
-        let (direct, proxied): (Vec<f64>, Vec<f64>) = results.into_iter().unzip();
-        lines.push(vec![workload.to_owned(), figure(median(direct)), figure(median(proxied))]);
+        let ratio = |n: usize| median(rates[n].iter().zip(&rates[0]).map(|(proxied, direct)| proxied / direct));
+        let what = |through: &str| format!("`pgbench` {workload} through {through}, relative to direct");
+        table.push(Row::at_least(what("a service address"), ratio(1), 0.8, "×"));
+        table.push(Row::plain(what("HAProxy"), ratio(2), "×"));
+        lines.push([workload.to_owned()].into_iter().chain(rates.map(|it| figure(median(it)))).collect());
     }
-    table.raw("Transactions per second", &["Workload", "Direct", "Service address"], &lines);
+    table.raw("Transactions per second", &["Workload", "Direct", "Service address", "HAProxy"], &lines);
     // A killed server would leave its shared memory behind.
     output_of(&["kill", "-QUIT", &server.id().to_string()])?;
     server.exits_within(Duration::from_secs(10));

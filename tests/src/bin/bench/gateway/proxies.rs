@@ -153,6 +153,27 @@ impl Testbed {
         Process::start(&["haproxy", "-db", "-f", &self.file("haproxy.cfg")], &[], &log(dir, "haproxy"))
     }
 
+    /// Starts HAProxy in TCP mode, forwarding from the port `listen` to the port `upstream`.
+    pub(super) fn haproxy_tcp(&self, listen: u16, upstream: u16) -> Result<Process> {
+        let config = format!(
+            "global
+               nbthread 1
+               maxconn 100
+             listen service
+               mode tcp
+               timeout connect 5s
+               timeout client 5m
+               timeout server 5m
+               bind 127.0.0.1:{listen}
+               server app 127.0.0.1:{upstream}\n"
+        );
+        let file = self.file("haproxy-tcp.cfg");
+        std::fs::write(&file, config)?;
+        let mut process = Process::start(&["haproxy", "-db", "-f", &file], &[], &log(&self.dir, "haproxy-tcp"))?;
+        wait_until(&mut process, || connect(listen).map(drop))?;
+        Ok(process)
+    }
+
     fn traefik(&self, http: u16, https: u16) -> Result<Process> {
         let Self { dir, upstream, .. } = self;
         let config = format!(
