@@ -3,5 +3,6 @@
 pub(crate) mod appfile;
 pub(crate) mod compose;
 pub(crate) mod deploy_request;
+pub(crate) mod encrypted_secrets;
 pub(crate) mod file;
 pub(crate) mod template;

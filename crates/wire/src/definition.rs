@@ -11,6 +11,8 @@ pub use crate::parse::{KNOWN as FIELDS, nearest};
 pub use cluster::gateway::{PUBLISH_LABEL, SERVICE_ALIASES_LABEL};
 pub use cluster::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
+pub use cluster::SECRET_BYTES_MAX;
+
 /// Read-only fields that `GET` returns alongside a definition.
 pub const READ_ONLY_FIELDS: &[&str] = &[
     "deployments",
@@ -27,6 +29,14 @@ pub const READ_ONLY_FIELDS: &[&str] = &[
     "version",
     "versionInfo",
 ];
+
+/// Validates a secret's path, and returns it without the leading slash. An error does not quote the text.
+pub fn secret_path(text: &str) -> Result<String, String> {
+    let path = cluster::PathId::parse(text).ok().filter(|it| !it.is_root());
+    path.map(|it| it.as_str()[1..].to_owned()).ok_or_else(|| {
+        "expected a secret's path such as pay/db-password, made of lowercase letters, digits, '-' and '.'".to_owned()
+    })
+}
 
 /// Parses a definition with an ID and returns it as `GET` would, with defaults filled in and without a version.
 ///

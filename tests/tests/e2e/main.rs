@@ -5,6 +5,7 @@
 //! Every test has its own cluster on free loopback ports and removes that cluster's containers. A test whose tools are
 //! missing is skipped with a message, or fails with `EKIDEN_E2E=require`.
 
+mod age;
 mod backups;
 mod bad_input;
 mod breaker;

@@ -13,6 +13,7 @@ mod login;
 mod no_effect;
 mod output;
 mod runbook;
+mod secrets_file;
 mod short_names;
 mod snapshots;
 mod status;

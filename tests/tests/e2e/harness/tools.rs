@@ -35,6 +35,8 @@ pub(crate) enum Tool {
     Pebble,
     /// The Knot DNS server.
     Knot,
+    /// The `age` program. `age-keygen` is in the same directory.
+    Age,
     /// An HTTP/1.1 load generator.
     Wrk,
     /// An HTTP/2 load generator.
@@ -102,6 +104,7 @@ impl Tool {
             Self::Registry => "docker-registry",
             Self::Pebble => "pebble",
             Self::Knot => "knotd",
+            Self::Age => "age",
             Self::Wrk => "wrk",
             Self::H2load => "h2load",
             Self::Traefik => "traefik",

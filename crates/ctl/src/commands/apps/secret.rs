@@ -1,8 +1,12 @@
 //! `ekiden secret`. Secret values are write-only.
 
+mod edit;
+mod editor;
 mod import;
 mod list;
+mod recipients;
 mod rm;
+mod secrets_file;
 mod set;
 mod versions;
 
@@ -26,6 +30,10 @@ pub enum Secret {
     /// Remove an unused secret
     #[command(alias = "remove")]
     Rm(rm::Rm),
+    /// Edit the encrypted secrets file that `ekiden apply` reads
+    Edit(edit::Edit),
+    /// List or change the keys that can decrypt the secrets file
+    Recipients(recipients::Recipients),
 }
 
 impl Secret {
@@ -36,6 +44,8 @@ impl Secret {
             Self::List(_) => list::List::run(session).await,
             Self::Versions(it) => it.run(session).await,
             Self::Rm(it) => it.run(session).await,
+            Self::Edit(it) => it.run(session).await,
+            Self::Recipients(it) => it.run(session),
         }
     }
 }

@@ -16,10 +16,8 @@ use clap::Args;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fs::File;
+use wire::definition::SECRET_BYTES_MAX;
 use wire::v3;
-
-/// The server's limit on the size of a value, checked here so that no secret is set if one is too large.
-const MAX_VALUE_BYTES: usize = 64 << 10;
 
 /// Set the secrets of a Compose project from its .env, env files and secret files.
 #[derive(Clone, Debug, Args)]
@@ -141,8 +139,8 @@ fn value_of(source: &SecretSource) -> Result<Vec<u8>, String> {
     };
     match value.len() {
         0 => Err("the value is empty".to_owned()),
-        1..=MAX_VALUE_BYTES => Ok(value),
-        size => Err(format!("the value has {size} bytes; the limit is {MAX_VALUE_BYTES}")),
+        1..=SECRET_BYTES_MAX => Ok(value),
+        size => Err(format!("the value has {size} bytes; the limit is {SECRET_BYTES_MAX}")),
     }
 }
 

@@ -68,17 +68,22 @@ impl Set {
             let read = File::open(session.path(file)).and_then(input::read);
             return read.map_err(|err| file::unreadable(file, &err));
         }
-        if session.is_interactive() {
-            session.note("Type the value, then press Enter and Ctrl-D:");
-        }
-        let mut value = input::read(session.take_stdin()).map_err(|err| file::unreadable("stdin", &err))?;
-        if value.pop_if(|it| *it == b'\n').is_some() {
-            value.pop_if(|it| *it == b'\r');
-        }
-        if value.is_empty() {
-            let err = Error::new(Kind::Invalid, "no value on stdin");
-            return Err(err.hint("pipe the value to stdin, or use --file"));
-        }
-        Ok(value)
+        read_stdin(session, "pipe the value to stdin, or use --file")
     }
+}
+
+/// Reads a value from stdin, without one trailing line break.
+pub(super) fn read_stdin(session: &mut Session<'_>, hint_if_empty: &str) -> Result<Vec<u8>> {
+    if session.is_interactive() {
+        session.note("Type the value, then press Enter and Ctrl-D:");
+    }
+    let mut value = input::read(session.take_stdin()).map_err(|err| file::unreadable("stdin", &err))?;
+    if value.pop_if(|it| *it == b'\n').is_some() {
+        value.pop_if(|it| *it == b'\r');
+    }
+    if value.is_empty() {
+        let err = Error::new(Kind::Invalid, "no value on stdin");
+        return Err(err.hint(hint_if_empty));
+    }
+    Ok(value)
 }
