@@ -7,19 +7,26 @@
 //! |---|---|
 //! | [`protocol`] | The messages between servers and agents, and their limits and timing |
 //! | [`gateway`] | Routes, service names and the gateway's messages |
+//! | [`autoscale`] | Autoscaling settings and stored scalings |
 //! | [`catalog`] | Consul registrations |
 //! | [`pattern`] | Regular expressions for `LIKE` and `UNLIKE` constraints |
+//! | [`price`] | Node prices and amounts of money |
 
 mod address;
 mod app;
 mod app_queries;
+pub mod autoscale;
+mod backing_service;
+mod backup;
 pub mod catalog;
 mod comparison;
 mod constraint;
 mod cordon;
+mod cost_history;
 mod data;
 mod deployment;
 mod diagnostics;
+mod directory;
 mod environment;
 mod gap;
 pub mod gateway;
@@ -41,6 +48,7 @@ mod orphan;
 pub mod pattern;
 mod perf_report;
 mod pod;
+pub mod price;
 pub mod protocol;
 mod provenance;
 mod release;
@@ -61,15 +69,21 @@ pub use app::{
     ANY_ROLE, App, AppSpec, AppVersion, Backoff, CheckTarget, Failure, Held, HostPortSpec, KillSelection, Network,
     Policy, PortSpec, Protocol, Residency, RunSpec, Unreachable, UpgradeStrategy,
 };
+pub use backing_service::{BACKING_SERVICE_LABEL, CONNECT_LABEL, PASSWORD_SUFFIX};
+pub use backup::{
+    BACKUP_CLOCK_SKEW_MS, BACKUP_KEEP_LABEL, BACKUP_LABELS, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, BackupPolicy,
+};
 pub use comparison::Comparison;
 pub use constraint::{Constraint, Operator};
 pub use cordon::{Cordon, CordonOptions};
+pub use cost_history::{COST_DAYS_KEPT, COST_MONTHS_KEPT, COST_PATHS_MAX, CostHistory, CostPeriod, Costs, Spend};
 pub use data::{
-    DATA_LABEL, DUMP_LABEL, DataSnapshot, ParseSnapshotNameError, RESTORE_LABEL, SNAPSHOT_COMMAND, SnapshotName,
-    invalid_data_labels,
+    ANONYMIZE_LABEL, ANONYMIZE_PREFIX, DATA_LABEL, DUMP_LABEL, DataSnapshot, ParseSnapshotNameError, RESTORE_LABEL,
+    SNAPSHOT_COMMAND, SnapshotName, SnapshotOrigin, invalid_data_labels,
 };
 pub use deployment::{Change, ChangeProgress, Deployment, FAILURES_KEPT, Outcome, PhaseTimings};
 pub use diagnostics::{Diagnostics, HealthCheckFailure, LogLine, Stream, signal};
+pub use directory::{AppliedContent, AppliedRecord, ChangeAuthor, Directory, ObjectId, ObjectKind, SourceFile};
 pub use environment::{
     ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions, Suspension,
 };
@@ -107,7 +121,7 @@ pub use release_command::{APP_ONLY_PARAMETERS, JobGate, RELEASE_COMMAND_LABEL, R
 pub use resources::Resources;
 pub use revoked::REVOKED_FOR_MS;
 pub use revoked::RevocationList;
-pub use run_policy::{Amount, Quota, QuotaUsage, RUN_POLICIES_MAX, RuleViolation, RunPolicy};
+pub use run_policy::{Amount, Budget, Quota, QuotaUsage, RUN_POLICIES_MAX, RuleViolation, RunPolicy};
 pub use secret::{
     CIPHERTEXT_BYTES_MAX, Ciphertext, LOGIN_NAME, Plaintext, SECRET_BYTES_MAX, SECRET_VERSIONS_KEPT, SECRETS_MAX,
     SECRETS_PER_APP_MAX, Secret, SecretValue,

@@ -4,6 +4,7 @@
 //! [`Grants`]. An app must satisfy both.
 
 use super::{Grants, HostVolume, Network, PathId, Resources, RunSpec, Volume, registry_of};
+use crate::price::Money;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -36,6 +37,18 @@ pub struct RunPolicy {
     /// The lowercase domains that routes may use, including their subdomains.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domains: Option<BTreeSet<String>>,
+    /// The monthly budget for all apps together.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<Budget>,
+}
+
+/// What a group's apps may cost in a month.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Budget {
+    /// The amount.
+    pub monthly: Money,
+    /// Rejects changes that raise the cost beyond the amount. Otherwise the budget only alerts.
+    pub enforce: bool,
 }
 
 /// Limits on the total resources in app definitions. Rolling updates may exceed them temporarily.

@@ -53,6 +53,9 @@ pub struct Settings {
     /// Expand `${service.NAME}` to a Consul name even if the nodes' gateways provide service addresses.
     #[serde(skip_serializing_if = "crate::is_default")]
     pub consul_references: bool,
+    /// The percentage of a node's price that pays for its CPU. The rest pays for its memory.
+    #[serde(skip_serializing_if = "is_default_cpu_percent")]
+    pub cost_cpu_percent: u8,
 }
 
 /// The default for [`Settings::volume_retention_ms`]: seven days.
@@ -62,6 +65,14 @@ const VOLUME_RETENTION_MS: u64 = 7 * 24 * 3_600_000;
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_default_retention(ms: &u64) -> bool {
     *ms == VOLUME_RETENTION_MS
+}
+
+/// The default for [`Settings::cost_cpu_percent`].
+const COST_CPU_PERCENT: u8 = 50;
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_default_cpu_percent(percent: &u8) -> bool {
+    *percent == COST_CPU_PERCENT
 }
 
 /// The group that marathon-lb's public instance serves.
@@ -97,6 +108,7 @@ impl Default for Settings {
             haproxy_groups: [HAPROXY_GROUP.to_owned()].into(),
             preview_domain: None,
             consul_references: false,
+            cost_cpu_percent: COST_CPU_PERCENT,
         }
     }
 }

@@ -47,6 +47,15 @@ impl From<std::time::SystemTime> for Timestamp {
 }
 
 impl Timestamp {
+    /// Returns the start of its calendar month in UTC, and the start of the next.
+    pub fn month(self) -> (Self, Self) {
+        const DAY_MS: u64 = 24 * 3_600_000;
+        let time = EPOCH.saturating_add(SignedDuration::from_millis(i64::try_from(self.0).unwrap_or(i64::MAX)));
+        let days = |n: i8| u64::from(n.unsigned_abs()) * DAY_MS;
+        let start = Self((self.0 / DAY_MS * DAY_MS).saturating_sub(days(time.day() - 1)));
+        (start, start.plus_ms(days(time.days_in_month())))
+    }
+
     /// Adds milliseconds, saturating.
     #[must_use]
     pub const fn plus_ms(self, ms: u64) -> Self {

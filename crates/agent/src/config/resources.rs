@@ -90,8 +90,7 @@ pub(super) fn with_profile(
 
 /// Returns whether `text` is a plain decimal number with an optional fraction.
 fn is_decimal(text: &str) -> bool {
-    let are_digits = |it: &str| (1..=9).contains(&it.len()) && it.bytes().all(|it| it.is_ascii_digit());
-    text.split_once('.').map_or_else(|| are_digits(text), |(whole, rest)| are_digits(whole) && are_digits(rest))
+    text.parse::<model::price::Money>().is_ok()
 }
 
 /// Returns the host's total memory in bytes.
