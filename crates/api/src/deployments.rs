@@ -1,5 +1,6 @@
 //! Deployments, dry runs and locks.
 
+mod apply;
 pub(crate) mod deploy;
 pub(crate) mod history;
 pub(crate) mod locks;

@@ -14,7 +14,7 @@ use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use model::protocol::{
     AppLogSource, DataQuery, DataResponse, ExecQuery, ImageResponse, LogQuery, LogResponse, LoggedLine, OrphanResponse,
-    StatsQuery, StatsResponse,
+    StatsQuery, StatsResponse, UsageHistoryResponse,
 };
 use std::collections::BTreeSet;
 use std::fmt;
@@ -89,6 +89,11 @@ impl Scoped {
         Self { inner: Arc::clone(&self.inner), filter: Some(Arc::new(ScopeFilter { scope, cached: Mutex::default() })) }
     }
 
+    /// Returns the scope, which is the root for an unrestricted view.
+    pub(crate) fn scope(&self) -> PathId {
+        self.filter.as_ref().map_or_else(PathId::root, |it| it.scope.clone())
+    }
+
     pub(crate) async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
         // The state machine authorizes commands when it applies them.
         self.inner.submit(principal, command).await
@@ -144,6 +149,17 @@ impl Scoped {
         responses.map(seen).boxed()
     }
 
+    pub(crate) fn usage_history(&self, node: &NodeId, path: PathId) -> BoxStream<'static, UsageHistoryResponse> {
+        let scope = self.scope();
+        let in_scope = move |mut response| {
+            if let UsageHistoryResponse::Apps(apps) = &mut response {
+                apps.retain(|(app, _)| scope.covers(app.as_str()));
+            }
+            response
+        };
+        self.inner.usage_history(node, path).map(in_scope).boxed()
+    }
+
     pub(crate) fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageResponse> {
         self.inner.image(node, name, spec)
     }
@@ -177,6 +193,13 @@ impl Scoped {
         self.inner.encrypt_secret(path, value)
     }
 
+    /// Compares a value with an encrypted one. Always false outside the scope, so that only a caller who may set a
+    /// secret can test a guess.
+    pub(crate) fn is_secret_value(&self, path: &PathId, sealed: &Ciphertext, value: &Plaintext) -> bool {
+        self.filter.as_ref().is_none_or(|it| it.scope.covers(path.as_str()))
+            && self.inner.is_secret_value(path, sealed, value)
+    }
+
     pub(crate) async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<ExecSession, String> {
         // The scoped state restricts the instances, and a logged command authorizes the exec.
         self.inner.exec(node, query).await
@@ -194,6 +217,13 @@ impl Scoped {
             activity.connected.values_mut().for_each(Vec::clear);
         }
         activity
+    }
+
+    /// Returns the autoscaler's latest decision about an app, if it is in the scope.
+    pub(crate) fn autoscale_decision(&self, app: &cluster::AppId) -> Option<cluster::autoscale::Decision> {
+        self.inner
+            .autoscale_decision(app)
+            .filter(|_| self.filter.as_ref().is_none_or(|it| it.scope.covers(app.as_str())))
     }
 
     pub(crate) fn leadership(&self) -> Leadership {

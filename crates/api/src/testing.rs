@@ -15,7 +15,7 @@ use control::{
 use futures::stream::{self, BoxStream, StreamExt};
 use model::protocol::{
     AdoptableOrphan, DataQuery, DataResponse, DataState, ExecQuery, FromExec, ImageResponse, LogQuery, LogResponse,
-    Observation, ObservedState, OrphanResponse, StatsQuery, StatsResponse, TakeSnapshotRequest, ToExec,
+    Observation, ObservedState, OrphanResponse, StatsQuery, StatsResponse, ToExec, UsageHistoryResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -61,6 +61,7 @@ struct Inner {
     /// Each agent's response to usage queries.
     stats: BTreeMap<NodeId, Vec<StatsResponse>>,
     stats_queries: Vec<StatsQuery>,
+    usage_history: BTreeMap<NodeId, Vec<UsageHistoryResponse>>,
     /// The registry's digest for each image name.
     images: BTreeMap<String, String>,
     image_queries: Vec<String>,
@@ -111,6 +112,7 @@ impl FakeControlPlane {
             queries: Vec::new(),
             stats: BTreeMap::new(),
             stats_queries: Vec::new(),
+            usage_history: BTreeMap::new(),
             images: BTreeMap::new(),
             image_queries: Vec::new(),
             remembered: BTreeMap::new(),
@@ -183,6 +185,13 @@ impl FakeControlPlane {
     /// Sets an agent's response to usage queries.
     pub fn set_stats(&self, node: &str, responses: Vec<StatsResponse>) {
         self.inner().stats.insert(NodeId::new(node), responses);
+    }
+
+    /// Connects a node's agent and sets its responses to usage history queries.
+    pub fn set_usage_history(&self, node: &str, responses: Vec<UsageHistoryResponse>) {
+        let mut inner = self.inner();
+        inner.usage_history.insert(NodeId::new(node), responses);
+        inner.stats.entry(NodeId::new(node)).or_default();
     }
 
     /// Returns the usage queries sent to agents.
@@ -422,6 +431,10 @@ impl ControlPlane for FakeControlPlane {
         stream::iter(responses).boxed()
     }
 
+    fn usage_history(&self, node: &NodeId, _: PathId) -> BoxStream<'static, UsageHistoryResponse> {
+        stream::iter(self.inner().usage_history.get(node).cloned().unwrap_or_default()).boxed()
+    }
+
     fn image(&self, _node: &NodeId, name: &str, _spec: &AppSpec) -> BoxStream<'static, ImageResponse> {
         let mut inner = self.inner();
         inner.image_queries.push(name.to_owned());
@@ -448,8 +461,7 @@ impl ControlPlane for FakeControlPlane {
                 vec![DataResponse::Failed { reason: "its dump command ended with exit code 1".to_owned() }]
             }
             DataQuery::Take(it) => {
-                let TakeSnapshotRequest { name, at: taken, app, volumes, .. } = *it;
-                kept.push(DataSnapshot { name, taken, app, volumes, bytes: 4 << 20, kept_bytes: 1 << 20 });
+                kept.push(DataSnapshot { bytes: 4 << 20, kept_bytes: 1 << 20, ..it.snapshot() });
                 Vec::new()
             }
             DataQuery::Remove(it) => {
@@ -466,6 +478,10 @@ impl ControlPlane for FakeControlPlane {
             return Err("it has no keys".to_owned());
         }
         Ok(Ciphertext::new(value.expose().iter().map(|it| !it).collect()))
+    }
+
+    fn is_secret_value(&self, path: &PathId, sealed: &Ciphertext, value: &Plaintext) -> bool {
+        self.encrypt_secret(path, value).as_ref() == Ok(sealed)
     }
 
     /// Echoes its input and exits when the input ends.

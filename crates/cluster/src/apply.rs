@@ -7,6 +7,7 @@
 
 mod admission;
 mod certificates;
+mod costs;
 pub(crate) mod deployments;
 mod environments;
 mod execute;
@@ -73,6 +74,7 @@ impl State {
         let mut change = Applier { state: self, applied, ordinal: 0, touched, principal: entry.principal };
         change.state.check_access(&change.principal, &entry.command)?;
         change.dispatch(entry.command)?;
+        change.record_drift_authors();
         change.update_volumes();
         change.update_status_histories();
         Ok(change.applied)
@@ -98,6 +100,7 @@ impl Applier<'_> {
             Command::Configure { settings } => self.configure(settings),
             Command::PutApps { apps, force } => self.put_apps(apps, force),
             Command::ScaleApps { apps, force } => self.scale_apps(&apps, force),
+            Command::Autoscale { app, from, to, readings } => self.autoscale(&app, from, to, readings),
             Command::RestartApp { app, force } => self.restart_app(&app, force),
             Command::RemoveApp { app, force } => self.remove_app(&app, force),
             Command::RestoreApp { app, version, pin, force } => {
@@ -111,6 +114,7 @@ impl Applier<'_> {
             Command::RollBack { deployment } => self.roll_back(deployment),
             Command::Cancel { deployment } => self.cancel(deployment),
             Command::Deploy { order } => self.apply_deploy_request(*order, Vec::new()),
+            Command::Apply { order } => self.apply_directory(&order),
             Command::PutEnvironment { path, terms, order } => self.put_environment(path, terms, *order),
             Command::EndEnvironment { path } => self.end_environment(&path),
             Command::Pause { deployment } => self.pause(deployment),
@@ -132,6 +136,7 @@ impl Applier<'_> {
                 Ok(())
             }
             Command::ChangeCertificates { change } => self.change_certificates(*change),
+            Command::RecordCosts { monthly } => self.record_costs(&monthly),
             Command::SetRunPolicy { path, policy } => self.set_run_policy(path, policy),
             Command::AddRelease { project, release } => self.add_release(project, *release),
             Command::AddPerfReport { app, report } => {
@@ -160,6 +165,7 @@ impl Applier<'_> {
             Command::Move { instances } => self.mark_to_move(&instances),
             Command::RemoveNode { node } => self.remove_node(&node),
             Command::RegisterGateway { agent, info } => self.register_gateway(agent, info),
+            Command::ApproveEdge { agent, approved } => self.approve_edge(agent, approved),
             Command::RemoveGateway { node } => self.remove_gateway(&node),
             Command::FindStrangers { node, strangers } => self.update_orphans(&node, &strangers),
             Command::RemoveOrphans { instances } => self.remove_orphans(&instances),

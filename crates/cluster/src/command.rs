@@ -1,5 +1,9 @@
 //! Commands: the contents of the replicated log.
 
+mod directory;
+
+pub use directory::{ApplyCommand, DesiredPolicy, DesiredSecret};
+
 use crate::event::Event;
 pub use crate::rejected::{AccessDenied, LockConflict, PolicyViolation, Rejected, SharedService, UnresolvedService};
 use model::gateway::GatewayInfo;
@@ -122,6 +126,17 @@ pub enum Command {
         /// Supersede deployments that lock any of the apps.
         force: bool,
     },
+    /// Sets the count of an autoscaled app, without a version or a deployment.
+    Autoscale {
+        /// The app.
+        app: AppId,
+        /// The count that the decision was based on. The command is rejected if it has changed.
+        from: u32,
+        /// The new count.
+        to: u32,
+        /// The load that caused it.
+        readings: Vec<model::autoscale::Reading>,
+    },
     /// Replaces all instances of an app without changing its definition.
     RestartApp {
         /// The app.
@@ -204,6 +219,11 @@ pub enum Command {
     Deploy {
         /// The request.
         order: Box<DeployCommand>,
+    },
+    /// Applies the apps, secrets and policies of a directory, all or none of them.
+    Apply {
+        /// The request.
+        order: Box<ApplyCommand>,
     },
     /// Creates or extends an environment, and creates or changes apps in it in one deployment.
     PutEnvironment {
@@ -331,6 +351,11 @@ pub enum Command {
         /// The policy. `None` removes it, leaving those of enclosing groups.
         policy: Option<Box<RunPolicy>>,
     },
+    /// Adds the time since the previous such entry to the cost history.
+    RecordCosts {
+        /// The average monthly rates in that time.
+        monthly: model::Costs,
+    },
     /// Asks the leader to obtain a new certificate now.
     RenewCertificate {
         /// The certificate's host name or wildcard.
@@ -438,6 +463,13 @@ pub enum Command {
         /// What the gateway offers.
         info: GatewayInfo,
     },
+    /// Lets a node's gateway receive the routes' private keys, or withdraws that.
+    ApproveEdge {
+        /// The ID of the node's agent.
+        agent: u64,
+        /// Whether it is approved from now on.
+        approved: bool,
+    },
     /// Removes a node's gateway, so that its instances are reached by host port.
     RemoveGateway {
         /// The node.
@@ -495,6 +527,7 @@ impl Command {
             | Self::RollBack { .. }
             | Self::Cancel { .. }
             | Self::Deploy { .. }
+            | Self::Apply { .. }
             | Self::PutEnvironment { .. }
             | Self::EndEnvironment { .. }
             | Self::Pause { .. }
@@ -519,6 +552,7 @@ impl Command {
             | Self::Move { .. }
             | Self::RemoveNode { .. }
             | Self::RemoveGateway { .. }
+            | Self::ApproveEdge { .. }
             | Self::RemoveMember { .. }
             | Self::RemoveOrphans { .. }
             | Self::AdoptOrphans { .. } => true,
@@ -535,7 +569,9 @@ impl Command {
             | Self::RegisterGateway { .. }
             | Self::Lose { .. }
             | Self::ChangeCertificates { .. }
+            | Self::RecordCosts { .. }
             | Self::Hold { .. }
+            | Self::Autoscale { .. }
             | Self::Degrade { .. }
             | Self::FindStrangers { .. }
             | Self::Report { .. }
@@ -566,6 +602,9 @@ pub struct DeployCommand {
     pub once: Option<IdempotencyKey>,
     /// The deployment's options.
     pub terms: DeploymentOptions,
+    /// Generated passwords of backing services. Each is stored only if its secret does not exist.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub passwords: Vec<(PathId, Ciphertext)>,
 }
 
 /// A deployment's options and provenance.

@@ -14,9 +14,12 @@
 //! | [`liveness`] | Failure detection and the node-loss circuit breaker |
 //! | [`dry_run`] | Predicted effects of deploys, drains, rebalancing and adoption |
 //! | [`certificates`] | Which certificates the routes need, and when to renew them |
+//! | [`autoscale`] | Instance counts from CPU use and traffic |
 //! | [`copies`] | Copying apps into environments |
+//! | [`cost`] | What apps cost, and budgets |
 //! | [`routing_table`] | The table that gateways serve |
 //! | [`restored`] | Restoring the state from a backup |
+//! | [`backups`] | Scheduled backups of apps' data |
 //! | [`release_stats`] | Release lead times |
 //! | `work` | Work counters for complexity tests |
 
@@ -28,7 +31,10 @@ pub mod scheduling;
 pub mod apply;
 pub mod state;
 
+pub mod autoscale;
+pub mod backups;
 pub mod copies;
+pub mod cost;
 pub mod liveness;
 mod rejected;
 pub mod release_stats;
@@ -43,6 +49,7 @@ pub use command::{
     AccessDenied, Adoption, Applied, Command, DeployCommand, DeploymentOptions, Entry, Expect, LockConflict,
     OrphanToAdopt, PolicyViolation, Principal, Rejected, Scaling, SharedService, Step, UnresolvedService, VolumeNotice,
 };
+pub use command::{ApplyCommand, DesiredPolicy, DesiredSecret};
 pub use event::Event;
 pub use model::*;
 pub use scheduling::plan::{Plan, WorkQueue, plan};

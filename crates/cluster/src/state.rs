@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub mod capacity;
 pub mod certificates;
+pub mod directories;
 pub mod divergence;
 pub(crate) mod environments;
 pub(crate) mod external_volumes;
@@ -122,6 +123,9 @@ pub struct State {
     /// Run policies, by group.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) run_policies: OrdMap<PathId, Arc<RunPolicy>>,
+    /// What each directory last applied, by object.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub(crate) applied_records: directories::AppliedRecords,
     /// Groups that are removed as a unit, by path. They do not nest.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) environments: OrdMap<PathId, Arc<Environment>>,
@@ -134,9 +138,15 @@ pub struct State {
     /// The nodes' gateways, by agent ID. A gateway may register before its node does.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) gateways: OrdMap<u64, GatewayInfo>,
+    /// The agent IDs of the nodes whose gateways may receive the routes' private keys.
+    #[serde(default, skip_serializing_if = "OrdSet::is_empty")]
+    pub(crate) approved_edges: OrdSet<u64>,
     /// The routes' certificates, with the ACME accounts and orders.
     #[serde(default, skip_serializing_if = "model::is_default")]
     pub(crate) certificates: model::gateway::Certificates,
+    /// What the cluster and its apps have cost.
+    #[serde(default, skip_serializing_if = "model::is_default")]
+    pub(crate) costs: model::CostHistory,
     /// The consistency check of the servers' states.
     #[serde(default, skip_serializing_if = "Comparison::is_none")]
     pub(crate) comparison: Comparison,
@@ -184,8 +194,10 @@ impl PartialEq for State {
             && self.removals == other.removals
             && self.answered == other.answered
             && self.locks == other.locks
+            && self.applied_records == other.applied_records
             && self.certificates == other.certificates
-            && self.gateways == other.gateways
+            && self.costs == other.costs
+            && (&self.gateways, &self.approved_edges) == (&other.gateways, &other.approved_edges)
             && (&self.tokens, &self.secrets, &self.run_policies) == (&other.tokens, &other.secrets, &other.run_policies)
             && (&self.environments, &self.releases, &self.perf_reports)
                 == (&other.environments, &other.releases, &other.perf_reports)
@@ -223,6 +235,7 @@ impl State {
         if !before.zip(after).is_some_and(|(before, after)| before.shares_all(after)) {
             self.external.replace(before, after);
             self.services.replace(before, after);
+            self.lookups.put_definition(before, after);
         }
     }
 
@@ -662,7 +675,7 @@ impl State {
             leave_after: policy.map_or(1, |it| self.deregister_after_failures(it)),
             reservation: instance.reservation,
             policy: followed.map_or_else(Version::default, |it| it.configured),
-            spec: if stop { None } else { self.spec_of(instance).map(|it| self.with_import(instance, it)) },
+            spec: if stop { None } else { self.spec_of(instance).map(|it| self.with_initial_data(instance, it)) },
             gateway: self.attachment(instance),
             secrets: BTreeMap::new(),
         }

@@ -17,7 +17,7 @@ use model::AppId;
 use model::gateway::Traffic;
 use model::protocol::{
     DataQuery, DataResponse, ExecQuery, FromExec, ImageResponse, LogQuery, LogResponse, OrphanResponse, StatsQuery,
-    StatsResponse, ToExec,
+    StatsResponse, ToExec, UsageHistoryResponse,
 };
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -54,6 +54,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Streams resource usage from a node's agent. Errors are stream items.
     fn stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsResponse>;
 
+    /// Streams the usage history of the apps at or under `path` from a node's agent. Errors are stream items.
+    fn usage_history(&self, node: &NodeId, path: PathId) -> BoxStream<'static, UsageHistoryResponse>;
+
     /// Asks a node's agent to resolve an image name in its registry. Errors are stream items.
     fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageResponse>;
 
@@ -69,6 +72,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Returns a user-facing reason on failure.
     fn encrypt_secret(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String>;
 
+    /// Returns whether `sealed`, a value of the secret at `path`, is `value`. False if it cannot be decrypted.
+    fn is_secret_value(&self, path: &PathId, sealed: &Ciphertext, value: &Plaintext) -> bool;
+
     /// Runs a command in a container through a node's agent. The first message reports whether it started.
     ///
     /// # Errors
@@ -80,6 +86,11 @@ pub trait ControlPlane: Send + Sync + 'static {
 
     /// Returns what the gateways have reported. Only the leader has it.
     fn gateway_activity(&self) -> GatewayActivity;
+
+    /// Returns the autoscaler's latest decision about an app. Only the leader has it.
+    fn autoscale_decision(&self, _app: &AppId) -> Option<cluster::autoscale::Decision> {
+        None
+    }
 
     /// Returns leadership as this server sees it.
     fn leadership(&self) -> Leadership;
@@ -121,6 +132,8 @@ pub struct OpenBreaker {
 pub struct GatewayActivity {
     /// The problems of each connected gateway, by agent ID.
     pub connected: BTreeMap<u64, Vec<String>>,
+    /// The ports of TCP routes that cannot be opened, each with the agent IDs of the gateways that report it.
+    pub closed_ports: BTreeMap<u16, Vec<u64>>,
     /// Recent traffic by app and route name, summed over all gateways.
     pub traffic: BTreeMap<(AppId, String), Traffic>,
     /// The time that `traffic` covers, in milliseconds.

@@ -15,11 +15,13 @@ mod short_names;
 use crate::client::session::Session;
 use crate::error::Result;
 use admin::{cluster, node, server};
-use apps::{app, cert, data, group, job, pod, queue, route, run, secret, task, volume};
+use apps::{app, cert, data, group, job, pod, queue, route, run, secret, service, task, volume};
 use auth::context;
 use delivery::{env, perf, preview, release};
-use deploying::{build, convert, deploy, deployment, init, lock, locks, pin, plan, rollback, unlock, unpin, validate};
-use inspect::{exec, explain, logs, open, status, top};
+use deploying::{
+    apply, build, convert, deploy, deployment, drift, init, lock, locks, pin, plan, rollback, unlock, unpin, validate,
+};
+use inspect::{cost, exec, explain, logs, open, recommend, status, top};
 use misc::{completions, debug, man, marathon, schema, topic, version};
 
 /// A client command and its arguments.
@@ -27,10 +29,14 @@ use misc::{completions, debug, man, marathon, schema, topic, version};
 pub enum CliCommand {
     /// Show cluster or app status
     Status(status::Status),
-    /// Show what a deploy would change
+    /// Show what a deploy or an apply would change
     Plan(plan::Plan),
     /// Create or update apps from app files
     Deploy(deploy::Deploy),
+    /// Apply a directory of app files, policies and secrets
+    Apply(apply::Apply),
+    /// List what was changed by hand since a directory was applied
+    Drift(drift::Drift),
     /// Build the images of an app file, without deploying
     Build(build::Build),
     /// Roll an app back to an earlier version
@@ -96,6 +102,12 @@ pub enum CliCommand {
     Job(job::Job),
     /// Show resource usage by app, instance or node
     Top(top::Top),
+    /// Recommend CPU and memory for apps from their usage
+    Recommend(recommend::Recommend),
+    /// Show which nodes the cluster does not need, and drain them
+    Consolidate(node::consolidate::Consolidate),
+    /// Show what apps and idle capacity cost
+    Cost(cost::Cost),
     /// Open a page of the web UI
     Open(open::Open),
     /// Show why launches are waiting, as in the DC/OS CLI
@@ -128,6 +140,9 @@ pub enum CliCommand {
     /// Manage secrets
     #[command(subcommand)]
     Secret(secret::Secret),
+    /// Manage the databases and caches that apps use
+    #[command(subcommand)]
+    Service(service::Service),
     /// Switch between clusters
     #[command(subcommand)]
     Context(context::Context),
@@ -177,6 +192,8 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
     match &short_names::resolve(command.clone().canonical(), session).await {
         CliCommand::Status(it) => it.run(session).await,
         CliCommand::Deploy(it) => it.run(session).await,
+        CliCommand::Apply(it) => it.run(session).await,
+        CliCommand::Drift(it) => it.run(session).await,
         CliCommand::Build(it) => it.run(session).await,
         CliCommand::Rollback(it) => it.run(session).await,
         CliCommand::Plan(it) => it.run(session).await,
@@ -200,6 +217,7 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Cert(it) => it.run(session).await,
         CliCommand::Route(it) => it.run(session).await,
         CliCommand::Secret(it) => it.run(session).await,
+        CliCommand::Service(it) => it.run(session).await,
         CliCommand::Data(it) => it.run(session).await,
         CliCommand::Volume(it) => it.run(session).await,
         CliCommand::Release(it) => it.run(session).await,
@@ -211,7 +229,10 @@ pub(crate) async fn run(command: &CliCommand, program: &clap::Command, session: 
         CliCommand::Exec(it) => it.run(session).await,
         CliCommand::Run(it) => it.run(session).await,
         CliCommand::Job(it) => it.run(session).await,
+        CliCommand::Cost(it) => it.run(session).await,
         CliCommand::Top(it) => it.run(session).await,
+        CliCommand::Recommend(it) => it.run(session).await,
+        CliCommand::Consolidate(it) => it.run(session).await,
         CliCommand::Debug(it) => it.run(session).await,
         CliCommand::Marathon(it) => it.run(session).await,
         CliCommand::Context(it) => it.run(session).await,

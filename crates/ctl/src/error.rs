@@ -9,7 +9,7 @@ use std::process::ExitCode;
 pub enum Kind {
     /// An unexpected error.
     Unexpected,
-    /// `plan --detailed-exit-code` found changes.
+    /// `plan --detailed-exit-code` or `drift` found changes.
     HasChanges,
     /// A deployment failed.
     Failed,
@@ -72,7 +72,7 @@ impl Kind {
         match self {
             Self::ClosedPipe => "success, or nothing to change",
             Self::Unexpected => "unexpected error; for doctor, problems were found",
-            Self::HasChanges => "plan --detailed-exit-code: there are changes",
+            Self::HasChanges => "plan --detailed-exit-code, drift: there are changes",
             Self::Failed => "the deployment failed; with --fail-fast, an instance failed",
             Self::TimedOut => "--timeout expired; the deployment continues",
             Self::RolledBack => "the deployment failed or was abandoned, and was rolled back",

@@ -3,6 +3,8 @@
 pub(crate) mod appfile;
 pub(crate) mod compose;
 pub(crate) mod deploy_request;
+pub(crate) mod directory;
 pub(crate) mod encrypted_secrets;
 pub(crate) mod file;
+pub(crate) mod service_templates;
 pub(crate) mod template;

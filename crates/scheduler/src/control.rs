@@ -12,6 +12,7 @@ use crate::replica::{self, Handle, Next};
 use crate::sessions;
 use crate::state_machine::payload;
 use async_trait::async_trait;
+use cluster::autoscale::{Autoscaler, Decision};
 use cluster::{
     AppSpec, Applied, Ciphertext, ClusterId, ClusterTime, Command, Event, Member, NodeId, Outcome, PathId, Plaintext,
     Principal, Rejected, Settings, State, Timestamp,
@@ -27,7 +28,7 @@ use identity::{Identity, JoinRole};
 use link::Greeting;
 use model::protocol::{
     AgentQuery, DataQuery, DataResponse, ExecQuery, FromExec, ImageQuery, ImageResponse, LogQuery, LogResponse,
-    OrphanResponse, StatsQuery, StatsResponse,
+    OrphanResponse, StatsQuery, StatsResponse, UsageHistoryResponse,
 };
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntGauge, Opts, Registry};
 use serde::de::DeserializeOwned;
@@ -77,6 +78,7 @@ struct Inner {
     hub: Hub,
     /// Unresponsive nodes that the circuit breaker keeps this leader from marking lost.
     held: Mutex<Option<OpenBreaker>>,
+    autoscaler: Mutex<Autoscaler>,
     metrics: Metrics,
 }
 
@@ -111,7 +113,17 @@ impl Control {
         );
         let id = bootstrap.id;
         let (held, metrics) = (Mutex::default(), Metrics::new(registry));
-        let inner = Inner { replica, id, data_dir, bootstrap, initial_members, hub, held, metrics };
+        let inner = Inner {
+            replica,
+            id,
+            data_dir,
+            bootstrap,
+            initial_members,
+            hub,
+            held,
+            autoscaler: Mutex::default(),
+            metrics,
+        };
         Self { inner: Arc::new(inner) }
     }
 
@@ -189,6 +201,11 @@ impl Control {
     /// Returns the publisher that serves gateways.
     pub fn publisher(&self) -> &Publisher {
         self.hub().publisher()
+    }
+
+    /// Calls `with` on this term's autoscaler.
+    pub(crate) fn autoscaler<T>(&self, with: impl FnOnce(&mut Autoscaler) -> T) -> T {
+        with(&mut self.inner.autoscaler.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Returns the local state, which may be stale.
@@ -469,6 +486,10 @@ impl ControlPlane for Control {
         self.query_agent(node, AgentQuery::Stats(query))
     }
 
+    fn usage_history(&self, node: &NodeId, path: PathId) -> BoxStream<'static, UsageHistoryResponse> {
+        self.query_agent(node, AgentQuery::UsageHistory(path))
+    }
+
     fn image(&self, node: &NodeId, name: &str, spec: &AppSpec) -> BoxStream<'static, ImageResponse> {
         let login = self.hub().vault().registry_credentials(spec, &self.local());
         self.query_agent(node, AgentQuery::Image(ImageQuery { name: name.to_owned(), login }))
@@ -484,6 +505,10 @@ impl ControlPlane for Control {
 
     fn encrypt_secret(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String> {
         self.hub().vault().encrypt(path, value)
+    }
+
+    fn is_secret_value(&self, path: &PathId, sealed: &Ciphertext, value: &Plaintext) -> bool {
+        self.hub().vault().matches(path, sealed, value)
     }
 
     async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<ExecSession, String> {
@@ -514,6 +539,10 @@ impl ControlPlane for Control {
 
     fn gateway_activity(&self) -> GatewayActivity {
         self.publisher().activity()
+    }
+
+    fn autoscale_decision(&self, app: &cluster::AppId) -> Option<Decision> {
+        self.autoscaler(|it| it.decision(app).cloned())
     }
 
     fn open_breaker(&self) -> Option<OpenBreaker> {
@@ -667,6 +696,20 @@ impl AgentResponse for DataResponse {
     }
 }
 
+impl AgentResponse for UsageHistoryResponse {
+    fn is_end(&self) -> bool {
+        matches!(self, Self::End)
+    }
+
+    fn failed(reason: String) -> Self {
+        Self::Failed { reason }
+    }
+
+    fn cut() -> Option<Self> {
+        Some(Self::failed("its agent closed the connection early: older agents keep no usage history".to_owned()))
+    }
+}
+
 impl AgentResponse for StatsResponse {
     fn is_end(&self) -> bool {
         matches!(self, Self::End)
@@ -771,6 +814,7 @@ struct Metrics {
     launches: IntCounter,
     stops: IntCounter,
     lost: IntCounter,
+    scalings: IntCounter,
     breaker: IntGauge,
 }
 
@@ -795,6 +839,10 @@ impl Metrics {
             launches: counter("ekiden_launches_total", "Instances placed while this server was the leader."),
             stops: counter("ekiden_stops_total", "Instances asked to stop while this server was the leader."),
             lost: counter("ekiden_nodes_lost_total", "Nodes marked lost while this server was the leader."),
+            scalings: counter(
+                "ekiden_autoscale_scalings_total",
+                "Instance counts changed by the autoscaler while this server was the leader.",
+            ),
             breaker: IntGauge::new(
                 "ekiden_breaker_open",
                 "1 while the node-loss circuit breaker is open: too many nodes are unresponsive to mark any as lost.",
@@ -814,6 +862,7 @@ impl Metrics {
     fn count(&self, event: &Event) {
         match event {
             Event::InstanceLaunched { .. } => self.launches.inc(),
+            Event::AppAutoscaled { .. } => self.scalings.inc(),
             Event::InstanceStopping { .. } => self.stops.inc(),
             Event::NodeChanged { node } if node.is_lost() => self.lost.inc(),
             Event::DeploymentEnded { deployment } => {

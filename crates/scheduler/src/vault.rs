@@ -48,6 +48,14 @@ impl Vault {
         self.encrypt_bytes(path.as_str(), value.expose())
     }
 
+    /// Returns whether an encrypted value of the secret at `path` is `value`. It compares every byte, so that its
+    /// duration does not reveal a common prefix.
+    pub(crate) fn matches(&self, path: &PathId, sealed: &Ciphertext, value: &Plaintext) -> bool {
+        let Some(stored) = self.decrypt(path, sealed) else { return false };
+        let (stored, value) = (stored.expose(), value.expose());
+        stored.len() == value.len() && stored.iter().zip(value).fold(0, |bits, (one, other)| bits | (one ^ other)) == 0
+    }
+
     /// Encrypts a value that can be decrypted only for the same `purpose`. A secret's purpose is its path.
     pub(crate) fn encrypt_bytes(&self, purpose: &str, value: &[u8]) -> Result<Ciphertext, String> {
         let sealed = self.keys().ok_or(NO_KEYS)?.encrypt(purpose, value, SystemTime::now());
@@ -157,6 +165,12 @@ mod tests {
         let given = vec![(orders[0].instance, Secrets::from([("db".to_owned(), Plaintext::new(*b"horse"))]))];
         assert_eq!(ours.decrypt_for(&orders, &state), given);
         assert_eq!(theirs.decrypt_for(&orders, &state), []);
+        let sealed = ours.encrypt(&path, &Plaintext::new(*b"horse")).unwrap();
+        let matches = |vault: &Vault, value: &[u8]| vault.matches(&path, &sealed, &Plaintext::new(value));
+        assert_eq!(
+            [matches(&ours, b"horse"), matches(&ours, b"horses"), matches(&theirs, b"horse")],
+            [true, false, false]
+        );
         theirs.merge_keys(&[ours.keys().unwrap().to_text()]).unwrap();
         assert_eq!(theirs.decrypt_for(&orders, &state), given);
         let again = Vault::load(&member(dirs[1].path()));

@@ -273,6 +273,7 @@ fn deploy_order() -> DeployCommand {
         force: true,
         once: Some(IdempotencyKey { key: Hash128(1, 2), body: Hash128(3, 4) }),
         terms: DeploymentOptions { deadline_ms: Some(600_000), rolls_back: Some(true), provenance },
+        passwords: Vec::new(),
     }
 }
 
@@ -319,6 +320,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::RollBack { deployment: deployment() },
         Command::Cancel { deployment: deployment() },
         Command::Deploy { order: Box::new(deploy_order()) },
+        applied_directory(),
         Command::PutEnvironment {
             path: path(),
             terms: EnvironmentOptions { link: "https://pr/7".to_owned(), for_ms: Some(60_000), ..environment() },
@@ -344,6 +346,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::AddRelease { project: path(), release: Box::new(release()) },
         Command::AddPerfReport { app: path(), report: Box::new(perf_report()) },
         Command::Announce { member: 1, level: 2 },
+        autoscale(),
         Command::Raise { level: 2 },
         Command::InviteMember { member: 2 },
         Command::AddMembers { members: BTreeMap::from([(2, member())]) },
@@ -355,6 +358,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::Degrade { node: node_id.clone(), reason: Some("disk full".to_owned()), mute: None, clock: None },
         Command::RemoveNode { node: node_id.clone() },
         Command::RegisterGateway { agent: 7, info: gateway() },
+        Command::ApproveEdge { agent: 7, approved: true },
         Command::RemoveGateway { node: node_id.clone() },
         Command::Cordon {
             node: node_id.clone(),
@@ -398,7 +402,23 @@ fn commands() -> Vec<(&'static str, Command)> {
         .chain(later)
         .chain(volume_changes())
         .chain(certificate_changes())
+        .chain(cost_changes())
         .collect()
+}
+
+/// A cost report, a budget and the setting that splits prices.
+fn cost_changes() -> [(&'static str, Command); 3] {
+    use cluster::price::Money;
+    let spend = cluster::Spend { cost: Money(3), reserved: Money(2), used: Money(1) };
+    let monthly = cluster::Costs { nodes: Money(4), paths: [(path(), spend)].into() };
+    let budget = Some(cluster::Budget { monthly: Money(5), enforce: true });
+    let policy = Some(Box::new(RunPolicy { budget, ..RunPolicy::default() }));
+    let settings = Settings { cost_cpu_percent: 70, ..Settings::default() };
+    [
+        ("record_costs", Command::RecordCosts { monthly }),
+        ("set_run_policy_budget", Command::SetRunPolicy { path: path(), policy }),
+        ("configure_cost_cpu_percent", Command::Configure { settings }),
+    ]
 }
 
 /// Each change to certificates.
@@ -455,6 +475,24 @@ fn with_secrets() -> Command {
     Command::PutApps { apps: vec![(app, Expect::Any)], force: false }
 }
 
+/// Returns a command that applies a directory with every kind of object.
+fn applied_directory() -> Command {
+    let file = cluster::SourceFile { name: "ekiden.yaml".to_owned(), project: Some(path()) };
+    let sealed = Some(cluster::Ciphertext::new(vec![1, 2]));
+    let order = cluster::ApplyCommand {
+        directory: cluster::Directory { name: "git.example/pay".to_owned(), environment: "production".to_owned() },
+        deploy: DeployCommand { apps: Vec::new(), ..deploy_order() },
+        secrets: vec![cluster::DesiredSecret { path: path(), before: Some(Timestamp(5)), sealed }],
+        policies: vec![cluster::DesiredPolicy { path: path(), before: None, rules: run_policy() }],
+        files: vec![(file, vec![cluster::ObjectId::policy(&path())])],
+        prune: vec![cluster::ObjectId::app(&path().as_app())],
+        forget: vec![cluster::ObjectId::secret(&path())],
+        adopt: true,
+        destroy_data: true,
+    };
+    Command::Apply { order: Box::new(order) }
+}
+
 /// Returns environment options with only a base.
 fn environment() -> EnvironmentOptions {
     EnvironmentOptions { base: Some(path()), ..EnvironmentOptions::default() }
@@ -485,6 +523,13 @@ fn adoption() -> Command {
 fn gateway() -> model::gateway::GatewayInfo {
     let names = model::gateway::NameMode::Resolver([198, 18, 0, 1].into());
     model::gateway::GatewayInfo { peer_port: 4801, http_port: Some(80), https_port: Some(443), names }
+}
+
+fn autoscale() -> Command {
+    use model::autoscale::{Metric, Reading};
+    let readings =
+        Metric::ALL.map(|metric| Reading { metric, target: 70, total_milli: 280_000, sources: 2, missing: 1 });
+    Command::Autoscale { app: AppId::parse("/pay/api").unwrap(), from: 2, to: 4, readings: readings.into() }
 }
 
 fn member() -> Member {
@@ -541,6 +586,7 @@ fn name(command: &Command) -> &'static str {
         Command::RollBack { .. } => "roll_back",
         Command::Cancel { .. } => "cancel",
         Command::Deploy { .. } => "deploy",
+        Command::Apply { .. } => "apply",
         Command::PutEnvironment { .. } => "put_environment",
         Command::EndEnvironment { .. } => "end_environment",
         Command::Pause { .. } => "pause",
@@ -562,6 +608,7 @@ fn name(command: &Command) -> &'static str {
         Command::Compare {} => "compare",
         Command::Compared { .. } => "compared",
         Command::SetRunPolicy { .. } => "set_run_policy",
+        Command::RecordCosts { .. } => "record_costs",
         Command::AddRelease { .. } => "add_release",
         Command::AddPerfReport { .. } => "add_perf_report",
         Command::Announce { .. } => "announce",
@@ -575,7 +622,9 @@ fn name(command: &Command) -> &'static str {
         Command::Hold { .. } => "hold",
         Command::Degrade { .. } => "degrade",
         Command::RemoveNode { .. } => "remove_node",
+        Command::Autoscale { .. } => "autoscale",
         Command::RegisterGateway { .. } => "register_gateway",
+        Command::ApproveEdge { .. } => "approve_edge",
         Command::RemoveGateway { .. } => "remove_gateway",
         Command::Cordon { .. } => "cordon",
         Command::Move { .. } => "move",

@@ -4,10 +4,12 @@
 //! Start reading at [`app`]. Unsupported features are never silently dropped: they are rejected with a suggested
 //! alternative. Unknown fields are reported in [`Problems::warnings`].
 
+mod autoscale;
 mod container;
 mod cordon;
 mod data;
 mod deploy;
+mod directory;
 mod duplicates;
 mod environment;
 mod fetch;
@@ -42,6 +44,7 @@ pub use cordon::{cordon, rebalance_instances};
 pub use data::{DataSnapshotRequest, data};
 pub use deploy::seconds;
 pub use deploy::{DeployRequest, RequestedApp, deploy_request};
+pub use directory::{DirectoryRequest, apply_request};
 pub use environment::{EnvironmentRequest, check_copy, environment};
 pub use grants::check_granted;
 pub use group::{GroupChange, check_scaled, group, group_patch, group_path};
@@ -141,7 +144,8 @@ fn app_in(
         require_ports: attachment.require_ports,
         pod: None,
     };
-    let spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
+    let mut spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
+    autoscale::read(&mut problems, &mut spec);
     policy::check_job(&mut problems, &spec);
     policy::check_release(&mut problems, &spec);
     routes::check(&mut problems, &spec);

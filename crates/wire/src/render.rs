@@ -2,10 +2,14 @@
 //! filled in.
 
 mod app;
+mod autoscale;
 mod certificate;
 mod cluster_event;
+mod consolidation;
+mod cost;
 mod data;
 mod deployment;
+mod directory;
 mod dry_run;
 mod environment;
 mod event;
@@ -18,6 +22,7 @@ mod pod;
 mod queue;
 mod readiness;
 mod rebalance;
+mod recommendation;
 mod release;
 mod run_policy;
 mod secret;
@@ -26,11 +31,15 @@ mod summary;
 mod task;
 mod volume;
 
-pub use app::{Embed, app, app_embeds, app_info, app_map, artifact, health_check};
+pub use app::{Embed, app, app_embeds, app_info, app_map, artifact, current_app, health_check};
+pub use autoscale::autoscaling;
 pub use certificate::certificates;
 pub use cluster_event::{DEPLOYMENT_ENDED, EVENT_TYPES, cluster_event, is_about};
-pub use data::data;
+pub use consolidation::consolidation;
+pub use cost::{budget_warnings, cost_history, cost_report, plan_cost};
+pub use data::{backup, data};
 pub use deployment::{deployment, plan, steps};
+pub use directory::{apply_plan, drift};
 pub use dry_run::dry_run_plan;
 pub use environment::environment;
 pub use event::events;
@@ -44,6 +53,7 @@ pub use pod::{pod, pod_instance, pod_status};
 pub use queue::queue_item;
 pub use readiness::{readiness_check, readiness_results};
 pub use rebalance::rebalance;
+pub use recommendation::recommendations;
 pub use release::{flow, release, release_id};
 pub use run_policy::run_policy;
 pub use secret::{secret_versions, secrets};

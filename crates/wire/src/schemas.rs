@@ -31,6 +31,8 @@ pub enum Schema {
     Pod,
     /// The body of `POST /v3/deploy`.
     Deploy,
+    /// The body of `POST /v3/apply`.
+    Apply,
 }
 
 impl Schema {
@@ -80,11 +82,16 @@ impl Schemas {
                 self.write("GroupUpdate", || group(app))
             }
             Schema::Pod => self.write("PodDefinition", pod),
-            Schema::Deploy => {
+            Schema::Deploy | Schema::Apply => {
                 let (app, update) = (self.add(Schema::Definition), self.add(Schema::Update));
                 let git = self.add(Schema::of::<v3::Commit>());
                 let ci = self.add(Schema::of::<v3::Build>());
-                self.write("DeployRequest", || deploy(&app, &update, &git, &ci))
+                let request = || deploy(&app, &update, &git, &ci);
+                if matches!(schema, Schema::Deploy) {
+                    return self.write("DeployRequest", request);
+                }
+                let policy = self.add(Schema::of::<v3::RunPolicy>());
+                self.write("ApplyRequest", || apply(request(), &policy))
             }
             Schema::Updates => json!({ "type": "array", "items": self.write("AppDefinition", || definition(true)) }),
         }
@@ -225,6 +232,46 @@ fn deploy(app: &Value, update: &Value, git: &Value, ci: &Value) -> Value {
         "required": ["apps"],
         "example": { "apps": [{ "id": "/pay/api", "image": "nginx:1.25" }], "git": { "sha": "4be1a0" } },
     });
+    add_limits(&mut schema);
+    schema
+}
+
+/// Returns the request schema of `POST /v3/apply`, given that of a deploy.
+fn apply(mut schema: Value, policy: &Value) -> Value {
+    let field = |kind: &str, what: &str| json!({ "type": kind, "description": what });
+    let list = |items: &Value, what: &str| json!({ "type": "array", "items": items, "description": what });
+    let paths = |what: &str| list(&json!({ "type": "string" }), what);
+    let secret = json!({
+        "type": "object",
+        "properties": { "path": field("string", "The secret's path."), "value": field("string", "Its value.") },
+        "required": ["path", "value"],
+    });
+    let file = json!({
+        "type": "object",
+        "properties": {
+            "name": field("string", "The file's path within the directory."),
+            "project": field("string", "Its project."),
+            "apps": paths("The apps that it defines."),
+            "secrets": paths("The secrets that it defines."),
+            "policies": paths("The policies that it defines."),
+        },
+        "required": ["name"],
+    });
+    for (name, property) in [
+        ("directory", field("string", "The name under which the cluster tracks what this directory creates.")),
+        ("environment", field("string", "The environment. Each one is tracked separately.")),
+        ("secrets", list(&secret, "The secrets. A changed value restarts the apps that use it.")),
+        ("policies", list(policy, "The run policies, each with its `path`.")),
+        ("files", list(&file, "The files that define the objects.")),
+        ("prune", field("boolean", "Remove the objects that the directory created and no longer defines.")),
+        ("destroyData", field("boolean", "With `prune`, also remove apps that have volumes.")),
+        ("adopt", field("boolean", "Take over existing objects, so that they can be pruned later.")),
+    ] {
+        schema["properties"][name] = property;
+    }
+    schema["title"] = "ApplyRequest".into();
+    schema["required"] = json!(["directory"]);
+    schema["example"] = json!({ "directory": "pay", "secrets": [{ "path": "/pay/token", "value": "example" }] });
     add_limits(&mut schema);
     schema
 }

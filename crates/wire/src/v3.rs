@@ -1,11 +1,16 @@
 //! JSON types of the native `/v3` API.
 
 mod app;
+mod autoscale;
 mod breaker;
 mod certificate;
+mod consolidation;
+mod conversion;
+pub mod cost;
 mod data;
 mod deployment;
 mod diagnostics;
+mod directory;
 mod environment;
 mod event;
 mod exec;
@@ -22,6 +27,7 @@ mod plan;
 mod problem;
 mod provenance;
 mod rebalance;
+mod recommendation;
 mod release;
 mod route;
 mod run_policy;
@@ -32,11 +38,19 @@ mod version;
 mod volume;
 
 pub use app::{AppInstances, AppStatus, AppSummary, AppSummaryList, FailureSummary};
+pub use autoscale::{AutoscaleDecision, AutoscaleReading, Autoscaling};
 pub use breaker::{Breaker, BreakerForceResponse};
 pub use certificate::{Certificate, CertificateFailure, CertificateList, RenewalRequest};
-pub use data::{DataList, DataRequest, DataSnapshot, UnreachableStore};
+pub use consolidation::{Consolidation, ConsolidationBlocker, FreedNode, KeptNode};
+pub use conversion::{
+    AppFileRequest, CommandRequest, ComposeRequest, Expansion, FileDiagnostic, GeneratedAppFile, PromotionRequest,
+    SingleDefinition,
+};
+pub use cost::{BudgetReport, CostHistory, CostLine, CostPeriod, CostReport, PlanCost};
+pub use data::{AppBackup, BackupList, DataList, DataRequest, DataSnapshot, UnreachableStore};
 pub use deployment::{Change, DeployResponse, Deployment, DeploymentList, InstanceCounts, Pause};
 pub use diagnostics::{FailedHealthCheck, FailureDiagnostics, LogLine};
+pub use directory::{ApplyPlan, Drift, DriftChange, DroppedObject, PlannedObject};
 pub use environment::{CopyRequest, Environment, EnvironmentApp, EnvironmentList, EnvironmentRequest};
 pub use event::{ClusterEvent, StreamUpdate};
 pub use exec::{ExecResult, TerminalSize};
@@ -53,6 +67,7 @@ pub use plan::{FieldChange, Plan, PlannedApp};
 pub use problem::{Problem, Violation};
 pub use provenance::{Build, Commit, Provenance, Requester};
 pub use rebalance::{BlockedMove, Rebalance, RebalanceRequest, Relocation};
+pub use recommendation::{InstanceSize, ObservedUsage, Recommendation, RecommendationList, RecommendationStatus};
 pub use release::{Release, ReleaseContent, ReleaseList, ReleaseRequest, ReleaseStats, ReleaseTimeline, Stage};
 pub use route::{Gateway, GatewayList, Route, RouteList, RouteProblem, RouteTraffic};
 pub use run_policy::{Quota, RunPolicy, RunPolicyList};

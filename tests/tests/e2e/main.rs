@@ -6,6 +6,7 @@
 //! missing is skipped with a message, or fails with `EKIDEN_E2E=require`.
 
 mod age;
+mod autoscaling;
 mod backups;
 mod bad_input;
 mod breaker;
@@ -14,11 +15,13 @@ mod certificates;
 mod cli;
 mod clients;
 mod containers;
+mod cost;
 mod data;
 mod databases;
 mod dependencies;
 mod deploys;
 mod dev_gateway;
+mod directories;
 mod discovery;
 mod docker_conformance;
 mod draining;

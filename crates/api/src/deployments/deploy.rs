@@ -1,7 +1,8 @@
 //! `POST /v3/deploy`: creates, replaces or patches apps in one idempotent deployment, as a CI pipeline needs.
 
-use crate::apps::updates::{UpdateKind, UpdateRequest, resolve_all};
+use crate::apps::updates::{UpdateKind, UpdateRequest, check_no_rescaling, resolve_all};
 use crate::context::Api;
+use crate::secrets::passwords;
 use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use crate::transport::response::{add_deployment, add_location_of, add_warnings, with_applied_warnings};
@@ -47,7 +48,7 @@ pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Err
         if let (Some(expected), [one]) = (expected, apps) {
             check(&state, &one.id, expected)?;
         }
-        let (mut order, warnings) = wanted.resolve(&state)?;
+        let (mut order, warnings) = wanted.resolve(api, &state)?;
         drop(state);
         wanted.resolve_images(api, request, &mut order).await;
         request.check_strict(&warnings)?;
@@ -75,29 +76,38 @@ pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Err
 
 /// A parsed deploy or plan request.
 pub(crate) struct ParsedDeploy {
-    apps: Vec<UpdateRequest>,
+    pub(super) apps: Vec<UpdateRequest>,
     force: bool,
     terms: DeploymentOptions,
     /// Whether to resolve image names to digests again.
     refresh: bool,
     /// If set, the deploy must match the plan with this ID.
-    plan: Option<String>,
+    pub(super) plan: Option<String>,
     warnings: Vec<Warning>,
 }
 
 impl ParsedDeploy {
     pub(crate) fn read(body: &Map<String, Value>) -> Result<Self, Error> {
-        let (DeployRequest { apps, force, options, refresh, plan }, warnings) = parse::deploy_request(body)?;
+        let (request, warnings) = parse::deploy_request(body)?;
+        Ok(Self::of(request, warnings))
+    }
+
+    pub(super) fn of(request: DeployRequest, warnings: Vec<Warning>) -> Self {
+        let DeployRequest { apps, force, options, refresh, plan } = request;
         let asked = apps.into_iter().enumerate().map(|(n, (id, requested))| app_update(n, id, requested)).collect();
-        Ok(Self { apps: asked, force, terms: options, refresh, plan, warnings })
+        Self { apps: asked, force, terms: options, refresh, plan, warnings }
     }
 
     /// Resolves the request against `state` and returns the command with its warnings.
-    pub(crate) fn resolve(&self, state: &State) -> Result<(DeployCommand, Vec<Warning>), Error> {
+    pub(crate) fn resolve(&self, api: &Api, state: &State) -> Result<(DeployCommand, Vec<Warning>), Error> {
         let (defined, warned) = resolve_all(state, &self.apps)?;
+        check_no_rescaling(&defined)?;
         let apps = defined.into_iter().map(|it| (it.spec, it.expect)).collect();
         let warnings = self.warnings.iter().cloned().chain(warned).collect();
-        Ok((DeployCommand { apps, force: self.force, once: None, terms: self.terms.clone() }, warnings))
+        let mut order =
+            DeployCommand { apps, force: self.force, once: None, terms: self.terms.clone(), passwords: Vec::new() };
+        passwords::generate(api, state, &mut order)?;
+        Ok((order, warnings))
     }
 }
 
@@ -111,8 +121,13 @@ impl ParsedDeploy {
 
 /// Returns the plan ID: a hash of the resulting definitions and the versions they are based on.
 pub(crate) fn plan_id(order: &DeployCommand) -> String {
+    token_of(&order.apps)
+}
+
+/// Hashes the content of a plan.
+pub(super) fn token_of(content: &impl serde::Serialize) -> String {
     // The log stores these types in the same encoding.
-    let content = rmp_serde::to_vec(&order.apps).unwrap_or_default();
+    let content = rmp_serde::to_vec(content).unwrap_or_default();
     let Hash128(first, last) = truncated_hash(Sha256::new().chain_update(content));
     format!("{first:016x}{last:016x}")
 }
@@ -127,7 +142,7 @@ pub(crate) struct Deployed<'a> {
 }
 
 impl<'a> Deployed<'a> {
-    fn replayed(deployment: DeploymentId, apps: &'a [UpdateRequest]) -> Self {
+    pub(super) fn replayed(deployment: DeploymentId, apps: &'a [UpdateRequest]) -> Self {
         Self { deployment, apps, warnings: Vec::new(), is_repeated: true }
     }
 }
@@ -211,7 +226,7 @@ fn check(state: &State, id: &AppId, expected: Expected) -> Result<(), Error> {
 }
 
 /// Returns the hashes of the idempotency key and the body, if the client sent a key.
-fn idempotency_key(request: &Request, body: &Map<String, Value>) -> Result<Option<IdempotencyKey>, Error> {
+pub(super) fn idempotency_key(request: &Request, body: &Map<String, Value>) -> Result<Option<IdempotencyKey>, Error> {
     let Some(value) = request.headers.get(KEY) else { return Ok(None) };
     let text = value.to_str().unwrap_or_default().trim();
     let key = text.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(text);

@@ -9,32 +9,49 @@ use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::dry_run::prediction::predict;
 use cluster::{AppId, Command, DeployCommand, Principal, Rejected, State};
+use std::collections::BTreeSet;
+use wire::parse::Warning;
 use wire::{render, v3};
 
 /// `POST /v3/plan?strict=`: changes nothing. Can be slow for a large change.
 pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {
     let wanted = ParsedDeploy::read(&request.object()?)?;
     let state = api.state().await?;
-    let (mut order, mut warnings) = wanted.resolve(&state)?;
+    let (mut order, mut warnings) = wanted.resolve(api, &state)?;
     wanted.resolve_images(api, request, &mut order).await;
     warnings.extend(request.unpinned.take_warnings());
     request.check_strict(&warnings)?;
-    let token = super::deploy::plan_id(&order);
+    let plan = dry_run(api, request, &state, &order, &warnings, |order| Command::Deploy { order: Box::new(order) })?;
+    ok(&v3::Plan { token: super::deploy::plan_id(&order), ..plan })
+}
+
+/// Returns the plan of a deploy, without its token. `command` wraps the deploy in the command that would be submitted.
+pub(super) fn dry_run(
+    api: &Api,
+    request: &Request,
+    state: &State,
+    order: &DeployCommand,
+    warnings: &[Warning],
+    command: impl Fn(DeployCommand) -> Command,
+) -> Result<v3::Plan, Error> {
     let asked: Vec<String> = order.apps.iter().map(|(spec, _)| spec.id.to_string()).collect();
     let now = api.control.moment();
-    let ask = |principal, order| predict(&state, principal, Command::Deploy { order: Box::new(order) }, now);
+    let ask = |principal, order| predict(state, principal, command(order), now);
     let (seen, refused) = match ask(request.principal(), order.clone()) {
         // A dry run interferes with nothing, so plan as if unblocked and report the rejection.
-        Err(why @ (Rejected::Locked { .. } | Rejected::LockConflict(_) | Rejected::TooManyDeployments { .. })) => {
-            (ask(Principal::Leader, DeployCommand { force: true, ..order })?, Some(problem::problem(&why.into())))
-        }
+        Err(why @ (Rejected::Locked { .. } | Rejected::LockConflict(_) | Rejected::TooManyDeployments { .. })) => (
+            ask(Principal::Leader, DeployCommand { force: true, ..order.clone() })?,
+            Some(problem::problem(&why.into())),
+        ),
         seen => (seen?, None),
     };
-    let plan = render::dry_run_plan(&seen);
-    let unchanged: Vec<String> = asked.into_iter().filter(|id| plan.apps.iter().all(|it| it.id != *id)).collect();
+    let plan = v3::Plan { cost: render::plan_cost(state, &seen), ..render::dry_run_plan(&seen) };
+    let changed: BTreeSet<&String> = plan.apps.iter().map(|it| &it.id).collect();
+    let unchanged: Vec<String> = asked.into_iter().filter(|it| !changed.contains(it)).collect();
     let warnings = warnings.iter().map(|it| v3::Violation { path: it.path.clone(), message: it.message.clone() });
-    let warnings = warnings.chain(unchanged.iter().flat_map(|it| outdated_secret_warnings(&state, it))).collect();
-    ok(&v3::Plan { token, unchanged, refused, warnings, ..plan })
+    let warnings = warnings.chain(render::budget_warnings(state, &seen));
+    let warnings = warnings.chain(unchanged.iter().flat_map(|it| outdated_secret_warnings(state, it))).collect();
+    Ok(v3::Plan { unchanged, refused, warnings, ..plan })
 }
 
 /// Returns a warning for each secret of which the app still uses an old value.

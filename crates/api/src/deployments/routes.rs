@@ -1,6 +1,6 @@
 //! The routes for deployments, dry runs and locks.
 
-use super::{deploy, locks, manage, plan};
+use super::{apply, deploy, locks, manage, plan};
 use crate::route::operation::{DEPLOYMENT, FORCE, LOCATION, STRICT, endpoint_spec, flag, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
@@ -19,6 +19,9 @@ pub(crate) const ROUTES: &[Route] = &[
     DEPLOYMENT_ROLLBACK.at("POST", "/v3/deployments/{deployment}/rollback"),
     DEPLOY.at("POST", "/v3/deploy"),
     PLAN.at("POST", "/v3/plan"),
+    APPLY.at("POST", "/v3/apply"),
+    APPLY_PLAN.at("POST", "/v3/apply/plan"),
+    DRIFT.at("GET", "/v3/drift"),
     APP_ROLL_BACK.at("POST", "/v3/apps/{id}/rollback"),
     LOCK_LIST.at("GET", "/v3/locks"),
     LOCK_ADD.at("POST", "/v3/locks"),
@@ -151,6 +154,47 @@ const PLAN: Action = Action {
             .request_body(Schema::Deploy)
             .responses(200, "The planned changes.", Schema::of::<v3::Plan>())
             .errors(&[404, 409])
+    },
+};
+
+const APPLY: Action = Action {
+    endpoint: Endpoint::Apply,
+    access: Access::InScope(Role::Deployer),
+    handler: |api, request| Box::pin(apply::apply(api, request)),
+    describe: || {
+        endpoint_spec("Applies the apps, secrets and policies of a directory as one change")
+            .query(&[STRICT])
+            .request_body(Schema::Apply)
+            .accepts_deploy()
+            .errors(&[403, 404, 409, 412])
+    },
+};
+
+const APPLY_PLAN: Action = Action {
+    endpoint: Endpoint::ApplyPlan,
+    access: Access::InScope(Role::Deployer),
+    handler: |api, request| Box::pin(apply::plan(api, request)),
+    describe: || {
+        endpoint_spec("Performs a dry run of an apply request")
+            .query(&[STRICT])
+            .request_body(Schema::Apply)
+            .responses(200, "The planned changes.", Schema::of::<v3::ApplyPlan>())
+            .errors(&[403, 404, 409])
+    },
+};
+
+const DRIFT: Action = Action {
+    endpoint: Endpoint::Drift,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(apply::drift(api, request)),
+    describe: || {
+        endpoint_spec("Lists what was changed since a directory was applied, and by whom")
+            .query(&[
+                text("directory", "The directory's name. Required."),
+                text("environment", "The environment that it was applied with, if any."),
+            ])
+            .responses(200, "The changes.", Schema::of::<v3::Drift>())
+            .errors(&[404, 422])
     },
 };
 

@@ -405,7 +405,8 @@ struct Head {
 
 /// Returns whether a request is audited: writes, exec sessions and snapshot downloads.
 fn is_audited(endpoint: Endpoint, method: &Method) -> bool {
-    let is_question = matches!(endpoint, Endpoint::LoginBegin | Endpoint::LoginOfDevice | Endpoint::Plan);
+    let is_question = is_conversion(endpoint)
+        || matches!(endpoint, Endpoint::LoginBegin | Endpoint::LoginOfDevice | Endpoint::Plan | Endpoint::ApplyPlan);
     matches!(endpoint, Endpoint::InstanceExec | Endpoint::SnapshotGet) || (!method.is_safe() && !is_question)
 }
 
@@ -443,30 +444,43 @@ fn is_secure(peer: Option<Peer>, headers: &HeaderMap) -> bool {
 
 /// Returns whether any server handles the endpoint without forwarding it.
 fn is_local(endpoint: Endpoint) -> bool {
+    is_conversion(endpoint)
+        || matches!(
+            endpoint,
+            Endpoint::Audit
+                | Endpoint::DeploymentEvents
+                | Endpoint::ErrorPage
+                | Endpoint::Happenings
+                | Endpoint::Help
+                | Endpoint::LoggingGet
+                | Endpoint::LoggingSet
+                | Endpoint::MemberList
+                | Endpoint::Metrics
+                | Endpoint::MetricsText
+                | Endpoint::OpenApi
+                | Endpoint::Ping
+                | Endpoint::Ready
+                | Endpoint::Root
+                | Endpoint::SchemaApp
+                | Endpoint::SchemaGroup
+                | Endpoint::SessionBegin
+                | Endpoint::SessionGet
+                | Endpoint::SnapshotGet
+                | Endpoint::Stream
+                | Endpoint::UiAsset
+                | Endpoint::UiPage
+        )
+}
+
+/// Returns whether the endpoint only converts its body.
+const fn is_conversion(endpoint: Endpoint) -> bool {
     matches!(
         endpoint,
-        Endpoint::Audit
-            | Endpoint::DeploymentEvents
-            | Endpoint::ErrorPage
-            | Endpoint::Happenings
-            | Endpoint::Help
-            | Endpoint::LoggingGet
-            | Endpoint::LoggingSet
-            | Endpoint::MemberList
-            | Endpoint::Metrics
-            | Endpoint::MetricsText
-            | Endpoint::OpenApi
-            | Endpoint::Ping
-            | Endpoint::Ready
-            | Endpoint::Root
-            | Endpoint::SchemaApp
-            | Endpoint::SchemaGroup
-            | Endpoint::SessionBegin
-            | Endpoint::SessionGet
-            | Endpoint::SnapshotGet
-            | Endpoint::Stream
-            | Endpoint::UiAsset
-            | Endpoint::UiPage
+        Endpoint::ConvertAppFile
+            | Endpoint::ConvertCommand
+            | Endpoint::ConvertCompose
+            | Endpoint::ConvertDefinition
+            | Endpoint::ConvertRelease
     )
 }
 
@@ -475,18 +489,22 @@ const fn is_stream(endpoint: Endpoint) -> bool {
     matches!(endpoint, Endpoint::DeploymentEvents | Endpoint::Events | Endpoint::Logs | Endpoint::Stream)
 }
 
-/// Returns whether the endpoint is CPU-intensive, because it runs a dry run or scans history.
+/// Returns whether the endpoint is CPU-intensive, because it runs a dry run, scans history or converts a file.
 fn is_expensive(endpoint: Endpoint) -> bool {
-    matches!(
-        endpoint,
-        Endpoint::AppExplain
-            | Endpoint::Happenings
-            | Endpoint::NodeDrain
-            | Endpoint::OrphanAdopt
-            | Endpoint::OrphanAdoptPlan
-            | Endpoint::Plan
-            | Endpoint::RebalancePlan
-    )
+    is_conversion(endpoint)
+        || matches!(
+            endpoint,
+            Endpoint::AppExplain
+                | Endpoint::ApplyPlan
+                | Endpoint::Drift
+                | Endpoint::Happenings
+                | Endpoint::ConsolidationPlan
+                | Endpoint::NodeDrain
+                | Endpoint::OrphanAdopt
+                | Endpoint::OrphanAdoptPlan
+                | Endpoint::Plan
+                | Endpoint::RebalancePlan
+        )
 }
 
 /// Whether the body may hold the definitions of many apps.
@@ -495,6 +513,8 @@ fn has_large_body(endpoint: Endpoint) -> bool {
         endpoint,
         Endpoint::AppPutMany
             | Endpoint::AppPatchMany
+            | Endpoint::Apply
+            | Endpoint::ApplyPlan
             | Endpoint::Deploy
             | Endpoint::GroupCreate
             | Endpoint::GroupPut

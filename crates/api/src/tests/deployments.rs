@@ -2,6 +2,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod deploy;
+mod directories;
 pub(crate) mod environments;
 pub(crate) mod locks;
 pub(crate) mod planning;

@@ -1,7 +1,10 @@
 //! Commands that create, pause and roll back deployments.
 
+mod autoscale;
+mod backing_services;
 pub(crate) mod deploy;
 pub(crate) mod deploy_request;
+mod directory;
 pub(crate) mod groups;
 pub(crate) mod handover;
 pub(crate) mod pause;

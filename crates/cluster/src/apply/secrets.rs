@@ -24,12 +24,14 @@ impl Applier<'_> {
             return Err(Rejected::NoChange);
         }
         self.check_lock(&path)?;
-        let before = self.state.secrets.get(&path).map(Arc::clone);
+        let before = self.state.secrets.get(&path);
         let bytes: usize = self.state.secrets.values().map(|it| it.bytes()).sum();
         let is_one_more = before.is_none() && self.state.secrets.len() >= SECRETS_MAX;
         if is_one_more || bytes + sealed.as_bytes().len() > CIPHERTEXT_BYTES_MAX {
             return Err(Rejected::TooManySecrets);
         }
+        // A service accepts only one password, so it and its apps must change together.
+        let restart = restart || self.state.is_service_password(&path);
         let users = self
             .state
             .restarted_for(&path)
@@ -47,9 +49,29 @@ impl Applier<'_> {
             // Use the deployment's version, so that its instances get this value.
             self.state.newest_version
         };
+        self.store_secret_value(path, sealed, version);
+        Ok(())
+    }
+
+    /// Sets several secrets without restarting anything. The caller must undo the change if it fails.
+    pub(super) fn set_secrets(&mut self, values: impl Iterator<Item = (PathId, Ciphertext)>) -> Result<(), Rejected> {
+        let mut shared_version = None;
+        for (path, sealed) in values {
+            self.check_lock(&path)?;
+            let version = *shared_version.get_or_insert_with(|| self.new_version());
+            self.store_secret_value(path, sealed, version);
+        }
+        let bytes = || self.state.secrets.values().map(|it| it.bytes()).sum::<usize>();
+        let is_over =
+            shared_version.is_some() && (self.state.secrets.len() > SECRETS_MAX || bytes() > CIPHERTEXT_BYTES_MAX);
+        if is_over { Err(Rejected::TooManySecrets) } else { Ok(()) }
+    }
+
+    fn store_secret_value(&mut self, path: PathId, sealed: Ciphertext, version: Version) {
         let value = Arc::new(SecretValue { sealed, by: self.principal.display_name().to_owned() });
+        let before = self.state.secrets.get(&path);
         let mut secret =
-            before.map_or_else(|| Secret { path: path.clone(), values: imbl::OrdMap::new() }, |it| Secret::clone(&it));
+            before.map_or_else(|| Secret { path: path.clone(), values: imbl::OrdMap::new() }, |it| Secret::clone(it));
         let created = secret.values.is_empty();
         secret.values.insert(version, value);
         self.prune_secret_values(&mut secret);
@@ -58,7 +80,6 @@ impl Applier<'_> {
             self.applied.version = Some(version);
         }
         self.event(Event::SecretSet { path, version, created });
-        Ok(())
     }
 
     /// Prunes the oldest values, except those that an app still uses.

@@ -50,12 +50,36 @@ pub(crate) struct Targets {
     pub(crate) repins: bool,
     /// This restores earlier definitions, so jobs that already succeeded for them do not run again.
     pub(crate) is_rollback: bool,
+    /// The apps come from a directory, of which a running deployment may cover only some.
+    pub(crate) is_directory: bool,
+    /// Apps that get new instances even if their definition is the same, because a secret has a new value.
+    pub(crate) renewed: BTreeSet<AppId>,
     pub(crate) jobs: JobPlan,
 }
 
 impl Targets {
     pub(crate) fn of(apps: Vec<Target>) -> Self {
         Self { apps, ..Self::default() }
+    }
+
+    /// Changes the definition that an app has after the deployment. `current` is its stored definition.
+    pub(crate) fn amend(&mut self, current: &AppSpec, change: impl FnOnce(&mut AppSpec)) {
+        let mut spec = Box::new(current.clone());
+        match self.apps.iter_mut().find(|it| *it.app() == current.id) {
+            Some(Target::Spec(requested, _)) => change(requested),
+            Some(other) => {
+                if let Target::Scaled(_, instances) = other {
+                    spec.instances = *instances;
+                }
+                change(&mut spec);
+                *other = Target::Spec(spec, None);
+            }
+            None => {
+                change(&mut spec);
+                self.jobs.incidental.insert(spec.id.clone());
+                self.apps.push(Target::Spec(spec, None));
+            }
+        }
     }
 
     /// Adds targets, replacing existing ones for the same apps.

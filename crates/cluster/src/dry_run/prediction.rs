@@ -121,7 +121,7 @@ fn predict_app(
         secrets: before
             .live_app(app)
             .zip(wanted)
-            .map_or_else(Vec::new, |(now, then)| secrets(before, &now.current, then)),
+            .map_or_else(Vec::new, |(now, then)| secrets(&dry_run.state, &now.current, then)),
         warnings: wanted.into_iter().flat_map(|it| warnings(&it.spec)).chain(routes).collect(),
     }
 }

@@ -91,6 +91,13 @@ impl State {
                 .filter(|(path, _)| holds(path))
                 .map(|(path, it)| (path.clone(), Arc::clone(it)))
                 .collect(),
+            costs: model::CostHistory::default(),
+            applied_records: self
+                .applied_records
+                .iter()
+                .filter(|(object, _)| scope.covers(object.path.as_str()))
+                .map(|(object, it)| (object.clone(), it.clone()))
+                .collect(),
             answered,
             apps,
             ..self.clone()
@@ -137,11 +144,13 @@ impl State {
         match command {
             Command::PutApps { apps, .. } => apps.iter().map(|(it, _)| PathId::from(&it.id)).collect(),
             Command::Deploy { order } => order.apps.iter().map(|(it, _)| PathId::from(&it.id)).collect(),
-            // Copying apps or falling back to them requires access to them.
+            // Copying apps, falling back to them or sharing their network requires access to them.
             Command::PutEnvironment { path, terms, order } => {
                 let apps = order.apps.iter().map(|(it, _)| PathId::from(&it.id));
-                std::iter::once(path.clone()).chain(terms.base.clone()).chain(apps).collect()
+                let shared = terms.network_of.as_ref().map(PathId::from);
+                std::iter::once(path.clone()).chain(terms.base.clone()).chain(shared).chain(apps).collect()
             }
+            Command::Apply { order } => self.touched_by_apply(order),
             Command::ScaleApps { apps, .. } => apps.iter().map(|it| PathId::from(&it.app)).collect(),
             Command::RestoreApps { apps, .. } => apps.iter().map(|(it, _)| PathId::from(it)).collect(),
             Command::RestartApp { app: id, .. }
@@ -206,6 +215,8 @@ impl State {
             | Command::RemoveNode { .. }
             | Command::RemoveGateway { .. }
             | Command::RegisterGateway { .. }
+            | Command::Autoscale { .. }
+            | Command::ApproveEdge { .. }
             | Command::RemoveMember { .. }
             | Command::RemoveOrphans { .. }
             | Command::AdoptOrphans { .. }
@@ -221,6 +232,7 @@ impl State {
             | Command::Register { .. }
             | Command::Lose { .. }
             | Command::ChangeCertificates { .. }
+            | Command::RecordCosts { .. }
             | Command::Hold { .. }
             | Command::Degrade { .. }
             | Command::FindStrangers { .. }
@@ -263,6 +275,7 @@ impl Event {
             Self::AppRemoved { app }
             | Self::PlacementFailed { app, .. }
             | Self::BackoffReset { app }
+            | Self::AppAutoscaled { app, .. }
             | Self::RunChanged { app, .. } => of_app(app),
             Self::DeploymentStarted { deployment } => {
                 Some(Self::DeploymentStarted { deployment: of_deployment(deployment)? })
@@ -317,8 +330,9 @@ impl Event {
 
 impl Command {
     /// Returns the role that a user needs to submit this command.
-    const fn required_role(&self) -> Role {
+    fn required_role(&self) -> Role {
         match self {
+            Self::Apply { order } if order.written_policies().next().is_some() => Role::Admin,
             Self::LogOut { .. } => Role::Viewer,
             Self::PutApps { .. }
             | Self::ScaleApps { .. }
@@ -333,6 +347,7 @@ impl Command {
             | Self::RollBack { .. }
             | Self::Cancel { .. }
             | Self::Deploy { .. }
+            | Self::Apply { .. }
             | Self::PutEnvironment { .. }
             | Self::EndEnvironment { .. }
             | Self::Pause { .. }
@@ -370,9 +385,12 @@ impl Command {
             | Self::Raise { .. }
             | Self::Register { .. }
             | Self::RegisterGateway { .. }
+            | Self::ApproveEdge { .. }
             | Self::Lose { .. }
             | Self::ChangeCertificates { .. }
+            | Self::RecordCosts { .. }
             | Self::Hold { .. }
+            | Self::Autoscale { .. }
             | Self::Degrade { .. }
             | Self::FindStrangers { .. }
             | Self::Report { .. }

@@ -122,6 +122,18 @@ pub(crate) const REWORDED_MESSAGES: u32 = 11;
 /// Adds gateways, route checks, certificates, isolated groups and service addresses without Consul.
 pub const GATEWAYS: u32 = 11;
 
+/// The format version that adds the cost history and budgets.
+pub const COSTS: u32 = 11;
+
+/// Adds backing services and their generated passwords.
+pub(crate) const BACKING_SERVICES: u32 = 11;
+
+/// Adds autoscaling.
+pub(crate) const AUTOSCALING: u32 = 11;
+
+/// Adds applied directories.
+const DIRECTORIES: u32 = 11;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
@@ -135,14 +147,18 @@ impl Command {
             | Self::RemoveMember { .. } => MEMBERS,
             Self::Degrade { clock: Some(_), .. } => CLOCKS,
             Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
+            Self::Autoscale { .. } => AUTOSCALING,
             Self::Hold { .. } => BREAKER_STATE,
             Self::RegisterGateway { .. }
             | Self::RemoveGateway { .. }
+            | Self::ApproveEdge { .. }
             | Self::RenewCertificate { .. }
             | Self::ChangeCertificates { .. } => GATEWAYS,
+            Self::PutEnvironment { terms, .. } if terms.network_of.is_some() => GATEWAYS,
             Self::ChangeVolumes { .. } => VOLUMES,
             Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
+            Self::Apply { .. } => DIRECTORIES,
             Self::RestoreApps { .. } => GROUP_ROLLBACKS,
             Self::PutEnvironment { order, .. } if order.apps.iter().any(|it| required_for_app(&it.0) >= JOB_GATES) => {
                 JOB_GATES
@@ -152,6 +168,8 @@ impl Command {
             Self::Cordon { .. } => CORDONS,
             Self::AdoptOrphans { .. } => ADOPTIONS,
             Self::Move { .. } => MOVES,
+            Self::RecordCosts { .. } => COSTS,
+            Self::SetRunPolicy { policy: Some(it), .. } if it.budget.is_some() => COSTS,
             Self::SetRunPolicy { policy: Some(it), .. } if it.isolated || it.domains.is_some() => GATEWAYS,
             Self::SetRunPolicy { policy: Some(it), .. } if it.quota.environments_each.is_some() => ENVIRONMENT_LIMITS,
             Self::SetRunPolicy { .. } => RUN_POLICIES,
@@ -206,7 +224,11 @@ fn required_for_app(spec: &AppSpec) -> u32 {
     // Earlier servers ignore the label, and run the release command only through a job that the app depends on.
     let has_job = || spec.id.release_job().is_some_and(|it| spec.depends_on(&it));
     match spec {
+        _ if spec.backing_service().is_some() => BACKING_SERVICES,
         _ if spec.release_command().is_some() && !has_job() => JOB_GATES,
+        // Earlier servers would give a preview the raw data.
+        _ if spec.policy.labels.contains_key(model::ANONYMIZE_LABEL) => VOLUMES,
+        _ if spec.autoscale().is_some() => AUTOSCALING,
         _ if model::gateway::has_ingress(spec) => GATEWAYS,
         _ if !spec.run.named_services().is_empty() => ADDRESSES,
         _ if spec.policy.is_job() => JOBS,
@@ -257,6 +279,9 @@ pub fn writable_settings(settings: &Settings, level: u32) -> Settings {
     }
     if level < GATEWAYS {
         (settings.haproxy_groups, settings.preview_domain) = (Settings::default().haproxy_groups, None);
+    }
+    if level < COSTS {
+        settings.cost_cpu_percent = Settings::default().cost_cpu_percent;
     }
     if level < VOLUMES {
         settings.volume_retention_ms = Settings::default().volume_retention_ms;

@@ -161,6 +161,14 @@ fn read_work_tree(directory: &Path) -> Map<String, Value> {
     facts
 }
 
+/// Returns the root of the work tree that contains `directory`, and the URL of its `origin` remote without credentials.
+pub(crate) fn origin(directory: &Path) -> Option<(&Path, String)> {
+    let (root, own) = directory.ancestors().find_map(|it| Some((it, repository(&it.join(".git"))?)))?;
+    let shared = fs::read_to_string(own.join("commondir")).map_or_else(|_| own.clone(), |it| own.join(it.trim()));
+    let url = origin_url(&fs::read_to_string(shared.join("config")).ok()?)?;
+    Some((root, without_password(&url)))
+}
+
 /// Resolves `.git`, which is a directory or a file that points to one.
 fn repository(path: &Path) -> Option<PathBuf> {
     if path.is_dir() {

@@ -1,9 +1,11 @@
 //! Commands that create app files and deploy them.
 
+pub(crate) mod apply;
 pub(crate) mod build;
 pub(crate) mod convert;
 pub(crate) mod deploy;
 pub(crate) mod deployment;
+pub(crate) mod drift;
 pub(crate) mod init;
 pub(crate) mod lock;
 pub(crate) mod locks;

@@ -8,7 +8,9 @@
 //! | `build` | parses `build` |
 //! | `ports` | warns about unpublished ports |
 //! | `release` | generates the job for `release` |
+//! | `services` | expands `use` |
 //! | `shorten` | converts a definition to short forms |
+//! | `patch` | edits keys in place, as a diff |
 //! | `names` | lists and describes the keys |
 //! | `units` | sizes, durations and percentages |
 //! | `diagnostic` | formats errors |
@@ -21,10 +23,12 @@ mod diagnostic;
 mod document;
 mod expand;
 mod names;
+mod patch;
 mod ports;
 mod release;
 mod report;
 mod schema;
+mod services;
 mod shorten;
 mod tree;
 mod units;
@@ -34,10 +38,13 @@ pub(crate) use diagnostic::Diagnostic;
 pub(crate) use document::{App, Overrides, has_environments, project_of, set_image};
 pub(crate) use expand::{SCHEDULE, is_job};
 pub(crate) use names::all as names;
-pub(crate) use report::diagnostics_error;
+pub(crate) use patch::Patch;
+pub(crate) use report::{diagnostics_error, in_file_terms};
 pub(crate) use schema::schema;
+pub(crate) use services::{Declaration, Templates};
 pub(crate) use shorten::{in_order, shorten, size, time, to_yaml};
 pub(crate) use tree::{Data, Field, Node, Position, parse};
+pub(crate) use units::mebibytes;
 
 use serde_json::Value;
 use wire::definition;
@@ -98,7 +105,7 @@ impl App {
 }
 
 /// Translates Marathon's type error codes into readable messages.
-fn readable_error(error: &str) -> String {
+pub(crate) fn readable_error(error: &str) -> String {
     match error {
         "error.expected.jsstring" => "expected a string",
         "error.expected.jsnumber" => "expected a number",

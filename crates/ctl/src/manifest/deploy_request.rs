@@ -15,7 +15,7 @@ use wire::v3::Plan;
 pub(crate) struct DeployOptions {
     /// App files or Marathon definitions, in YAML or JSON; `-` reads stdin [default: ekiden.yaml]
     #[arg(value_name = "FILE")]
-    files: Vec<String>,
+    pub(crate) files: Vec<String>,
     #[command(flatten)]
     pub(crate) reading: AppFileOptions,
     /// A comment to record in the version history
@@ -60,6 +60,12 @@ impl DeployOptions {
     pub(crate) fn read(&self, session: &mut Session<'_>) -> Result<PreparedDeploy> {
         let files = if self.files.is_empty() { vec![file::default_app_file(session)?] } else { self.files.clone() };
         let sources = files.iter().map(|it| file::apps(session, it, &self.reading)).collect::<Result<Vec<_>>>()?;
+        self.prepare(session, sources)
+    }
+
+    /// Builds the request for files that have been read.
+    pub(crate) fn prepare(&self, session: &Session<'_>, mut sources: Vec<Source>) -> Result<PreparedDeploy> {
+        file::share_services(&mut sources)?;
         let mut body = session.provenance();
         let given = [("comment", &self.comment), ("deadline", &self.deadline)];
         body.extend(given.into_iter().filter_map(|(name, it)| Some((name.to_owned(), it.clone()?.into()))));

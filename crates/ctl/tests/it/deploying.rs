@@ -2,6 +2,7 @@
 
 pub(crate) mod builds;
 pub(crate) mod deployment;
+mod directories;
 pub(crate) mod files;
 pub(crate) mod init;
 pub(crate) mod locks;

@@ -9,9 +9,9 @@ use std::fmt::Write as _;
 
 /// The commands that `ekiden --help` shows, by heading.
 const HEADINGS: [(&str, &[&str]); 5] = [
-    ("Deploy", &["init", "plan", "deploy", "rollback", "release", "preview"]),
+    ("Deploy", &["init", "plan", "deploy", "apply", "rollback", "release", "preview"]),
     ("Inspect", &["status", "logs", "explain", "exec"]),
-    ("Manage", &["app", "deployment", "route", "secret"]),
+    ("Manage", &["app", "service", "deployment", "route", "secret"]),
     ("Administer", &["node", "cluster", "auth", "context"]),
     ("Run", &["dev", "server", "agent", "gateway"]),
 ];

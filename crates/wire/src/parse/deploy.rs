@@ -53,36 +53,41 @@ const DEADLINE_MAX_S: u64 = 30 * 24 * 60 * 60;
 pub fn deploy_request(body: &Map<String, Value>) -> Result<(DeployRequest, Vec<Warning>), Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
-    object.check_known(&mut problems, KNOWN);
+    let request = deploy_fields(&mut problems, &object, &[]);
+    if object.get("apps").is_none() {
+        problems.wrong_type("/apps", "error.path.missing");
+    }
+    if request.apps.is_empty() && problems.is_empty() {
+        problems.invalid("/apps", "must contain at least one app");
+    }
+    problems.into_result(request)
+}
+
+/// Parses the fields of a deploy request from an object that may also have the fields `others`.
+pub(super) fn deploy_fields(problems: &mut Problems, object: &Object, others: &[&str]) -> DeployRequest {
+    object.check_known(problems, &[KNOWN, others].concat());
     let options = DeploymentOptions {
-        deadline_ms: deadline_ms(&mut problems, &object),
-        rolls_back: object.boolean(&mut problems, "rollback"),
+        deadline_ms: deadline_ms(problems, object),
+        rolls_back: object.boolean(problems, "rollback"),
         provenance: Provenance {
-            comment: metadata_text(&mut problems, &object, "comment", COMMENT_BYTES_MAX),
-            git: object.object(&mut problems, "git").map(|it| commit(&mut problems, &it)).unwrap_or_default(),
-            ci: object.object(&mut problems, "ci").map(|it| build(&mut problems, &it)).unwrap_or_default(),
-            release: metadata_text(&mut problems, &object, "release", METADATA_BYTES_MAX),
-            environment: metadata_text(&mut problems, &object, "environment", METADATA_BYTES_MAX),
+            comment: metadata_text(problems, object, "comment", COMMENT_BYTES_MAX),
+            git: object.object(problems, "git").map(|it| commit(problems, &it)).unwrap_or_default(),
+            ci: object.object(problems, "ci").map(|it| build(problems, &it)).unwrap_or_default(),
+            release: metadata_text(problems, object, "release", METADATA_BYTES_MAX),
+            environment: metadata_text(problems, object, "environment", METADATA_BYTES_MAX),
             ..Provenance::default()
         },
     };
-    let force = object.boolean(&mut problems, "force").unwrap_or(false);
-    let refresh = object.boolean(&mut problems, "refresh").unwrap_or(false);
-    let plan = object.text(&mut problems, "plan").map(str::to_owned);
-    let apps = apps(&mut problems, &object);
-    problems.into_result(DeployRequest { apps, force, options, refresh, plan })
+    let force = object.boolean(problems, "force").unwrap_or(false);
+    let refresh = object.boolean(problems, "refresh").unwrap_or(false);
+    let plan = object.text(problems, "plan").map(str::to_owned);
+    let apps = apps(problems, object);
+    DeployRequest { apps, force, options, refresh, plan }
 }
 
 fn apps(problems: &mut Problems, object: &Object) -> Vec<(AppId, RequestedApp)> {
     let (mut apps, mut seen) = (Vec::new(), Seen::new());
-    if object.get("apps").is_none() {
-        problems.wrong_type("/apps", "error.path.missing");
-    }
-    let items = object.objects(problems, "apps");
-    if items.as_ref().is_some_and(Vec::is_empty) && problems.is_empty() {
-        problems.invalid("/apps", "must contain at least one app");
-    }
-    for item in items.unwrap_or_default() {
+    for item in object.objects(problems, "apps").unwrap_or_default() {
         match super::app_id(item.map()) {
             Err(part) => problems.merge_nested(item.path(), part),
             Ok(id) if !seen.is_new(id.clone()) => {

@@ -47,7 +47,7 @@ fn planned_app(it: &AppPrediction) -> PlannedApp {
     }
 }
 
-fn definition(version: &AppVersion) -> Map<String, Value> {
+pub(super) fn definition(version: &AppVersion) -> Map<String, Value> {
     let printed = if version.spec.run.pod.is_some() {
         serde_json::to_value(pod(version))
     } else {

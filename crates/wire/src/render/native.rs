@@ -186,7 +186,7 @@ pub(super) fn provenance(it: &Provenance) -> v3::Provenance {
     }
 }
 
-fn requester(it: &Requester) -> v3::Requester {
+pub(super) fn requester(it: &Requester) -> v3::Requester {
     v3::Requester { name: non_empty(&it.name), address: non_empty(&it.address) }
 }
 
@@ -313,7 +313,7 @@ pub(super) fn instance_counts(state: &State, app: &App) -> v3::InstanceCounts {
     let turns_back = app.is_paused() && app.target_version().is_some_and(|it| it.run != app.current.run);
     let (new, old) = if turns_back { (old, new) } else { (new, old) };
     v3::InstanceCounts {
-        wanted: if app.removing { 0 } else { app.current.spec.instances },
+        wanted: if app.removing { 0 } else { app.instance_count() },
         new_staged: new.staged,
         new_running: new.running,
         new_serving: new.serving,

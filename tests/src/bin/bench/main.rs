@@ -4,14 +4,16 @@
 //! bench [--quick] [SECTION...]
 //! ```
 //!
-//! The sections are `plan`, `containers`, `commands`, `api`, `groups`, `events`, `agents`, `data`, `logs`,
-//! `secured` and `gateway`; the default is all. `--quick` is a one-minute smoke test that writes nothing.
+//! The sections are `plan`, `containers`, `commands`, `api`, `groups`, `events`, `agents`, `consolidation`,
+//! `data`, `logs`, `directories`, `secured` and `gateway`; the default is all. `--quick` is a one-minute smoke test that writes nothing.
 
 mod agents;
 mod api;
 mod commands;
+mod consolidation;
 mod containers;
 mod data;
+mod directories;
 mod docker;
 mod etcd;
 mod events;
@@ -37,14 +39,16 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// The sections, in document order.
-const SECTIONS: [(&str, &str); 11] = [
+const SECTIONS: [(&str, &str); 13] = [
     ("plan", PLAN_TITLE),
     ("containers", containers::TITLE),
     ("commands", commands::TITLE),
     ("api", api::TITLE),
     ("groups", groups::TITLE),
+    ("directories", directories::TITLE),
     ("events", events::TITLE),
     ("agents", fleet::TITLE),
+    ("consolidation", consolidation::TITLE),
     ("data", data::TITLE),
     ("logs", logs::TITLE),
     ("secured", secured::TITLE),
@@ -135,8 +139,8 @@ async fn interruptible(wanted: &[String], quick: bool) -> Result<()> {
 async fn run(wanted: &[String], quick: bool) -> Result<()> {
     if let Some(unknown) = wanted.iter().find(|it| SECTIONS.iter().all(|(name, _)| name != it)) {
         bail!(
-            "unknown section {unknown}; expected one of: plan containers commands api groups events agents data \
-                 logs secured gateway"
+            "unknown section {unknown}; expected one of: plan containers commands api groups events agents \
+                 consolidation data logs directories secured gateway"
         );
     }
     let scratch = Scratch::take()?;
@@ -165,8 +169,10 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
             "containers" => containers::run(&mut table, &scratch, scale).await?,
             "commands" => commands::run(&mut table, &scratch, scale).await?,
             "groups" => groups::run(&mut table, &scratch, scale).await?,
+            "directories" => directories::run(&mut table, &scratch, scale).await?,
             "events" => events::run(&mut table, &scratch, scale).await?,
             "agents" => fleet::run(&mut table, &scratch, scale).await?,
+            "consolidation" => consolidation::run(&mut table, &scratch, scale).await?,
             "data" => data::run(&mut table, &scratch, scale).await?,
             "logs" => logs::run(&mut table, &scratch, scale).await?,
             "secured" => secured::run(&mut table, &scratch, scale).await?,

@@ -84,6 +84,7 @@ fn request(world: &TestApi, route: &Route, group: &str) -> (String, Value) {
         Endpoint::AppPut | Endpoint::AppPatch => json!({ "instances": 2 }),
         Endpoint::GroupCreate | Endpoint::GroupPut | Endpoint::GroupPatch => json!({ "id": format!("/{group}") }),
         Endpoint::Deploy | Endpoint::Plan => json!({ "apps": [{ "id": id, "instances": 2 }] }),
+        Endpoint::Apply | Endpoint::ApplyPlan => json!({ "directory": "d", "apps": [{ "id": id, "instances": 2 }] }),
         Endpoint::LockAdd => json!({ "path": id, "reason": "test" }),
         Endpoint::SecretSet => json!({ "value": "x" }),
         Endpoint::TasksDelete => json!({ "ids": [task] }),

@@ -66,7 +66,7 @@ impl Applier<'_> {
             *by_app.entry(&victim.app).or_default() += 1;
         }
         let targets = by_app.into_iter().filter_map(|(app, n)| {
-            let there = self.state.live_app(app)?.current.spec.instances;
+            let there = self.state.live_app(app)?.instance_count();
             Some(Target::Scaled(app.clone(), there.saturating_sub(n)))
         });
         let targets = targets.collect();
@@ -82,6 +82,8 @@ impl Applier<'_> {
     pub(crate) fn deploy(&mut self, mut targets: Targets, force: bool) -> Result<(), Rejected> {
         self.keep_service_ports(&mut targets);
         self.keep_digests(&mut targets);
+        self.skip_rotated_runs(&mut targets);
+        self.block_originals(&mut targets);
         self.resolve_addresses(&mut targets)?;
         self.mark_removed_databases(&mut targets);
         self.sync_release_jobs(&mut targets)?;
@@ -89,6 +91,7 @@ impl Applier<'_> {
         self.plan_jobs(&mut targets)?;
         self.check_removed_databases(&targets)?;
         self.check_paths(&targets)?;
+        self.check_backing_services(&targets)?;
         self.check_persistent_volumes(&targets)?;
         self.check_external_volumes(&targets)?;
         self.check_secrets(&targets)?;
@@ -147,7 +150,7 @@ impl Applier<'_> {
     }
 
     /// Keeps an image's pinned digest until the name is explicitly resolved again.
-    fn keep_digests(&self, targets: &mut Targets) {
+    pub(super) fn keep_digests(&self, targets: &mut Targets) {
         for target in &mut targets.apps {
             let Target::Spec(spec, _) = target else { continue };
             let Some(app) = self.state.live_app(&spec.id).filter(|it| !it.current.spec.run.digests.is_empty()) else {
@@ -266,7 +269,12 @@ impl Applier<'_> {
         };
         let unmade: BTreeSet<PathId> = groups.iter().filter(|it| unmade(it)).map(|it| it.0.clone()).collect();
         let mut changes: BTreeMap<AppId, Change> = BTreeMap::new();
-        for target in targets.apps {
+        for mut target in targets.apps {
+            if let Target::Spec(spec, run) = &mut target
+                && targets.renewed.contains(&spec.id)
+            {
+                *run = Some(version);
+            }
             let insists = targets.is_deploy_request && !inherited.changes.iter().any(|(app, _)| app == target.app());
             let app = (insists && !targets.jobs.runs.contains_key(target.app())).then(|| target.app().clone());
             let changed = self.retarget(target, &arrival, version, &aims);

@@ -19,7 +19,17 @@ impl Applier<'_> {
         order: DeployCommand,
         groups: Vec<(PathId, Option<GroupSpec>)>,
     ) -> Result<(), Rejected> {
-        let DeployCommand { apps, force, once, terms } = order;
+        self.deploy_with(order, Targets { groups, ..Targets::default() })
+    }
+
+    /// Deploys the requested apps together with other targets.
+    pub(super) fn deploy_with(&mut self, mut order: DeployCommand, others: Targets) -> Result<(), Rejected> {
+        let passwords = std::mem::take(&mut order.passwords);
+        self.with_passwords(passwords, |it| it.deploy_requested_apps(order, others))
+    }
+
+    fn deploy_requested_apps(&mut self, order: DeployCommand, others: Targets) -> Result<(), Rejected> {
+        let DeployCommand { apps, force, once, terms, passwords: _ } = order;
         if let Some(before) = once.and_then(|it| self.state.completed_request(it)) {
             if once.is_some_and(|it| it.body != before.once.body) {
                 return Err(Rejected::KeyTaken { deployment: before.deployment });
@@ -30,13 +40,16 @@ impl Applier<'_> {
         for (spec, expect) in &apps {
             self.check_expectation(&spec.id, *expect)?;
         }
-        let targets = apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)).collect();
-        let mut targets = Targets { terms, groups, is_deploy_request: true, ..Targets::of(targets) };
+        let mut targets = Targets { terms, is_deploy_request: true, ..others };
+        targets.apps.extend(apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)));
         // Normalize first, or a repeated request would differ from the stored definitions.
         self.keep_service_ports(&mut targets);
+        if targets.is_directory {
+            self.keep_digests(&mut targets);
+        }
         self.resolve_addresses(&mut targets)?;
         self.sync_release_jobs(&mut targets)?;
-        if let Some(id) = self.matching_deployment(&targets.apps) {
+        if let Some(id) = self.matching_deployment(&targets) {
             self.applied.deployment = Some(id);
         } else {
             self.deploy(targets, force)?;
@@ -48,10 +61,13 @@ impl Applier<'_> {
     }
 
     /// Returns the deployment that is already rolling out all of these targets, if any.
-    fn matching_deployment(&self, targets: &[Target]) -> Option<DeploymentId> {
-        let holder = |it: &Target| self.state.live_app(it.app())?.deployment.filter(|_| !self.is_change(it));
-        let first = holder(targets.first()?)?;
-        targets.iter().all(|it| holder(it) == Some(first)).then_some(first)
+    fn matching_deployment(&self, targets: &Targets) -> Option<DeploymentId> {
+        let unchanged = |it: &Target| self.state.live_app(it.app()).filter(|_| !self.is_change(it));
+        let is_done = |it: &App| targets.is_directory && it.deployment.is_none() && self.state.is_converged(it);
+        let open = targets.apps.iter().map(unchanged).filter(|app| !app.is_some_and(|it| is_done(it)));
+        let mut holders = open.map(|app| app?.deployment);
+        let first = holders.next()?.filter(|_| targets.renewed.is_empty())?;
+        holders.all(|it| it == Some(first)).then_some(first)
     }
 
     fn record_idempotency_key(&mut self, once: IdempotencyKey, deployment: DeploymentId) {

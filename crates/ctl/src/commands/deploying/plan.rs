@@ -1,21 +1,24 @@
 //! `ekiden plan`.
 
+pub(super) mod directory;
+
 use crate::builds::{self, Builds};
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::diff;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::deploy_request::DeployOptions;
+use crate::manifest::deploy_request::{DeployOptions, PreparedDeploy};
+use crate::manifest::directory::DirectoryOptions;
 use crate::output::table::Tone;
 use crate::text;
 use clap::Args;
 use serde_json::Value;
 use std::fmt::Write as _;
-use wire::v3::{Plan as PlanResponse, PlannedApp};
+use wire::v3::{Plan as PlanResponse, PlanCost, PlannedApp};
 
-/// Show what a deploy would change, without changing anything.
+/// Show what a deploy or an apply would change, without changing anything.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = AFTER_HELP)]
+#[command(after_help = AFTER_HELP, mut_arg("files", |it| it.value_name("FILE|DIR").help(FILES_HELP)))]
 pub struct Plan {
     #[command(flatten)]
     order: DeployOptions,
@@ -28,7 +31,12 @@ pub struct Plan {
     /// Exit with code 2 if there are changes, and 0 if there are none
     #[arg(long, alias = "detailed-exitcode")]
     detailed_exit_code: bool,
+    #[command(flatten)]
+    directory: DirectoryOptions,
 }
+
+const FILES_HELP: &str =
+    "App files as for `ekiden deploy`, or one directory as for `ekiden apply` [default: ekiden.yaml]";
 
 const AFTER_HELP: &str = "\
 The server simulates the deployment on a copy of the cluster state, using the real scheduling rules. The plan shows \
@@ -39,18 +47,17 @@ Nothing is built, so the plan cannot tell whether the image of an app with `buil
 
 impl Plan {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        if let [dir] = &self.order.files[..]
+            && session.path(dir).is_dir()
+        {
+            return self.plan_directory(session, dir).await;
+        }
+        if self.directory.is_set() {
+            let err = Error::new(Kind::Usage, "--prune, --adopt and --name apply only to a directory");
+            return Err(err.hint("pass one directory, as in `ekiden plan . --prune`"));
+        }
         let mut wanted = self.order.read(session)?;
-        let builds = Builds::find(session, &wanted.sources, |_| !self.no_build)?;
-        if self.out.is_some() && !builds.is_empty() {
-            let err = Error::new(Kind::Usage, "cannot save a plan whose images are not built yet");
-            return Err(err.hint("run `ekiden build --push`, then pass its images with `--image`"));
-        }
-        if self.no_build {
-            let images = builds::existing_images(session, &wanted.sources).await?;
-            wanted.set_images(&images);
-        }
-        wanted.set_images(&builds.pending_images());
-        wanted.set_images(&builds.deployed_images(session).await?);
+        let builds = self.set_images(session, &mut wanted).await?;
         let request = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
         let response = session.request::<PlanResponse>(self.order.reading.care.apply_to(request)).await;
         let (plan, mut value) = response.map_err(|err| wanted.locate_errors(err))?;
@@ -68,6 +75,48 @@ impl Plan {
             let file = text::shell_path(file);
             session.note(&format!("apply exactly this plan with `ekiden deploy --plan {file}`"));
         }
+        self.finish(changes, &builds)
+    }
+
+    async fn plan_directory(&self, session: &mut Session<'_>, dir: &str) -> Result<()> {
+        if self.out.is_some() {
+            let err =
+                Error::new(Kind::Usage, "cannot save the plan of a directory, because it would contain its secrets");
+            return Err(
+                err.hint("`ekiden apply` shows the plan, and fails if the cluster changes before you confirm it")
+            );
+        }
+        let mut wanted = self.directory.read(session, dir, &self.order)?;
+        let builds = self.set_images(session, &mut wanted.deploy).await?;
+        let (plan, mut value) = directory::fetch(session, &wanted, &self.order.reading.care).await?;
+        builds.add_to(&mut value);
+        if session.is_json() {
+            session.json(&value)?;
+        } else {
+            let text = directory::print(session, &wanted, &plan);
+            session.data(&text)?;
+        }
+        builds.describe(session);
+        self.finish(plan.plan.changes, &builds)
+    }
+
+    /// Gives the apps that have `build` their deployed images or stand-ins, and returns the builds.
+    async fn set_images(&self, session: &Session<'_>, wanted: &mut PreparedDeploy) -> Result<Builds> {
+        let builds = Builds::find(session, &wanted.sources, |_| !self.no_build)?;
+        if self.out.is_some() && !builds.is_empty() {
+            let err = Error::new(Kind::Usage, "cannot save a plan whose images are not built yet");
+            return Err(err.hint("run `ekiden build --push`, then pass its images with `--image`"));
+        }
+        if self.no_build {
+            let images = builds::existing_images(session, &wanted.sources).await?;
+            wanted.set_images(&images);
+        }
+        wanted.set_images(&builds.pending_images());
+        wanted.set_images(&builds.deployed_images(session).await?);
+        Ok(builds)
+    }
+
+    fn finish(&self, changes: u32, builds: &Builds) -> Result<()> {
         if self.detailed_exit_code && (changes > 0 || !builds.is_empty()) {
             return Err(Error::new(Kind::HasChanges, "the plan has changes"));
         }
@@ -84,6 +133,9 @@ pub(crate) fn print(session: &Session<'_>, plan: &PlanResponse) -> String {
     for id in &plan.unchanged {
         let _ = writeln!(output, "{}  {}", text::line(id), session.paint(Tone::Muted, "unchanged"));
     }
+    if let Some(it) = &plan.cost {
+        let _ = writeln!(output, "{}", cost(it));
+    }
     let mut warn = |line: &str| {
         let _ = writeln!(output, "{} {}", session.paint(Tone::Busy, "!"), text::line(line));
     };
@@ -93,6 +145,26 @@ pub(crate) fn print(session: &Session<'_>, plan: &PlanResponse) -> String {
         warn(&format!("it would currently be rejected: {}", why.detail));
     }
     output
+}
+
+/// Formats the effect on the cost: `monthly cost: +12.40 (24.80 → 37.20 for the changed apps)`.
+fn cost(it: &PlanCost) -> String {
+    let (before, after) = (it.before.0, it.after.0);
+    let mut line = match it.difference.0 {
+        0.0 => "monthly cost: unchanged".to_owned(),
+        difference => format!("monthly cost: {difference:+.2} ({before:.2} → {after:.2} for the changed apps)"),
+    };
+    if let Some(most) = it.after_at_most {
+        let _ = write!(line, "; up to {:.2} with autoscaling", most.0);
+    }
+    if it.unpriced_nodes > 0 {
+        let _ = write!(
+            line,
+            "; estimated without {} whose price is unknown",
+            text::count(it.unpriced_nodes as usize, "node")
+        );
+    }
+    line
 }
 
 /// Formats an app's action and its diff.

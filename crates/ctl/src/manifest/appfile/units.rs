@@ -17,7 +17,7 @@ const UNITS: [(&str, f64); 8] = [
 ];
 
 /// Parses `512MiB`, `1.5GiB` or a plain number of MiB.
-pub(super) fn mebibytes(node: &Node) -> Result<Number, String> {
+pub(crate) fn mebibytes(node: &Node) -> Result<Number, String> {
     let text = match &node.data {
         Data::Number(it) => return Ok(it.clone()),
         Data::Text(it) => it.trim(),

@@ -1,0 +1,190 @@
+//! `ekiden apply`, `ekiden plan DIR` and `ekiden drift`.
+
+use crate::fake::wire::*;
+use crate::fake::{FakeServer, User, check};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const PLAN: &str = "POST /v3/apply/plan?strict=true";
+const APPLY: &str = "POST /v3/apply?strict=true";
+const WEB: &str = "project: demo\napps: { web: { image: 'web:1' } }\n";
+
+/// Returns a user in a directory with these files.
+fn user_with(files: &[(&str, &str)]) -> (User, TempDir) {
+    let dir = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let path = dir.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+    (User { dir: dir.path().to_owned(), ..User::default() }, dir)
+}
+
+fn plan_with(fields: Value) -> Value {
+    let mut plan = json!({ "token": "f00d", "changes": 0, "apps": [], "objects": [], "dropped": [], "notOwned": [], "upToDate": false });
+    let Value::Object(fields) = fields else { unreachable!() };
+    plan.as_object_mut().unwrap().extend(fields);
+    plan
+}
+
+fn planned(id: &str, action: &str) -> Value {
+    json!({ "id": id, "action": action, "step": 1, "launches": 0, "atOnce": 0, "ends": 0, "stays": 0, "nodes": {} })
+}
+
+/// Returns the body of the last request that had one.
+fn last_body(fake: &FakeServer) -> Value {
+    let request = fake.changes().pop().unwrap();
+    serde_json::from_str(&request[request.find('{').unwrap()..]).unwrap()
+}
+
+#[tokio::test]
+async fn reads_its_own_files_for_the_environment_and_no_others() {
+    let web = format!("{WEB}environments: {{ production: {{ project: shop }} }}\n");
+    let policies = "policies: { shop: { noRoot: true } }\nenvironments: { production: { policies: { shop: { quota: { mem: 2GiB } } } } }";
+    let (user, _dir) = user_with(&[
+        (".git/config", "[remote \"origin\"]\n\turl = https://ci:token@git.example/shop.git\n"),
+        ("deploy/ekiden.yaml", &web),
+        ("deploy/jobs/report.yml", "\u{feff}id: /tools/report\r\nimage: report:1\r\n"),
+        ("deploy/rules.yaml", policies),
+        ("deploy/compose.yaml", "services: { web: { image: web } }"),
+        ("deploy/package.json", r#"{ "name": "shop", "scripts": { "build": "tsc" } }"#),
+        ("deploy/tsconfig.json", "{ // a comment\n}"),
+        ("deploy/chart/service.yaml", "kind: Service\n{{- if .Values.id: }}\n---\nkind: Pod"),
+        ("deploy/.github/workflows/ci.yml", WEB),
+        ("deploy/node_modules/sample/ekiden.yaml", WEB),
+        ("deploy/samples/ekiden.yaml", "apps: ["),
+        ("deploy/.ekidenignore", "samples/\n"),
+        ("deploy/secrets.staging.enc.yaml", "not for this environment"),
+    ]);
+    let fake = FakeServer::new().on(PLAN, 200, plan_with(json!({ "unchanged": ["/shop/web", "/tools/report"] })));
+    check(
+        &fake.run_as(&user, "plan deploy --env production --image report=report:2").await,
+        "
+-- stdout
+no changes, 2 unchanged, from ekiden.yaml, jobs/report.yml, rules.yaml
+-- exit 0
+",
+    );
+    let body = last_body(&fake);
+    assert_eq!((&body["directory"], &body["environment"]), (&json!("git.example/shop//deploy"), &json!("production")));
+    assert_eq!(body["policies"], json!([{ "path": "/shop", "noRoot": true, "quota": { "mem": 2048 } }]));
+    assert_eq!(body["apps"][1]["container"]["docker"]["image"], "report:2");
+    let files = json!([
+        { "name": "ekiden.yaml", "project": "/shop", "apps": ["/shop/web"] },
+        { "name": "jobs/report.yml", "apps": ["/tools/report"] },
+        { "name": "rules.yaml", "policies": ["/shop"] },
+    ]);
+    assert_eq!(body["files"], files);
+}
+
+#[tokio::test]
+async fn bad_directory_sends_nothing() {
+    let policy = "policies: { demo: { noRoot: true } }";
+    for (files, options, expect) in [
+        (vec![("README.md", "")], "", "has no app files"),
+        (vec![("ekiden.yaml", "")], "", "ekiden.yaml is empty"),
+        (vec![("web.yaml", WEB), ("api.yaml", "project: demo\napps: { api: [")], "", "at: api.yaml:"),
+        (
+            vec![("web.yaml", WEB), ("api.yaml", "project: demo\naps: { api: { image: api } }")],
+            "",
+            "did you mean `apps`?",
+        ),
+        (vec![("web.yaml", WEB), ("copy.yaml", WEB)], "", "/demo/web is defined twice"),
+        (vec![("a.yaml", policy), ("b.yaml", policy)], "", "/demo is defined twice, in a.yaml and in b.yaml"),
+        (vec![("web.yaml", WEB), ("rules.yaml", "policies:\n  demo: { noRot: true }")], "", "at: rules.yaml:2:11"),
+        (vec![("web.yaml", WEB)], "--env prod", "no file in . defines the environment `prod`"),
+    ] {
+        let (fake, (user, _dir)) = (FakeServer::new(), user_with(&files));
+        let output = fake.run_as(&user, &format!("apply --prune --yes {options}")).await;
+        assert!(output.contains(expect) && output.contains("-- exit 65"), "{expect}: {output}");
+        assert_eq!(fake.requests(), [""; 0]);
+    }
+}
+
+#[tokio::test]
+async fn damaged_file_is_not_mistaken_for_a_deleted_one() {
+    let (user, dir) = user_with(&[("web.yaml", WEB), ("api.yaml", "")]);
+    let dropped = json!([{ "kind": "app", "path": "/demo/api", "file": "api.yaml" }]);
+    let plan = plan_with(json!({ "changes": 1, "apps": [planned("/demo/api", "remove")], "dropped": dropped }));
+    let fake = FakeServer::new().on(PLAN, 200, plan).on(APPLY, 202, deployed(&[]));
+    check(
+        &fake.run_as(&user, "apply --prune --yes").await,
+        "
+-- stderr
+error: api.yaml defined the app /demo/api, but is now empty, damaged or unreadable; nothing was changed
+  hint: fix the file, or delete it if you no longer need what it defined
+-- exit 65
+",
+    );
+    std::fs::remove_file(dir.path().join("api.yaml")).unwrap();
+    assert!(fake.run_as(&user, "apply --prune --expect-count 2").await.contains("would remove 1 app, not 2"));
+    assert!(fake.changes().iter().all(|it| it.starts_with(PLAN)));
+    assert!(fake.run_as(&user, "apply --prune --expect-count 1").await.contains("/demo/api  removed"));
+}
+
+#[tokio::test]
+async fn shows_the_plan_and_applies_exactly_that() {
+    let (user, _dir) = user_with(&[("ekiden.yaml", WEB)]);
+    let plan = plan_with(json!({
+        "changes": 3,
+        "apps": [planned("/demo/web", "restart")],
+        "objects": [
+            { "kind": "policy", "path": "/demo", "action": "update", "diff": [{ "path": "/quota/mem", "before": 1, "after": 2 }] },
+            { "kind": "secret", "path": "/demo/key", "action": "update" },
+            { "kind": "secret", "path": "/demo/same", "action": "unchanged" },
+        ],
+        "dropped": [{ "kind": "app", "path": "/demo/db", "file": "ekiden.yaml", "kept": "it has volumes" }],
+    }));
+    let fake = FakeServer::new().on(PLAN, 200, plan).on(APPLY, 202, deployed(&[]));
+    let declining = User { stdin: "n\n".to_owned(), dir: user.dir.clone(), ..User::at_terminal() };
+    assert!(fake.run_as(&declining, "apply").await.contains("Apply 3 changes? [y/N] error: cancelled"));
+    assert_eq!(fake.changes().len(), 1);
+    check(
+        &fake.run_as(&user, "apply .").await,
+        &format!(
+            "
+-- stdout
+policy /demo  update
+  ~ quota.mem 1 → 2
+secret /demo/key  update
+app /demo/db  kept
+  it has volumes
+/demo/web  restart  no instances
+3 changes, 1 unchanged, from ekiden.yaml
+{ID}
+-- stderr
+policy /demo  updated
+secret /demo/key  updated
+/demo/web  restarted
+follow it with `ekiden deployment watch {ID}`
+-- exit 0
+"
+        ),
+    );
+    assert_eq!(last_body(&fake)["plan"], "f00d");
+    assert!(fake.run_as(&user, "plan . --detailed-exit-code").await.contains("-- exit 2"));
+    assert!(fake.run_as(&user, "plan . --out saved").await.contains("it would contain its secrets"));
+}
+
+#[tokio::test]
+async fn drift_exits_with_2_and_hides_environment_values() {
+    let (user, _dir) = user_with(&[]);
+    let change = |action: &str, field: Value| json!({ "kind": "app", "path": "/demo/web", "action": action, "field": field, "by": { "name": "ops" }, "at": V1 });
+    let changes = [
+        change("changed", json!({ "path": "/instances", "before": 2, "after": 5 })),
+        change("changed", json!({ "path": "/env/TOKEN", "after": "hunter2" })),
+    ];
+    let fake = FakeServer::new()
+        .on("GET /v3/drift?directory=demo", 200, json!({ "objects": 3, "changes": changes, "unmanaged": [] }))
+        .on(
+            "GET /v3/drift?directory=demo&environment=test",
+            200,
+            json!({ "objects": 3, "changes": [], "unmanaged": [] }),
+        );
+    let output = fake.run_as(&user, "drift --name demo").await;
+    let words = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains("/demo/web app ~ instances 2 → 5 ops") && words.contains("+ env.TOKEN ops"), "{output}");
+    assert!(output.contains("-- exit 2") && !output.contains("hunter2"), "{output}");
+    let output = fake.run_as(&user, "drift --name demo --env test").await;
+    assert!(output.contains("no drift in 3 objects") && output.contains("-- exit 0"), "{output}");
+}
