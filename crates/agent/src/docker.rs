@@ -26,6 +26,7 @@ mod parts;
 mod pause;
 mod post_mortem;
 mod registry;
+mod secret_references;
 mod service_names;
 mod spec;
 mod volumes;
@@ -195,6 +196,14 @@ pub(crate) struct StartListener {
     pub(crate) network: Box<dyn Fn(String) + Send + Sync>,
 }
 
+/// Whether an instance's containers get their network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Connectivity {
+    Normal,
+    /// They have only a loopback interface, and are replaced before the instance counts as started.
+    Offline,
+}
+
 impl Docker {
     /// Creates a client for the daemon at `host`, without connecting.
     pub(crate) fn new(host: &str, place: NodeContext, metrics: Metrics) -> Self {
@@ -315,7 +324,8 @@ impl Docker {
         &self,
         cluster: ClusterId,
         assignment: &Assignment,
-        listener: StartListener,
+        connectivity: Connectivity,
+        listener: &StartListener,
         abandoned: CancellationToken,
     ) -> OperationResult {
         let instance = assignment.instance;
@@ -344,11 +354,17 @@ impl Docker {
         if let Err(error) = self.prepare_host(assignment, &place.dirs).await {
             return self.handle_failed_start(instance, error, "").await;
         }
-        let bridge = match self.attach_to_gateway(cluster, assignment, &mut pieces).await {
+        let attached = if connectivity == Connectivity::Offline {
+            pieces.iter_mut().for_each(spec::take_offline);
+            Ok(None)
+        } else {
+            self.attach_to_gateway(cluster, assignment, &mut pieces).await
+        };
+        let bridge = match attached {
             Ok(bridge) => bridge,
             Err(error) => return self.handle_failed_start(instance, error, "").await,
         };
-        match fetch_into_sandboxes(assignment, &place.dirs, &fetcher, &listener, &abandoned).await {
+        match fetch_into_sandboxes(assignment, &place.dirs, &fetcher, listener, &abandoned).await {
             Ok(()) => {}
             Err(fetch::Error::Cancelled) => return OperationResult::Cancelled,
             Err(error) => return self.handle_failed_start(instance, local_rejection(error.to_string()), "").await,
@@ -360,7 +376,7 @@ impl Docker {
         loop {
             while let Some(image) = pull.pop_first() {
                 match abandoned
-                    .run_until_cancelled(self.pull(&image, assignment.secrets.get(LOGIN_NAME), &listener))
+                    .run_until_cancelled(self.pull(&image, assignment.secrets.get(LOGIN_NAME), listener))
                     .await
                 {
                     Some(Ok(())) => {}
@@ -371,7 +387,7 @@ impl Docker {
             }
             let turn = abandoned.run_until_cancelled(self.inner.starts.acquire()).await;
             let Some(Ok(turn)) = turn else { return OperationResult::Cancelled };
-            let mut start = std::pin::pin!(self.create_and_start(assignment, &pieces, bridge.as_ref(), &listener));
+            let mut start = std::pin::pin!(self.create_and_start(assignment, &pieces, bridge.as_ref(), listener));
             let started = if let Ok(started) = timeout(SLOW, &mut start).await {
                 started
             } else {

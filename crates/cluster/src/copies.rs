@@ -6,6 +6,7 @@
 pub(crate) mod databases;
 mod hostnames;
 mod hosts;
+mod services;
 
 use crate::state::State;
 use crate::state::environments::rebase_path;
@@ -14,9 +15,11 @@ use hostnames::Hostnames;
 use hosts::PreviewHosts;
 use model::catalog::{LABEL, NAME_OVERRIDE, dns_label};
 use model::{
-    AppId, AppSpec, CheckPort, DATA_LABEL, HealthKind, HostPortSpec, Network, PathId, Pod, RELEASE_COMMAND_LABEL,
-    RELEASE_EXEC_LABEL, ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode,
+    AppId, AppSpec, BACKUP_LABELS, CheckPort, DATA_LABEL, HealthKind, HostPortSpec, Network, PathId, Pod,
+    RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy, Volume,
+    VolumeMode,
 };
+use services::Passwords;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lowercase prefixes of the labels that configure load balancer routes.
@@ -87,6 +90,17 @@ pub fn copies(
             all.entry(place).or_default();
         }
     }
+    // A copy never shares a backing service with the base. A service that the environment has keeps its settings.
+    let is_requested = |it: &AppSpec| place(&it.id).is_some_and(|it| all.contains_key(&it));
+    let users: Vec<&AppSpec> = originals().map(|it| &it.current.spec).filter(|it| is_requested(it)).collect();
+    for service in originals().map(|it| &it.current.spec).filter(|it| it.backing_service().is_some()) {
+        let own = rebase_path(&PathId::from(&service.id), base, path).and_then(|it| state.live_app(&it.as_app()));
+        if own.is_none() && users.iter().any(|it| it.uses_service(service)) {
+            all.extend(
+                place(&service.id).filter(|it| !requests.contains_key(it)).map(|it| (it, CopyOptions::default())),
+            );
+        }
+    }
     let apps = state.apps_in(path).filter(|it| !it.removing).map(|it| it.id.clone());
     let new = all.keys().filter_map(|it| rebase_path(&PathId::from(it), &PathId::root(), path)).map(|it| it.as_app());
     let apps: BTreeSet<AppId> = apps.chain(new).collect();
@@ -97,7 +111,8 @@ pub fn copies(
     let databases = databases.map(|spec| Database { spec, is_copied: is_copied(spec) }).collect();
     let hostnames = Hostnames::of(specs().filter(|it| is_copied(it)), suffix(path));
     let hosts = PreviewHosts::of(state, base, path, specs());
-    let copying = Copier { state, base, path, apps, release, databases, hostnames, hosts };
+    let passwords = Passwords::of(specs().filter(|it| is_copied(it)), base, path);
+    let copying = Copier { state, base, path, apps, release, databases, hostnames, hosts, passwords };
     let (mut copies, mut wrong) = (Vec::new(), Vec::new());
     for (app, requested) in &all {
         let original = rebase_path(&PathId::from(app), &PathId::root(), base).map(|it| it.as_app());
@@ -123,6 +138,7 @@ pub fn copies(
     let isolated = others.filter_map(|it| {
         let mut spec = it.current.spec.clone();
         copying.hostnames.isolate(&mut spec.run);
+        copying.passwords.isolate(&mut spec.run);
         (spec.run != it.current.spec.run).then_some(spec)
     });
     let isolated: Vec<AppSpec> = isolated.collect();
@@ -146,6 +162,7 @@ struct Copier<'a> {
     databases: Vec<Database<'a>>,
     hostnames: Hostnames<'a>,
     hosts: PreviewHosts<'a>,
+    passwords: Passwords,
 }
 
 impl Copier<'_> {
@@ -154,6 +171,8 @@ impl Copier<'_> {
             return Err(vec![format!("would exceed the path length limit in '{}'", self.path)]);
         };
         let mut copy = AppSpec { id: id.as_app(), ..original.clone() };
+        // A copy has a fixed count. The original's bounds are meant for production traffic.
+        copy.policy.labels.retain(|name, _| !name.starts_with(model::autoscale::LABEL_PREFIX));
         // Changing a suspended app resumes it.
         let slept_with = self.state.environment(self.path).and_then(|it| it.rest.awake.get(&copy.id).copied());
         let now = self.state.live_app(&copy.id).map(|it| it.current.spec.instances).filter(|it| *it > 0).or(slept_with);
@@ -184,8 +203,13 @@ impl Copier<'_> {
         if !wrong.is_empty() {
             return Err(wrong);
         }
+        copy.policy.labels.retain(|name, _| !BACKUP_LABELS.contains(&name.as_str()));
         copy.run.secret_env.retain(|name, _| !requested.env.contains_key(name));
         copy.run.env.extend(requested.env.clone());
+        // A service's `data` is its own production data, which a preview gets only on request.
+        if copy.backing_service().is_some() {
+            copy.policy.labels.remove(DATA_LABEL);
+        }
         if let Some(data) = &requested.data {
             copy.policy.labels.insert(DATA_LABEL.to_owned(), data.to_string());
         }
@@ -196,6 +220,7 @@ impl Copier<'_> {
         self.rename(&mut copy);
         copy.policy.labels.extend(self.hosts.labels(self.state, &original.id));
         self.hostnames.isolate(&mut copy.run);
+        self.passwords.isolate(&mut copy.run);
         // The server orders a copy after its own release job.
         let release_job = self.state.release_command(original).and_then(|_| original.id.release_job());
         let is_release_job = |it: &&PathId| release_job.as_ref().is_some_and(|job| job.as_str() == it.as_str());

@@ -316,6 +316,21 @@ pub enum Rejected {
         /// The problem and its fix.
         why: String,
     },
+    /// A backing service would start on data that it may be unable to read.
+    #[error(
+        "App '{app}' cannot become {to} in place, because it has the data of {}. To move the data: 1. stop the apps \
+         that write to it; 2. run `ekiden data snapshot {app}`; 3. run `ekiden app remove {app} --wait`, which retains \
+         the volume; 4. add `data: {app}` to the service in `use`, and deploy again",
+        .from.as_deref().unwrap_or("an app that `use` did not create")
+    )]
+    ServiceVersion {
+        /// The service.
+        app: AppId,
+        /// Its type and major version, or `None` if it is an ordinary app.
+        from: Option<String>,
+        /// The requested type and major version.
+        to: String,
+    },
     /// An app uses the secret.
     #[error(
         "App '{app}' uses the secret '{path}', or could roll back to a version that does: change or remove the app \

@@ -7,6 +7,7 @@ use super::bind_mounts::StagingDir;
 use super::log_limit::LogLimit;
 use super::names::member_name;
 use super::pause;
+use super::secret_references;
 use super::volumes::MountRequest;
 use super::volumes::{self, MountSet, VolumeError};
 use crate::dirs::Dirs;
@@ -45,6 +46,9 @@ pub const LABEL_RESERVATION: &str = "ekiden.reservation";
 pub const LABEL_CONTAINER: &str = "ekiden.container";
 /// Label of a pod's container: its kill grace period in milliseconds.
 pub const LABEL_GRACE: &str = "ekiden.grace-ms";
+
+/// Label: the container prepares the instance's data, and its exit is not the instance's.
+pub(super) const LABEL_OFFLINE: &str = "ekiden.offline";
 
 /// The smallest memory limit that Docker accepts.
 const MIN_MEMORY_BYTES: u64 = 6 << 20;
@@ -164,6 +168,15 @@ pub(super) fn containers(
     let force_pull = spec.run.force_pull;
     let (body, wanted) = container(assignment, spec, place)?;
     Ok(vec![ContainerRequest { name, force_pull, body, wanted }])
+}
+
+/// Leaves a container with only a loopback interface.
+pub(super) fn take_offline(container: &mut ContainerRequest) {
+    let body = &mut container.body;
+    body.labels.get_or_insert_default().insert(LABEL_OFFLINE.to_owned(), "true".to_owned());
+    (body.networking_config, body.exposed_ports) = (None, None);
+    let host = body.host_config.get_or_insert_default();
+    (host.network_mode, host.port_bindings, host.publish_all_ports) = (Some("none".to_owned()), None, None);
 }
 
 /// Checks that this node allows all options that the app requests.
@@ -554,7 +567,7 @@ fn environment(assignment: &Assignment, spec: &AppSpec, address: &str) -> Result
     env.insert("MARATHON_APP_ENFORCE_GROUP_ROLE".to_owned(), "FALSE".to_owned());
     env.extend(label_variables(spec.policy.labels.iter()));
     env.extend(port_variables(assignment, spec));
-    env.extend(spec.run.env.clone());
+    env.extend(own_variables(assignment, spec, &spec.run.env)?);
     env.extend(secret_variables(assignment, &spec.run.secret_env)?);
     Ok(env)
 }
@@ -570,11 +583,23 @@ fn secret_variables(
     assignment: &Assignment,
     named: &BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, SpecError> {
-    let variable = |(variable, name): (&String, &String)| {
-        let value = std::str::from_utf8(secret_of(assignment, name)?.expose()).ok().filter(|it| !it.contains('\0'));
-        Ok((variable.clone(), value.ok_or_else(|| SpecError::NoText { name: name.clone() })?.to_owned()))
-    };
-    named.iter().map(variable).collect()
+    named.iter().map(|(variable, name)| Ok((variable.clone(), secret_text(assignment, name)?.to_owned()))).collect()
+}
+
+/// Returns a secret's value for use in a variable.
+fn secret_text<'a>(assignment: &'a Assignment, name: &str) -> Result<&'a str, SpecError> {
+    let value = std::str::from_utf8(secret_of(assignment, name)?.expose()).ok().filter(|it| !it.contains('\0'));
+    value.ok_or_else(|| SpecError::NoText { name: name.to_owned() })
+}
+
+/// Returns a definition's variables, with their references to the app's secrets expanded.
+fn own_variables(
+    assignment: &Assignment,
+    spec: &AppSpec,
+    env: &BTreeMap<String, String>,
+) -> Result<BTreeMap<String, String>, SpecError> {
+    let value_of = |name: &str| spec.run.secrets.contains_key(name).then(|| secret_text(assignment, name)).transpose();
+    env.iter().map(|(name, text)| Ok((name.clone(), secret_references::expand(text, value_of)?))).collect()
 }
 
 /// Returns Marathon's standard variables for a pod's container, overridden by the pod's and then the container's own.
@@ -591,9 +616,9 @@ fn member_environment(
     labels.extend(container.labels.clone());
     env.extend(label_variables(labels.iter()));
     env.extend(endpoint_variables(assignment, spec));
-    env.extend(spec.run.env.clone());
+    env.extend(own_variables(assignment, spec, &spec.run.env)?);
     env.extend(secret_variables(assignment, &spec.run.secret_env)?);
-    env.extend(container.env.clone());
+    env.extend(own_variables(assignment, spec, &container.env)?);
     env.extend(secret_variables(assignment, &container.secret_env)?);
     Ok(env)
 }

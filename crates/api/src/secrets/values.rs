@@ -1,5 +1,6 @@
 //! Sets, lists and removes secrets. Values are encrypted on arrival and never returned.
 
+use super::passwords;
 use crate::context::Api;
 use crate::transport::error::{Error, json};
 use crate::transport::request::Request;
@@ -25,8 +26,10 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 pub(crate) async fn set(api: &Api, request: &Request) -> Result<Response, Error> {
     let (path, force) = (path_of(request)?, request.query.flag("force", false)?);
     let SetSecretRequest { value, restart } = parse::secret(&request.object()?)?;
-    let sealed = api.control.seal(&path, &value).map_err(Error::EncryptionFailed)?;
-    drop(value);
+    let sealed = match value {
+        Some(value) => api.control.seal(&path, &value).map_err(Error::EncryptionFailed)?,
+        None => passwords::random_value(api, &path)?,
+    };
     let applied = api.submit(request, Command::SetSecret { path: path.clone(), sealed, restart, force }).await?;
     let is_new = applied.events.iter().any(|it| matches!(it, Event::SecretSet { created: true, .. }));
     let deployment_id = applied.deployment.map(|it| it.to_string());

@@ -1,6 +1,7 @@
 //! Determines which apps use which secrets, and which of their values.
 
 use crate::state::State;
+use crate::state::format_version::BACKING_SERVICES;
 use model::LOGIN_NAME;
 use model::protocol::Assignment;
 use model::{App, AppSpec, AppVersion, Ciphertext, PathId, Secret, Version};
@@ -50,6 +51,18 @@ impl State {
         self.users_of(secret).into_iter().filter(|it| !inherits(it)).collect()
     }
 
+    /// Whether a secret is the password of a backing service.
+    pub fn is_service_password(&self, secret: &PathId) -> bool {
+        let service = secret.password_owner().and_then(|it| self.live_app(&it));
+        self.level() >= BACKING_SERVICES && service.is_some_and(|it| it.current.spec.service_password() == Some(secret))
+    }
+
+    /// Returns when a service password that an app has was last set. Instances from before that cannot connect.
+    pub(crate) fn last_rotation(&self, spec: &AppSpec) -> Version {
+        let passwords = spec.run.secrets.values().filter(|it| self.is_service_password(it));
+        passwords.filter_map(|it| self.secret(it)).map(|it| it.newest()).max().unwrap_or_default()
+    }
+
     /// Returns the version of a secret that an app's instances use, if it is not the newest.
     pub fn outdated(&self, app: &App, secret: &PathId) -> Option<Version> {
         let known = self.secret(secret).filter(|_| app.current.uses_secret(secret))?;
@@ -64,7 +77,9 @@ impl State {
                 .secrets
                 .iter()
                 .map(move |(name, path)| {
-                    let value = self.secret(path).and_then(|it| it.at(run));
+                    // A service accepts only its newest password, whichever version of an app starts.
+                    let is_password = self.is_service_password(path);
+                    let value = self.secret(path).and_then(|it| it.at(if is_password { it.newest() } else { run }));
                     SecretDelivery { name, path, sealed: value.map(|it| &it.1.sealed) }
                 })
                 .chain(self.registry_login(spec))

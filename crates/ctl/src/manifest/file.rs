@@ -5,11 +5,13 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, App, Diagnostic, Node, Overrides};
+use crate::manifest::appfile::{self, App, Declaration, Diagnostic, Node, Overrides, Templates};
+use crate::manifest::service_templates;
 use crate::output::table::Tone;
 use crate::text::input;
 use clap::Args;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
@@ -51,13 +53,13 @@ impl Strictness {
 }
 
 impl AppFileOptions {
-    fn overrides(&self) -> Overrides {
+    fn overrides(&self, templates: Templates) -> Overrides {
         // An image reference never contains `=`.
         let image = |it: &String| match it.split_once('=') {
             Some((app, image)) => (Some(app.to_owned()), image.to_owned()),
             None => (None, it.clone()),
         };
-        Overrides { environment: self.env.clone(), images: self.images.iter().map(image).collect() }
+        Overrides { environment: self.env.clone(), images: self.images.iter().map(image).collect(), templates }
     }
 }
 
@@ -113,14 +115,41 @@ impl Source {
 
 /// Reads the apps in a file. `-` is stdin.
 pub(crate) fn apps(session: &mut Session<'_>, file: &str, reading: &AppFileOptions) -> Result<Source> {
+    let templates = service_templates::load(session, session.path(file).parent().unwrap_or(Path::new("/")))?;
     let (file, text) = read(session, file)?;
-    let (apps, faults) = appfile::read(&text, &reading.overrides());
+    let (apps, faults) = appfile::read(&text, &reading.overrides(templates));
     let source = Source { file, text, content: Content::Apps(apps) };
     report_diagnostics(session, &source, faults, reading.care.lenient)?;
     for warning in source.apps().iter().flat_map(|it| &it.warnings) {
         session.note_toned("warning: ", Tone::Busy, &warning.line(&source.file));
     }
     Ok(source)
+}
+
+/// Leaves each service that several files use only in the file with its most detailed declaration.
+///
+/// Fails if the declarations conflict.
+pub(crate) fn share_services(sources: &mut [Source]) -> Result<()> {
+    let mut declared: BTreeMap<String, Vec<(usize, Declaration)>> = BTreeMap::new();
+    for (n, source) in sources.iter().enumerate() {
+        for service in source.apps().iter().filter_map(|it| it.service.clone()) {
+            declared.entry(service.id.clone()).or_default().push((n, service));
+        }
+    }
+    for (id, all) in declared {
+        let Some((owner, main)) = all.iter().rev().max_by_key(|it| it.1.detail()) else { continue };
+        let place = format!("{}:{}", sources[*owner].file, main.at.line);
+        for (n, other) in all.iter().filter(|it| it.0 != *owner) {
+            let Source { file, text, content } = &mut sources[*n];
+            if let Some(fault) = other.conflict_with(main, &place) {
+                return Err(appfile::diagnostics_error(file, text, &[fault]));
+            }
+            if let Content::Apps(apps) = content {
+                apps.retain(|it| it.id != id);
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Reads a file that contains a single object, with or without an ID.

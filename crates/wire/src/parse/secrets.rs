@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 /// A `PUT /v3/secrets/{id}` request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetSecretRequest {
-    /// The value.
-    pub value: Plaintext,
+    /// The value, or `None` if the server should generate one.
+    pub value: Option<Plaintext>,
     /// Whether to restart the apps that use the secret.
     pub restart: bool,
 }
@@ -26,20 +26,22 @@ pub struct SetSecretRequest {
 pub fn secret(body: &Map<String, Value>) -> Result<SetSecretRequest, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
-    object.check_known(&mut problems, &["value", "base64", "restart"]);
+    object.check_known(&mut problems, &["value", "base64", "generate", "restart"]);
+    let generate = object.boolean(&mut problems, "generate").unwrap_or(false);
     let mut given = |name| {
         let value = object.get(name)?;
         text(&mut problems, value, &object.at(name), LONG_TEXT_BYTES_MAX)
     };
     let (plain, encoded) = (given("value"), given("base64"));
     let value = match (plain, encoded) {
-        (Some(plain), None) => plain.as_bytes().to_vec(),
-        (None, Some(encoded)) => STANDARD.decode(encoded).unwrap_or_else(|_| {
+        (None, None) if generate => vec![0],
+        (Some(plain), None) if !generate => plain.as_bytes().to_vec(),
+        (None, Some(encoded)) if !generate => STANDARD.decode(encoded).unwrap_or_else(|_| {
             problems.invalid("/base64", "must be padded base64");
             vec![0]
         }),
         _ if problems.is_empty() => {
-            problems.invalid("/", "must have exactly one of 'value' (a string) and 'base64'");
+            problems.invalid("/", "must have exactly one of 'value' (a string), 'base64' and 'generate'");
             vec![0]
         }
         _ => vec![0],
@@ -51,7 +53,7 @@ pub fn secret(body: &Map<String, Value>) -> Result<SetSecretRequest, Problems> {
             .invalid("/", format!("the value is too long: {} bytes, but the limit is {SECRET_BYTES_MAX}", value.len()));
     }
     let restart = object.boolean(&mut problems, "restart").unwrap_or(false);
-    strict_result(problems, SetSecretRequest { value: Plaintext::new(value), restart })
+    strict_result(problems, SetSecretRequest { value: (!generate).then(|| Plaintext::new(value)), restart })
 }
 
 /// The secrets that an app or pod declares, by local name.

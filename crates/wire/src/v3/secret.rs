@@ -60,6 +60,9 @@ pub struct SecretRequest {
     /// The value in Base64, instead of `value`.
     #[schemars(default)]
     base64: Option<String>,
+    /// Let the server choose a random value, instead of `value`.
+    #[schemars(default)]
+    generate: Option<bool>,
     /// Restart the apps that use the secret. Otherwise they keep the old value until their next deployment or restart.
     #[schemars(default)]
     restart: Option<bool>,

@@ -54,8 +54,8 @@ impl Applier<'_> {
 
     pub(crate) fn scale_group(&mut self, group: &PathId, factor_ppm: u64, force: bool) -> Result<(), Rejected> {
         self.check_group(group)?;
-        let scaled = |it: &AppSpec| {
-            let product = (u128::from(it.instances) * u128::from(factor_ppm)).div_ceil(1_000_000);
+        let scaled = |it: &AppSpec, instances: u32| {
+            let product = (u128::from(instances) * u128::from(factor_ppm)).div_ceil(1_000_000);
             let most = if it.policy.is_job() && self.state.level() >= SINGLE_INSTANCE_JOBS { 1 } else { u32::MAX };
             u32::try_from(product).map_or(most, |it| it.min(most))
         };
@@ -63,7 +63,8 @@ impl Applier<'_> {
             .state
             .apps_in(group)
             .filter(|it| !it.removing && !self.state.is_in_nested_environment(group, &PathId::from(&it.id)));
-        let targets = apps.map(|it| Target::Scaled(it.id.clone(), scaled(&it.current.spec))).collect();
+        let targets =
+            apps.map(|it| Target::Scaled(it.id.clone(), scaled(&it.current.spec, it.instance_count()))).collect();
         self.deploy(Targets::of(targets), force)
     }
 

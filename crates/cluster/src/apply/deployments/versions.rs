@@ -5,6 +5,7 @@ use crate::apply::targets::Target;
 use crate::event::Event;
 use crate::state::format_version::{GROUP_ROLLBACKS, JOB_GATES};
 use imbl::{OrdMap, OrdSet};
+use model::autoscale::Autoscaled;
 use model::pattern::Patterns;
 use model::{
     App, AppId, AppSpec, AppVersion, AvoidedNodes, Backoff, Change, ChangeProgress, Held, JobGate, SCHEDULE_LABEL,
@@ -20,12 +21,17 @@ impl Applier<'_> {
     /// Returns whether the target differs from the app's desired state. Only then does a running deployment block it.
     pub(crate) fn is_change(&self, target: &Target) -> bool {
         let Some(app) = self.state.live_app(target.app()) else { return true };
+        let autoscaled = self.autoscaled_target(target);
         match target {
+            _ if autoscaled.is_some_and(|it| it.is_rescaled) => true,
             Target::Spec(spec, run) => {
                 let run = run.or_else(|| self.matching_run_version(app, spec)).unwrap_or(self.time());
-                Difference::of(app, spec, run).is_some()
+                let instances = autoscaled.map_or(spec.instances, |it| it.defined);
+                Difference::of(app, &AppSpec { instances, ..AppSpec::clone(spec) }, run).is_some()
             }
-            Target::Scaled(_, instances) => app.current.spec.instances != *instances,
+            Target::Scaled(_, instances) => {
+                app.current.spec.instances != autoscaled.map_or(*instances, |it| it.defined)
+            }
             Target::Restart(_) | Target::Removed(_) => true,
         }
     }
@@ -56,6 +62,7 @@ impl Applier<'_> {
             closeness: ChangeProgress::default(),
             pace: None,
         };
+        let autoscaled = self.autoscaled_target(&target);
         let is_restart = matches!(target, Target::Restart(_));
         let (mut spec, run) = match target {
             Target::Removed(id) => {
@@ -76,11 +83,13 @@ impl Applier<'_> {
             }
             Target::Spec(spec, run) => (*spec, run),
         };
+        spec.instances = autoscaled.map_or(spec.instances, |it| it.defined);
         self.choose_service_ports(&mut spec);
         let run = run.unwrap_or_else(|| {
             before.as_deref().and_then(|it| self.matching_run_version(it, &spec)).unwrap_or(version)
         });
         let next = Self::next_version(before.as_deref(), spec, run, version);
+        let next = next.or_else(|| autoscaled?.rescaled_version(before.as_deref()?, version));
         let Some(next) = next else {
             self.applied.version = before.map(|it| it.current.version);
             return None;
@@ -114,6 +123,9 @@ impl Applier<'_> {
                 if app.current.configured != next.configured {
                     app.reset_failures();
                 }
+                if let Some(it) = autoscaled {
+                    it.store(&mut app.autoscaled);
+                }
                 app.versions.insert(version, Arc::clone(&next));
                 Arc::make_mut(&mut app.arrivals).insert(version, arrival.clone());
                 (app.current, app.gate.fallback) = (Arc::clone(&next), None);
@@ -138,6 +150,7 @@ impl Applier<'_> {
                 standing: StatusHistory::default(),
                 runs: None,
                 gate: JobGate::default(),
+                autoscaled: autoscaled.map(|it| Arc::new(Autoscaled { count: it.count, history: Vec::new() })),
             });
         }
         let pod = next.spec.run.pod.is_some();
@@ -189,7 +202,7 @@ impl Applier<'_> {
         let wanted = self.state.kinds(&app.id).filter(|(_, _, one)| one.is_desired());
         let running: BTreeSet<Version> = wanted.map(|(kind, ..)| kind.run).collect();
         let same = |it: &Version| app.versions.get(it).is_some_and(|version| version.spec.run == spec.run);
-        running.into_iter().rev().find(same)
+        running.range(self.state.last_rotation(spec)..).rev().copied().find(same)
     }
 
     /// Returns the app's next version, or `None` if nothing changes.

@@ -12,6 +12,8 @@ mod stop;
 mod update;
 mod versions;
 
+pub(super) use remove::remove_app;
+
 use super::delay::reset;
 use crate::client::remote::Request;
 use crate::client::session::Session;

@@ -12,8 +12,9 @@ use crate::builds;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Result;
-use crate::manifest::appfile::{self, App, Overrides};
+use crate::manifest::appfile::{self, App, Overrides, Templates};
 use crate::manifest::file;
+use crate::manifest::service_templates;
 use crate::text;
 use clap::Subcommand;
 use serde_json::Value;
@@ -75,9 +76,18 @@ fn project(text: &str, environment: Option<&str>) -> String {
 
 /// Returns a release's apps for an environment, with the released images.
 pub(crate) fn apps_of(content: &ReleaseContent, environment: Option<&str>) -> Result<Vec<App>> {
+    apps_with(content, environment, Templates::default())
+}
+
+/// Like [`apps_of`], with the service templates of the working directory.
+fn local_apps_of(session: &Session<'_>, content: &ReleaseContent, environment: Option<&str>) -> Result<Vec<App>> {
+    apps_with(content, environment, service_templates::load(session, &session.path("."))?)
+}
+
+fn apps_with(content: &ReleaseContent, environment: Option<&str>, templates: Templates) -> Result<Vec<App>> {
     // A file without environments is the same in all of them.
     let environment = environment.filter(|_| appfile::has_environments(&content.file));
-    let requested = Overrides { environment: environment.map(str::to_owned), images: Vec::new() };
+    let requested = Overrides { environment: environment.map(str::to_owned), images: Vec::new(), templates };
     let (mut apps, faults) = appfile::read(&content.file, &requested);
     let wrong: Vec<_> = faults.into_iter().filter(|it| !it.is_ignorable).collect();
     if !wrong.is_empty() {

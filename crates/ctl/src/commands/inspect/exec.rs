@@ -60,6 +60,12 @@ an event; see `ekiden cluster events --type instance-entered`.
 ";
 
 impl Exec {
+    /// Returns `ekiden exec APP -- COMMAND`.
+    pub(crate) fn of(app: String, command: Vec<String>) -> Self {
+        let (container, user) = (None, None);
+        Self { id: app, container, user, tty: false, no_tty: false, no_stdin: false, interactive: false, command }
+    }
+
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let instance = self.instance(session).await?;
         let is_terminal = session.is_interactive() && session.draws_data_in_place();

@@ -52,18 +52,22 @@ pub(crate) enum BuildSecret {
     File(PathBuf),
 }
 
-/// Rewrites each `build: DIR` in an app file as a map, so that an override of another key keeps the directory.
-pub(super) fn normalize(file: &mut Node) {
-    let normalize_app = |app: &mut Node| {
-        for it in fields_mut(app).iter_mut().filter(|it| it.name == "build" && it.node.as_text().is_some()) {
-            it.node = Node::map(it.node.at, [("context", it.node.clone())]);
-        }
-    };
+/// Rewrites an app's `build: DIR` as a map, so that an override of another key keeps the directory.
+pub(super) fn normalize(app: &mut Node) {
+    for it in fields_mut(app).iter_mut().filter(|it| it.name == "build" && it.node.as_text().is_some()) {
+        it.node = Node::map(it.node.at, [("context", it.node.clone())]);
+    }
+}
+
+/// Calls `normalize_app` with the defaults and each app of an app file, including those in environments.
+pub(super) fn normalize_apps(file: &mut Node, normalize_app: fn(&mut Node)) {
     for field in fields_mut(file) {
         match field.name.as_str() {
             "defaults" => normalize_app(&mut field.node),
             "apps" => fields_mut(&mut field.node).iter_mut().for_each(|it| normalize_app(&mut it.node)),
-            "environments" => fields_mut(&mut field.node).iter_mut().for_each(|it| normalize(&mut it.node)),
+            "environments" => {
+                fields_mut(&mut field.node).iter_mut().for_each(|it| normalize_apps(&mut it.node, normalize_app))
+            }
             _ => {}
         }
     }

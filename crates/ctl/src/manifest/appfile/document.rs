@@ -6,6 +6,7 @@ use super::expand::{expand, unsupported_field};
 use super::names;
 use super::ports::unpublished;
 use super::release::release;
+use super::services::{self, Declaration, Services, Templates};
 use super::tree::{Data, Field, Node, Position};
 use crate::text;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,8 @@ pub(crate) struct App {
     pub(crate) warnings: Vec<Diagnostic>,
     /// How to build the image. If set, the definition's image is not final.
     pub(crate) build: Option<Build>,
+    /// The entry of `use` that created the app, if it is a backing service.
+    pub(crate) service: Option<Declaration>,
 }
 
 /// Overrides to apply when reading a file.
@@ -31,6 +34,8 @@ pub(crate) struct Overrides {
     pub(crate) environment: Option<String>,
     /// Image overrides by app name or ID. The name is optional if the file has one app.
     pub(crate) images: Vec<(Option<String>, String)>,
+    /// The types that `use` can name.
+    pub(crate) templates: Templates,
 }
 
 /// Returns the apps in a file, and collects the errors that need no server-side rules.
@@ -39,6 +44,7 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
     let mut apps: Vec<App> = Vec::new();
     let mut ids = BTreeSet::new();
     let mut releases = Vec::new();
+    let mut services = Services::new(&requested.templates);
     for (group, name, mut app) in named {
         let Data::Map(fields) = &mut app.data else {
             let what = format!("an app must be a map, but this is {}", app.kind());
@@ -56,14 +62,26 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
             faults.push(Diagnostic::new(app.at, format!("{id} is defined twice")));
             continue;
         }
+        services.connect(&mut app, &id, &group, faults);
         let build = build::take(&mut app, &id, faults);
         let warnings = unpublished(&app);
         let mut definition = expand(app, faults);
         set_id(&mut definition, &id);
         releases.extend(release.filter(|it| !it.node.is_null()).map(|it| (apps.len(), it)));
-        apps.push(App { id, definition, warnings, build });
+        apps.push(App { id, definition, warnings, build, service: None });
     }
     share_builds(&mut apps);
+    for (service, app) in services.apps(faults) {
+        let id = service.id.clone();
+        if !ids.insert(id.clone()) {
+            let fault = Diagnostic::new(service.at, format!("{id} is defined twice: `use` also creates it"));
+            faults.push(fault.hint("rename the app or the service"));
+            continue;
+        }
+        let mut definition = expand(app, faults);
+        set_id(&mut definition, &id);
+        apps.push(App { id, definition, warnings: Vec::new(), build: None, service: Some(service) });
+    }
     for (app, image) in &requested.images {
         choose_image(&mut apps, app.as_deref(), image, faults);
     }
@@ -76,7 +94,7 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         let mut definition = release(&mut apps[n].definition, &id, &field, faults);
         set_id(&mut definition, &id);
         let build = apps[n].build.clone().map(|it| Build { is_release_job: true, ..it });
-        apps.push(App { id, definition, warnings: Vec::new(), build });
+        apps.push(App { id, definition, warnings: Vec::new(), build, service: None });
     }
     apps
 }
@@ -137,7 +155,8 @@ fn named_apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -
 
 /// Returns the apps of an app file, with the defaults and the environment applied.
 fn project(mut root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -> NamedApps {
-    build::normalize(&mut root);
+    build::normalize_apps(&mut root, build::normalize);
+    build::normalize_apps(&mut root, services::normalize);
     let at = root.at;
     let root = with_environment(root, requested, faults);
     let known = names::of(names::FILE);
@@ -225,7 +244,7 @@ fn set_id(definition: &mut Node, id: &str) {
 
 fn choose_image(apps: &mut [App], app: Option<&str>, image: &str, faults: &mut Vec<Diagnostic>) {
     let is_meant = |it: &App| match app {
-        None => true,
+        None => it.service.is_none(),
         Some(name) => it.id == text::app_id(name) || it.id.ends_with(&format!("/{}", name.trim_matches('/'))),
     };
     let found: Vec<usize> = (0..apps.len()).filter(|it| is_meant(&apps[*it])).collect();

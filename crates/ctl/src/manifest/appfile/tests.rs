@@ -290,14 +290,13 @@ fn errors_have_position_and_suggestion() {
         ("apps: { web: { image: x, mem: 512M } }", "f:1:31: `512M` is ambiguous (1000 or 1024); write 512MiB"),
         ("apps: { web: { image: x, env: { A: } } }", "f:1:33: `A` has no value; write \"\" for an empty value"),
         (
-            "apps: { web: { image: x, autoscale: { max: 3 } } }",
-            "f:1:26: `autoscale` is not supported here; set `instances`, or run `ekiden app scale`",
+            "use: { db: {} }\napps: { web: { image: x } }",
+            "f:1:1: `use` is not supported here; set it on an app, or in `defaults`",
         ),
         (
-            "use: { db: {} }\napps: { web: { image: x } }",
-            "f:1:1: `use` is not supported here; define the service as a separate app",
+            "id: /a\nuse: [db]\n",
+            "f:2:6: `use` must be a map of services by name, but is a list; write `use: { db: postgres:17 }`",
         ),
-        ("id: /a\nuse: [db]\n", "f:2:1: `use` is not supported here; define the service as a separate app"),
         (
             "apps: { web: { image: x, preview: true } }",
             "f:1:26: `preview` is not supported here; use `ekiden preview up` to create a preview environment for a pull request",

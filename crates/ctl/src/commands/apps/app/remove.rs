@@ -26,11 +26,15 @@ pub struct Remove {
 
 impl Remove {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let id = text::app_id(&self.id);
-        self.data.announce(session, &id).await?;
-        session.confirm(&format!("Remove {id} and all its instances?"))?;
-        let (result, _) = session.request::<DeploymentResult>(Request::delete(super::path(&self.id))).await?;
-        self.data.apply(session, &id).await?;
-        change::finish(session, vec![Accepted::new(id, result, "removed")], &self.wait).await
+        remove_app(session, text::app_id(&self.id), &self.data, &self.wait).await
     }
+}
+
+/// Removes an app after confirmation.
+pub(crate) async fn remove_app(session: &mut Session<'_>, id: String, data: &DestroyData, wait: &Wait) -> Result<()> {
+    data.announce(session, &id).await?;
+    session.confirm(&format!("Remove {id} and all its instances?"))?;
+    let (result, _) = session.request::<DeploymentResult>(Request::delete(super::path(&id))).await?;
+    data.apply(session, &id).await?;
+    change::finish(session, vec![Accepted::new(id, result, "removed")], wait).await
 }

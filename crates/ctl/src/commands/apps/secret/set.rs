@@ -45,22 +45,7 @@ impl Set {
         let body = json!({ "base64": STANDARD.encode(value), "restart": self.restart }).to_string();
         let request = Request::put(path(&self.id), body).with_flag("force", self.force);
         let (secret, _) = session.request::<v3::Secret>(request).await?;
-        session.note(&format!("{}  set, version {}", secret.path, secret.version));
-        if let Some(id) = &secret.deployment_id {
-            let accepted = |it: &v3::SecretUser| {
-                let result = DeploymentResult { deployment_id: id.clone(), version: secret.version.clone() };
-                Accepted::new(it.app.clone(), result, "restarted")
-            };
-            let accepted = secret.users.iter().map(accepted).collect();
-            return change::finish(session, accepted, &self.wait).await;
-        }
-        let behind: Vec<String> =
-            secret.users.iter().filter(|it| it.outdated.is_some()).map(|it| it.app.clone()).collect();
-        if !behind.is_empty() {
-            let apps = text::list(behind);
-            session.note(&format!("these apps keep the previous value until they are deployed or restarted: {apps}"));
-        }
-        change::done(session, "set")
+        report_set(session, &secret, &self.wait).await
     }
 
     fn read(&self, session: &mut Session<'_>) -> Result<Vec<u8>> {
@@ -86,4 +71,23 @@ pub(super) fn read_stdin(session: &mut Session<'_>, hint_if_empty: &str) -> Resu
         return Err(err.hint(hint_if_empty));
     }
     Ok(value)
+}
+
+/// Reports a secret's new value, and follows the restart of its apps.
+pub(crate) async fn report_set(session: &mut Session<'_>, secret: &v3::Secret, wait: &Wait) -> Result<()> {
+    session.note(&format!("{}  set, version {}", secret.path, secret.version));
+    if let Some(id) = &secret.deployment_id {
+        let accepted = |it: &v3::SecretUser| {
+            let result = DeploymentResult { deployment_id: id.clone(), version: secret.version.clone() };
+            Accepted::new(it.app.clone(), result, "restarted")
+        };
+        let accepted = secret.users.iter().map(accepted).collect();
+        return change::finish(session, accepted, wait).await;
+    }
+    let behind: Vec<String> = secret.users.iter().filter(|it| it.outdated.is_some()).map(|it| it.app.clone()).collect();
+    if !behind.is_empty() {
+        let apps = text::list(behind);
+        session.note(&format!("these apps keep the previous value until they are deployed or restarted: {apps}"));
+    }
+    change::done(session, "set")
 }

@@ -30,7 +30,7 @@ impl PreviewBuild {
             return Ok(None);
         };
         let Ok(text) = file::read_file(session, &name) else { return Ok(None) };
-        let (apps, _) = appfile::read(&text, &Overrides { environment: self.env.clone(), images: Vec::new() });
+        let (apps, _) = appfile::read(&text, &Overrides { environment: self.env.clone(), ..Overrides::default() });
         let is_broken = apps.is_empty() && (text.contains("build:") || text.contains("\"build\":"));
         if !is_broken && apps.iter().all(|it| it.build.is_none()) {
             return Ok(None);

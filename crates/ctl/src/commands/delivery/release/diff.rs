@@ -1,6 +1,6 @@
 //! `ekiden release diff`.
 
-use super::{apps_of, get};
+use super::{get, local_apps_of};
 use crate::client::session::Session;
 use crate::diff::between;
 use crate::error::Result;
@@ -28,7 +28,7 @@ impl Diff {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let mut both = Vec::new();
         for typed in [&self.before, &self.after] {
-            both.push(self.apps(get(session, typed).await?.0)?);
+            both.push(self.apps(session, get(session, typed).await?.0)?);
         }
         let [before, after] = &both[..] else { return Ok(()) };
         let mut lines = Vec::new();
@@ -45,8 +45,8 @@ impl Diff {
         session.data(&lines.concat())
     }
 
-    fn apps(&self, release: v3::Release) -> Result<BTreeMap<String, Value>> {
-        let apps = apps_of(&release.content.unwrap_or_default(), self.env.as_deref())?;
+    fn apps(&self, session: &Session<'_>, release: v3::Release) -> Result<BTreeMap<String, Value>> {
+        let apps = local_apps_of(session, &release.content.unwrap_or_default(), self.env.as_deref())?;
         Ok(apps.into_iter().map(|it| (it.id, it.definition.to_json())).collect())
     }
 }

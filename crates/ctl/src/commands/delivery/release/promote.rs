@@ -41,7 +41,7 @@ If another deployment locks one of the apps, use --wait-for-lock TIME to wait in
 impl Promote {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let (made, _) = release::get(session, &self.release).await?;
-        let apps = release::apps_of(&made.content.unwrap_or_default(), Some(&self.to))?;
+        let apps = release::local_apps_of(session, &made.content.unwrap_or_default(), Some(&self.to))?;
         let project = if made.project == "/" { "" } else { &made.project };
         let mut body = Map::from_iter([
             ("apps".to_owned(), apps.iter().map(|it| it.definition.to_json()).collect()),

@@ -1,0 +1,74 @@
+//! Protects the data of backing services, and keeps their passwords in step with the apps that use them.
+
+use crate::apply::Applier;
+use crate::apply::targets::{Target, Targets};
+use crate::command::Rejected;
+use crate::event::Event;
+use crate::state::format_version::BACKING_SERVICES;
+use imbl::OrdMap;
+use model::{AppSpec, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRETS_MAX, Secret, SecretValue, Volume};
+use std::sync::Arc;
+
+impl Applier<'_> {
+    /// Runs `change` with those generated passwords that do not exist yet. They are kept only if it succeeds.
+    pub(crate) fn with_passwords(
+        &mut self,
+        mut passwords: Vec<(PathId, Ciphertext)>,
+        change: impl FnOnce(&mut Self) -> Result<(), Rejected>,
+    ) -> Result<(), Rejected> {
+        passwords.retain(|(path, _)| !self.state.secrets.contains_key(path));
+        if passwords.is_empty() {
+            return change(self);
+        }
+        let stored: usize = self.state.secrets.values().map(|it| it.bytes()).sum();
+        let added: usize = passwords.iter().map(|it| it.1.as_bytes().len()).sum();
+        if self.state.secrets.len() + passwords.len() > SECRETS_MAX || stored + added > CIPHERTEXT_BYTES_MAX {
+            return Err(Rejected::TooManySecrets);
+        }
+        // The version that the deployment is about to get.
+        let version = self.time().max(self.state.newest_version.plus_ms(1));
+        let before = self.state.secrets.clone();
+        for (path, sealed) in &passwords {
+            let value = SecretValue { sealed: sealed.clone(), by: self.principal.display_name().to_owned() };
+            let secret = Secret { path: path.clone(), values: OrdMap::unit(version, Arc::new(value)) };
+            self.state.secrets.insert(path.clone(), Arc::new(secret));
+        }
+        let result = change(self);
+        if result.is_err() || self.applied.repeated {
+            self.state.secrets = before;
+            return result;
+        }
+        for (path, _) in passwords {
+            self.event(Event::SecretSet { path, version, created: true });
+        }
+        Ok(())
+    }
+
+    /// Keeps a rollback from returning to instances that started before a rotation, whose password no longer works.
+    pub(crate) fn skip_rotated_runs(&self, targets: &mut Targets) {
+        for target in &mut targets.apps {
+            if let Target::Spec(spec, run) = target {
+                *run = run.filter(|it| *it >= self.state.last_rotation(spec));
+            }
+        }
+    }
+
+    /// Rejects a service that would start on data that another type or major version has written.
+    pub(crate) fn check_backing_services(&self, targets: &Targets) -> Result<(), Rejected> {
+        if self.state.level() < BACKING_SERVICES {
+            return Ok(());
+        }
+        let has_data = |it: &&AppSpec| it.run.volumes.iter().any(|it| matches!(it, Volume::Persistent(_)));
+        for spec in targets.apps.iter().filter_map(Target::spec) {
+            // An app that is being removed counts too, because a forced deploy gives it its volumes back.
+            let stored = self.state.apps.get(&spec.id).map(|it| &it.current.spec).filter(has_data);
+            if let Some((stored, to)) = stored.zip(spec.backing_service())
+                && stored.backing_service() != Some(to)
+            {
+                let from = stored.backing_service().map(str::to_owned);
+                return Err(Rejected::ServiceVersion { app: spec.id.clone(), from, to: to.to_owned() });
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,41 @@
+version: "8.4"
+major: 2
+image: mysql:{version}
+variable: DATABASE_URL
+url: mysql://app:{password}@{host}:3306/app
+connect: MYSQL_PWD="$MYSQL_PASSWORD" mysql --user app --database app
+app:
+  cpus: 0.25
+  mem: 1GiB
+  ports: { sql: { port: 3306, host: false } }
+  volumes: { data: { path: /var/lib/mysql, size: 1GiB } }
+  env:
+    MYSQL_DATABASE: app
+    MYSQL_USER: app
+    MYSQL_PASSWORD: { secret: password }
+    MYSQL_ROOT_PASSWORD: { secret: password }
+    MYSQL_ROOT_HOST: localhost
+  # The image reads the password only on an empty volume, so every later start sets it with an init file.
+  run: |
+    set -e
+    if [ -d /var/lib/mysql/mysql ]; then
+      quoted=$(printf %s "$MYSQL_PASSWORD" | sed "s/['\\\\]/&&/g")
+      printf "ALTER USER IF EXISTS %s IDENTIFIED BY '%s';\n" "'app'@'%'" "$quoted" root@localhost "$quoted" >/tmp/password.sql
+      exec docker-entrypoint.sh mysqld --skip-log-bin --init-file=/tmp/password.sql
+    fi
+    exec docker-entrypoint.sh mysqld --skip-log-bin
+  drainTimeout: 2s
+  taskKillGracePeriodSeconds: 60
+  health:
+    # The image's setup server does not listen on 127.0.0.1.
+    command: MYSQL_PWD="$MYSQL_PASSWORD" mysql --host 127.0.0.1 --user app --execute 'DO 1'
+    interval: 5s
+    delay: 1s
+    grace: 30m
+    max_failures: 12
+  data:
+    dump: MYSQL_PWD="$MYSQL_PASSWORD" mysqldump --user root --single-transaction --routines --events app
+    restore: >-
+      export MYSQL_PWD="$MYSQL_PASSWORD";
+      until mysql --host 127.0.0.1 --user app --execute 'DO 1' </dev/null 2>/dev/null; do sleep 0.2; done;
+      mysql --user root app

@@ -1,0 +1,38 @@
+//! `ekiden service list`.
+
+use super::catalog::{self, BackingService};
+use crate::client::remote::Request;
+use crate::client::session::Session;
+use crate::commands::inspect::status;
+use crate::error::Result;
+use crate::output::table::Cell;
+use crate::text;
+use clap::Args;
+use serde_json::json;
+use std::collections::BTreeMap;
+use wire::v3::{AppSummary, AppSummaryList};
+
+/// List backing services with their status and the apps that use them.
+#[derive(Clone, Debug, Args)]
+pub struct List {}
+
+impl List {
+    pub(crate) async fn run(session: &mut Session<'_>) -> Result<()> {
+        let services = catalog::all(session).await?;
+        let (list, _) = session.request::<AppSummaryList>(Request::get("/v3/apps")).await?;
+        let summaries: BTreeMap<&str, &AppSummary> = list.apps.iter().map(|it| (it.id.as_str(), it)).collect();
+        let row = |_: &Session<'_>, it: &BackingService| -> Vec<Cell> {
+            let summary = summaries.get(it.id.as_str());
+            vec![
+                (&it.id).into(),
+                (&it.kind).into(),
+                summary.map_or_else(|| "-".into(), |it| status::list_cell(it)),
+                Cell::right(summary.map_or_else(|| "-".to_owned(), |it| text::mebibytes(it.mem.0))),
+                text::list(it.apps.iter().cloned()).into(),
+            ]
+        };
+        let rows = (&["SERVICE", "TYPE", "STATUS", "MEM", "APPS"][..], row);
+        let nothing = "No services. Add `use: { db: postgres:17 }` to an app to create one.";
+        session.list((&services, &json!(services)), |_| true, rows, nothing)
+    }
+}
