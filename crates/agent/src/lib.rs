@@ -256,6 +256,7 @@ pub async fn run(
             }
         });
     }
+    let usage_saver = tokio::spawn(meter.clone().persist(config.data_dir.clone(), shutdown.clone()));
     let driver = Driver {
         agent,
         node: config.name,
@@ -288,6 +289,8 @@ pub async fn run(
     };
     driver.run(shutdown).await;
     tasks.shutdown().await;
+    // A hung disk must not prevent the exit.
+    let _ = tokio::time::timeout(Duration::from_secs(2), usage_saver).await;
     tracing::info!("agent stopped; its containers keep running");
     Ok(())
 }

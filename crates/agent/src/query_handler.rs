@@ -5,11 +5,13 @@ use crate::docker::Docker;
 use crate::driver::Event;
 use crate::exec;
 use crate::logs::{self, LogStore};
-use crate::stats::Meter;
+use crate::stats::{BATCH_SIZE, Meter};
 use identity::{Identity, Stream};
 use link::{Error, Greeting, Link};
+use model::PathId;
 use model::protocol::{
     AgentQuery, DataQuery, DataResponse, ImageQuery, ImageResponse, OrphanResponse, StatsQuery, StatsResponse,
+    UsageHistoryResponse,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,6 +72,7 @@ impl QueryHandler {
         match question {
             AgentQuery::Logs(query) => logs::serve_query(&self.log_store, &self.docker, query, link).await,
             AgentQuery::Stats(query) => self.send_stats(&query, link).await,
+            AgentQuery::UsageHistory(path) => self.send_usage_history(&path, link).await,
             AgentQuery::Image(query) => self.send_image(&query, link).await,
             AgentQuery::Orphans => self.send_orphans(link).await,
             AgentQuery::Data(query) => self.send_data(query, link).await,
@@ -104,6 +107,15 @@ impl QueryHandler {
             timeout(SEND_TIMEOUT, link.send(&response)).await.map_err(|_| Error::TooSlow)??;
         }
         timeout(SEND_TIMEOUT, link.send(&OrphanResponse::End)).await.map_err(|_| Error::TooSlow)?
+    }
+
+    async fn send_usage_history(&self, path: &PathId, mut link: Link<Stream>) -> Result<(), Error> {
+        let summaries = self.meter.summaries(path);
+        for batch in summaries.chunks(BATCH_SIZE) {
+            let response = UsageHistoryResponse::Apps(batch.to_vec());
+            timeout(SEND_TIMEOUT, link.send(&response)).await.map_err(|_| Error::TooSlow)??;
+        }
+        timeout(SEND_TIMEOUT, link.send(&UsageHistoryResponse::End)).await.map_err(|_| Error::TooSlow)?
     }
 
     async fn send_stats(&self, query: &StatsQuery, mut link: Link<Stream>) -> Result<(), Error> {

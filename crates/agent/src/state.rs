@@ -136,16 +136,20 @@ impl StateWriter {
 }
 
 /// Appends a checksum, so that a torn file is detected.
-fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
+pub(crate) fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     let sum = crc32fast::hash(&bytes);
     bytes.extend(sum.to_be_bytes());
     bytes
 }
 
+/// Returns the content before the checksum, unless it is damaged.
+pub(crate) fn without_checksum(bytes: &[u8]) -> Option<&[u8]> {
+    bytes.split_last_chunk().filter(|(content, sum)| crc32fast::hash(content).to_be_bytes() == **sum).map(|it| it.0)
+}
+
 fn decode(bytes: &[u8]) -> Result<SavedState, String> {
-    let current = bytes.split_last_chunk().filter(|(content, sum)| crc32fast::hash(content).to_be_bytes() == **sum);
     let legacy = || bytes.split_last_chunk().filter(|(content, sum)| fnv1a(content).to_be_bytes() == **sum);
-    let content = current.map(|it| it.0).or_else(|| legacy().map(|it| it.0)).ok_or("checksum mismatch")?;
+    let content = without_checksum(bytes).or_else(|| legacy().map(|it| it.0)).ok_or("checksum mismatch")?;
     let kept: SavedFile<SavedState> = rmp_serde::from_slice(content).map_err(|it| it.to_string())?;
     if kept.format == FORMAT { Ok(kept.saved) } else { Err(format!("unsupported format version {}", kept.format)) }
 }

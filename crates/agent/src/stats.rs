@@ -8,9 +8,11 @@
 //! |---|---|
 //! | `cgroups` | finding and parsing the kernel's files |
 //! | `history` | aggregation and retention of samples |
+//! | `daily` | two weeks of summaries per app, on disk |
 //! | `series` | Prometheus metrics |
 
 mod cgroups;
+mod daily;
 mod history;
 #[cfg(feature = "testing")]
 pub(crate) mod samples;
@@ -19,24 +21,31 @@ mod series;
 #[cfg(test)]
 mod tests;
 
+use crate::blocking_pool::BlockingPool;
 use crate::docker::Docker;
 use agent_core::RunningInstance;
 use cgroups::{Container, Hierarchies};
+use daily::DailyFiles;
 use history::UsageHistory;
-use model::protocol::{InstanceUsage, SAMPLE_INTERVAL_MS, StatsQuery};
-use model::{AppId, InstanceId, NodeId, TerminationKind};
+use model::protocol::{InstanceUsage, SAMPLE_INTERVAL_MS, StatsQuery, UsageSummary};
+use model::{AppId, InstanceId, NodeId, PathId, TerminationKind};
 use prometheus::Registry;
 use series::InstanceMetrics;
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 /// The retry interval for locating a container.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Instances per response message.
-const BATCH_SIZE: usize = 64;
+/// How often the daily summaries are saved, and therefore how much of them a crash loses.
+const SAVE_INTERVAL: Duration = Duration::from_mins(5);
+
+/// Instances or apps per response message.
+pub(crate) const BATCH_SIZE: usize = 64;
 
 /// The instances that run on this node.
 pub(crate) type Running = BTreeMap<InstanceId, RunningInstance>;
@@ -111,6 +120,32 @@ impl Meter {
                 self.ledger().add_measurement(number, Instant::now(), read);
             }
         }
+    }
+
+    /// Loads the daily summaries, then saves them periodically and at `shutdown`.
+    pub(crate) async fn persist(self, data_dir: PathBuf, shutdown: CancellationToken) {
+        let (pool, files) = (BlockingPool::new(1, "usage history", SAVE_INTERVAL), DailyFiles::new(&data_dir));
+        let source = files.clone();
+        let Ok(saved) = pool.run(move || source.load()).await else { return };
+        self.ledger().daily.restore(saved, now_ms());
+        loop {
+            let is_last = tokio::time::timeout(SAVE_INTERVAL, shutdown.cancelled()).await.is_ok();
+            let (changes, files) = (self.ledger().daily.take_changes(), files.clone());
+            if let Some(changes) = changes
+                && let Ok((Err(error), changes)) = pool.run(move || (files.save(&changes), changes)).await
+            {
+                tracing::warn!(%error, "cannot save the usage history");
+                self.ledger().daily.save_failed(&changes);
+            }
+            if is_last {
+                return;
+            }
+        }
+    }
+
+    /// Returns the last two weeks of usage of the apps at or under `path`.
+    pub(crate) fn summaries(&self, path: &PathId) -> Vec<(AppId, UsageSummary)> {
+        self.ledger().daily.summaries(path, now_ms())
     }
 
     /// Records an unexpected exit.

@@ -7,7 +7,7 @@ pub(crate) mod exec;
 pub(crate) mod live;
 pub(crate) mod log_merge;
 pub(crate) mod logs;
+pub(crate) mod recommendations;
 pub(crate) mod routes;
 pub(crate) mod stats;
-pub(crate) mod stats_query;
 pub(crate) mod subscriptions;

@@ -8,6 +8,7 @@ mod needed_images;
 mod query;
 mod secrets;
 mod timing;
+mod usage_history;
 
 pub use docker_parameters::{
     PARAMETERS, PIDS_MAX, ParameterError, bytes, check_parameter, device, parameter_allowed, publish, ulimit,
@@ -23,5 +24,6 @@ pub use query::{
 };
 pub use secrets::{Secrets, attach_secrets};
 pub use timing::{HeartbeatTiming, SLACK_MS};
+pub use usage_history::{HISTORY_DAYS, UsageHistoryResponse, UsageSummary};
 
 pub use needed_images::{NEEDED_IMAGES_TICKET, NeededImagesRequest};

@@ -88,4 +88,18 @@ fn servers_and_agents_report_resource_usage() {
             reported["instances"][0]["failed"] == true && reported["total"].to_string().contains("\"oomKills\":1");
         if sum(&lines) >= 1.0 && is_gone { Ok(()) } else { Err(format!("{lines:?} {reported}")) }
     });
+
+    // The kill raises the recommended memory at once, and the history survives a restart of the agents.
+    for n in 0..2 {
+        world.agents[n].terminate(seconds(60));
+        world.restart_agent(n);
+    }
+    let usage = eventually("both agents report their history", seconds(60), || {
+        let list = other.get("/v3/recommendations");
+        let usage = &list["recommendations"][0]["usage"];
+        if list["notices"].is_null() && usage["oomKills"].as_u64() > Some(0) { Ok(usage.clone()) } else { Err(list) }
+    });
+    assert!(usage["memoryPeakBytes"].as_u64() > Some(24 << 20) && usage["cpusP95"].is_number(), "{usage}");
+    let recommended = run_cli(&other, &["recommend", APP]);
+    assert!(recommended.code == 0 && recommended.out.contains("\nmem: 96MiB\n"), "{recommended:?}");
 }

@@ -3,9 +3,10 @@
 //! Each measurement stores a 36-byte row per running instance: about 5 MB for 200 instances over an hour.
 
 use super::cgroups::{Container, Reading};
+use super::daily::DailyUsage;
 use super::series::InstanceMetrics;
 use agent_core::RunningInstance;
-use model::protocol::{InstanceUsage, SAMPLES_RETAINED, StatsQuery, Usage};
+use model::protocol::{InstanceUsage, SAMPLE_INTERVAL_MS, SAMPLES_RETAINED, StatsQuery, Usage};
 use model::{AppId, InstanceId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -38,6 +39,8 @@ pub(super) struct UsageHistory {
     series: InstanceMetrics,
     /// Vacant slots, with the measurement at which each was released.
     vacant_slots: BTreeMap<(AppId, u32), u64>,
+    /// The long-term summaries, which receive every sample.
+    pub(super) daily: DailyUsage,
 }
 
 struct MeasuredInstance {
@@ -85,6 +88,7 @@ impl UsageHistory {
             measured_at: None,
             series,
             vacant_slots: BTreeMap::new(),
+            daily: DailyUsage::default(),
         }
     }
 
@@ -182,6 +186,9 @@ impl UsageHistory {
             return;
         }
         record.n_oom_kills = 1;
+        if let Some(summary) = self.daily.summary_at(now_ms, app) {
+            summary.add_oom_kills(1, record.memory_limit_bytes);
+        }
         let slot = record.slot.unwrap_or_default();
         self.series.record_oom_kill(app, slot);
         let Some(Measurement { number: last, rows }) = self.measurements.back_mut() else { return };
@@ -232,6 +239,14 @@ impl UsageHistory {
                 oom_kills: more.oom_kills.map_or(f32::NAN, |it| it as f32),
                 ..more.map(|it| it.map_or(f32::NAN, |it| (it as f64 / took.as_secs_f64()) as f32))
             };
+            let time_ms = number * SAMPLE_INTERVAL_MS;
+            if let Some(summary) = self.daily.summary_at(time_ms, &record.app) {
+                let cpu_milli = row.cpu_micro.is_finite().then(|| (row.cpu_micro / 1000.0).ceil() as u32);
+                summary.add_sample(time_ms, cpu_milli, memory_bytes);
+                if let Some(n) = more.oom_kills.filter(|it| *it > 0) {
+                    summary.add_oom_kills(n, record.memory_limit_bytes);
+                }
+            }
             rows.push((measured.number, row));
         }
         rows.sort_unstable_by_key(|it| it.0);

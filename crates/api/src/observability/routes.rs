@@ -1,6 +1,6 @@
 //! The routes for events, logs, usage and exec sessions.
 
-use super::{event_feed, events, exec, live, logs, stats, subscriptions};
+use super::{event_feed, events, exec, live, logs, recommendations, stats, subscriptions};
 use crate::route::operation::{Parameter, endpoint_spec, enum_param, flag, required, text, texts};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
@@ -20,6 +20,7 @@ pub(crate) const ROUTES: &[Route] = &[
     DEPLOYMENT_EVENTS.at("GET", "/v3/deployments/{deployment}/events"),
     LOGS.at("GET", "/v3/logs"),
     STATS.at("GET", "/v3/stats"),
+    RECOMMENDATION_LIST.at("GET", "/v3/recommendations"),
 ];
 
 const CALLBACK: Parameter = required("callbackUrl", "The `http` URL to post events to.");
@@ -201,6 +202,18 @@ const LOGS: Action = Action {
             ],
         )
         .errors(&[404, 406, 422])
+    },
+};
+
+const RECOMMENDATION_LIST: Action = Action {
+    endpoint: Endpoint::RecommendationList,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(recommendations::get(api, request)),
+    describe: || {
+        endpoint_spec("Recommends CPU and memory for apps from the last 14 days of usage")
+            .query(&[text("app", "Only this app, or the apps in this group.")])
+            .responses(200, "The recommendations.", Schema::of::<v3::RecommendationList>())
+            .errors(&[404, 422])
     },
 };
 

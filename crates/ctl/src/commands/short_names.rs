@@ -24,6 +24,7 @@ pub(crate) async fn resolve(mut command: CliCommand, session: &Session<'_>) -> C
         CliCommand::Status(_)
             | CliCommand::Logs(_)
             | CliCommand::Top(_)
+            | CliCommand::Recommend(_)
             | CliCommand::Cluster(Cluster::Events(_))
             | CliCommand::Open(_)
             | CliCommand::Lock(_)
@@ -54,12 +55,14 @@ fn app_id(command: &mut CliCommand) -> Option<&mut String> {
         CliCommand::Status(it) => it.id.as_mut(),
         CliCommand::Logs(it) => it.id.as_mut(),
         CliCommand::Top(it) => it.id.as_mut(),
+        CliCommand::Recommend(it) => it.id.as_mut(),
         CliCommand::Cluster(Cluster::Events(it)) => it.id.as_mut(),
         CliCommand::Open(it) => it.id.as_mut(),
         CliCommand::Queue(it) => it.app.as_mut(),
         CliCommand::Deployment(Deployment::List(it)) => it.app.as_mut(),
         CliCommand::Locks(it) => it.id.as_mut(),
         CliCommand::Task(Task::List(it)) => it.app.as_mut(),
+        CliCommand::Service(it) => it.id_mut(),
         CliCommand::Exec(it) => Some(&mut it.id),
         CliCommand::Run(it) => Some(&mut it.id),
         CliCommand::Explain(it) => Some(&mut it.id),

@@ -5,7 +5,9 @@
 
 use super::secrets::plaintext;
 use super::{Assignment, Observation};
-use crate::{AppId, DataSnapshot, InstanceId, PathId, Plaintext, SnapshotName, Stream, Timestamp};
+use crate::{
+    AppId, ClusterId, DataSnapshot, InstanceId, PathId, Plaintext, SnapshotName, SnapshotOrigin, Stream, Timestamp,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -24,6 +26,8 @@ pub enum AgentQuery {
     Orphans,
     /// Manage data snapshots.
     Data(DataQuery),
+    /// Read the usage history of the apps at or under a path. Older agents close the connection.
+    UsageHistory(PathId),
 }
 
 /// A request about data snapshots.
@@ -54,8 +58,35 @@ pub struct TakeSnapshotRequest {
     pub volumes: Vec<String>,
     /// A command to run in the container that dumps the data to stdout. Without one, the volumes are copied.
     pub dump: Option<String>,
-    /// Number of snapshots of this name to retain. Older ones are removed.
+    /// Number of snapshots of this name to retain. Older ones are removed, apart from scheduled ones.
     pub keep: u32,
+    /// The cluster that requests it.
+    #[serde(default)]
+    pub cluster: Option<ClusterId>,
+    /// For a scheduled backup, the time at which it became due. The agent takes one backup per due time, and removes
+    /// nothing afterwards.
+    #[serde(default)]
+    pub due: Option<Timestamp>,
+}
+
+impl TakeSnapshotRequest {
+    /// Returns the snapshot that this request starts, still without its sizes.
+    pub fn snapshot(&self) -> DataSnapshot {
+        DataSnapshot {
+            name: self.name.clone(),
+            taken: self.at,
+            app: self.app.clone(),
+            volumes: if self.dump.is_some() { Vec::new() } else { self.volumes.clone() },
+            bytes: 0,
+            kept_bytes: 0,
+            origin: SnapshotOrigin {
+                scheduled: self.due.is_some(),
+                cluster: self.cluster,
+                volume: self.reservation,
+                node_local: false,
+            },
+        }
+    }
 }
 
 /// A response to [`AgentQuery::Data`].
