@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo test chaos failover gateway engine upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo test chaos failover gateway services engine upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -9,7 +9,7 @@ export PATH := $(TOOLS):$(PATH):/usr/sbin
 # Cuts the build time of tests to a third. An existing RUSTC_WRAPPER takes precedence.
 export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 # The setup groups that the tests need. If all are available, a skipped test counts as a failure.
-TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age
+TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk
 # Most tests wait for containers or conditions, so run one more thread than there are cores.
 THREADS := $(shell echo $$(($$(nproc) + 1)))
 # The demo builds Ekiden's own crates unoptimized, in a third of the time. OPT_LEVEL=1 reuses the build of `make test`.
@@ -51,12 +51,12 @@ upgrade: ## Test a rolling upgrade from an earlier commit under load: make upgra
 	before=$$(scripts/earlier $(FROM)) && EKIDEN_BEFORE=$$before EKIDEN_E2E=require \
 		scripts/with-docker cargo test --locked -p tests --test e2e -- upgrade --nocapture
 
-chaos: ## Inject faults into a lab cluster and check that it recovers: make chaos MINUTES=5 SEED=1
+chaos: ## Inject faults into a lab cluster and check that it recovers: make chaos MINUTES=5 SEED=1 STACK=1
 	scripts/setup build lab docker consul faketime
 	scripts/ui --if-possible
 	cargo build --workspace --locked
 	cargo test --workspace --locked --no-run
-	MINUTES=$(MINUTES) SEED=$(SEED) FAULTS=$(FAULTS) QUIET=$(QUIET) scripts/with-docker scripts/lab chaos
+	MINUTES=$(MINUTES) SEED=$(SEED) FAULTS=$(FAULTS) QUIET=$(QUIET) STACK=$(STACK) scripts/with-docker scripts/lab chaos
 
 failover: ## Measure node and leader failover times against Docker Swarm: make failover ROUNDS=10
 	scripts/setup build lab docker consul faketime
@@ -65,13 +65,20 @@ failover: ## Measure node and leader failover times against Docker Swarm: make f
 	cargo test --workspace --locked --no-run
 	ROUNDS=$(ROUNDS) scripts/with-docker scripts/lab failover::measures_ lost steady
 
+services: ## Test every type of backing service with a real server; `make test` covers only PostgreSQL
+	scripts/setup build docker
+	scripts/ui --if-possible
+	cargo build --workspace --locked
+	cargo test --workspace --locked --no-run
+	EKIDEN_E2E=require scripts/with-docker cargo test --workspace --locked --test e2e -- --ignored databases::services
+
 gateway: ## Test the gateway on three lab hosts with real clients; AUTOBAHN=all adds the slow WebSocket cases
 	scripts/setup build lab docker curl openssl pebble wrk h2load traefik grpcurl autobahn echo
 	scripts/ui --if-possible
 	cargo build --workspace --locked
 	cargo test --workspace --locked --no-run
-	AUTOBAHN=$(AUTOBAHN) scripts/with-docker scripts/lab gateway::protocols gateway::services \
-		$(addprefix gateway::availability::,no_request_fails errors_stop traefik)
+	AUTOBAHN=$(AUTOBAHN) scripts/with-docker scripts/lab gateway::protocols gateway::services gateway::consolidation \
+		$(addprefix gateway::availability::,no_request_fails an_instance_stays errors_stop traefik)
 
 ui: ## Build the web UI, which the next cargo build embeds
 	scripts/ui

@@ -1,6 +1,7 @@
-//! Nodes: cordons, drains, rebalancing and orphaned containers.
+//! Nodes: cordons, drains, rebalancing, consolidation and orphaned containers.
 
 pub(crate) mod breaker;
+pub(crate) mod consolidation;
 pub(crate) mod cordons;
 pub(crate) mod inventory;
 pub(crate) mod orphans;

@@ -1,7 +1,7 @@
 //! The routes for nodes, rebalancing and orphaned containers.
 
-use super::{breaker, cordons, inventory, orphans, rebalance};
-use crate::route::operation::{endpoint_spec, text};
+use super::{breaker, consolidation, cordons, inventory, orphans, rebalance};
+use crate::route::operation::{endpoint_spec, flag, text, texts};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
 use wire::schemas::Schema;
@@ -17,6 +17,7 @@ pub(crate) const ROUTES: &[Route] = &[
     REBALANCE_PLAN.at("GET", "/v3/rebalance"),
     REBALANCE_BEGIN.at("POST", "/v3/rebalance"),
     REBALANCE_END.at("DELETE", "/v3/rebalance"),
+    CONSOLIDATION_PLAN.at("GET", "/v3/consolidation"),
     BREAKER_FORCE.at("POST", "/v3/breaker/force"),
     ORPHAN_LIST.at("GET", "/v3/orphans"),
     ORPHAN_ADOPT_PLAN.at("GET", "/v3/orphans/adoption"),
@@ -121,6 +122,21 @@ const REBALANCE_END: Action = Action {
     describe: || {
         endpoint_spec("Cancels the moves of instances that have no replacement yet")
             .empty_response(204, "The remaining moves are cancelled.")
+    },
+};
+
+const CONSOLIDATION_PLAN: Action = Action {
+    endpoint: Endpoint::ConsolidationPlan,
+    access: Access::ClusterWide(Role::Viewer),
+    handler: |api, request| Box::pin(consolidation::plan(api, request)),
+    describe: || {
+        endpoint_spec("Shows which nodes the cluster does not need, and what keeps the others")
+            .query(&[
+                texts("keep", "A node that must stay."),
+                flag("cordoned", "Consider only the nodes that are cordoned with the reason `consolidation`."),
+            ])
+            .responses(200, "The plan.", Schema::of::<v3::Consolidation>())
+            .errors(&[404, 422])
     },
 };
 

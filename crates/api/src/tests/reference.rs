@@ -13,15 +13,15 @@ const END: &str = "<!-- END GENERATED -->\n";
 /// The page's sections, each with the OpenAPI tags that it covers.
 const SECTIONS: [(&str, &[&str]); 13] = [
     ("Apps and instances", &["apps", "instances"]),
-    ("Deployments", &["deploy", "plan", "deployments"]),
+    ("Deployments", &["deploy", "plan", "convert", "deployments"]),
     ("Routes, gateways and certificates", &["routes", "gateways", "certificates"]),
     ("Locks", &["locks"]),
     ("Environments, releases and performance reports", &["environments", "releases", "flow", "perf"]),
     ("Secrets and run policies", &["secrets", "policies"]),
     ("Volumes and data snapshots", &["volumes", "data", "imports"]),
     ("Logs", &["logs"]),
-    ("Events and resource usage", &["events", "stream", "stats"]),
-    ("Nodes", &["nodes", "orphans", "rebalance", "breaker"]),
+    ("Events and resource usage", &["events", "stream", "stats", "recommendations"]),
+    ("Nodes", &["nodes", "orphans", "rebalance", "consolidation", "breaker"]),
     ("Servers and backups", &["members", "snapshot"]),
     ("Authentication", &["session", "login", "tokens", "audit"]),
     ("API description", &["openapi.json", "errors"]),

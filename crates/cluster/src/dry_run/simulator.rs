@@ -142,7 +142,13 @@ impl DryRun {
     /// Simulates the agents. Returns whether anything changed.
     fn simulate_agents(&mut self) -> bool {
         let apps = self.apps.keys().filter_map(|it| self.state.app(it));
-        let instances = apps.flat_map(|it| self.state.instances_of(it));
+        // Skip the kinds that are at rest, so that moving one instance of a large app is cheap.
+        let kinds = apps.flat_map(|app| {
+            self.state.kinds(&app.id).filter(|(_, _, one)| app.is_job() || self.next_observation(one).is_some())
+        });
+        let mut ids: Vec<InstanceId> = kinds.flat_map(|(_, members, _)| members.ids()).copied().collect();
+        ids.sort_unstable();
+        let instances = ids.into_iter().filter_map(|it| self.state.instance(it));
         let news = instances.filter_map(|it| Some((it.id, self.next_observation(it)?))).collect();
         self.report(news)
     }

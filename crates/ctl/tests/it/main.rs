@@ -12,6 +12,7 @@ mod fake;
 mod login;
 mod no_effect;
 mod output;
+mod right_sizing;
 mod runbook;
 mod secrets_file;
 mod short_names;

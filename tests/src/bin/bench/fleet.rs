@@ -34,11 +34,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     table.describe_method(METHOD);
     let n_nodes = scale.n_nodes;
     let n_instances = (n_nodes * PER_NODE) as u64;
-    // Each agent needs a file descriptor here and one in the leader.
-    let needed = n_nodes as u64 + 1_000;
-    if open_files_max()? < needed {
-        as_root(&["prlimit", "--pid", &std::process::id().to_string(), &format!("--nofile={needed}:{needed}")])?;
-    }
+    raise_open_files_limit(n_nodes)?;
     let members = BenchCluster::start(scratch).await?;
     table.progress(&format!("{n_nodes} agents with {n_instances} instances"));
     let mut agents = Agents::start(&members, n_nodes).await?;
@@ -95,6 +91,15 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     Ok(())
 }
 
+/// Each agent needs a file descriptor here and one in the leader.
+pub(crate) fn raise_open_files_limit(n_nodes: usize) -> Result<()> {
+    let needed = n_nodes as u64 + 1_000;
+    if open_files_max()? < needed {
+        as_root(&["prlimit", "--pid", &std::process::id().to_string(), &format!("--nofile={needed}:{needed}")])?;
+    }
+    Ok(())
+}
+
 /// Returns the CPU seconds of the leader and of all followers combined.
 fn cpu_usage(members: &BenchCluster) -> [f64; 2] {
     let all: f64 = members.processes.iter().map(Process::cpu_seconds).sum();
@@ -109,7 +114,8 @@ async fn applied(members: &BenchCluster) -> Result<u64> {
     all.filter_map(|it| it["state"]["applied"].as_u64()).max().with_context(|| format!("no index in {response}"))
 }
 
-async fn until(agents: &mut Agents, is_so: impl Fn(&Agents) -> bool) -> Result<()> {
+/// Waits for a condition, and fails if an agent loses its connection.
+pub(crate) async fn until(agents: &mut Agents, is_so: impl Fn(&Agents) -> bool) -> Result<()> {
     let begun = Instant::now();
     while !is_so(agents) {
         agents.check().await?;

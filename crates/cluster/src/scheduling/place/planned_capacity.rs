@@ -35,6 +35,12 @@ impl PlannedCapacity {
         self.nodes.get(node).map(|it| capacity::load(it))
     }
 
+    /// Returns the nodes, including planned placements.
+    pub(crate) fn nodes(&mut self) -> impl Iterator<Item = &Node> {
+        self.flush();
+        self.nodes.values().map(AsRef::as_ref)
+    }
+
     /// Records a placement.
     pub(super) fn allocate(
         &mut self,

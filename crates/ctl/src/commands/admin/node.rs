@@ -1,5 +1,6 @@
 //! `ekiden node`.
 
+pub(crate) mod consolidate;
 mod cordon;
 mod drain;
 mod list;

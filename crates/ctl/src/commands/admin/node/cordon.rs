@@ -21,7 +21,7 @@ pub struct Cordon {
 }
 
 /// The options of a cordon.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(crate) struct CordonOptions {
     /// The reason, which other users see
     #[arg(long, value_name = "TEXT")]

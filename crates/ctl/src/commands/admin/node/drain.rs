@@ -35,6 +35,12 @@ Each instance stops only once its replacement is healthy on another node, so no 
 capacity. Instances that cannot move are listed first with the reason. They stay on the node, and the command exits \
 with code 8. `ekiden node uncordon` cancels the drain.";
 
+/// Waits until a draining node has no instances. Fails if some cannot move.
+pub(super) async fn wait_until_empty(session: &mut Session<'_>, id: &str, timeout: Duration) -> Result<()> {
+    let drain = Drain { id: id.to_owned(), terms: CordonOptions::default(), dry_run: false, no_wait: false, timeout };
+    drain.follow(session).await
+}
+
 impl Drain {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let (plan, value) = self.plan(session).await?;
