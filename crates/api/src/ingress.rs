@@ -6,3 +6,4 @@ pub(crate) mod problems;
 pub(crate) mod routes;
 mod traefik;
 mod traffic;
+mod warnings;

@@ -7,7 +7,7 @@ use crate::state::State;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use model::gateway::{AppProtocol, Endpoint, NodeEntry, Service, ServicePort, Table, service_port_numbers};
-use model::{App, AppId, Goal, Instance, Node};
+use model::{App, AppId, Goal, Instance, Node, StopReason};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub fn update(table: &mut Table, old: &State, new: &State) {
         set(&mut table.services, &id, new.app(&id).map(|it| Arc::new(service(new, it))));
     }
     let mut nodes: BTreeSet<_> = changes(&old.nodes, &new.nodes).map(|(id, ..)| id).collect();
-    if old.gateways.diff(&new.gateways).next().is_some() {
+    if old.gateways.diff(&new.gateways).next().is_some() || old.revoked != new.revoked {
         nodes.extend(new.nodes.keys());
     }
     for id in nodes {
@@ -53,13 +53,21 @@ pub fn service(state: &State, app: &App) -> Service {
     }
 }
 
-/// Returns the instances that may receive traffic. Stopping instances count only while no other does; their own
-/// gateways know whether they still accept requests.
+/// Returns the instances that may receive traffic.
+///
+/// Stopping instances and those on lost nodes count only while no other does. Their own gateways know whether they
+/// still accept requests, and a lost node may have lost only its agent.
 pub fn endpoints(state: &State, app: &App) -> Vec<Endpoint> {
-    let serves = |it: &&Arc<Instance>| app.is_instance_healthy(it) && app.is_ready(it) && !state.is_unreachable(it);
-    let (staying, stopping): (Vec<_>, Vec<_>) =
-        state.instances_of(app).filter(serves).partition(|it| it.goal == Goal::Run);
-    let chosen = if staying.is_empty() { stopping } else { staying };
+    let serving = state.instances_of(app).filter(|it| app.is_instance_healthy(it) && app.is_ready(it));
+    let (mut chosen, others): (Vec<_>, Vec<_>) =
+        serving.partition(|it| it.goal == Goal::Run && !state.is_unreachable(it));
+    if chosen.is_empty() && !others.is_empty() {
+        let stands_in = may_use_replaced(state, app);
+        let is_usable = |it: &&Arc<Instance>| {
+            !state.is_unreachable(it) || it.goal == Goal::Run || (stands_in && it.goal == Goal::Stop(StopReason::Lost))
+        };
+        chosen.extend(others.into_iter().filter(is_usable));
+    }
     let endpoint = |it: &Arc<Instance>| {
         let spec = &app.versions.get(&it.run).unwrap_or(&app.current).spec;
         let host_ports = (0..spec.run.ports.len()).map(|n| spec.host_port(n, &it.ports)).collect();
@@ -68,9 +76,23 @@ pub fn endpoints(state: &State, app: &App) -> Vec<Endpoint> {
     chosen.into_iter().map(endpoint).collect()
 }
 
+/// Returns whether an instance that was replaced on a lost node may serve, which it may until a replacement runs. An
+/// app with volumes never does that, since writes to the old copy would be lost.
+fn may_use_replaced(state: &State, app: &App) -> bool {
+    let has_replacement = state.instances_of(app).any(|it| it.is_running() && !state.is_unreachable(it));
+    app.desired_count() > 0 && app.current.spec.run.volumes.is_empty() && !has_replacement
+}
+
 fn node(state: &State, node: &Node) -> NodeEntry {
     let (agent, address) = (node.description.agent, node.description.address.clone());
-    NodeEntry { agent, address, peer_port: state.gateway(agent).map(|it| it.peer_port) }
+    let peer_port = state.gateway(agent).map(|it| it.peer_port);
+    NodeEntry {
+        agent,
+        address,
+        peer_port,
+        revoked_before: state.revoked.revoked_before(agent),
+        is_lost: node.is_lost(),
+    }
 }
 
 /// Returns the apps whose entries may differ between two states.

@@ -34,7 +34,7 @@ use crate::config::{AGENT_SOCKET, Config, ServiceNames};
 use crate::names::Names;
 use crate::proxy::{Listener, Proxy, ProxyConfig};
 use data_dir::DataDir;
-use leader::{Follower, Update};
+use leader::{Follower, Problems, Update};
 use metrics::Metrics;
 use model::NodeId;
 use model::gateway::{AgentToGateway, GatewayInfo, GatewayToAgent, NameMode};
@@ -72,7 +72,7 @@ pub struct Gateway {
     updates: mpsc::Receiver<Update>,
     agent_messages: mpsc::Receiver<agent::Message>,
     registered: watch::Receiver<bool>,
-    problems: watch::Sender<Vec<String>>,
+    problems: watch::Sender<Problems>,
     n_problems: IntGauge,
     to_save: watch::Sender<State>,
     save_problem: watch::Receiver<Option<String>>,
@@ -159,7 +159,7 @@ impl Gateway {
         let (from_agent, agent_messages) = mpsc::channel(1);
         tasks.spawn(agent::serve(agent_listener, from_agent, metrics.agent));
         let (from_leader, updates) = mpsc::channel(1);
-        let (problems, (set_registered, registered)) = (watch::Sender::new(Vec::new()), watch::channel(false));
+        let (problems, (set_registered, registered)) = (watch::Sender::default(), watch::channel(false));
         let follower = Follower {
             info,
             cluster: routing.state.cluster,
@@ -331,10 +331,13 @@ impl Gateway {
     }
 
     fn publish_problems(&self) {
-        let problems: Vec<String> =
+        let messages: Vec<String> =
             self.save_problem.borrow().iter().chain(self.route_ports.problems()).cloned().collect();
-        self.n_problems.set(problems.len() as i64);
-        self.problems.send_replace(problems);
+        self.n_problems.set(messages.len() as i64);
+        let problems = Problems { messages, closed_ports: self.route_ports.closed() };
+        if *self.problems.borrow() != problems {
+            self.problems.send_replace(problems);
+        }
     }
 
     fn save(&self) {

@@ -161,16 +161,17 @@ impl Identity {
         }
     }
 
-    /// Accepts a connection from an agent of this cluster for which `is_known` holds, and returns that agent's ID.
+    /// Accepts a connection from an agent of this cluster for whose ID and [`Subject::since`] `is_known` holds, and
+    /// returns both.
     pub async fn accept_agent(
         &self,
         stream: TcpStream,
-        is_known: impl FnOnce(u64) -> bool,
-    ) -> io::Result<(Stream, u64)> {
+        is_known: impl FnOnce(u64, u64) -> bool,
+    ) -> io::Result<(Stream, (u64, u64))> {
         let mut stream = self.accept(stream).await?;
-        let role = stream.subject().filter(|it| it.cluster == self.subject().cluster).map(|it| it.role);
-        let agent = role.and_then(|it| if let Role::Agent(id) = it { Some(id) } else { None });
-        let Some(agent) = agent.filter(|it| is_known(*it)) else {
+        let subject = stream.subject().filter(|it| it.cluster == self.subject().cluster);
+        let agent = subject.and_then(|it| if let Role::Agent(id) = it.role { Some((id, it.since)) } else { None });
+        let Some(agent) = agent.filter(|it| is_known(it.0, it.1)) else {
             return Err(io::Error::new(
                 io::ErrorKind::PermissionDenied,
                 "the peer is not a known agent of this cluster",

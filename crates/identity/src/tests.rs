@@ -59,9 +59,9 @@ async fn agents_connect_only_to_the_expected_agent_and_accept_only_known_ones() 
     let connect = async |client: Identity, listening: Identity| {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let stream = tokio::net::TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let accepting = async { listening.accept_agent(listener.accept().await?.0, |it| it == 1).await };
+        let accepting = async { listening.accept_agent(listener.accept().await?.0, |it, _| it == 1).await };
         let (connected, accepted) = tokio::join!(client.connect_agent(stream, 2), accepting);
-        (connected.is_ok(), accepted.ok().map(|it| it.1))
+        (connected.is_ok(), accepted.ok().map(|it| it.1.0))
     };
     assert_eq!(connect(agent(1), agent(2)).await, (true, Some(1)));
     for wrong in [agent(3), server(2), of_other_cluster(2)] {

@@ -22,6 +22,9 @@ pub struct Environment {
     pub path: PathId,
     /// The group that provides the apps that it lacks, if any.
     pub base: Option<PathId>,
+    /// The app whose service names and isolation its apps share, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network_of: Option<AppId>,
     /// The user who created it.
     pub owner: String,
     /// A related URL, such as a pull request, or empty.
@@ -54,6 +57,9 @@ pub struct Suspension {
 pub struct EnvironmentOptions {
     /// The base. It cannot change once the environment exists.
     pub base: Option<PathId>,
+    /// The app whose service names and isolation its apps share. It cannot change once the environment exists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network_of: Option<AppId>,
     /// A related URL. Empty keeps the current one.
     pub link: String,
     /// The TTL from now in milliseconds. By default a new environment never expires.

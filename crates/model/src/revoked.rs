@@ -37,7 +37,12 @@ impl RevocationList {
 
     /// Returns whether a certificate with admission index `since` is revoked.
     pub fn is_revoked(&self, agent: u64, since: u64) -> bool {
-        self.0.get(&agent).is_some_and(|it| since < it.entry)
+        since < self.revoked_before(agent)
+    }
+
+    /// Returns the lowest admission index that is valid for an agent.
+    pub fn revoked_before(&self, agent: u64) -> u64 {
+        self.0.get(&agent).map_or(0, |it| it.entry)
     }
 }
 

@@ -112,7 +112,7 @@ impl Manager<'_> {
         }
         if self.awaits_edges_until.is_some_and(|it| Instant::now() < it) {
             let (state, connected) = (self.control.local(), self.control.publisher().activity().connected);
-            if state.gateways().iter().any(|(agent, it)| it.is_edge() && !connected.contains_key(agent)) {
+            if state.edges().any(|it| !connected.contains_key(&it)) {
                 return false;
             }
         }

@@ -16,10 +16,14 @@ const TOOLS: &[Tool] = &[Tool::Docker, Tool::Curl, Tool::Pebble, Tool::Knot];
 
 const DAY_S: u64 = 86_400;
 
-/// Adds node `n` with an edge gateway on `127.0.0.n`.
+/// Adds node `n` with an approved edge gateway on `127.0.0.n`.
 fn add_edge<const N: usize>(world: &mut World<N>, ca: &Ca, n: u8) -> Process {
     let socket = world.scratch.path(&format!("gateway-{n}/gateway.sock"));
     world.agent(&format!("agent-{n}"), &format!("edge-{n}"), &format!("gateway_socket = '{}'", socket.display()));
+    eventually("the node is approved as an edge", seconds(60), || {
+        let output = run_cli(&world.servers[0].cluster, &["route", "approve-edge", &format!("edge-{n}")]);
+        if output.code == 0 { Ok(()) } else { Err(output.err) }
+    });
     start_gateway(world, ca, n)
 }
 

@@ -2,7 +2,7 @@
 
 use crate::harness::app::{with, with_image};
 use crate::harness::ekiden::run_cli;
-use crate::harness::process::run;
+use crate::harness::process::{run, stdout_of};
 use crate::harness::tools::skip;
 use crate::harness::{Cluster, Dev, Tool, docker, eventually, have, seconds, web};
 use serde_json::{Value, json};
@@ -59,15 +59,32 @@ fn check_names(cluster: &Cluster, parameters: &Value) {
     assert_eq!(call(cluster, PREVIEW, "db:8080"), None, "a stopped copy must not fall back to the base");
 }
 
+fn is_root() -> bool {
+    run("iptables", &["-t", "nat", "-S"]).status.success() || skip("service addresses need root")
+}
+
+#[test]
+fn dev_leaves_no_firewall_rules_without_containers() {
+    if !(have(&[Tool::Docker]) && is_root()) {
+        return;
+    }
+    let mut dev = Dev::start(&[]);
+    let range = std::fs::read_to_string(dev.scratch.path("data/gateway/range")).expect("the gateway's range");
+    let has_rules = || stdout_of("iptables", &["-w", "-t", "nat", "-S"]).contains(&format!("-d {} ", range.trim()));
+    assert!(has_rules());
+    assert!(dev.terminate().success());
+    assert!(!has_rules(), "{}", dev.log_text());
+}
+
 #[test]
 fn gateway_resolves_names_and_isolates_previews() {
-    let is_root = || run("iptables", &["-t", "nat", "-S"]).status.success() || skip("service addresses need root");
     if !(have(&[Tool::Docker]) && is_root()) {
         return;
     }
     let dev = Dev::start(&[]);
     let cluster = &dev.cluster();
     check_names(cluster, &json!([]));
+    assert_eq!(cluster.get("/v3/gateways")["gateways"][0]["awaitsApproval"], false);
     let one_off = run_cli(cluster, &["run", "/shop/web", "--", "sh", "-c", "wget -q -O - http://db:8080/"]);
     assert!(one_off.code == 0 && format!("{one_off:?}").contains("shop_db."), "{one_off:?}");
 

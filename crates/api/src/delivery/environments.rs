@@ -2,12 +2,14 @@
 
 use crate::context::Api;
 use crate::deployments::deploy::{Deployed, deploy_response};
+use crate::secrets::passwords;
 use crate::transport::error::Error;
 use crate::transport::request::Request;
 use crate::transport::response::{ok, path_of, with_applied_warnings};
 use axum::body::Body;
 use axum::response::Response;
 use cluster::copies::copies;
+use cluster::state::format_version::GATEWAYS;
 use cluster::{AppSpec, Applied, Command, DeployCommand, DeploymentOptions, Expect, PathId, Rejected, State};
 use http::StatusCode;
 use wire::parse::{self, ChangeSize, EnvironmentRequest, Problems};
@@ -28,10 +30,16 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 /// `PUT /v3/environments/{id}`
 pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let (path, requested) = (path_of(request)?, parse::environment(&request.object()?)?);
-    let apps = copy(&*api.state().await?, &path, &requested)?;
-    let EnvironmentRequest { options, force, .. } = requested;
+    let state = api.state().await?;
+    let (apps, has_isolation) = (copy(&state, &path, &requested)?, state.level() >= GATEWAYS);
+    let EnvironmentRequest { mut options, force, .. } = requested;
+    // Until every server supports isolation, all apps share one network anyway.
+    options.network_of = options.network_of.filter(|_| has_isolation);
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    let order = Box::new(DeployCommand { apps, force, once: None, terms: DeploymentOptions::default() });
+    let mut order =
+        Box::new(DeployCommand { apps, force, once: None, terms: DeploymentOptions::default(), passwords: Vec::new() });
+    passwords::generate(api, &state, &mut order)?;
+    drop(state);
     let applied = api.submit(request, Command::PutEnvironment { path: path.clone(), terms: options, order }).await?;
     change_response(api, request, path, &applied).await
 }

@@ -1,4 +1,4 @@
-//! `/v3/gateways`: lists and removes gateways.
+//! `/v3/gateways`: lists, approves and removes gateways.
 
 use crate::context::Api;
 use crate::transport::error::{Error, Missing};
@@ -6,6 +6,7 @@ use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::{IntoResponse, Response};
 use cluster::{Command, Rejected};
+use control::SubmitError;
 use http::StatusCode;
 use model::gateway::NameMode;
 use wire::v3;
@@ -26,6 +27,7 @@ pub(super) async fn list(api: &Api) -> Result<Response, Error> {
             node: node.id().to_string(),
             address: node.description.address.clone(),
             edge: info.is_edge(),
+            awaits_approval: state.awaits_approval(node.description.agent),
             http_port: info.http_port,
             https_port: info.https_port,
             peer_port: info.peer_port,
@@ -50,4 +52,15 @@ pub(super) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
     }
     api.submit(request, Command::RemoveGateway { node }).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+/// `PUT` and `DELETE /v3/gateways/{node}/approval`. A node can be approved before its gateway starts.
+pub(super) async fn set_approval(api: &Api, request: &Request, approved: bool) -> Result<Response, Error> {
+    let node = request.node()?;
+    let agent = api.state().await?.node(&node).map(|it| it.description.agent);
+    let agent = agent.ok_or(Rejected::NoNode { node })?;
+    match api.submit(request, Command::ApproveEdge { agent, approved }).await {
+        Ok(_) | Err(SubmitError::Rejected(Rejected::NoChange)) => Ok(StatusCode::NO_CONTENT.into_response()),
+        Err(error) => Err(error.into()),
+    }
 }

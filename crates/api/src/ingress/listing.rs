@@ -1,5 +1,6 @@
 //! `GET /v3/routes`: lists apps' routes.
 
+use super::warnings::Warnings;
 use super::{problems, traefik, traffic};
 use crate::context::Api;
 use crate::transport::error::Error;
@@ -24,13 +25,24 @@ pub(super) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let apps = paths.iter().flat_map(|it| state.app(&it.as_app()).into_iter().chain(state.apps_in(it)));
     let apps: BTreeMap<&AppId, &App> = apps.map(|it| (&it.id, &**it)).collect();
     match query.first("format") {
-        None => ok(&render(&state, apps.into_values(), &api.control.gateway_activity())),
+        None => {
+            let uses_tls = |(_, route): (_, &Route)| matches!(route, Route::Http(it) if it.tls != Tls::Off);
+            let has_tls = apps.keys().any(|it| state.served_routes(it).any(uses_tls));
+            let certificates = if has_tls { api.control.certificates(&PathId::root()).await? } else { Vec::new() };
+            ok(&render(&state, apps.into_values(), &api.control.gateway_activity(), &certificates))
+        }
         Some("traefik") => ok(&traefik::configuration(&state, apps.into_values(), query.first("certResolver"))),
         Some(_) => Err(Error::Bad("the 'format' parameter must be 'traefik' or omitted".to_owned())),
     }
 }
 
-fn render<'a>(state: &State, apps: impl Iterator<Item = &'a App>, activity: &GatewayActivity) -> v3::RouteList {
+fn render<'a>(
+    state: &State,
+    apps: impl Iterator<Item = &'a App>,
+    activity: &GatewayActivity,
+    certificates: &[v3::Certificate],
+) -> v3::RouteList {
+    let warnings = Warnings::new(state, activity, certificates);
     let (edge, are_edges_down) = (state.edge(), problems::are_edges_down(state, activity));
     let mut list = v3::RouteList::default();
     for app in apps {
@@ -56,6 +68,7 @@ fn render<'a>(state: &State, apps: impl Iterator<Item = &'a App>, activity: &Gat
                 tls: tls.to_owned(),
                 secret,
                 endpoints: *endpoints.get_or_insert_with(|| routing_table::endpoints(state, app).len() as u32),
+                warning: warnings.of(route),
                 traffic: counters.map(|it| traffic::summarize(it, activity.window_ms)).unwrap_or_default(),
             });
         }

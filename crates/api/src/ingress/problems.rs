@@ -3,10 +3,9 @@
 use cluster::{App, State, routing_table};
 use control::GatewayActivity;
 
-/// Returns whether edges are registered, but none is connected to the leader.
+/// Returns whether approved edges are registered, but none is connected to the leader.
 pub(crate) fn are_edges_down(state: &State, activity: &GatewayActivity) -> bool {
-    let mut edges = state.gateways().iter().filter(|(_, it)| it.is_edge()).peekable();
-    edges.peek().is_some() && edges.all(|(agent, _)| !activity.connected.contains_key(agent))
+    state.has_edge() && state.edges().all(|it| !activity.connected.contains_key(&it))
 }
 
 /// Returns the problems of an app's routes. An app that is suspended or being deployed may well have no instance.
@@ -19,8 +18,13 @@ pub(crate) fn of(state: &State, app: &App, are_edges_down: bool) -> Vec<String> 
             route.name()
         ));
     }
-    if app.desired_count() > 0 && app.deployment.is_none() && routing_table::endpoints(state, app).is_empty() {
-        problems.push(format!("route {} has no healthy instance, so its requests fail", route.name()));
+    if app.desired_count() > 0 && app.deployment.is_none() {
+        let endpoints = routing_table::endpoints(state, app);
+        if endpoints.is_empty() {
+            problems.push(format!("route {} has no healthy instance, so its requests fail", route.name()));
+        } else if endpoints.iter().all(|it| state.node(&it.node).is_some_and(|it| it.is_lost())) {
+            problems.push(format!("route {} has instances only on lost nodes, so its requests may fail", route.name()));
+        }
     }
     problems
 }

@@ -11,6 +11,8 @@ pub(crate) const ROUTES: &[Route] = &[
     ROUTE_LIST.at("GET", "/v3/routes"),
     GATEWAY_LIST.at("GET", "/v3/gateways"),
     GATEWAY_REMOVE.at("DELETE", "/v3/gateways/{node}"),
+    EDGE_APPROVE.at("PUT", "/v3/gateways/{node}/approval"),
+    EDGE_REVOKE.at("DELETE", "/v3/gateways/{node}/approval"),
 ];
 
 const ROUTE_LIST: Action = Action {
@@ -49,6 +51,28 @@ const GATEWAY_REMOVE: Action = Action {
     describe: || {
         endpoint_spec("Removes a stopped gateway, so that its node's instances are reached by host port")
             .empty_response(204, "The gateway is removed.")
+            .errors(&[404, 409])
+    },
+};
+
+const EDGE_APPROVE: Action = Action {
+    endpoint: Endpoint::EdgeApprove,
+    access: Access::ClusterWide(Role::Admin),
+    handler: |api, request| Box::pin(gateways::set_approval(api, request, true)),
+    describe: || {
+        endpoint_spec("Lets a node's edge gateway receive the certificates and private keys of all routes")
+            .empty_response(204, "The node is approved.")
+            .errors(&[404, 409])
+    },
+};
+
+const EDGE_REVOKE: Action = Action {
+    endpoint: Endpoint::EdgeRevoke,
+    access: Access::ClusterWide(Role::Admin),
+    handler: |api, request| Box::pin(gateways::set_approval(api, request, false)),
+    describe: || {
+        endpoint_spec("Withdraws an edge's approval, so that its gateway deletes its certificates")
+            .empty_response(204, "The node is not approved.")
             .errors(&[404, 409])
     },
 };

@@ -14,10 +14,16 @@ fn api() -> TestApi {
 }
 
 /// Registers an edge on `n1`, and returns its agent ID.
-fn add_edge(api: &TestApi) -> u64 {
+fn register_edge(api: &TestApi) -> u64 {
     let agent = api.fake.state().node(&NodeId::new("n1")).unwrap().description.agent;
     let info = GatewayInfo { peer_port: 4801, http_port: Some(80), https_port: Some(8443), ..GatewayInfo::default() };
     api.fake.apply(Principal::Leader, Command::RegisterGateway { agent, info }).unwrap();
+    agent
+}
+
+fn add_edge(api: &TestApi) -> u64 {
+    let agent = register_edge(api);
+    api.fake.apply(Principal::Leader, Command::ApproveEdge { agent, approved: true }).unwrap();
     agent
 }
 
@@ -42,7 +48,12 @@ async fn routes_have_urls_endpoints_and_traffic() {
     latency[0] = 120;
     let traffic = Traffic { app: app.clone(), route: route.clone(), requests: 120, errors: 30, latency, active: 1 };
     let (connected, traffic) = ([(agent, Vec::new())].into(), [((app, route), traffic)].into());
-    api.fake.set_gateway_activity(GatewayActivity { connected, traffic, window_ms: 60_000 });
+    api.fake.set_gateway_activity(GatewayActivity {
+        connected,
+        traffic,
+        window_ms: 60_000,
+        ..GatewayActivity::default()
+    });
 
     let all = get(&api, "/v3/routes").await;
     let urls: Vec<&Value> = all["routes"].as_array().unwrap().iter().map(|it| &it["url"]).collect();
@@ -111,4 +122,36 @@ async fn traefik_feed_has_rules_and_published_ports() {
     assert_eq!((&secure["middlewares"], &secure["tls"]), (&json!([name]), &json!({ "certResolver": "le" })));
     assert_eq!(plain["middlewares"][0], "ekiden-https");
     assert!(feed["tcp"].to_string().contains(&address) && feed["tcp"].to_string().contains("tcp-5000"));
+}
+
+#[tokio::test]
+async fn an_edge_counts_only_while_it_is_approved() {
+    const HINT: &str = "ekiden route approve-edge n1";
+    let api = api();
+    register_edge(&api);
+    let created = api.call("POST /v2/apps", routed("/a", &[("0_HOST", "a.example.com")])).await;
+    assert!(created.header("x-ekiden-warnings").contains(HINT));
+    for (method, waits) in [("PUT", false), ("PUT", false), ("DELETE", true), ("DELETE", true)] {
+        assert_eq!(api.call(&format!("{method} /v3/gateways/n1/approval"), Value::Null).await.status, 204);
+        assert_eq!(get(&api, "/v3/gateways").await["gateways"][0]["awaitsApproval"], waits);
+        assert_eq!(get(&api, "/v3/routes").await["routes"][0]["warning"].to_string().contains(HINT), waits);
+        assert_eq!(api.fake.state().has_edge(), !waits);
+    }
+    assert_eq!(api.call("PUT /v3/gateways/unknown/approval", Value::Null).await.status, 404);
+}
+
+#[tokio::test]
+async fn routes_warn_about_missing_certificates_and_closed_ports() {
+    let api = api();
+    let fields = [("0_HOST", "a.test"), ("1_HOST", "b.test"), ("1_TLS", "off"), ("2_TCP", "5000"), ("3_TCP", "5001")];
+    api.run(routed("/a", &fields)).await;
+    assert!(!get(&api, "/v3/routes").await.to_string().contains("warning"), "another proxy may serve them");
+
+    let closed_ports = [(5000, vec![add_edge(&api)])].into();
+    api.fake.set_gateway_activity(GatewayActivity { closed_ports, ..GatewayActivity::default() });
+    let list = get(&api, "/v3/routes?app=/a").await;
+    let warning = |n: usize| list["routes"][n]["warning"].as_str().unwrap_or_default();
+    assert!(warning(0).starts_with("it has no certificate") && warning(0).contains("[acme]"), "{list}");
+    assert!(warning(2).starts_with("the gateway on n1 cannot listen on port 5000"), "{list}");
+    assert_eq!((warning(1), warning(3)), ("", ""));
 }

@@ -105,6 +105,9 @@ impl Applier<'_> {
             return Err(Rejected::NoEnvironment { path: path.clone() });
         }
         if let Some(own) = self.state.environment(path) {
+            if let Some(app) = terms.network_of.as_ref().filter(|it| own.network_of.as_ref() != Some(it)) {
+                return no(format!("it already exists without the network of '{app}'; choose another path"));
+            }
             return match (&own.base, &terms.base) {
                 (now, Some(base)) if now.as_ref() != Some(base) => {
                     let now = now.as_ref().map_or("no base".to_owned(), |it| format!("the base '{it}'"));
@@ -135,6 +138,18 @@ impl Applier<'_> {
                 return no(format!("it is inside its own base '{base}'"));
             }
         }
+        if let Some(app) = &terms.network_of {
+            // The same group puts both under the same run policies, and in the scope of the same tokens.
+            if self.state.live_app(app).is_none() || app.group() != path.parent() {
+                return no(format!(
+                    "it can share only the network of an app in '{}', and '{app}' is none",
+                    path.parent()
+                ));
+            }
+            if terms.base.is_some() {
+                return no(format!("it cannot both have a base and share the network of '{app}'"));
+            }
+        }
         let owner = self.principal.display_name();
         for group in path.ancestors() {
             let Some(limit) = self.state.run_policy(&group).and_then(|it| it.quota.environments_each) else { continue };
@@ -156,7 +171,7 @@ impl Applier<'_> {
 
     /// Returns the new or updated environment. An expired one starts afresh.
     fn environment(&self, path: &PathId, terms: EnvironmentOptions) -> Environment {
-        let EnvironmentOptions { base, link, for_ms, sleep_after_ms, asleep: _ } = terms;
+        let EnvironmentOptions { base, network_of, link, for_ms, sleep_after_ms, asleep: _ } = terms;
         let (now, link) = (self.now(), super::locks::truncate_text(link));
         let before = self.state.environment(path).filter(|it| it.is_live(now));
         let (until, notice) = match for_ms {
@@ -171,8 +186,9 @@ impl Applier<'_> {
             return Environment { link, until, notice, rest, ..Environment::clone(before) };
         }
         let base = base.or_else(|| self.state.environment(path)?.base.clone());
+        let network_of = network_of.or_else(|| self.state.environment(path)?.network_of.clone());
         let owner = self.principal.display_name().to_owned();
-        Environment { path: path.clone(), base, owner, link, since: self.time(), until, notice, rest }
+        Environment { path: path.clone(), base, network_of, owner, link, since: self.time(), until, notice, rest }
     }
 
     /// Returns the expiry time for a TTL, and the time of the expiry notice.

@@ -1,4 +1,4 @@
-//! Checks the routes of deployments, and registers and removes gateways.
+//! Checks the routes of deployments, and registers, approves and removes gateways.
 
 use super::Applier;
 use crate::apply::targets::{Target, Targets};
@@ -21,9 +21,16 @@ impl Applier<'_> {
         Ok(())
     }
 
+    pub(super) fn approve_edge(&mut self, agent: u64, approved: bool) -> Result<(), Rejected> {
+        let edges = &mut self.state.approved_edges;
+        let was_approved = if approved { edges.insert(agent) } else { edges.remove(&agent) }.is_some();
+        if was_approved == approved { Err(Rejected::NoChange) } else { Ok(()) }
+    }
+
     pub(super) fn remove_gateway(&mut self, node: &NodeId) -> Result<(), Rejected> {
         let agent = self.node(node)?.description.agent;
         self.state.gateways.remove(&agent).ok_or(Rejected::NoChange)?;
+        self.state.approved_edges.remove(&agent);
         self.reassign_instances_of(agent);
         Ok(())
     }

@@ -6,9 +6,10 @@ use crate::state::State;
 use crate::state::environments::{GROUPS_MAX, rebase_path};
 use crate::state::format_version::GATEWAYS;
 use model::gateway::{
-    Attachment, NameMode, SERVICE_ALIASES_LABEL, Scope, Service, Table, drain_timeout_ms, service_name, stop_delay_ms,
+    Attachment, NameMode, SERVICE_ALIASES_LABEL, Scope, Service, Table, blocked_apps, drain_timeout_ms, service_name,
+    stop_delay_ms,
 };
-use model::{App, AppId, AppSpec, Environment, Instance, PathId};
+use model::{App, AppId, AppSpec, Instance, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -18,21 +19,29 @@ const ALIASES_MAX: usize = 32;
 /// Maximum length of an alias, which is that of a DNS name.
 const ALIAS_BYTES_MAX: usize = 253;
 
-/// The start of the name of the temporary environment that `ekiden run APP -- COMMAND` creates beside the app.
-const ONE_OFF_PREFIX: &str = "run-";
-
 impl State {
     /// Returns an app's place among environments and isolated groups. The app need not exist.
     pub fn scope(&self, app: &AppId) -> Scope {
-        let environment = self.environment_of(&PathId::from(app));
-        if let Some(original) = environment.and_then(|it| one_off_origin(it, app)) {
-            return self.scope(&original);
+        match self.environment_of(&PathId::from(app)).and_then(|it| it.network_of.as_ref()) {
+            Some(owner) => Scope { shared_with: Some(owner.clone()), ..self.own_scope(owner) },
+            None => self.own_scope(app),
         }
+    }
+
+    /// Returns the name at which other apps reach an app, if the cluster uses service addresses.
+    pub fn service_address(&self, app: &AppSpec) -> Option<String> {
+        let is_in_use = !self.settings.consul_references && self.name_support().is_some();
+        is_in_use.then(|| service_name(&app.id))
+    }
+
+    fn own_scope(&self, app: &AppId) -> Scope {
+        let environment = self.environment_of(&PathId::from(app));
         let next_base = |base: &PathId| {
             let around = self.environment_of(base)?;
             rebase_path(base, &around.path, around.base.as_ref()?)
         };
         let bases = std::iter::successors(environment.and_then(|it| it.base.clone()), next_base);
+        let spec = environment.and_then(|_| self.apps.get(app)).map(|it| &it.current.spec);
         let isolating = self.run_policies_over(app).filter(|it| it.1.isolated);
         let isolated = isolating.max_by_key(|it| it.0.as_str().len());
         Scope {
@@ -41,6 +50,8 @@ impl State {
             bases: bases.take(GROUPS_MAX).collect(),
             isolated: isolated.map(|it| it.0.clone()),
             allow_from: isolated.map(|it| it.1.allow_from.iter().cloned().collect()).unwrap_or_default(),
+            shared_with: None,
+            blocked: spec.map(blocked_apps).into_iter().flatten().collect(),
         }
     }
 
@@ -68,7 +79,7 @@ impl State {
                 NameMode::Off => {}
                 NameMode::Resolver(_) => attachment.zone = self.scope(&app.id).zone().cloned(),
                 NameMode::Aliases => {
-                    attachment.search = self.search_groups(&app.id);
+                    attachment.search = self.scope(&app.id).search;
                     attachment.own_aliases = self.service_aliases(&app.current.spec);
                     attachment.aliases = self.known_names(&app.id);
                 }
@@ -95,6 +106,13 @@ impl State {
         }
         let resolve = |name: &str| Some((name.to_owned(), Some(service_name(&table.resolve(Some(caller), name)?))));
         names.extend(short.into_iter().filter_map(resolve));
+        // Without a link, Docker would find a blocked app through the search domains.
+        for app in self.scope(caller).blocked {
+            let aliases = table.services.get(&app).into_iter().flat_map(|it| &it.aliases).map(String::as_str);
+            for name in app.segments().next_back().into_iter().chain(aliases) {
+                names.entry(name.to_owned()).or_insert(None);
+            }
+        }
         names
     }
 
@@ -104,12 +122,4 @@ impl State {
         app.id.segments().next_back().is_some_and(|it| hosts.contains(it))
             || full.chain(self.service_aliases(app)).any(|it| hosts.contains(it.as_str()))
     }
-}
-
-/// Returns the app that a one-off command runs for. The command must reach whatever that app reaches.
-fn one_off_origin(environment: &Environment, app: &AppId) -> Option<AppId> {
-    let path = &environment.path;
-    let is_one_off = environment.base.is_none() && path.segments().next_back()?.starts_with(ONE_OFF_PREFIX);
-    let name = app.segments().next_back().filter(|_| is_one_off && app.group() == *path)?;
-    Some(path.parent().child(name).as_app())
 }

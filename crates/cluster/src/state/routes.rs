@@ -124,20 +124,44 @@ impl State {
         &self.gateways
     }
 
-    /// Returns whether an edge gateway is registered.
-    pub fn has_edge(&self) -> bool {
-        self.gateways.values().any(GatewayInfo::is_edge)
+    /// Returns whether an admin has approved the node with this agent ID as an edge.
+    pub fn is_approved_edge(&self, agent: u64) -> bool {
+        self.approved_edges.contains(&agent)
     }
 
-    /// Returns the first edge by node name, preferring nodes that are not lost. Without one, it has the default ports.
+    /// Returns the agent IDs of the gateways that accept public traffic and are approved.
+    pub fn edges(&self) -> impl Iterator<Item = u64> {
+        self.approved_edges.iter().copied().filter(|it| self.gateway(*it).is_some_and(GatewayInfo::is_edge))
+    }
+
+    /// Returns whether an approved edge gateway is registered.
+    pub fn has_edge(&self) -> bool {
+        self.edges().next().is_some()
+    }
+
+    /// Returns whether a node's gateway accepts public traffic but is not approved.
+    pub fn awaits_approval(&self, agent: u64) -> bool {
+        self.gateway(agent).is_some_and(GatewayInfo::is_edge) && !self.is_approved_edge(agent)
+    }
+
+    /// Names the first edge that awaits approval, with the command that approves it.
+    pub fn approval_hint(&self) -> Option<String> {
+        let agent = self.gateways.keys().find(|it| self.awaits_approval(**it))?;
+        let node = self.nodes.values().find(|it| it.description.agent == *agent)?.id();
+        Some(format!("the edge on {node} awaits approval: as an admin, run `ekiden route approve-edge {node}`"))
+    }
+
+    /// Returns the first edge by node name, preferring those that are approved and then those that are not lost.
+    /// Without one, it has the default ports.
     pub fn edge(&self) -> Edge<'_> {
         let edges = self.nodes.values().filter_map(|node| {
             let info = self.gateway(node.description.agent).filter(|it| it.is_edge())?;
             let address = &node.description.address;
-            Some((node.is_lost(), Edge { address, http_port: info.http_port, https_port: info.https_port }))
+            let rank = (!self.is_approved_edge(node.description.agent), node.is_lost());
+            Some((rank, Edge { address, http_port: info.http_port, https_port: info.https_port }))
         });
         let default = Edge { address: ANY_HOST, http_port: Some(80), https_port: Some(443) };
-        edges.min_by_key(|(is_lost, _)| *is_lost).map_or(default, |(_, edge)| edge)
+        edges.min_by_key(|(rank, _)| *rank).map_or(default, |(_, edge)| edge)
     }
 
     /// Returns the routes that an app serves: those of its desired definition that no other app wins.
@@ -172,10 +196,14 @@ impl State {
             }
         }
         if let Some(route) = own.routes.first().filter(|_| !has_edge) {
-            problems.push(format!(
-                "no edge gateway serves route {}: run `ekiden gateway` with `edge = true` on a node, unless Traefik serves it",
-                route.name()
-            ));
+            let name = route.name();
+            problems.push(match self.approval_hint() {
+                Some(hint) => format!("route {name} has no approved edge, because {hint}"),
+                None => format!(
+                    "no edge gateway serves route {name}: run `ekiden gateway` with `edge = true` on a node, unless \
+                     Traefik serves it"
+                ),
+            });
         }
         problems
     }

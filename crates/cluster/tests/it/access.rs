@@ -44,8 +44,13 @@ fn token_allows_its_role_within_its_scope() {
     };
     let group = |path: &str| PathId::parse(path).unwrap();
     let preview = |base: Option<&str>| {
-        let order =
-            Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
+        let order = Box::new(DeployCommand {
+            apps: vec![],
+            force: false,
+            once: None,
+            terms: DeploymentOptions::default(),
+            passwords: Vec::new(),
+        });
         let terms = EnvironmentOptions { base: base.map(group), ..EnvironmentOptions::default() };
         Command::PutEnvironment { path: group("/pay/preview"), terms, order }
     };
@@ -226,4 +231,21 @@ fn login_cannot_take_a_token_name() {
 
     // Logging out does not revoke a regular token.
     assert_eq!(cluster.apply_as(user("ci"), Command::LogOut { everywhere: true }).unwrap_err(), Rejected::NoChange);
+}
+
+#[test]
+fn only_those_with_access_share_a_network_or_approve_an_edge() {
+    let terms_of_run = EnvironmentOptions { network_of: Some(id("/pay/api")), ..EnvironmentOptions::default() };
+    let order = crate::job_runs::release_commands::order(Vec::new());
+    let share = Command::PutEnvironment { path: PathId::parse("/pay/run").unwrap(), terms: terms_of_run, order };
+    let approve = Command::ApproveEdge { agent: 1, approved: true };
+    for (command, allowed) in [(share, "root ci ops lead"), (approve, "root")] {
+        for name in ["root", "ci", "ops", "lead", "run"] {
+            let mut cluster = cluster();
+            cluster.submit(Command::Raise { level: state::format_version::GATEWAYS }).unwrap();
+            cluster.submit(Command::AddToken { terms: terms("run", Role::Deployer, "/pay/run") }).unwrap();
+            let result = cluster.apply_as(user(name), command.clone());
+            assert_eq!(result.is_ok(), allowed.contains(name), "{name}: {result:?}");
+        }
+    }
 }

@@ -18,6 +18,7 @@ fn cluster() -> Cluster {
     cluster.submit(Command::Configure { settings }).unwrap();
     let agent = cluster.state.nodes().next().unwrap().description.agent;
     cluster.submit(Command::RegisterGateway { agent, info: edge() }).unwrap();
+    cluster.submit(Command::ApproveEdge { agent, approved: true }).unwrap();
     cluster
 }
 
@@ -169,20 +170,80 @@ fn stopping_instance_is_an_endpoint_only_while_it_is_the_last() {
     let mut cluster = cluster();
     put(&mut cluster, vec![app("/a", 2)]).unwrap();
     let all = cluster.wanted("/a");
-    let endpoints = |cluster: &Cluster| -> Vec<InstanceId> {
-        routing_table::endpoints(&cluster.state, cluster.app("/a")).iter().map(|it| it.instance).collect()
-    };
     let kill = |instance| Command::Kill { instances: vec![instance], scale: false, force: false, wipe: false };
     cluster.submit(kill(all[0])).unwrap();
     assert_eq!(endpoints(&cluster), all[1..]);
     cluster.submit(kill(all[1])).unwrap();
     assert_eq!(endpoints(&cluster), all);
     for node in ["n1", "n2"].map(NodeId::new) {
-        cluster.submit(Command::Lose { node }).unwrap();
+        cluster.apply(Command::Lose { node }).unwrap();
     }
     assert_eq!(endpoints(&cluster), []);
-    cluster.submit(Command::RemoveNode { node: NodeId::new("n1") }).unwrap();
-    assert!(cluster.state.gateways().is_empty());
+}
+
+fn endpoints(cluster: &Cluster) -> Vec<InstanceId> {
+    routing_table::endpoints(&cluster.state, cluster.app("/a")).iter().map(|it| it.instance).collect()
+}
+
+/// Deploys one instance of `/a`, loses its node, and lets the planner replace it if it will. Returns the instance.
+fn lose_instance(cluster: &mut Cluster, unreachable: Unreachable, volumes: Vec<Volume>) -> InstanceId {
+    let mut spec = app("/a", 1);
+    (spec.policy.unreachable, spec.run.volumes) = (unreachable, volumes);
+    put(cluster, vec![spec]).unwrap();
+    let instance = cluster.wanted("/a")[0];
+    let node = cluster.state.instance(instance).unwrap().node.clone();
+    cluster.submit(Command::Lose { node: node.clone() }).unwrap();
+    assert!(routing_table::derive(&cluster.state).nodes[&node].is_lost);
+    cluster.wait(1_000);
+    instance
+}
+
+#[test]
+fn instance_on_a_lost_node_is_an_endpoint_until_it_has_a_replacement() {
+    let data = || {
+        let (container_path, host_path) = ("/data".to_owned(), "/srv".to_owned());
+        vec![Volume::Host(HostVolume { container_path, host_path, mode: VolumeMode::Rw })]
+    };
+    let mut never_replaced = cluster();
+    let lost = lose_instance(&mut never_replaced, Unreachable::Disabled, data());
+    assert_eq!(endpoints(&never_replaced), [lost]);
+
+    for volumes in [Vec::new(), data()] {
+        let (mut cluster, is_stateless) = (cluster(), volumes.is_empty());
+        let lost = lose_instance(&mut cluster, Unreachable::After { inactive_ms: 0, expunge_ms: 0 }, volumes);
+        let replacement = cluster.wanted("/a");
+        assert!(replacement.len() == 1 && replacement != [lost]);
+        assert_eq!(endpoints(&cluster), if is_stateless { vec![lost] } else { Vec::new() });
+        cluster.run_agents(Health::Healthy);
+        assert_eq!(endpoints(&cluster), replacement);
+        let suspended = AppSpec { instances: 0, ..cluster.app("/a").current.spec.clone() };
+        put(&mut cluster, vec![suspended]).unwrap();
+        assert_eq!(endpoints(&cluster), []);
+    }
+}
+
+#[test]
+fn removing_a_node_or_its_gateway_withdraws_the_approval() {
+    let node = || NodeId::new("n1");
+    for removal in [Command::RemoveGateway { node: node() }, Command::RemoveNode { node: node() }] {
+        let mut cluster = cluster();
+        let agent = cluster.state.edges().next().unwrap();
+        cluster.submit(Command::Lose { node: node() }).unwrap();
+        cluster.submit(removal).unwrap();
+        assert!(cluster.state.gateways().is_empty());
+        cluster.submit(Command::RegisterGateway { agent, info: edge() }).unwrap();
+        assert!(cluster.state.awaits_approval(agent) && !cluster.state.has_edge());
+    }
+}
+
+#[test]
+fn readmission_reaches_the_table() {
+    let mut cluster = cluster();
+    let (old, agent) = (cluster.state.clone(), cluster.state.edges().next().unwrap());
+    let mut table = routing_table::derive(&old);
+    let index = cluster.submit(Command::Revoke { agent }).unwrap().index;
+    routing_table::update(&mut table, &old, &cluster.state);
+    assert_eq!(table.nodes.values().map(|it| it.revoked_before).collect::<Vec<_>>(), [index, 0]);
 }
 
 /// Returns a random command. One in three concerns routes, gateways or scopes.

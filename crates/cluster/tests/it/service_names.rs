@@ -201,6 +201,43 @@ fn release_command_is_blocked_while_the_database_of_the_preview_is_removed() {
 }
 
 #[test]
+fn a_preview_does_not_reach_the_base_after_its_own_database_is_removed() {
+    for names in [RESOLVER, NameMode::Aliases] {
+        let mut cluster = with_gateways(names);
+        let caller = |name, address| calling(app(name, 1), address);
+        let db = database("/shop/db", HostPortSpec::Fixed(31_005));
+        deploy(&mut cluster, vec![db, caller("/shop/web", "${service.db}"), caller("/shop/worker", "in a secret")]);
+        preview(&mut cluster, &["web", "worker", "db"], ReleaseMode::Skip).unwrap();
+        let first = cluster.app("/pr/worker").current.version;
+        let addresses = |cluster: &Cluster| cluster.app("/pr/web").current.spec.run.addresses["db"].clone();
+        let (before, old) = (addresses(&cluster), cluster.state.clone());
+        cluster.submit(Command::RemoveApp { app: id("/pr/db"), force: false }).unwrap();
+        cluster.settle();
+        cluster.submit(Command::RestoreApp { app: id("/pr/worker"), version: first, pin: None, force: false }).unwrap();
+        cluster.settle();
+
+        let mut table = routing_table::derive(&old);
+        routing_table::update(&mut table, &old, &cluster.state);
+        assert_eq!(addresses(&cluster), before);
+        for caller in [id("/pr/web"), id("/pr/worker")] {
+            assert!(!table.may_call(Some(&caller), &id("/shop/db")), "{caller}");
+            let instance = cluster.state.instance(cluster.wanted(caller.as_str())[0]).unwrap();
+            for name in ["db", "db.shop.ekiden.internal"] {
+                assert_eq!(table.resolve(Some(&caller), name), None, "{name} from {caller}");
+                let link = cluster.state.attachment(instance).unwrap().aliases.get(name).cloned();
+                assert_eq!(link, (names == NameMode::Aliases).then_some(None), "{name} from {caller}");
+            }
+        }
+
+        let found = |cluster: &Cluster| routing_table::derive(&cluster.state).resolve(Some(&id("/pr/worker")), "db");
+        preview(&mut cluster, &["worker"], ReleaseMode::Skip).unwrap();
+        assert_eq!(found(&cluster), Some(id("/shop/db")), "a new copy shares what the preview lacks");
+        preview(&mut cluster, &["db"], ReleaseMode::Skip).unwrap();
+        assert_eq!(routing_table::derive(&cluster.state).resolve(Some(&id("/pr/web")), "db"), Some(id("/pr/db")));
+    }
+}
+
+#[test]
 fn a_preview_that_is_being_removed_never_reaches_the_base() {
     let mut cluster = shop("db");
     preview(&mut cluster, &["web", "search", "db"], ReleaseMode::Skip).unwrap();
@@ -257,5 +294,38 @@ proptest! {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn an_environment_reaches_what_an_app_reaches_only_if_it_shares_its_network() {
+    let mut cluster = with_gateways(RESOLVER);
+    let apps = ["/prod/db", "/prod/web", "/vault/keys"];
+    deploy(&mut cluster, apps.map(|it| app(it, 1)).into());
+    isolate(&mut cluster, "/prod", &[]);
+    isolate(&mut cluster, "/vault", &["/prod/web"]);
+    let mut create = |at: &str, network_of: Option<&str>, base: Option<&str>| {
+        let terms = EnvironmentOptions { network_of: network_of.map(id), base: base.map(path), ..Default::default() };
+        let order = order(vec![app(&format!("{at}/copy"), 1)]);
+        let applied = cluster.submit(Command::PutEnvironment { path: path(at), terms, order });
+        cluster.settle();
+        applied.map(drop).map_err(|it| it.to_string())
+    };
+    create("/prod/run-1", None, None).unwrap();
+    create("/prod/check", Some("/prod/web"), None).unwrap();
+    create("/prod/check", None, None).unwrap();
+    for (at, network_of, base, expect) in [
+        ("/prod/run-1", "/prod/web", None, "it already exists"),
+        ("/prod/check", "/prod/db", None, "it already exists"),
+        ("/other/check", "/prod/web", None, "only the network of an app in '/other'"),
+        ("/prod/new", "/prod/missing", None, "only the network of an app in '/prod'"),
+        ("/prod/new", "/prod/web", Some("/vault"), "cannot both have a base"),
+    ] {
+        assert!(create(at, Some(network_of), base).unwrap_err().contains(expect), "{at} with {network_of}");
+    }
+    let table = routing_table::derive(&cluster.state);
+    for (name, expect) in [("db", "/prod/db"), ("keys.vault.ekiden.internal", "/vault/keys")] {
+        assert_eq!(table.resolve(Some(&id("/prod/check/copy")), name), Some(id(expect)));
+        assert_eq!(table.resolve(Some(&id("/prod/run-1/copy")), name), None);
     }
 }

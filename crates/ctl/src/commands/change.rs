@@ -186,6 +186,9 @@ fn report(
     for route in routes.iter().filter(|_| failure.is_none()) {
         session.note(&format!("{}  {}", route.app, route.url));
     }
+    if failure.is_none() {
+        urls::warn(session, routes);
+    }
     if session.is_json() {
         let word = match failed {
             Some(end) => end.outcome.as_str(),

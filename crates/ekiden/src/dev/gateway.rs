@@ -7,7 +7,7 @@ use control::{ControlPlane, Freshness};
 use gateway::names::NamesConfig;
 use gateway::names::redirect::{self, Reservation};
 use gateway::{Config, Edge, Gateway, Purpose, ServiceNames, Sockets};
-use identity::Identity;
+use identity::{Identity, Role};
 use link::causes::with_causes;
 use prometheus::Registry;
 use scheduler::Control;
@@ -24,6 +24,9 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the agent's start waits for the gateway to register, once the server leads.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long the gateway's start waits for its approval to be stored.
+const APPROVAL_TIMEOUT: Duration = Duration::from_secs(30);
 
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -85,7 +88,7 @@ impl Embedded {
         };
         let mut reservation = None;
         if !docker_aliases && rustix::process::geteuid().is_root() && agent::shares_host_network(docker_host) {
-            match redirect_range(&config.data_dir, &mut sockets).await {
+            match redirect_range(&config.data_dir, &mut sockets, has_containers(docker_host, None).await).await {
                 Ok((reserved, names)) => (reservation, config.names) = (Some(reserved), names),
                 Err(error) => tracing::warn!(%error, "cannot set up service addresses; using Docker's network aliases"),
             }
@@ -94,7 +97,7 @@ impl Embedded {
             Ok(gateway) => Some(Self { gateway, reservation }),
             Err(error) => {
                 tracing::error!(reason = with_causes(&error), "continuing without a gateway");
-                release(reservation).await;
+                release(reservation, has_containers(docker_host, None).await).await;
                 None
             }
         }
@@ -115,6 +118,10 @@ impl Embedded {
     ) -> T {
         let Self { mut gateway, reservation } = self;
         shutdown.run_until_cancelled(wait_until_leading(control)).await;
+        let node = if let Role::Agent(id) = identity.subject().role { Some(id) } else { None };
+        if let Some(agent) = node {
+            shutdown.run_until_cancelled(approve(control, agent)).await;
+        }
         gateway.configure(config.name.clone(), identity.credentials_pem(), config.servers.clone());
         let (mut registered, stop) = (gateway.registered(), shutdown.child_token());
         let running = tokio::spawn(gateway.run(stop.clone()));
@@ -127,7 +134,9 @@ impl Embedded {
         let result = agent.await;
         stop.cancel();
         let _ = running.await;
-        release(reservation).await;
+        if reservation.is_some() {
+            release(reservation, has_containers(&config.docker_host, node).await).await;
+        }
         result
     }
 }
@@ -140,6 +149,26 @@ pub(super) async fn unregister(control: &Control, node: NodeId) {
     }
 }
 
+/// Approves the embedded gateway as an edge. It shares a process with the server, which has the keys anyway.
+async fn approve(control: &Control, agent: u64) {
+    // A new cluster enables the format version with gateways shortly after its first election.
+    let approval = async {
+        while !control.local().is_approved_edge(agent) {
+            let _ = control.submit(Principal::Leader, Command::ApproveEdge { agent, approved: true }).await;
+            tokio::time::sleep(LEADER_POLL_INTERVAL).await;
+        }
+    };
+    if tokio::time::timeout(APPROVAL_TIMEOUT, approval).await.is_err() {
+        tracing::warn!("cannot approve the gateway as an edge; run `ekiden route approve-edge NODE` to enable HTTPS");
+    }
+}
+
+/// Returns whether Docker may have containers of this agent, or of any agent if `None`.
+async fn has_containers(docker_host: &str, agent: Option<u64>) -> bool {
+    let listed = agent::inventory::list(docker_host).await;
+    listed.map_or(true, |all| all.iter().any(|it| agent.is_none_or(|agent| it.agent == agent)))
+}
+
 async fn wait_until_leading(control: &Control) {
     while !control.replica().status().leading {
         tokio::time::sleep(LEADER_POLL_INTERVAL).await;
@@ -147,14 +176,19 @@ async fn wait_until_leading(control: &Control) {
 }
 
 /// Reserves a range of service addresses, and redirects it to two new sockets.
-async fn redirect_range(dir: &Path, sockets: &mut Sockets) -> io::Result<(Reservation, ServiceNames)> {
+async fn redirect_range(
+    dir: &Path,
+    sockets: &mut Sockets,
+    has_containers: bool,
+) -> io::Result<(Reservation, ServiceNames)> {
     let any_port = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
     let tcp_port = sockets.bind(Purpose::Redirected, any_port)?.port();
     let dns_port = sockets.bind(Purpose::Dns, any_port)?.port();
     let dir = dir.to_owned();
     let install = move || {
         let file = dir.join(RANGE_FILE);
-        let reservation = redirect::reserve(fs::read_to_string(&file).ok().and_then(|it| it.trim().parse().ok()))?;
+        let previous = fs::read_to_string(&file).ok().and_then(|it| it.trim().parse().ok());
+        let reservation = redirect::reserve(previous, has_containers)?;
         gateway::create_data_dir(&dir)?;
         fs::write(&file, format!("{}\n", reservation.range))?;
         redirect::install(reservation.range, tcp_port, dns_port)?;
@@ -165,11 +199,12 @@ async fn redirect_range(dir: &Path, sockets: &mut Sockets) -> io::Result<(Reserv
     Ok((reservation, ServiceNames::Resolver { config, tcp_port, dns_port }))
 }
 
-/// Replaces the redirect with a rule that lets the remaining containers resolve external names.
-async fn release(reservation: Option<Reservation>) {
+/// Removes the firewall rules, except one that lets any remaining containers resolve external names.
+async fn release(reservation: Option<Reservation>, has_containers: bool) {
     let Some(reservation) = reservation else { return };
     let range = reservation.range;
-    if let Ok(Err(error)) = spawn_blocking(move || redirect::park(range)).await {
+    let change = if has_containers { redirect::park } else { redirect::remove };
+    if let Ok(Err(error)) = spawn_blocking(move || change(range)).await {
         tracing::warn!(%error, "cannot update the firewall rules; containers cannot resolve names until the next start");
     }
 }

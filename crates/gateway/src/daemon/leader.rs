@@ -44,6 +44,14 @@ pub(super) struct Update {
     pub(super) applied: oneshot::Sender<()>,
 }
 
+/// What an operator must fix.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(super) struct Problems {
+    pub(super) messages: Vec<String>,
+    /// The ports of TCP routes that cannot be opened.
+    pub(super) closed_ports: Vec<u16>,
+}
+
 /// Maintains the stream.
 pub(super) struct Follower {
     pub(super) info: GatewayInfo,
@@ -52,7 +60,7 @@ pub(super) struct Follower {
     pub(super) servers: watch::Receiver<Option<Servers>>,
     pub(super) updates: mpsc::Sender<Update>,
     pub(super) traffic: TrafficSource,
-    pub(super) problems: watch::Receiver<Vec<String>>,
+    pub(super) problems: watch::Receiver<Problems>,
     /// Whether the leader has registered the gateway on the current connection.
     pub(super) registered: watch::Sender<bool>,
     /// Whether the table is up to date.
@@ -105,9 +113,9 @@ impl Follower {
         loop {
             let response = tokio::select! {
                 biased;
-                _ = report.tick() => {
-                    FromGateway::Report { traffic: self.traffic.take(), problems: self.problems.borrow().clone() }
-                }
+                _ = report.tick() => self.report(),
+                // A deploy that finishes quickly must already find its port's problem.
+                Ok(()) = self.problems.changed() => self.report(),
                 message = link.receive() => {
                     heard = Instant::now();
                     match message.map_err(|it| with_causes(&it))? {
@@ -117,6 +125,12 @@ impl Follower {
                             FromGateway::Applied { revision }
                         }
                         ToGateway::Rejected { reason } => return Err(reason),
+                        ToGateway::AwaitingApproval => {
+                            tracing::warn!(
+                                "this edge receives no certificates until an admin runs `ekiden route approve-edge NODE`"
+                            );
+                            continue;
+                        }
                         ToGateway::Heartbeat | ToGateway::Welcome { .. } => continue,
                     }
                 }
@@ -125,6 +139,11 @@ impl Follower {
             let sent = timeout(SILENCE_MAX, link.send(&response)).await.map_err(|_| "the server timed out")?;
             sent.map_err(|it| with_causes(&it))?;
         }
+    }
+
+    fn report(&mut self) -> FromGateway {
+        let Problems { messages, closed_ports } = self.problems.borrow_and_update().clone();
+        FromGateway::Report { traffic: self.traffic.take(), problems: messages, closed_ports }
     }
 
     /// Introduces the gateway, and returns the leader's response.
@@ -162,6 +181,8 @@ fn accept_welcome(response: ToGateway, own: Option<ClusterId>) -> Result<Cluster
         )),
         (ToGateway::Welcome { cluster }, _) => Ok(cluster),
         (ToGateway::Rejected { reason }, _) => Err(reason),
-        (ToGateway::Update { .. } | ToGateway::Heartbeat, _) => Err("the server sent no welcome".to_owned()),
+        (ToGateway::Update { .. } | ToGateway::Heartbeat | ToGateway::AwaitingApproval, _) => {
+            Err("the server sent no welcome".to_owned())
+        }
     }
 }

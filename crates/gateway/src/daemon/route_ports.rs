@@ -47,6 +47,11 @@ impl RoutePorts {
         }
     }
 
+    /// Returns the ports that cannot be opened.
+    pub(super) fn closed(&self) -> Vec<u16> {
+        self.failed.keys().copied().collect()
+    }
+
     /// Describes the ports that cannot be opened.
     pub(super) fn problems(&self) -> impl Iterator<Item = &String> {
         self.failed.values()

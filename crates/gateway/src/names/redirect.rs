@@ -84,12 +84,12 @@ impl Reservation {
 }
 
 /// Reserves a range for `ekiden dev`: `previous` if that is free, since running containers use its resolver. Also
-/// parks or removes the rules that killed processes left behind.
+/// parks the rules that earlier runs left behind, or removes them unless `has_containers` says that some may be in use.
 ///
 /// # Errors
 ///
 /// Fails like [`install`], or if every range is reserved.
-pub fn reserve(previous: Option<Ipv4Net>) -> io::Result<Reservation> {
+pub fn reserve(previous: Option<Ipv4Net>, has_containers: bool) -> io::Result<Reservation> {
     let listing = list()?;
     let used: Vec<Ipv4Net> =
         listing.ranges().into_iter().filter(|it| DEV_NETWORK.contains(it) && it.prefix_len() == 24).collect();
@@ -108,23 +108,23 @@ pub fn reserve(previous: Option<Ipv4Net>) -> io::Result<Reservation> {
     candidates.sort_by_key(|it| used.contains(it));
     let own = previous.and_then(retake).or_else(|| candidates.into_iter().find_map(Reservation::take));
     let own = own.ok_or_else(|| io::Error::other(format!("every range in {DEV_NETWORK} is in use")))?;
-    if let Err(error) = collect(&listing, &used) {
+    if let Err(error) = collect(&listing, &used, if has_containers { PARKED_MAX } else { 0 }) {
         tracing::debug!(%error, "cannot clean up the firewall rules of earlier runs");
     }
     Ok(own)
 }
 
-/// Parks the newest ranges that no process has reserved, and removes the others.
-fn collect(listing: &Listing, ranges: &[Ipv4Net]) -> io::Result<()> {
+/// Parks the `n_parked` newest ranges that no process has reserved, and removes the others.
+fn collect(listing: &Listing, ranges: &[Ipv4Net], n_parked: usize) -> io::Result<()> {
     let abandoned = ranges.iter().filter_map(|it| Reservation::take(*it)).enumerate();
-    let stale: Vec<_> = abandoned.filter(|(n, it)| *n >= PARKED_MAX || listing.is_redirected(it.range)).collect();
+    let stale: Vec<_> = abandoned.filter(|(n, it)| *n >= n_parked || listing.is_redirected(it.range)).collect();
     if stale.is_empty() {
         return Ok(());
     }
     // The rules may have changed before the reservations were taken.
     let (listing, parked) = (list()?, parked());
     let changes =
-        stale.iter().map(|(n, it)| listing.replace(it.range, if *n < PARKED_MAX { parked } else { Mode::Remove }));
+        stale.iter().map(|(n, it)| listing.replace(it.range, if *n < n_parked { parked } else { Mode::Remove }));
     restore(&changes.collect::<String>())
 }
 

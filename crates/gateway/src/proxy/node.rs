@@ -80,7 +80,11 @@ impl Node {
     pub(crate) async fn handshake(&self, stream: TcpStream) -> io::Result<Stream> {
         let identity = self.identity.load_full().ok_or_else(|| io::Error::other("this node has no credentials yet"))?;
         let connected = identity.connect_agent(stream, self.entry.agent).await;
-        connected.map_err(|error| identity.explain_error(&error).map_or(error, io::Error::other))
+        let stream = connected.map_err(|error| identity.explain_error(&error).map_or(error, io::Error::other))?;
+        if stream.subject().is_none_or(|it| it.since < self.entry.revoked_before) {
+            return Err(io::Error::new(ErrorKind::PermissionDenied, "its certificate is revoked"));
+        }
+        Ok(stream)
     }
 
     /// Records a use of its gateway on `port`, and starts watching it if necessary.

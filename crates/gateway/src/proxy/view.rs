@@ -8,7 +8,7 @@ use super::signal::now_ms;
 use super::stats::RouteStats;
 use arc_swap::ArcSwapOption;
 use identity::Identity;
-use model::gateway::{InstanceState, LocalInstance, Route, Service, Table, TableUpdate};
+use model::gateway::{InstanceState, LocalInstance, NodeEntry, Route, Service, Table, TableUpdate};
 use model::{AppId, InstanceId, NodeId};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -25,8 +25,8 @@ pub(crate) struct View {
     pub(crate) ports: imbl::HashMap<u16, Arc<Target>>,
     /// By app ID: its service address, and then its routes.
     pub(crate) apps: imbl::HashMap<String, Arc<[Arc<Target>]>>,
-    /// The agent IDs of the table's nodes.
-    pub(crate) agents: Arc<HashSet<u64>>,
+    /// The agent IDs of the table's nodes, each with the admission index before which its certificates are revoked.
+    agents: Arc<HashMap<u64, u64>>,
 }
 
 /// A route or service address, with its app.
@@ -57,6 +57,11 @@ impl View {
         self.apps.get(app)?.first()
     }
 
+    /// Returns whether a certificate with this agent ID and admission index belongs to a node and is not revoked.
+    pub(crate) fn trusts(&self, agent: u64, since: u64) -> bool {
+        self.agents.get(&agent).is_some_and(|revoked_before| since >= *revoked_before)
+    }
+
     pub(crate) fn targets(&self) -> impl Iterator<Item = &Arc<Target>> {
         self.apps.values().flat_map(|it| it.iter())
     }
@@ -64,11 +69,14 @@ impl View {
 
 impl ViewBuilder {
     pub(crate) fn update(&mut self, table: &Table, changes: &TableUpdate) {
+        let was_lost = self.is_lost();
         self.view.table = table.clone();
+        // What the gateway has found out about a node's reachability holds whether or not its agent is lost.
+        let is_same = |a: &NodeEntry, b: &NodeEntry| *a == NodeEntry { is_lost: a.is_lost, ..b.clone() };
         let mut changed_nodes = HashSet::new();
         for (name, _) in &changes.nodes {
             match table.nodes.get(name) {
-                Some(entry) if self.nodes.get(name).is_some_and(|it| it.entry == *entry) => continue,
+                Some(entry) if self.nodes.get(name).is_some_and(|it| is_same(&it.entry, entry)) => continue,
                 Some(entry) => {
                     let node = Node::new(name.clone(), entry.clone(), Arc::clone(&self.identity));
                     self.nodes.insert(name.clone(), Arc::new(node))
@@ -79,11 +87,12 @@ impl ViewBuilder {
         }
         let mut apps: BTreeSet<&AppId> = changes.services.iter().map(|it| &it.0).collect();
         if !changed_nodes.is_empty() {
-            self.view.agents = Arc::new(table.nodes.values().map(|it| it.agent).collect());
+            self.view.agents = Arc::new(table.nodes.values().map(|it| (it.agent, it.revoked_before)).collect());
             let is_affected = |it: &Service| it.endpoints.iter().any(|it| changed_nodes.contains(&it.node));
             apps.extend(table.services.iter().filter(|it| is_affected(it.1)).map(|it| it.0));
         }
-        for app in apps {
+        let local: Vec<AppId> = self.local.keys().filter(|_| self.is_lost() != was_lost).cloned().collect();
+        for app in apps.into_iter().chain(&local) {
             self.rebuild(app);
         }
     }
@@ -159,10 +168,18 @@ impl ViewBuilder {
         }
     }
 
-    /// The agent knows best which of its own instances serve, so the table counts only for other nodes.
+    /// Returns whether the cluster has lost this node's agent.
+    fn is_lost(&self) -> bool {
+        self.own_node.as_ref().and_then(|it| self.view.table.nodes.get(it)).is_some_and(|it| it.is_lost)
+    }
+
+    /// The agent knows best which of its own instances serve, so the table counts for them only once the agent is lost.
     fn backends(&self, id: &AppId, service: &Service, old: &[Backend]) -> Vec<Backend> {
         let oldest_listed = service.endpoints.iter().map(|it| it.version).min();
         let local = self.local.get(id).into_iter().flatten().filter(|it| it.state != InstanceState::Unavailable);
+        let is_lost = self.is_lost();
+        let local =
+            local.filter(|it| !is_lost || service.endpoints.iter().any(|listed| listed.instance == it.instance));
         let local = local.filter_map(|it| {
             // While the agent is down, its list keeps instances that the cluster has replaced with a newer version.
             let is_outdated = oldest_listed.is_some_and(|oldest| it.version < oldest);

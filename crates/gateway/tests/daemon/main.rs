@@ -69,7 +69,7 @@ async fn opens_a_route_port_once_it_is_free_and_closes_it_with_the_route() {
     leader.publish(table(vec![Route::Tcp(TcpRoute { listen: address.port(), port: 0, http: false })], &[&app])).await;
     let expect = format!("cannot listen on {address} for /web");
     let has_problem = |problems: &[String]| problems.iter().any(|it| it.starts_with(&expect));
-    leader.wait_for(|it| matches!(it, FromGateway::Report { problems, .. } if has_problem(problems))).await;
+    leader.wait_for(|it| matches!(it, FromGateway::Report { problems, closed_ports, .. } if has_problem(problems) && *closed_ports == [address.port()])).await;
 
     drop(occupant);
     leader.wait_for(|it| matches!(it, FromGateway::Report { problems, .. } if problems.is_empty())).await;

@@ -172,7 +172,10 @@ pub(crate) fn table(routes: Vec<Route>, apps: &[&App]) -> TableUpdate {
     let service = Service { ports, routes, endpoints, ..Service::default() };
     TableUpdate {
         services: vec![(AppId::parse("/web").unwrap(), Some(Arc::new(service)))],
-        nodes: vec![(node, Some(NodeEntry { agent: 1, address: "127.0.0.1".to_owned(), peer_port: Some(1) }))],
+        nodes: vec![(
+            node,
+            Some(NodeEntry { agent: 1, address: "127.0.0.1".to_owned(), peer_port: Some(1), ..NodeEntry::default() }),
+        )],
         ..TableUpdate::default()
     }
 }

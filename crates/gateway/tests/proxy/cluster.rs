@@ -51,9 +51,10 @@ impl Cluster {
         let mut table = Table::default();
         for (n, node) in nodes.iter_mut().enumerate() {
             let peer_port = Some(node.listen(Listener::Peer).port());
-            table
-                .nodes
-                .insert(node.name.clone(), NodeEntry { agent: n as u64, address: "127.0.0.1".to_owned(), peer_port });
+            table.nodes.insert(
+                node.name.clone(),
+                NodeEntry { agent: n as u64, address: "127.0.0.1".to_owned(), peer_port, ..NodeEntry::default() },
+            );
         }
         let [http, https] = [Listener::Http, Listener::Https].map(|it| nodes[EDGE].listen(it));
         let mut cluster = Self { nodes, table, http, https, ca, instances: 0 };
@@ -94,6 +95,11 @@ impl Cluster {
         self.table.nodes.get_mut(&self.nodes[node].name).unwrap()
     }
 
+    /// Gives a node a certificate with this admission index.
+    pub(crate) fn readmit(&self, node: usize, since: u64) {
+        self.nodes[node].proxy.set_identity(self.nodes[node].name.clone(), identity(&self.ca, node, since));
+    }
+
     pub(crate) fn publish(&mut self) {
         self.nodes.iter_mut().rev().for_each(|it| it.apply(&self.table));
     }
@@ -123,11 +129,7 @@ impl Node {
     fn start(number: usize, ca: &Ca, config: ProxyConfig) -> Self {
         let (name, registry) = (NodeId::new(&format!("node-{number}")), Registry::new());
         let proxy = Proxy::start(config, &registry).unwrap();
-        let subject = Subject { cluster: "test".to_owned(), role: Role::Agent(number as u64), since: 0 };
-        proxy.set_identity(
-            name.clone(),
-            Identity::new(ca.issue_credentials(&subject, SystemTime::now()).unwrap()).unwrap(),
-        );
+        proxy.set_identity(name.clone(), identity(ca, number, 0));
         Self { name, proxy, local: Vec::new(), sockets: Vec::new(), registry, table: Table::default() }
     }
 
@@ -155,6 +157,11 @@ impl Node {
         let prefix = format!("ekiden_gateway_{name} ");
         self.metrics().lines().find_map(|it| it.strip_prefix(&prefix)?.parse().ok())
     }
+}
+
+fn identity(ca: &Ca, node: usize, since: u64) -> Identity {
+    let subject = Subject { cluster: "test".to_owned(), role: Role::Agent(node as u64), since };
+    Identity::new(ca.issue_credentials(&subject, SystemTime::now()).unwrap()).unwrap()
 }
 
 pub(crate) fn id(app: &str) -> AppId {

@@ -146,6 +146,29 @@ async fn a_replaced_version_is_a_last_resort_while_its_agent_still_lists_it() {
 }
 
 #[tokio::test]
+async fn a_node_with_a_lost_agent_serves_only_the_instances_in_the_table() {
+    let mut cluster = Cluster::with(|it| it.limits.endpoint_wait = Duration::ZERO);
+    cluster.web("kept", EDGE, App::start("kept").await.address);
+    cluster.web("moved", EDGE, App::start("old").await.address);
+    cluster.web("stopped", EDGE, App::start("stopped").await.address);
+    cluster.run("moved", FAR, App::start("new").await.address);
+    cluster.service("moved").endpoints.remove(0);
+    cluster.service("stopped").endpoints.clear();
+    cluster.publish();
+    cluster.entry(EDGE).is_lost = true;
+    cluster.publish();
+    for _ in 0..4 {
+        assert_eq!(get(cluster.http, "moved.test/").await.seen()["app"], "new");
+    }
+    assert_eq!(get(cluster.http, "kept.test/").await.seen()["app"], "kept");
+    assert_eq!(get(cluster.http, "stopped.test/").await.status, 503);
+
+    cluster.entry(EDGE).is_lost = false;
+    cluster.publish();
+    assert_eq!(get(cluster.http, "stopped.test/").await.status, 200);
+}
+
+#[tokio::test]
 async fn replacing_gateways_fails_no_request() {
     let mut cluster = Cluster::start();
     cluster.web("a", FAR, App::start("app").await.address);

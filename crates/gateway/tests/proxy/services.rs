@@ -83,3 +83,22 @@ async fn a_gateway_serves_only_the_nodes_in_its_table() {
     assert_eq!(finish(cluster.call(None, "a", tcp_app().await.port()).await, "").await, "");
     assert_eq!(app.requests(), 1);
 }
+
+#[tokio::test]
+async fn a_revoked_certificate_is_refused_at_either_end() {
+    for node in [EDGE, FAR] {
+        let mut cluster = Cluster::with(|it| it.limits.endpoint_wait = Duration::ZERO);
+        let app = App::start("app").await;
+        cluster.web("a", FAR, app.address);
+        let mut client = Client::http1(cluster.http).await;
+        assert_eq!(client.get("a.test/").await.status, 200);
+        cluster.entry(node).revoked_before = 7;
+        cluster.publish();
+        // The connection between the gateways is still open.
+        assert_eq!((client.get("a.test/").await.status, app.requests()), (502, 1));
+        assert_eq!(finish(cluster.call(None, "a", tcp_app().await.port()).await, "").await, "");
+
+        cluster.readmit(node, 7);
+        crate::eventually(async || get(cluster.http, "a.test/").await.status == 200).await;
+    }
+}

@@ -22,7 +22,7 @@ pub struct GatewayInfo {
 }
 
 impl GatewayInfo {
-    /// Returns whether it accepts public traffic.
+    /// Returns whether it accepts public traffic. It receives certificates only if it is also approved.
     pub const fn is_edge(&self) -> bool {
         self.http_port.is_some() || self.https_port.is_some()
     }
@@ -55,12 +55,15 @@ pub enum FromGateway {
         /// The revision of a [`ToGateway::Update`].
         revision: u64,
     },
-    /// Sent every two seconds, even without traffic, so it is also the heartbeat.
+    /// Sent when a problem changes, and every two seconds even without traffic, so it is also the heartbeat.
     Report {
         /// The routes that had traffic.
         traffic: Vec<Traffic>,
         /// Problems that an operator must fix, such as a route's port being in use.
         problems: Vec<String>,
+        /// The ports of TCP routes on which it cannot listen.
+        #[serde(default)]
+        closed_ports: Vec<u16>,
     },
 }
 
@@ -72,6 +75,8 @@ pub enum ToGateway {
         /// The cluster.
         cluster: ClusterId,
     },
+    /// Follows the welcome of an edge that receives no certificates, because no admin has approved it.
+    AwaitingApproval,
     /// The gateway is rejected until an operator intervenes.
     Rejected {
         /// The reason and the fix.

@@ -1,7 +1,7 @@
 //! Service names, and the rules for which app may call which.
 
 use super::Table;
-use crate::{AppId, PathId};
+use crate::{AppId, AppSpec, PathId};
 use serde::{Deserialize, Serialize};
 
 /// The DNS domain of full service names: `/pay/db` is `db.pay.ekiden.internal`.
@@ -9,6 +9,9 @@ pub const SERVICE_DOMAIN: &str = "ekiden.internal";
 
 /// The first DNS search domain of containers. It makes `db` reach the gateway before the host's search domains apply.
 pub const SEARCH_DOMAIN: &str = "ekiden-search.internal";
+
+/// The label that lists the apps of the base that a preview's app may not call, separated by commas.
+pub const BLOCKED_APPS_LABEL: &str = "EKIDEN_BLOCKED_APPS";
 
 /// An app's place among environments and isolated groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,13 +27,22 @@ pub struct Scope {
     pub isolated: Option<PathId>,
     /// The groups whose apps may call it regardless of isolation.
     pub allow_from: Vec<PathId>,
+    /// The apps that it may not call, because its environment's copies of them were removed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blocked: Vec<AppId>,
+    /// The app that this scope belongs to, if the app only shares it.
+    pub shared_with: Option<AppId>,
 }
 
 impl Scope {
     /// Returns whether `caller`, which has this scope, may connect to `target`.
     pub fn may_call(&self, caller: &AppId, target: &AppId, theirs: &Self) -> bool {
+        let caller = self.shared_with.as_ref().unwrap_or(caller);
         let is_inside = |group: &PathId| group.covers(caller.as_str());
         let is_based_on = |group: &PathId| self.bases.iter().any(|base| group.covers(base.as_str()));
+        if self.blocked.contains(target) {
+            return false;
+        }
         if theirs.allow_from.iter().any(is_inside) {
             return true;
         }
@@ -49,6 +61,12 @@ impl Scope {
     pub fn zone(&self) -> Option<&PathId> {
         self.environment.as_ref().or(self.isolated.as_ref())
     }
+}
+
+/// Returns the apps that [`BLOCKED_APPS_LABEL`] lists.
+pub fn blocked_apps(spec: &AppSpec) -> impl Iterator<Item = AppId> {
+    let label = spec.policy.labels.get(BLOCKED_APPS_LABEL);
+    label.into_iter().flat_map(|it| it.split(',')).filter_map(|it| AppId::parse(it).ok())
 }
 
 /// Returns an app's full DNS name. Dots within a segment become underscores, which keeps names unique.

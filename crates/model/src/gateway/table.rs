@@ -76,7 +76,7 @@ pub struct Endpoint {
 }
 
 /// A node as gateways see it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeEntry {
     /// The agent ID in the node's certificate.
     pub agent: u64,
@@ -84,6 +84,12 @@ pub struct NodeEntry {
     pub address: String,
     /// The port on which its gateway accepts other gateways. `None` if the node has no gateway.
     pub peer_port: Option<u16>,
+    /// Its certificates with an earlier admission index are revoked.
+    #[serde(default)]
+    pub revoked_before: u64,
+    /// Its agent is lost, so the instances that the agent last reported to its gateway may have been replaced.
+    #[serde(default)]
+    pub is_lost: bool,
 }
 
 /// A certificate with its private key. `Debug` hides the key.

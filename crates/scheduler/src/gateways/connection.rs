@@ -47,13 +47,17 @@ async fn run(publisher: &Publisher, term: u64, agent: u64, link: Link<Stream>) -
         send(&mut sender, &ToGateway::Rejected { reason }).await?;
         return Err(Error::Closed);
     }
-    let is_edge = info.is_edge();
+    let is_public = info.is_edge();
     register(publisher, agent, info).await?;
+    let is_edge = is_public && publisher.replica().local().is_approved_edge(agent);
     let subscription = publisher.subscribe(term, agent, is_edge).ok_or(Error::Closed)?;
     let cluster = publisher.replica().local().cluster();
     send(&mut sender, &ToGateway::Welcome { cluster }).await?;
     tracing::info!(agent = format!("{agent:016x}"), edge = is_edge, "gateway connected");
-    let connection = Connection { publisher, agent, is_edge, subscription, unconfirmed: Mutex::default() };
+    if is_public && !is_edge {
+        send(&mut sender, &ToGateway::AwaitingApproval).await?;
+    }
+    let connection = Connection { publisher, agent, is_public, is_edge, subscription, unconfirmed: Mutex::default() };
     tokio::select! {
         ended = connection.send_updates(&mut sender) => ended,
         ended = connection.receive_reports(&mut receiver) => ended,
@@ -92,6 +96,9 @@ async fn register(publisher: &Publisher, agent: u64, info: GatewayInfo) -> Resul
 struct Connection<'a> {
     publisher: &'a Publisher,
     agent: u64,
+    /// The gateway accepts public traffic.
+    is_public: bool,
+    /// It is also approved, and so receives private keys.
     is_edge: bool,
     subscription: Subscription,
     /// The challenge generations that the gateway has yet to confirm, by the revision that carried them.
@@ -107,6 +114,10 @@ impl Connection<'_> {
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut sent, mut sent_generation, mut revision) = (Table::default(), 0, 0);
         loop {
+            // The gateway reconnects, and then gets a whole table with or without the keys.
+            if self.is_public && self.is_edge != self.publisher.replica().local().is_approved_edge(self.agent) {
+                return Err(Error::Closed);
+            }
             let (mut newest, mut generation) = (tables.borrow_and_update().clone(), 0);
             if self.is_edge {
                 let keys = keys.borrow_and_update().clone();
@@ -145,7 +156,9 @@ impl Connection<'_> {
         loop {
             match receive(receiver).await? {
                 FromGateway::Hello { .. } => return Err(Error::Closed),
-                FromGateway::Report { traffic, problems } => self.subscription.report(traffic, &problems),
+                FromGateway::Report { traffic, problems, closed_ports } => {
+                    self.subscription.report(traffic, &problems, closed_ports)
+                }
                 FromGateway::Applied { revision } => {
                     let mut unconfirmed = lock(&self.unconfirmed);
                     if let Some((_, generation)) = unconfirmed.range(..=revision).next_back() {

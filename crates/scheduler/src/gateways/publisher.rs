@@ -1,13 +1,15 @@
 //! The state that all gateway connections share.
 
 use super::feed::Feed;
+use super::load::Load;
 use super::traffic::{self, Window};
 use crate::replica::Handle;
-use cluster::State;
+use cluster::autoscale::TrafficSample;
+use cluster::{AppId, State};
 use control::GatewayActivity;
 use imbl::OrdMap;
 use model::gateway::{Challenge, TlsCertificate, Traffic};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -61,8 +63,11 @@ struct Connected {
     /// The newest [`Keys::generation`] that it has applied.
     applied: u64,
     problems: Vec<String>,
+    closed_ports: Vec<u16>,
     /// Its routes with requests in progress.
     active: Vec<Traffic>,
+    /// Its recent traffic to autoscaled apps.
+    load: Load,
 }
 
 impl Publisher {
@@ -127,13 +132,36 @@ impl Publisher {
     /// Returns what the gateways have reported.
     pub fn activity(&self) -> GatewayActivity {
         let (mut traffic, window_ms) = lock(&self.inner.window).sum(self.now_ms());
-        let mut connected = BTreeMap::new();
+        let (mut connected, mut ports_by_agent) = (BTreeMap::new(), BTreeMap::new());
         // Of two connections from one node, the newer gateway's problems count.
         for gateway in self.inner.gateways.borrow().values() {
             connected.insert(gateway.agent, gateway.problems.clone());
+            ports_by_agent.insert(gateway.agent, gateway.closed_ports.clone());
             gateway.active.iter().for_each(|it| traffic::add(&mut traffic, it));
         }
-        GatewayActivity { connected, traffic, window_ms }
+        let mut closed_ports: BTreeMap<u16, Vec<u64>> = BTreeMap::new();
+        for (agent, ports) in ports_by_agent {
+            for port in ports {
+                closed_ports.entry(port).or_default().push(agent);
+            }
+        }
+        GatewayActivity { connected, closed_ports, traffic, window_ms }
+    }
+
+    /// Returns the traffic of autoscaled apps, each averaged over its own period in milliseconds. Every gateway on a
+    /// node that is not lost is expected to report.
+    pub(crate) fn load(&self, state: &State, apps: Vec<(AppId, u64)>) -> Vec<(AppId, TrafficSample)> {
+        let (gateways, now_ms) = (self.inner.gateways.borrow(), self.now_ms());
+        let fresh = || gateways.values().filter(|it| it.load.is_fresh(now_ms));
+        let reporting: BTreeSet<u64> = fresh().map(|it| it.agent).collect();
+        let agents = state.nodes().filter(|it| !it.is_lost()).map(|it| it.description.agent);
+        let missing = agents.filter(|it| state.gateway(*it).is_some() && !reporting.contains(it)).count() as u32;
+        let sum = |(app, period_ms)| {
+            let mut sum = TrafficSample { gateways: reporting.len() as u32, missing, ..TrafficSample::default() };
+            fresh().for_each(|it| it.load.add_to(&mut sum, &app, period_ms));
+            (app, sum)
+        };
+        apps.into_iter().map(sum).collect()
     }
 
     pub(super) fn replica(&self) -> &Handle<State> {
@@ -183,15 +211,21 @@ impl Subscription {
     }
 
     /// Records a report. Only the traffic of current routes is kept.
-    pub(super) fn report(&self, mut traffic: Vec<Traffic>, problems: &[String]) {
+    pub(super) fn report(&self, mut traffic: Vec<Traffic>, problems: &[String], mut closed_ports: Vec<u16>) {
         let state = self.publisher.replica().local();
+        if state.has_autoscaled_apps() {
+            let autoscaled = traffic.iter().filter(|it| state.is_autoscaled(&it.app));
+            self.change(|it| it.load.record(autoscaled, self.publisher.now_ms()));
+        }
         traffic.retain(|it| state.served_routes(&it.app).any(|(_, route)| route.name() == it.route));
         lock(&self.publisher.inner.window).record(&traffic, self.publisher.now_ms());
         let active = traffic.into_iter().filter(|it| it.active > 0);
         let active = active.map(|it| Traffic { requests: 0, errors: 0, latency: [0; _], ..it }).collect();
         let clip = |it: &String| it.chars().filter(|it| !it.is_control()).take(PROBLEM_CHARS_MAX).collect();
         let problems = problems.iter().take(PROBLEMS_MAX).map(clip).collect();
-        self.change(|it| (it.active, it.problems) = (active, problems));
+        closed_ports.sort_unstable();
+        closed_ports.dedup();
+        self.change(|it| (it.active, it.problems, it.closed_ports) = (active, problems, closed_ports));
     }
 
     fn change(&self, change: impl FnOnce(&mut Connected)) {

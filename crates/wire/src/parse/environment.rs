@@ -36,11 +36,26 @@ pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentRequest, Prob
     let object = Object::root(body);
     object.check_known(
         &mut problems,
-        &["base", "ttl", "sleepAfter", "asleep", "link", "full", "force", "apps", "allowBaseMigration", "skipRelease"],
+        &[
+            "base",
+            "networkOf",
+            "ttl",
+            "sleepAfter",
+            "asleep",
+            "link",
+            "full",
+            "force",
+            "apps",
+            "allowBaseMigration",
+            "skipRelease",
+        ],
     );
     let base = object
         .text(&mut problems, "base")
         .and_then(|it| PathId::parse(it).map_err(|error| problems.invalid("/base", error.to_string())).ok());
+    let network_of = object
+        .text(&mut problems, "networkOf")
+        .and_then(|it| AppId::parse(it).map_err(|error| problems.invalid("/networkOf", error.to_string())).ok());
     let link = single_line(&mut problems, &object, "link");
     if !link.is_empty() && !link.starts_with("https://") && !link.starts_with("http://") {
         problems.invalid("/link", "must be a URL that starts with http:// or https://");
@@ -61,7 +76,7 @@ pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentRequest, Prob
     };
     let requested = EnvironmentRequest {
         release,
-        options: EnvironmentOptions { base, link, for_ms, sleep_after_ms, asleep },
+        options: EnvironmentOptions { base, network_of, link, for_ms, sleep_after_ms, asleep },
         apps,
         full,
         force: object.boolean(&mut problems, "force").unwrap_or(false),

@@ -12,6 +12,7 @@ pub fn environment(state: &State, it: &Environment, now: (Timestamp, ClusterTime
     v3::Environment {
         path: it.path.to_string(),
         base: it.base.as_ref().map(ToString::to_string),
+        network_of: it.network_of.as_ref().map(ToString::to_string),
         owner: it.owner.clone(),
         link: Some(it.link.clone()).filter(|it| !it.is_empty()),
         since: time::print(it.since),
@@ -32,6 +33,7 @@ fn app(state: &State, it: &App, now: ClusterTime) -> v3::EnvironmentApp {
         status: status::of(state, it, now).word.name().to_owned(),
         image: image(&spec.run).map(str::to_owned),
         services: catalog::service_names(spec).iter().map(|it| format!("{it}.service.consul")).collect(),
+        service_address: state.service_address(spec),
         addresses: running.map(|it| address(host(state, &it.node), it.ports.first())).collect(),
         urls: state.served_routes(&it.id).map(|(_, route)| state.edge().url(route)).collect(),
     }

@@ -20,6 +20,9 @@ pub struct Environment {
     /// The base group, which provides the apps that the environment does not have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base: Option<String>,
+    /// The app whose service names and isolation its apps share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network_of: Option<String>,
     /// The user who created it.
     pub owner: String,
     /// A related URL, such as a pull request.
@@ -55,6 +58,9 @@ pub struct EnvironmentApp {
     pub image: Option<String>,
     /// Its service names in Consul.
     pub services: Vec<String>,
+    /// Its full service name, if gateways provide service addresses.
+    #[serde(default, rename = "serviceAddress", skip_serializing_if = "Option::is_none")]
+    pub service_address: Option<String>,
     /// The host and first port of each running instance.
     pub addresses: Vec<String>,
     /// The URLs of its routes.
@@ -70,6 +76,10 @@ pub struct EnvironmentRequest {
     /// The base group. Its apps are copied, or used in place if they are not copied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base: Option<String>,
+    /// An app in the environment's parent group. The environment's apps then find and reach whatever that app does,
+    /// instead of being isolated. Needs access to the app, cannot change later, and cannot be combined with `base`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network_of: Option<String>,
     /// Lifetime from now, such as `72h`, up to 90 days. By default, a new environment does not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl: Option<String>,

@@ -34,6 +34,9 @@ pub struct Route {
     pub secret: Option<String>,
     /// Number of instances that receive traffic.
     pub endpoints: u32,
+    /// Why the URL does not work: its certificate is missing or has expired, or its port is in use on an edge.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
     /// Its recent traffic.
     pub traffic: RouteTraffic,
 }
@@ -82,6 +85,9 @@ pub struct Gateway {
     pub address: String,
     /// Whether it accepts public traffic.
     pub edge: bool,
+    /// Whether it is an edge that receives no certificates, because no admin has approved it.
+    #[serde(default)]
+    pub awaits_approval: bool,
     /// Its public HTTP port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http_port: Option<u16>,

@@ -183,6 +183,7 @@ impl Applier<'_> {
         }
         self.delete_node(id);
         self.state.gateways.remove(&node.description.agent);
+        self.state.approved_edges.remove(&node.description.agent);
         if self.state.level() >= REVOCATIONS {
             self.revoke(node.description.agent);
         }

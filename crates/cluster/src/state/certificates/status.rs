@@ -3,7 +3,7 @@
 use super::needs::{Need, needs};
 use crate::state::State;
 use model::Timestamp;
-use model::gateway::{CertificateFailure, CertificateRecord, CertificateSource, GatewayInfo};
+use model::gateway::{CertificateFailure, CertificateRecord, CertificateSource};
 use std::sync::Arc;
 
 /// The condition of a certificate.
@@ -50,7 +50,8 @@ impl CertificateReport {
 /// Returns every needed or stored certificate, ordered by name.
 pub fn reports(state: &State, now: Timestamp) -> Vec<CertificateReport> {
     let (needs, records) = (needs(state, now), &state.certificates.records);
-    let has_edge = state.gateways.values().any(GatewayInfo::is_edge);
+    let no_edge = || "no edge gateway is connected: run `ekiden gateway` with `edge = true` on a node".to_owned();
+    let edge_problem = (!state.has_edge()).then(|| state.approval_hint().unwrap_or_else(no_edge));
     let unused = records.iter().filter(|(name, record)| !needs.contains_key(*name) && record.issued.is_some());
     let unused = unused.map(|(name, record)| CertificateReport {
         name: name.clone(),
@@ -62,7 +63,7 @@ pub fn reports(state: &State, now: Timestamp) -> Vec<CertificateReport> {
     let mut reports: Vec<_> = unused.collect();
     for (name, need) in needs {
         let record = records.get(&name).cloned().unwrap_or_default();
-        let (status, message) = condition(&need, &record, has_edge, now);
+        let (status, message) = condition(&need, &record, edge_problem.as_deref(), now);
         reports.push(CertificateReport { name, need: Some(need), record, status, message });
     }
     reports.sort_by(|a, b| a.name.cmp(&b.name));
@@ -72,7 +73,7 @@ pub fn reports(state: &State, now: Timestamp) -> Vec<CertificateReport> {
 fn condition(
     need: &Need,
     record: &CertificateRecord,
-    has_edge: bool,
+    edge_problem: Option<&str>,
     now: Timestamp,
 ) -> (CertificateStatus, Option<String>) {
     let failure = need.source.as_ref().ok().and_then(|it| record.failure_of(it));
@@ -96,9 +97,7 @@ fn condition(
         (Ok(CertificateSource::Secret(path, _)), None) if facts.is_some() => {
             Some(format!("store a new certificate and key with `ekiden secret set {path}`"))
         }
-        (Ok(CertificateSource::Acme(_)), None) if !has_edge => {
-            Some("no edge gateway is connected: run `ekiden gateway` with `edge = true` on a node".to_owned())
-        }
+        (Ok(CertificateSource::Acme(_)), None) => edge_problem.map(str::to_owned),
         _ => None,
     };
     (status, message)

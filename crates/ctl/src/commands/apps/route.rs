@@ -1,5 +1,6 @@
 //! `ekiden route`: the public addresses of apps, and the gateways that serve them.
 
+mod approval;
 mod gateways;
 mod list;
 mod remove_gateway;
@@ -17,6 +18,10 @@ pub enum Route {
     List(list::List),
     /// List the nodes' gateways
     Gateways(gateways::Gateways),
+    /// Let a node's edge gateway receive certificates and their keys
+    ApproveEdge(approval::ApproveEdge),
+    /// Withdraw an edge's approval
+    RevokeEdge(approval::RevokeEdge),
     /// Remove the record of a gateway that no longer runs
     RemoveGateway(remove_gateway::RemoveGateway),
 }
@@ -26,6 +31,8 @@ impl Route {
         match self {
             Self::List(it) => it.run(session).await,
             Self::Gateways(_) => gateways::Gateways::run(session).await,
+            Self::ApproveEdge(it) => it.run(session).await,
+            Self::RevokeEdge(it) => it.run(session).await,
             Self::RemoveGateway(it) => it.run(session).await,
         }
     }

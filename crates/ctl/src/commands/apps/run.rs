@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use wire::v2::{AppSingle, DeploymentResult};
-use wire::v3::{AppSummary, DeployResponse, Deployment, EnvironmentList, EnvironmentRequest, JobRun};
+use wire::v3::{AppSummary, DeployResponse, Deployment, EnvironmentList, JobRun};
 
 /// How long a detached run stays available after its timeout.
 const RETENTION: Duration = Duration::from_hours(24);
@@ -117,14 +117,12 @@ impl Run {
         let id = format!("{group}/{name}");
         let mut definition = self.definition(&value["app"])?;
         definition.insert("id".to_owned(), id.clone().into());
-        let ttl = format!("{}s", (self.timeout + RETENTION).as_secs());
         let (list, _) = session.request::<EnvironmentList>(Request::get("/v3/environments")).await?;
         // Environments cannot be nested. A group inside one is removed with it.
         let is_nested = list.environments.iter().any(|it| of.starts_with(&format!("{}/", it.path)));
         let place = TempGroup { group, is_nested };
         if !is_nested {
-            let request = EnvironmentRequest { ttl: Some(ttl), ..EnvironmentRequest::default() };
-            env::put(session, &place.group, &request).await?;
+            env::put_beside(session, &place.group, &of, self.timeout + RETENTION).await?;
         }
         let body = Map::from_iter([("apps".to_owned(), json!([definition]))]);
         let deployed = session.request::<DeployResponse>(deploy::request(&body, deploy::random_key())).await;
@@ -141,11 +139,8 @@ impl Run {
 
     /// Converts the app's definition to a job that runs the command.
     fn definition(&self, app: &Value) -> Result<Map<String, Value>> {
-        let mut job = appfile::one_off_job(app, &self.command).map_err(|what| Error::new(Kind::Usage, what))?;
-        if let Some(labels) = job["labels"].as_object_mut() {
-            labels.retain(|name, _| !name.starts_with(RELEASE_LABELS));
-        }
-        job["labels"]["EKIDEN_TIMEOUT"] = self.timeout.as_secs().max(1).to_string().into();
+        let mut job =
+            one_off_definition(app, &self.command, self.timeout).map_err(|what| Error::new(Kind::Usage, what))?;
         for (name, value) in &self.variables {
             job["env"][name] = value.as_str().into();
         }
@@ -206,6 +201,16 @@ impl Run {
         let err = err.detail(format!("the command itself exited with code {}", run.exit_code.unwrap_or(0)));
         Err(err.hint(format!("run `ekiden logs {app}` to see the container's log")))
     }
+}
+
+/// Converts an app's definition to a job that runs `command` once.
+pub(crate) fn one_off_definition(app: &Value, command: &[String], timeout: Duration) -> Result<Value, String> {
+    let mut job = appfile::one_off_job(app, command)?;
+    if let Some(labels) = job["labels"].as_object_mut() {
+        labels.retain(|name, _| !name.starts_with(RELEASE_LABELS));
+    }
+    job["labels"]["EKIDEN_TIMEOUT"] = timeout.as_secs().max(1).to_string().into();
+    Ok(job)
 }
 
 /// Retries a request while the cluster is unavailable, as it is during a leader election.

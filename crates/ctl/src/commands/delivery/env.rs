@@ -7,12 +7,14 @@ mod show;
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::route::urls;
 use crate::commands::change::{self, Accepted, Wait};
 use crate::error::Result;
 use crate::output::table::Cell;
 use crate::text;
 use clap::Subcommand;
 use serde_json::{Value, json};
+use std::time::Duration;
 use wire::v2::DeploymentResult;
 use wire::v3;
 
@@ -88,7 +90,7 @@ pub(crate) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
             (&it.id).into(),
             (&it.status).into(),
             it.image.as_deref().unwrap_or("-").into(),
-            text::list(it.services.iter().cloned()).into(),
+            it.service_address.clone().unwrap_or_else(|| text::list(it.services.iter().cloned())).into(),
             text::list(it.addresses.iter().cloned()).into(),
         ];
         row.extend(has_urls.then(|| text::list(it.urls.iter().cloned()).into()));
@@ -97,7 +99,23 @@ pub(crate) async fn show(session: &mut Session<'_>, path: &str) -> Result<()> {
     let heading: Vec<&str> =
         ["ID", "STATUS", "IMAGE", "SERVICE", "ADDRESS"].into_iter().chain(has_urls.then_some("URL")).collect();
     let rows = (&heading[..], row);
-    session.list((&environment.apps, &value["apps"]), |_| true, rows, "The environment has no apps.")
+    session.list((&environment.apps, &value["apps"]), |_| true, rows, "The environment has no apps.")?;
+    if has_urls {
+        let routes = urls::of(session, &[path]).await;
+        urls::warn(session, &routes);
+    }
+    Ok(())
+}
+
+/// Creates or extends a temporary environment whose apps reach whatever `app` reaches.
+pub(crate) async fn put_beside(session: &Session<'_>, path: &str, app: &str, ttl: Duration) -> Result<()> {
+    let plain = v3::EnvironmentRequest { ttl: Some(format!("{}s", ttl.as_secs())), ..Default::default() };
+    let shared = v3::EnvironmentRequest { network_of: Some(app.to_owned()), ..plain.clone() };
+    match put(session, path, &shared).await {
+        // An older server rejects the field, and isolates nothing.
+        Err(err) if err.violations.iter().any(|it| it.0 == "/networkOf") => put(session, path, &plain).await.map(drop),
+        result => result.map(drop),
+    }
 }
 
 /// Creates or updates an environment and returns the resulting changes.

@@ -2,6 +2,7 @@
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::data::backups;
 use crate::commands::apps::route::urls;
 use crate::error::{Kind, Result};
 use crate::output::table::{Card, Cell, Table, Tone};
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use wire::v2::LeaderInfo;
-use wire::v3::{AppStatus, AppSummary, AppSummaryList, Node, NodeList};
+use wire::v3::{AppBackup, AppStatus, AppSummary, AppSummaryList, Node, NodeList};
 
 /// Further problems are only counted, unless the output is wide.
 const LISTED_MAX: usize = 30;
@@ -51,6 +52,8 @@ struct AttentionItem<'a> {
     status_text: String,
     since: Option<&'a str>,
     restarts: u32,
+    /// The command that helps, if it is not `ekiden explain`.
+    next: Option<&'static str>,
 }
 
 impl<'a> AttentionItem<'a> {
@@ -66,6 +69,7 @@ impl<'a> AttentionItem<'a> {
             status_text: said,
             since: Some(since),
             restarts: *restarts,
+            next: None,
         })
     }
 
@@ -73,12 +77,24 @@ impl<'a> AttentionItem<'a> {
         let reason = it.reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
         let status_text = format!("{}{reason}", it.status);
         let since = it.lost_since.as_deref();
-        (it.status != "ready").then(|| Self { id: &it.name, status: &it.status, status_text, since, restarts: 0 })
+        (it.status != "ready").then(|| Self {
+            id: &it.name,
+            status: &it.status,
+            status_text,
+            since,
+            restarts: 0,
+            next: None,
+        })
+    }
+
+    fn of_backup(it: &'a AppBackup) -> Option<Self> {
+        let backups::Problem { status, message, next, .. } = backups::problem(it)?;
+        Some(Self { id: &it.app, status, status_text: message, since: None, restarts: 0, next: Some(next) })
     }
 
     /// Returns the command that explains the problem.
     fn explain_command(&self) -> String {
-        format!("ekiden explain {}", self.id)
+        self.next.map_or_else(|| format!("ekiden explain {}", self.id), str::to_owned)
     }
 }
 
@@ -90,7 +106,9 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     let (apps, apps_json) = session.request::<AppSummaryList>(request).await?;
     let leader = session.request_optional::<LeaderInfo>(Request::get("/v2/leader")).await?.map(|it| it.0.leader);
     let nodes_troubled = nodes.nodes.iter().filter_map(AttentionItem::of_node);
-    let troubles: Vec<_> = nodes_troubled.chain(apps.apps.iter().filter_map(AttentionItem::of_app)).collect();
+    let mut troubles: Vec<_> = nodes_troubled.chain(apps.apps.iter().filter_map(AttentionItem::of_app)).collect();
+    let backups = backups::fetch(session, group).await;
+    troubles.extend(backups.iter().filter_map(AttentionItem::of_backup));
     if session.is_json() {
         let attention =
             troubles.iter().map(|it| json!({ "id": it.id, "status": it.status, "next": it.explain_command() }));
@@ -118,8 +136,11 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     if session.is_human_readable() {
         session.data(&glance)?;
     }
+    let has_warnings = urls::warn(session, &routes);
     if troubles.is_empty() {
-        session.note("Nothing needs attention.");
+        if !has_warnings {
+            session.note("Nothing needs attention.");
+        }
         return Ok(());
     }
     if session.is_human_readable() {
@@ -165,8 +186,9 @@ async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -
     }
     let mut card = card(app);
     let mut field = |name, value: String| card.field(name, value);
-    for route in urls::of(session, &[&app.id]).await {
-        field("url", route.url);
+    let routes = urls::of(session, &[&app.id]).await;
+    for route in &routes {
+        field("url", route.url.clone());
     }
     let now_ms = session.now_ms();
     field("since", format!("{} ({} ago)", app.how.since, text::age(now_ms, &app.how.since)));
@@ -181,11 +203,15 @@ async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -
     if let Some(deployment) = &app.deployment {
         field("deployment", deployment.clone());
     }
+    for backup in backups::fetch(session, &app.id).await {
+        field("backup", backups::summary(&backup, now_ms));
+    }
     if let Some(failure) = &app.last_failure {
         let age = text::age(now_ms, &failure.at);
         field("last failure", format!("{age} ago on {}: {}", failure.node, failure.message));
     }
     session.card(&card)?;
+    urls::warn(session, &routes);
     if let Some(next) = explain_command(app) {
         session.note(&format!("run `{next}` for the cause and a fix"));
     }
@@ -272,7 +298,7 @@ pub(crate) fn status_text(how: &AppStatus) -> String {
 pub(crate) fn tone(status: &str) -> Tone {
     match status {
         "running" | "ready" => Tone::Good,
-        "deploying" | "waiting" | "delayed" => Tone::Busy,
+        "deploying" | "waiting" | "delayed" | "backup-node-local" | "backup-unknown" => Tone::Busy,
         "idle" | "suspended" => Tone::Muted,
         _ => Tone::Bad,
     }

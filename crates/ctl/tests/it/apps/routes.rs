@@ -1,6 +1,6 @@
 //! Tests of `ekiden route`, and of the URLs that other commands print.
 
-use crate::fake::wire::{deployed, summary};
+use crate::fake::wire::{V1, deployed, summary};
 use crate::fake::{FakeServer, check};
 use serde_json::json;
 
@@ -60,4 +60,48 @@ async fn deploy_and_status_print_the_url() {
         let printed = fake.run(&line).await;
         assert!(printed.contains(expect), "{line}: {printed}");
     }
+}
+
+#[tokio::test]
+async fn commands_that_print_a_url_warn_if_it_does_not_work() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("web.yaml");
+    std::fs::write(&file, "id: /demo/web\nimage: web\nports: { http: 80 }\ningress: web.test\n").unwrap();
+    let traffic = json!({ "requestRate": 0.0, "errorRate": 0.0, "active": 0 });
+    let route = json!({
+        "name": "web.test/", "url": "https://web.test", "app": "/demo/web", "source": "ingress", "tls": "auto",
+        "endpoints": 1, "traffic": traffic, "warning": "it has no certificate",
+    });
+    let routes = json!({ "routes": [route], "problems": [] });
+    let app = json!({
+        "id": "/demo/web", "status": "running", "services": ["web-demo.service.consul"], "addresses": [],
+        "serviceAddress": "web.demo.ekiden.internal", "urls": ["https://web.test"],
+    });
+    let environment = json!({ "path": "/demo", "owner": "ci", "since": V1, "apps": [app] });
+    let fake = FakeServer::new()
+        .on("GET /v3/routes?app=/demo/web", 200, &routes)
+        .on("GET /v3/routes?app=/demo", 200, &routes)
+        .on("GET /v3/gateways", 200, json!({ "gateways": [] }))
+        .on("GET /v3/environments/demo", 200, environment)
+        .on("POST /v3/deploy?strict=true", 200, deployed(&["/demo/web"]))
+        .on("GET /v2/apps/demo/web", 404, json!({ "message": "not found" }))
+        .on("GET /v3/apps/demo/web", 200, summary("/demo/web", "running", "", [1, 1, 1]));
+    for line in [&format!("deploy {} --wait", file.display()), "status /demo/web", "route list /demo", "env show /demo"]
+    {
+        let printed = fake.run(line).await;
+        assert!(printed.contains("warning: https://web.test: it has no certificate\n-- exit 0"), "{line}: {printed}");
+    }
+    let printed = fake.run("env show /demo").await;
+    assert!(printed.contains("web.demo.ekiden.internal") && !printed.contains("consul"), "{printed}");
+}
+
+#[tokio::test]
+async fn an_unapproved_edge_is_shown_with_the_command_that_approves_it() {
+    let gateway = json!({
+        "node": "n1", "address": "10.0.0.1", "edge": true, "awaitsApproval": true, "httpPort": 80, "peerPort": 4801,
+        "names": "resolver", "connected": true, "problems": [],
+    });
+    let fake = FakeServer::new().on("GET /v3/gateways", 200, json!({ "gateways": [gateway] }));
+    let printed = fake.run("route gateways").await;
+    assert!(printed.contains("unapproved") && printed.contains("`ekiden route approve-edge n1`"), "{printed}");
 }

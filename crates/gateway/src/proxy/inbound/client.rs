@@ -23,5 +23,5 @@ pub(super) enum Origin {
     /// A service address.
     Service { caller: Option<AppId>, target: AppId, port: u16 },
     /// The gateway of the node with this agent ID.
-    Peer { agent: u64 },
+    Peer { agent: u64, since: u64 },
 }

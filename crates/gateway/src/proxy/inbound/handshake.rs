@@ -109,8 +109,9 @@ async fn public(shared: &Shared, stream: TcpStream, kind: Listener, mut ip: IpAd
 async fn peer(shared: &Shared, stream: TcpStream) -> io::Result<Ready> {
     let identity = shared.identity.load_full().ok_or_else(|| io::Error::other("this node has no credentials yet"))?;
     identity::set_low_latency(&stream)?;
-    let (stream, agent) = identity.accept_agent(stream, |it| shared.view.load().agents.contains(&it)).await?;
-    detect_version(Socket::new(stream), Origin::Peer { agent }).await
+    let is_trusted = |agent, since| shared.view.load().trusts(agent, since);
+    let (stream, (agent, since)) = identity.accept_agent(stream, is_trusted).await?;
+    detect_version(Socket::new(stream), Origin::Peer { agent, since }).await
 }
 
 async fn service(

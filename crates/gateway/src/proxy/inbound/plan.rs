@@ -85,8 +85,8 @@ pub(super) fn plan(
             record.set_target(target);
             Plan { target: Arc::clone(target), call, upgrade: None, is_https: false }
         }
-        Origin::Peer { agent } => {
-            let call = call.as_ref().and_then(Call::decode).filter(|_| view.agents.contains(agent));
+        Origin::Peer { agent, since } => {
+            let call = call.as_ref().and_then(Call::decode).filter(|_| view.trusts(*agent, *since));
             let (app, call) = call.ok_or(LocalResponse::Fail(Failure::Unreachable))?;
             let target = view.service(app).ok_or(LocalResponse::Fail(Failure::NoInstance))?;
             authorize(&view, &call, &target.app)?;

@@ -51,8 +51,8 @@ pub(crate) struct LocalExecutor;
 pub(crate) enum Key {
     /// An instance's key, and its port.
     Instance(u64, Port),
-    /// An agent ID, and its gateway's port.
-    Gateway(u64, u16),
+    /// An agent ID, the admission index before which its certificates are revoked, and its gateway's port.
+    Gateway(u64, u64, u16),
 }
 
 /// A worker's reusable connections.

@@ -45,6 +45,10 @@ async fn deploy_web(control: &Control) {
     control.submit(Principal::anonymous("test"), command).await.unwrap();
 }
 
+async fn approve(control: &Control, agent: u64, approved: bool) {
+    control.submit(Principal::anonymous("test"), Command::ApproveEdge { agent, approved }).await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn relayed_gateway_follows_the_table_until_the_leader_changes() {
     let group = TestCluster::start(3).await;
@@ -62,7 +66,8 @@ async fn relayed_gateway_follows_the_table_until_the_leader_changes() {
     let traffic = Traffic { app: app.clone(), route, requests: 5, errors: 1, latency: [0; _], active: 2 };
     let unknown = Traffic { route: "other/".to_owned(), ..traffic.clone() };
     let problems = vec!["port 81 is in use".to_owned()];
-    gateway.link.send(&FromGateway::Report { traffic: vec![traffic.clone(), unknown], problems }).await.unwrap();
+    let report = FromGateway::Report { traffic: vec![traffic.clone(), unknown], problems, closed_ports: vec![81] };
+    gateway.link.send(&report).await.unwrap();
     let reported = async {
         while leader.gateway_activity().connected[&7].is_empty() {
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -70,6 +75,7 @@ async fn relayed_gateway_follows_the_table_until_the_leader_changes() {
     };
     tokio::time::timeout(TIMEOUT, reported).await.expect("the report arrives");
     assert_eq!(leader.gateway_activity().traffic.into_values().collect::<Vec<_>>(), [traffic]);
+    assert_eq!(leader.gateway_activity().closed_ports[&81], [7]);
 
     leader.submit(Principal::anonymous("test"), Command::RemoveApp { app, force: true }).await.unwrap();
     gateway.wait_for(|it| it.services.is_empty()).await;
@@ -88,6 +94,7 @@ async fn only_edges_get_keys_and_a_challenge_waits_for_them() {
         "no edge gateway is connected"
     );
     publisher.remove_challenge(&host());
+    approve(leader, 1, true).await;
     let mut edge = Gateway::connect(leader, 1, true, None).await;
     let mut inner = Gateway::connect(leader, 2, false, None).await;
     edge.wait_for(|_| true).await;
@@ -121,4 +128,29 @@ async fn gateway_of_another_cluster_is_rejected() {
         "{message:?}"
     );
     assert!(leader.local().gateways().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_edge_gets_keys_only_while_it_is_approved() {
+    let group = TestCluster::start(1).await;
+    let leader = &group.controls[&group.leader(None).await];
+    let mut edge = Gateway::connect(leader, 1, true, None).await;
+    assert!(matches!(edge.next().await, Some(ToGateway::Welcome { .. })));
+    assert_eq!(edge.next().await, Some(ToGateway::AwaitingApproval));
+    approve(leader, 2, true).await;
+    let mut witness = Gateway::connect(leader, 2, true, None).await;
+    witness.wait_for(|_| true).await;
+    let certificate = TlsCertificate { chain: "chain".to_owned(), key: "key".to_owned() };
+    leader.publisher().set_certificates(OrdMap::unit("web.example.com".to_owned(), Arc::new(certificate)));
+    witness.wait_for(|it| !it.certificates.is_empty()).await;
+
+    for approved in [true, false] {
+        approve(leader, 1, approved).await;
+        while let Some(message) = edge.next().await {
+            assert!(!matches!(message, ToGateway::Update { update, .. } if !update.certificates.is_empty()));
+        }
+        edge = Gateway::connect(leader, 1, true, None).await;
+        edge.wait_for(|_| true).await;
+        assert_eq!(edge.table.certificates.len(), usize::from(approved));
+    }
 }

@@ -71,6 +71,12 @@ fn upgrade_gateway(hosts: &Hosts, n: u64) {
     Hosts::wait_for_exit(n, &old);
 }
 
+/// Counts how often a host's gateways have logged that they are without a server for longer than an election takes.
+fn outages(hosts: &Hosts, n: u64) -> usize {
+    let log = std::fs::read_to_string(format!("{}/gateway.log", hosts.lab.host_dir(n))).expect("the gateway's log");
+    log.matches("no server has accepted the gateway").count()
+}
+
 #[test]
 #[ignore = "needs lab hosts: make gateway"]
 fn no_request_fails_during_changes() {
@@ -96,9 +102,13 @@ fn no_request_fails_during_changes() {
     hosts.cli("app scale /lab/web 3 --wait");
     check("upgrade of every gateway", &|| (1..=N).for_each(|n| upgrade_gateway(&hosts, n)));
     check("loss of all servers", &|| {
+        let before: Vec<usize> = (1..=N).map(|n| outages(&hosts, n)).collect();
         (1..=N).for_each(|n| hosts.kill(n, "server"));
-        // Outlast the heartbeat timeouts of agents and gateways.
-        std::thread::sleep(seconds(15));
+        for (n, before) in (1..=N).zip(before) {
+            eventually(&format!("the gateway of host {n} reports the outage"), seconds(60), || {
+                if outages(&hosts, n) > before { Ok(()) } else { Err("no new warning") }
+            });
+        }
     });
 
     hosts.kill(2, "gateway");
@@ -106,6 +116,23 @@ fn no_request_fails_during_changes() {
     hosts.wait_for(2, HTTPS);
     assert_reaches_every_host(&hosts, 2);
     check("gateway restarted from its saved table", &|| ());
+}
+
+#[test]
+#[ignore = "needs lab hosts: make gateway"]
+fn an_instance_stays_reachable_while_only_its_agent_is_lost() {
+    let (hosts, _) = serve("unreachableStrategy: disabled");
+    hosts.cli("app scale /lab/web 1 --wait");
+    let lost = host_of(&hosts.api().settled(WEB, 1)[0]);
+    let generators = [Generator::Wrk(lost % N + 1, HTTP), Generator::H2load(lost, HTTPS)];
+    without_failures(&hosts, "loss of an agent", &generators, || {
+        hosts.kill(lost, "agent");
+        eventually("the node is lost", seconds(120), || {
+            let node = hosts.api().get(&format!("/v3/nodes/machine-{lost}"));
+            if node["status"] == "lost" { Ok(()) } else { Err(node) }
+        });
+    });
+    assert!(hosts.cli("route list").contains("instances only on lost nodes"));
 }
 
 #[test]

@@ -49,6 +49,7 @@ impl Hosts {
         let hosts = Self { lab: Lab::form_with(|lab, n, program| configure(lab, n, program, &ca)), scratch };
         for n in 1..=N {
             hosts.scratch.write(&format!("hosts-{n}"), format!("{} {NAMES}\n", address(n, 0).ip()));
+            hosts.cli(&format!("route approve-edge machine-{n}"));
             hosts.start_gateway(n);
         }
         hosts.cli("secret set lab/certificate --file bundle.pem");

@@ -33,14 +33,12 @@ fn example_and_preview_use_their_own_databases() {
     let redis = hosts.load_image("ekiden-test-redis:1");
     let changes = [
         ("build: .", format!("image: {notes}")),
-        ("postgres:17", hosts.load_image("ekiden-test-postgres:1")),
-        ("redis:7", redis.clone()),
+        ("version: 17", format!("image: '{}'", hosts.load_image("ekiden-test-postgres:1"))),
+        ("redis:7", format!("{{ type: redis, image: '{redis}' }}")),
         ("instances: 2", "instances: 3\n    place: { spread: hostname }".to_owned()),
         ("notes.localhost", SITES[0].0.to_owned()),
     ];
     let file = fs::read_to_string(repository("examples/web-postgres/ekiden.yaml")).expect("the example's app file");
-    hosts.scratch.write("password", "correct horse");
-    hosts.cli("secret set notes/db-password --file password");
     hosts.deploy(&changes.iter().fold(file, |file, (from, to)| replace(&file, from, to)));
     let printed = hosts.cli(&format!("preview up --pr 7 --base /notes --full --set web={notes} --wait --timeout 5m"));
     assert!(printed.contains(&format!("https://{}", SITES[1].0)), "{printed}");

@@ -17,7 +17,17 @@ impl Gateways {
     pub(crate) async fn run(session: &mut Session<'_>) -> Result<()> {
         let (list, value) = session.request::<GatewayList>(Request::get("/v3/gateways")).await?;
         let nothing = "No gateways. Run `ekiden gateway` on each node to add them.";
-        session.list((&list.gateways, &value["gateways"]), |_| true, (HEADING, row), nothing)
+        session.list((&list.gateways, &value["gateways"]), |_| true, (HEADING, row), nothing)?;
+        note_approvals(session, &list.gateways);
+        Ok(())
+    }
+}
+
+/// Prints how to approve the edges that wait for it.
+pub(super) fn note_approvals(session: &mut Session<'_>, gateways: &[Gateway]) {
+    for Gateway { node, .. } in gateways.iter().filter(|it| it.awaits_approval) {
+        let text = format!("{node} receives no certificates until an admin runs `ekiden route approve-edge {node}`");
+        session.note_toned("warning: ", Tone::Busy, &text);
     }
 }
 
@@ -25,7 +35,11 @@ pub(super) fn row(_: &Session<'_>, gateway: &Gateway) -> Vec<Cell> {
     let port = |it: Option<u16>| Cell::right(it.map_or_else(|| "-".to_owned(), |it| it.to_string()));
     vec![
         (&gateway.node).into(),
-        if gateway.connected { Cell::toned("connected", Tone::Good) } else { Cell::toned("disconnected", Tone::Bad) },
+        match (gateway.connected, gateway.awaits_approval) {
+            (false, _) => Cell::toned("disconnected", Tone::Bad),
+            (true, true) => Cell::toned("unapproved", Tone::Busy),
+            (true, false) => Cell::toned("connected", Tone::Good),
+        },
         (&gateway.address).into(),
         port(gateway.http_port),
         port(gateway.https_port),

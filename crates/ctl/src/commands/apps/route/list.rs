@@ -1,6 +1,6 @@
 //! `ekiden route list`.
 
-use super::gateways;
+use super::{gateways, urls};
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Result;
@@ -35,7 +35,9 @@ impl List {
                 session.data("\n")?;
                 session.table(&table, "")?;
             }
+            gateways::note_approvals(session, &all.gateways);
         }
+        urls::warn(session, &list.routes);
         for it in &list.problems {
             session.note_toned("warning: ", Tone::Busy, &format!("{}: {}", it.app, it.message));
         }

@@ -2,10 +2,33 @@
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::output::table::Tone;
+use std::collections::BTreeSet;
 use wire::v3::{Route, RouteList};
 
 /// With more paths than this, one request for all routes is shorter than a list of them.
 const FILTERS_MAX: usize = 20;
+
+/// Further warnings are only counted.
+const WARNINGS_MAX: usize = 10;
+
+/// Prints why URLs do not work. Returns whether there were any.
+pub(crate) fn warn(session: &mut Session<'_>, routes: &[Route]) -> bool {
+    // Many routes can have the same cause, such as the only edge awaiting approval.
+    let (mut causes, mut n_more) = (BTreeSet::new(), 0);
+    for (url, warning) in routes.iter().filter_map(|it| Some((&it.url, it.warning.as_ref()?))) {
+        if causes.len() < WARNINGS_MAX && causes.insert(warning) {
+            session.note_toned("warning: ", Tone::Busy, &format!("{url}: {warning}"));
+        } else {
+            n_more += 1;
+        }
+    }
+    if n_more > 0 {
+        let text = format!("{n_more} more of the URLs may not work; `ekiden route list -o json` shows why");
+        session.note_toned("warning: ", Tone::Busy, &text);
+    }
+    !causes.is_empty()
+}
 
 /// Returns the routes of these apps or groups. Errors give none: older servers have no routes, and the caller's output
 /// is useful without them.

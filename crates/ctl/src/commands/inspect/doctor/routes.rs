@@ -14,6 +14,10 @@ pub(super) fn problems(routes: &RouteList, gateways: &[Gateway]) -> Vec<(String,
             let remedy = format!("start it, or run `ekiden route remove-gateway {node}` if it was uninstalled");
             all.push((format!("the gateway on {node} is not connected"), remedy));
         }
+        if it.awaits_approval {
+            let remedy = format!("if it should be an edge, run `ekiden route approve-edge {node}` as an admin");
+            all.push((format!("the edge on {node} is not approved, so it has no certificates"), remedy));
+        }
         let remedy = format!("see the gateway's log on {node}");
         all.extend(it.problems.iter().map(|it| (format!("the gateway on {node}: {it}"), remedy.clone())));
     }

@@ -18,7 +18,7 @@ use serde_json::{Map, Value, json};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use wire::v2::{AppSingle, DeploymentResult, Task};
-use wire::v3::{AppSummary, DeployResponse, EnvironmentRequest, Usage, UsagePoint};
+use wire::v3::{AppSummary, DeployResponse, Usage, UsagePoint};
 
 /// If cleanup fails, the environment expires this long after the last run started.
 const ENVIRONMENT_TTL: Duration = Duration::from_hours(1);
@@ -33,6 +33,8 @@ const LEAD: Duration = Duration::from_secs(SAMPLE_INTERVAL_S + 1);
 
 /// Two copies of an app, of which at most one has an instance.
 pub(super) struct Copies {
+    /// The app that is copied.
+    app: String,
     /// The environment's path.
     group: String,
     definitions: Pair<Map<String, Value>>,
@@ -60,7 +62,7 @@ impl Copies {
             copy.map_err(|why| Error::new(Kind::Usage, format!("cannot copy {app}: {why}")))
         };
         let definitions = Pair { parent: copy("parent", &images.parent)?, child: copy("child", &images.child)? };
-        Ok(Self { group, definitions, load, timeout, node: None, n_runs: 0 })
+        Ok(Self { app: app.to_owned(), group, definitions, load, timeout, node: None, n_runs: 0 })
     }
 
     /// Removes the environment. A failure is only a warning, because the comparison's result matters more.
@@ -74,9 +76,7 @@ impl Copies {
 
     /// Creates the environment or extends its lifetime.
     async fn renew(&self, session: &Session<'_>) -> Result<()> {
-        let ttl = Some(format!("{}s", ENVIRONMENT_TTL.as_secs()));
-        env::put(session, &self.group, &EnvironmentRequest { ttl, ..EnvironmentRequest::default() }).await?;
-        Ok(())
+        env::put_beside(session, &self.group, &self.app, ENVIRONMENT_TTL).await
     }
 
     async fn deploy(&self, session: &mut Session<'_>, apps: &[&Map<String, Value>]) -> Result<()> {
