@@ -26,6 +26,14 @@ fn completions(member: &TestServer, line: &[&str]) -> Vec<String> {
     String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
 }
 
+/// Waits for a completion from the cluster. Each attempt gives up after a fraction of a second and then offers nothing.
+fn assert_completes(member: &TestServer, line: &[&str], expect: &str) {
+    let offered = member.eventually("a name is offered", || {
+        Some(completions(member, line)).filter(|it| !it.is_empty()).ok_or_else(|| "no names".to_owned())
+    });
+    assert_eq!(offered, [expect]);
+}
+
 #[test]
 fn completes_the_id_of_a_deployed_app() {
     let member = TestServer::start("true");
@@ -33,11 +41,11 @@ fn completes_the_id_of_a_deployed_app() {
     assert_eq!(stdout_of(&member, &["deploy", "-o", "json"], 0).matches("\"created\"").count(), 1);
     assert_eq!(stdout_of(&member, &["app", "list", "-o", "name"], 0), "/pay/api\n");
 
-    assert_eq!(completions(&member, &["ekiden", "app", "show", "/p"]), ["/pay/api"]);
+    assert_completes(&member, &["ekiden", "app", "show", "/p"], "/pay/api");
     assert_eq!(completions(&member, &["ekiden", "--url", "http://127.0.0.1:1", "app", "show", "/p"]), [""; 0]);
     assert_eq!(completions(&member, &["ekiden", "app", "rol"]), ["rollback"]);
     let deployment = stdout_of(&member, &["deployment", "list", "-o", "name"], 0);
-    assert_eq!(completions(&member, &["ekiden", "deployment", "show", &deployment[..8]]), [deployment.trim_end()]);
+    assert_completes(&member, &["ekiden", "deployment", "show", &deployment[..8]], deployment.trim_end());
 }
 
 #[test]
