@@ -7,6 +7,9 @@ use crate::shared::archive::Archive;
 use crate::shared::audit::Audit;
 use crate::shared::backups::{Backups, Schedule};
 use crate::shared::callbacks::{Callbacks, Source};
+use crate::shared::converter::Converter;
+use crate::shared::cost_meter::CostMeter;
+use crate::shared::data_backups::DataBackups;
 use crate::shared::definition_cache::DefinitionCache;
 use crate::shared::event_cache::{EventCache, Frame, Position};
 use crate::shared::logging::Logging;
@@ -72,6 +75,8 @@ pub struct Config {
     pub readers_max: SubscriberLimits,
     /// Changes log levels at runtime, if supported.
     pub logging: Option<Arc<dyn Logging>>,
+    /// Converts app files for the web UI, if supported.
+    pub converter: Option<Arc<dyn Converter>>,
     /// The web UI's files. Empty if the binary was built without the UI.
     pub ui: &'static [Asset],
     /// The directory for the deployment archive and the audit log. Both are disabled if `None`.
@@ -100,6 +105,7 @@ impl Default for Config {
             is_secure: false,
             readers_max: SubscriberLimits::for_connections(Limits::default().connections_max),
             logging: None,
+            converter: None,
             ui: &[],
             archive: None,
             grafana: None,
@@ -133,6 +139,10 @@ pub struct Api {
     pub(crate) audit: Option<Audit>,
     /// This server's scheduled backups.
     pub(crate) backups: Option<Backups>,
+    /// Computes costs for the whole cluster, whatever the scope.
+    pub(crate) costs: CostMeter,
+    /// The scheduled backups of apps' data, while this server is the leader.
+    pub(crate) data_backups: DataBackups,
     /// Resolves image names to digests.
     pub(crate) images: ImageResolver,
     /// The OIDC identity provider.
@@ -155,6 +165,8 @@ impl Api {
             archive: config.archive.clone().map(Archive::new),
             audit: config.archive.clone().map(Audit::new),
             backups: config.backup.clone().and_then(|it| metrics.register_backups(it, &config.cluster)),
+            costs: CostMeter::new(control.clone()),
+            data_backups: DataBackups::default(),
             images: ImageResolver::default(),
             provider: config.login.clone().map(Provider::new),
             proxy: Proxy::new(control.clone()),

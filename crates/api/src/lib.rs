@@ -8,6 +8,7 @@
 //! | `apps` | Apps, pods, groups and instances |
 //! | `deployments` | Deployments, dry runs and locks |
 //! | `delivery` | Releases, environments and performance reports |
+//! | `conversions` | App files, converted for the web UI |
 //! | `ingress` | Apps' public routes, gateways and the Traefik feed |
 //! | `nodes` | Cordons, drains, rebalancing and orphans |
 //! | `servers` | Membership, leadership, backups and log levels |
@@ -15,6 +16,7 @@
 //! | `certificates` | The certificates of apps' routes |
 //! | `secrets` | Secrets and run policies |
 //! | `observability` | Events, logs, resource usage and exec |
+//! | `cost` | Costs and budgets |
 //! | `auth` | Tokens, sessions and the audit log; also authorizes every request |
 //!
 //! | Module | Purpose |
@@ -30,6 +32,8 @@ mod apps;
 mod auth;
 mod certificates;
 mod context;
+mod conversions;
+mod cost;
 mod delivery;
 mod deployments;
 mod images;

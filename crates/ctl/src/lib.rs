@@ -10,6 +10,7 @@
 //! | `output`, `text`, `diff` | Output formats, tables and differences between definitions |
 //! | `changelog` | Version bumps and release notes |
 //! | `complete` | Shell completion |
+//! | [`convert`] | The app file conversions that servers perform for the web UI |
 //! | [`error`] | Errors and exit codes |
 //!
 //! Data goes to stdout, and progress and hints go to stderr. Commands access the streams, terminal, clock and signals
@@ -20,6 +21,7 @@ mod changelog;
 mod client;
 mod commands;
 mod complete;
+pub mod convert;
 mod diff;
 pub mod error;
 mod follow;

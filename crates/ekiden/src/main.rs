@@ -13,6 +13,7 @@ mod cli;
 #[cfg(test)]
 mod compatibility_tests;
 mod config;
+mod converter;
 mod dev;
 mod enrollment;
 mod files;

@@ -186,13 +186,20 @@ impl Server {
         let metrics = HttpMetrics::register(registry).context("cannot register the API's metrics")?;
         let limits = Limits::for_file_limit(files::limit());
         let readers_max = SubscriberLimits::for_connections(limits.connections_max);
-        let config = api::Config { version: env!("CARGO_PKG_VERSION").to_owned(), readers_max, ..config };
+        let config = api::Config {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            readers_max,
+            converter: Some(Arc::new(crate::converter::CliConverter)),
+            ..config
+        };
         let service = api::Api::new(control.clone(), config, metrics.clone(), shutdown.clone());
         let beside = [
             tokio::spawn(service.clone().run_archiver()),
             tokio::spawn(service.clone().run_annotator()),
             tokio::spawn(service.clone().make_first_token()),
             tokio::spawn(service.clone().run_backups()),
+            tokio::spawn(service.clone().run_data_backups()),
+            tokio::spawn(service.clone().run_cost_recorder()),
         ];
         let port = Port { listener, certificate, peers: from_members };
         let serving = api::server::serve(port, service, limits, metrics, shutdown);

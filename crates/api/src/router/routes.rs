@@ -9,7 +9,8 @@ use crate::route::{Access, Action, Endpoint, Route};
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Params;
 use crate::{
-    apps, auth, certificates, delivery, deployments, ingress, nodes, observability, secrets, servers, storage,
+    apps, auth, certificates, conversions, delivery, deployments, ingress, nodes, observability, secrets, servers,
+    storage,
 };
 use http::Method;
 use std::sync::LazyLock;
@@ -26,10 +27,12 @@ pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         nodes::routes::ROUTES,
         servers::routes::ROUTES,
         delivery::routes::ROUTES,
+        conversions::routes::ROUTES,
         storage::routes::ROUTES,
         certificates::routes::ROUTES,
         secrets::routes::ROUTES,
         observability::routes::ROUTES,
+        crate::cost::routes::ROUTES,
         auth::routes::ROUTES,
     ]
     .concat()

@@ -18,14 +18,18 @@ impl Diagnostic {
     }
 }
 
-/// Combines a file's diagnostics into one error.
-pub(crate) fn diagnostics_error(file: &str, text: &str, faults: &[Diagnostic]) -> Error {
+/// Rewrites a file's diagnostics with the keys that it uses, without duplicates.
+pub(crate) fn in_file_terms(text: &str, faults: &[Diagnostic]) -> Vec<Diagnostic> {
     let root = tree::parse(text).ok();
     let translated = faults.iter().map(|it| root.as_ref().map_or_else(|| it.clone(), |root| keys::translate(it, root)));
     // Apps that inherit a wrong value all report the same fault.
     let mut seen = BTreeSet::new();
-    let faults: Vec<Diagnostic> =
-        translated.filter(|it| seen.insert((it.at.line, it.at.column, it.message.clone()))).collect();
+    translated.filter(|it| seen.insert((it.at.line, it.at.column, it.message.clone()))).collect()
+}
+
+/// Combines a file's diagnostics into one error.
+pub(crate) fn diagnostics_error(file: &str, text: &str, faults: &[Diagnostic]) -> Error {
+    let faults = in_file_terms(text, faults);
     if let [fault] = &faults[..] {
         let err = Error::new(Kind::Invalid, fault.message.clone()).at(fault.location(file));
         return fault.snippet(text).into_iter().fold(err, Error::detail);
