@@ -48,3 +48,9 @@ export const REASONS: Record<string, string> = {
   InsufficientPorts: "does not have the required host ports free",
   DeclinedScarceResources: "is reserving scarce resources for other apps",
 };
+
+/** A placement filter as the predicate of a sentence about `n` nodes. */
+export function nodeReason(name: string, n: number): string {
+  const text = REASONS[name] ?? name;
+  return n === 1 ? text : text.replace(/^has /, "have ").replace(/^does /, "do ").replace(/^is /, "are ");
+}

@@ -131,6 +131,70 @@ browserTest("editing some fields leaves every other stored value unchanged", asy
   });
 });
 
+browserTest("editing the app file changes only what was typed", async (page, dialog) => {
+  await request("PUT", "/v3/secrets/file/key", { value: "canary" });
+  await deploy(app("/file/web", {
+    instances: 0, cmd: "echo one\nsleep 999\n", backoffFactor: 1.5, secrets: { key: { source: "/file/key" } }, constraints: [["hostname", "UNIQUE"]],
+    env: { CRLF: "a\r\nb", NO: "no", RELEASE: "1.10", EMPTY: "", SPACE: " x ", "<<": "y", KEY: { secret: "key" } },
+    networks: [{ mode: "container/bridge" }], portDefinitions: undefined,
+    container: { type: "DOCKER", docker: { image: IMAGE }, portMappings: [{ containerPort: 53, name: "dns", protocol: "udp", labels: { a: "b" } }] },
+  }));
+  const before = await definitionOf("/file/web");
+  await page.goto(`${BASE}/ui/app/file/web?tab=configuration`);
+  const file = page.getByRole("textbox", { name: "App file" });
+  const text = await file.inputValue();
+  await file.fill(text.replace("  web:", "  other:"));
+  await page.getByText("the file must define /file/web").waitFor();
+  await file.fill(text.replace("mem: 16MiB", "mem: 1GiB"));
+  await button(page, "Form").click();
+  assert.equal(await field(page, "Memory, MiB").inputValue(), "1024");
+  await field(page, "CPUs").fill("0.03");
+  await button(page, "YAML").click();
+  assert.equal(await file.inputValue(), text.replace("mem: 16MiB", "mem: 1GiB").replace("cpus: 0.02", "cpus: 0.03"));
+  await button(page, "Review changes").click();
+  await button(page, "Save").click();
+  await page.locator(".deed", { hasText: "Change /file/web: succeeded" }).waitFor();
+  const now = await definitionOf("/file/web");
+  assert.deepEqual(now, { ...before, version: now.version, versionInfo: now.versionInfo, mem: 1024, cpus: 0.03 });
+
+  // A service is another app, which the form could not keep.
+  await file.fill(`${text}    use: { cache: memcached }\n`);
+  await button(page, "Review and deploy…").click();
+  await dialog.getByText("/file/cache", { exact: true }).waitFor();
+  await button(dialog, "Cancel").click();
+  assert.ok(await button(page, "Form").isDisabled());
+  await button(page, "Undo changes").click();
+});
+
+browserTest("a one-off command shows its output while it runs, and can be stopped", async (page, dialog) => {
+  await deploy(app("/once", { instances: 0, env: { GREETING: "hello" } }));
+  await page.goto(`${BASE}/ui/jobs`);
+  await button(page, "Run a command").click();
+  await field(dialog, "App").selectOption("/once");
+  await field(dialog, "Command").fill("sh -c 'echo $GREETING; trap exit TERM; sleep 999 & wait'");
+  await button(dialog, "Run").click();
+  await dialog.getByRole("group", { name: "Output" }).getByText("hello").waitFor();
+  await button(dialog, "Stop").click();
+  await dialog.waitFor({ state: "detached" });
+  await eventually("the job is deleted", async () => (await api("GET", "/v3/apps")).json.apps.every((it) => !it.id.startsWith("/run-")));
+});
+
+browserTest("a pod is scaled and deleted", async (page, dialog) => {
+  const containers = [{ name: "main", resources: { cpus: 0.01, mem: 16 }, image: { kind: "DOCKER", id: IMAGE }, exec: { command: { shell: "trap exit TERM; sleep 999 & wait" } } }];
+  await request("POST", "/v2/pods", { id: "/pods/one", containers, labels: { EKIDEN_MIN_LIVE: "0" } });
+  const pod = () => api("GET", "/v3/apps/pods/one");
+  await eventually("the pod runs", async () => (await pod()).json.status === "running");
+  await page.goto(`${BASE}/ui/apps?filter=/pods/`);
+  await button(page, "Scale /pods/one").click();
+  await field(dialog, "Instances").fill("0");
+  await button(dialog, "Scale").click();
+  await eventually("the pod is suspended", async () => (await pod()).json.status === "suspended" && !(await pod()).json.deployment);
+  await button(page, "Delete /pods/one").click();
+  await dialog.getByLabel("To confirm, type").fill("/pods/one");
+  await button(dialog, "Delete").click();
+  await eventually("the pod is deleted", async () => (await api("GET", "/v2/pods/pods/one")).status === 404);
+});
+
 browserTest("a command that is a list is shown and stays a list", async (page) => {
   await deploy(app("/list/web", { instances: 0, cmd: undefined, args: ["sleep", "a b"] }));
   await openForm(page, "/list/web");

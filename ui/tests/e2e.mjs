@@ -209,11 +209,10 @@ await test("manage an app with only the keyboard", async () => {
 
   await tabTo(page.getByRole("link", { name: "Configuration" }));
   await keys.press("Enter");
-  const text = page.getByRole("textbox", { name: "Definition" });
-  await tabTo(text);
+  await tabTo(page.getByRole("textbox", { name: "App file" }));
   await keys.press("Control+a");
   await keys.insertText(JSON.stringify({ ...web("/keys", { instances: 2, healthChecks: undefined }), container: { type: "DOCKER", docker: { image: "ekiden-demo:none-such" } } }));
-  await tabTo(page.getByRole("button", { name: /^Review/ }));
+  await tabTo(page.getByRole("button", { name: /^Review/, disabled: false }));
   await keys.press("Enter");
   await tabTo(page.getByRole("button", { name: "Save" }));
   await keys.press("Enter");
@@ -428,10 +427,10 @@ await test("a release shows its notes, its promote command and its lead time as 
   await page.getByRole("region", { name: "Images" }).getByText("ekiden-demo:1@sha256:5e1f").waitFor();
   await page.getByText(/^This release has not been promoted/).waitFor();
   await page.getByRole("button", { name: "Promote…" }).click();
-  await page.locator("dialog").getByText("ekiden promote /shop/1.4.0 --to ENV").waitFor();
+  await page.locator("dialog").getByText("ekiden release promote /shop/1.4.0 --to ENV").waitFor();
   await page.locator("dialog").getByLabel("Environment").fill("production");
-  await page.locator("dialog").getByText("The deployment history shows no release in production.").waitFor();
-  await page.locator("dialog").getByText("ekiden promote /shop/1.4.0 --to production").waitFor();
+  await page.locator("dialog").getByRole("list", { name: "Planned changes" }).getByText("/sorter", { exact: true }).waitFor();
+  await page.locator("dialog").getByText("ekiden release promote /shop/1.4.0 --to production").waitFor();
   await page.keyboard.press("Escape");
 
   // Do what that command does.
@@ -554,7 +553,8 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
     ["/ui/releases", "Releases"], ["/ui/release/seen/1.0.0", "1.0.0"], ["/ui/release/seen/1.0.0", "1.0.0", click("Promote…")], ["/ui/release/none", "none"],
     ["/ui/flow", "Release stats"], ["/ui/flow?view=table", "Release stats"], ["/ui/flow?to=none", "Release stats"],
     ["/ui/performance", "Performance"], ["/ui/performance/seen/web", "/seen/web"], ["/ui/performance/seen/web?view=table", "/seen/web"], ["/ui/performance/none", "/none"],
-    ["/ui/cluster", "Cluster"], ["/ui/jobs", "Jobs"], ["/ui/data", "Data snapshots"], ["/ui/volumes", "Volumes"],
+    ["/ui/cost", "Cost", (page) => page.getByRole("row", { name: /^\/seen\/web \d/ }).waitFor()], ["/ui/cost?by=label&group=/seen", "Cost"],
+    ["/ui/cluster", "Cluster"], ["/ui/jobs", "Jobs"], ["/ui/data", "Data snapshots"], ["/ui/volumes", "Volumes"], ["/ui/services", "Services"], ["/ui/backups", "Backups"],
     ["/ui/none", "Page not found"], ["/ui/apps", "Apps", async (page) => page.keyboard.press("Control+k")],
   ];
   const found = [];

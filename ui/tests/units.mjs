@@ -405,15 +405,20 @@ test("attaching and detaching a secret leaves other references alone", () => {
   assert.deepEqual(["/smtp", "/pay/key", "/pay/api/key", "/pay/web/key", "/pa/key"].map((secret) => it.canUse("/pay/api", secret)), [true, true, true, false, false]);
 });
 
-test("a release is promoted only if replacing images gives what its app file describes", () => {
-  const file = "project: pay\napps: { api: { mem: 64 } }\nenvironments: { staging: { project: /staging/pay }, production: {} }\n";
-  const [old, next] = [{ file, images: { api: "api:1" } }, { file: `# A comment\n${file}`, images: { api: "api:2" } }];
-  const apps = ["/pay/api", "/staging/pay/api"];
-  assert.deepEqual(it.promotion(old, next, "production", apps), { images: [{ id: "/pay/api", image: "api:2" }] });
-  assert.deepEqual(it.promotion(old, next, "staging", apps), { images: [{ id: "/staging/pay/api", image: "api:2" }] });
-  assert.match(it.promotion(old, { ...next, file: file.replace("64", "65") }, "staging", apps).obstacle, /app file differs/);
-  assert.match(it.promotion(old, { ...next, images: {} }, "staging", apps).obstacle, /same apps/);
-  assert.match(it.promotion(old, next, "staging", ["/pay/api"]).obstacle, /does not exist/);
+test("a diagnostic selects its characters, and a file must define the edited app", () => {
+  const text = "a: 1\n😀: 😀wrong\n";
+  assert.equal(text.slice(...it.rangeOf(text, { line: 2, column: 5, length: 5 })), "wrong");
+  const one = { request: { apps: [{ id: "/a" }] }, definitions: [{ id: "/a" }], errors: [] };
+  assert.equal(it.requireApp(one, "/a"), one);
+  assert.equal(it.requireApp(one, "/b").request, undefined);
+  const others = [{ ...one, definitions: [{ id: "/a" }, { id: "/db" }] }, { ...one, request: { ...one.request, environment: "live" } }];
+  assert.deepEqual([one, ...others].map(it.needsDeploy), [false, true, true]);
+});
+
+test("a service lists its password and the apps that depend on it", () => {
+  const service = (id, type, secrets) => ({ id, labels: { EKIDEN_BACKING_SERVICE: type }, secrets });
+  const apps = [service("/a/db", "postgres:17", { password: { source: "/a/db-password" } }), service("/a/cache", "memcached"), { id: "/a/web", labels: {}, dependencies: ["/a/db"] }];
+  assert.deepEqual(it.backingServices(apps).map(({ type, secret, users }) => [type, secret, users]), [["postgres:17", "/a/db-password", ["/a/web"]], ["memcached", undefined, []]]);
 });
 
 test("an environment runs the last release that was not rolled back", () => {
@@ -422,14 +427,9 @@ test("an environment runs the last release that was not rolled back", () => {
   assert.deepEqual(it.placements(history).map((one) => `${one.environment} ${one.release}`), ["live /pay/2", "test /pay/3"]);
 });
 
-test("YAML keeps the type of each value, and its errors have positions", () => {
-  const value = { env: { PORT: "8080", ON: "true", NONE: "null", EMPTY: "", PEM: "a\nb\n", CR: "a\r\nb", "<<": "x" }, cpus: 0.1, args: ["#", " x "] };
-  assert.deepEqual(it.readYaml(it.printYaml(value)).value, value);
-  assert.deepEqual(it.readYaml("a:\n  - b: 12\n").places.get("/a(0)/b"), [10, 12]);
-  for (const [text, at] of [["a: 1\na: 2", 5], ["cpus: .inf", 6], ["a: !env B", 3], ["a: &x [*x]", 0], ["a: *x", 0]]) {
-    const found = it.readYaml(text);
-    assert.deepEqual([found.ok, found.at], [false, at], text);
-  }
+test("invalid YAML has no data", () => {
+  assert.deepEqual(it.readYaml("a:\n  - b: 12\n"), { a: [{ b: 12 }] });
+  for (const text of ["a: 1\na: 2", "a: !env B", "a: &x [*x]", "a: *x"]) assert.equal(it.readYaml(text), undefined, text);
 });
 
 test("the policy form tells an empty list from an absent one, and keeps unknown fields", () => {
@@ -463,5 +463,22 @@ test("audit entries and colour codes are decoded", () => {
 
 test("amounts in server messages are shown in the UI's units", () => {
   assert.equal(it.withUnits("needs 524288 MiB of memory, 2048 are free"), "needs 512 GiB of memory, 2 GiB are free");
+  assert.equal(it.withUnits("InsufficientMemory on 2, UnfulfilledRole on 1, MyApp on 3"), "2 nodes have too little free memory, 1 node has a different role, MyApp on 3");
   assert.equal(it.withUnits("1.420 cpus, 512 MiB"), "1.42 CPUs, 512 MiB");
+});
+
+test("cost charts show monthly rates, so that a partly recorded day does not look cheap", () => {
+  const day = (date, hours) => ({ start: `2026-11-${date}T00:00:00.000Z`, hours, apps: hours / 2, reserved: hours / 4, used: hours / 8 });
+  const [cost, use] = it.costCharts([day("19", 0), day("20", 24), day("21", 2)], "days");
+  assert.deepEqual([...cost.lines, ...use.lines].map((line) => [line.name, ...line.values]), [["Apps", 365, 365], ["Reserved", 182.5, 182.5], ["Used", 91.25, 91.25]]);
+  assert.deepEqual(it.costCharts([], "days"), []);
+});
+
+test("the policy form keeps, changes and removes a budget", () => {
+  const stored = { budget: 300, enforceBudget: true };
+  const edit = (texts) => it.applyPolicy(stored, { ...it.policyTexts(stored), ...texts });
+  assert.equal(it.policyCommand("/pay", edit({ cpus: "2" }).policy), "ekiden auth policy set /pay --cpus 2 --budget 300 --enforce");
+  assert.equal(edit({ budget: "99.5" }).policy.budget, 99.5);
+  assert.equal(it.policyCommand("/pay", edit({ budget: "" }).policy), "ekiden auth policy set /pay");
+  for (const budget of ["0", "$5", "-1"]) assert.deepEqual(Object.keys(edit({ budget }).errors), ["budget"]);
 });

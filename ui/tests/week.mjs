@@ -3,7 +3,7 @@
 // `tests/tests/e2e/browser.rs` runs this against its own server, which it names in EKIDEN_URL. The steps build on each other.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { BASE, eventually, launch, open, pageErrors, web } from "./browser.mjs";
+import { BASE, eventually, launch, open, pageErrors } from "./browser.mjs";
 
 const AXE = readFileSync(new URL("../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 const IMAGE = "ekiden-demo-shell:1";
@@ -14,6 +14,7 @@ const IDLE = "trap exit TERM; sleep 999 & wait";
 const browser = await launch();
 const page = await (await open(browser)).newPage();
 const dialog = page.locator("dialog");
+const appFile = page.getByRole("textbox", { name: "App file" });
 /** @type {Record<string, string>} */
 const tokens = {};
 
@@ -154,12 +155,16 @@ const steps = {
 
   async "a YAML edit breaks the app, the overview names the cause, and a rollback fixes it"() {
     await tab("Configuration");
-    const definition = page.getByRole("textbox", { name: "Definition" });
-    const yaml = await definition.inputValue();
-    await definition.fill(yaml.replace(/^instances: 1$/m, "instances: 1\ninstances: 2"));
-    await page.getByRole("button", { name: "Line 3, column 1" }).waitFor();
-    await definition.fill(yaml.replace(/^cmd: .*$/m, `cmd: 'echo "panic: missing STRIPE_KEY"; echo shutting down; exit 2'`).replace("EKIDEN_MIN_LIVE: \"0\"", "EKIDEN_MIN_LIVE: \"600\""));
-    await click(page, "Review 2 changes");
+    const yaml = await appFile.inputValue();
+    assert.match(yaml, /^project: shop\napps:\n {2}web:\n {4}image: /);
+    await appFile.fill(yaml.replace("cpus:", "cpsu:"));
+    await page.getByRole("listitem").filter({ hasText: "did you mean cpus?" }).getByRole("button", { name: /^Line \d+, column 5$/ }).click();
+    assert.equal(await appFile.evaluate((it) => it.value.slice(it.selectionStart, it.selectionEnd)), "cpsu");
+    await assertAccessible();
+    await appFile.fill(yaml.replace(/run: .*/, `run: 'echo "panic: missing STRIPE_KEY"; echo shutting down; exit 2'`).replace("minHealthyTime: 0s", "minHealthyTime: 10m"));
+    await click(page, "Review changes");
+    await page.locator(".review .diff").waitFor();
+    assert.deepEqual(await page.locator(".review .diff .field").allInnerTexts(), ["run", "update.minHealthyTime"]);
     await click(page, "Save");
 
     await menu("Cluster");
@@ -180,31 +185,71 @@ const steps = {
     await assertAccessible();
   },
 
-  async "a release that CI built is promoted, unless its app file changed"() {
-    const file = "project: shop/staging\napps: { api: { image: api } }\nenvironments:\n  staging: {}\n  production: { project: shop/live }\n";
-    for (const [name, image, text] of [["1.0.0", "ekiden-demo:1", file], ["1.1.0", IMAGE, file], ["2.0.0", IMAGE, file.replace("image: api", "image: api, mem: 64")]]) {
+  async "a one-off command runs with the app's secret, and leaves nothing behind"() {
+    await click(page, "Run command");
+    await fill({ Command: `sh -c 'echo "<b>$API_KEY"; exit 3'` });
+    await confirm("Run");
+    await dialog.getByText(/exited with code 3/).waitFor();
+    assert.equal(await dialog.getByRole("group", { name: "Output" }).innerText(), "<b>second");
+    await confirm("Done");
+    await eventually("the temporary group is removed", async () => !(await request("GET", "/v3/environments")).includes("/run-"));
+  },
+
+  async "releases that CI built are promoted, with the changes to their app file"() {
+    const file = "project: shop/staging\napps: { api: { image: api, instances: 0 } }\nenvironments:\n  staging: {}\n  production: { project: shop/live, defaults: { cpus: 0.02 } }\n";
+    for (const [name, image, text] of [["1.0.0", "ekiden-demo:1", file], ["1.1.0", IMAGE, file.replace("image: api", "image: api, mem: 64")]]) {
       await request("PUT", `/v3/releases/shop/staging/${name}`, { content: { notes: "", file: text, images: { api: image } } });
     }
-    await request("POST", "/v3/deploy", { apps: [web("/shop/live/api", { instances: 0 })], release: "/shop/staging/1.0.0", environment: "production" });
     await menu("Releases");
+    await click(page, "Promote /shop/staging/1.0.0");
+    await field(dialog, "Environment").selectOption("production");
+    await dialog.getByRole("listitem").filter({ hasText: "/shop/live/api" }).getByText("create").waitFor();
+    await confirm("Promote");
+    await notice("to production: succeeded");
     await row(/^production \/shop\/staging 1\.0\.0 succeeded/).waitFor();
 
-    await click(page, "Promote /shop/staging/2.0.0");
-    await field(dialog, "Environment").selectOption("production");
-    await dialog.getByText("The app file differs").waitFor();
-    assert.ok(await dialog.getByRole("button", { name: "Promote" }).isDisabled());
-    await click(dialog, "Cancel");
-
-    await follow(page, "1.1.0");
+    await page.getByRole("link", { name: "1.1.0", exact: true }).click();
     await page.getByRole("region", { name: "Changes" }).getByText("images.api").waitFor();
     await click(page, "Promote…");
     await field(dialog, "Environment").selectOption("production");
-    await dialog.getByText("/shop/live/api").waitFor();
+    await dialog.locator(".diff").getByText("mem", { exact: true }).waitFor();
+    // A change that arrives during the review is not overwritten unseen.
+    await request("PATCH", "/v2/apps/shop/live/api", { env: { HOTFIX: "1" } });
+    await eventually("the change has finished", async () => (await stored("/shop/live/api")).deployments.length === 0);
+    await click(dialog, "Promote");
+    await dialog.locator(".diff").getByText(/HOTFIX/).waitFor();
     await confirm("Promote");
     await notice("to production: succeeded");
-    assert.equal((await stored("/shop/live/api")).container.docker.image, IMAGE);
+    const { container, cpus, mem, env } = await stored("/shop/live/api");
+    assert.deepEqual([container.docker.image, cpus, mem, env?.HOTFIX], [IMAGE, 0.02, 64, undefined]);
     await menu("Environments");
     await row(/^production \/shop\/staging 1\.1\.0 succeeded .* by ben/).waitFor();
+    await assertAccessible();
+  },
+
+  async "a Compose file is imported, gets a Redis service, and its password is rotated"() {
+    await menu("Apps");
+    await follow(page, "New app");
+    await click(page, "Paste a definition…");
+    await dialog.getByRole("textbox").fill(`name: shop\nservices:\n  worker:\n    image: ${IMAGE}\n    cap_drop: [ALL]\n    gpus: all\n`);
+    await confirm("Import");
+    await page.locator(".notice", { hasText: "gpus was skipped" }).waitFor();
+    assert.match(await appFile.inputValue(), /^ {2}worker:$/m);
+    const use = { cache: { type: "redis", image: "ekiden-test-redis:1", cpus: 0.01, mem: 64 } };
+    const worker = { image: IMAGE, run: `echo "url=$REDIS_URL"; ${IDLE}`, cpus: 0.01, mem: 16, update: { minHealthyTime: "0s" }, use };
+    await appFile.fill(`project: shop\napps:\n  worker: ${JSON.stringify(worker)}\n`);
+    await click(page, "Review and deploy…");
+    await dialog.getByText("/shop/cache", { exact: true }).waitFor();
+    await confirm("Deploy");
+    await notice("Deploy 2 apps: succeeded");
+    await logged("/shop/worker", "url=redis://");
+
+    await menu("Services");
+    await row(/^\/shop\/cache redis:7 Running \/shop\/worker not scheduled/).waitFor();
+    await click(page, "Rotate password of /shop/cache");
+    await confirm("Rotate");
+    await notice("Rotate password of /shop/cache: succeeded");
+    await eventually("the worker has a new password", async () => new Set((await request("GET", "/v3/logs?app=/shop/worker")).match(/url=redis:\S+@/g)).size === 2);
     await assertAccessible();
   },
 
@@ -252,12 +297,34 @@ const steps = {
     assert.match(output, /rows=2/, "it started with the one row of the snapshot");
   },
 
+  async "backups are scheduled, and a failed one needs attention"() {
+    await click(page, "Schedule backups");
+    await field(dialog, "Frequency").selectOption("Every hour");
+    await fill({ "Time zone": "Europe/Berlin", "Backups to keep": "3" });
+    await confirm("Save");
+    await notice("Schedule backups of /shop/db: succeeded");
+    await page.getByRole("region", { name: "Backups" }).getByText("Every hour (Europe/Berlin), keeping 3 backups").waitFor();
+    await menu("Volumes");
+    await tab("Backups");
+    await row(/^\/shop\/db .* Every hour/).waitFor();
+    await assertAccessible();
+
+    // A real failure would take an hour, so the browser gets the server's response with another status.
+    const { backups } = JSON.parse(await request("GET", "/v3/backups"));
+    await page.route("**/v3/backups", (route) => route.fulfill({ json: { backups: backups.map((it) => ({ ...it, status: "failed", reason: "the store is full" })) } }));
+    await menu("Cluster");
+    await page.getByRole("region", { name: "Needs attention" }).getByRole("listitem").filter({ hasText: "Backup of /shop/db" }).getByText("The store is full.").waitFor();
+    await assertAccessible();
+    await page.unroute("**/v3/backups");
+  },
+
   async "the admin reads the audit log and revokes a token"() {
     await switchTo("anna");
     await menu("Access");
     await tab("Audit log");
     await field(page, "Filter").fill("secret");
     await row(/^Set secret \/shop\/api-key .* ben .* accepted/).waitFor();
+    assert.doesNotMatch(await request("GET", "/v3/audit"), /convert/, "a conversion changes nothing");
     await assertAccessible();
     await tab("Tokens");
     await click(page, "Revoke ben");

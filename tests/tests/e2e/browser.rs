@@ -3,6 +3,7 @@
 //! These are the slowest tests. Tests start in name order, so this module's name keeps them from running alone at the
 //! end.
 
+use crate::databases::project::build_images;
 use crate::harness::process::run;
 use crate::harness::tools::skip;
 use crate::harness::{Dev, Tool, docker, have, http};
@@ -28,7 +29,7 @@ fn start_server() -> Option<Dev> {
     }
     docker::image_with_shell();
     // Long enough for the tests that fail on purpose, and short enough to watch the deployment fail.
-    let dev = Dev::start(&["--deployment-deadline", "60s"]);
+    let dev = Dev::start(&["--deployment-deadline", "60s", "--attribute", "price_per_hour=0.096"]);
     let page = http::get(dev.cluster().http, "/ui/").expect("a response");
     if page.to_string().contains("make ui") {
         skip("the binary was built without the web UI: run make ui and rebuild");
@@ -51,6 +52,9 @@ fn script(path: &str, dev: &Dev) -> Command {
 
 #[test]
 fn a_teams_first_week_works_in_a_browser() {
+    if !build_images() {
+        return;
+    }
     let Some(dev) = start_server() else { return };
     let output = script("tests/week.mjs", &dev).stderr(Stdio::inherit()).output().expect("node starts");
     let printed = String::from_utf8_lossy(&output.stdout);

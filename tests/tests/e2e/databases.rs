@@ -1,8 +1,11 @@
-//! Apps with real PostgreSQL, MariaDB and Redis, in images that `scripts/stack-images` builds.
+//! Apps with real PostgreSQL, MariaDB, Redis and memcached, in images that `scripts/stack-images` builds.
 
+mod applied;
+mod backups;
 mod documented;
 mod interrupted;
-mod project;
+pub(crate) mod project;
+mod services;
 mod tutorials;
 mod web_postgres;
 mod writer;

@@ -1510,6 +1510,8 @@ export interface Explanation {
   evidence?: Evidence | null;
   /** The certificates of its routes that have a problem. */
   certificates?: Certificate[];
+  /** The autoscaler's settings and decisions, if the app is autoscaled. */
+  autoscaling?: Autoscaling | null;
 }
 
 /** An app's instance counts by version. */
@@ -1598,6 +1600,56 @@ export interface CertificateFailure {
   at: string;
   /** When the next attempt is due. */
   retryAt: string;
+}
+
+/** How an app is autoscaled. */
+export interface Autoscaling {
+  /** The fewest instances. */
+  min: number;
+  /** The most instances. */
+  max: number;
+  /** The current count. */
+  instances: number;
+  /** The time between decisions. */
+  intervalSeconds: number;
+  /** How long the load must stay low before instances are removed. */
+  scaleDownAfterSeconds: number;
+  /** The latest decision. Absent until the current leader has made one. */
+  latest?: AutoscaleDecision | null;
+  /** The last 20 decisions that changed the count, newest first. */
+  history: AutoscaleDecision[];
+}
+
+/** A decision of the autoscaler, with its inputs. */
+export interface AutoscaleDecision {
+  /** When it was made. */
+  at: string;
+  /** The count before it. */
+  from: number;
+  /** The count after it. */
+  to: number;
+  /** `scale-up`, `scale-down`, `steady`, `at-min`, `at-max`, `awaiting-instances`, `stabilizing`, `missing-samples`, `deploying`, `paused` or `stopped`. */
+  reason: string;
+  /** A readable description. */
+  message: string;
+  /** The load, by each metric that has a target. */
+  readings: AutoscaleReading[];
+}
+
+/** An app's load by one metric. */
+export interface AutoscaleReading {
+  /** `cpu`, `rps` or `concurrency`. */
+  metric: string;
+  /** The sum over all instances or gateways. CPU is in percent of one instance's `cpus`. */
+  total: number;
+  /** The load that one instance should carry. */
+  target: number;
+  /** The number of instances that carry the load at the target. */
+  needed: number;
+  /** Whether the whole load was measured. Otherwise `total` is a lower bound. */
+  complete: boolean;
+  /** A readable description. */
+  message: string;
 }
 
 /** A deployment in progress (RAML `DeploymentStepInfo`). */
@@ -1772,6 +1824,8 @@ export interface Plan {
   waiting?: string[];
   /** Whether the dry run stopped before the deployment would have finished. */
   goesOn?: boolean;
+  /** The effect on the monthly cost. Absent if nothing would change or no node has a price. */
+  cost?: PlanCost | null;
   /** The error that a deploy would return now, such as a lock conflict. The rest of the plan ignores it. */
   refused?: Problem | null;
   /** Settings that have no effect or may be unintended. */
@@ -1812,6 +1866,20 @@ export interface FieldChange {
   before?: unknown;
   /** The new value, if any. */
   after?: unknown;
+}
+
+/** The monthly cost of the apps that a plan changes, from their reservations at the nodes' average prices. */
+export interface PlanCost {
+  /** The cost now. */
+  before: Number;
+  /** The cost after the change. */
+  after: Number;
+  /** `after` minus `before`. */
+  difference: Number;
+  /** The cost after the change with autoscaled apps at their maximum. Absent if it equals `after`. */
+  afterAtMost?: Number | null;
+  /** Number of nodes without a price, which the average leaves out. */
+  unpricedNodes: number;
 }
 
 /** The body of a `/v3` error response: problem details (RFC 9457). */
@@ -1866,6 +1934,134 @@ export interface Lock {
   until?: string;
   /** The pinned version. */
   version?: string;
+}
+
+/** Restrictions on the apps in a group and its subgroups. An absent field allows everything. The policies of parent groups also apply. */
+export interface RunPolicy {
+  /** The group, app or pod that it applies to. Only in responses. */
+  path: string;
+  /** Allowed image registries. Images without a registry count as `docker.io`. */
+  registries?: string[];
+  /** Whether every image must have a digest, either in its reference or resolved from the registry. */
+  digests: boolean;
+  /** Allowed networks: `host`, `bridge`, or Docker network names. */
+  networks?: string[];
+  /** Allowed Docker options that weaken isolation, such as `privileged`, `cap-add` or `cap-add=NET_ADMIN`. */
+  parameters?: string[];
+  /** Whether apps must specify a non-root user. */
+  noRoot: boolean;
+  /** Host directories under which volumes are allowed. */
+  hostVolumes?: string[];
+  /** Whether only apps in the group, in environments based on it and in `allowFrom` may call its apps. */
+  isolated?: boolean;
+  /** Groups whose apps may call into the isolated group. */
+  allowFrom?: string[];
+  /** Domains that routes may use, including their subdomains. */
+  domains?: string[];
+  /** What all apps together may cost in a month, in the currency of the nodes' prices. */
+  budget?: Number | null;
+  /** Whether changes that raise the cost beyond `budget` are rejected. Otherwise the budget only alerts. */
+  enforceBudget?: boolean;
+  /** Limits on the total resources of all apps. */
+  quota: Quota;
+  /** Current usage of each resource, whether or not it has a quota. Only in responses. */
+  used?: Quota | null;
+}
+
+/** Resource totals by app definition. Actual usage may be higher during a rolling update. */
+export interface Quota {
+  /** Instances. */
+  instances?: number;
+  /** Cores. */
+  cpus?: Number | null;
+  /** Memory, MiB. */
+  mem?: Number | null;
+  /** Disk, MiB. */
+  disk?: Number | null;
+  /** Maximum environments per user. Not reported in usage. */
+  environmentsEach?: number;
+}
+
+/** Response of `POST /v3/apply/plan`. */
+export interface ApplyPlan {
+  /** Identifies this plan. Send it as `plan` with the same body to deploy exactly as planned or fail. */
+  token: string;
+  /** Number of apps that would change. */
+  changes: number;
+  /** The apps that would change, in deployment order. */
+  apps: PlannedApp[];
+  /** Requested apps that are already in the desired state. */
+  unchanged?: string[];
+  /** Messages that explain what would block the deployment indefinitely. Absent if it would finish. */
+  waiting?: string[];
+  /** Whether the dry run stopped before the deployment would have finished. */
+  goesOn?: boolean;
+  /** The effect on the monthly cost. Absent if nothing would change or no node has a price. */
+  cost?: PlanCost | null;
+  /** The error that a deploy would return now, such as a lock conflict. The rest of the plan ignores it. */
+  refused?: Problem | null;
+  /** Settings that have no effect or may be unintended. */
+  warnings?: Violation[];
+  /** The directory's secrets and policies. */
+  objects: PlannedObject[];
+  /** The objects that the directory applied earlier and no longer defines. */
+  dropped: DroppedObject[];
+  /** The paths of existing objects that the directory defines for the first time. It does not prune them later, unless `adopt` is set. */
+  notOwned: string[];
+  /** Whether applying would have no effect at all. */
+  upToDate: boolean;
+}
+
+/** The planned change to a secret or policy. */
+export interface PlannedObject {
+  /** `secret` or `policy`. */
+  kind: string;
+  /** Its path. */
+  path: string;
+  /** `create`, `update` or `unchanged`. */
+  action: string;
+  /** Changes to a policy's rules. */
+  diff?: FieldChange[];
+}
+
+/** An object that a directory no longer defines. */
+export interface DroppedObject {
+  /** `app`, `secret` or `policy`. */
+  kind: string;
+  /** Its path. */
+  path: string;
+  /** The file that defined it, or empty if unknown. */
+  file: string;
+  /** Why it is kept. Absent if it is removed. */
+  kept?: string;
+}
+
+/** Response of `GET /v3/drift`. */
+export interface Drift {
+  /** The number of objects that the directory has applied. */
+  objects: number;
+  /** How they differ from what it applied. */
+  changes: DriftChange[];
+  /** Apps in the directory's groups that no directory defines. */
+  unmanaged: string[];
+}
+
+/** A change that was made after a directory was applied. */
+export interface DriftChange {
+  /** `app`, `secret` or `policy`. */
+  kind: string;
+  /** The object's path. */
+  path: string;
+  /** `changed`, `removed`, or `recreated` (removed and created again). */
+  action: string;
+  /** The changed field of an app or policy. `before` is the applied value. */
+  field?: FieldChange | null;
+  /** Who made the change. Empty if the control plane did, as in an automatic rollback. */
+  by: Asker;
+  /** When the change was made. */
+  at: string;
+  /** The comment given with the change. */
+  comment?: string;
 }
 
 /** Response of `POST /v3/apps/{id}/rollback`. */
@@ -1952,6 +2148,8 @@ export interface Route {
   secret?: string;
   /** Number of instances that receive traffic. */
   endpoints: number;
+  /** Why the URL does not work: its certificate is missing or has expired, or its port is in use on an edge. */
+  warning?: string;
   /** Its recent traffic. */
   traffic: RouteTraffic;
 }
@@ -1992,6 +2190,8 @@ export interface Gateway {
   address: string;
   /** Whether it accepts public traffic. */
   edge: boolean;
+  /** Whether it is an edge that receives no certificates, because no admin has approved it. */
+  awaitsApproval: boolean;
   /** Its public HTTP port. */
   httpPort?: number;
   /** Its public HTTPS port. */
@@ -2201,6 +2401,45 @@ export interface RebalanceRequest {
   /** The instances to move, from `GET /v3/rebalance`. Instances that cannot move are skipped. Earlier moves that are not listed are cancelled. */
   instances: string[];
 }
+
+/** Response of `GET /v3/consolidation`. */
+export interface Consolidation {
+  /** The nodes that can be freed, in the order in which to drain them. Cordon all of them before the first drain. */
+  freed: FreedNode[];
+  /** The other nodes, sorted by name. */
+  kept: KeptNode[];
+  /** The total monthly price of the freed nodes that have a price. Absent if none has one. */
+  monthlySaving?: Number | null;
+  /** Why no node can be freed at present, such as a deployment in progress. Both lists are then empty. */
+  postponed?: string;
+}
+
+/** A node that the cluster does not need. */
+export interface FreedNode {
+  /** The node name. */
+  node: string;
+  /** Whether an earlier consolidation has already cordoned it. */
+  cordoned: boolean;
+  /** Where its instances would move. */
+  moves: Move[];
+  /** Its monthly price, if it has one. */
+  monthlyPrice?: Number | null;
+}
+
+/** A node that stays. */
+export interface KeptNode {
+  /** The node name. */
+  node: string;
+  /** Whether an earlier consolidation has cordoned it. The plan assumes that it is uncordoned. */
+  cordoned: boolean;
+  /** What keeps it. */
+  blocker: ConsolidationBlocker;
+  /** A readable description. */
+  reason: string;
+}
+
+/** What keeps a node in the cluster. */
+export type ConsolidationBlocker = "requested" | "unavailable" | "server" | "edge" | "volume" | "job" | "orphans" | "app" | "constraint" | "capacity" | "failover" | "limit";
 
 /** Response of `POST /v3/breaker/force`. */
 export interface GivenUp {
@@ -2472,6 +2711,8 @@ export interface Environment {
   path: string;
   /** The base group, which provides the apps that the environment does not have. */
   base?: string;
+  /** The app whose service names and isolation its apps share. */
+  networkOf?: string;
   /** The user who created it. */
   owner: string;
   /** A related URL, such as a pull request. */
@@ -2500,6 +2741,8 @@ export interface EnvironmentApp {
   image?: string;
   /** Its service names in Consul. */
   services: string[];
+  /** Its full service name, if gateways provide service addresses. */
+  serviceAddress?: string;
   /** The host and first port of each running instance. */
   addresses: string[];
   /** The URLs of its routes. */
@@ -2510,6 +2753,8 @@ export interface EnvironmentApp {
 export interface EnvironmentRequest {
   /** The base group. Its apps are copied, or used in place if they are not copied. */
   base?: string;
+  /** An app in the environment's parent group. The environment's apps then find and reach whatever that app does, instead of being isolated. Needs access to the app, cannot change later, and cannot be combined with `base`. */
+  networkOf?: string;
   /** Lifetime from now, such as `72h`, up to 90 days. By default, a new environment does not expire. */
   ttl?: string;
   /** Suspend the apps after this long without changes, such as `8h`. `0s`, the default for a new environment, means never. */
@@ -2732,6 +2977,114 @@ export interface Stage {
   seconds: number;
 }
 
+/** The deploy request that an app file describes, or its errors. */
+export interface Expansion {
+  /** The body for `POST /v3/plan` and `POST /v3/deploy`. Absent if there are errors. */
+  request?: Record<string, unknown>;
+  /** The apps of the request as `GET /v2/apps` would return them, with default values filled in. */
+  definitions: Record<string, unknown>[];
+  /** The names of the file's environments. */
+  environments: string[];
+  /** The first errors. */
+  errors: FileDiagnostic[];
+  /** The first warnings. */
+  warnings: FileDiagnostic[];
+}
+
+/** An error or warning about a file. */
+export interface FileDiagnostic {
+  /** The line, starting at 1, or 0 if the message concerns the whole file. */
+  line: number;
+  /** The column in characters, starting at 1. */
+  column: number;
+  /** The length in characters, or 0 if it is unknown. */
+  length: number;
+  /** The problem, and a suggested fix if there is one. */
+  message: string;
+}
+
+/** Body of `POST /v3/convert/app-file`. */
+export interface AppFileRequest {
+  /** The app file, as YAML or JSON. */
+  text: string;
+  /** The entry of `environments` to apply. */
+  environment?: string;
+  /** Report fields that have no effect as warnings instead of errors. */
+  lenient: boolean;
+}
+
+/** Body of `POST /v3/convert/release`. */
+export interface PromotionRequest {
+  /** The contents of the release. */
+  content: ReleaseContent;
+  /** The environment to promote it to. */
+  environment: string;
+}
+
+/** A generated app file, or the errors that prevent it. */
+export interface GeneratedAppFile {
+  /** The app file, as YAML. Absent if there are errors. */
+  text?: string;
+  /** The paths of the secrets that must be set before the file is deployed. */
+  secrets: string[];
+  /** The first errors in the input. */
+  errors: FileDiagnostic[];
+  /** The parts of the input that were skipped or behave differently. */
+  warnings: FileDiagnostic[];
+}
+
+/** Body of `POST /v3/convert/definition`, and response of `POST /v3/convert/command`. */
+export interface SingleDefinition {
+  /** An app definition. */
+  app: Record<string, unknown>;
+}
+
+/** Body of `POST /v3/convert/compose`. */
+export interface ComposeRequest {
+  /** The Compose file. Its variables are unset, and the files that it names are treated as missing. */
+  text: string;
+}
+
+/** Body of `POST /v3/convert/command`. */
+export interface CommandRequest {
+  /** The definition of the app whose image, environment and secrets the command uses. */
+  app: Record<string, unknown>;
+  /** The program and its arguments. */
+  command: string[];
+  /** The command fails if it runs longer than this. */
+  timeoutSeconds: number;
+}
+
+/** Response of `GET /v3/backups`. */
+export interface BackupList {
+  /** One entry for each app that has a backup schedule, sorted by app. */
+  backups: AppBackup[];
+}
+
+/** The status of an app's scheduled backups. */
+export interface AppBackup {
+  /** The app. Its backups are the scheduled snapshots with this name. */
+  app: string;
+  /** The cron schedule. */
+  schedule: string;
+  /** The schedule's time zone. */
+  zone: string;
+  /** The number of backups that are kept. */
+  keep: number;
+  /** `ok`, `pending` (none yet, or about to start), `running`, `paused` (the app is stopped), `late`, `failed`, or `unknown` (the app's node has not responded). */
+  status: string;
+  /** The cause of the status. */
+  reason?: string;
+  /** The ID of the newest intact backup. */
+  last?: string;
+  /** When that backup was taken. */
+  lastTaken?: string;
+  /** The next scheduled time. */
+  next?: string;
+  /** The app's node, if the newest backup is stored nowhere else. */
+  onlyOnNode?: string;
+}
+
 /** Response of `GET /v3/data`. */
 export interface DataList {
   /** The snapshots, newest first. */
@@ -2762,6 +3115,10 @@ export interface DataSnapshot {
   reason?: string;
   /** The nodes that store the snapshot and can initialize apps from it. */
   nodes: string[];
+  /** Whether a backup schedule took it, as opposed to a user. */
+  scheduled?: boolean;
+  /** Whether another cluster that uses the same store took it. */
+  otherCluster?: boolean;
 }
 
 /** A node whose snapshot store could not be queried. */
@@ -2928,6 +3285,8 @@ export interface SecretRequest {
   value: string;
   /** The value in Base64, instead of `value`. */
   base64: string;
+  /** Let the server choose a random value, instead of `value`. */
+  generate: boolean;
   /** Restart the apps that use the secret. Otherwise they keep the old value until their next deployment or restart. */
   restart: boolean;
 }
@@ -2936,48 +3295,6 @@ export interface SecretRequest {
 export interface RunPolicyList {
   /** The run policies, sorted by path. */
   policies: RunPolicy[];
-}
-
-/** Restrictions on the apps in a group and its subgroups. An absent field allows everything. The policies of parent groups also apply. */
-export interface RunPolicy {
-  /** The group, app or pod that it applies to. Only in responses. */
-  path: string;
-  /** Allowed image registries. Images without a registry count as `docker.io`. */
-  registries?: string[];
-  /** Whether every image must have a digest, either in its reference or resolved from the registry. */
-  digests: boolean;
-  /** Allowed networks: `host`, `bridge`, or Docker network names. */
-  networks?: string[];
-  /** Allowed Docker options that weaken isolation, such as `privileged`, `cap-add` or `cap-add=NET_ADMIN`. */
-  parameters?: string[];
-  /** Whether apps must specify a non-root user. */
-  noRoot: boolean;
-  /** Host directories under which volumes are allowed. */
-  hostVolumes?: string[];
-  /** Whether only apps in the group, in environments based on it and in `allowFrom` may call its apps. */
-  isolated?: boolean;
-  /** Groups whose apps may call into the isolated group. */
-  allowFrom?: string[];
-  /** Domains that routes may use, including their subdomains. */
-  domains?: string[];
-  /** Limits on the total resources of all apps. */
-  quota: Quota;
-  /** Current usage of each resource, whether or not it has a quota. Only in responses. */
-  used?: Quota | null;
-}
-
-/** Resource totals by app definition. Actual usage may be higher during a rolling update. */
-export interface Quota {
-  /** Instances. */
-  instances?: number;
-  /** Cores. */
-  cpus?: Number | null;
-  /** Memory, MiB. */
-  mem?: Number | null;
-  /** Disk, MiB. */
-  disk?: Number | null;
-  /** Maximum environments per user. Not reported in usage. */
-  environmentsEach?: number;
 }
 
 /** An event with its timestamp and type-specific fields. */
@@ -3293,6 +3610,147 @@ export interface UsageNotice {
   message: string;
   /** The node whose response was missing or incomplete. */
   node: string;
+}
+
+/** Response of `GET /v3/recommendations`. */
+export interface RecommendationList {
+  /** One entry per app, sorted by ID. Pods and jobs are omitted. */
+  recommendations: Recommendation[];
+  /** The sum of the apps' savings. Absent if no node has a price. */
+  monthlySaving?: Number | null;
+  /** The nodes whose usage history is missing. */
+  notices?: UsageNotice[];
+}
+
+/** The recommendation for one app. */
+export interface Recommendation {
+  /** The app. */
+  app: string;
+  /** The outcome. */
+  status: RecommendationStatus;
+  /** The desired number of instances. */
+  instances: number;
+  /** What each instance reserves now. */
+  current: InstanceSize;
+  /** What each instance should reserve. Equal to `current` unless the status is `resize`. */
+  recommended: InstanceSize;
+  /** The measured usage. */
+  usage: ObservedUsage;
+  /** The reasons and caveats, as readable sentences. */
+  reasons: string[];
+  /** The monthly price of the released capacity, for all instances. Negative if the app grows. Absent if no node has a price. */
+  monthlySaving?: Number | null;
+}
+
+/** The outcome of a recommendation. */
+export type RecommendationStatus = "resize" | "keep" | "insufficient-data";
+
+/** The CPU and memory of one instance, in the units of an app definition. */
+export interface InstanceSize {
+  /** CPU cores. */
+  cpus: Number;
+  /** Memory in MiB. */
+  mem: Number;
+}
+
+/** The usage of an app's instances over the last 14 days. */
+export interface ObservedUsage {
+  /** The number of clock hours in which the app was sampled. */
+  hours: number;
+  /** The 95th percentile of one instance's CPU usage, in cores. Absent without samples. */
+  cpusP95?: Number | null;
+  /** The peak working set of one instance. Absent without samples. */
+  memoryPeakBytes?: number;
+  /** The number of processes that were killed for running out of memory. */
+  oomKills: number;
+}
+
+/** Response of `GET /v3/cost`: the cost of a month of 730 hours, if the cluster stayed as it is now. */
+export interface CostReport {
+  /** The group that the report covers: the requested one, narrowed to the token's scope. */
+  group: string;
+  /** What the lines stand for: `app`, `group`, `env` or `label:KEY`. */
+  by: string;
+  /** The lines, most expensive first. Each app is in exactly one. */
+  lines: CostLine[];
+  /** The sum of the lines. */
+  apps: CostLine;
+  /** The price of the capacity that no app pays for. Only for the whole cluster, and if a node has a price. */
+  idle?: Number | null;
+  /** The price of the nodes, which equals the apps' cost plus `idle`. Present whenever `idle` is. */
+  nodes?: Number | null;
+  /** The nodes without a valid price. No amount includes them. */
+  unpricedNodes: string[];
+  /** The budgets of the group and its subgroups. */
+  budgets: BudgetReport[];
+  /** Messages about what the amounts leave out or assume. */
+  notices: string[];
+}
+
+/** The monthly cost and the resources of one or more apps. */
+export interface CostLine {
+  /** The app, group, environment or label value. Absent for apps without one, and in the sum. */
+  name?: string;
+  /** The cost: for each of CPU and memory, the larger of reservation and use. Absent if it is unknown, because all instances are on nodes without a price. */
+  monthly?: Number | null;
+  /** The price of the reserved resources. Absent if the cost is unknown. */
+  reserved?: Number | null;
+  /** The price of the used resources. Absent if the cost or the use is unknown. */
+  used?: Number | null;
+  /** Number of instances. */
+  instances: number;
+  /** Number of instances on nodes without a price, which the amounts leave out. */
+  unpricedInstances: number;
+  /** Reserved cores. */
+  cpus: Number;
+  /** Used cores, averaged over five minutes. Absent if no instance was measured. */
+  cpusUsed?: Number | null;
+  /** Reserved memory, MiB. */
+  mem: Number;
+  /** The peak of the used memory in five minutes, MiB. Absent if no instance was measured. */
+  memUsed?: Number | null;
+}
+
+/** A group's spending in the current calendar month, in UTC. */
+export interface BudgetReport {
+  /** The group. */
+  group: string;
+  /** The monthly budget. */
+  budget: Number;
+  /** Whether changes that raise the cost beyond the budget are rejected. */
+  enforced: boolean;
+  /** The cost so far. */
+  spent: Number;
+  /** The cost by the end of the month, at the current rate. */
+  forecast: Number;
+  /** The first that applies: `exceeded`, `forecast` (it will be exceeded), `warning` (80% is spent), `unknown` (some of the group's instances are on nodes without a price) or `ok`. */
+  status: string;
+}
+
+/** Response of `GET /v3/cost/history`. */
+export interface CostHistory {
+  /** The group that the history covers: the requested one, narrowed to the token's scope. */
+  group: string;
+  /** Up to 35 days, oldest first. */
+  days: CostPeriod[];
+  /** Up to 24 calendar months, oldest first. */
+  months: CostPeriod[];
+}
+
+/** What was spent in a day or month, on nodes with a price. */
+export interface CostPeriod {
+  /** The start, which is midnight in UTC. */
+  start: string;
+  /** How many of its hours the amounts cover. */
+  hours: Number;
+  /** The cost of the apps. */
+  apps: Number;
+  /** The price of the resources that they reserved. */
+  reserved: Number;
+  /** The price of the resources that they used. */
+  used: Number;
+  /** The price of the capacity that no app paid for. Only for the whole cluster. */
+  idle?: Number | null;
 }
 
 /** Response of `GET /v3/session`: the caller's identity and permissions. */
@@ -4191,4 +4649,64 @@ export interface DeployRequest {
   git?: Commit;
   /** The CI build. */
   ci?: Build;
+}
+
+export interface ApplyRequest {
+  /** Complete app definitions or patches. At most 10000 items. */
+  apps?: (AppDefinition | {
+    /** The app's ID. */
+    id: string;
+    /** A merge patch for the definition; null unsets a field. */
+    set?: AppUpdate;
+    /** The new image. Shorthand for `set.container.docker.image`. */
+    image?: string;
+    /** The expected current version. */
+    version?: string;
+  })[];
+  /** Supersede deployments that lock any of the apps. */
+  force?: boolean;
+  /** The reason for the change. At most 4096 bytes. */
+  comment?: string;
+  /** Fail if there is no progress for this duration, such as `30s` or `10m`. `0` disables the deadline. At most 4096 bytes. */
+  deadline?: string;
+  /** Roll back automatically on failure. */
+  rollback?: boolean;
+  /** A plan token. The request is rejected if the plan is stale. At most 4096 bytes. */
+  plan?: string;
+  /** The source commit. */
+  git?: Commit;
+  /** The CI build. */
+  ci?: Build;
+  /** The name under which the cluster tracks what this directory creates. At most 4096 bytes. */
+  directory: string;
+  /** The environment. Each one is tracked separately. At most 4096 bytes. */
+  environment?: string;
+  /** The secrets. A changed value restarts the apps that use it. At most 10000 items. */
+  secrets?: {
+    /** The secret's path. At most 4096 bytes. */
+    path: string;
+    /** Its value. At most 131072 bytes. */
+    value: string;
+  }[];
+  /** The run policies, each with its `path`. At most 1000 items. */
+  policies?: RunPolicy[];
+  /** The files that define the objects. At most 10000 items. */
+  files?: {
+    /** The file's path within the directory. At most 4096 bytes. */
+    name: string;
+    /** Its project. At most 4096 bytes. */
+    project?: string;
+    /** The apps that it defines. At most 10000 items. */
+    apps?: string[];
+    /** The secrets that it defines. At most 10000 items. */
+    secrets?: string[];
+    /** The policies that it defines. At most 1000 items. */
+    policies?: string[];
+  }[];
+  /** Remove the objects that the directory created and no longer defines. */
+  prune?: boolean;
+  /** With `prune`, also remove apps that have volumes. */
+  destroyData?: boolean;
+  /** Take over existing objects, so that they can be pruned later. */
+  adopt?: boolean;
 }

@@ -75,7 +75,7 @@ export const cli = {
   releases: (project = "") => line("release list", project !== "" && word(project)),
   release: (id: string) => line("release show", word(id)),
   newRelease: () => line("release create --image APP=IMAGE"),
-  promote: (id: string, to: string) => line("promote", word(id), `--to ${word(to || "ENV")}`),
+  promote: (id: string, to: string) => line("release promote", word(id), `--to ${word(to || "ENV")}`),
   flow: (to = "", days = "") => line("release stats", to !== "" && `--to ${word(to)}`, days !== "" && `--days ${word(days)}`),
   compare: (app: string) => line("perf run", `--app ${word(app)}`, "--child IMAGE"),
   explain: (id: string) => line("explain", word(id)),

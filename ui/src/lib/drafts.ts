@@ -1,6 +1,7 @@
 // Unsaved edits of app definitions. They outlive the page that shows them, and the browser asks before it discards them.
 import { computed, signal } from "@preact/signals";
 import type { App } from "../api/store.ts";
+import type { Expansion } from "../api/types.ts";
 import type { FieldTexts } from "./form.ts";
 
 /** The content of the editor. */
@@ -12,8 +13,12 @@ export interface Edit {
   isForm: boolean;
   /** Whether the text view shows JSON instead of YAML. */
   isJson?: boolean;
-  /** The YAML as the user typed it. While it is invalid, `json` is the last valid state. */
+  /** The app file as the user typed it. While it is invalid or unchecked, `json` is the last valid state. */
   yaml?: string;
+  /** The entry of the file's `environments` to apply. */
+  environment?: string;
+  /** The server's reading of `yaml`. Absent until it arrives. */
+  expansion?: Expansion;
 }
 
 export interface Draft {

@@ -1,5 +1,6 @@
 // Numbers, times and ids as people read them.
 import { signal } from "@preact/signals";
+import { REASONS, nodeReason } from "../status.ts";
 
 /** The time, in milliseconds. */
 export const now = signal(Date.now());
@@ -55,8 +56,9 @@ export const count = (n: number, one: string, many = `${one}s`): string => `${n}
 /** The end of an id, by which people tell ids apart: its last block holds which entry of the log made it, and which of many. */
 export const short = (id: string): string => `…${id.slice(-12).replace(/^0+/, "")}`;
 
-/** A server message with its amounts in the units that the UI uses. */
+/** A server message with its amounts in the units that the UI uses, and its placement filters in words. */
 export const withUnits = (text: string): string => text
+  .replace(/\b([A-Z][a-z]+[A-Z]\w+) on (\d+)\b/g, (whole, name: string, n: string) => (REASONS[name] ? `${count(Number(n), "node")} ${nodeReason(name, Number(n))}` : whole))
   .replace(/\b(\d+) MiB( of \w+, )(\d+)(?= are free)/g, (_, needed: string, between: string, free: string) => `${needed} MiB${between}${free} MiB`)
   .replace(/(?<![\d.])(\d{4,}) MiB/g, (_, amount: string) => mib(Number(amount)))
   .replace(/\b(\d+\.\d{3}) cpus\b/g, (_, amount: string) => `${Number(amount)} CPUs`);

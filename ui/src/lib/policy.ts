@@ -22,7 +22,7 @@ export const LIMITS = [
   { name: "environmentsEach", label: "Environments per user", flag: "--max-environments-per-user" },
 ] as const;
 
-export type PolicyTexts = Partial<Record<(typeof LISTS | typeof LIMITS)[number]["name"], string>>;
+export type PolicyTexts = Partial<Record<(typeof LISTS | typeof LIMITS)[number]["name"] | "budget", string>>;
 
 /** An absent list allows everything, and an empty one allows nothing. */
 export const listText = (list: string[] | undefined): string => (!list ? "" : list.join(", ") || "none");
@@ -30,7 +30,7 @@ export const listText = (list: string[] | undefined): string => (!list ? "" : li
 export const parseList = (text: string): string[] => text.split(",").map((it) => it.trim()).filter(Boolean);
 
 export const policyTexts = (policy: Policy): PolicyTexts =>
-  Object.fromEntries([...LISTS.map(({ name }) => [name, listText(policy[name])]), ...LIMITS.map(({ name }) => [name, `${policy.quota?.[name] ?? ""}`])]);
+  Object.fromEntries([...LISTS.map(({ name }) => [name, listText(policy[name])]), ...LIMITS.map(({ name }) => [name, `${policy.quota?.[name] ?? ""}`]), ["budget", `${policy.budget ?? ""}`]]);
 
 /** Applies the form to a policy. Fields that the form does not know are kept. */
 export function applyPolicy(policy: Policy, texts: PolicyTexts): { policy: Policy; errors: PolicyTexts } {
@@ -46,6 +46,10 @@ export function applyPolicy(policy: Policy, texts: PolicyTexts): { policy: Polic
     if (text === "" || /^\d{1,15}(\.\d+)?$/.test(text)) quota[name] = text === "" ? undefined : Number(text);
     else errors[name] = "Enter a number without a unit.";
   }
+  const budget = texts.budget ?? "";
+  if (budget === "") next.budget = next.enforceBudget = undefined;
+  else if (/^\d{1,9}(\.\d+)?$/.test(budget) && Number(budget) >= 0.01) next.budget = Number(budget);
+  else errors.budget = "Enter a positive number without a currency.";
   return { policy: next, errors };
 }
 
@@ -55,4 +59,5 @@ export const policyCommand = (path: string, policy: Policy): string => [
   policy.isolated && "--isolated", ...(policy.allowFrom ?? []).map((it) => `--allow-from ${word(it)}`),
   policy.digests && "--digests", policy.noRoot && "--no-root",
   ...LIMITS.map(({ name, flag }) => policy.quota?.[name] != null && `${flag} ${policy.quota[name]}`),
+  policy.budget != null && `--budget ${policy.budget}`, policy.enforceBudget && "--enforce",
 ].filter(Boolean).join(" ");

@@ -19,6 +19,8 @@ export interface Chart {
   print: (value: number) => string;
   /** Whether its values are bytes, whose ticks are powers of two. */
   isBinary: boolean;
+  /** Names the period that starts at a time, if the points are days or months instead of moments. */
+  printPeriod?: (time: number) => string;
 }
 
 /** Something that happened, beside what was used. */

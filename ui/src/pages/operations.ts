@@ -7,4 +7,5 @@ export { JobsPage } from "./jobs/jobs.tsx";
 export { NodePage } from "./nodes/node.tsx";
 export { NodesPage } from "./nodes/nodes.tsx";
 export { RoutesPage } from "./routes/routes.tsx";
+export { ServicesPage } from "./services/services.tsx";
 export { WaitingPage } from "./waiting/waiting.tsx";

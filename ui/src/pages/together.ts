@@ -2,6 +2,7 @@
 import "./performance/performance.css";
 import "./releases/releases.css";
 
+export { BackupsPage } from "./data/backups.tsx";
 export { DataPage } from "./data/data.tsx";
 export { EnvironmentPage } from "./environments/environment.tsx";
 export { EnvironmentsPage } from "./environments/environments.tsx";

@@ -11,7 +11,7 @@ import { destroyVolume, readVolumes, useVolumes, volumesOf } from "../api/volume
 import { cli } from "../lib/cli.ts";
 import { discardDraft } from "../lib/drafts.ts";
 import { summarize } from "../lib/errors.ts";
-import { clock, count, short } from "../lib/format.ts";
+import { clock, count, short, withUnits } from "../lib/format.ts";
 import { go, href } from "../shell/router.ts";
 import { ScalingNote, VolumeFate, hasPersistentVolume } from "./data-loss.tsx";
 import { TextInput } from "./input.tsx";
@@ -129,7 +129,7 @@ export function Failure({ error }: { error: ApiError }) {
       {error.deployments.map((it) => (
         <p key={it.id}>
           Deployment <a href={href(`/deployment/${it.id}`)} onClick={close}>{short(it.id)}</a> is in progress
-          {it.waiting && it.waiting.length > 0 ? `: ${it.waiting.join("; ")}` : ""}. Taking over cancels it without undoing its changes.
+          {it.waiting && it.waiting.length > 0 ? `: ${withUnits(it.waiting.join("; "))}` : ""}. Taking over cancels it without undoing its changes.
         </p>
       ))}
       {hint && <p><Message text={hint} /></p>}
@@ -184,6 +184,7 @@ function Scale({ app }: { app: App }) {
       <p aria-live="polite" class="muted">
         {Number.isNaN(to) ? "Enter a whole number, 0 or more." : fewer > 0 ? `${count(fewer, "instance")} will be stopped.` : fewer < 0 ? `${count(-fewer, "instance")} will be started.` : "No change."}
       </p>
+      {"EKIDEN_AUTOSCALE_MAX" in app.labels && <p class="hint">This app is autoscaled between {app.labels["EKIDEN_AUTOSCALE_MIN"] ?? 1} and {app.labels["EKIDEN_AUTOSCALE_MAX"]} instances. The autoscaler continues from the new count; 0 stops the app.</p>}
       {hasPersistentVolume(app) && <ScalingNote app={app} added={-fewer} />}
     </Ask>
   );
@@ -289,6 +290,7 @@ function Remove({ app }: { app: App }) {
     >
       <Hit tasks={app.tasks ?? []} verb="stopped" />
       <p>This deletes the app <strong>{app.id}</strong> and its stored versions.</p>
+      {"EKIDEN_BACKING_SERVICE" in app.labels && <p class="caution">This is a backing service. Any app that uses it loses its connection.</p>}
       {isWaiting && <p class={error ? "wrong" : "muted"} aria-busy={!error}>{error ? `Cannot list the app's volumes: ${error.message}` : "Looking for volumes…"}</p>}
       {value && <VolumeFate volumes={volumes} keptSeconds={destroysData ? 0 : value.retentionSeconds} />}
       {value && value.retentionSeconds > 0 && volumesOf(app.id, value).length > 0 && (

@@ -60,7 +60,7 @@ export function Charts({ of, marks = [] }: { of: Record<string, string>; marks?:
   );
 }
 
-function Drawn({ chart, marks }: { chart: Chart; marks: Mark[] }) {
+export function Drawn({ chart, marks }: { chart: Chart; marks: Mark[] }) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot>(undefined);
   const newest = useRef({ chart, marks });
@@ -107,7 +107,7 @@ function Values({ of: chart }: { of: Chart }) {
           <tbody>
             {chart.times.map((time, n) => (
               <tr key={time}>
-                <th scope="row">{clock(time * 1000)}</th>
+                <th scope="row">{chart.printPeriod?.(time) ?? clock(time * 1000)}</th>
                 {chart.lines.map((it) => <td key={it.name} class="num">{it.values[n] == null ? "–" : chart.print(it.values[n]!)}</td>)}
               </tr>
             )).reverse()}

@@ -65,7 +65,7 @@ export function Form({ form, original, onType, serverErrors, isNew }: Props) {
       {field("image", "Image", "For example, registry.example/pay-api:1.2.", <input {...bind("image")} {...verbatim} />)}
       {field("kind", "Type", texts.kind === "job" ? "Runs to completion." : "Runs until you stop it.", (
         <select {...bind("kind")}>
-          <option value="service">Service</option>
+          <option value="service">Long-running app</option>
           <option value="job">Job</option>
         </select>
       ))}

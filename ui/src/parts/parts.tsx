@@ -119,7 +119,7 @@ async function toClipboard(text: string): Promise<boolean> {
 export const Cli = ({ line }: { line: string }) => (
   <p class="cli">
     {/* A line must not break at the hyphens of a flag. */}
-    <code>{line.split(/(?<= )(--[a-z-]{1,28})/).map((it, n) => (n % 2 ? <span key={n} class="nowrap">{it}</span> : it))}</code>
+    <code>{line.split(/(?<= )(--?[a-z][a-z-]{0,27})/).map((it, n) => (n % 2 ? <span key={n} class="nowrap">{it}</span> : it))}</code>
     <Copy text={line} what="the command" />
   </p>
 );

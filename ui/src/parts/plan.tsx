@@ -3,7 +3,12 @@ import { useEffect, useState } from "preact/hooks";
 import { ask } from "../api/client.ts";
 import { ApiError } from "../api/refusal.ts";
 import type { Plan } from "../api/types.ts";
+import { money } from "../lib/cost.ts";
+import { withUnits } from "../lib/format.ts";
 import { instances } from "../lib/plan.ts";
+
+export const CostChange = ({ of: { cost } }: { of: Plan }) =>
+  cost?.difference ? <p>The monthly cost {cost.difference > 0 ? "rises" : "falls"} by {money(Math.abs(cost.difference))}.</p> : null;
 
 /** Asks what would come of a definition. What is wrong with it is told to `onError`. */
 export function Planned({ wanted, strict, onError }: { wanted: object; strict: boolean; onError: (error: ApiError) => void }) {
@@ -32,8 +37,9 @@ export function Planned({ wanted, strict, onError }: { wanted: object; strict: b
     <div role="status" class="col">
       {plan.apps.length === 0 && <p>No changes.</p>}
       {plan.apps.map((it) => <p key={it.id}>{instances(it)}</p>)}
+      <CostChange of={plan} />
       {plan.refused && <p class="wrong">This change would be rejected: {plan.refused.detail}</p>}
-      {plan.waiting?.map((it) => <p key={it} class="wrong">The deployment would wait: {it}</p>)}
+      {plan.waiting?.map((it) => <p key={it} class="wrong">The deployment would wait: {withUnits(it)}</p>)}
       {warnings.length > 0 && <div class="notice warn"><ul class="plain">{warnings.map((it) => <li key={it}>{it}</li>)}</ul></div>}
     </div>
   );

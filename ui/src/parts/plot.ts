@@ -25,6 +25,12 @@ export function plot(box: HTMLElement, chart: Chart, marks: Mark[]): Plot {
   let shown = marks;
   let print = chart.print;
   const axis = { stroke: text, font, grid: { stroke: token("--border"), width: 1 }, ticks: { show: false } };
+  const { printPeriod } = chart;
+  // Periods get their ticks at the points, as many as fit.
+  const periods: uPlot.Axis | undefined = printPeriod && {
+    splits: ({ data: [times], width }) => Array.from(times).filter((_, n) => (times.length - 1 - n) % Math.ceil((times.length * 90) / Math.max(width - 100, 90)) === 0),
+    values: (_, ticks) => ticks.map(printPeriod),
+  };
   const drawMarks = (it: uPlot): void => {
     const { ctx, bbox } = it;
     ctx.save();
@@ -53,9 +59,9 @@ export function plot(box: HTMLElement, chart: Chart, marks: Mark[]): Plot {
       cursor: { sync: { key: "ekiden" }, drag: { x: false, y: false }, points: { size: 6 } },
       scales: { y: { range: (_, __, most) => [0, Math.max(most * 1.1, Number.MIN_VALUE) || 1] } },
       padding: [8, 28, 0, 0],
-      axes: [{ ...axis, space: 90, size: 30, values: (_, ticks) => ticks.map((it) => clock(it * 1000).replace(ticks.every((at) => at % 60 === 0) ? /:00$/ : /^$/, "")) }, { ...axis, size: 76, ...(chart.isBinary && { incrs: POWERS_OF_TWO }), values: (_, ticks) => ticks.map((it) => print(it)) }],
+      axes: [{ ...axis, space: 90, size: 30, values: (_, ticks) => ticks.map((it) => clock(it * 1000).replace(ticks.every((at) => at % 60 === 0) ? /:00$/ : /^$/, "")), ...periods }, { ...axis, size: 76, ...(chart.isBinary && { incrs: POWERS_OF_TWO }), values: (_, ticks) => ticks.map((it) => print(it)) }],
       series: [
-        { value: (self, it) => clock((it ?? self.data[0].at(-1) ?? 0) * 1000) },
+        { value: (self, it) => (printPeriod ?? ((at) => clock(at * 1000)))(it ?? self.data[0].at(-1) ?? 0) },
         ...chart.lines.map((line, n) => ({
           label: line.name,
           stroke: line.isBound ? text : token(COLOURS[n % COLOURS.length]!),

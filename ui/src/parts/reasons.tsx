@@ -2,7 +2,7 @@
 import type { Explanation } from "../api/types.ts";
 import { count, figure, mib, now, span, withUnits } from "../lib/format.ts";
 import { href } from "../shell/router.ts";
-import { REASONS } from "../status.ts";
+import { nodeReason } from "../status.ts";
 import { adjust } from "./actions.tsx";
 import { Act, Bar, Cli } from "./parts.tsx";
 
@@ -26,9 +26,8 @@ export function Reasons({ of, needs }: { of: Explanation; needs: { cpus: number;
         <ul class="why">
           {failing.map((it) => (
             <li key={it.reason}>
-              <span>{it.declined} of {count(n, "node")} {it.declined === 1 ? (REASONS[it.reason] ?? it.reason) : plural(REASONS[it.reason] ?? it.reason)}</span>
-              <Bar used={it.declined} of={n} label={`${it.declined} of ${count(n, "node")}`} tone="wait" />
-              <span class="num">{it.declined} / {n}</span>
+              <span>{it.declined} of {count(n, "node")} {nodeReason(it.reason, it.declined)}</span>
+              {n > 1 && <Bar used={it.declined} of={n} label={`${it.declined} of ${count(n, "node")}`} tone="wait" />}
             </li>
           ))}
         </ul>
@@ -58,5 +57,3 @@ export function Reasons({ of, needs }: { of: Explanation; needs: { cpus: number;
     </>
   );
 }
-
-const plural = (it: string): string => it.replace(/^has /, "have ").replace(/^does /, "do ").replace(/^is /, "are ");

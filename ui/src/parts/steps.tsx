@@ -1,7 +1,7 @@
 // A deployment's parts: which are done, which is under way, and what it waits for.
 import { type Deployment, deployments } from "../api/store.ts";
 import type { Change } from "../api/types.ts";
-import { sentence } from "../lib/format.ts";
+import { sentence, withUnits } from "../lib/format.ts";
 import { failedApps, failedFirst, isRollback } from "../lib/history.ts";
 import { appHref } from "../shell/router.ts";
 import type { Tone } from "../status.ts";
@@ -20,7 +20,7 @@ export const RESULTS: Record<string, { tone: Tone; word: string }> = {
 const ACTIONS: Record<string, string> = { create: "Create", remove: "Delete", replace: "Replace", scale: "Scale" };
 
 /** What a deployment waits for; where it changes one app, without naming it again. */
-export const waits = (of: Deployment, text: string): string => (of.changes.length === 1 ? sentence(text, of.changes[0]!.app) : text);
+export const waits = (of: Deployment, text: string): string => (of.changes.length === 1 ? sentence(text, of.changes[0]!.app) : withUnits(text));
 
 export function Steps({ of }: { of: Deployment }) {
   const failed = failedApps(of);

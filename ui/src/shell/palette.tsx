@@ -28,7 +28,7 @@ function entries(): Entry[] {
   const here = path.peek();
   const current = here.startsWith("/app/") ? summary(decodeURIComponent(here.slice(4)))?.peek() : undefined;
   const lines: Record<string, string> = {
-    Cluster: "ekiden cluster doctor", Jobs: "ekiden job list", Routes: "ekiden route list", Apps: cli.apps(), Deployments: cli.deployments(), Releases: cli.releases(), Waiting: cli.queue(), Nodes: cli.nodes(), Volumes: cli.volumes(), Environments: cli.environments(), Locks: cli.locks(), Secrets: cli.secrets(), Events: cli.events(), About: cli.version(),
+    Cluster: "ekiden cluster doctor", Jobs: "ekiden job list", Services: "ekiden service list", Routes: "ekiden route list", Apps: cli.apps(), Deployments: cli.deployments(), Releases: cli.releases(), Waiting: cli.queue(), Nodes: cli.nodes(), Volumes: cli.volumes(), Environments: cli.environments(), Locks: cli.locks(), Secrets: cli.secrets(), Events: cli.events(), About: cli.version(),
   };
   const all = ids.value.flatMap((id) => summary(id)?.peek() ?? []);
   const acts = may("deployer");
@@ -37,6 +37,7 @@ function entries(): Entry[] {
     { name: `Logs of ${id}`, line: cli.logs(id), run: () => go(appHref(id, "logs")) },
     ...(acts ? [
       { name: `Roll back ${id}`, line: `ekiden rollback ${id}`, run: () => go(appHref(id, "versions")) },
+      { name: `Run a command in ${id}`, line: `ekiden run ${id} -- COMMAND`, run: () => void import("../pages/jobs/command.tsx").then((it) => it.runCommand(id)) },
       { name: `Edit ${id}`, line: cli.edit(id), run: () => go(appHref(id, "configuration")) },
     ] : []),
   ]);
@@ -47,6 +48,7 @@ function entries(): Entry[] {
     { name: "Performance", line: cli.compare("APP"), run: () => go(href("/performance")) },
     { name: "Policies and quotas", line: "ekiden auth policy list", run: () => go(href("/policies")) },
     { name: "Data snapshots", line: cli.data(), run: () => go(href("/data")) },
+    { name: "Backups", line: cli.data(), run: () => go(href("/backups")) },
     ...(acts ? [
       { name: "New app", line: cli.create(), run: () => go(href("/new")) },
       { name: "New job", line: cli.create(), run: () => go(href("/new", { kind: "job" })) },

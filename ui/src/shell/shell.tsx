@@ -5,7 +5,7 @@ import { heardAt } from "../api/client.ts";
 import { link, tryNow } from "../api/live.ts";
 import { isStranger, may } from "../api/session.ts";
 import { active, refresh, trouble, waiting } from "../api/store.ts";
-import { clock, now, span } from "../lib/format.ts";
+import { clock, now, span, withUnits } from "../lib/format.ts";
 import { deeds, dialog, dismiss, lastingDialog, outcome } from "../parts/actions.tsx";
 import { later } from "../parts/later.tsx";
 import { Chip, Heading, Icon } from "../parts/parts.tsx";
@@ -23,6 +23,7 @@ import { areKeysOn, Help, isHelpOpen } from "./keys.tsx";
 import { theme } from "./theme.ts";
 
 const CreatePage = later("New app", () => import("../pages/editing.ts").then((it) => it.CreatePage));
+const CostPage = later("Cost", () => import("../pages/cost/cost.tsx").then((it) => it.CostPage));
 const AppPage = later("App", () => import("../pages/app/app.tsx").then((it) => it.AppPage));
 const operations = () => import("../pages/operations.ts");
 const ClusterPage = later("Cluster", () => operations().then((it) => it.ClusterPage));
@@ -33,6 +34,7 @@ const JobsPage = later("Jobs", () => operations().then((it) => it.JobsPage));
 const NodePage = later("Node", () => operations().then((it) => it.NodePage));
 const NodesPage = later("Nodes", () => operations().then((it) => it.NodesPage));
 const RoutesPage = later("Routes", () => operations().then((it) => it.RoutesPage));
+const ServicesPage = later("Services", () => operations().then((it) => it.ServicesPage));
 const WaitingPage = later("Waiting", () => operations().then((it) => it.WaitingPage));
 const security = () => import("../pages/security.ts");
 const AuditPage = later("Audit log", () => security().then((it) => it.AuditPage));
@@ -48,6 +50,7 @@ const AppPerformancePage = later("Performance", () => together().then((it) => it
 const EnvironmentsPage = later("Environments", () => together().then((it) => it.EnvironmentsPage));
 const EnvironmentPage = later("Environment", () => together().then((it) => it.EnvironmentPage));
 const DataPage = later("Data snapshots", () => together().then((it) => it.DataPage));
+const BackupsPage = later("Backups", () => together().then((it) => it.BackupsPage));
 const VolumesPage = later("Volumes", () => together().then((it) => it.VolumesPage));
 
 /** Whether the navigation is shown in a narrow window. */
@@ -118,6 +121,7 @@ function Page() {
   if (here === "/" || here === "/apps") return <AppsPage />;
   if (here === "/cluster") return <ClusterPage />;
   if (here === "/jobs") return <JobsPage />;
+  if (here === "/services") return <ServicesPage />;
   if (here === "/routes") return <RoutesPage />;
   if (here === "/new") return <CreatePage />;
   if (here.startsWith("/app/")) return <AppPage id={decodeURIComponent(here.slice(4))} key={here} />;
@@ -130,10 +134,12 @@ function Page() {
   if (here.startsWith("/performance/")) return <AppPerformancePage id={decodeURIComponent(here.slice("/performance".length))} />;
   if (here === "/waiting") return <WaitingPage />;
   if (here === "/nodes") return <NodesPage />;
+  if (here === "/cost") return <CostPage />;
   if (here.startsWith("/node/")) return <NodePage name={decodeURIComponent(here.slice("/node/".length))} key={here} />;
   if (here === "/environments") return <EnvironmentsPage />;
   if (here.startsWith("/environment/")) return <EnvironmentPage path={decodeURIComponent(here.slice("/environment".length))} />;
   if (here === "/data") return <DataPage />;
+  if (here === "/backups") return <BackupsPage />;
   if (here === "/volumes") return <VolumesPage />;
   if (here === "/locks") return <LocksPage />;
   if (here === "/secrets") return <SecretsPage />;
@@ -203,7 +209,7 @@ function Deeds() {
             <Icon name={end.tone} />
             <p>
               {deed.deployment ? <a href={href(`/deployment/${deed.deployment}`)}>{deed.what}</a> : deed.what}: {end.word}
-              {found?.status === "running" && found.waiting[0] && <span class="muted"> – {found.waiting[0]}</span>}
+              {found?.status === "running" && found.waiting[0] && <span class="muted"> – {withUnits(found.waiting[0])}</span>}
             </p>
             <button type="button" class="small" aria-label={`Dismiss: ${deed.what}`} onClick={() => dismiss(deed.key)}><Icon name="bad" /></button>
           </div>

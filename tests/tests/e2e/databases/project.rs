@@ -4,6 +4,7 @@ use crate::harness::ekiden::{CliOutput, run_cli_in};
 use crate::harness::process::{run, stdout_of};
 use crate::harness::tools::skip;
 use crate::harness::{Dev, Tool, have};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -25,7 +26,7 @@ pub(super) fn replace(text: &str, from: &str, to: &str) -> String {
 }
 
 /// Builds the images once per run. Returns false if the test must be skipped.
-pub(super) fn build_images() -> bool {
+pub(crate) fn build_images() -> bool {
     static BUILT: OnceLock<String> = OnceLock::new();
     let has_apt = || run("sh", &["-c", "command -v apt-get"]).status.success();
     if !(have(&[Tool::Docker]) && (has_apt() || skip("the database images are built with apt-get"))) {
@@ -35,6 +36,17 @@ pub(super) fn build_images() -> bool {
     true
 }
 
+/// Makes the service templates of the app files in `dir` use the test images.
+pub(super) fn write_templates(dir: &Path) {
+    let dir = dir.join(".ekiden/services");
+    fs::create_dir_all(&dir).expect("create a directory");
+    let own = ["postgres", "mariadb", "redis", "memcached"].map(|it| (it, it));
+    for (kind, image) in own.into_iter().chain([("mysql", "mariadb"), ("valkey", "redis")]) {
+        let template = format!("image: {}\n", image_id(&format!("ekiden-test-{image}:1")));
+        fs::write(dir.join(format!("{kind}.yaml")), template).expect("write a template");
+    }
+}
+
 pub(super) struct Project {
     pub(super) dev: Dev,
 }
@@ -42,7 +54,14 @@ pub(super) struct Project {
 impl Project {
     /// Builds the images and starts a cluster. Returns `None` if the test must be skipped.
     pub(super) fn start() -> Option<Self> {
-        build_images().then(|| Self { dev: Dev::start(&[]) })
+        build_images().then(|| Self::with_options(&[]))
+    }
+
+    /// Starts a cluster with these options. The images must have been built.
+    pub(super) fn with_options(args: &[&str]) -> Self {
+        let dev = Dev::start(args);
+        write_templates(&dev.scratch.path(""));
+        Self { dev }
     }
 
     /// Runs a command in the project directory and checks its exit code.

@@ -54,6 +54,7 @@ function PolicyCard({ of: it }: { of: RunPolicy }) {
         <dt>Image digests</dt><dd>{it.digests ? "required" : "optional"}</dd>
         <dt>Root user</dt><dd>{it.noRoot ? "forbidden" : "allowed"}</dd>
         <dt>Callers</dt><dd>{it.isolated ? ["this group", ...(it.allowFrom ?? [])].join(", ") : "any app"}</dd>
+        {it.budget != null && <><dt>Budget</dt><dd>{it.budget} a month{it.enforceBudget && ", enforced"}</dd></>}
         {LIMITS.map(({ name, label }) => {
           const [limit, used] = [it.quota[name], it.used?.[name]];
           if (limit == null) return null;
@@ -96,6 +97,9 @@ function Edit({ existing, taken }: { existing?: RunPolicy; taken: string[] }) {
       <div class="form narrow">
         {LIMITS.map(({ name, label }) => <Field key={name} label={label} placeholder="no limit" error={errors[name]} value={texts[name] ?? ""} onValue={(it) => setTexts({ ...texts, [name]: it })} />)}
       </div>
+      <h3>Budget</h3>
+      <Field label="Monthly budget" placeholder="none" hint="In the currency of the nodes' prices." error={errors.budget} value={texts.budget ?? ""} onValue={(budget) => setTexts({ ...texts, budget })} />
+      {texts.budget && <Check label="Reject changes that raise the cost beyond the budget" checked={base.enforceBudget ?? false} onChecked={(it) => setBase({ ...base, enforceBudget: it || undefined })} />}
       <p class="muted">Isolation applies immediately. The other rules apply to an app at its next change.</p>
     </Ask>
   );

@@ -16,6 +16,7 @@ import { Held, lock } from "../../parts/locks.tsx";
 import { AppVolumes } from "../../parts/volumes.tsx";
 import { appHref, href, parameter } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
+import { runCommand } from "../jobs/command.tsx";
 import { AppDeployments } from "./history.tsx";
 import { headline } from "./headline.ts";
 import { Instances } from "./instances.tsx";
@@ -71,7 +72,7 @@ export function AppPage({ id }: { id: string }) {
   if (!shown || !how) return <Missing id={id} error={isGone ? new ApiError(404, "The app was deleted.") : found.error} />;
   const isCurrent = explained.value?.deployment === changing(shown)?.id || !rests;
   const why = isCurrent && explained.value ? { ...explained.value, evidence: evidence && lastLogged.current } : undefined;
-  const cause = why?.evidence && (how.status === "crash-looping" || how.status === "failed") ? likelyCause(why.evidence) : undefined;
+  const cause = why?.evidence && (how.status === "crash-looping" || how.status === "delayed" || how.status === "failed") ? likelyCause(why.evidence) : undefined;
   const tab = TABS.find((part) => part.tab === parameter("tab")) ?? TABS[0]!;
   const groups = id.split("/").slice(1, -1);
   const { job } = how;
@@ -89,6 +90,7 @@ export function AppPage({ id }: { id: string }) {
             <>
               <Act onClick={() => scale(shown)}>Scale</Act>
               <Act onClick={() => restart(shown)} disabled={shown.instances === 0}>Restart</Act>
+              <Act onClick={() => runCommand(id)}><span>Run<span class="wide-only"> command</span></span></Act>
             </>
           )}
           {shown.instances === 0 ? <Act onClick={() => (job ? resume(shown, job) : scale(shown))}>Resume</Act> : <Act onClick={() => suspend(shown)}>Suspend</Act>}

@@ -8,8 +8,9 @@ import type { AppSingle, DeploymentResult } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { definition, differences, merge } from "../../lib/diff.ts";
 import { type Edit, discardDraft, drafts, keepDraft } from "../../lib/drafts.ts";
-import { printYaml } from "../../lib/yaml.ts";
-import { Editor, evaluate, print, useDraftCleanup } from "../../parts/editor.tsx";
+import { AppFileDifferences, AppFileView } from "../../parts/app-file.tsx";
+import { deployAppFile } from "../../parts/deploy.tsx";
+import { Editor, evaluate, modeOf, print, useDraftCleanup } from "../../parts/editor.tsx";
 import { Failure, done } from "../../parts/actions.tsx";
 import { Act, Card, Cli, Differences } from "../../parts/parts.tsx";
 import { Planned } from "../../parts/plan.tsx";
@@ -28,16 +29,17 @@ export function Configuration({ app }: Part) {
   const [isReviewing, setReviewing] = useState(false);
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError>();
-  const { wanted, text } = evaluate(edit);
+  const { wanted, text, deploy } = evaluate(edit);
+  const isYaml = modeOf(edit) === "YAML";
   const changes = wanted ? differences(definition(base), wanted) : [];
   const theirs = latest.version === base.version ? [] : differences(definition(base), definition(latest));
   const held = (error?.deployments.length ?? 0) > 0;
 
   const change = (next: Edit, from = base): void => {
-    const { wanted: after, text: textAfter } = evaluate(next);
+    const { wanted: after, text: textAfter, deploy: more } = evaluate(next);
     const isUntouched = Object.keys(next.typed).length === 0 && next.yaml === undefined && next.json === print(definition(from));
     if (isUntouched) discardDraft(app.id);
-    else keepDraft(app.id, { edit: next, base: from, hasChanges: !after || differences(definition(from), after).length > 0 });
+    else keepDraft(app.id, { edit: next, base: from, hasChanges: !after || !!more || differences(definition(from), after).length > 0 });
     setView({ isForm: next.isForm, isJson: next.isJson });
     if (after && textAfter === text) return;
     setError(undefined);
@@ -48,7 +50,7 @@ export function Configuration({ app }: Part) {
     setError(undefined);
     setReviewing(false);
   };
-  const rebase = (): void => change({ json: print(merge(definition(base), wanted, definition(latest))), typed: {}, ...view }, latest);
+  const rebase = (): void => change(deploy ? edit : { json: print(merge(definition(base), wanted, definition(latest))), typed: {}, ...view }, latest);
   /** What is wrong with the definition is shown where it stands. */
   const fail = (why: ApiError): void => {
     setError(why);
@@ -82,7 +84,7 @@ export function Configuration({ app }: Part) {
     setBusy(false);
   };
 
-  if (!may("deployer")) return <Card title="Configuration"><pre class="log file" tabIndex={0} role="group" aria-label="Definition">{printYaml(JSON.parse(print(definition(latest))))}</pre></Card>;
+  if (!may("deployer")) return <Card title="Configuration"><AppFileView of={definition(latest)} /></Card>;
   return (
     <div class="col">
       {theirs.length > 0 && !busy && (
@@ -90,29 +92,30 @@ export function Configuration({ app }: Part) {
           <p>Another version was saved while you were editing:</p>
           <Differences of={theirs} />
           <div class="row buttons">
-            <button type="button" class="primary" onClick={rebase} disabled={!wanted}>Apply my changes on top</button>
+            <button type="button" class="primary" onClick={rebase} disabled={!wanted}>{deploy ? "Replace it with my version" : "Apply my changes on top"}</button>
             <button type="button" onClick={discard}>Discard my changes</button>
           </div>
         </Card>
       )}
       <Card title="Configuration">
-        <Editor edit={edit} onEdit={change} errors={error?.details ?? []} isNew={false} />
+        <Editor edit={edit} onEdit={change} errors={error?.details ?? []} id={app.id} strict={strict} />
         {error && <Failure error={error} />}
         {isReviewing && wanted && (
           <div role="region" aria-label="Review changes" class="review">
             <h3>Review changes</h3>
-            <Differences of={changes} />
+            {isYaml ? <AppFileDifferences before={definition(base)} after={wanted} fallback={changes} /> : <Differences of={changes} />}
             {changes.length > 0 && <Planned wanted={{ ...wanted, id: app.id }} strict={strict} onError={fail} />}
           </div>
         )}
         <p><label><input type="checkbox" checked={strict} onChange={(event) => setStrict(event.currentTarget.checked)} /> Reject unknown or unsupported fields</label></p>
         <div class="row buttons">
-          {isReviewing && changes.length > 0
+          {deploy ? <Act class="primary" disabled={theirs.length > 0} onClick={() => deployAppFile({ body: deploy, strict, onDeployed: discard })}>Review and deploy…</Act>
+            : isReviewing && changes.length > 0
             ? <Act class="primary" disabled={busy || theirs.length > 0} onClick={() => void save()}>{busy ? "Saving…" : held ? "Take over and save" : "Save"}</Act>
-            : <Act class="primary" disabled={!wanted || changes.length === 0 || theirs.length > 0} onClick={() => setReviewing(true)}>Review {changes.length > 0 ? (changes.length === 1 ? "1 change" : `${changes.length} changes`) : "changes"}</Act>}
+            : <Act class="primary" disabled={!wanted || changes.length === 0 || theirs.length > 0} onClick={() => setReviewing(true)}>Review {changes.length > 0 && !isYaml ? (changes.length === 1 ? "1 change" : `${changes.length} changes`) : "changes"}</Act>}
           <button type="button" disabled={!draft?.hasChanges} onClick={discard}>Undo changes</button>
         </div>
-        <Cli line={cli.edit(app.id, held)} />
+        <Cli line={isYaml ? `ekiden deploy ekiden.yaml${held ? " --force" : ""}` : cli.edit(app.id, held)} />
       </Card>
     </div>
   );

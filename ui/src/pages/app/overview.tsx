@@ -17,8 +17,11 @@ import { Steps } from "../../parts/steps.tsx";
 import { AppVolumes } from "../../parts/volumes.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
+import { AppBackups } from "../data/backups.tsx";
 import { LastRestore, takeSnapshot } from "../data/dialogs.tsx";
+import { ServiceCard, UsedServices } from "../services/parts.tsx";
 import type { Part } from "./app.tsx";
+import { Autoscaling } from "./autoscaling.tsx";
 import { Variables } from "./environment.tsx";
 import { Cards } from "./instances.tsx";
 import { AppRoutes } from "./routes.tsx";
@@ -56,6 +59,7 @@ export function Overview({ app, why, how }: Part) {
           actions={<a href={appHref(app.id, "instances")}>All instances</a>}>
           <Cards app={app} />
         </Card>}
+        <Autoscaling app={app} />
         <Variables app={app} />
         <AppVolumes id={app.id} app={app} hasData={hasData}>
           {hasData && (
@@ -65,9 +69,12 @@ export function Overview({ app, why, how }: Part) {
             </>
           )}
         </AppVolumes>
+        {hasData && <AppBackups id={app.id} />}
         {isWell && failure}
       </div>
       <div class="col">
+        <ServiceCard app={app} />
+        <UsedServices app={app} />
         {!how.job && <Endpoints app={app} />}
         <Card title="Definition">
           <dl class="kv">
@@ -75,7 +82,7 @@ export function Overview({ app, why, how }: Part) {
             {command && <><dt>Command</dt><dd><code class="verbatim">{command}</code></dd></>}
             <dt>Resources</dt><dd>{figure(app.cpus)} CPU, {mib(app.mem)} per instance</dd>
             <dt>Version</dt><dd><a href={appHref(app.id, "versions")}>{clock(app.version)}</a> <span class="muted">{ago(app.version)}</span></dd>
-            {!how.job && <><dt>Health check</dt><dd>{(app.healthChecks ?? []).map((it) => `${it.protocol.replace("MESOS_", "")} ${it.path ?? it.command?.value ?? ""} every ${it.intervalSeconds} s`).join("; ") || "none"}</dd></>}
+            {!how.job && <><dt>Health check</dt><dd>{(app.healthChecks ?? []).map((it) => `${it.command ? "A command" : it.protocol.replace("MESOS_", "")} ${it.path ?? ""} every ${it.intervalSeconds} s`).join("; ") || "none"}</dd></>}
           </dl>
           {labels.some(isOwn) && <><h3>Labels</h3><Labels of={labels.filter(isOwn)} /></>}
           {!labels.every(isOwn) && <details><summary>Ekiden settings</summary><Labels of={labels.filter((it) => !isOwn(it))} /></details>}
@@ -118,15 +125,18 @@ function Endpoints({ app }: { app: App }) {
   const ports = app.container?.portMappings ?? app.portDefinitions ?? [];
   const names = ports.length > 0 ? services(app) : [];
   const tasks = (app.tasks ?? []).filter((it) => it.state === "TASK_RUNNING");
+  // An instance lists only the ports that are published on its node.
+  const published = ports.filter((it) => !("containerPort" in it) || (it.hostPort !== undefined && it.labels?.EKIDEN_PUBLISH !== "false"));
   return (
     <Card title="Endpoints">
       <dl class="kv">
         {ports.map((it, n) => {
-          const at = tasks.flatMap((task) => (task.ports?.[n] ? [`${task.host}:${task.ports[n]}`] : []));
+          const index = published.indexOf(it);
+          const at = tasks.flatMap((task) => (task.ports?.[index] ? [`${task.host}:${task.ports[index]}`] : []));
           return [
             <dt key={n}>{it.name ?? `Port ${n}`}</dt>,
             <dd key={`${n}.`}>
-              {at.length === 0 ? <span class="muted">no running instances</span> : at.slice(0, 6).map((address) => <div key={address}><a href={`http://${address}/`} target="_blank" rel="noreferrer noopener"><code>{address}</code></a></div>)}
+              {at.length === 0 ? <span class="muted">{index < 0 && "containerPort" in it ? `port ${it.containerPort}, only for other apps` : "no running instances"}</span> : at.slice(0, 6).map((address) => <div key={address}><a href={`http://${address}/`} target="_blank" rel="noreferrer noopener"><code>{address}</code></a></div>)}
               {at.length > 6 && <span class="muted">and {at.length - 6} more</span>}
             </dd>,
           ];

@@ -172,7 +172,7 @@ function AppRow({ id, depth }: { id: string; depth: number }) {
       </th>
       <td>
         <span class="row"><StatusChip of={it} /><LockChips id={id} /></span>
-        {isBad && it.lastFailure && <div class="hint opt">{clip(it.lastFailure.message)}</div>}
+        {isBad && it.lastFailure && !/^exited with code \d+$/.test(it.lastFailure.message) && <div class="hint opt">{clip(it.lastFailure.message)}</div>}
       </td>
       {it.job && !it.job.run ? <td colSpan={2} class="muted">{it.job.nextRunAt ? `next run ${clock(it.job.nextRunAt)}` : it.status === "suspended" ? "not scheduled" : "runs when deployed"}</td> : (
         <>

@@ -13,6 +13,7 @@ import { VolumesOfDeleted } from "../../parts/data-loss.tsx";
 import { lock } from "../../parts/locks.tsx";
 import { Act, Card, Cli, HealthBar, StatusChip } from "../../parts/parts.tsx";
 import { setParameters } from "../../shell/router.ts";
+import { PodActions } from "./pods.tsx";
 
 /** A dialog lists at most this many apps. */
 const LISTED_MAX = 10;
@@ -105,6 +106,7 @@ export const Pods = ({ pods }: { pods: AppSummary[] }) => (
       { title: "Health", cell: (it) => <HealthBar of={it.instances} /> },
       { title: "Instances", class: "num", cell: (it) => `${it.instances.running} / ${it.instances.wanted}` },
       { title: "First image", cell: (it) => <code>{it.image ?? "–"}</code> },
+      { title: "", cell: (it) => <PodActions of={it} /> },
     ]} />
     <Cli line="ekiden pod list" />
   </Card>

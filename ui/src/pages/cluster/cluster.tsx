@@ -9,8 +9,10 @@ import { count, figure, mib } from "../../lib/format.ts";
 import { Message } from "../../parts/actions.tsx";
 import { Bar, Card, Chip, Cli, Empty, Heading, Icon } from "../../parts/parts.tsx";
 import { href } from "../../shell/router.ts";
+import { BackupChip, BackupReason, LastBackup, isBackupFailing, useBackups } from "../data/backups.tsx";
 import { DeploymentTable } from "../deployments/table.tsx";
 import { NodeChip } from "../nodes/nodes.tsx";
+import { AWAITS_APPROVAL } from "../routes/approval.tsx";
 import { CertificateChip, certificateNote, hasProblem } from "../routes/parts.tsx";
 import { AppProblem, Problem } from "./problems.tsx";
 import { Servers, serverProblem } from "./servers.tsx";
@@ -25,6 +27,7 @@ export function ClusterPage() {
   const secrets = useResource<SecretList>("/v3/secrets").value?.secrets ?? [];
   const certificates = useResource<CertificateList>("/v3/certificates").value?.certificates ?? [];
   const gateways = useResource<GatewayList>("/v3/gateways").value?.gateways ?? [];
+  const backups = useBackups().value ?? [];
   if (!isLoaded.value) return <><Heading title="Cluster" /><Loading error={undefined} /></>;
   const apps = failing(everything.value);
   const badNodes = (nodes.value ?? []).filter((it) => ["lost", "silent", "degraded"].includes(it.status) || it.conditions?.length);
@@ -38,14 +41,19 @@ export function ClusterPage() {
     ...(servers.value?.members ?? []).filter(serverProblem).map((it) => (
       <Problem key={`server ${it.address}`} name={`Server ${it.address}`} chip={<Chip tone="bad">unhealthy</Chip>}><p class="muted">{serverProblem(it)}</p></Problem>
     )),
-    ...gateways.filter((it) => !it.connected || it.problems.length > 0).slice(0, NODES_MAX).map((it) => (
-      <Problem key={`gateway ${it.node}`} name={<a href={href("/routes")}>Gateway on {it.node}</a>} chip={<Chip tone={it.connected ? "warn" : "bad"}>{it.connected ? "degraded" : "disconnected"}</Chip>}>
-        <p class="muted">{it.problems.join("; ") || "It is down, or serves the last routes that it received."}</p>
+    ...gateways.filter((it) => !it.connected || it.problems.length > 0 || it.awaitsApproval).slice(0, NODES_MAX).map((it) => (
+      <Problem key={`gateway ${it.node}`} name={<a href={href("/routes")}>Gateway on {it.node}</a>} chip={<Chip tone={it.connected ? "warn" : "bad"}>{!it.connected ? "disconnected" : it.awaitsApproval ? "not approved" : "degraded"}</Chip>}>
+        <p class="muted">{it.problems.join("; ") || (it.connected ? AWAITS_APPROVAL : "It is down, or serves the last routes that it received.")}</p>
       </Problem>
     )),
     ...certificates.filter(hasProblem).slice(0, APPS_MAX).map((it) => (
       <Problem key={`certificate ${it.name} ${it.secret}`} name={<a href={href("/routes", { filter: it.name })}>Certificate {it.name}</a>} chip={<CertificateChip of={it} />}>
         <p class="muted"><Message text={certificateNote(it)} /></p>
+      </Problem>
+    )),
+    ...backups.filter(isBackupFailing).slice(0, APPS_MAX).map((it) => (
+      <Problem key={`backup ${it.app}`} name={<a href={href("/backups")}>Backup of {it.app}</a>} chip={<BackupChip of={it} />}>
+        <p class="muted"><BackupReason of={it} /> Last backup: <LastBackup of={it} />.</p>
       </Problem>
     )),
     ...secrets.filter((it) => it.users.some((user) => user.outdated)).map((it) => (

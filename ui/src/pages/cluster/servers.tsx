@@ -6,6 +6,7 @@ import { Loading } from "../../kit/loading.tsx";
 import { Table } from "../../kit/table.tsx";
 import { mib } from "../../lib/format.ts";
 import { Ago, Card, Chip } from "../../parts/parts.tsx";
+import { ServerActions } from "./server-actions.tsx";
 
 const ROLES: Record<string, string> = { leading: "leader", following: "follower", leaderless: "no leader" };
 
@@ -26,6 +27,7 @@ export const Servers = ({ of: { value, error } }: { of: Resource<MemberList> }) 
         { title: "Version", cell: (it) => it.state?.version ?? "–" },
         { title: "Free disk", cell: ({ state }) => (state?.diskFree == null ? "–" : mib(state.diskFree)) },
         { title: "Last scheduled backup", cell: ({ state }) => (state?.backup?.last ? <Ago time={state.backup.last} /> : !state ? "–" : state.backup ? "none yet" : "not configured") },
+        { title: "", cell: (it) => <ServerActions of={it} all={value.members} /> },
       ]} />
     )}
   </Card>

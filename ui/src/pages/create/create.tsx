@@ -1,19 +1,22 @@
 // A new app: by a form, as JSON (of Marathon too), or of a `docker run` line.
 import { useState } from "preact/hooks";
 import { ask } from "../../api/client.ts";
+import { importCompose } from "../../api/conversions.ts";
 import { ApiError } from "../../api/refusal.ts";
 import { may } from "../../api/session.ts";
 import { touch } from "../../api/store.ts";
 import type { AppInfo, ErrorDetail } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
-import { differences } from "../../lib/diff.ts";
+import { differences, isObject } from "../../lib/diff.ts";
 import { convert } from "../../lib/docker.ts";
 import { type Edit, NEW_APP, discardDraft, drafts, keepDraft } from "../../lib/drafts.ts";
-import { Editor, evaluate, parse, parseYaml, print, useDraftCleanup } from "../../parts/editor.tsx";
-import { Failure, done } from "../../parts/actions.tsx";
+import { readYaml } from "../../lib/yaml.ts";
+import { deployAppFile } from "../../parts/deploy.tsx";
+import { Editor, evaluate, modeOf, parse, print, useDraftCleanup } from "../../parts/editor.tsx";
+import { Failure, Message, done } from "../../parts/actions.tsx";
 import { Card, Cli, Dialog, Empty, Heading } from "../../parts/parts.tsx";
 import { Planned } from "../../parts/plan.tsx";
-import { appHref, go, parameter } from "../../shell/router.ts";
+import { appHref, go, href, parameter } from "../../shell/router.ts";
 
 /** What a form begins with: small, and found by others. */
 const BLANK = {
@@ -27,6 +30,13 @@ const BLANK = {
 
 const BLANK_JOB = { ...BLANK, container: { type: "DOCKER", docker: { image: "" } }, labels: { EKIDEN_JOB: "true" } };
 
+/** Only a valid definition has a short form, so an app file starts with examples for the required fields. */
+function withExamples(edit: Edit): Edit {
+  const texts = modeOf(edit) === "YAML" && edit.yaml === undefined ? evaluate(edit).form?.texts : undefined;
+  const examples = { ...((texts?.id === "" || texts?.id === "/") && { id: "/my-project/my-app" }), ...(texts?.image === "" && { image: "my-image:1" }) };
+  return { ...edit, typed: { ...edit.typed, ...examples } };
+}
+
 export function CreatePage() {
   const isJob = parameter("kind") === "job";
   const blank = isJob ? BLANK_JOB : BLANK;
@@ -39,7 +49,7 @@ export function CreatePage() {
   const [error, setError] = useState<ApiError>();
   const [isPasting, setPasting] = useState(false);
   const [isReviewing, setReviewing] = useState(false);
-  const { wanted, text } = evaluate(edit);
+  const { wanted, text, deploy } = evaluate(edit);
   const id = wanted?.id;
   const change = (next: Edit): void => {
     const { wanted: after, text: textAfter } = evaluate(next);
@@ -55,6 +65,7 @@ export function CreatePage() {
   const create = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (busy || !wanted) return;
+    if (deploy) return deployAppFile({ body: deploy, strict, onDeployed: (deployment) => (discardDraft(NEW_APP), go(href(`/deployment/${deployment}`))) });
     setBusy(true);
     setError(undefined);
     try {
@@ -78,8 +89,8 @@ export function CreatePage() {
       </Heading>
       <form onSubmit={(event) => void create(event)} noValidate class="col">
         <Card title="Definition">
-          {notes.length > 0 && <div class="notice warn"><ul class="plain">{notes.map((it) => <li key={it}>{it}</li>)}</ul></div>}
-          <Editor edit={edit} onEdit={change} errors={errors} isNew />
+          {notes.length > 0 && <div class="notice warn"><ul class="plain">{notes.map((it) => <li key={it}><Message text={it} /></li>)}</ul></div>}
+          <Editor edit={edit} onEdit={(next) => change(withExamples(next))} errors={errors} strict={strict} />
           {error && <Failure error={error} />}
           {isReviewing && wanted && (
             <div role="region" aria-label="Preview" class="review">
@@ -89,38 +100,41 @@ export function CreatePage() {
           )}
           <p><label><input type="checkbox" checked={strict} onChange={(event) => setStrict(event.currentTarget.checked)} /> Reject unknown or unsupported fields</label></p>
           <div class="row buttons">
-            <button type="submit" class="primary" disabled={busy || !wanted}>{busy ? "Creating…" : `Create${typeof id === "string" && id.length > 1 ? ` ${id}` : ""}`}</button>
-            <button type="button" disabled={!wanted || isReviewing} onClick={() => setReviewing(true)}>Preview</button>
+            <button type="submit" class="primary" disabled={busy || !wanted}>{busy ? "Creating…" : deploy ? "Review and deploy…" : `Create${typeof id === "string" && id.length > 1 ? ` ${id}` : ""}`}</button>
+            {!deploy && <button type="button" disabled={!wanted || isReviewing} onClick={() => setReviewing(true)}>Preview</button>}
             <button type="button" disabled={!draft?.hasChanges} onClick={() => (discardDraft(NEW_APP), setNotes([]), setError(undefined), setReviewing(false))}>Discard changes</button>
           </div>
-          <Cli line={cli.create()} />
+          <Cli line={modeOf(edit) === "YAML" ? "ekiden deploy ekiden.yaml" : cli.create()} />
         </Card>
       </form>
-      {isPasting && <Paste replacesEdits={draft?.hasChanges ?? false} onClose={() => setPasting(false)} onApp={(json, told) => (change({ json, typed: {}, isForm: true }), setNotes(told), setPasting(false))} />}
+      {isPasting && <Paste replacesEdits={draft?.hasChanges ?? false} onClose={() => setPasting(false)} onApp={(pasted, told) => (change({ json: print(blank), typed: {}, isForm: pasted.yaml === undefined, ...pasted }), setNotes(told), setPasting(false))} />}
     </>
   );
 }
 
 /** Reads what was copied elsewhere. */
-function Paste({ replacesEdits, onClose, onApp }: { replacesEdits: boolean; onClose: () => void; onApp: (text: string, notes: string[]) => void }) {
+function Paste({ replacesEdits, onClose, onApp }: { replacesEdits: boolean; onClose: () => void; onApp: (pasted: { json?: string; yaml?: string }, notes: string[]) => void }) {
   const [text, setText] = useState("");
   const [wrong, setWrong] = useState("");
-  const take = (event: Event): void => {
+  const take = async (event: Event): Promise<void> => {
     event.preventDefault();
+    const read = readYaml(text);
+    const fields = isObject(read) ? read : {};
     try {
-      if (/^\s*[[{]/.test(text)) {
+      if (/^\s*(\$\s*)?(sudo\s+)?docker\s/.test(text)) {
+        const { app, notes } = convert(text);
+        onApp({ json: print(app) }, notes);
+      } else if ("services" in fields ? !("apps" in fields) : read === undefined && /^services:/m.test(text)) {
+        const { text: yaml, errors, warnings, secrets } = await importCompose(text);
+        if (yaml === undefined) throw new Error(errors.map((it) => (it.line > 0 ? `Line ${it.line}: ${it.message}` : it.message)).join("\n"));
+        onApp({ yaml }, [...(secrets.length > 0 ? [`Create these secrets before you deploy: ${secrets.join(", ")}`] : []), ...warnings.map((it) => it.message)]);
+      } else if (/^\s*\{/.test(text) && !("apps" in fields || "image" in fields)) {
         const given = parse(text);
         // Where it is not JSON the editor says where.
         const app = given && typeof given.app === "object" && given.app !== null ? given.app : given;
-        onApp(app ? print(app) : text, []);
-      } else if (!/^\s*(\$\s*)?(sudo\s+)?docker\s/.test(text) && parseYaml(text)) {
-        const app = parseYaml(text)!;
-        if ("services" in app) throw new Error("This is a Compose file. Convert it to an app file with the CLI: ekiden init --from compose.yaml");
-        if ("apps" in app || "image" in app) throw new Error("This is an app file, which only the CLI can read. Deploy it with: ekiden deploy FILE");
-        onApp(print(app), []);
+        onApp({ json: app ? print(app) : text }, []);
       } else {
-        const { app, notes } = convert(text);
-        onApp(print(app), notes);
+        onApp({ yaml: text }, []);
       }
     } catch (error) {
       setWrong((error as Error).message);
@@ -128,11 +142,11 @@ function Paste({ replacesEdits, onClose, onApp }: { replacesEdits: boolean; onCl
   };
   return (
     <Dialog title="Paste a definition" onClose={onClose} wide>
-      <form onSubmit={(event) => take(event)}>
-        <label class="field-label" for="pasted"><span>An app as YAML or JSON, from Marathon or <code>ekiden app show -o json</code>, or a command such as <code class="nowrap">docker run -p 80:8080 web:1</code></span></label>
+      <form onSubmit={(event) => void take(event)}>
+        <label class="field-label" for="pasted"><span>An app file, a Compose file, a Marathon definition or a command such as <code class="nowrap">docker run -p 80:8080 web:1</code></span></label>
         <textarea id="pasted" class="prose" rows={8} autofocus spellcheck={false} value={text} aria-invalid={wrong !== ""} onInput={(event) => setText(event.currentTarget.value)} />
         {replacesEdits && <p class="caution">This replaces everything that you have entered for the new app.</p>}
-        {wrong && <p class="wrong" role="alert">{wrong}</p>}
+        {wrong && <p class="wrong verbatim" role="alert"><Message text={wrong} /></p>}
         <div class="row buttons">
           <button type="submit" class="primary" disabled={text.trim() === ""}>Import</button>
           <button type="button" onClick={onClose}>Cancel</button>

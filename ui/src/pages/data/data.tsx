@@ -47,7 +47,7 @@ export function DataPage() {
           <div class="card">
             {shown.length === 0 ? <Empty>No snapshot matches the filter.</Empty> : (
               <Table label="Snapshots" rows={shown} keyOf={(it) => it.id} columns={[
-                { title: "Snapshot", cell: (it) => it.name },
+                { title: "Snapshot", cell: (it) => <>{it.name}<div class="hint">{it.scheduled ? "scheduled backup" : "manual"}{it.otherCluster && ", from another cluster"}</div></> },
                 { title: "App", cell: (it) => <AppLink id={it.app} /> },
                 { title: "Created", class: "nowrap", cell: (it) => <span title={clock(it.taken)}><Ago time={it.taken} /></span> },
                 { title: "Size", class: "num", cell: (it) => (it.size < 1 ? "< 1 MiB" : mib(it.size)) },

@@ -19,7 +19,7 @@ const importPath = (app: string): string => `/v3/imports${encodeId(app)}`;
 const pairs = (values: string[]): (readonly [string, string])[] => [["", "Choose…"], ...values.map((it) => [it, it] as const)];
 
 /** The apps that have a persistent volume or the given dump or restore label. */
-const appsWithData = (list: VolumeList, label: string): string[] => [...new Set([
+export const appsWithData = (list: VolumeList, label: string): string[] => [...new Set([
   ...list.volumes.map((it) => it.app).filter((it) => ids.value.includes(it)),
   ...everything.value.filter((it) => label in it.labels).map((it) => it.id),
 ])].sort();

@@ -54,7 +54,7 @@ export function EnvironmentPage({ path }: { path: string }) {
   );
 }
 
-function Row({ of, app: { id, status, image, services, addresses, urls } }: { of: Environment; app: EnvironmentApp }) {
+function Row({ of, app: { id, status, image, services, serviceAddress, addresses, urls } }: { of: Environment; app: EnvironmentApp }) {
   const how = summary(id)?.value;
   const name = id.slice(of.path.length + 1);
   const first = original(of, id);
@@ -65,8 +65,8 @@ function Row({ of, app: { id, status, image, services, addresses, urls } }: { of
       <td class="image"><code>{image ?? "–"}</code></td>
       <td class="endpoints">
         {urls?.map((it) => <div key={it}><Url of={it} /></div>)}
-        {addresses.map((it) => <div key={it}><a href={`http://${it}/`} target="_blank" rel="noreferrer noopener"><code>{it}</code></a></div>)}
-        {services.length > 0 && <details><summary>Consul names</summary>{services.map((it) => <div key={it}><code>{it}</code> <Copy text={it} what={it} /></div>)}</details>}
+        {addresses.filter((it) => /:\d+$/.test(it)).map((it) => <div key={it}><a href={`http://${it}/`} target="_blank" rel="noreferrer noopener"><code>{it}</code></a></div>)}
+        {serviceAddress ? <div><code>{serviceAddress}</code> <Copy text={serviceAddress} what={serviceAddress} /></div> : services.length > 0 && <details><summary>Consul names</summary>{services.map((it) => <div key={it}><code>{it}</code> <Copy text={it} what={it} /></div>)}</details>}
       </td>
       <td>{first && summary(first) && <Act class="small" aria-label={`Change image of ${name}`} onClick={() => swap(of, name, image)}>Change image</Act>}</td>
     </tr>

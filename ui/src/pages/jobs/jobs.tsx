@@ -8,6 +8,7 @@ import { clock, timeZone } from "../../lib/format.ts";
 import { verbs } from "../../parts/actions.tsx";
 import { Act, Ago, Card, Cli, Heading, StatusChip } from "../../parts/parts.tsx";
 import { appHref, href } from "../../shell/router.ts";
+import { runCommand } from "./command.tsx";
 
 export function JobsPage() {
   const jobs = everything.value
@@ -16,6 +17,7 @@ export function JobsPage() {
   return (
     <>
       <Heading title="Jobs" aside={jobs.length > 0 && `${jobs.length}`}>
+        <Act onClick={() => runCommand()}>Run a command</Act>
         {may("deployer") && <a class="button primary" href={href("/new", { kind: "job" })}>New job</a>}
       </Heading>
       {!isLoaded.value ? <Loading error={undefined} />
@@ -33,10 +35,6 @@ export function JobsPage() {
         </div>
       )}
       <Cli line="ekiden job list" />
-      <div>
-        <p class="muted">To run a one-off command with an app's image, variables and secrets:</p>
-        <Cli line="ekiden run APP -- COMMAND" />
-      </div>
     </>
   );
 }

@@ -8,6 +8,7 @@ import { clock, now, span } from "../../lib/format.ts";
 import { Message } from "../../parts/actions.tsx";
 import { Card, Chip, Cli, Empty, Heading, Icon } from "../../parts/parts.tsx";
 import { href, parameter, setParameters } from "../../shell/router.ts";
+import { AWAITS_APPROVAL, Approval } from "./approval.tsx";
 import { CertificateChip, Renew, RouteTable, certificateNote, hasProblem } from "./parts.tsx";
 
 /** The filter finds the others. */
@@ -72,9 +73,10 @@ function Gateways() {
       {!value ? <Loading error={error} /> : value.gateways.length === 0 ? <p class="muted">No gateway is registered. Run <code>ekiden gateway</code> on each node to serve routes.</p> : (
         <Table label="Gateways" rows={value.gateways} keyOf={(it) => it.node} columns={[
           { title: "Node", cell: (it) => <a href={href(`/node/${encodeURIComponent(it.node)}`)}>{it.node}</a> },
-          { title: "Status", cell: (it) => <><Chip tone={!it.connected ? "bad" : it.problems.length > 0 ? "warn" : "ok"}>{it.connected ? "connected" : "disconnected"}</Chip>{it.problems.map((text) => <div key={text} class="hint">{text}</div>)}</> },
+          { title: "Status", cell: (it) => <><Chip tone={!it.connected ? "bad" : it.problems.length > 0 || it.awaitsApproval ? "warn" : "ok"}>{!it.connected ? "disconnected" : it.awaitsApproval ? "not approved" : "connected"}</Chip>{it.awaitsApproval && <div class="hint">{AWAITS_APPROVAL}</div>}{it.problems.map((text) => <div key={text} class="hint">{text}</div>)}</> },
           { title: "Address", cell: (it) => <code>{it.address}</code> },
           { title: "Public ports", cell: (it) => (it.edge ? [it.httpPort && `HTTP ${it.httpPort}`, it.httpsPort && `HTTPS ${it.httpsPort}`].filter(Boolean).join(", ") || "–" : <span class="muted">not an edge</span>) },
+          { title: "", cell: (it) => <Approval of={it} /> },
         ]} />
       )}
     </Card>

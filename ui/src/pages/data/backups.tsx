@@ -1,0 +1,142 @@
+// Scheduled backups of apps' data: their status, and the dialog that sets a schedule.
+import { useState } from "preact/hooks";
+import { appPath } from "../../api/client.ts";
+import { type Resource, mutate, useResource } from "../../api/resource.ts";
+import { summary, touch } from "../../api/store.ts";
+import type { AppBackup, BackupList, DeploymentResult, VolumeList } from "../../api/types.ts";
+import { AppLink } from "../../kit/app-link.tsx";
+import { Choice, Field } from "../../kit/fields.tsx";
+import { Loading } from "../../kit/loading.tsx";
+import { Table } from "../../kit/table.tsx";
+import { word } from "../../lib/cli.ts";
+import { clock, count, sentence, timeZone } from "../../lib/format.ts";
+import { Ask, Message, open } from "../../parts/actions.tsx";
+import { Act, Ago, Card, Chip, Cli, Heading, Icon } from "../../parts/parts.tsx";
+import { href } from "../../shell/router.ts";
+import type { Tone } from "../../status.ts";
+import { appsWithData } from "./dialogs.tsx";
+import { StorageTabs } from "./tabs.tsx";
+
+const TONES: Record<string, Tone> = { ok: "ok", pending: "info", running: "info", late: "warn", failed: "bad", unknown: "warn" };
+
+/** Cron schedules with their descriptions. */
+const PRESETS = new Map([["0 * * * *", "Every hour"], ["0 3 * * *", "Every day at 03:00"], ["0 3 * * 0", "Every Sunday at 03:00"]]);
+
+export function useBackups(app?: string): Resource<AppBackup[]> {
+  const { value, error } = useResource<BackupList>(`/v3/backups${app ? `?${new URLSearchParams({ app })}` : ""}`);
+  return { value: value?.backups, error };
+}
+
+export const isBackupFailing = ({ status }: AppBackup): boolean => status === "late" || status === "failed";
+
+export const BackupChip = ({ of: { status } }: { of: AppBackup }) => <Chip tone={TONES[status] ?? "mute"}>{status === "ok" ? "up to date" : status}</Chip>;
+
+export const BackupReason = ({ of }: { of: AppBackup }) => <Message text={of.reason ? sentence(of.reason, "") : ""} />;
+
+export const LastBackup = ({ of: { app, lastTaken } }: { of: AppBackup }) =>
+  lastTaken ? <a class="nowrap" title={clock(lastTaken)} href={href("/data", { filter: app })}><Ago time={lastTaken} /></a> : <span class="muted">none yet</span>;
+
+const Schedule = ({ of: { schedule } }: { of: AppBackup }) => <>{PRESETS.get(schedule) ?? <code class="nowrap">{schedule}</code>}</>;
+
+export function BackupsPage() {
+  const { value, error } = useBackups();
+  const rows = value?.toSorted((a, b) => Number(isBackupFailing(b)) - Number(isBackupFailing(a)));
+  return (
+    <>
+      <Heading title="Backups" aside={rows && rows.length > 0 && `${rows.length}`}>
+        <Act class="primary" onClick={() => scheduleBackups()}>Schedule backups</Act>
+      </Heading>
+      <StorageTabs current="/backups" />
+      {!rows ? <Loading error={error} />
+      : rows.length === 0 ? <Card title="No scheduled backups"><p class="muted">A backup is a snapshot of an app's data that Ekiden takes on a schedule. Schedule one here, or set <code>backup</code> in the app file.</p></Card>
+      : (
+        <div class="card">
+          <Table label="Backups" rows={rows} keyOf={(it) => it.app} columns={[
+            { title: "App", cell: (it) => <AppLink id={it.app} /> },
+            { title: "Status", class: "changes", cell: (it) => <><BackupChip of={it} /><div class="hint"><BackupReason of={it} /></div></> },
+            { title: "Schedule", cell: (it) => <><Schedule of={it} /><div class="hint">{it.zone}, keeps {it.keep}</div></> },
+            { title: "Last backup", cell: (it) => <><LastBackup of={it} />{it.onlyOnNode && <div class="caution">only on {it.onlyOnNode}</div>}</> },
+            { title: `Next (${timeZone})`, cell: (it) => (it.next ? clock(it.next) : "–") },
+            { title: "", cell: (it) => <Act class="small" aria-label={`Change the backups of ${it.app}`} onClick={() => scheduleBackups(it.app)}>Change</Act> },
+          ]} />
+        </div>
+      )}
+      <Cli line="ekiden data list" />
+    </>
+  );
+}
+
+/** The card on the page of an app with data. */
+export function AppBackups({ id }: { id: string }) {
+  const { value, error } = useBackups(id);
+  const backup = value?.find((it) => it.app === id);
+  const action = value && <Act class="small" onClick={() => scheduleBackups(id)}>{backup ? "Change schedule" : "Schedule backups"}</Act>;
+  return (
+    <Card title="Backups" tone={backup && isBackupFailing(backup) ? "evidence" : ""} actions={action}>
+      {!value ? <Loading error={error} /> : !backup ? <p class="muted">This app's data is not backed up on a schedule.</p> : (
+        <>
+          <dl class="kv">
+            <dt>Status</dt><dd><BackupChip of={backup} /> <BackupReason of={backup} /></dd>
+            <dt>Last backup</dt><dd><LastBackup of={backup} /></dd>
+            <dt>Schedule</dt><dd><Schedule of={backup} /> ({backup.zone}), keeping {count(backup.keep, "backup")}</dd>
+            {backup.next && <><dt>Next</dt><dd>{clock(backup.next)} ({timeZone})</dd></>}
+          </dl>
+          {backup.onlyOnNode && (
+            <div class="notice"><Icon name="warn" /><p>The last backup is stored only on {backup.onlyOnNode}, so losing that node loses both the data and its backup. Configure a shared snapshot store.</p></div>
+          )}
+        </>
+      )}
+    </Card>
+  );
+}
+
+/** Without an app, the dialog asks for one. */
+const scheduleBackups = (app = ""): void => open(() => <ScheduleBackups given={app} />);
+
+function settingsOf(app: string): { schedule: string; zone: string; keep: string } {
+  const { EKIDEN_BACKUP_SCHEDULE: schedule, EKIDEN_BACKUP_TIME_ZONE: zone, EKIDEN_BACKUP_KEEP: keep } = summary(app)?.peek().labels ?? {};
+  return { schedule: schedule ?? "0 3 * * *", zone: zone ?? (schedule ? "UTC" : timeZone), keep: keep ?? "7" };
+}
+
+function ScheduleBackups({ given }: { given: string }) {
+  const volumes = useResource<VolumeList>(given ? undefined : "/v3/volumes");
+  const [app, setApp] = useState(given);
+  const [{ schedule, zone, keep }, setSettings] = useState(settingsOf(given));
+  const [chosen, choose] = useState<string>();
+  const preset = chosen ?? (PRESETS.has(schedule) ? schedule : "custom");
+  const isOff = preset === "off";
+  const isKeepValid = /^([1-9]\d{0,2}|1000)$/.test(keep);
+  const labels = { EKIDEN_BACKUP_SCHEDULE: preset === "custom" ? schedule.trim() : preset, EKIDEN_BACKUP_TIME_ZONE: zone.trim() || "UTC", EKIDEN_BACKUP_KEEP: keep };
+  const patch = { labels: Object.fromEntries(Object.entries(labels).map(([name, it]) => [name, isOff ? null : it])) };
+  const hasSchedule = summary(app)?.value.labels.EKIDEN_BACKUP_SCHEDULE !== undefined;
+  return (
+    <Ask
+      title={app ? `${isOff ? "Stop" : "Schedule"} backups of ${app}` : "Schedule backups"}
+      verb="Save"
+      ready={app !== "" && (isOff || (isKeepValid && labels.EKIDEN_BACKUP_SCHEDULE !== ""))}
+      line={(force) => `ekiden app update ${word(app || "APP")} ${Object.entries(patch.labels).map(([name, it]) => word(`labels.${name}=${it}`)).join(" ")}${force ? " --force" : ""}`}
+      run={async (force) => {
+        const result = await mutate<DeploymentResult>("PATCH", `${appPath(app)}?force=${force}`, patch);
+        touch(app);
+        return result.deploymentId;
+      }}
+    >
+      {!given && !volumes.value ? <Loading error={volumes.error} /> : (
+        <div class="stack">
+          {volumes.value && (
+            <Choice
+              label="App" value={app} hint="Apps with a persistent volume or a dump command."
+              options={[["", "Choose…"], ...appsWithData(volumes.value, "EKIDEN_DUMP").map((it) => [it, it] as const)]}
+              onValue={(it) => { setApp(it); setSettings(settingsOf(it)); choose(undefined); }}
+            />
+          )}
+          <Choice label="Frequency" value={preset} onValue={choose} options={[...PRESETS, ["custom", "Custom"], ...(hasSchedule ? [["off", "Never"] as const] : [])]} />
+          {preset === "custom" && <Field label="Schedule" value={schedule} onValue={(it) => { setSettings({ schedule: it, zone, keep }); choose("custom"); }} hint="In cron syntax: minute, hour, day, month and weekday." />}
+          {!isOff && <Field label="Time zone" value={zone} onValue={(it) => setSettings({ schedule, zone: it, keep })} placeholder="UTC" />}
+          {!isOff && <Field label="Backups to keep" value={keep} onValue={(it) => setSettings({ schedule, zone, keep: it })} hint="Older backups are removed." error={isKeepValid ? undefined : "Enter a number from 1 to 1000."} />}
+          <p class="muted">{isOff && "Existing backups are kept. "}If the app has an app file, change <code>backup</code> there too, or the next deploy undoes this.</p>
+        </div>
+      )}
+    </Ask>
+  );
+}

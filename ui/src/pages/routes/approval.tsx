@@ -1,0 +1,25 @@
+// Approves an edge gateway for the certificates of all routes, or withdraws the approval.
+import { mutate } from "../../api/resource.ts";
+import { mayEverywhere } from "../../api/session.ts";
+import type { Gateway } from "../../api/types.ts";
+import { word } from "../../lib/cli.ts";
+import { Ask, open } from "../../parts/actions.tsx";
+
+export const AWAITS_APPROVAL = "It serves no HTTPS until an admin approves it as an edge.";
+
+export function Approval({ of: { node, edge, awaitsApproval } }: { of: Gateway }) {
+  if (!edge || !mayEverywhere("admin")) return null;
+  const verb = awaitsApproval ? "Approve" : "Revoke";
+  const title = awaitsApproval ? `Approve ${node} as an edge` : `Revoke approval of ${node}`;
+  const send = async (): Promise<undefined> => void await mutate(awaitsApproval ? "PUT" : "DELETE", `/v3/gateways/${encodeURIComponent(node)}/approval`);
+  const confirm = (): void => open(() => (
+    <Ask title={title} verb={verb} danger={!awaitsApproval} line={() => `ekiden route ${verb.toLowerCase()}-edge ${word(node)}`} run={send}>
+      <p>
+        {awaitsApproval
+          ? "The node's gateway receives the certificates and private keys of all routes. Approve only a node that you trust."
+          : "The node's gateway deletes its certificates and stops serving HTTPS. If you no longer trust the node, also renew the certificates."}
+      </p>
+    </Ask>
+  ));
+  return <button type="button" class={awaitsApproval ? "small" : "small danger"} aria-label={title} onClick={confirm}>{awaitsApproval ? "Approve" : "Revoke approval"}</button>;
+}

@@ -1,0 +1,97 @@
+// Reviews a deploy request as a dry run, and deploys exactly what was reviewed.
+import { useState } from "preact/hooks";
+import { ask } from "../api/client.ts";
+import type { DeployBody } from "../api/conversions.ts";
+import type { ApiError } from "../api/refusal.ts";
+import { mutate } from "../api/resource.ts";
+import { touch } from "../api/store.ts";
+import type { Deployed, Plan } from "../api/types.ts";
+import { Loading } from "../kit/loading.tsx";
+import { word } from "../lib/cli.ts";
+import type { Difference } from "../lib/diff.ts";
+import { count, withUnits } from "../lib/format.ts";
+import { instances } from "../lib/plan.ts";
+import { usePolled } from "../lib/poll.ts";
+import { Ask, Message, open } from "./actions.tsx";
+import { Chip, Differences } from "./parts.tsx";
+import { CostChange } from "./plan.tsx";
+
+export interface Review {
+  plan: Plan | undefined;
+  error: ApiError | undefined;
+  /** Deploys the reviewed plan with further options, and returns the deployment's ID. */
+  deploy: (options: DeployBody) => Promise<string>;
+}
+
+export function useReview(body: DeployBody | undefined, strict: boolean): Review {
+  const [attempt, setAttempt] = useState(0);
+  const dryRun = async (): Promise<Plan | undefined> => body && ask<Plan>("POST", `/v3/plan?strict=${strict}`, body);
+  const { value: plan, error } = usePolled(JSON.stringify([attempt, strict, body]), dryRun, false);
+  const deploy = async (options: DeployBody): Promise<string> => {
+    try {
+      const deployed = await mutate<Deployed>("POST", `/v3/deploy?strict=${strict}`, { ...body, ...options, plan: plan?.token });
+      touch(...deployed.changes.map((it) => it.app));
+      return deployed.id;
+    } catch (caught) {
+      // The apps may have changed since the dry run.
+      setAttempt(attempt + 1);
+      throw caught;
+    }
+  };
+  return { plan, error, deploy };
+}
+
+/** Writes `/healthChecks(0)/path` as `healthChecks[0].path`. */
+const dotted = (path: string): string => path.replace(/^\//, "").replaceAll("/", ".").replace(/\((\d+)\)/g, "[$1]");
+
+export function PlanSummary({ of: { plan, error } }: { of: Review }) {
+  if (!plan) return <Loading error={error} />;
+  const warnings = [...plan.apps.flatMap((app) => app.warnings?.map((it) => `${app.id}: ${it}`) ?? []), ...(plan.warnings ?? []).map((it) => `${it.path}: ${it.message}`)];
+  return (
+    <>
+      <ul class="planned" aria-label="Planned changes">
+        {plan.apps.map((app) => (
+          <li key={app.id}>
+            <div class="row"><strong>{app.id}</strong><Chip tone={app.action === "create" ? "ok" : "info"}>{app.action}</Chip></div>
+            {app.action !== "create" && app.diff && <Differences of={app.diff.map((it) => ({ ...it, path: dotted(it.path) }) as Difference)} />}
+            <p class="muted">{instances(app)}</p>
+          </li>
+        ))}
+        {plan.unchanged && <li class="muted">Unchanged: {plan.unchanged.join(", ")}</li>}
+      </ul>
+      <CostChange of={plan} />
+      {plan.refused && <p class="wrong">This change would be rejected: <Message text={plan.refused.detail} /></p>}
+      {plan.waiting?.map((it) => <p key={it} class="wrong">The deployment would wait: {withUnits(it)}</p>)}
+      {warnings.length > 0 && <div class="notice warn"><ul class="plain">{warnings.map((it) => <li key={it}><Message text={it} /></li>)}</ul></div>}
+    </>
+  );
+}
+
+interface FileProps {
+  body: DeployBody;
+  strict: boolean;
+  onDeployed: (deployment: string) => void;
+}
+
+/** Opens the dialog that deploys all apps of an app file. */
+export const deployAppFile = (props: FileProps): void => open(() => <DeployAppFile {...props} />);
+
+function DeployAppFile({ body, strict, onDeployed }: FileProps) {
+  const review = useReview(body, strict);
+  const environment = typeof body.environment === "string" ? ` --env ${word(body.environment)}` : "";
+  return (
+    <Ask
+      title={`Deploy ${count(Array.isArray(body.apps) ? body.apps.length : 0, "app")}`}
+      verb="Deploy"
+      ready={review.plan !== undefined}
+      line={(force) => `ekiden deploy ekiden.yaml${environment}${strict ? "" : " --lenient"}${force ? " --force" : ""}`}
+      run={async (force) => {
+        const deployment = await review.deploy({ force });
+        onDeployed(deployment);
+        return deployment;
+      }}
+    >
+      <PlanSummary of={review} />
+    </Ask>
+  );
+}
