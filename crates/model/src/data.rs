@@ -1,6 +1,6 @@
 //! Data snapshots: how they are taken and how they initialize an app's new volumes.
 
-use super::{AppId, PathId, Timestamp};
+use super::{AppId, BACKUP_SCHEDULE_LABEL, BackupPolicy, ClusterId, InstanceId, PathId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,6 +14,13 @@ pub const DUMP_LABEL: &str = "EKIDEN_DUMP";
 
 /// The label with the command that reads the output of [`DUMP_LABEL`] from stdin.
 pub const RESTORE_LABEL: &str = "EKIDEN_RESTORE";
+
+/// The label with the command that removes sensitive data from a preview's copy. It has no effect on other apps.
+pub const ANONYMIZE_LABEL: &str = "EKIDEN_ANONYMIZE";
+
+/// Precedes the value of [`DATA_LABEL`] in an assignment whose data must be anonymized. An agent that cannot anonymize
+/// rejects such a value, so it never serves the raw data.
+pub const ANONYMIZE_PREFIX: &str = "anonymized copy of ";
 
 /// The prefix of the command line that is logged when a snapshot is taken.
 pub const SNAPSHOT_COMMAND: &str = "ekiden data snapshot ";
@@ -80,6 +87,23 @@ pub struct DataSnapshot {
     pub bytes: u64,
     /// The compressed size.
     pub kept_bytes: u64,
+    /// How and where it was taken.
+    #[serde(default)]
+    pub origin: SnapshotOrigin,
+}
+
+/// How and where a snapshot was taken. Earlier releases recorded none of this.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SnapshotOrigin {
+    /// A backup schedule took it, not a user.
+    pub scheduled: bool,
+    /// The cluster that took it. Several clusters may share a store.
+    pub cluster: Option<ClusterId>,
+    /// The reservation that held the data.
+    pub volume: Option<InstanceId>,
+    /// It was written to a disk of the app's node.
+    pub node_local: bool,
 }
 
 impl DataSnapshot {
@@ -100,8 +124,18 @@ pub fn invalid_data_labels(labels: &BTreeMap<String, String>, keeps_data: bool) 
         }
     }
     let is_void = |name: &&&str| labels.get(**name).is_some_and(|it| it.trim().is_empty());
-    let void = [&DUMP_LABEL, &RESTORE_LABEL].into_iter().filter(is_void);
+    let void = [&DUMP_LABEL, &RESTORE_LABEL, &ANONYMIZE_LABEL].into_iter().filter(is_void);
     wrong.extend(void.map(|it| (*it, "must be a command line".to_owned())));
+    if labels.contains_key(ANONYMIZE_LABEL) && !keeps_data {
+        wrong.push((ANONYMIZE_LABEL, "the app has no persistent volume to anonymize".to_owned()));
+    }
+    match BackupPolicy::of(labels) {
+        Ok(Some(_)) if !keeps_data && !labels.contains_key(DUMP_LABEL) => {
+            let why = "the app has no data to back up; give it a persistent volume or a dump command";
+            wrong.push((BACKUP_SCHEDULE_LABEL, why.to_owned()));
+        }
+        result => wrong.extend(result.err()),
+    }
     wrong
 }
 

@@ -60,7 +60,7 @@ impl JobOptions {
     }
 }
 
-/// A job's cron schedule.
+/// The cron schedule of a job or a backup.
 #[derive(Clone, Debug)]
 pub struct Schedule {
     cron: Cron,
@@ -74,12 +74,21 @@ impl Schedule {
     ///
     /// Returns the invalid label and the error message.
     pub fn of(labels: &BTreeMap<String, String>) -> Result<Option<Self>, (&'static str, String)> {
-        let Some(text) = labels.get(SCHEDULE_LABEL) else { return Ok(None) };
-        let zone = match labels.get(TIME_ZONE_LABEL).map(String::as_str) {
+        Self::from_labels(labels, SCHEDULE_LABEL, TIME_ZONE_LABEL)
+    }
+
+    /// Like [`Self::of`], for the schedule in `label` and its time zone in `zone_label`.
+    pub(crate) fn from_labels(
+        labels: &BTreeMap<String, String>,
+        label: &'static str,
+        zone_label: &'static str,
+    ) -> Result<Option<Self>, (&'static str, String)> {
+        let Some(text) = labels.get(label) else { return Ok(None) };
+        let zone = match labels.get(zone_label).map(String::as_str) {
             None | Some("UTC") => TimeZone::UTC,
-            Some(name) => TimeZoneDatabase::bundled().get(name).map_err(|_| {
-                (TIME_ZONE_LABEL, format!("unknown time zone '{name}'; use a name such as 'Europe/Berlin'"))
-            })?,
+            Some(name) => TimeZoneDatabase::bundled()
+                .get(name)
+                .map_err(|_| (zone_label, format!("unknown time zone '{name}'; use a name such as 'Europe/Berlin'")))?,
         };
         // As in Vixie cron, a day has to match both day fields if either of them starts with `*`, and one of them otherwise.
         let fields: Vec<&str> = text.split_whitespace().collect();
@@ -88,7 +97,7 @@ impl Schedule {
             CronParser::builder().seconds(Seconds::Optional).year(Year::Disallowed).dom_and_dow(both_days).build();
         let wrong = |it: String| {
             let form = "must be 'MINUTE HOUR DAY MONTH WEEKDAY' as in '30 3 * * *', or a shorthand such as '@daily'";
-            (SCHEDULE_LABEL, format!("{form}: {it}"))
+            (label, format!("{form}: {it}"))
         };
         let cron = parser.parse(text).map_err(|it| wrong(it.to_string()))?;
         let schedule = Self { cron, zone };
@@ -106,7 +115,7 @@ impl Schedule {
     }
 
     /// Returns the last scheduled time at or before `time`.
-    fn until(&self, time: Timestamp) -> Option<Timestamp> {
+    pub fn until(&self, time: Timestamp) -> Option<Timestamp> {
         let last = self.cron.find_previous_occurrence(&self.to_local(time)?, true).ok()?;
         u64::try_from(last.timestamp().as_millisecond()).ok().map(Timestamp)
     }

@@ -2,8 +2,19 @@
 
 /// Labels and their keys. A `#` in a label matches a position in a list, which the key shows unless it is the first.
 const LABEL_KEYS: &[(&str, &str)] = &[
+    ("EKIDEN_ANONYMIZE", "data.anonymize"),
     ("EKIDEN_APP_PROTOCOL", "appProtocol"),
     ("EKIDEN_ATTEMPTS", "job.attempts"),
+    ("EKIDEN_AUTOSCALE_CONCURRENCY", "autoscale.concurrency"),
+    ("EKIDEN_AUTOSCALE_CPU", "autoscale.cpu"),
+    ("EKIDEN_AUTOSCALE_INTERVAL", "autoscale.interval"),
+    ("EKIDEN_AUTOSCALE_MAX", "autoscale.max"),
+    ("EKIDEN_AUTOSCALE_MIN", "autoscale.min"),
+    ("EKIDEN_AUTOSCALE_RPS", "autoscale.rps"),
+    ("EKIDEN_AUTOSCALE_SCALE_DOWN_AFTER", "autoscale.scaleDownAfter"),
+    ("EKIDEN_BACKUP_KEEP", "backup.keep"),
+    ("EKIDEN_BACKUP_SCHEDULE", "backup.schedule"),
+    ("EKIDEN_BACKUP_TIME_ZONE", "backup.zone"),
     ("EKIDEN_DATA", "data.snapshot"),
     ("EKIDEN_DEPLOYMENT_DEADLINE", "update.deadline"),
     ("EKIDEN_DEPLOYMENT_ROLLBACK", "update.autoRollback"),

@@ -1,6 +1,8 @@
 //! Expands short forms into Marathon fields. An app can mix both, but cannot set a short form and the field that it
 //! expands to.
 
+mod autoscale;
+mod backup;
 mod ingress;
 
 use super::diagnostic::Diagnostic;
@@ -13,7 +15,7 @@ use wire::definition::{FIELDS, nearest};
 
 /// Unsupported keys that users may expect, with an alternative for each.
 const UNSUPPORTED: [(&str, &str); 9] = [
-    ("autoscale", "set `instances`, or run `ekiden app scale`"),
+    ("autoscale", "set it on an app"),
     ("budget", "remove it"),
     ("build", "set it on an app, or in `defaults`"),
     ("ingress", "set it on an app"),
@@ -21,7 +23,7 @@ const UNSUPPORTED: [(&str, &str); 9] = [
     ("preview", "use `ekiden preview up` to create a preview environment for a pull request"),
     ("schedule", "write `job: { schedule: \"30 3 * * *\" }`"),
     ("secrets", "set secrets on each app: `secrets: { db: { source: pay/db-password } }`"),
-    ("use", "define the service as a separate app"),
+    ("use", "set it on an app, or in `defaults`"),
 ];
 
 /// The labels that configure deployments.
@@ -38,9 +40,6 @@ pub(super) const JOB_LABELS: [(&str, &str); 4] = [
     ("attempts", "EKIDEN_ATTEMPTS"),
     ("timeout", "EKIDEN_TIMEOUT"),
 ];
-
-/// The labels for an app's initial data snapshot and its dump and restore commands.
-const DATA: [(&str, &str); 3] = [("snapshot", "EKIDEN_DATA"), ("dump", "EKIDEN_DUMP"), ("restore", "EKIDEN_RESTORE")];
 
 /// Expands an app's short forms, keeping source positions.
 pub(super) fn expand(app: Node, faults: &mut Vec<Diagnostic>) -> Node {
@@ -63,8 +62,10 @@ pub(super) fn expand(app: Node, faults: &mut Vec<Diagnostic>) -> Node {
     app.update();
     app.job();
     app.data();
+    app.backup();
     app.ingress();
     app.drain_times();
+    app.autoscale();
     Node::new(at, Data::Map(app.fields))
 }
 
@@ -573,7 +574,8 @@ impl Expander<'_> {
     /// Expands the rolling update settings.
     fn update(&mut self) {
         let Some(update) = self.take("update") else { return };
-        let instances = self.get("instances").and_then(|it| it.to_json().as_u64()).unwrap_or(1);
+        let instances = self.get("autoscale").and_then(|it| it.get("min")).or_else(|| self.get("instances"));
+        let instances = instances.and_then(|it| it.to_json().as_u64()).unwrap_or(1);
         for it in self.fields_of(&update, names::UPDATE) {
             let at = it.node.at;
             match it.name.as_str() {
@@ -637,11 +639,11 @@ impl Expander<'_> {
     fn data(&mut self) {
         let Some(data) = self.take("data") else { return };
         if data.node.as_written().is_some() {
-            return self.put("data", data.node.at, &["labels", DATA[0].1], data.node);
+            return self.put("data", data.node.at, &["labels", names::DATA_LABELS[0].1], data.node);
         }
         for it in self.fields_of(&data, names::DATA) {
             if let Some(value) = self.text(&it)
-                && let Some((_, label)) = DATA.iter().find(|(name, _)| *name == it.name)
+                && let Some((_, label)) = names::DATA_LABELS.iter().find(|(name, _)| *name == it.name)
             {
                 self.put("data", it.at, &["labels", label], value);
             }

@@ -17,11 +17,13 @@ pub(super) const APP: &[KeyDoc] = &[
     ("image", "The container image. The app uses bridge networking unless `network` is set."),
     ("build", "The directory to build the image from, or a map. It is pushed if `image` names a registry."),
     ("run", "Overrides the image's command: a shell command or a list of arguments."),
+    ("use", "Databases and caches by name: `db: postgres:17`, or a map. The app gets a variable such as DATABASE_URL."),
     ("network", "`bridge`, `host`, or the name of a Docker network."),
     ("ports", "Ports by name: `http: 8080`, `dns: 53/udp`, or a map."),
     ("ingress", "The public address: a host name such as `pay.example.com`, a map, or a list of either."),
     ("drainTimeout", "How long a stopping instance may finish its requests before the stop signal. Defaults to `30s`."),
     ("stopDelay", "How long to wait before the stop signal, so that another proxy notices: `10s`."),
+    ("autoscale", "Sets the number of instances from the load: `{ min: 2, max: 10, cpu: 70% }`."),
     ("health", "The health check: a path such as `/healthz`, a map, or a list of maps."),
     ("volumes", "Volumes, by name."),
     ("place", "Placement constraints."),
@@ -29,6 +31,7 @@ pub(super) const APP: &[KeyDoc] = &[
     ("restart", "The launch backoff after failures."),
     ("job", "Makes the app a job that runs to completion: `true` to run it on deploy, or a map with a schedule."),
     ("data", "The data snapshot that new volumes start from, or a map that also has dump and restore commands."),
+    ("backup", "Takes snapshots of the app's data on a schedule."),
     (
         "release",
         "A command that must finish before each new version rolls out, such as a migration; written like `run`. If \
@@ -44,6 +47,22 @@ pub(super) const BUILD: &[KeyDoc] = &[
     ("args", "Build arguments, by name: a value, or `{ env: VARIABLE }`."),
     ("secrets", "Build secrets, by ID: `{ env: VARIABLE }` or `{ file: PATH }`."),
     ("platform", "The platform to build for: `linux/arm64`."),
+];
+
+/// A backing service.
+pub(super) const SERVICE: &[KeyDoc] = &[
+    ("type", "`postgres`, `mysql`, `mariadb`, `redis`, `valkey`, `memcached`, or the name of your own template."),
+    ("version", "The image's tag, starting with the major version: `17` or `17.2-alpine`."),
+    ("image", "An image to run instead of the template's. It must have the same major version."),
+    ("variable", "The variable in which this app gets the address, instead of the type's usual one."),
+    ("cpus", "The service's CPU share."),
+    ("mem", "The service's memory limit: `1GiB`."),
+    ("size", "The size of the service's volume: `10GiB`."),
+    ("place", "The service's placement constraints."),
+    ("env", "More environment variables for the service's container."),
+    ("data", "The data snapshot that a new volume starts from."),
+    ("backup", "Takes snapshots of the service's data on a schedule."),
+    ("anonymize", "A shell command that removes sensitive data from a preview's copy."),
 ];
 
 /// The keys of a port.
@@ -95,6 +114,28 @@ pub(super) const APP_PROTOCOL_LABEL: &str = "EKIDEN_APP_PROTOCOL";
 pub(super) fn route_label(n: usize, field: &str) -> String {
     format!("EKIDEN_INGRESS_{n}_{field}")
 }
+
+/// Autoscaling settings.
+pub(super) const AUTOSCALE: &[KeyDoc] = &[
+    ("min", "The fewest instances, at least 1. Defaults to 1."),
+    ("max", "The most instances. Required."),
+    ("cpu", "The target CPU use per instance, as a percentage of `cpus`: `70%`."),
+    ("rps", "The target requests per second per instance, as counted by the gateway."),
+    ("concurrency", "The target requests in progress per instance, as counted by the gateway."),
+    ("interval", "The time between decisions, from `2s` to `5m`. Defaults to `15s`."),
+    ("scaleDownAfter", "How long the load must stay low before instances are removed. Defaults to `5m`."),
+];
+
+/// The keys of `autoscale`, each with its label.
+pub(super) const AUTOSCALE_LABELS: [(&str, &str); 7] = [
+    ("min", "EKIDEN_AUTOSCALE_MIN"),
+    ("max", "EKIDEN_AUTOSCALE_MAX"),
+    ("cpu", "EKIDEN_AUTOSCALE_CPU"),
+    ("rps", "EKIDEN_AUTOSCALE_RPS"),
+    ("concurrency", "EKIDEN_AUTOSCALE_CONCURRENCY"),
+    ("interval", "EKIDEN_AUTOSCALE_INTERVAL"),
+    ("scaleDownAfter", "EKIDEN_AUTOSCALE_SCALE_DOWN_AFTER"),
+];
 
 /// A health check.
 pub(super) const HEALTH: &[KeyDoc] = &[
@@ -150,7 +191,27 @@ pub(super) const DATA: &[KeyDoc] = &[
     ("snapshot", "The snapshot that new volumes start from: `/staging-db@latest`."),
     ("dump", "A shell command in the container that writes the app's data to stdout: `pg_dump app`."),
     ("restore", "A shell command in the container that reads the output of `dump` from stdin: `psql app`."),
+    ("anonymize", "A shell command that removes sensitive data from a preview's copy, before any app can reach it."),
 ];
+
+/// The keys of `data` and their labels.
+pub(super) const DATA_LABELS: [(&str, &str); 4] = [
+    ("snapshot", "EKIDEN_DATA"),
+    ("dump", "EKIDEN_DUMP"),
+    ("restore", "EKIDEN_RESTORE"),
+    ("anonymize", "EKIDEN_ANONYMIZE"),
+];
+
+/// Scheduled backups.
+pub(super) const BACKUP: &[KeyDoc] = &[
+    ("schedule", "A cron schedule: `30 3 * * *` or `@daily`."),
+    ("zone", "The schedule's time zone: `Europe/Berlin`. Defaults to UTC."),
+    ("keep", "The number of scheduled backups to keep, from 1 to 1000. Defaults to 7."),
+];
+
+/// The keys of `backup` and their labels.
+pub(super) const BACKUP_LABELS: [(&str, &str); 3] =
+    [("schedule", "EKIDEN_BACKUP_SCHEDULE"), ("zone", "EKIDEN_BACKUP_TIME_ZONE"), ("keep", "EKIDEN_BACKUP_KEEP")];
 
 /// A job.
 pub(super) const JOB: &[KeyDoc] = &[
@@ -170,20 +231,23 @@ pub(super) fn current<'a>(form: &str, key: &'a str) -> &'a str {
 }
 
 /// Returns every table with its heading.
-pub(crate) fn all() -> [(&'static str, &'static [KeyDoc]); 13] {
+pub(crate) fn all() -> [(&'static str, &'static [KeyDoc]); 16] {
     [
         ("Top level:", FILE),
         ("An app:", APP),
         ("`build`:", BUILD),
+        ("A service in `use`:", SERVICE),
         ("A port in `ports`:", PORT),
         ("A route in `ingress`:", INGRESS),
         ("A certificate in `tls`:", TLS),
+        ("`autoscale`:", AUTOSCALE),
         ("`health`:", HEALTH),
         ("A volume in `volumes`:", VOLUME),
         ("`place`:", PLACE),
         ("`update`:", UPDATE),
         ("`restart`:", RESTART),
         ("`data`:", DATA),
+        ("`backup`:", BACKUP),
         ("`job`:", JOB),
     ]
 }

@@ -71,6 +71,7 @@ fn short(name: &str) -> Value {
             });
             either(&[text(), build, json!({ "type": "null" })])
         }
+        "use" => json!({ "type": ["object", "null"], "additionalProperties": service() }),
         "run" | "release" => either(&[text(), json!({ "type": "array", "items": text_or_number() })]),
         "ports" => {
             let port = object(names::PORT, &|it| match it {
@@ -84,6 +85,14 @@ fn short(name: &str) -> Value {
             either(&[named, json!({ "type": "array", "items": number() })])
         }
         "ingress" => either(&[route(), json!({ "type": "array", "items": route() }), json!({ "type": "null" })]),
+        "autoscale" => either(&[
+            object(names::AUTOSCALE, &|it| match it {
+                "cpu" => text(),
+                "interval" | "scaleDownAfter" => text_or_number(),
+                _ => number(),
+            }),
+            json!({ "type": "null" }),
+        ]),
         "drainTimeout" | "stopDelay" => text_or_number(),
         "health" => either(&[health(), json!({ "type": "array", "items": health() })]),
         "volumes" => {
@@ -106,9 +115,24 @@ fn short(name: &str) -> Value {
             "autoRollback" => json!({ "type": "boolean" }),
             _ => text_or_number(),
         }),
+        "backup" => {
+            let backup = object(names::BACKUP, &|it| if it == "keep" { number() } else { text() });
+            either(&[backup, json!({ "type": "null" })])
+        }
         "data" => either(&[text(), object(names::DATA, &|_| text())]),
         _ => object(names::RESTART, &|it| if it == "factor" { number() } else { text_or_number() }),
     }
+}
+
+fn service() -> Value {
+    let service = object(names::SERVICE, &|it| match it {
+        "backup" | "place" => short(it),
+        "env" => json!({ "type": "object" }),
+        "cpus" => number(),
+        "version" | "mem" | "size" => text_or_number(),
+        _ => text(),
+    });
+    either(&[text(), service, json!({ "type": "null" })])
 }
 
 fn route() -> Value {

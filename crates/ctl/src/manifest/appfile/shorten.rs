@@ -3,6 +3,8 @@
 //! Each rule proposes a shorter form, which is accepted only if it parses back to the same definition. A faulty rule
 //! therefore cannot lose information.
 
+mod autoscale;
+mod data;
 mod ingress;
 
 use super::expand::{JOB, JOB_LABELS, expand};
@@ -19,13 +21,14 @@ use wire::v2;
 type Fields = Map<String, Value>;
 
 /// The output order of fields. Other fields follow.
-const ORDER: [&str; 25] = [
+const ORDER: [&str; 28] = [
     "id",
     "image",
     "build",
     "run",
     "job",
     "instances",
+    "autoscale",
     "cpus",
     "mem",
     "disk",
@@ -36,6 +39,8 @@ const ORDER: [&str; 25] = [
     "env",
     "labels",
     "volumes",
+    "data",
+    "backup",
     "place",
     "update",
     "drainTimeout",
@@ -64,9 +69,22 @@ pub(crate) fn shorten(definition: &Fields) -> Result<Fields, Problems> {
         return Ok(definition.clone());
     }
     prune(&mut app, &means_the_same);
-    for rule in
-        [image, run, sizes, volumes, health, place, update, restart, job, ingress::ingress, ingress::drain_times]
-    {
+    for rule in [
+        image,
+        run,
+        sizes,
+        volumes,
+        health,
+        place,
+        update,
+        restart,
+        job,
+        data::data,
+        data::backup,
+        autoscale::autoscale,
+        ingress::ingress,
+        ingress::drain_times,
+    ] {
         if let Some(shorter) = rule(&app).filter(&means_the_same) {
             app = shorter;
         }

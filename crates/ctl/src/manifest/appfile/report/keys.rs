@@ -131,6 +131,11 @@ mod tests {
             ("volumes: { d: { path: /d, from: d } }", "volumes.d.from: must be an absolute path\n"),
             ("place: { max: { rack: x } }", "place.max.rack: must be an integer"),
             ("restart: { factor: 0.5 }", "restart.factor: must be between"),
+            ("backup: { schedule: nightly }", "backup.schedule: must be 'MINUTE HOUR"),
+            ("backup: { schedule: '@daily', keep: 0 }", "backup.keep: must be a whole number from 1 to 1000"),
+            ("backup: { schedule: '@daily', zone: Mars }", "backup.zone: unknown time zone"),
+            ("backup: { schedule: '@daily' }", "backup.schedule: the app has no data to back up"),
+            ("data: { anonymize: scrub }", "data.anonymize: the app has no persistent volume"),
             ("job: { attempts: 0 }", "job.attempts: must be a whole number"),
             ("healthChecks: [{ protocol: COMMAND, command: { value: x }, intervalSeconds: 0 }]", "/healthChecks(0)/"),
         ] {
