@@ -22,6 +22,10 @@ tests:
       - { series: 'ekiden_link_certificate_until_seconds{instance="m1"}', values: "1300000x40" }
       - { series: 'ekiden_agent_certificate_until_seconds{instance="a1"}', values: "1300000x40" }
       - { series: 'ekiden_http_certificate_until_seconds{instance="m1"}', values: "1300000x40" }
+      # A rolling update raises the forecast for a few minutes.
+      - { series: 'ekiden_budget{instance="m1",group="/pay",kind="limit"}', values: "300x40" }
+      - { series: 'ekiden_budget{instance="m1",group="/pay",kind="spent"}', values: "239x40" }
+      - { series: 'ekiden_budget{instance="m1",group="/pay",kind="forecast"}', values: "290x5 400x10 290x25" }
       # A six-day certificate has two days left, and an order succeeds on its third attempt.
       - { series: 'ekiden_route_certificate_until_seconds{name="short.example"}', values: "172800x40" }
       - { series: 'ekiden_route_certificate_lifetime_seconds{name="short.example"}', values: "518400x40" }
@@ -48,6 +52,10 @@ tests:
       - { series: 'ekiden_app_instances{app="/web",state="serving"}', values: "2x40" }
       - { series: 'ekiden_app_instances{app="/off",state="wanted"}', values: "0x40" }
       - { series: 'ekiden_app_instances{app="/off",state="serving"}', values: "0x40" }
+      # A backup that succeeds on a retry raises no alert.
+      - { series: 'ekiden_app_backup_status{app="/db",status="failed"}', values: "_x6 1x4 stale" }
+      - { series: 'ekiden_app_backup_status{app="/db",status="ok"}', values: "1x5 _x5 1x29" }
+      - { series: 'ekiden_app_backup_node_local{app="/db"}', values: "0x40" }
       - { series: 'ekiden_app_status{app="/web",status="running"}', values: "1x10 _x3 1x26" }
       - { series: 'ekiden_app_status{app="/web",status="deploying"}', values: "_x10 1x3 _x26" }
       - { series: 'ekiden_deployment_seconds_count{instance="m1",result="succeeded"}', values: "0+1x40" }
@@ -81,6 +89,10 @@ tests:
       - { series: 'ekiden_route_certificate_until_seconds{name="short.example"}', values: "80000x40" }
       - { series: 'ekiden_route_certificate_lifetime_seconds{name="short.example"}', values: "518400x40" }
       - { series: 'ekiden_route_certificate_failures{name="pay.example"}', values: "4x40" }
+      - { series: 'ekiden_app_backup_status{instance="m1",app="/db",status="failed"}', values: "1x35 stale" }
+      - { series: 'ekiden_app_backup_status{instance="m3",app="/db",status="failed"}', values: "_x37 1x3" }
+      - { series: 'ekiden_app_backup_status{instance="m3",app="/files",status="late"}', values: "1x40" }
+      - { series: 'ekiden_app_backup_node_local{instance="m3",app="/db"}', values: "1x40" }
       # Nine days is below the threshold for server and agent certificates, but above the one for the API certificate.
       - { series: 'ekiden_link_certificate_until_seconds{instance="m1"}', values: "777600x40" }
       - { series: 'ekiden_link_certificate_until_seconds{instance="m2"}', values: "2592000x40" }
@@ -105,6 +117,9 @@ tests:
       - { series: 'ekiden_app_status{app="/half",status="degraded"}', values: "1x40" }
       - { series: 'ekiden_deployment_seconds_count{instance="m1",result="failed"}', values: "3x30 4x10" }
       - { series: 'ekiden_instance_oom_kills_total{app="/web",slot="0",node="n1"}', values: "0x35 2x5" }
+      - { series: 'ekiden_budget{instance="m1",group="/pay",kind="limit"}', values: "300x40" }
+      - { series: 'ekiden_budget{instance="m1",group="/pay",kind="spent"}', values: "240x40" }
+      - { series: 'ekiden_budget{instance="m1",group="/pay",kind="forecast"}', values: "301x40" }
       - { series: 'ekiden_instance_memory_bytes{app="/web",slot="0",node="n1"}', values: "99x40" }
       - { series: 'ekiden_instance_memory_limit_bytes{app="/web",slot="0",node="n1"}', values: "100x40" }
       - { series: 'ekiden_instance_cpu_waiting_seconds_total{app="/web",slot="0",node="n1"}', values: "0+54x40" }
@@ -140,8 +155,12 @@ tests:
           - { labels: '{alertname="EkidenOutOfMemory"}', value: 1 }
           - { labels: '{alertname="EkidenMemoryNearLimit"}', value: 1 }
           - { labels: '{alertname="EkidenCpuShort"}', value: 1 }
+          - { labels: '{alertname="EkidenBudgetSpent"}', value: 1 }
+          - { labels: '{alertname="EkidenBudgetForecast"}', value: 1 }
           - { labels: '{alertname="EkidenRouteCertificateExpiring"}', value: 2 }
           - { labels: '{alertname="EkidenRouteCertificateFailing"}', value: 1 }
+          - { labels: '{alertname="EkidenDataBackupFailing"}', value: 2 }
+          - { labels: '{alertname="EkidenDataBackupOnNode"}', value: 1 }
 
   - name: EkidenNoLeader fires when there are no metrics
     interval: 1m

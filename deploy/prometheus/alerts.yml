@@ -254,6 +254,24 @@ groups:
           description: The node is overloaded, which slows down its instances.
           runbook: ekiden runbook EkidenCpuShort
 
+      - alert: EkidenBudgetSpent
+        expr: max by (group) (ekiden_budget{kind="spent"}) / max by (group) (ekiden_budget{kind="limit"}) >= 0.8
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.group }} has spent {{ $value | humanizePercentage }} of its budget for this month.'
+          description: Its apps keep running, even after the budget is used up.
+          runbook: ekiden runbook EkidenBudgetSpent
+
+      - alert: EkidenBudgetForecast
+        expr: max by (group) (ekiden_budget{kind="forecast"}) / max by (group) (ekiden_budget{kind="limit"}) > 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.group }} will spend {{ $value | humanizePercentage }} of its budget for this month.'
+          description: The forecast assumes that its apps go on at their current cost.
+          runbook: ekiden runbook EkidenBudgetForecast
+
       - alert: EkidenRouteCertificateExpiring
         expr: >-
           max by (name) (ekiden_route_certificate_until_seconds) - time()
@@ -273,3 +291,22 @@ groups:
           summary: The certificate for {{ $labels.name }} cannot be obtained.
           description: An earlier certificate stays in use. Without one, clients get a self-signed certificate.
           runbook: ekiden runbook EkidenRouteCertificateFailing
+
+      - alert: EkidenDataBackupFailing
+        # Only the leader exports these series, so the range bridges a leader change.
+        expr: max by (app) (max_over_time(ekiden_app_backup_status{status=~"failed|late|unknown"}[2m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The scheduled backup of {{ $labels.app }} has failed or is late.
+          description: If its volume is lost, so are the changes since the last backup. Earlier backups are kept.
+          runbook: ekiden runbook EkidenDataBackupFailing
+
+      - alert: EkidenDataBackupOnNode
+        expr: max by (app) (max_over_time(ekiden_app_backup_node_local[2m])) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The backups of {{ $labels.app }} are stored only on the node that has its data.
+          description: If that node is lost, the data and its backups are lost together.
+          runbook: ekiden runbook EkidenDataBackupOnNode

@@ -1,5 +1,6 @@
-//! Persistent volumes, data snapshots and imports.
+//! Persistent volumes, data snapshots, scheduled backups and imports.
 
+pub(crate) mod backups;
 pub(crate) mod data;
 pub(crate) mod imports;
 pub(crate) mod routes;

@@ -78,7 +78,7 @@ pub(crate) async fn run(
         certificates: scheduler::CertificateConfig { acme: config.acme, local: Some(Arc::new(local_ca)) },
         settings: config.settings,
     };
-    let agent = agent::Args {
+    let mut agent = agent::Args {
         address: Some(node_address(listen)),
         servers: vec![link_address.to_string()],
         data_dir: Some(data_dir.join("agent")),
@@ -94,6 +94,7 @@ pub(crate) async fn run(
         exec: listen.ip().is_loopback(),
         ..config.allowed.into_agent()
     };
+    agent.data.store = config.snapshot_store;
     let mut agent = agent.check().context("invalid agent configuration")?;
 
     let mut warnings = listeners.as_ref().map(|it| it.warnings.clone()).unwrap_or_default();

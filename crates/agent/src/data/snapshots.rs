@@ -7,7 +7,7 @@ use super::download;
 use agent_core::dir_name;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::protocol::DataState;
-use model::{AppId, DataSnapshot, PathId, SnapshotName, Timestamp};
+use model::{AppId, DataSnapshot, PathId, SnapshotName, SnapshotOrigin, Timestamp};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{GetResultPayload, ObjectStore, ObjectStoreExt as _};
@@ -24,6 +24,11 @@ const DESCRIPTION: &str = "json";
 
 /// The number of descriptions that are read concurrently.
 const CONCURRENT_READS: usize = 16;
+
+/// The `statfs` types of file systems that store their data on other hosts: NFS, SMB (three types), Ceph, 9P, and FUSE,
+/// which `GlusterFS` and S3 mounts use.
+const NETWORK_FILE_SYSTEMS: [u32; 7] =
+    [0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42, 0x00c3_6400, 0x0102_1997, 0x6573_5546];
 
 /// A snapshot store. Clones share the connection.
 #[derive(Clone, Debug)]
@@ -47,6 +52,16 @@ impl Store {
         let (objects, prefix) = config.open().map_err(failed)?;
         let (uploads, _) = config.open_for_uploads().map_err(failed)?;
         Ok(Self { objects, uploads, prefix, location })
+    }
+
+    /// Returns whether the store is a directory on this node's own disks.
+    pub(super) async fn is_node_local(&self) -> bool {
+        if store::is_bucket(&self.location) {
+            return false;
+        }
+        let location = self.location.clone();
+        let found = tokio::task::spawn_blocking(move || rustix::fs::statfs(location)).await;
+        !matches!(found, Ok(Ok(it)) if NETWORK_FILE_SYSTEMS.contains(&(it.f_type as u32)))
     }
 
     fn failed(&self, action: &str, error: &dyn Error) -> String {
@@ -140,7 +155,8 @@ impl Store {
         };
         // The app is unknown without the description. By default a snapshot is named after it.
         let app = AppId::parse(name.as_str()).ok()?;
-        let snapshot = DataSnapshot { name, taken, app, volumes: Vec::new(), bytes: 0, kept_bytes: size };
+        let origin = SnapshotOrigin::default();
+        let snapshot = DataSnapshot { name, taken, app, volumes: Vec::new(), bytes: 0, kept_bytes: size, origin };
         Some((snapshot, DataState::Broken(problem)))
     }
 

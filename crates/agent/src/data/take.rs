@@ -4,7 +4,7 @@ use super::command::{self, DumpOutput, Tail, WAITING_MAX};
 use super::{Data, compress, pack};
 use crate::docker::Docker;
 use model::protocol::{DataState, FromExec, TakeSnapshotRequest, ToExec};
-use model::{DataSnapshot, InstanceId, Stream, Timestamp};
+use model::{BACKUP_CLOCK_SKEW_MS, DataSnapshot, InstanceId, Stream, Timestamp};
 use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -23,10 +23,8 @@ impl Data {
     /// Starts a snapshot in the background, so that it continues if the caller disconnects.
     pub(super) fn start_snapshot(&self, docker: Docker, request: TakeSnapshotRequest) -> Result<(), String> {
         self.store()?;
-        let TakeSnapshotRequest { name, at: taken, app, volumes, dump, .. } = &request;
-        let volumes = if dump.is_some() { Vec::new() } else { volumes.clone() };
-        let mut snapshot =
-            DataSnapshot { name: name.clone(), taken: *taken, app: app.clone(), volumes, bytes: 0, kept_bytes: 0 };
+        let TakeSnapshotRequest { name, at: taken, app, .. } = &request;
+        let mut snapshot = request.snapshot();
         let key = (*taken, name.clone());
         let mut attempts = self.attempts();
         if attempts.values().any(|(it, state)| it.app == *app && *state == DataState::Making) {
@@ -40,6 +38,10 @@ impl Data {
         drop(attempts);
         let data = self.clone();
         tokio::spawn(async move {
+            if data.is_backed_up(&request).await {
+                data.attempts().remove(&key);
+                return;
+            }
             let started = Instant::now();
             if let Err(reason) = data.take(&docker, &request, &mut snapshot).await {
                 tracing::warn!(snapshot = %snapshot.id(), app = %snapshot.app, reason, "snapshot failed");
@@ -54,6 +56,13 @@ impl Data {
             data.attempts().remove(&key);
         });
         Ok(())
+    }
+
+    /// Returns whether a scheduled backup is stored already. Two leaders may request it, one after the other.
+    async fn is_backed_up(&self, request: &TakeSnapshotRequest) -> bool {
+        let (Some(due), Ok(store)) = (request.due, self.store()) else { return false };
+        let stored = store.list(Some(&request.name)).await.unwrap_or_default();
+        stored.iter().any(|(it, state)| *state == DataState::Kept && is_same_backup(it, request, due))
     }
 
     async fn take(
@@ -73,6 +82,7 @@ impl Data {
                 (Some(_), None) => return Err("the dump command needs a running instance".to_owned()),
                 (None, _) => self.archive(docker, request, file.clone()).await?,
             };
+            snapshot.origin.node_local = self.store()?.is_node_local().await;
             self.store()?.save(snapshot, &file).await
         };
         let stored = stored.await;
@@ -81,9 +91,13 @@ impl Data {
     }
 
     async fn evict(&self, request: &TakeSnapshotRequest) -> Result<(), String> {
+        // The leader removes scheduled backups, because only it knows which are in use.
+        if request.due.is_some() {
+            return Ok(());
+        }
         let store = self.store()?;
-        let all = store.list(Some(&request.name)).await?;
-        let all: Vec<_> = all.into_iter().map(|(it, state)| (it.taken, state == DataState::Kept)).collect();
+        let manual = store.list(Some(&request.name)).await?.into_iter().filter(|it| !it.0.origin.scheduled);
+        let all: Vec<_> = manual.map(|(it, state)| (it.taken, state == DataState::Kept)).collect();
         for taken in expired(&all, request.at, request.keep) {
             store.remove(&request.name, taken).await?;
         }
@@ -147,6 +161,13 @@ impl Data {
         command::check_exit("dump", exit, &stderr)?;
         bytes.map(|it| (it, kept_bytes)).map_err(|problem| stderr.append_to(problem))
     }
+}
+
+/// Returns whether `stored` is the backup that `request` asks for. One that is dated far ahead had a wrong clock.
+pub(super) fn is_same_backup(stored: &DataSnapshot, request: &TakeSnapshotRequest, due: Timestamp) -> bool {
+    let origin = stored.origin;
+    let is_same_source = origin.cluster == request.cluster && origin.volume == request.reservation;
+    origin.scheduled && is_same_source && (due..=request.at.plus_ms(BACKUP_CLOCK_SKEW_MS)).contains(&stored.taken)
 }
 
 /// Returns the snapshots to remove after `new` was stored. `all` has each snapshot's time and whether it is intact.

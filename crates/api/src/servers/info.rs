@@ -63,6 +63,20 @@ async fn gather_metrics(api: &Api) -> Vec<MetricFamily> {
     let mut families = api.metrics.gather();
     if let Ok(state) = api.control.view(Freshness::Local).await {
         families.extend(metrics::state_metrics(&state, api.control.held().as_ref(), api.control.moment()));
+        let autoscale = metrics::autoscale::gauges(&state, |it| api.control.autoscale_decision(it));
+        families.extend(autoscale.iter().flatten().flat_map(prometheus::core::Collector::collect));
+        if api.control.leadership().leading {
+            let reports = api.data_backups.reports(&state, &cluster::PathId::root(), api.control.now());
+            families.extend(
+                metrics::backups::gauges(&reports).iter().flatten().flat_map(prometheus::core::Collector::collect),
+            );
+        }
+    }
+    if api.control.leadership().leading
+        && let Ok((state, allocation)) = api.costs.latest().await
+        && let Ok(gauges) = metrics::cost::gauges(&state, &allocation, &api.control.scope(), api.control.now())
+    {
+        families.extend(gauges.iter().flat_map(prometheus::core::Collector::collect));
     }
     families
 }

@@ -1,6 +1,9 @@
 //! Prometheus metrics for the API and the cluster state.
 
+pub(crate) mod autoscale;
+pub(crate) mod backups;
 mod certificates;
+pub(crate) mod cost;
 #[cfg(feature = "testing")]
 pub mod samples;
 
@@ -134,7 +137,7 @@ impl Totals {
 fn totals(state: &State) -> prometheus::Result<Totals> {
     let active = state.deployments().filter(|it| it.is_active()).count();
     let apps = state.apps().filter(|it| !it.removing).count();
-    let wanted: u64 = state.apps().filter(|it| !it.removing).map(|it| u64::from(it.current.spec.instances)).sum();
+    let wanted: u64 = state.apps().filter(|it| !it.removing).map(|it| u64::from(it.instance_count())).sum();
     let gauges = [
         ("ekiden_apps", "Apps.", apps as i64),
         ("ekiden_instances_wanted", "Total desired instances of all apps.", wanted as i64),

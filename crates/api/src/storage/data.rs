@@ -45,15 +45,17 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         }
         queried.insert(node);
     }
+    let state = api.local_state().await?;
     // A disconnected node may have the snapshot in its own store, so "there is none" would be a guess.
     if all.is_empty() {
-        let state = api.local_state().await?;
         let disconnected = state.nodes().filter(|it| !queried.contains(it.id()));
         let reason = "its agent is not connected";
         unreachable
             .extend(disconnected.map(|it| v3::UnreachableStore { node: it.id().to_string(), reason: reason.into() }));
     }
-    let snapshots = all.into_values().rev().map(|(it, state, nodes)| render::data(&it, state, nodes)).collect();
+    let cluster = state.cluster();
+    let snapshots =
+        all.into_values().rev().map(|(it, state, nodes)| render::data(&it, state, nodes, cluster)).collect();
     ok(&v3::DataList { snapshots, unreachable })
 }
 
@@ -92,19 +94,14 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
         volumes: volumes.collect(),
         dump: app.current.spec.policy.labels.get(DUMP_LABEL).cloned(),
         keep: requested.keep,
+        cluster: Some(state.cluster()),
+        due: None,
     };
-    let snapshot = DataSnapshot {
-        name: requested.name,
-        taken: at,
-        app: requested.app,
-        volumes: if order.dump.is_some() { Vec::new() } else { order.volumes.clone() },
-        bytes: 0,
-        kept_bytes: 0,
-    };
+    let snapshot = order.snapshot();
     query_agent(api, &place.node, DataQuery::Take(Box::new(order))).await.map_err(Error::NoData)?;
     tracing::info!(snapshot = %snapshot.id(), app = %snapshot.app, by = request.peer, "requested a data snapshot");
     let nodes = vec![place.node.to_string()];
-    Ok(json(StatusCode::ACCEPTED, &render::data(&snapshot, DataState::Making, nodes)))
+    Ok(json(StatusCode::ACCEPTED, &render::data(&snapshot, DataState::Making, nodes, state.cluster())))
 }
 
 /// `DELETE /v3/data/{id}?taken=`: removes the snapshot from every store.
@@ -119,6 +116,7 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
     for (node, response) in query_all_agents(api, &DataQuery::Remove(name.clone())).await {
         response.map_err(|reason| Error::NoData(format!("the snapshot may still exist on node {node}: {reason}")))?;
     }
+    api.data_backups.invalidate(&name.name);
     tracing::info!(snapshot = %name, by = request.peer, "removed a data snapshot");
     Ok(StatusCode::NO_CONTENT.into_response())
 }
@@ -186,7 +184,12 @@ pub(crate) async fn query_all_agents(
     asked.buffered(CONCURRENT_QUERIES).collect().await
 }
 
-async fn query_agent(api: &Api, node: &NodeId, query: DataQuery) -> Result<Vec<(DataSnapshot, DataState)>, String> {
+/// Sends `query` to one agent.
+pub(crate) async fn query_agent(
+    api: &Api,
+    node: &NodeId,
+    query: DataQuery,
+) -> Result<Vec<(DataSnapshot, DataState)>, String> {
     let mut responses = api.control.data(node, query);
     let all = async {
         let mut all = Vec::new();

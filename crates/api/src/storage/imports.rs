@@ -136,7 +136,18 @@ mod tests {
     fn snapshot(taken: u64, volumes: &[&str], state: DataState) -> (DataSnapshot, DataState) {
         let (name, app) = (PathId::parse("/db").unwrap(), AppId::parse("/db").unwrap());
         let volumes = volumes.iter().map(ToString::to_string).collect();
-        (DataSnapshot { name, taken: Timestamp(taken), app, volumes, bytes: 1, kept_bytes: 1 }, state)
+        (
+            DataSnapshot {
+                name,
+                taken: Timestamp(taken),
+                app,
+                volumes,
+                bytes: 1,
+                kept_bytes: 1,
+                origin: cluster::SnapshotOrigin::default(),
+            },
+            state,
+        )
     }
 
     /// Validates for an app with a volume at `/data` on node `n1`.

@@ -1,6 +1,6 @@
 //! The routes for volumes and data snapshots.
 
-use super::{data, imports, volumes};
+use super::{backups, data, imports, volumes};
 use crate::route::operation::{endpoint_spec, required, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
@@ -8,6 +8,7 @@ use wire::schemas::Schema;
 use wire::v3;
 
 pub(crate) const ROUTES: &[Route] = &[
+    BACKUP_LIST.at("GET", "/v3/backups"),
     DATA_LIST.at("GET", "/v3/data"),
     DATA_TAKE.at("POST", "/v3/data"),
     DATA_REMOVE.at("DELETE", "/v3/data/{id}"),
@@ -18,6 +19,18 @@ pub(crate) const ROUTES: &[Route] = &[
     VOLUME_RESTORE.at("POST", "/v3/volumes/restore"),
     VOLUME_REMOVE.at("DELETE", "/v3/volumes/{volume}"),
 ];
+
+const BACKUP_LIST: Action = Action {
+    endpoint: Endpoint::BackupList,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(backups::list(api, request)),
+    describe: || {
+        endpoint_spec("Lists the apps that have a backup schedule, with the status of their backups")
+            .query(&[text("app", "Only this app, or the apps in this group.")])
+            .responses(200, "The status of each app's backups.", Schema::of::<v3::BackupList>())
+            .errors(&[422])
+    },
+};
 
 const DATA_LIST: Action = Action {
     endpoint: Endpoint::DataList,

@@ -80,3 +80,43 @@ async fn selects_instance_by_any_id_format() {
     }
     assert_eq!(world.call("POST /v3/data", json!({ "app": "/db" })).await.status, 409);
 }
+
+#[tokio::test]
+async fn only_the_leader_takes_and_expires_scheduled_backups() {
+    const HOUR_MS: u64 = 60 * 60 * 1000;
+    let mut world = TestApi::new();
+    let (fake, shutdown) = (world.fake.clone(), world.shutdown.clone());
+    let new_leader = || {
+        let metrics = crate::shared::metrics::HttpMetrics::register(&prometheus::Registry::new()).unwrap();
+        crate::Api::new(fake.clone(), crate::Config::default(), metrics, shutdown.clone())
+    };
+    fake.set_logs("n1", Vec::new());
+    fake.set_logs("n2", Vec::new());
+    let mut db = database("/shop/db");
+    db["labels"] = json!({ "EKIDEN_BACKUP_SCHEDULE": "@hourly", "EKIDEN_BACKUP_KEEP": "2" });
+    world.run(db).await;
+    let manual = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
+    for expected in [1, 2, 2] {
+        fake.advance_ms(HOUR_MS);
+        for api in [new_leader(), new_leader()] {
+            api.check_data_backups().await;
+            world.router = api.router();
+        }
+        let list = world.call("GET /v3/data", Value::Null).await.json();
+        let (last, scheduled) = list["snapshots"].as_array().unwrap().split_last().unwrap();
+        assert_eq!((scheduled.len(), &last["id"]), (expected, &manual["id"]), "{list}");
+        let status = world.call("GET /v3/backups?app=/shop", Value::Null).await.json()["backups"][0].clone();
+        assert_eq!((&status["status"], &status["last"]), (&json!("ok"), &scheduled[0]["id"]), "{status}");
+    }
+    assert_eq!(world.call("GET /v3/backups?app=/other", Value::Null).await.json(), json!({ "backups": [] }));
+
+    let before = world.call("GET /v3/data", Value::Null).await.json();
+    fake.advance_ms(2 * HOUR_MS);
+    let late = r#"ekiden_app_backup_status{app="/shop/db",status="late"} 1"#;
+    assert!(world.call("GET /metrics/prometheus", Value::Null).await.text.contains(late));
+    let leadership = control::ControlPlane::leadership(&fake);
+    fake.set_leadership(control::Leadership { leading: false, ..leadership.clone() });
+    new_leader().check_data_backups().await;
+    fake.set_leadership(leadership);
+    assert_eq!(world.call("GET /v3/data", Value::Null).await.json(), before);
+}

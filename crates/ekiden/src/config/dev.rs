@@ -29,6 +29,9 @@ pub(crate) struct DevArgs {
     /// Keep apps and volumes in this directory across restarts [default: a new temporary directory]
     #[arg(long, env = "EKIDEN_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
+    /// Store data snapshots in this directory or at s3://BUCKET/PREFIX [default: in the data directory]
+    #[arg(long, env = "EKIDEN_SNAPSHOT_STORE", value_name = "STORE")]
+    pub(crate) snapshot_store: Option<String>,
     /// Register healthy instances with this Consul agent, such as http://127.0.0.1:8500
     #[arg(long, env = "EKIDEN_CONSUL", value_name = "URL")]
     pub(crate) consul: Option<String>,
@@ -99,6 +102,8 @@ pub(crate) struct DevConfig {
     pub(crate) gateway: Option<DevGateway>,
     /// Defaults to a new temporary directory.
     pub(crate) data_dir: Option<PathBuf>,
+    /// Defaults to a directory in the data directory.
+    pub(crate) snapshot_store: Option<String>,
     pub(crate) consul: Option<String>,
     /// Defaults to the standard local socket.
     pub(crate) docker: Option<String>,
@@ -178,7 +183,8 @@ impl DevArgs {
         let settings = self.settings.or(defaults).check(&mut violations);
         let (data_dir, consul, insecure) = (self.data_dir, self.consul, self.insecure);
         // Report errors in the agent's settings before anything starts.
-        let agent = agent::Args { servers: vec!["127.0.0.1:1".to_owned()], ..allowed.clone().into_agent() };
+        let mut agent = agent::Args { servers: vec!["127.0.0.1:1".to_owned()], ..allowed.clone().into_agent() };
+        agent.data.store.clone_from(&self.snapshot_store);
         if let Err(agent::ConfigError::Invalid { key, problem }) = agent.check() {
             violations.add(&key, problem);
         }
@@ -187,6 +193,7 @@ impl DevArgs {
             listen,
             gateway,
             data_dir,
+            snapshot_store: self.snapshot_store,
             consul,
             docker,
             ports,

@@ -2,11 +2,12 @@
 
 use super::app::mib;
 use crate::v3;
-use cluster::DataSnapshot;
+use cluster::backups::Report;
+use cluster::{App, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, ClusterId, DataSnapshot};
 use model::protocol::DataState;
 
-/// Renders a snapshot stored on these nodes.
-pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>) -> v3::DataSnapshot {
+/// Renders a snapshot stored on these nodes of `cluster`.
+pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>, cluster: ClusterId) -> v3::DataSnapshot {
     let (status, reason) = match state {
         DataState::Kept => ("kept", None),
         DataState::Making => ("making", None),
@@ -24,5 +25,24 @@ pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>) -> v3::Data
         status: status.to_owned(),
         reason,
         nodes,
+        scheduled: it.origin.scheduled,
+        other_cluster: it.origin.cluster.is_some_and(|it| it != cluster),
+    }
+}
+
+/// Renders the status of an app's scheduled backups.
+pub fn backup(app: &App, report: &Report) -> v3::AppBackup {
+    let label = |name| app.current.spec.policy.labels.get(name).cloned();
+    v3::AppBackup {
+        app: app.id.to_string(),
+        schedule: label(BACKUP_SCHEDULE_LABEL).unwrap_or_default(),
+        zone: label(BACKUP_ZONE_LABEL).unwrap_or_else(|| "UTC".to_owned()),
+        keep: report.keep,
+        status: report.status.name().to_owned(),
+        reason: report.reason.clone(),
+        last: report.last.as_ref().map(|it| it.id().to_string()),
+        last_taken: report.last.as_ref().map(|it| it.taken.to_string()),
+        next: report.next.map(|it| it.to_string()),
+        only_on_node: report.only_on.as_ref().map(ToString::to_string),
     }
 }

@@ -40,6 +40,51 @@ pub struct DataSnapshot {
     pub reason: Option<String>,
     /// The nodes that store the snapshot and can initialize apps from it.
     pub nodes: Vec<String>,
+    /// Whether a backup schedule took it, as opposed to a user.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub scheduled: bool,
+    /// Whether another cluster that uses the same store took it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub other_cluster: bool,
+}
+
+/// Response of `GET /v3/backups`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct BackupList {
+    /// One entry for each app that has a backup schedule, sorted by app.
+    pub backups: Vec<AppBackup>,
+}
+
+/// The status of an app's scheduled backups.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AppBackup {
+    /// The app. Its backups are the scheduled snapshots with this name.
+    pub app: String,
+    /// The cron schedule.
+    pub schedule: String,
+    /// The schedule's time zone.
+    pub zone: String,
+    /// The number of backups that are kept.
+    pub keep: u32,
+    /// `ok`, `pending` (none yet, or about to start), `running`, `paused` (the app is stopped), `late`, `failed`, or
+    /// `unknown` (the app's node has not responded).
+    pub status: String,
+    /// The cause of the status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The ID of the newest intact backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last: Option<String>,
+    /// When that backup was taken.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_taken: Option<String>,
+    /// The next scheduled time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+    /// The app's node, if the newest backup is stored nowhere else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub only_on_node: Option<String>,
 }
 
 /// A node whose snapshot store could not be queried.

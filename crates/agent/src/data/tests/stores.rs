@@ -16,7 +16,15 @@ use std::sync::Arc;
 fn snapshot(taken: u64, size: usize) -> DataSnapshot {
     let (name, app) = (PathId::parse("/pay/db").unwrap(), AppId::parse("/staging/db").unwrap());
     let volumes = vec!["data".to_owned()];
-    DataSnapshot { name, taken: Timestamp(taken), app, volumes, bytes: 5, kept_bytes: size as u64 }
+    DataSnapshot {
+        name,
+        taken: Timestamp(taken),
+        app,
+        volumes,
+        bytes: 5,
+        kept_bytes: size as u64,
+        origin: model::SnapshotOrigin::default(),
+    }
 }
 
 fn directory(path: &Path) -> store::Config {

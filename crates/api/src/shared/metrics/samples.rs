@@ -5,12 +5,22 @@ use cluster::State;
 use prometheus::core::{Collector, MetricVec, MetricVecBuilder};
 use prometheus::proto::MetricFamily;
 
-/// Renders the instance, release, node and certificate metrics in the Prometheus text format, each with a sample.
+/// Renders the instance, release, node, certificate and cost metrics in the Prometheus text format, each with a sample.
 pub fn state_gauges() -> prometheus::Result<String> {
     let state = State::new();
     let mut families = sample(&instances(&state)?);
     for gauge in flow(&state)?.iter().chain(&nodes(&state, None)?).chain(&certificates::gauges(&state, state.time())?) {
         families.extend(sample(gauge));
+    }
+    let (allocation, root) = (cluster::cost::Allocation::default(), cluster::PathId::root());
+    for gauge in super::cost::gauges(&state, &allocation, &root, state.time())? {
+        families.extend(sample(&gauge));
+    }
+    for gauge in super::backups::gauges(&[])? {
+        families.extend(sample(&gauge));
+    }
+    for gauge in super::autoscale::gauges(&state, |_| None)? {
+        families.extend(sample(&gauge));
     }
     Ok(render(&families))
 }

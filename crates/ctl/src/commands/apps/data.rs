@@ -1,5 +1,6 @@
 //! `ekiden data`: snapshots of app data.
 
+pub(crate) mod backups;
 mod import;
 mod list;
 mod rm;

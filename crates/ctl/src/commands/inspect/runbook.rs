@@ -38,7 +38,9 @@ const PAGES: &[Page] = pages! {
     EkidenNodeLost EkidenManyNodesSilent EkidenNodeDegraded EkidenDiskPressure EkidenNodeClockWrong EkidenAgentDown
     EkidenGatewayDown EkidenDockerAway EkidenConsulAway EkidenLittleRoom
     EkidenAppDown EkidenAppCrashLooping EkidenAppWaiting EkidenAppDegraded EkidenDeploymentFailed EkidenOutOfMemory
-    EkidenMemoryNearLimit EkidenCpuShort EkidenRouteCertificateExpiring EkidenRouteCertificateFailing
+    EkidenMemoryNearLimit EkidenCpuShort EkidenBudgetSpent EkidenBudgetForecast
+    EkidenRouteCertificateExpiring EkidenRouteCertificateFailing
+    EkidenDataBackupFailing EkidenDataBackupOnNode
 };
 
 impl Page {

@@ -51,3 +51,19 @@ async fn warns_when_old_snapshots_were_not_removed() {
         assert!(output.contains("warning: 2 snapshots") == warns && output.ends_with("-- exit 0\n"), "{output}");
     }
 }
+
+#[tokio::test]
+async fn the_list_warns_about_backups_that_fail_or_stay_on_their_node() {
+    for (status, node, expected) in [
+        ("ok", None, "\nbackups of /db: ok"),
+        ("ok", Some("n1"), "stored only on its own node, n1; see `ekiden cluster runbook EkidenDataBackupOnNode`"),
+        ("late", None, "warning: backups of /db: late; see `ekiden cluster runbook EkidenDataBackupFailing`"),
+    ] {
+        let backup = json!({ "app": "/db", "schedule": "@daily", "zone": "UTC", "keep": 7, "status": status, "onlyOnNode": node });
+        let fake = FakeServer::new()
+            .on("GET /v3/data?name=/db", 200, json!({ "snapshots": [snapshot(TAKEN, "kept")] }))
+            .on("GET /v3/backups?app=/db", 200, json!({ "backups": [backup] }));
+        let output = fake.run("data list db").await;
+        assert!(output.contains(expected) && output.ends_with("-- exit 0\n"), "{output}");
+    }
+}

@@ -1,5 +1,6 @@
 //! `ekiden data list`.
 
+use super::backups;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
@@ -36,12 +37,29 @@ impl List {
                 text::mebibytes(it.size.0).into(),
                 status.into(),
                 it.nodes.join(", ").into(),
+                origin(it).into(),
             ]
         };
-        let rows = (&["SNAPSHOT", "APP|OF", "AGE", "SIZE", "STATUS", "NODES|ON"][..], row);
+        let rows = (&["SNAPSHOT", "APP|OF", "AGE", "SIZE", "STATUS", "NODES|ON", "ORIGIN"][..], row);
         let nothing = "No snapshots. Take one with `ekiden data snapshot APP`.";
         session.list((&list.snapshots, &value["snapshots"]), |_| true, rows, nothing)?;
+        for backup in backups::fetch(session, &self.name.as_deref().map_or("/".to_owned(), text::app_id)).await {
+            let summary = backups::summary(&backup, session.now_ms());
+            session.note(&match backups::problem(&backup) {
+                Some(it) => format!("warning: backups of {}: {summary}; see `{}`", backup.app, it.next),
+                None => format!("backups of {}: {summary}", backup.app),
+            });
+        }
         require_complete(&list)
+    }
+}
+
+const fn origin(snapshot: &DataSnapshot) -> &'static str {
+    match (snapshot.scheduled, snapshot.other_cluster) {
+        (true, false) => "scheduled",
+        (true, true) => "scheduled, other cluster",
+        (false, false) => "manual",
+        (false, true) => "manual, other cluster",
     }
 }
 

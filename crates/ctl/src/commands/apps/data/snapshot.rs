@@ -24,7 +24,7 @@ pub struct Snapshot {
     /// The instance to snapshot, as `ekiden task list` prints it; required if several have volumes
     #[arg(long, value_name = "TASK", value_parser = text::id)]
     instance: Option<String>,
-    /// Keep this many snapshots with this name and remove older ones
+    /// Keep this many manual snapshots with this name and remove older ones
     #[arg(long, value_name = "N", default_value_t = 5)]
     keep: u32,
     /// Do not wait until the snapshot is stored
@@ -67,7 +67,8 @@ impl Snapshot {
                 return Err(Error::new(Kind::Failed, message).hint("`ekiden data list` shows whether it was stored"));
             };
             (it, value, failed_polls) = (list.snapshots[index].clone(), all["snapshots"][index].clone(), 0);
-            let is_beside = |other: &&DataSnapshot| other.status == "kept" && other.nodes == it.nodes;
+            let is_beside =
+                |other: &&DataSnapshot| other.status == "kept" && !other.scheduled && other.nodes == it.nodes;
             let n_kept = list.snapshots.iter().filter(is_beside).count();
             if it.status == "kept" && n_kept > self.keep as usize {
                 session.note(&format!(

@@ -3,6 +3,7 @@
 use super::apps;
 use super::routes;
 use crate::commands::apps::cert;
+use crate::commands::apps::data::backups::problem;
 use crate::follow::declines_everywhere;
 use crate::text;
 use serde::Serialize;
@@ -40,6 +41,7 @@ pub(super) struct ClusterData {
     pub(super) apps: Vec<v3::AppSummary>,
     pub(super) routes: v3::RouteList,
     pub(super) gateways: Vec<v3::Gateway>,
+    pub(super) data_backups: Vec<v3::AppBackup>,
     pub(super) certificates: Vec<v3::Certificate>,
     /// The isolated apps that publish ports, each with its environment or isolated group.
     pub(super) published: Vec<(String, String)>,
@@ -126,6 +128,20 @@ fn isolation(seen: &ClusterData) -> Vec<Finding> {
     check.findings
 }
 
+/// Checks the scheduled backups of apps' data. Reports nothing unless an app has a schedule.
+fn data_backups(all: &[v3::AppBackup]) -> Vec<Finding> {
+    let mut check = Check::new("data");
+    for (app, it) in all.iter().filter_map(|it| Some((&it.app, problem(it)?))) {
+        let severity = if it.is_severe { Severity::Wrong } else { Severity::Odd };
+        check.add(severity, format!("{app}: {}", it.message), format!("see `{}`", it.next));
+    }
+    if all.is_empty() {
+        Vec::new()
+    } else {
+        check.or(format!("no backup of {} is overdue", text::count(all.len(), "app")))
+    }
+}
+
 /// Runs all checks, the most fundamental first.
 pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     let mut all = servers(seen);
@@ -140,6 +156,7 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     all.extend(seen.deployments.iter().flat_map(|it| deployments(it, seen.now_ms)));
     all.extend(seen.queue.iter().flat_map(|it| app_health(it, seen)));
     all.extend(certificates(seen));
+    all.extend(data_backups(&seen.data_backups));
     all.extend(isolation(seen));
     all.extend(route_health(seen));
     // Without a leader every other request fails too, so those failures are noise.

@@ -1,0 +1,70 @@
+//! What the leader has observed of apps' scheduled backups. It is a cache of the snapshot stores.
+
+use cluster::backups::{self, Observation, REFRESH_MS, Report};
+use cluster::{App, AppId, PathId, State, Timestamp, Version};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The observations by app. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DataBackups(Arc<Mutex<BTreeMap<AppId, Tracked>>>);
+
+/// One app's observation.
+#[derive(Debug)]
+pub(crate) struct Tracked {
+    pub(crate) seen: Observation,
+    /// The app's version at the time.
+    pub(crate) version: Version,
+    /// When to observe it again.
+    pub(crate) check_at: Timestamp,
+}
+
+impl DataBackups {
+    /// Reports on each app at or under `path` that has a schedule.
+    pub(crate) fn reports<'a>(&self, state: &'a State, path: &PathId, now: Timestamp) -> Vec<(&'a App, Report)> {
+        let (all, nothing) = (self.lock(), Observation::default());
+        let report = |app: &'a App| {
+            let seen = all.get(&app.id).map_or(&nothing, |it| &it.seen);
+            Some((app, backups::assess(state, app, seen, now)?))
+        };
+        backups::scheduled_apps(state).filter(|it| path.covers(it.id.as_str())).filter_map(report).collect()
+    }
+
+    /// Returns the apps to observe now, each with its last observation, and forgets those without a schedule.
+    pub(crate) fn due(&self, state: &State, now: Timestamp) -> BTreeMap<AppId, Observation> {
+        let mut all = self.lock();
+        let (mut previous, mut due) = (std::mem::take(&mut *all), BTreeMap::new());
+        for app in backups::scheduled_apps(state) {
+            let Some(it) = previous.remove(&app.id) else {
+                due.insert(app.id.clone(), Observation::default());
+                continue;
+            };
+            let was_clock_set_back = it.check_at > now.plus_ms(REFRESH_MS);
+            if it.check_at <= now || was_clock_set_back || it.version != app.current.version {
+                due.insert(app.id.clone(), it.seen.clone());
+            }
+            all.insert(app.id.clone(), it);
+        }
+        due
+    }
+
+    pub(crate) fn insert(&self, app: AppId, tracked: Tracked) {
+        self.lock().insert(app, tracked);
+    }
+
+    /// Has the snapshots with this name listed again soon.
+    pub(crate) fn invalidate(&self, name: &PathId) {
+        if let Some(it) = self.lock().get_mut(&name.as_app()) {
+            it.check_at = Timestamp(0);
+        }
+    }
+
+    /// Forgets everything, since another leader changes the stores.
+    pub(crate) fn clear(&self) {
+        self.lock().clear();
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<AppId, Tracked>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

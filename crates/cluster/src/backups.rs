@@ -1,0 +1,316 @@
+//! Decides when an app's data is backed up, and reports the status of its backups.
+//!
+//! The snapshot store is the only record: a backup is due while the store has none since the last scheduled time. A new
+//! leader therefore reaches the same decision as the old one, and a backup that a crash interrupted is due again.
+
+mod retention;
+
+pub use retention::expired;
+
+use crate::state::State;
+use model::protocol::{DataState, TakeSnapshotRequest};
+use model::{
+    App, BACKUP_CLOCK_SKEW_MS, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, BackupPolicy, DUMP_LABEL, DataSnapshot,
+    Health, Instance, InstanceId, NodeId, PathId, Timestamp,
+};
+use std::collections::BTreeMap;
+
+/// A backup is late once the next one is due too, but after no less and no more than these times.
+const LATE_MS_MIN: u64 = 60 * 1000;
+const LATE_MS_MAX: u64 = 60 * 60 * 1000;
+
+/// The limits of the delay before a failed backup is retried. It doubles, because an attempt may pause the app.
+const RETRY_MS_MIN: u64 = 10 * 1000;
+const RETRY_MS_MAX: u64 = 30 * 60 * 1000;
+
+/// The limits of the interval at which a store is listed while a backup is outstanding.
+const POLL_MS_MIN: u64 = 1000;
+const POLL_MS_MAX: u64 = 60 * 1000;
+
+/// The longest time between two listings of an app's store.
+pub const REFRESH_MS: u64 = 5 * 60 * 1000;
+
+/// What the leader knows about one app's backups. All of it can be lost.
+#[derive(Clone, Debug, Default)]
+pub struct Observation {
+    /// The stores whose agents have responded.
+    pub stores: BTreeMap<NodeId, Listing>,
+    /// The latest backup request for each volume.
+    pub attempts: BTreeMap<Option<InstanceId>, Attempt>,
+}
+
+/// An app's snapshots in one node's store.
+#[derive(Clone, Debug, Default)]
+pub struct Listing {
+    /// The snapshots from the last successful listing.
+    pub snapshots: Vec<(DataSnapshot, DataState)>,
+    /// Why the latest listing failed.
+    pub error: Option<String>,
+}
+
+/// A backup request to an agent.
+#[derive(Clone, Debug)]
+pub struct Attempt {
+    /// When it was sent.
+    pub at: Timestamp,
+    /// Why the backup did not start.
+    pub error: Option<String>,
+}
+
+/// The status of an app's backups, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Status {
+    /// No backup is due, and there is one.
+    Ok,
+    /// The first backup is not due yet, or a due one has not started.
+    Pending,
+    /// The app is stopped, and its dump command needs a running instance.
+    Paused,
+    /// A backup is in progress.
+    Running,
+    /// The leader has not been able to ask the app's node.
+    Unknown,
+    /// A backup is overdue.
+    Late,
+    /// The latest attempt failed.
+    Failed,
+}
+
+/// The status of an app's backups, and the next step.
+#[derive(Clone, Debug)]
+pub struct Report {
+    /// The worst status among its volumes.
+    pub status: Status,
+    /// The cause of that status.
+    pub reason: Option<String>,
+    /// The newest intact backup of the volume with that status.
+    pub last: Option<DataSnapshot>,
+    /// The node whose loss would destroy both the data and its newest backup.
+    pub only_on: Option<NodeId>,
+    /// The number of backups that are kept.
+    pub keep: u32,
+    /// The next scheduled time.
+    pub next: Option<Timestamp>,
+    /// The backup to start now.
+    pub take: Option<(NodeId, TakeSnapshotRequest)>,
+    /// When to list the store again.
+    pub check_at: Timestamp,
+}
+
+/// A place that has data to back up.
+#[derive(Clone, Copy, Debug)]
+pub struct Source<'a> {
+    /// Its node.
+    pub node: &'a NodeId,
+    /// Its reservation, if the app has persistent volumes.
+    pub volume: Option<InstanceId>,
+    instance: Option<&'a Instance>,
+}
+
+impl Status {
+    /// Returns the status's public name.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Ok => "ok",
+            Self::Pending => "pending",
+            Self::Paused => "paused",
+            Self::Running => "running",
+            Self::Unknown => "unknown",
+            Self::Late => "late",
+            Self::Failed => "failed",
+        }
+    }
+}
+
+impl Observation {
+    /// Returns every copy of a snapshot, with its node.
+    fn copies(&self) -> impl Iterator<Item = (&NodeId, &DataSnapshot, &DataState)> {
+        self.stores.iter().flat_map(|(node, store)| store.snapshots.iter().map(move |it| (node, &it.0, &it.1)))
+    }
+}
+
+/// Returns the apps that have a backup schedule.
+pub fn scheduled_apps(state: &State) -> impl Iterator<Item = &App> {
+    let apps = state.apps().filter(|it| !it.removing).map(|it| &**it);
+    apps.filter(|it| it.current.spec.policy.labels.contains_key(BACKUP_SCHEDULE_LABEL))
+}
+
+/// Returns each volume of an app that has data. Instances without a volume are interchangeable, so one is enough.
+pub fn sources<'a>(state: &'a State, app: &'a App) -> Vec<Source<'a>> {
+    if !app.current.spec.is_resident() {
+        let running = state.instances_of(app).filter(|it| it.is_running() && it.is_desired());
+        let best = running.min_by_key(|it| (state.is_unreachable(it), !app.is_instance_healthy(it)));
+        return best.map(|it| Source { node: &it.node, volume: None, instance: Some(it) }).into_iter().collect();
+    }
+    let volumes = state.active_volumes(app).filter(|it| !it.unused).map(|it| {
+        let holder = it.holder.and_then(|it| state.instance(it)).filter(|it| !it.has_ended());
+        Source { node: &it.node, volume: Some(it.id), instance: holder.map(|it| &**it) }
+    });
+    volumes.collect()
+}
+
+/// Reports on an app's backups. Returns `None` if it has no valid schedule.
+pub fn assess(state: &State, app: &App, seen: &Observation, now: Timestamp) -> Option<Report> {
+    let policy = BackupPolicy::of(&app.current.spec.policy.labels).ok()??;
+    let sources = sources(state, app);
+    let since = unchanged_since(app, &[BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL]);
+    let context = Assessor { state, app, seen, policy, now, since, has_several: sources.len() > 1 };
+    let reports = sources.iter().map(|it| context.report(Some(it)));
+    let merged = reports.reduce(|a, b| {
+        let is_worse = |it: &Report| (it.status, std::cmp::Reverse(it.last.as_ref().map(|it| it.taken)));
+        let (worse, other) = if is_worse(&b) > is_worse(&a) { (b, a) } else { (a, b) };
+        let check_at = worse.check_at.min(other.check_at);
+        Report { take: worse.take.or(other.take), only_on: worse.only_on.or(other.only_on), check_at, ..worse }
+    });
+    Some(merged.unwrap_or_else(|| context.report(None)))
+}
+
+/// Returns the time since which these labels have had their current values.
+fn unchanged_since(app: &App, labels: &[&str]) -> Timestamp {
+    let current = &app.current.spec.policy.labels;
+    let versions = app.versions.values().rev();
+    let same =
+        versions.take_while(|it| labels.iter().all(|name| it.spec.policy.labels.get(*name) == current.get(*name)));
+    same.last().map_or(app.current.version, |it| it.version)
+}
+
+/// Returns whether this cluster's schedule for the app took the snapshot.
+fn is_backup_of(state: &State, app: &App, snapshot: &DataSnapshot, now: Timestamp) -> bool {
+    // An agent of an earlier release records no origin. Ignoring its backups would repeat them without end.
+    let is_ours = snapshot.origin.cluster.is_none_or(|it| it == state.cluster() && snapshot.origin.scheduled);
+    let is_named = snapshot.app == app.id && snapshot.name.as_str() == app.id.as_str();
+    is_ours && is_named && snapshot.taken <= now.plus_ms(BACKUP_CLOCK_SKEW_MS)
+}
+
+/// The inputs for assessing one app.
+struct Assessor<'a> {
+    state: &'a State,
+    app: &'a App,
+    seen: &'a Observation,
+    policy: BackupPolicy,
+    now: Timestamp,
+    /// When the schedule was set. Earlier times are not made up, so a new, empty database is not backed up at once.
+    since: Timestamp,
+    /// The app has several volumes, each with its own backups.
+    has_several: bool,
+}
+
+impl Assessor<'_> {
+    fn report(&self, source: Option<&Source<'_>>) -> Report {
+        let (now, next) = (self.now, self.policy.schedule.after(self.now));
+        let last = self.backups(source).filter(|it| *it.1 == DataState::Kept).map(|it| it.0).max_by_key(|it| it.taken);
+        let refresh = now.plus_ms(REFRESH_MS);
+        let mut report = Report {
+            status: if last.is_some() { Status::Ok } else { Status::Pending },
+            reason: None,
+            last: last.cloned(),
+            only_on: last.and_then(|it| self.only_node(it)),
+            keep: self.policy.keep,
+            next,
+            take: None,
+            check_at: next.map_or(refresh, |it| it.min(refresh)),
+        };
+        let covered = last.map_or(self.since, |it| it.taken.max(self.since));
+        let Some(due) = self.policy.schedule.until(now).filter(|it| *it > covered) else { return report };
+        let attempt = source.and_then(|it| self.seen.attempts.get(&it.volume));
+        let waited_ms = now.since_ms(attempt.map_or(due, |it| it.at.max(due)));
+        report.check_at = report.check_at.min(now.plus_ms((waited_ms / 4).clamp(POLL_MS_MIN, POLL_MS_MAX)));
+        if self.app.current.spec.instances == 0 && self.dump().is_some() {
+            let reason = "the app is stopped, and its dump command needs a running instance";
+            return Report { status: Status::Paused, reason: Some(reason.to_owned()), ..report };
+        }
+        if let Some(node) = source.map(|it| it.node).filter(|it| !self.seen.stores.contains_key(*it)) {
+            let reason = format!("the snapshots on node {node} have not been listed yet");
+            let check_at = now.plus_ms(POLL_MS_MIN);
+            return Report { status: Status::Unknown, reason: Some(reason), check_at, ..report };
+        }
+        let is_running = self.seen.copies().any(|it| it.1.app == self.app.id && *it.2 == DataState::Making);
+        let obstacle = self.obstacle(source);
+        let store_error = source.and_then(|it| {
+            let error = self.seen.stores.get(it.node)?.error.as_ref()?;
+            Some(format!("cannot list the snapshots on node {}: {error}", it.node))
+        });
+        let failures = self.backups(source).filter_map(|(it, state)| match state {
+            DataState::Failed(why) | DataState::Broken(why) => Some((it.taken, why)),
+            DataState::Kept | DataState::Making => None,
+        });
+        let failures = failures.chain(attempt.and_then(|it| Some((it.at, it.error.as_ref()?))));
+        let failure = failures.filter(|it| it.0 > covered).max();
+        let tried = failure.map(|it| it.0).max(attempt.map(|it| it.at));
+        if !is_running && obstacle.is_none() && store_error.is_none() && self.may_try(due, tried) {
+            report.take = source.map(|it| (it.node.clone(), self.request(it, due)));
+            report.check_at = now.plus_ms(POLL_MS_MIN);
+        }
+        (report.status, report.reason) = match store_error.or_else(|| failure.map(|it| it.1.clone())) {
+            Some(why) => (Status::Failed, Some(why)),
+            None if self.is_late(covered) => {
+                let cause = obstacle.unwrap_or(if is_running { "it is still running" } else { "it has not finished" });
+                (Status::Late, Some(cause.to_owned()))
+            }
+            None if is_running => (Status::Running, None),
+            None => (Status::Pending, obstacle.map(str::to_owned)),
+        };
+        report
+    }
+
+    /// Returns the backups of a source. A single volume continues the backups of the volume that it replaced.
+    fn backups(&self, source: Option<&Source<'_>>) -> impl Iterator<Item = (&DataSnapshot, &DataState)> {
+        let volume = source.and_then(|it| it.volume).filter(|_| self.has_several);
+        let all = self.seen.copies().map(|it| (it.1, it.2));
+        let own = all.filter(|it| is_backup_of(self.state, self.app, it.0, self.now));
+        own.filter(move |it| volume.zip(it.0.origin.volume).is_none_or(|(wanted, found)| wanted == found))
+    }
+
+    /// Returns the node that has the only copy of a snapshot. A directory that several nodes list is shared.
+    fn only_node(&self, snapshot: &DataSnapshot) -> Option<NodeId> {
+        let mut nodes = self.seen.copies().filter(|it| it.1 == snapshot).map(|it| it.0);
+        nodes.next().filter(|_| snapshot.origin.node_local && nodes.next().is_none()).cloned()
+    }
+
+    /// Returns why a backup cannot start now.
+    fn obstacle(&self, source: Option<&Source<'_>>) -> Option<&'static str> {
+        let has_checks = !self.app.current.spec.policy.health_checks.is_empty();
+        match source.map(|it| it.instance) {
+            _ if self.app.running_import().is_some() => Some("an import is in progress"),
+            None => Some("the app has no running instance and no stored data"),
+            Some(None) => self.dump().map(|_| "the dump command needs a running instance"),
+            Some(Some(it)) if !it.is_running() => Some("the instance is starting"),
+            Some(Some(it)) => (self.dump().is_some() && has_checks && it.health == Health::Unknown)
+                .then_some("the instance has not passed a health check yet"),
+        }
+    }
+
+    /// Returns whether the delay after the attempt at `tried` is over. A deploy may have fixed the cause, so it ends
+    /// the delay.
+    fn may_try(&self, due: Timestamp, tried: Option<Timestamp>) -> bool {
+        let Some(tried) = tried.filter(|it| *it >= due.max(self.app.current.version)) else { return true };
+        self.now < tried || self.now.since_ms(tried) >= tried.since_ms(due).clamp(RETRY_MS_MIN, RETRY_MS_MAX)
+    }
+
+    /// Returns whether the first backup after `covered` is overdue.
+    fn is_late(&self, covered: Timestamp) -> bool {
+        let Some(missed) = self.policy.schedule.after(covered) else { return false };
+        let interval_ms = self.policy.schedule.after(missed).map_or(LATE_MS_MAX, |it| it.since_ms(missed));
+        self.now.since_ms(missed) >= interval_ms.clamp(LATE_MS_MIN, LATE_MS_MAX)
+    }
+
+    fn dump(&self) -> Option<&String> {
+        self.app.current.spec.policy.labels.get(DUMP_LABEL)
+    }
+
+    fn request(&self, source: &Source<'_>, due: Timestamp) -> TakeSnapshotRequest {
+        TakeSnapshotRequest {
+            name: PathId::from(&self.app.id),
+            at: self.now,
+            app: self.app.id.clone(),
+            instance: source.instance.map(|it| it.id),
+            reservation: source.volume,
+            volumes: self.app.current.spec.persistent_volumes().map(|it| it.container_path.clone()).collect(),
+            dump: self.dump().cloned(),
+            // An agent of an earlier release would also remove manual snapshots.
+            keep: u32::MAX,
+            cluster: Some(self.state.cluster()),
+            due: Some(due),
+        }
+    }
+}

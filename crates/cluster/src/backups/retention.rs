@@ -1,0 +1,64 @@
+//! Decides which scheduled backups to remove.
+
+use super::{Observation, is_backup_of, sources, unchanged_since};
+use crate::state::State;
+use model::protocol::DataState;
+use model::{App, BACKUP_LABELS, BackupPolicy, DATA_LABEL, DataSnapshot, NodeId, SnapshotName, Timestamp};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+/// Returns the backups of an app that newer ones have replaced, each with a node that stores it.
+///
+/// Manual snapshots, those of other clusters and those in use always stay.
+pub fn expired(state: &State, app: &App, seen: &Observation, now: Timestamp) -> Vec<(NodeId, SnapshotName)> {
+    let Ok(Some(policy)) = BackupPolicy::of(&app.current.spec.policy.labels) else { return Vec::new() };
+    let own = || seen.copies().filter(|it| it.1.origin.scheduled && is_backup_of(state, app, it.1, now));
+    let mut intact: Vec<&DataSnapshot> = own().filter(|it| *it.2 == DataState::Kept).map(|it| it.1).collect();
+    intact.sort_by_key(|it| Reverse(it.taken));
+    intact.dedup_by_key(|it| it.taken);
+    // A changed policy removes nothing until a backup has succeeded under it.
+    let Some(newest) = intact.first().map(|it| it.taken).filter(|it| *it >= unchanged_since(app, &BACKUP_LABELS))
+    else {
+        return Vec::new();
+    };
+    if seen.stores.values().any(|it| it.error.is_some()) {
+        return Vec::new();
+    }
+    let kept = kept(state, app, &intact, policy.keep as usize);
+    let old = own().filter(|it| it.1.taken < newest && *it.2 != DataState::Making && !kept.contains(&it.1.taken));
+    let mut old: Vec<_> = old.map(|it| (it.0.clone(), it.1.id())).collect();
+    if !old.is_empty() {
+        let used = in_use(state, app);
+        old.retain(|it| !used.contains(&None) && !used.contains(&it.1.taken));
+    }
+    old
+}
+
+/// Returns the times of the backups that stay. `intact` is sorted from the newest to the oldest.
+fn kept(state: &State, app: &App, intact: &[&DataSnapshot], keep: usize) -> BTreeSet<Timestamp> {
+    let current: BTreeSet<_> = sources(state, app).iter().map(|it| it.volume).collect();
+    let mut kept: Vec<&&DataSnapshot> = intact.iter().take(if current.len() > 1 { 0 } else { keep }).collect();
+    for volume in &current {
+        kept.extend(intact.iter().filter(|it| it.origin.volume == *volume).take(keep));
+    }
+    // After a volume is lost or wiped, backups of its empty replacement must not push out the last one with the data.
+    let mut visited = current;
+    kept.extend(intact.iter().filter(|it| visited.insert(it.origin.volume)).take(keep));
+    kept.into_iter().map(|it| it.taken).collect()
+}
+
+/// Returns the times of `owner`'s snapshots that an app is loading or is set to load. `None` stands for an instance that
+/// is loading whichever was the newest when it started.
+fn in_use(state: &State, owner: &App) -> BTreeSet<Option<Timestamp>> {
+    let mut used = BTreeSet::new();
+    for app in state.apps() {
+        let is_starting = || state.instances_of(app).any(|it| !it.is_running() && !it.has_ended());
+        let label = app.current.spec.policy.labels.get(DATA_LABEL).and_then(|it| it.parse::<SnapshotName>().ok());
+        let label = label.filter(|it| it.taken.is_some() || is_starting());
+        let imported = app.running_import().and_then(|it| Some(it.source.as_ref()?.snapshot()));
+        let reset = app.initial_snapshot().filter(|it| it.taken.is_some());
+        let names = [label, imported, reset].into_iter().flatten();
+        used.extend(names.filter(|it| it.name.as_str() == owner.id.as_str()).map(|it| it.taken));
+    }
+    used
+}

@@ -1,0 +1,292 @@
+//! Scheduled backups: when they are due, what their status is, and which ones expire.
+
+use crate::storage::volumes::{change, database, in_use};
+use crate::support::*;
+use cluster::backups::{Attempt, Observation, Report, Status, assess, expired};
+use cluster::copies::{ReleaseMode, copies};
+use cluster::state::format_version::FORMAT_VERSION;
+use cluster::*;
+use model::protocol::DataState;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use std::collections::BTreeMap;
+
+const MINUTE: u64 = 60_000;
+const HOUR: u64 = 60 * MINUTE;
+
+fn labelled(mut spec: AppSpec, labels: &[(&str, &str)]) -> AppSpec {
+    spec.policy.labels.extend(labels.iter().map(|it| (it.0.to_owned(), it.1.to_owned())));
+    spec
+}
+
+/// `/db`, with hourly backups of which two are kept.
+fn hourly(instances: u32) -> AppSpec {
+    labelled(database(instances), &[(BACKUP_SCHEDULE_LABEL, "@hourly"), (BACKUP_KEEP_LABEL, "2")])
+}
+
+/// A cluster of one node, and what its leader sees in the store.
+struct World {
+    cluster: Cluster,
+    seen: Observation,
+}
+
+impl World {
+    fn new(spec: AppSpec) -> Self {
+        let mut cluster = Cluster::with_nodes(1);
+        cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+        let mut world = Self { cluster, seen: Observation::default() };
+        world.deploy(spec);
+        world.store();
+        world
+    }
+
+    fn deploy(&mut self, spec: AppSpec) {
+        self.cluster.put(spec).unwrap();
+        self.cluster.settle();
+    }
+
+    fn advance_to(&mut self, now: u64) {
+        self.cluster.wait(now - self.cluster.state.time().0);
+    }
+
+    fn store(&mut self) -> &mut Vec<(DataSnapshot, DataState)> {
+        &mut self.seen.stores.entry(NodeId::new("n1")).or_default().snapshots
+    }
+
+    fn report(&self, now: u64) -> Report {
+        assess(&self.cluster.state, self.cluster.app("/db"), &self.seen, Timestamp(now)).unwrap()
+    }
+
+    /// Returns the status, and whether a backup starts.
+    fn step(&self, now: u64) -> (Status, bool) {
+        let report = self.report(now);
+        (report.status, report.take.is_some())
+    }
+
+    /// Takes the backup that must be due, and leaves it in this state.
+    fn take(&mut self, now: u64, state: DataState) -> DataSnapshot {
+        let snapshot = self.report(now).take.expect("a backup is due").1.snapshot();
+        self.seen.attempts.insert(snapshot.origin.volume, Attempt { at: snapshot.taken, error: None });
+        self.store().push((snapshot.clone(), state));
+        snapshot
+    }
+
+    fn succeed(&mut self, hours: impl IntoIterator<Item = u64>) {
+        for hour in hours {
+            self.take(hour * HOUR, DataState::Kept);
+        }
+    }
+
+    /// Returns the hours of the expired backups.
+    fn expired(&self) -> Vec<u64> {
+        let all = expired(&self.cluster.state, self.cluster.app("/db"), &self.seen, Timestamp(100 * HOUR));
+        all.iter().map(|it| it.1.taken.unwrap().0 / HOUR).collect()
+    }
+}
+
+fn failed() -> DataState {
+    DataState::Failed("disk full".to_owned())
+}
+
+#[test]
+fn takes_one_backup_per_scheduled_time() {
+    let mut world = World::new(hourly(1));
+    assert_eq!(world.step(HOUR - 1), (Status::Pending, false));
+    world.take(HOUR, DataState::Making);
+    assert_eq!(world.step(HOUR + 5 * MINUTE), (Status::Running, false));
+    world.store()[0].1 = DataState::Kept;
+    let report = world.report(2 * HOUR - 1);
+    assert_eq!((report.status, report.take, report.check_at), (Status::Ok, None, Timestamp(2 * HOUR)));
+    assert_eq!(world.step(2 * HOUR), (Status::Pending, true));
+}
+
+#[test]
+fn makes_up_one_backup_after_an_outage() {
+    let mut world = World::new(hourly(1));
+    assert_eq!(world.step(30 * HOUR + MINUTE), (Status::Late, true));
+    world.take(30 * HOUR + MINUTE, DataState::Kept);
+    assert_eq!(world.step(30 * HOUR + 2 * MINUTE), (Status::Ok, false));
+}
+
+#[test]
+fn does_not_back_up_a_recreated_app_before_its_next_scheduled_time() {
+    let mut world = World::new(hourly(1));
+    world.succeed([1]);
+    world.cluster.submit(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
+    world.cluster.settle();
+    world.advance_to(5 * HOUR + MINUTE);
+    world.deploy(hourly(1));
+    assert_eq!(world.step(5 * HOUR + 30 * MINUTE), (Status::Ok, false));
+    assert!(world.step(6 * HOUR).1);
+}
+
+#[test]
+fn retries_a_failed_backup_with_growing_delays() {
+    let mut world = World::new(hourly(1));
+    let mut tries = Vec::new();
+    for second in 0..200 {
+        if world.step(HOUR + second * 1000).1 {
+            world.take(HOUR + second * 1000, failed());
+            tries.push(second);
+        }
+    }
+    assert_eq!(tries, [0, 10, 20, 40, 80, 160]);
+    world.take(HOUR + 10 * MINUTE, DataState::Making);
+    let report = world.report(HOUR + 11 * MINUTE);
+    assert_eq!((report.status, report.reason.as_deref()), (Status::Failed, Some("disk full")));
+    world.store().last_mut().unwrap().1 = DataState::Kept;
+    assert_eq!(world.step(HOUR + 12 * MINUTE), (Status::Ok, false));
+}
+
+#[test]
+fn takes_nothing_while_the_store_cannot_be_listed() {
+    let mut world = World::new(hourly(1));
+    world.seen.stores.values_mut().for_each(|it| it.error = Some("access denied".to_owned()));
+    assert_eq!(world.step(HOUR), (Status::Failed, false));
+    world.seen.stores.clear();
+    assert_eq!(world.step(HOUR), (Status::Unknown, false));
+}
+
+#[test]
+fn a_dump_waits_for_a_running_instance() {
+    let dumped = |n| labelled(hourly(n), &[(DUMP_LABEL, "pg_dump")]);
+    let mut world = World::new(dumped(1));
+    world.cluster.crash(world.cluster.wanted("/db")[0]);
+    assert_eq!([world.step(HOUR), world.step(2 * HOUR)], [(Status::Pending, false), (Status::Late, false)]);
+    world.deploy(dumped(0));
+    assert_eq!(world.step(2 * HOUR), (Status::Paused, false));
+    world.deploy(hourly(0));
+    assert!(world.step(2 * HOUR).1, "volumes can be copied while the app is stopped");
+}
+
+#[test]
+fn other_snapshots_neither_replace_a_backup_nor_expire() {
+    let mut world = World::new(hourly(1));
+    let own = world.report(HOUR).take.unwrap().1.snapshot();
+    let others = [
+        DataSnapshot { origin: SnapshotOrigin { scheduled: false, ..own.origin }, ..own.clone() },
+        DataSnapshot { origin: SnapshotOrigin { cluster: Some(ClusterId(2)), ..own.origin }, ..own.clone() },
+        DataSnapshot { taken: Timestamp(1000 * HOUR), ..own },
+    ];
+    world.store().extend(others.map(|it| (DataSnapshot { taken: it.taken.plus_ms(1), ..it }, DataState::Kept)));
+    assert!(world.step(HOUR + MINUTE).1);
+    world.succeed(2..=4);
+    assert_eq!(world.expired(), [2]);
+}
+
+#[test]
+fn backups_expire_only_after_a_newer_one_has_succeeded() {
+    let mut world = World::new(hourly(1));
+    world.succeed(1..=2);
+    world.take(3 * HOUR, failed());
+    world.take(4 * HOUR, DataState::Broken("truncated".to_owned()));
+    assert_eq!(world.expired(), [0; 0]);
+    world.advance_to(4 * HOUR + MINUTE);
+    world.deploy(labelled(hourly(1), &[(BACKUP_KEEP_LABEL, "1")]));
+    assert_eq!(world.expired(), [0; 0]);
+    world.succeed([5]);
+    assert_eq!(world.expired(), [1, 2, 3, 4]);
+}
+
+#[test]
+fn backups_in_use_do_not_expire() {
+    let mut world = World::new(hourly(1));
+    world.succeed(1..=5);
+    let copy = |name, snapshot| labelled(AppSpec { id: id(name), ..database(1) }, &[(DATA_LABEL, snapshot)]);
+    world.deploy(copy("/pinned", "/db@1970-01-01T01:00:00.000Z"));
+    let source = Some(ImportSource { requested: "/db".parse().unwrap(), taken: Timestamp(2 * HOUR) });
+    change(&mut world.cluster, VolumeChange::Import { app: id("/pinned"), source }).unwrap();
+    assert_eq!(world.expired(), [3]);
+    world.cluster.put(copy("/newest", "/db")).unwrap();
+    assert_eq!(world.expired(), [0; 0], "it may be loading any of them");
+    world.cluster.settle();
+    assert_eq!(world.expired(), [2, 3]);
+}
+
+#[test]
+fn the_last_backup_of_a_replaced_volume_stays() {
+    let mut world = World::new(hourly(1));
+    world.succeed(1..=2);
+    change(&mut world.cluster, VolumeChange::Import { app: id("/db"), source: None }).unwrap();
+    assert!(!world.step(3 * HOUR).1, "the import is in progress");
+    world.cluster.settle();
+    world.succeed(3..=5);
+    assert_eq!(world.expired(), [1, 3]);
+}
+
+#[test]
+fn each_volume_has_its_own_backups() {
+    let mut world = World::new(hourly(2));
+    for hour in 1..=3 {
+        let taken = [0, 1].map(|n| world.take(hour * HOUR + n, DataState::Kept).origin.volume.unwrap());
+        assert!(in_use(&world.cluster).iter().all(|it| taken.contains(it)));
+        assert_eq!(world.step(hour * HOUR + MINUTE), (Status::Ok, false));
+    }
+    assert_eq!(world.expired(), [1, 1]);
+}
+
+#[test]
+fn reports_a_backup_that_only_its_own_node_stores() {
+    let mut world = World::new(hourly(1));
+    world.succeed([1]);
+    assert_eq!(world.report(HOUR).only_on, None);
+    world.store()[0].0.origin.node_local = true;
+    assert_eq!(world.report(HOUR).only_on, Some(NodeId::new("n1")));
+    let shared = world.seen.stores[&NodeId::new("n1")].clone();
+    world.seen.stores.insert(NodeId::new("n2"), shared);
+    assert_eq!(world.report(HOUR).only_on, None);
+}
+
+#[test]
+fn only_a_preview_is_anonymized_and_it_has_no_schedule() {
+    let spec = labelled(hourly(1), &[(ANONYMIZE_LABEL, "scrub"), (DATA_LABEL, "/seed")]);
+    let mut cluster = World::new(AppSpec { id: id("/shop/db"), ..spec }).cluster;
+    let (base, path) = (PathId::parse("/shop").unwrap(), PathId::parse("/pr").unwrap());
+    let apps = copies(&cluster.state, &base, &path, &BTreeMap::new(), true, ReleaseMode::Skip).unwrap();
+    let terms = EnvironmentOptions { base: Some(base), ..EnvironmentOptions::default() };
+    let order = crate::job_runs::release_commands::order(apps);
+    cluster.submit(Command::PutEnvironment { path, terms, order }).unwrap();
+    cluster.settle();
+    let assigned = |cluster: &Cluster, app| {
+        let instance = cluster.state.instance(*cluster.wanted(app).last().unwrap()).unwrap();
+        cluster.state.assignment(instance).spec.unwrap().policy.labels[DATA_LABEL].clone()
+    };
+    assert_eq!([assigned(&cluster, "/shop/db"), assigned(&cluster, "/pr/db")], ["/seed", "anonymized copy of /seed"]);
+    assert!(assigned(&cluster, "/pr/db").parse::<SnapshotName>().is_err(), "earlier agents must reject it");
+    assert_eq!(backups::scheduled_apps(&cluster.state).map(|it| it.id.as_str()).collect::<Vec<_>>(), ["/shop/db"]);
+
+    let source = Some(ImportSource { requested: "/shop/db".parse().unwrap(), taken: Timestamp(HOUR) });
+    change(&mut cluster, VolumeChange::Import { app: id("/pr/db"), source }).unwrap();
+    assert_eq!(assigned(&cluster, "/pr/db"), "anonymized copy of /shop/db@1970-01-01T01:00:00.000Z");
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 32, rng_seed: RngSeed::Fixed(7), failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// Faults occur in the first ten minutes of each hour.
+    #[test]
+    fn crashes_and_leader_changes_neither_skip_nor_repeat_a_backup(faults in any::<[[u8; 10]; 4]>()) {
+        let mut world = World::new(hourly(1));
+        for (hour, faults) in (1..).zip(faults) {
+            for minute in 0..60 {
+                let (now, fault) = (hour * HOUR + minute as u64 * MINUTE, faults.get(minute).map(|it| it % 5));
+                match fault {
+                    // The agent crashes.
+                    Some(0) => world.store().retain(|it| it.1 == DataState::Kept),
+                    // The leader changes.
+                    Some(1) => world.seen.attempts.clear(),
+                    Some(2) => {}
+                    _ => {
+                        let outcome = if fault == Some(3) { failed() } else { DataState::Kept };
+                        world.store().iter_mut().filter(|it| it.1 == DataState::Making).for_each(|it| it.1 = outcome.clone());
+                    }
+                }
+                if world.step(now).1 {
+                    world.take(now, DataState::Making);
+                }
+            }
+        }
+        let stored: Vec<u64> = world.store().iter().filter(|it| it.1 == DataState::Kept).map(|it| it.0.taken.0 / HOUR).collect();
+        prop_assert_eq!(stored, [1, 2, 3, 4]);
+    }
+}
