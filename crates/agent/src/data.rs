@@ -3,6 +3,7 @@
 //! Volumes are archived while their container is paused. The result is what a power loss leaves, which databases can
 //! recover from. An app with a dump command is not paused; the command's output is stored instead.
 
+mod anonymize;
 mod command;
 mod compress;
 mod download;

@@ -1,4 +1,4 @@
-//! Dump and restore commands: how they are run, and when they have succeeded.
+//! Dump, restore and anonymize commands: how they are run, and when they have succeeded.
 
 use model::InstanceId;
 use model::protocol::ExecQuery;
@@ -34,8 +34,8 @@ pub(super) fn dump(instance: InstanceId, line: &str) -> ExecQuery {
     query(instance, line, END_MARKER)
 }
 
-/// The request that runs a restore command in an instance.
-pub(super) fn restore(instance: InstanceId, line: &str) -> ExecQuery {
+/// The request that runs a restore or anonymize command in an instance.
+pub(super) fn plain(instance: InstanceId, line: &str) -> ExecQuery {
     query(instance, line, "")
 }
 

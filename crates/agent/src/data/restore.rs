@@ -4,12 +4,15 @@
 //! replaces the old volumes.
 
 use super::command::{self, Tail, WAITING_MAX};
-use super::{Data, compress, unpack};
+use super::{Data, anonymize, compress, unpack};
 use crate::dirs::Dirs;
-use crate::docker::{self, Docker, StartListener};
+use crate::docker::{self, Connectivity, Docker, StartListener};
 use agent_core::{Container, OperationResult, dir_name};
 use model::protocol::{Assignment, FromExec, ToExec};
-use model::{AppSpec, ClusterId, DATA_LABEL, DataSnapshot, InstanceId, RESTORE_LABEL, SnapshotName, Volume};
+use model::{
+    ANONYMIZE_LABEL, ANONYMIZE_PREFIX, AppSpec, ClusterId, DATA_LABEL, DataSnapshot, InstanceId, RESTORE_LABEL,
+    SnapshotName, Volume,
+};
 use std::io::{self, Read};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,12 +29,15 @@ const IDLE_MAX: Duration = Duration::from_mins(30);
 
 type Progress = dyn Fn(String) + Send + Sync;
 
-/// A dump that a restore command must read once the container runs.
+/// The steps of a restore that need a running container.
 #[derive(Debug)]
-struct PendingDump {
+struct Pending {
     reservation: InstanceId,
     snapshot: DataSnapshot,
-    command: String,
+    /// The command that reads the snapshot, if it is a dump.
+    restore: Option<String>,
+    /// The command that anonymizes the restored data.
+    anonymize: Option<String>,
 }
 
 impl Data {
@@ -54,26 +60,50 @@ impl Data {
         self.interrupted().remove(&instance);
         let shared = Arc::clone(&progress);
         let listener = StartListener { progress: Box::new(move |message| shared(message)), ..listener };
-        let started = Box::pin(docker.start(cluster, assignment, listener, abandoned.clone())).await;
-        let Some(pending) = pending else { return started };
+        let start = |it| Box::pin(docker.start(cluster, assignment, it, &listener, abandoned.clone()));
+        let Some(pending) = pending else { return start(Connectivity::Normal).await };
+        let is_raw = pending.anonymize.is_some();
+        let started = start(if is_raw { Connectivity::Offline } else { Connectivity::Normal }).await;
         if !matches!(started, OperationResult::Succeeded(Container::Running { .. })) {
             // The container may have started even if Docker did not confirm it.
             self.interrupted().insert(instance);
             return started;
         }
-        let reason =
-            match abandoned.run_until_cancelled(Box::pin(self.load_dump(docker, instance, &pending, &*progress))).await
-            {
-                Some(Ok(())) => return started,
-                Some(Err(reason)) => reason,
-                None => "the restore was cancelled".to_owned(),
-            };
-        match docker.kill(instance).await {
-            Ok(()) => docker.abort_start(instance, failed(&pending.snapshot.id(), &reason)).await,
-            Err(error) => {
-                self.interrupted().insert(instance);
-                OperationResult::Unavailable { message: error.to_string() }
-            }
+        let work = Box::pin(self.run_commands(docker, assignment, &pending, &*progress));
+        let result = abandoned.run_until_cancelled(work).await;
+        let reason = match result.unwrap_or_else(|| Err("the restore was cancelled".to_owned())) {
+            Ok(()) if !is_raw => return started,
+            Ok(()) => match self.finish_anonymizing(docker, assignment, pending.reservation).await {
+                Ok(()) => return start(Connectivity::Normal).await,
+                Err(reason) => reason,
+            },
+            Err(reason) => reason,
+        };
+        if let Err(error) = docker.kill(instance).await {
+            self.interrupted().insert(instance);
+            return OperationResult::Unavailable { message: error.to_string() };
+        }
+        if is_raw && let Err(error) = self.discard_incomplete(docker, pending.reservation).await {
+            tracing::warn!(%instance, error, "cannot delete data that was not anonymized; the next start deletes it");
+        }
+        docker.abort_start(instance, failed(&pending.snapshot.id(), &reason)).await
+    }
+
+    /// Runs the restore command and then the anonymize command, as far as the restore needs them.
+    async fn run_commands(
+        &self,
+        docker: &Docker,
+        assignment: &Assignment,
+        pending: &Pending,
+        progress: &Progress,
+    ) -> Result<(), String> {
+        if let Some(line) = &pending.restore {
+            Box::pin(self.load_dump(docker, assignment.instance, &pending.snapshot, line, progress)).await?;
+        }
+        let reservation = pending.reservation;
+        match &pending.anonymize {
+            Some(line) => Self::anonymize(docker, assignment, line, progress).await,
+            None => self.on_disk(move |dirs| dirs.finish_restore(reservation)).await,
         }
     }
 
@@ -95,14 +125,14 @@ impl Data {
         Ok(())
     }
 
-    /// Unpacks a volume snapshot, or returns the dump to load, if the instance's volumes need either.
+    /// Unpacks a volume snapshot, if the instance's volumes need one, and returns the steps that remain.
     async fn prepare(
         &self,
         docker: &Docker,
         assignment: &Assignment,
         progress: &Progress,
         abandoned: &CancellationToken,
-    ) -> Result<Option<PendingDump>, String> {
+    ) -> Result<Option<Pending>, String> {
         let Some((spec, reservation)) = assignment.spec.as_ref().zip(assignment.reservation) else { return Ok(None) };
         let dirs = &self.inner.dirs;
         let is_incomplete = dirs.is_restoring(reservation);
@@ -110,9 +140,12 @@ impl Data {
             return Ok(None);
         }
         // An unfinished restore is repeated even if a redeploy has removed the label.
-        let name = match spec.policy.labels.get(DATA_LABEL) {
-            Some(label) => Some(label.parse().map_err(|it| format!("label {DATA_LABEL}: {it}"))?),
-            None => dirs.pending_restore(reservation),
+        let (name, is_raw) = match spec.policy.labels.get(DATA_LABEL) {
+            Some(label) => {
+                let raw = label.strip_prefix(ANONYMIZE_PREFIX);
+                (Some(raw.unwrap_or(label).parse().map_err(|it| format!("label {DATA_LABEL}: {it}"))?), raw.is_some())
+            }
+            None => (dirs.pending_restore(reservation), dirs.is_raw(reservation)),
         };
         let Some(name): Option<SnapshotName> = name else {
             if is_incomplete {
@@ -123,17 +156,27 @@ impl Data {
         };
         let prepared = async {
             let snapshot = self.store()?.find(&name).await?;
-            let command = restore_command(&snapshot, spec)?;
+            let restore = restore_command(&snapshot, spec)?;
+            let anonymize = spec.policy.labels.get(ANONYMIZE_LABEL).filter(|_| is_raw).cloned();
+            if is_raw && anonymize.is_none() {
+                return Err("it must be anonymized, and the app has no `data.anonymize` command".to_owned());
+            }
             progress(format!("restoring {}", snapshot.id()));
             if is_incomplete {
                 self.discard_incomplete(docker, reservation).await?;
             }
-            let Some(command) = command else {
-                return self.unpack_volumes(reservation, &snapshot, spec, progress, abandoned).await.map(|()| None);
-            };
             let (instance, id) = (assignment.instance, snapshot.id());
-            self.on_disk(move |dirs| dirs.mark_restoring(reservation, instance, &id)).await?;
-            Ok(Some(PendingDump { reservation, snapshot, command }))
+            if is_raw {
+                // An earlier attempt may have created a container that has a network.
+                anonymize::succeeded("create", docker.remove(instance).await)?;
+                self.on_disk(move |dirs| dirs.mark_raw(reservation, instance, &id)).await?;
+            } else if restore.is_some() {
+                self.on_disk(move |dirs| dirs.mark_restoring(reservation, instance, &id)).await?;
+            }
+            if restore.is_none() {
+                self.unpack_volumes(reservation, &snapshot, spec, progress, abandoned).await?;
+            }
+            Ok((is_raw || restore.is_some()).then_some(Pending { reservation, snapshot, restore, anonymize }))
         };
         prepared.await.map_err(|reason| failed(&name, &reason))
     }
@@ -174,12 +217,13 @@ impl Data {
         &self,
         docker: &Docker,
         instance: InstanceId,
-        dump: &PendingDump,
+        snapshot: &DataSnapshot,
+        line: &str,
         progress: &Progress,
     ) -> Result<(), String> {
         let stop = CancellationToken::new();
         let _stop_when_dropped = stop.clone().drop_guard();
-        let from = Source::new(self.store()?.read(&dump.snapshot).await?, stop.clone());
+        let from = Source::new(self.store()?.read(snapshot).await?, stop.clone());
         let bytes_read = Arc::clone(&from.bytes_read);
         let (input, input_receiver) = mpsc::channel(WAITING_MAX);
         let (output_sender, mut output) = mpsc::channel(WAITING_MAX);
@@ -207,18 +251,16 @@ impl Data {
             tail
         };
         let run = async move {
-            let exit = docker.exec(&command::restore(instance, &dump.command), input_receiver, &output_sender).await;
+            let exit = docker.exec(&command::plain(instance, line), input_receiver, &output_sender).await;
             if !matches!(exit, Ok(Some(0))) {
                 running_stop.cancel();
             }
             exit
         };
         let all = async { tokio::join!(feed, listen, run) };
-        let (fed, tail, exit) = Box::pin(with_progress(all, &dump.snapshot, &bytes_read, progress)).await;
+        let (fed, tail, exit) = Box::pin(with_progress(all, snapshot, &bytes_read, progress)).await;
         fed.map_err(|it| it.to_string())?.map_err(|it| it.to_string())?;
-        command::check_exit("restore", exit, &tail)?;
-        let reservation = dump.reservation;
-        self.on_disk(move |dirs| dirs.finish_restore(reservation)).await
+        command::check_exit("restore", exit, &tail)
     }
 }
 

@@ -13,6 +13,9 @@ const PACKED: &str = "packed";
 const PART: &str = "part";
 const RESTORE_MARKER: &str = "begins";
 
+/// The third line of the marker if the data must be anonymized.
+const RAW: &str = "raw";
+
 impl Dirs {
     /// Returns the parent directory of a reservation's volumes.
     pub(crate) fn reservation_dir(&self, reservation: InstanceId) -> PathBuf {
@@ -90,6 +93,23 @@ impl Dirs {
             .nth(1)?
             .parse()
             .ok()
+    }
+
+    /// Records that the instance's new volumes are about to get data that must be anonymized before it is used.
+    pub(crate) fn mark_raw(
+        &self,
+        reservation: InstanceId,
+        instance: InstanceId,
+        snapshot: &SnapshotName,
+    ) -> Result<(), Error> {
+        let marker = self.record_path(reservation).with_extension(RESTORE_MARKER);
+        write_synced(&marker, format!("{instance}\n{snapshot}\n{RAW}").as_bytes())
+    }
+
+    /// Returns whether the volumes have data that has not been anonymized yet.
+    pub(crate) fn is_raw(&self, reservation: InstanceId) -> bool {
+        let marker = fs::read_to_string(self.record_path(reservation).with_extension(RESTORE_MARKER));
+        marker.is_ok_and(|it| it.lines().nth(2) == Some(RAW))
     }
 
     /// Flushes the restored volumes to disk and then marks them as complete.

@@ -5,7 +5,7 @@
 //! known reason, the agent briefly waits for that event.
 
 use super::convert::role;
-use super::spec::LABEL_INSTANCE;
+use super::spec::{LABEL_INSTANCE, LABEL_OFFLINE};
 use agent_core::{ContainerRole, Exit, Input};
 use bollard::models::EventMessage;
 use std::collections::HashMap;
@@ -44,6 +44,9 @@ impl EventInterpreter {
         let actor = event.actor?;
         let (id, attributes) = (actor.id.unwrap_or_default(), actor.attributes?);
         let instance = attributes.get(LABEL_INSTANCE)?.parse().ok()?;
+        if attributes.contains_key(LABEL_OFFLINE) {
+            return None;
+        }
         let number = |name| attributes.get(name).and_then(|it| it.parse::<i64>().ok());
         let (is_sole, reason) = (role(&attributes) == ContainerRole::Sole, self.reasons.borrow().get(&id).copied());
         match (event.action.as_deref(), number("exitCode")) {

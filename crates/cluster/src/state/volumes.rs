@@ -2,7 +2,7 @@
 
 use crate::state::State;
 use crate::state::format_version::VOLUMES;
-use model::{App, AppSpec, DATA_LABEL, Instance, Reservation, VolumeRole};
+use model::{ANONYMIZE_LABEL, ANONYMIZE_PREFIX, App, AppSpec, DATA_LABEL, Instance, PathId, Reservation, VolumeRole};
 use std::sync::Arc;
 
 impl State {
@@ -43,8 +43,8 @@ impl State {
     }
 
     /// Puts the running import's snapshot into the definition that the agent receives, if the import loads this
-    /// instance's volume. Agents need no other knowledge of imports.
-    pub(crate) fn with_import(&self, instance: &Instance, mut spec: Arc<AppSpec>) -> Arc<AppSpec> {
+    /// instance's volume. Agents need no other knowledge of imports. In a preview, also marks data to anonymize.
+    pub(crate) fn with_initial_data(&self, instance: &Instance, mut spec: Arc<AppSpec>) -> Arc<AppSpec> {
         let import = instance.reservation.and_then(|volume| {
             let import = self.apps.get(&instance.app)?.running_import()?;
             import.loads(volume).then_some(import)
@@ -55,6 +55,14 @@ impl State {
                 Some(source) => labels.insert(DATA_LABEL.to_owned(), source.snapshot().to_string()),
                 None => labels.remove(DATA_LABEL),
             };
+        }
+        let labels = &spec.policy.labels;
+        let is_preview = || self.environment_of(&PathId::from(&instance.app)).is_some_and(|it| it.base.is_some());
+        // The definition of an adopted orphan has the prefix already.
+        let is_raw = labels.get(DATA_LABEL).is_some_and(|it| !it.starts_with(ANONYMIZE_PREFIX));
+        if is_raw && labels.contains_key(ANONYMIZE_LABEL) && is_preview() {
+            let labels = &mut Arc::make_mut(&mut spec).policy.labels;
+            labels.entry(DATA_LABEL.to_owned()).or_default().insert_str(0, ANONYMIZE_PREFIX);
         }
         spec
     }
