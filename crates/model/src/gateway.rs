@@ -31,7 +31,7 @@ pub use messages::{
     ToGateway,
 };
 pub use route::{AppProtocol, HttpRoute, Route, TcpRoute, Tls};
-pub use scope::{SEARCH_DOMAIN, SERVICE_DOMAIN, Scope, app_of_name, service_name};
+pub use scope::{BLOCKED_APPS_LABEL, SEARCH_DOMAIN, SERVICE_DOMAIN, Scope, app_of_name, blocked_apps, service_name};
 pub use service::{
     BRIDGE_PREFIXES, PUBLISH_LABEL, SERVICE_ALIASES_LABEL, ZONE_BRIDGE_PREFIX, hosts_in, is_docker_bridge,
     service_port_numbers,

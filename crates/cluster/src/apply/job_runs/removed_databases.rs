@@ -1,6 +1,6 @@
 //! Keeps a preview's release commands away from the base's database after the preview's own copy is removed.
 //!
-//! The database's name then leads to the base. The apps that used it get a label, which blocks their release commands
+//! A release job is generated from its app, so `removed_copies` does not cover it. The apps that used it get a label, which blocks their release commands
 //! until the database is back. Copying an app from the base again drops the label, and `copies` then decides.
 
 use crate::apply::Applier;
@@ -33,20 +33,8 @@ impl Applier<'_> {
             };
             let users = remaining.iter().filter(|it| self.state.release_command(it).is_some() && may_use(it));
             let users: Vec<AppSpec> = users.map(|it| with_label(it, &database.id)).collect();
-            for mut spec in users {
-                match targets.apps.iter_mut().find(|it| *it.app() == spec.id) {
-                    Some(Target::Spec(requested, _)) => **requested = spec,
-                    Some(other) => {
-                        if let Target::Scaled(_, instances) = other {
-                            spec.instances = *instances;
-                        }
-                        *other = Target::Spec(Box::new(spec), None);
-                    }
-                    None => {
-                        targets.jobs.incidental.insert(spec.id.clone());
-                        targets.apps.push(Target::Spec(Box::new(spec), None));
-                    }
-                }
+            for spec in users {
+                targets.amend(&spec, |it| it.policy.labels.clone_from(&spec.policy.labels));
             }
         }
     }

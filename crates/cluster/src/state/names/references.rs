@@ -5,7 +5,7 @@ use crate::state::State;
 use crate::state::environments::rebase_path;
 use crate::state::format_version::GATEWAYS;
 use model::catalog;
-use model::gateway::{NameMode, SERVICE_DOMAIN, Scope, service_name, service_port_numbers};
+use model::gateway::{NameMode, SERVICE_DOMAIN, Scope, blocked_apps, service_name, service_port_numbers};
 use model::{AppId, AppSpec, HostPortSpec, Network, NodeId, PathId};
 use std::collections::BTreeMap;
 
@@ -106,12 +106,19 @@ impl State {
         support: Option<NameSupport<'_>>,
     ) -> Result<BTreeMap<String, String>, Vec<UnresolvedService>> {
         let (mut found, mut wrong) = (BTreeMap::new(), Vec::new());
-        let scope = self.scope(&spec.id);
+        let scope = Scope { blocked: blocked_apps(spec).collect(), ..self.scope(&spec.id) };
         let references = spec.run.named_services().into_iter().map(Reference::parse);
         let references: Vec<_> = references.map(|it| (self.referenced(spec, it.path, &scope, changed), it)).collect();
         for (app, reference) in &references {
             let address = match (app, support.filter(|_| !self.settings.consul_references)) {
                 (None, _) => Err(format!("no such app; {}", self.names_in(&scope.search, spec, changed))),
+                // The address of the removed copy leads nowhere, and works again when the copy is back.
+                (Some(app), _) if scope.blocked.contains(&app.id) => {
+                    let stored = self.stored_addresses(spec).find(|it| it.0 == reference.name);
+                    stored.map(|it| it.1.clone()).ok_or_else(|| {
+                        format!("the preview's copy of '{}' was removed; run `ekiden preview up` again", app.id)
+                    })
+                }
                 (Some(app), None) => reference.in_consul(app),
                 (Some(app), Some(support)) => {
                     // A host and a port must have the same form, so all references to an app are decided together.
