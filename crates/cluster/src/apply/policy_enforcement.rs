@@ -54,6 +54,7 @@ impl Applier<'_> {
             }
         }
         self.check_quotas(targets, &mut all);
+        self.check_budgets(targets, &mut all);
         if all.is_empty() { Ok(()) } else { Err(Rejected::PolicyViolations(all)) }
     }
 
@@ -68,11 +69,12 @@ impl Applier<'_> {
             for (app, target) in changed.iter().filter(|(app, _)| path.covers(app.as_str())) {
                 match target {
                     Target::Spec(spec, _) => {
-                        shares.insert(app, QuotaUsage::of(spec.instances, &spec.run.resources));
+                        shares.insert(app, QuotaUsage::of(spec.max_instances(), &spec.run.resources));
                     }
                     Target::Scaled(_, instances) => {
                         if let Some(there) = self.state.live_app(app) {
-                            shares.insert(app, QuotaUsage::of(*instances, &there.current.spec.run.resources));
+                            let spec = &there.current.spec;
+                            shares.insert(app, QuotaUsage::of(spec.max_instances_at(*instances), &spec.run.resources));
                         }
                     }
                     Target::Restart(_) => {}

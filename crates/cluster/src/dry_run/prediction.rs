@@ -24,6 +24,8 @@ pub struct DryRunResult {
     pub waiting: Vec<String>,
     /// The dry run reached its plan limit before the deployment finished.
     pub is_truncated: bool,
+    /// The budgets that the change exceeds, each with its group and the monthly cost after the change.
+    pub over_budget: Vec<(PathId, model::Budget, model::price::Money)>,
 }
 
 /// The predicted effect of a change on one app.
@@ -93,7 +95,11 @@ pub fn predict(
     let seen = |(app, change): (&AppId, &Change)| predict_app(state, &dry_run, app, change, wanted.get(app));
     let mut apps: Vec<AppPrediction> = opened.changes.iter().map(seen).collect();
     apps.sort_by_key(|it| it.step);
-    Ok(DryRunResult { apps, waiting, is_truncated })
+    // The command may change the budgets too, so they come from the state after it.
+    let reserved = |it: &AppVersion| crate::cost::steady_resources(&it.spec, it.spec.max_instances());
+    let changed = apps.iter().map(|it| (&it.app, it.after.as_deref().map(reserved).unwrap_or_default()));
+    let over_budget = state.budgets_exceeded_by(dry_run.state.budgets(), &changed.collect());
+    Ok(DryRunResult { apps, waiting, is_truncated, over_budget })
 }
 
 /// Summarizes the dry run for one app.

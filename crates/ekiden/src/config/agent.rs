@@ -4,7 +4,7 @@ use super::range;
 use super::{LogConfig, LogFormat, Violations, address, read_with_former_keys};
 use clap::ValueEnum;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The agent's flags. The configuration file has additional settings.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -72,11 +72,23 @@ impl AgentArgs {
         match file.check() {
             Ok(agent) => violations.or((AgentConfig { listen, agent }, log)),
             Err(agent::ConfigError::Invalid { key, problem }) => {
-                violations.add(&key, problem);
+                let place = self.config.as_deref().filter(|_| key == "price_per_hour").and_then(price_place);
+                violations.add(&key, place.map_or_else(|| problem.clone(), |it| format!("{it}: {problem}")));
                 Err(violations)
             }
         }
     }
+}
+
+/// Returns the `FILE:LINE` of the price in a configuration file.
+fn price_place(path: &Path) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct File {
+        price_per_hour: toml::Spanned<String>,
+    }
+    let text = std::fs::read_to_string(path).ok()?;
+    let start = toml::from_str::<File>(&text).ok()?.price_per_hour.span().start;
+    Some(format!("{}:{}", path.display(), text.get(..start)?.split('\n').count()))
 }
 
 #[cfg(test)]
@@ -98,6 +110,27 @@ mod tests {
         assert_eq!(config.agent.name.as_str(), "vm-7");
         assert_eq!(config.agent.servers.len(), 2);
         assert_eq!(config.listen.map(|it| it.port()), Some(9480));
+    }
+
+    #[test]
+    fn reports_an_invalid_price_with_its_file_and_line() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("agent.toml");
+        let check = |line: &str| {
+            std::fs::write(&path, format!("servers = ['a:1']\r\n# price_per_hour\r\n{line}\r\n")).unwrap();
+            AgentArgs { config: Some(path.clone()), ..AgentArgs::default() }
+                .check()
+                .map(drop)
+                .map_err(|it| it.to_string())
+        };
+        for price in ["$0.10", "0,10", "-1", "1e3", ""] {
+            let err = check(&format!("price_per_hour = '{price}'")).unwrap_err();
+            assert!(err.contains(&format!("agent.toml:3: '{price}' must be a decimal number")), "{err}");
+        }
+        let err = check("price_per_hour = 0.1").unwrap_err();
+        assert!(err.contains("agent.toml") && err.contains("line 3"), "{err}");
+        assert_eq!(check("price_per_hour = '0.008219178'"), Ok(()));
+        assert_eq!(check("attributes = { price_per_hour = 'spot' }"), Ok(()), "an attribute may have any value");
     }
 
     #[test]

@@ -499,6 +499,7 @@ mod tests {
                     volume_retention: Some(_),
                     haproxy_groups: Some(_),
                     preview_domain: Some(_),
+                    cost_cpu_percent: Some(_),
                 },
             event_callbacks: Some(_),
             allowed_hosts: Some(_),

@@ -68,6 +68,9 @@ pub(crate) struct SettingsArgs {
     /// `ekiden dev`]
     #[arg(long, env = "EKIDEN_PREVIEW_DOMAIN", value_name = "DOMAIN")]
     pub(crate) preview_domain: Option<String>,
+    /// The percentage of a node's price that pays for its CPU; the rest pays for its memory [default: 50]
+    #[arg(long, env = "EKIDEN_COST_CPU_PERCENT", value_name = "N")]
+    pub(crate) cost_cpu_percent: Option<u8>,
 }
 
 /// Checks a domain that must leave room for one more label.
@@ -101,6 +104,7 @@ impl SettingsArgs {
             volume_retention: self.volume_retention.or(file.volume_retention),
             haproxy_groups: self.haproxy_groups.or(file.haproxy_groups),
             preview_domain: self.preview_domain.or(file.preview_domain),
+            cost_cpu_percent: self.cost_cpu_percent.or(file.cost_cpu_percent),
         }
     }
 
@@ -138,8 +142,13 @@ impl SettingsArgs {
             .haproxy_groups
             .map_or(defaults.haproxy_groups, |it| it.into_iter().filter(|it| !it.is_empty()).collect());
         let preview_domain = self.preview_domain.filter(|it| !it.is_empty()).and_then(|it| preview_domain(&it, wrong));
+        let cost_cpu_percent = self.cost_cpu_percent.unwrap_or(defaults.cost_cpu_percent);
+        if cost_cpu_percent > 100 {
+            wrong.add("settings.cost_cpu_percent", "must be from 0 to 100");
+        }
         Settings {
             deployment_deadline_ms,
+            cost_cpu_percent,
             min_live_ms,
             leave_after: deregister_after_failures,
             deployment_rollback: self.deployment_rollback.unwrap_or(defaults.deployment_rollback),

@@ -4,7 +4,8 @@ use super::Problems;
 use super::limits::{BYTES_PER_MIB, MIB_MAX};
 use super::lock::strict_result;
 use super::read::Object;
-use cluster::{Grants, PathId, Quota, RunPolicy};
+use cluster::price::Money;
+use cluster::{Budget, Grants, PathId, Quota, RunPolicy};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
@@ -28,6 +29,8 @@ pub fn run_policy(body: &Map<String, Value>) -> Result<RunPolicy, Problems> {
             "isolated",
             "allowFrom",
             "domains",
+            "budget",
+            "enforceBudget",
             "quota",
             "path",
             "used",
@@ -61,6 +64,7 @@ pub fn run_policy(body: &Map<String, Value>) -> Result<RunPolicy, Problems> {
         isolated,
         allow_from: allow_from(&mut problems, &object, isolated),
         domains: domains(&mut problems, &object),
+        budget: budget(&mut problems, &object),
     };
     let policy = strict_result(problems, policy)?;
     if policy != RunPolicy::default() {
@@ -94,6 +98,23 @@ fn domains(problems: &mut Problems, object: &Object) -> Option<BTreeSet<String>>
         problems.invalid("/domains", error);
     }
     Some(domains.iter().map(|it| it.to_ascii_lowercase()).collect())
+}
+
+fn budget(problems: &mut Problems, object: &Object) -> Option<Budget> {
+    const AMOUNTS: std::ops::RangeInclusive<f64> = 0.01..=999_999_999.0;
+    let enforce = object.boolean(problems, "enforceBudget").unwrap_or(false);
+    let Some(value) = object.get("budget") else {
+        if enforce {
+            problems.invalid("/enforceBudget", "applies only to a budget: set 'budget' too");
+        }
+        return None;
+    };
+    let amount = value.as_f64().filter(|it| AMOUNTS.contains(it));
+    if amount.is_none() {
+        let (min, max) = (AMOUNTS.start(), AMOUNTS.end());
+        problems.invalid("/budget", format!("must be a number from {min} to {max} without a currency, such as 300"));
+    }
+    Some(Budget { monthly: Money((amount? * 1e6).round() as u64), enforce })
 }
 
 fn quota(problems: &mut Problems, object: &Object) -> Quota {

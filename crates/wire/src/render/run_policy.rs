@@ -27,6 +27,8 @@ pub fn run_policy(state: &State, path: &PathId, it: &RunPolicy) -> v3::RunPolicy
         isolated: it.isolated,
         allow_from: it.allow_from.iter().map(ToString::to_string).collect(),
         domains: it.domains.as_ref().map(list),
+        budget: it.budget.map(|it| v3::cost::amount(it.monthly)),
+        enforce_budget: it.budget.is_some_and(|it| it.enforce),
         quota: quota(&it.quota),
         used: Some(quota(&used)),
     }

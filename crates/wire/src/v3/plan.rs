@@ -25,6 +25,9 @@ pub struct Plan {
     /// Whether the dry run stopped before the deployment would have finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub goes_on: bool,
+    /// The effect on the monthly cost. Absent if nothing would change or no node has a price.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cost: Option<super::PlanCost>,
     /// The error that a deploy would return now, such as a lock conflict. The rest of the plan ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<Problem>,

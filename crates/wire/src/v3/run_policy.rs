@@ -46,6 +46,12 @@ pub struct RunPolicy {
     /// Domains that routes may use, including their subdomains.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domains: Option<Vec<String>>,
+    /// What all apps together may cost in a month, in the currency of the nodes' prices.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<Number>,
+    /// Whether changes that raise the cost beyond `budget` are rejected. Otherwise the budget only alerts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub enforce_budget: bool,
     /// Limits on the total resources of all apps.
     #[serde(default)]
     pub quota: Quota,

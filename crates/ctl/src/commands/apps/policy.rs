@@ -66,6 +66,11 @@ fn rules(it: &v3::RunPolicy) -> Vec<(&'static str, String)> {
         ("cpus", amount(it.quota.cpus, used.cpus, "")),
         ("memory", amount(it.quota.mem, used.mem, " MiB")),
         ("disk", amount(it.quota.disk, used.disk, " MiB")),
+        (
+            "budget",
+            it.budget
+                .map(|budget| format!("{} a month{}", budget.0, if it.enforce_budget { ", enforced" } else { "" })),
+        ),
     ];
     rules.into_iter().filter_map(|(name, rule)| Some((name, rule?))).collect()
 }

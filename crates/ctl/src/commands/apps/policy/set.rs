@@ -60,6 +60,12 @@ pub struct Set {
     /// The maximum number of environments, such as previews, per user
     #[arg(long, alias = "environments-each", value_name = "N")]
     max_environments_per_user: Option<u64>,
+    /// The monthly budget, in the currency of the nodes' prices; alerts at 80% and when the forecast exceeds it
+    #[arg(long, value_name = "AMOUNT", value_parser = amount)]
+    budget: Option<f64>,
+    /// Reject changes that raise the cost beyond the budget; never stops an instance
+    #[arg(long, requires = "budget")]
+    enforce: bool,
 }
 
 const AFTER_HELP: &str = "\
@@ -68,6 +74,12 @@ its containers unchanged is always allowed, within the quota.
 
 `--isolated` applies to new connections immediately. Restart the group's apps to move their containers to a network of \
 their own.";
+
+/// Parses an amount of money. JSON has no infinity or NaN, so the server would see them as no budget.
+fn amount(typed: &str) -> Result<f64, String> {
+    let amount = typed.parse::<f64>().ok().filter(|it| it.is_finite() && *it > 0.0);
+    amount.ok_or_else(|| "expected a positive number without a currency, such as 300".to_owned())
+}
 
 impl Set {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -84,6 +96,8 @@ impl Set {
             isolated: self.isolated,
             allow_from: self.allow_from.clone(),
             domains: list(&self.domains),
+            budget: self.budget.map(Number),
+            enforce_budget: self.enforce,
             quota: v3::Quota {
                 instances: self.instances,
                 cpus: self.cpus.map(Number),
