@@ -3,9 +3,9 @@
 use cluster::RunOutcome;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tests::mutants::{Mutant, SEEDS_PER_MUTANT};
-use tests::sim::jobs;
 use tests::sim::time_scale::FIRST_LONG_SEED;
 use tests::sim::world::{RunResult, RunStats, simulate};
+use tests::sim::{autoscale, jobs};
 
 /// The number of short runs.
 const SHORT_RUNS: u64 = 220;
@@ -213,4 +213,54 @@ fn old_state_derives_cluster_time_from_timestamp() {
     assert_eq!(state.moment().0, state.time().0);
     let status = &state.nodes().next().unwrap().status;
     assert!(matches!(status, NodeStatus::Lost { since, moment } if since.0 == moment.0), "{status:?}");
+}
+
+/// Load steps, a spike, a noisy load on a boundary and a time without samples, while leaders crash.
+#[test]
+fn autoscaler_follows_the_load_without_oscillating() {
+    use autoscale::{MAX, NOISE_PERCENT, Phase, START_MS, Scenario, TARGET_RPS};
+    let loads = [Some(750), Some(400), None, Some(40), Some(5_000), Some(40), Some(300), Some(330), Some(0)];
+    let phases = loads.map(|rps| Phase { ms: if rps == Some(5_000) { 12_000 } else { 240_000 }, rps }).to_vec();
+    let scenario = Scenario { phases, interval_s: 5, window_s: 30, crash_ms: 50_000..110_000 };
+    let seeds: Vec<u64> = (1..=4).collect();
+    for (seed, run) in seeds.iter().zip(for_each(&seeds, |seed| autoscale::simulate(*seed, &scenario))) {
+        assert!(run.violation.is_none(), "seed {seed}: {:?}", run.violation);
+        assert!(run.elections.len() > 15, "seed {seed}: too few leaders");
+        let mut start = START_MS;
+        for (phase, running) in scenario.phases.iter().zip(&run.running) {
+            let scalings: Vec<_> = run.scalings.range(start..start + phase.ms).map(|it| *it.1).collect();
+            let context = format!("seed {seed}, {phase:?} from {start}: {running} run after {scalings:?}");
+            assert!(scalings.is_sorted_by_key(|(from, to)| to < from), "up after down: {context}");
+            let needed = |rps: u64, percent: u64| (rps * percent).div_ceil(100 * TARGET_RPS).clamp(1, MAX.into());
+            let fits = match phase.rps {
+                None => scalings.is_empty(),
+                // Three decisions at most double the count three times.
+                Some(5_000) => (2..=8).contains(running) || run.elections.iter().any(|it| it.abs_diff(start) < 15_000),
+                Some(rps) => (needed(rps, 87)..=needed(rps, 100 + NOISE_PERCENT)).contains(&u64::from(*running)),
+            };
+            assert!(fits, "{context}");
+            start += phase.ms;
+        }
+        let ups = run.scalings.iter().filter(|(_, (from, to))| to > from).map(|it| it.0);
+        for began in ups.chain(&run.elections) {
+            let mut window = run.scalings.range(*began..began + scenario.window_s * 1000 - 100);
+            assert!(window.all(|(_, (from, to))| to > from), "seed {seed}: scaled down too soon after {began}");
+        }
+    }
+}
+
+#[test]
+fn thousand_scalings_leave_the_version_history_intact() {
+    use autoscale::{Phase, Scenario};
+    let phases = [(6_000, 750), (2_000, 650), (2_000, 450), (2_000, 250), (4_000, 50)];
+    let phases = phases.map(|(ms, rps)| Phase { ms, rps: Some(rps) }).repeat(250);
+    let run = autoscale::simulate(1, &Scenario { phases, interval_s: 2, window_s: 1, crash_ms: 100_000..200_000 });
+    assert!(run.violation.is_none(), "{:?}", run.violation);
+    assert!(run.scalings.len() >= 1_000, "only {} scalings", run.scalings.len());
+    let history = |state: &cluster::State| {
+        let versions = state.app(&autoscale::app_id()).expect("the app exists").versions.clone();
+        (versions, state.tree_versions().collect::<Vec<_>>(), state.deployments().map(|it| it.id).collect::<Vec<_>>())
+    };
+    assert_eq!(history(&run.before).0.len(), 2);
+    assert_eq!(history(&run.after), history(&run.before));
 }

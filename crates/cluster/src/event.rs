@@ -16,6 +16,13 @@ pub enum Event {
         /// Whether the app is new.
         created: bool,
     },
+    /// The autoscaler changed an app's instance count.
+    AppAutoscaled {
+        /// The app.
+        app: AppId,
+        /// The change and its cause.
+        scaled: Arc<model::autoscale::Scaled>,
+    },
     /// A deleted app's last instance stopped.
     AppRemoved {
         /// The app.

@@ -202,7 +202,7 @@ impl Snapshot {
         let Self { head, state } = self;
         let apps = state.apps().filter(|it| !it.removing).map(|it| SavedApp {
             id: it.id.to_string(),
-            instances: it.current.spec.instances,
+            instances: it.instance_count(),
             version: it.current.version.to_string(),
         });
         SnapshotSummary {

@@ -8,6 +8,7 @@ use super::{
     AvoidedNodes, ClusterTime, NodeId, PathId, Pod, ReadinessCheck, Resources, Runs, Shared, StatusHistory, Timestamp,
 };
 use super::{Import, JobGate, Version, Volume, is_job};
+use crate::autoscale::Autoscaled;
 use crate::pattern::Patterns;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
@@ -55,6 +56,9 @@ pub struct App {
     /// Its versions that may not start because a release command or another job has not succeeded.
     #[serde(default, skip_serializing_if = "JobGate::is_open")]
     pub gate: JobGate,
+    /// Its instance count and recent scalings, once it has been autoscaled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub autoscaled: Option<Arc<Autoscaled>>,
 }
 
 /// The state that an app keeps while its deployment waits for dependencies or is paused.
@@ -100,7 +104,7 @@ pub struct AppVersion {
 pub struct AppSpec {
     /// Its path.
     pub id: AppId,
-    /// The desired instance count.
+    /// The desired instance count. For an autoscaled app it is the minimum or 0; see [`App::instance_count`].
     pub instances: u32,
     /// The container configuration. A change replaces the instances.
     pub run: Shared<RunSpec>,

@@ -1,9 +1,10 @@
-//! Queries on an app: its target version, its job runs and the health of its instances.
+//! Queries on an app: its target version, its instance count, its job runs and the health of its instances.
 
 use super::{
-    App, AppId, AppVersion, ClusterTime, Goal, HealthCheck, Instance, JobOptions, LATE_MS_MAX, PathId, RUNS_KEPT, Run,
-    RunOutcome, SCHEDULE_LABEL, Schedule, Timestamp,
+    App, AppId, AppSpec, AppVersion, ClusterTime, Goal, HealthCheck, Instance, JobOptions, LATE_MS_MAX, PathId,
+    RUNS_KEPT, Run, RunOutcome, SCHEDULE_LABEL, Schedule, Timestamp,
 };
+use crate::autoscale::{Autoscale, MAX_LABEL};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ impl App {
             return 0;
         }
         let kept = self.held.and_then(|it| it.keeps);
-        let wanted = kept.unwrap_or_else(|| self.target_version().map_or(0, |it| it.spec.instances));
+        let wanted = kept.unwrap_or_else(|| self.target_version().map_or(0, |it| self.instance_count_of(it)));
         if wanted > 0 && self.is_job() { u32::from(self.run().is_some()) } else { wanted }
     }
 
@@ -198,24 +199,63 @@ impl App {
     }
 }
 
+impl AppSpec {
+    /// Returns the autoscaling settings, unless there are none or they are invalid.
+    pub fn autoscale(&self) -> Option<Autoscale> {
+        let labels = &self.policy.labels;
+        labels.contains_key(MAX_LABEL).then(|| Autoscale::parse(labels).ok().flatten()).flatten()
+    }
+
+    /// Returns the most instances that the app may have without a change of its definition, which quotas count.
+    pub fn max_instances(&self) -> u32 {
+        self.max_instances_at(self.instances)
+    }
+
+    /// Returns [`Self::max_instances`] after scaling the app to `instances`.
+    pub fn max_instances_at(&self, instances: u32) -> u32 {
+        self.autoscale().filter(|_| instances > 0).map_or(instances, |it| it.max)
+    }
+}
+
+impl App {
+    /// Returns the instance count of the desired version, as set by the user or the autoscaler.
+    pub fn instance_count(&self) -> u32 {
+        self.instance_count_of(&self.current)
+    }
+
+    /// Returns the instance count while the app runs one of its versions.
+    pub fn instance_count_of(&self, version: &AppVersion) -> u32 {
+        let spec = &version.spec;
+        let stored = self.autoscaled.as_ref().filter(|_| spec.instances > 0);
+        stored.and_then(|it| Some(spec.autoscale()?.clamp(it.count))).unwrap_or(spec.instances)
+    }
+
+    /// Returns the autoscaling settings of the version that runs now.
+    pub fn autoscale(&self) -> Option<Autoscale> {
+        self.autoscaled.as_ref().filter(|_| !self.removing)?;
+        self.target_version().unwrap_or(&self.current).spec.autoscale()
+    }
+
+    /// Returns the minimum healthy and maximum total instance counts during an update to one of the app's versions
+    /// (`docs/reference/api-v2.md`, Upgrade strategy). A resident app never exceeds its desired count: an old instance
+    /// stops before its replacement starts.
+    pub fn limits(&self, version: &AppVersion) -> (u32, u32) {
+        let (n, upgrade) = (self.instance_count_of(version), version.spec.policy.upgrade);
+        if version.spec.policy.is_job() {
+            return (0, 1);
+        }
+        if version.spec.is_resident() {
+            return (upgrade.min_healthy(n).min(n.saturating_sub(1)), n);
+        }
+        (upgrade.min_healthy(n), upgrade.max_running(n))
+    }
+}
+
 impl AppVersion {
     /// Returns whether both versions have the same health check probes.
     pub fn has_same_checks(&self, other: &Self) -> bool {
         let [ours, theirs] = [self, other].map(|it| it.spec.policy.health_checks.iter().map(HealthCheck::probe_key));
         ours.eq(theirs)
-    }
-
-    /// Returns the minimum healthy and maximum total instance counts during an update (`docs/reference/api-v2.md`, Upgrade
-    /// strategy). A resident app never exceeds its desired count: an old instance stops before its replacement starts.
-    pub fn limits(&self) -> (u32, u32) {
-        let (n, upgrade) = (self.spec.instances, self.spec.policy.upgrade);
-        if self.spec.policy.is_job() {
-            return (0, 1);
-        }
-        if self.spec.is_resident() {
-            return (upgrade.min_healthy(n).min(n.saturating_sub(1)), n);
-        }
-        (upgrade.min_healthy(n), upgrade.max_running(n))
     }
 
     /// Returns the number of host ports per instance.

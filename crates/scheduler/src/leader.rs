@@ -252,6 +252,7 @@ impl Leader {
 fn weight(event: &Event) -> usize {
     match event {
         Event::AppPut { version, .. } => version.spec.instances as usize,
+        Event::AppAutoscaled { scaled, .. } => scaled.to.abs_diff(scaled.from) as usize,
         // Capacity may have become available for every pending instance.
         Event::InstanceRemoved { .. }
         | Event::NodeChanged { .. }

@@ -20,6 +20,7 @@
 //! | [`gateways`] | Gateway connections: the routing table and traffic reports |
 //! | [`certificates`] | Certificate issuance |
 //! | `route_certificates` | Obtaining and renewing the routes' certificates |
+//! | `autoscaler` | Collecting samples for the autoscaler |
 //! | `keys` | Synchronization of keys kept outside the log |
 //! | `vault` | Secret encryption |
 //! | [`recovery`], [`restoring`] | Recovery from quorum loss, and restore from a backup |
@@ -27,6 +28,7 @@
 //!
 //! Replication is private to this crate: no other crate depends on `raft`.
 
+mod autoscaler;
 pub mod certificates;
 pub mod control;
 pub mod gateways;

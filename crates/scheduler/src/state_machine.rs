@@ -202,6 +202,7 @@ fn weight(event: &Event) -> usize {
             | Event::ReservationChanged { .. }
             | Event::OrphansChanged { .. }
             | Event::BackoffReset { .. }
+            | Event::AppAutoscaled { .. }
             | Event::MemberAdded { .. }
             | Event::MemberRemoved { .. }
             | Event::TokenAdded { .. }

@@ -373,7 +373,7 @@ fn target_version(app: &App) -> Option<&AppVersion> {
 
 /// Returns the desired instance count, or the count at the time its deployment was paused.
 fn n_desired(app: &App) -> u32 {
-    app.held.and_then(|it| it.keeps).unwrap_or_else(|| target_version(app).map_or(0, |it| it.spec.instances))
+    app.held.and_then(|it| it.keeps).unwrap_or_else(|| target_version(app).map_or(0, |it| app.instance_count_of(it)))
 }
 
 /// Returns whether the app has persistent volumes.

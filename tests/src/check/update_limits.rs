@@ -111,7 +111,7 @@ impl UpdateLimits {
         let Some(aim) = target_version(app) else { return Ok(()) };
         let (n, upgrade) = (u64::from(n_desired(app)), aim.spec.policy.upgrade);
         // An app paused while scaling down has more instances than requested.
-        let asked = n.min(u64::from(aim.spec.instances));
+        let asked = n.min(u64::from(app.instance_count_of(aim)));
         let floor = (asked * u64::from(upgrade.min_health_ppm)).div_ceil(1_000_000);
         let ceiling = n + n * u64::from(upgrade.max_over_ppm) / 1_000_000;
         let (floor, ceiling) = match () {

@@ -103,6 +103,36 @@ pub struct Options {
 }
 
 impl Options {
+    /// Returns three servers and two nodes without faults, for a scenario that injects its own.
+    pub(super) fn calm(rng: &mut Rng, storm_ms: u64) -> Self {
+        Self {
+            n_members: 3,
+            n_joining: 0,
+            membership_ms: 0,
+            n_agents: 2,
+            n_clients: 1,
+            storm_ms,
+            partition_ms: 0,
+            crash_ms: 0,
+            torn: 0,
+            pause_ms: 0,
+            agent_ms: 0,
+            daemon_ms: 0,
+            container_ms: 0,
+            start_fails: 0,
+            pull_fails: 0,
+            node_ms: 0,
+            node_gone: false,
+            broken_node: None,
+            clock_ms: 0,
+            silence_ms: 0,
+            copy_ms: 0,
+            operator_ms: 0,
+            orphans: false,
+            ..Self::draw(rng)
+        }
+    }
+
     /// Draws random parameters.
     pub fn draw(rng: &mut Rng) -> Self {
         // Favour the most common cluster size.

@@ -3,7 +3,7 @@
 use super::EPOCH;
 use super::faults::Options;
 use super::rng::Rng;
-use super::world::{Event, Recovery, World};
+use super::world::{Event, World};
 use cluster::{
     AppId, Command, DeployCommand, DeploymentOptions, Expect, Hash128, IdempotencyKey, Run, RunCause, RunOutcome,
     SCHEDULE_LABEL, testing,
@@ -28,32 +28,7 @@ pub struct Runs {
 /// Runs the job until `leaders` leaders have been killed.
 pub fn simulate(seed: u64, leaders: u32) -> Runs {
     let mut rng = Rng::new(seed);
-    let calm = Options {
-        n_members: 3,
-        n_joining: 0,
-        membership_ms: 0,
-        n_agents: 2,
-        n_clients: 1,
-        storm_ms: u64::from(leaders) * 60_000,
-        partition_ms: 0,
-        crash_ms: 0,
-        torn: 0,
-        pause_ms: 0,
-        agent_ms: 0,
-        daemon_ms: 0,
-        container_ms: 0,
-        start_fails: 0,
-        pull_fails: 0,
-        node_ms: 0,
-        node_gone: false,
-        broken_node: None,
-        clock_ms: 0,
-        silence_ms: 0,
-        copy_ms: 0,
-        operator_ms: 0,
-        orphans: false,
-        ..Options::draw(&mut rng)
-    };
+    let calm = Options::calm(&mut rng, u64::from(leaders) * 60_000);
     let mut world = World::new(rng, calm, false);
     // Disable the random workload.
     world.clients[0].pending = Some((String::new(), u64::MAX));
@@ -71,13 +46,7 @@ pub fn simulate(seed: u64, leaders: u32) -> Runs {
         }
         if world.now >= next_kill && runs.leaders_killed < leaders {
             next_kill = world.now + world.rng.range(5_000, 45_000);
-            let leads = |it: &&u64| world.servers[*it].process.as_ref().is_some_and(|it| it.leader.is_some());
-            if let Some(leader) = world.servers.keys().find(leads).copied() {
-                world.crash_server(leader);
-                let ms = world.rng.range(500, 4_000);
-                world.after(ms, Event::Undo(Recovery::Member(leader)));
-                runs.leaders_killed += 1;
-            }
+            runs.leaders_killed += u32::from(world.crash_leader());
         }
     }
     runs.record(&world);
@@ -94,7 +63,13 @@ fn deploy_request() -> DeployCommand {
     "job:1".clone_into(&mut spec.run.image);
     spec.policy.labels.insert(SCHEDULE_LABEL.to_owned(), format!("*/{} * * * * *", INTERVAL_MS / 1000));
     let once = Some(IdempotencyKey { key: Hash128(1, 1), body: Hash128(0, 0) });
-    DeployCommand { apps: vec![(spec, Expect::Any)], force: false, once, terms: DeploymentOptions::default() }
+    DeployCommand {
+        apps: vec![(spec, Expect::Any)],
+        force: false,
+        once,
+        terms: DeploymentOptions::default(),
+        passwords: Vec::new(),
+    }
 }
 
 impl Runs {

@@ -3,7 +3,7 @@
 use super::machine::for_any_term;
 use super::network::Host;
 use super::nodes::SimNode;
-use super::world::{Event, World};
+use super::world::{Event, Recovery, World};
 use crate::check::{self, ClientOutcome, SimEvent, host_of};
 use crate::mutants::{self, Mutant};
 use cluster::state::format_version::FORMAT_VERSION;
@@ -42,6 +42,21 @@ pub(super) struct ReadRequest {
 }
 
 impl World {
+    /// Returns a server that runs the leader loop.
+    pub(super) fn leader(&self) -> Option<u64> {
+        let leads = |it: &&u64| self.servers[*it].process.as_ref().is_some_and(|it| it.leader.is_some());
+        self.servers.keys().find(leads).copied()
+    }
+
+    /// Crashes the leader and restarts it a little later. Returns whether there was one.
+    pub(super) fn crash_leader(&mut self) -> bool {
+        let Some(leader) = self.leader() else { return false };
+        self.crash_server(leader);
+        let ms = self.rng.range(500, 4_000);
+        self.after(ms, Event::Undo(Recovery::Member(leader)));
+        true
+    }
+
     /// Starts or stops the leader loop after a Raft status change.
     pub(super) fn update_leadership(&mut self, id: u64, status: Status) {
         let (member, initial_members) = (super::membership::member(id), self.initial_servers());

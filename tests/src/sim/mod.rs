@@ -10,9 +10,11 @@
 //! | `identity` | faults of node and container identity |
 //! | [`client`] | the default user workload |
 //! | [`jobs`] | a separate scenario for exactly-once scheduled jobs |
+//! | [`autoscale`] | a separate scenario for autoscaling |
 //! | [`stack`] | the workload with release commands, jobs and previews |
 //! | [`trace`] | the trace and its hash |
 
+pub mod autoscale;
 pub mod client;
 pub mod disk;
 pub mod docker;

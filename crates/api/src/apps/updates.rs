@@ -154,6 +154,9 @@ async fn change(api: &Api, request: &Request, asked: Vec<UpdateRequest>) -> Resu
             defined => defined?,
         };
         request.check_strict(&warnings)?;
+        if !apps.iter().all(|it| it.is_scale_only) {
+            check_no_rescaling(&apps)?;
+        }
         let created = asked.len() == 1 && matches!(apps[0].expect, Expect::Absent);
         match api.submit(request, command(apps, force)).await {
             Err(SubmitError::Rejected(Rejected::Changed { .. } | Rejected::Exists { .. } | Rejected::NoApp { .. }))
@@ -189,6 +192,16 @@ fn command(apps: Vec<ResolvedUpdate>, force: bool) -> Command {
         return Command::ScaleApps { apps: apps.into_iter().map(scaling).collect(), force };
     }
     Command::PutApps { apps: apps.into_iter().map(|it| (it.spec, it.expect)).collect(), force }
+}
+
+/// Rejects scaling an autoscaled app as part of a larger change, in which its definition would not carry the count.
+pub(crate) fn check_no_rescaling(apps: &[ResolvedUpdate]) -> Result<(), Problems> {
+    let mut problems = Problems::default();
+    for it in apps.iter().filter(|it| it.is_scale_only && it.spec.instances > 0 && it.spec.autoscale().is_some()) {
+        let why = format!("app '{0}' is autoscaled, so scale it on its own: `ekiden app scale {0} N`", it.spec.id);
+        problems.invalid("/", why);
+    }
+    problems.into_result(()).map(drop)
 }
 
 /// Resolves all updates into definitions and reports all errors together.
@@ -247,12 +260,19 @@ fn resolve(
         return Ok((ResolvedUpdate { spec, expect, is_scale_only: true }, Vec::new()));
     }
     let definition = match (current, kind) {
-        (Ok(current), UpdateKind::Put) => parse::merge(render::app_map(&current.current), definition, Merge::NullKeeps),
-        (Ok(current), UpdateKind::Patch(merge)) => parse::merge(render::app_map(&current.current), definition, merge),
+        (Ok(current), UpdateKind::Put) => parse::merge(merge_base(current), definition, Merge::NullKeeps),
+        (Ok(current), UpdateKind::Patch(merge)) => parse::merge(merge_base(current), definition, merge),
         _ => definition,
     };
     let (spec, warnings) = parse_definition(id, &definition, state)?;
     Ok((ResolvedUpdate { spec, expect, is_scale_only: false }, warnings))
+}
+
+/// Returns the definition that an update is merged into. Turning autoscaling off keeps the current count.
+fn merge_base(app: &cluster::App) -> Map<String, Value> {
+    let mut fields = render::app_map(&app.current);
+    fields.insert("instances".to_owned(), app.instance_count().into());
+    fields
 }
 
 /// Parses a definition and checks that this cluster can run it.

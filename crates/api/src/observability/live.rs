@@ -93,6 +93,7 @@ impl PendingChanges {
             Event::AppRemoved { app }
             | Event::PlacementFailed { app, .. }
             | Event::RunChanged { app, .. }
+            | Event::AppAutoscaled { app, .. }
             | Event::BackoffReset { app } => {
                 self.apps.insert(app.clone());
             }

@@ -15,6 +15,8 @@ pub(crate) struct DefinitionCache(Arc<Mutex<BTreeMap<AppId, CachedJson>>>);
 #[derive(Clone, Debug)]
 struct CachedJson {
     version: Arc<AppVersion>,
+    /// The autoscaler changes the count without a new version.
+    instances: u32,
     json: Arc<[u8]>,
 }
 
@@ -68,6 +70,7 @@ impl DefinitionCache {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(printed) = kept.get(&app.id)
             && Arc::ptr_eq(&printed.version, &app.current)
+            && printed.instances == app.instance_count()
         {
             return Ok(Arc::clone(&printed.json));
         }
@@ -75,8 +78,11 @@ impl DefinitionCache {
         if kept.len() > 2 * n_apps + 64 {
             kept.clear();
         }
-        let json: Arc<[u8]> = serde_json::to_vec(&render::app(&app.current))?.into();
-        kept.insert(app.id.clone(), CachedJson { version: Arc::clone(&app.current), json: Arc::clone(&json) });
+        let json: Arc<[u8]> = serde_json::to_vec(&render::current_app(app))?.into();
+        kept.insert(
+            app.id.clone(),
+            CachedJson { version: Arc::clone(&app.current), instances: app.instance_count(), json: Arc::clone(&json) },
+        );
         Ok(json)
     }
 }

@@ -1,5 +1,6 @@
 //! `/v2/apps`: create, read, change, restart, delete.
 
+pub(crate) mod autoscaling;
 pub(crate) mod fields;
 pub(crate) mod groups;
 pub(crate) mod images;

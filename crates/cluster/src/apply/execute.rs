@@ -464,18 +464,18 @@ pub(super) struct Allocation {
 impl Counts {
     /// Returns whether enough verified instances remain if one stops.
     fn can_spare_one(&self, app: &App) -> bool {
-        self.serving > app.target_version().map_or(0, |it| it.limits().0)
+        self.serving > app.target_version().map_or(0, |it| app.limits(it).0)
     }
 
     /// Returns whether enough healthy instances remain if one stops, verified or not.
     fn can_lose_one(&self, app: &App) -> bool {
-        self.up > app.target_version().map_or(0, |it| it.limits().0)
+        self.up > app.target_version().map_or(0, |it| app.limits(it).0)
     }
 
     /// Returns whether an instance on a draining node may stop.
     fn can_move_one(&self, app: &App, serves: bool) -> bool {
         let wanted = app.desired_count();
-        let Some(moves) = app.target_version().map(|it| MigrationLimits::of(it, wanted)) else { return false };
+        let Some(moves) = app.target_version().map(|it| MigrationLimits::of(app, it)) else { return false };
         !app.is_rolling_out()
             && (!moves.launch_first || self.new > wanted)
             && (!serves || self.serving > moves.min_healthy)
@@ -484,7 +484,7 @@ impl Counts {
     /// Returns whether an instance is missing and the update limits allow another. A migrating instance allows one
     /// replacement.
     fn allow_one_more(&self, app: &App, aim: &AppVersion) -> bool {
-        let (wanted, max_running) = (app.desired_count(), aim.limits().1);
+        let (wanted, max_running) = (app.desired_count(), app.limits(aim).1);
         let replacing = app.is_rolling_out() && self.old > 0;
         if app.is_job() {
             return self.new < wanted && self.existing == 0;

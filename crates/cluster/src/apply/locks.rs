@@ -57,7 +57,7 @@ impl Applier<'_> {
             let missing = || Rejected::NoAppVersion { app: id.clone(), version: *version };
             let mut spec = app.versions.get(version).ok_or_else(missing)?.spec.clone();
             // Keep the current instance count, which is unrelated to the reason for the rollback.
-            spec.instances = app.current.spec.instances;
+            spec.instances = app.instance_count();
             if pin.is_some() {
                 self.check_lock(&PathId::from(id))?;
             }

@@ -199,7 +199,10 @@ impl WorkQueue {
                     self.add(instance.app.clone());
                     self.due.append(&mut self.waiting);
                 }
-                Event::BackoffReset { app } | Event::RunChanged { app, .. } | Event::DeploymentSettled { app, .. } => {
+                Event::BackoffReset { app }
+                | Event::AppAutoscaled { app, .. }
+                | Event::RunChanged { app, .. }
+                | Event::DeploymentSettled { app, .. } => {
                     self.add(app.clone());
                 }
                 Event::NodeChanged { node } => self.on_node_changed(state, node.id()),

@@ -120,9 +120,10 @@ pub(crate) struct MigrationLimits {
 }
 
 impl MigrationLimits {
-    /// Returns the limits for version `aim` with `wanted` instances.
-    pub(crate) fn of(aim: &AppVersion, wanted: u32) -> Self {
-        let (min_healthy, max_running) = aim.limits();
+    /// Returns the limits for an app at version `aim`.
+    pub(crate) fn of(app: &App, aim: &AppVersion) -> Self {
+        let wanted = app.desired_count();
+        let (min_healthy, max_running) = app.limits(aim);
         let launch_first = max_running > wanted;
         Self { min_healthy: if launch_first { wanted } else { min_healthy }, launch_first }
     }
@@ -335,7 +336,7 @@ fn decide_counts(state: &State, app: &App, proof: &HealthGate, sets: &InstanceSe
     }
     let replacing = app.is_rolling_out() && (n_old > 0 || sets.n_old_stopping > 0);
     if replacing {
-        let (min_healthy, max_running) = aim.limits();
+        let (min_healthy, max_running) = app.limits(aim);
         let existing = n_new + n_old + sets.n_stopping;
         decision.launch = missing.min(max_running.saturating_sub(existing));
         let existing_sets = sets.new.iter().chain(&sets.old);
@@ -374,8 +375,8 @@ fn marked_to_move(sets: &[KindSubset<'_>]) -> impl Iterator<Item = InstanceId> {
 fn migrate_instances(state: &State, app: &App, proof: &HealthGate, sets: &InstanceSets<'_>, decision: &mut Decision) {
     let Some(aim) = app.target_version() else { return };
     let (wanted, there, n_moving) = (app.desired_count(), count_instances(&sets.new), count_instances(&sets.moving));
-    let MigrationLimits { min_healthy, launch_first } = MigrationLimits::of(aim, wanted);
-    let room = aim.limits().1.saturating_sub(there + n_moving + sets.n_stopping);
+    let MigrationLimits { min_healthy, launch_first } = MigrationLimits::of(app, aim);
+    let room = app.limits(aim).1.saturating_sub(there + n_moving + sets.n_stopping);
     let needed = if launch_first { wanted.saturating_sub(there + n_moving) } else { 0 };
     decision.launch = decision.missing.min(room).max(needed);
     decision.marked_to_move = marked_to_move(&sets.moving).take(decision.missing as usize).collect();

@@ -4,12 +4,16 @@ use super::State;
 use crate::state::instance_index::{InstanceIndexes, Kind, KindInstances};
 use crate::work;
 use imbl::{OrdMap, OrdSet};
-use model::{AppId, ClusterTime, DeploymentId, Hash128, Instance, Lock, LockId, Node, NodeId, PathId, Version};
+use model::{
+    AppId, AppSpec, ClusterTime, DeploymentId, Hash128, Instance, Lock, LockId, Node, NodeId, PathId, Version,
+};
 use std::sync::Arc;
 
 /// The indexes, each ordered as its queries need.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lookups {
+    /// Apps whose desired version has autoscaling settings.
+    pub(crate) autoscaled: OrdSet<AppId>,
     /// Lost nodes.
     pub(crate) lost: OrdSet<NodeId>,
     /// Nodes whose agents cannot update Consul.
@@ -38,7 +42,9 @@ impl Lookups {
         let ended = state.deployments.iter().filter(|(_, it)| !it.is_active()).map(|(id, _)| *id);
         let graves = state.graves.iter().flat_map(|(app, it)| it.keys().map(|removed| (*removed, app.clone())));
         let gone = state.groups.values().filter(|it| it.current().is_none());
+        let autoscaled = state.apps.values().filter_map(|it| it.desired()).filter(|it| it.autoscale().is_some());
         Self {
+            autoscaled: autoscaled.map(|it| it.id.clone()).collect(),
             lost: state.nodes.values().filter(|it| it.is_lost()).map(|it| it.id().clone()).collect(),
             consul_unavailable: state.nodes.values().filter(|it| it.mute.is_some()).map(|it| it.id().clone()).collect(),
             draining: state.nodes.values().filter(|it| it.drains()).map(|it| it.id().clone()).collect(),
@@ -49,6 +55,15 @@ impl Lookups {
             gone: gone.filter_map(|it| Some((it.versions.get_max()?.0, it.id.clone()))).collect(),
             instance_indexes: InstanceIndexes::of(&state.apps, &state.instances, &state.nodes),
             idempotency_keys: state.answered.iter().map(|(index, it)| (it.once.key, *index)).collect(),
+        }
+    }
+
+    /// Indexes an added, changed or removed app definition.
+    pub(crate) fn put_definition(&mut self, before: Option<&AppSpec>, after: Option<&AppSpec>) {
+        if let Some(spec) = after.filter(|it| it.autoscale().is_some()) {
+            self.autoscaled.insert(spec.id.clone());
+        } else if let Some(spec) = before.filter(|_| !self.autoscaled.is_empty()) {
+            self.autoscaled.remove(&spec.id);
         }
     }
 

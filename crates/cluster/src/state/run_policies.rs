@@ -26,6 +26,6 @@ impl State {
     pub fn shares_in(&self, path: &PathId) -> impl Iterator<Item = (&AppId, QuotaUsage)> {
         let own = self.apps.get(&path.as_app()).filter(|_| !path.is_root()).into_iter();
         let there = own.chain(self.apps_in(path)).filter(|it| !it.removing);
-        there.map(|it| (&it.id, QuotaUsage::of(it.current.spec.instances, &it.current.spec.run.resources)))
+        there.map(|it| (&it.id, QuotaUsage::of(it.current.spec.max_instances(), &it.current.spec.run.resources)))
     }
 }

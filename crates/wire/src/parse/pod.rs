@@ -130,7 +130,8 @@ pub fn pod(
         require_ports: false,
         pod: Some(Pod { containers: parts.into_iter().map(|it| it.container).collect(), volumes }),
     };
-    let spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
+    let mut spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
+    super::autoscale::read(&mut problems, &mut spec);
     super::routes::check(&mut problems, &spec);
     limits::check_definition(&mut problems, &spec);
     problems.into_result(spec)

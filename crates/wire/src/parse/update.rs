@@ -74,6 +74,7 @@ pub fn scaled(current: &AppSpec, update: &Map<String, Value>) -> Result<Option<A
     let spec = AppSpec { instances, ..current.clone() };
     limits::check_instances(&mut problems, &spec);
     policy::check_job(&mut problems, &spec);
+    super::autoscale::check_scaled(&mut problems, &spec, current.instances == 0);
     if problems.is_empty() { Ok(Some(spec)) } else { Err(problems) }
 }
 

@@ -32,7 +32,7 @@ pub struct Embed {
 pub fn app_info(state: &State, it: &App, embed: Embed, now: ClusterTime) -> v2::AppInfo {
     let embedded = app_embeds(state, it, Embed { counts: true, deployments: true, ..embed }, now);
     v2::AppInfo {
-        app: app(&it.current),
+        app: current_app(it),
         tasks_staged: embedded.tasks_staged.unwrap_or_default(),
         tasks_running: embedded.tasks_running.unwrap_or_default(),
         tasks_healthy: embedded.tasks_healthy.unwrap_or_default(),
@@ -63,6 +63,11 @@ pub fn app_embeds(state: &State, it: &App, embed: Embed, now: ClusterTime) -> v2
         readiness_check_results: embed.readiness.then(|| readiness_results(state, it)),
         task_stats: embed.task_stats.then(|| task_stats(state, it, now)),
     }
+}
+
+/// Renders an app's desired definition, with the autoscaler's count as `instances`.
+pub fn current_app(it: &App) -> v2::App {
+    v2::App { instances: it.instance_count(), ..app(&it.current) }
 }
 
 /// Renders a definition.

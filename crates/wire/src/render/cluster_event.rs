@@ -8,9 +8,10 @@ use cluster::{
 };
 
 /// The event types, in the order of `docs/how-to/monitoring.md`.
-pub const EVENT_TYPES: [&str; 42] = [
+pub const EVENT_TYPES: [&str; 43] = [
     "app-created",
     "app-changed",
+    "app-autoscaled",
     "app-removed",
     "deployment-started",
     "deployment-stepped",
@@ -91,6 +92,10 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
             };
             deployment_event(deployment, DEPLOYMENT_ENDED, message)
         }
+        Event::AppAutoscaled { app, scaled } => v3::ClusterEvent {
+            app: Some(app.to_string()),
+            ..new_event("app-autoscaled", super::autoscale::summary(scaled))
+        },
         Event::PlacementFailed { app, reason } => {
             v3::ClusterEvent { app: Some(app.to_string()), ..new_event("placement-failed", &**reason) }
         }
@@ -229,6 +234,7 @@ pub fn is_about(event: &Event, path: &PathId) -> bool {
         | Event::PlacementFailed { app, .. }
         | Event::DeploymentSettled { app, .. }
         | Event::RunChanged { app, .. }
+        | Event::AppAutoscaled { app, .. }
         | Event::BackoffReset { app } => is_in(app),
         Event::DeploymentStarted { deployment }
         | Event::DeploymentStepped { deployment }

@@ -46,6 +46,7 @@ pub fn events(state: &State, principal: &Principal, event: &Event, light: bool) 
         | Event::InstanceReassigned { .. }
         | Event::InstanceExec { .. }
         | Event::BackoffReset { .. }
+        | Event::AppAutoscaled { .. }
         | Event::PlacementFailed { .. }
         | Event::LockTaken { .. }
         | Event::LockEnded { .. }

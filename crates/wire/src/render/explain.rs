@@ -61,6 +61,7 @@ pub fn explanation(state: &State, app: &App, now: ClusterTime) -> v3::Explanatio
         suggestions: suggestions.iter().map(|it| suggestion(app, it)).collect(),
         evidence: app.last_failure.as_ref().map(|it| failure_diagnostics(&app.id, it)),
         certificates: Vec::new(),
+        autoscaling: None,
     }
 }
 

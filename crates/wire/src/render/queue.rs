@@ -1,6 +1,6 @@
 //! The launch queue.
 
-use super::{app, pod};
+use super::{current_app, pod};
 use crate::time;
 use crate::v2;
 use cluster::scheduling::explain::Waiting;
@@ -35,7 +35,7 @@ pub fn queue_item(
     let unused = f64::from(waiting.n_declining);
     let is_pod = app_there.current.spec.run.pod.is_some();
     Some(v2::QueueItem {
-        app: (!is_pod).then(|| app(&app_there.current)),
+        app: (!is_pod).then(|| current_app(app_there)),
         pod: is_pod.then(|| pod(&app_there.current)),
         count: waiting.count,
         delay: v2::Delay { time_left_seconds: time_left_ms.div_ceil(1000), overdue: time_left_ms == 0 },

@@ -40,6 +40,9 @@ pub struct Explanation {
     /// The certificates of its routes that have a problem.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<super::Certificate>,
+    /// The autoscaler's settings and decisions, if the app is autoscaled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub autoscaling: Option<super::Autoscaling>,
 }
 
 /// Why a node was rejected.

@@ -1,4 +1,5 @@
 //! Chaos test: `make chaos MINUTES=5 SEED=1`, with `FAULTS=Blackout` for a single kind of fault.
+//! `STACK=1` adds gateways, a database and an autoscaled app; see [`super::stack`].
 //!
 //! Some apps are changed continuously, each by one writer that tracks acknowledgements, while readers query any server.
 //! The combined history must be linearizable. Other apps stay unchanged, and a client calls them through Consul. After
@@ -6,6 +7,7 @@
 //! exited without a reason.
 
 use super::faults::{Fault, Lcg};
+use super::stack::{self, Stack};
 use super::witness::Witness;
 use super::{Lab, N, StopOnDrop, consul_endpoints, consul_endpoints_with_mode, web};
 use crate::harness::app::with;
@@ -255,6 +257,7 @@ fn converges_after_faults_without_losing_writes() {
     for app in &quiet {
         lab.request("POST", "/v2/apps", &web(app, 3)).expect("the app is accepted");
     }
+    let stack = (number("STACK", 0) > 0).then(|| Stack::deploy(&lab));
     eventually("the cluster converges before the first fault", HEAL_TIMEOUT, || lab.check_converged());
 
     let (mut dice, began, mut n_rounds, mut longest) = (Lcg(seed), Instant::now(), 0, Duration::ZERO);
@@ -289,6 +292,11 @@ fn converges_after_faults_without_losing_writes() {
             }
             let (caller, more) = (&caller, Lcg(dice.roll(u64::MAX >> 33)));
             scope.spawn(move || caller.visit(quiet, faults, over, more));
+            if let Some(stack) = &stack {
+                // Separate seeds keep a run's faults the same with and without the stack.
+                (0..stack::N_WRITERS)
+                    .for_each(|n| drop(scope.spawn(move || stack.write(over, Lcg(n_rounds * 8 + n as u64)))));
+            }
             for fault in faults {
                 fault.inject();
                 thread::sleep(Duration::from_secs(2 + dice.roll(18)));
@@ -310,6 +318,7 @@ fn converges_after_faults_without_losing_writes() {
         for writer in &writers {
             writer.check(&lab);
         }
+        stack.iter().for_each(|it| it.check(&lab));
         n_spared +=
             witness.verify(&lab, &faults, &quiet).unwrap_or_else(|it| panic!("unexpected container events: {it}"));
         let history = lock(&heard).check().unwrap_or_else(|it| panic!("not linearizable: {it}"));
@@ -321,6 +330,7 @@ fn converges_after_faults_without_losing_writes() {
             *kinds.entry(fault.kind()).or_default() += 1;
         }
     }
+    stack.iter().for_each(|it| it.finish(&lab));
     let (succeeded, failed) = (caller.succeeded.load(Ordering::Relaxed), caller.failed.load(Ordering::Relaxed));
     print_measurement("rounds", format!("{n_rounds}; slowest recovery {longest:.1?}; faults: {kinds:?}"));
     print_measurement("containers verified to have survived a round", n_spared);

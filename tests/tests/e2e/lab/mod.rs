@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`faults`] | the fault kinds |
 //! | [`chaos`] | convergence after random faults: `make chaos` |
+//! | [`stack`] | gateways, a database and an autoscaled app: `make chaos STACK=1` |
 //! | [`witness`] | checks that no container stopped without a reason |
 //! | [`failover`] | failover time: `make failover` |
 //! | [`lost`] | replacing a permanently lost host: `make failover` |
@@ -16,6 +17,7 @@ mod failover;
 mod faults;
 mod gateway;
 mod lost;
+mod stack;
 mod steady;
 mod witness;
 
@@ -167,7 +169,8 @@ impl Lab {
         );
         let agent = format!(
             "data_dir = \"{disk}/agent\"\nname = \"machine-{n}\"\naddress = \"{ip}\"\nservers = [{}]\n\
-             [docker]\nhost = \"unix://{own}/docker.sock\"\ndisk_max_percent = 100\n[consul]\naddress = \"http://127.0.0.1:8500\"\n",
+             [docker]\nhost = \"unix://{own}/docker.sock\"\ndisk_max_percent = 100\n[resources]\ndisk = 10240\n\
+             [consul]\naddress = \"http://127.0.0.1:8500\"\n",
             all(4800)
         );
         // Exclude the host itself. Consul stops retrying after one successful join, so it would stay alone if the
@@ -196,6 +199,7 @@ impl Lab {
             Tool::Faketime.path().display()
         );
         let consul_program = Tool::Consul.path().display().to_string();
+        let gateway = format!("{program} gateway");
         // Keep Consul's Raft log off the disk that gets filled. Consul 1.8 treats a failed write as stored, and the
         // resulting gap prevents it from starting (hashicorp/raft, issue 429).
         let boot = format!(
@@ -203,6 +207,8 @@ impl Lab {
              mkdir -p {own}/raft {disk}/consul && ln -sfn {own}/raft {disk}/consul/raft\n\
              name=consul; again {consul_program} agent -config-file {own}/consul.json &\n\
              name=agent; again sh -c \"[ -e {disk}/agent.ready ] && exec {program} agent --config {own}/agent.toml\" &\n\
+             name=gateway; again sh -c \"[ -e {disk}/gateway.ready ] && {gateway} setup --config {own}/gateway.toml && \
+             exec {gateway} --config {own}/gateway.toml\" &\n\
              export {clock}\n\
              name=server; again sh -c \"[ -e {disk}/server.ready ] && exec {program} server --config {own}/server.toml\" &\n\
              wait\n"
@@ -210,6 +216,7 @@ impl Lab {
         let files = [
             ("server.toml", server),
             ("agent.toml", agent),
+            ("gateway.toml", format!("data_dir = \"{disk}/gateway\"\nedge = true\n")),
             ("consul.json", consul.to_string()),
             ("clock", "+0".to_owned()),
             ("boot", boot),
@@ -239,8 +246,13 @@ impl Lab {
 
     fn load_images(&self) {
         crate::harness::docker::images();
+        self.copy_images(&["ekiden-demo:1"]);
+    }
+
+    /// Copies local images to every host.
+    fn copy_images(&self, tags: &[&str]) {
         let image = self.dir.join("image.tar").display().to_string();
-        stdout_of("docker", &["save", "--output", &image, "ekiden-demo:1"]);
+        stdout_of("docker", &[&["save", "--output", &image], tags].concat());
         (1..=N).for_each(|it| drop(self.docker(it, &["load", "--input", &image])));
         std::fs::remove_file(&image).expect("remove the image archive");
     }

@@ -77,7 +77,7 @@ impl Applier<'_> {
         let is_before = |it: InstanceId| gap.map_or(Some(it) < last, |gap| it.index() < gap.until);
         let ran_beside = |it: &&Arc<Instance>| it.is_desired() && is_before(it.id);
         let n = (n + self.state.instances_of(app).filter(ran_beside).count()) as u32;
-        let instances = n.max(app.current.spec.instances);
+        let instances = n.max(app.instance_count());
         if app.current.configured >= newest.version {
             return AppSpec { instances, ..app.current.spec.clone() };
         }

@@ -26,7 +26,7 @@ impl MoveBlocker {
     /// Returns the first blocker for an app, if any.
     pub fn of(state: &State, app: &App) -> Option<Self> {
         let lock = || state.locks_over(&PathId::from(&app.id)).next().map(Arc::clone);
-        let has_spare = MigrationLimits::of(&app.current, app.desired_count()).launch_first;
+        let has_spare = MigrationLimits::of(app, &app.current).launch_first;
         if app.current.spec.is_resident() {
             Some(Self::Volume)
         } else if let Some(deployment) = app.deployment {

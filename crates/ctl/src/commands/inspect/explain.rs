@@ -11,10 +11,13 @@ use clap::Args;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 use wire::codes::Code;
-use wire::v3::{Explanation, FailureDiagnostics, StatusExplanation};
+use wire::v3::{Autoscaling, Explanation, FailureDiagnostics, StatusExplanation};
 
 /// The number of nodes to list. The others are rejected for the same reasons.
 const NODES_MAX: usize = 10;
+
+/// The number of past scalings to list.
+const SCALINGS_MAX: usize = 5;
 
 /// Explain the status of an app, deployment, instance or node, or the meaning of an error code.
 #[derive(Clone, Debug, Args)]
@@ -129,6 +132,9 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
             page.line(&format!("  {command}"));
         }
     }
+    if let Some(autoscaling) = &it.autoscaling {
+        page.autoscaling(autoscaling, session.now_ms());
+    }
     page.0
 }
 
@@ -158,6 +164,18 @@ struct Page(String);
 impl Page {
     fn line(&mut self, line: &str) {
         writeln!(self.0, "  {}", text::line(line)).expect("writing to a String cannot fail");
+    }
+
+    fn autoscaling(&mut self, it: &Autoscaling, now_ms: u64) {
+        let every = wire::time::format_seconds(it.interval_seconds);
+        self.line(&format!("autoscaling between {} and {} instances, every {every}", it.min, it.max));
+        let latest = it.latest.iter().filter(|it| it.from == it.to);
+        for decision in latest.chain(it.history.iter().take(SCALINGS_MAX)) {
+            self.line(&format!("  {} ago: {}", text::age(now_ms, &decision.at), decision.message));
+            for reading in decision.readings.iter().filter(|_| decision.from > 0) {
+                self.line(&format!("    {}", reading.message));
+            }
+        }
     }
 
     fn evidence(&mut self, it: Option<&FailureDiagnostics>) {

@@ -22,7 +22,7 @@ pub(super) fn drain_times(app: &Fields) -> Option<Fields> {
 }
 
 /// Replaces the labels that `take` removes with the keys that it returns.
-fn with_labels(app: &Fields, take: impl FnOnce(&mut Fields) -> Fields) -> Option<Fields> {
+pub(super) fn with_labels(app: &Fields, take: impl FnOnce(&mut Fields) -> Fields) -> Option<Fields> {
     let mut app = app.clone();
     let labels = app.get_mut("labels")?.as_object_mut()?;
     let keys = Some(take(labels)).filter(|it| !it.is_empty())?;

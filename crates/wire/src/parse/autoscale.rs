@@ -1,0 +1,54 @@
+//! Validates the labels that configure autoscaling.
+
+use super::{Problems, limits};
+use crate::limits::INSTANCES_MAX;
+use cluster::AppSpec;
+use model::autoscale::{Autoscale, MAX_LABEL, Metric};
+
+/// Validates an app's autoscaling settings, and sets its `instances` to the minimum unless it is stopped. A definition
+/// that a client has read with the current count therefore equals the stored one.
+pub(super) fn read(problems: &mut Problems, spec: &mut AppSpec) {
+    let mut invalid = |label: &str, why: &str| problems.invalid(&format!("/labels/{label}"), why);
+    let settings = match Autoscale::parse(&spec.policy.labels) {
+        Ok(Some(settings)) => settings,
+        Ok(None) => return,
+        Err(errors) => return errors.iter().for_each(|(label, why)| invalid(label, why)),
+    };
+    let refusal = if spec.run.pod.is_some() {
+        Some("a pod cannot be autoscaled")
+    } else if spec.policy.is_job() {
+        Some("a job cannot be autoscaled: it runs one instance at a time")
+    } else if spec.is_resident() {
+        Some("an app with a persistent volume cannot be autoscaled: each new instance would start with an empty volume")
+    } else if limits::instances_max(spec) == 1 {
+        Some("an app that is limited to one instance, by an external volume or a label, cannot be autoscaled")
+    } else {
+        None
+    };
+    if let Some(why) = refusal {
+        return invalid(MAX_LABEL, why);
+    }
+    if u64::from(settings.max) > INSTANCES_MAX {
+        invalid(MAX_LABEL, &format!("must be at most {INSTANCES_MAX}"));
+    }
+    if settings.targets.contains_key(&Metric::Cpu) && spec.run.resources.cpu_milli == 0 {
+        invalid(Metric::Cpu.label(), "is a percentage of `cpus`, which must not be 0");
+    }
+    if spec.instances > 0 {
+        spec.instances = settings.min;
+    }
+}
+
+/// Rejects scaling an autoscaled app beyond its bounds. A stopped app starts with its minimum if asked for less.
+pub(super) fn check_scaled(problems: &mut Problems, spec: &AppSpec, is_stopped: bool) {
+    if let Some(Autoscale { min, max, .. }) = spec.autoscale()
+        && spec.instances > 0
+        && (spec.instances > max || spec.instances < min && !is_stopped)
+    {
+        let why = format!(
+            "must be from {min} to {max}, or 0 to stop the app, because it is autoscaled; for another count, change \
+             `autoscale.min` or `autoscale.max`"
+        );
+        problems.invalid("/instances", why);
+    }
+}
