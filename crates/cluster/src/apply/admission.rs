@@ -42,8 +42,11 @@ impl Applier<'_> {
         for app in given.iter().filter(|it| self.state.live_app(it).is_none()) {
             let path = PathId::from(*app);
             let around = path.ancestors().filter(|it| !it.is_root()).map(|it| it.as_app()).find(|it| existing(it));
-            let inside =
-                given.range(path.first_inside()..).find(|it| path.contains(it.as_str())).map(|it| (*it).clone());
+            let inside = given
+                .range(path.first_inside()..)
+                .next()
+                .filter(|it| path.contains(it.as_str()))
+                .map(|it| (*it).clone());
             let inside = inside.or_else(|| {
                 self.state.apps_in(&path).find(|it| !it.removing && !removed.contains(&it.id)).map(|it| it.id.clone())
             });

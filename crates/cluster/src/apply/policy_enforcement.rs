@@ -61,12 +61,18 @@ impl Applier<'_> {
     fn check_quotas(&self, targets: &Targets, all: &mut Vec<PolicyViolation>) {
         let changed: BTreeMap<&AppId, &Target> = targets.apps.iter().map(|it| (it.app(), it)).collect();
         let limited = self.state.run_policies.iter().filter(|(_, it)| !it.quota.is_none());
-        for (path, policy) in limited.filter(|(path, _)| changed.keys().any(|it| path.covers(it.as_str()))) {
+        for (path, policy) in limited {
+            let first = path.first_inside();
+            let inside = changed.range::<&AppId, _>(&first..).take_while(|it| path.contains(it.0.as_str()));
+            let covered: Vec<_> = changed.get_key_value(&path.as_app()).into_iter().chain(inside).collect();
+            if covered.is_empty() {
+                continue;
+            }
             let mut shares: BTreeMap<&AppId, QuotaUsage> = self.state.shares_in(path).collect();
             let total =
                 |it: &BTreeMap<&AppId, QuotaUsage>| it.values().fold(QuotaUsage::default(), |sum, it| sum.plus(it));
             let before = total(&shares);
-            for (app, target) in changed.iter().filter(|(app, _)| path.covers(app.as_str())) {
+            for (app, target) in covered {
                 match target {
                     Target::Spec(spec, _) => {
                         shares.insert(app, QuotaUsage::of(spec.max_instances(), &spec.run.resources));

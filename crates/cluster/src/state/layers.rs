@@ -5,6 +5,7 @@
 
 use crate::state::State;
 use model::{AppId, GroupSpec, PathId};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The dependency changes of a deployment, laid over the current state.
@@ -15,7 +16,7 @@ pub struct Overlay<'a> {
     /// The new definitions of groups. `None` removes the group.
     pub groups: BTreeMap<PathId, Option<&'a GroupSpec>>,
     /// The jobs that apps wait for in addition to their dependencies.
-    pub awaited: BTreeMap<AppId, &'a BTreeSet<AppId>>,
+    pub awaited: BTreeMap<AppId, Cow<'a, BTreeSet<AppId>>>,
 }
 
 /// The dependencies form a cycle.
@@ -162,7 +163,7 @@ impl Walk<'_> {
                 .and_then(|it| it.current().map(|it| it.dependencies.clone()))
                 .unwrap_or_default(),
         });
-        let awaited = self.overlay.awaited.get(app).into_iter().copied().flatten();
+        let awaited = self.overlay.awaited.get(app).into_iter().flat_map(|it| it.iter());
         let awaited = awaited.filter(|it| self.exists(it)).cloned().map(Vertex::App);
         own.iter().map(|it| self.vertex(it)).chain(around.map(|it| self.vertex(&it))).chain(awaited).collect()
     }

@@ -11,6 +11,7 @@ use model::{
     AppId, AppSpec, Change, ChangeProgress, Deployment, DeploymentId, GroupSpec, Instance, Outcome, PathId, Policy,
     Provenance, Version, VersionOrigin,
 };
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -231,7 +232,8 @@ impl Applier<'_> {
         overlay.groups = targets.groups.iter().map(|(path, spec)| (path.clone(), spec.as_ref())).collect();
         let carried = carried.iter().filter(|(app, _)| !targets.apps.iter().any(|it| it.app() == app));
         let carried = carried.filter_map(|(app, _)| Some((app.clone(), self.state.app(app)?.awaited_jobs()?)));
-        overlay.awaited = carried.chain(awaited.iter().map(|(app, jobs)| (app.clone(), jobs))).collect();
+        let all = carried.chain(awaited.iter().map(|(app, jobs)| (app.clone(), jobs)));
+        overlay.awaited = all.map(|(app, jobs)| (app, Cow::Borrowed(jobs))).collect();
         overlay
     }
 

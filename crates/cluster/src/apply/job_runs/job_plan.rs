@@ -8,7 +8,7 @@ use crate::apply::targets::{JobPlan, Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::JOB_GATES;
 use crate::state::layers;
-use model::{App, AppId, AppSpec, ReleaseCommand};
+use model::{App, AppId, AppSpec, PathId, ReleaseCommand};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Applier<'_> {
@@ -187,15 +187,27 @@ impl Applier<'_> {
         let apps = targets.apps.iter().filter_map(Target::spec).filter(starts_new_containers);
         let apps: Vec<&AppSpec> = apps.filter(|it| !is_release_job(it)).collect();
         let jobs = targets.apps.iter().filter(|it| plan.is_run(it.app())).filter_map(|it| self.spec_after(it));
-        for job in jobs.filter(|it| it.is_unscheduled_job()).collect::<Vec<_>>() {
+        let jobs: Vec<&AppSpec> = jobs.filter(|it| it.is_unscheduled_job()).collect();
+        if jobs.is_empty() {
+            return;
+        }
+        // Indexed, because a directory may have a thousand apps with a release command each.
+        let (mut by_image, mut by_dependency) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
+        for app in apps {
+            by_image.entry(&app.run.image).or_default().push(app);
+            app.policy.dependencies.iter().for_each(|it| by_dependency.entry(it).or_default().push(app));
+        }
+        let awaited = plan.awaited.clone();
+        let mut overlay = self.overlay(targets, &[], &awaited);
+        for job in jobs {
             let is_release = releases.contains(&job.id) || self.state.release_owner(&job.id).is_some();
-            let shares_image = |it: &AppSpec| is_release && !job.run.image.is_empty() && it.run.image == job.run.image;
+            let same_image = by_image.get(&job.run.image).filter(|_| is_release && !job.run.image.is_empty());
+            let waiting = by_dependency.get(&PathId::from(&job.id)).into_iter().chain(same_image).flatten();
             // The job starts after the apps that it depends on, so those cannot wait for it.
-            let prerequisites = layers::prerequisites(self.state, &self.overlay(targets, &[], &plan.awaited), &job.id);
-            for app in apps.iter().filter(|it| it.id != job.id && !prerequisites.contains(&it.id)) {
-                if app.depends_on(&job.id) || shares_image(app) {
-                    plan.awaited.entry(app.id.clone()).or_default().insert(job.id.clone());
-                }
+            let prerequisites = layers::prerequisites(self.state, &overlay, &job.id);
+            for app in waiting.filter(|it| it.id != job.id && !prerequisites.contains(&it.id)) {
+                plan.awaited.entry(app.id.clone()).or_default().insert(job.id.clone());
+                overlay.awaited.entry(app.id.clone()).or_default().to_mut().insert(job.id.clone());
             }
         }
     }

@@ -9,6 +9,7 @@ use crate::command::Rejected;
 use crate::copies::databases::{is_database, refers_to};
 use crate::state::format_version::GATEWAYS;
 use model::{AppId, AppSpec, PathId};
+use std::collections::BTreeMap;
 
 /// The label that lists the removed databases of an app's environment, separated by commas.
 const REMOVED_DATABASES_LABEL: &str = "EKIDEN_REMOVED_DATABASES";
@@ -41,8 +42,13 @@ impl Applier<'_> {
 
     /// Rejects a change that would run a release command while its app's database is missing from the environment.
     pub(crate) fn check_removed_databases(&self, targets: &Targets) -> Result<(), Rejected> {
+        let redefined = targets.apps.iter().filter(|it| !it.keeps_definition());
+        let redefined: BTreeMap<&AppId, Option<&AppSpec>> = redefined.map(|it| (it.app(), it.spec())).collect();
+        let spec_of = |app: AppId| {
+            redefined.get(&app).copied().unwrap_or_else(|| self.state.live_app(&app).map(|it| &it.current.spec))
+        };
         let jobs = targets.jobs.runs.iter().filter(|it| *it.1 && !targets.undo);
-        for app in jobs.filter_map(|it| self.spec_with(targets, &it.0.release_owner()?)) {
+        for app in jobs.filter_map(|it| spec_of(it.0.release_owner()?)) {
             if let Some(database) = removed_databases(app).find(|it| self.spec_with(targets, it).is_none()) {
                 let why = format!(
                     "it could migrate the base's database, because '{database}' was removed; run `ekiden preview up` \
