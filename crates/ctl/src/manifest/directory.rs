@@ -21,6 +21,7 @@ use scan::{Content, Entry, Listing};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
+use wire::codes::Code;
 use wire::v3::DroppedObject;
 
 /// The option that identifies a directory.
@@ -82,7 +83,11 @@ impl DirectoryOptions {
         let Listing { entries, skipped } = scan::scan(session, dir, env)?;
         check_not_empty(dir, &entries, env)?;
         let app_files: Vec<&Entry> = entries.iter().filter(|it| matches!(it.content, Content::Apps { .. })).collect();
-        let sources = read_apps(session, &app_files, &options.reading)?;
+        let sources = read_apps(
+            session,
+            &app_files,
+            &AppFileOptions { root: Some(session.path(dir)), ..options.reading.clone() },
+        )?;
         let mut deploy = options.prepare(session, sources)?;
         let mut files: BTreeMap<&str, Value> =
             entries.iter().map(|it| (&*it.name, json!({ "name": it.name }))).collect();
@@ -143,6 +148,9 @@ impl PreparedApply {
         };
         match err.violations.iter().find_map(secret) {
             Some(message) => Error::new(Kind::Invalid, message).hint("change it with `ekiden secret edit`"),
+            None if err.code.as_deref() == Some(Code::SecretMissing.name()) => {
+                err.hint(format!("add it to the directory with `ekiden secret edit {}`", text::shell_path(&self.dir)))
+            }
             None => self.deploy.locate_errors(err),
         }
     }
@@ -174,7 +182,7 @@ fn check_not_empty(dir: &str, entries: &[Entry], env: Option<&str>) -> Result<()
 fn read_apps(session: &mut Session<'_>, entries: &[&Entry], reading: &AppFileOptions) -> Result<Vec<Source>> {
     let read = |session: &mut Session<'_>, entry: &Entry, images: Vec<String>| {
         let env = reading.env.clone().filter(|_| entry.has_environments);
-        file::apps(session, &entry.shown, &AppFileOptions { env, images, care: reading.care.clone() })
+        file::apps(session, &entry.shown, &AppFileOptions { env, images, ..reading.clone() })
     };
     if let [only] = entries {
         return Ok(vec![read(session, only, reading.images.clone())?]);

@@ -32,6 +32,9 @@ pub(crate) struct AppFileOptions {
     pub(crate) images: Vec<String>,
     #[command(flatten)]
     pub(crate) care: Strictness,
+    /// The directory that is applied, if the file is part of one.
+    #[arg(skip)]
+    pub(crate) root: Option<std::path::PathBuf>,
 }
 
 /// How to treat fields that have no effect.
@@ -115,7 +118,11 @@ impl Source {
 
 /// Reads the apps in a file. `-` is stdin.
 pub(crate) fn apps(session: &mut Session<'_>, file: &str, reading: &AppFileOptions) -> Result<Source> {
-    let templates = service_templates::load(session, session.path(file).parent().unwrap_or(Path::new("/")))?;
+    let templates = service_templates::load_within(
+        session,
+        reading.root.as_deref(),
+        session.path(file).parent().unwrap_or(Path::new("/")),
+    )?;
     let (file, text) = read(session, file)?;
     let (apps, faults) = appfile::read(&text, &reading.overrides(templates));
     let source = Source { file, text, content: Content::Apps(apps) };

@@ -17,6 +17,11 @@ const PROJECT_DIRECTORY: &str = ".ekiden/services";
 /// Returns the templates for an app file in `directory`: the built-in ones, overridden by the shared ones and then by
 /// the project's.
 pub(crate) fn load(session: &Session<'_>, directory: &Path) -> Result<Templates> {
+    load_within(session, None, directory)
+}
+
+/// Like [`load`], but for a file that is applied as part of the directory `root`, whose templates it inherits.
+pub(crate) fn load_within(session: &Session<'_>, root: Option<&Path>, directory: &Path) -> Result<Templates> {
     let mut templates = Templates::default();
     if let Some(shared) = session.var(VARIABLE) {
         let files = files_in(&session.path(&shared));
@@ -24,11 +29,13 @@ pub(crate) fn load(session: &Session<'_>, directory: &Path) -> Result<Templates>
             files.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {VARIABLE} ({shared}): {err}")))?;
         files.iter().try_for_each(|it| add(&mut templates, it))?;
     }
-    let own = directory.join(PROJECT_DIRECTORY);
-    match files_in(&own) {
-        Ok(files) => files.iter().try_for_each(|it| add(&mut templates, it))?,
-        Err(err) if matches!(err.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
-        Err(err) => return Err(unreadable(&own, &err)),
+    let inherited = root.filter(|it| *it != directory);
+    for own in inherited.into_iter().chain([directory]).map(|it| it.join(PROJECT_DIRECTORY)) {
+        match files_in(&own) {
+            Ok(files) => files.iter().try_for_each(|it| add(&mut templates, it))?,
+            Err(err) if matches!(err.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
+            Err(err) => return Err(unreadable(&own, &err)),
+        }
     }
     Ok(templates)
 }

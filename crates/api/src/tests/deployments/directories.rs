@@ -69,7 +69,7 @@ fn actions(plan: &Value) -> Vec<String> {
 
 /// Returns everything that a directory can define, and the instances.
 fn content(state: &State) -> String {
-    let apps: Vec<_> = state.apps().map(|it| (&it.current, &it.instances)).collect();
+    let apps: Vec<_> = state.apps().map(|it| (it.current.version, &it.current.spec, &it.instances)).collect();
     let (secrets, policies): (Vec<_>, Vec<_>) = (state.secrets().collect(), state.run_policies().collect());
     format!("{apps:?} {secrets:?} {policies:?} {:?}", state.directories())
 }

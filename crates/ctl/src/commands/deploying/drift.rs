@@ -50,8 +50,8 @@ impl Drift {
             return printed;
         }
         let what = format!("{} since the last apply", text::count(drift.changes.len(), "change"));
-        Err(Error::new(Kind::HasChanges, what)
-            .hint(format!("`{apply}` reverts them; to keep one, copy it into the files first")))
+        session.note(&format!("{what}; `{apply}` restores what the files define"));
+        Err(Error::new(Kind::HasChanges, what))
     }
 }
 

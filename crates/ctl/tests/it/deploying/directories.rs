@@ -78,6 +78,25 @@ no changes, 2 unchanged, from ekiden.yaml, jobs/report.yml, rules.yaml
 }
 
 #[tokio::test]
+async fn files_share_a_service_and_the_directorys_templates() {
+    let file = |app: &str| format!("project: demo\napps: {{ {app}: {{ image: app, use: {{ cache: memcached }} }} }}");
+    let (user, _dir) = user_with(&[
+        ("web/ekiden.yaml", &file("web")),
+        ("worker/ekiden.yaml", &file("worker")),
+        (".ekiden/services/memcached.yaml", "image: registry.example/memcached:1"),
+    ]);
+    let fake = FakeServer::new().on(PLAN, 200, plan_with(json!({})));
+    let output = fake.run_as(&user, "plan .").await;
+    assert!(output.contains("-- exit 0"), "{output}");
+    let body = last_body(&fake);
+    let caches = body["apps"].as_array().unwrap().iter().filter(|it| it["id"] == "/demo/cache");
+    assert_eq!(
+        caches.map(|it| &it["container"]["docker"]["image"]).collect::<Vec<_>>(),
+        ["registry.example/memcached:1"]
+    );
+}
+
+#[tokio::test]
 async fn bad_directory_sends_nothing() {
     let policy = "policies: { demo: { noRoot: true } }";
     for (files, options, expect) in [
@@ -92,6 +111,10 @@ async fn bad_directory_sends_nothing() {
         (vec![("web.yaml", WEB), ("copy.yaml", WEB)], "", "/demo/web is defined twice"),
         (vec![("a.yaml", policy), ("b.yaml", policy)], "", "/demo is defined twice, in a.yaml and in b.yaml"),
         (vec![("web.yaml", WEB), ("rules.yaml", "policies:\n  demo: { noRot: true }")], "", "at: rules.yaml:2:11"),
+        (vec![("rules.yaml", "policies:\n  demo:\n    budget: 300 EUR")], "", "at: rules.yaml:3:"),
+        (vec![("rules.yaml", "policies:\n  demo:\n    noRoot: true\n    budget: -1")], "", "at: rules.yaml:4:"),
+        (vec![("rules.yaml", "policies:\n  demo:\n    noRoot: true\n    budget: .inf")], "", "at: rules.yaml:4:"),
+        (vec![("rules.yaml", "policies:\n  demo:\n    enforceBudget: true")], "", "at: rules.yaml:3:"),
         (vec![("web.yaml", WEB)], "--env prod", "no file in . defines the environment `prod`"),
     ] {
         let (fake, (user, _dir)) = (FakeServer::new(), user_with(&files));
