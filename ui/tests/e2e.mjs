@@ -530,6 +530,7 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
   await promote("/seen/1.0.0", "seen");
   await takeSnapshot("/seen/db", "seen-db");
   for (const verdict of ["pass", "warn", "fail", "inconclusive"]) await storeReport("/seen/web", "aaaa1111ff", "main", verdict, [1.08, 0.9, 1.3], PARTIAL_METRICS);
+  await api("PUT", "/v3/policies/seen", { budget: 1 });
   await api("POST", "/v3/locks", { path: "/seen", reason: "to be seen", link: "https://issues/1423" });
   await api("POST", "/v3/locks", { path: "/seen/web", kind: "pin" });
   await api("PUT", "/v3/secrets/seen/db", { value: "canary" });
@@ -553,7 +554,7 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
     ["/ui/releases", "Releases"], ["/ui/release/seen/1.0.0", "1.0.0"], ["/ui/release/seen/1.0.0", "1.0.0", click("Promote…")], ["/ui/release/none", "none"],
     ["/ui/flow", "Release stats"], ["/ui/flow?view=table", "Release stats"], ["/ui/flow?to=none", "Release stats"],
     ["/ui/performance", "Performance"], ["/ui/performance/seen/web", "/seen/web"], ["/ui/performance/seen/web?view=table", "/seen/web"], ["/ui/performance/none", "/none"],
-    ["/ui/cost", "Cost", (page) => page.getByRole("row", { name: /^\/seen\/web \d/ }).waitFor()], ["/ui/cost?by=label&group=/seen", "Cost"],
+    ["/ui/cost", "Cost", (page) => page.getByRole("img", { name: /^Apps and idle capacity, now: Apps \d/ }).waitFor()], ["/ui/cost?by=label&group=/seen", "Cost"],
     ["/ui/cluster", "Cluster"], ["/ui/jobs", "Jobs"], ["/ui/data", "Data snapshots"], ["/ui/volumes", "Volumes"], ["/ui/services", "Services"], ["/ui/backups", "Backups"],
     ["/ui/none", "Page not found"], ["/ui/apps", "Apps", async (page) => page.keyboard.press("Control+k")],
   ];
