@@ -2,7 +2,8 @@
 
 use crate::context::Api;
 use crate::transport::error::Error;
-use cluster::{Command, Costs, Principal};
+use cluster::{ClusterTime, Command, Costs, Principal, Rejected};
+use control::SubmitError;
 use std::time::Duration;
 
 /// Interval between checks for a due sample. A new leader or a first price is noticed within it.
@@ -21,7 +22,7 @@ struct Samples {
     sum: Costs,
     count: u64,
     /// The cluster time of the latest sample.
-    latest: Option<cluster::ClusterTime>,
+    latest: Option<ClusterTime>,
 }
 
 impl Api {
@@ -50,22 +51,22 @@ impl Api {
             return Ok(());
         }
         drop(state);
-        samples.latest = Some(moment);
         let (state, allocation) = self.costs.measure().await?;
         let (until, kept) = (state.cost_history().until, state.budgeted_paths());
         drop(state);
         samples.sum.add_share(&allocation.costs(), 1, 1);
         samples.sum.compact(&kept);
         samples.count += 1;
-        if until.is_some_and(|it| it.0.abs_diff(self.control.now().0) < RECORD_INTERVAL_MS) {
-            return Ok(());
+        if until.is_none_or(|it| it.0.abs_diff(self.control.now().0) >= RECORD_INTERVAL_MS) {
+            let mut monthly = Costs::default();
+            monthly.add_share(&samples.sum, 1, samples.count);
+            match self.control.submit(Principal::Leader, Command::RecordCosts { monthly }).await {
+                Ok(_) | Err(SubmitError::Rejected(Rejected::NoChange)) => *samples = Samples::default(),
+                Err(error) => return Err(error.into()),
+            }
         }
-        let mut monthly = Costs::default();
-        monthly.add_share(&std::mem::take(&mut samples.sum), 1, std::mem::take(&mut samples.count));
-        match self.control.submit(Principal::Leader, Command::RecordCosts { monthly }).await {
-            Ok(_) | Err(control::SubmitError::Rejected(cluster::Rejected::NoChange)) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
+        samples.latest = Some(moment);
+        Ok(())
     }
 }
 
@@ -115,6 +116,18 @@ mod tests {
         fake.add_node("n1", 4, 4096);
         run(&fake, &server(&fake), &mut Samples::default(), 90).await;
         assert_eq!(recorded(&fake).0, 0);
+    }
+
+    #[tokio::test]
+    async fn retries_without_waiting_for_the_next_sample() {
+        let fake = FakeControlPlane::new();
+        let (api, mut samples) = (server(&fake), Samples::default());
+        set_price(&fake, "1");
+        fake.set_failure(Some(SubmitError::Unavailable { why: "no quorum".to_owned() }));
+        assert!(api.sample_costs(&mut samples).await.is_err());
+        fake.set_failure(None);
+        api.sample_costs(&mut samples).await.unwrap();
+        assert_eq!(recorded(&fake).0, 1);
     }
 
     #[tokio::test]

@@ -344,6 +344,11 @@ impl<'a> Session<'a> {
         Ok(true)
     }
 
+    /// Returns whether the output is one ID per line.
+    pub(crate) const fn is_names(&self) -> bool {
+        matches!(self.output, Output::Name)
+    }
+
     /// Prints a table, or the note `nothing` if it is empty.
     pub(crate) fn table(&mut self, table: &Table, nothing: &str) -> Result<()> {
         if table.is_empty() {

@@ -151,11 +151,11 @@ pub(crate) fn print(session: &Session<'_>, plan: &PlanResponse) -> String {
 fn cost(it: &PlanCost) -> String {
     let (before, after) = (it.before.0, it.after.0);
     let mut line = match it.difference.0 {
-        0.0 => "monthly cost: unchanged".to_owned(),
+        0.0 => format!("monthly cost: unchanged ({after:.2} for the changed apps)"),
         difference => format!("monthly cost: {difference:+.2} ({before:.2} → {after:.2} for the changed apps)"),
     };
     if let Some(most) = it.after_at_most {
-        let _ = write!(line, "; up to {:.2} with autoscaling", most.0);
+        let _ = write!(line, "; autoscaling can raise their cost to {:.2}", most.0);
     }
     if it.unpriced_nodes > 0 {
         let _ = write!(

@@ -50,7 +50,7 @@ impl Cost {
         if session.is_json() {
             return session.json(&value);
         }
-        session.table(&lines(&report, session.is_human_readable()), "No apps.")?;
+        session.table(&lines(&report, session), "No apps.")?;
         if session.is_human_readable() && !report.budgets.is_empty() {
             session.data("\n")?;
             session.table(&budgets(&report.budgets), "")?;
@@ -71,7 +71,7 @@ fn grouping(typed: &str) -> Result<String, String> {
 }
 
 /// Returns the cost table. Only the form for humans has a total, so that a spreadsheet can add up the column.
-fn lines(report: &CostReport, with_total: bool) -> Table {
+fn lines(report: &CostReport, session: &Session<'_>) -> Table {
     let name = match report.by.as_str() {
         "app" => "APP|NAME",
         "group" => "GROUP|NAME",
@@ -82,6 +82,9 @@ fn lines(report: &CostReport, with_total: bool) -> Table {
         Table::new(&[name, "INSTANCES", "CPUS", "CPUS USED", "MEMORY|MEM", "MEMORY USED|MEM USED", "MONTHLY", ""]);
     for line in &report.lines {
         table.row(app_row(line.name.as_deref().unwrap_or("(none)"), line));
+    }
+    if session.is_names() {
+        return table;
     }
     let other_row = |name: &str, monthly, note: &str| {
         let blank = std::iter::repeat_n(Cell::right(""), 5);
@@ -94,7 +97,7 @@ fn lines(report: &CostReport, with_total: bool) -> Table {
     if is_partial {
         table.row(other_row("(no price)", None, &text::count(report.unpriced_nodes.len(), "node")));
     }
-    if with_total && !table.is_empty() {
+    if session.is_human_readable() && !table.is_empty() {
         let total = report.nodes.or(report.apps.monthly);
         let is_partial = total.is_some() && (is_partial || report.apps.unpriced_instances > 0);
         table.row(other_row("Total", total, if is_partial { "without nodes that have no price" } else { "" }));
@@ -125,7 +128,7 @@ fn app_row(name: &str, line: &CostLine) -> Vec<Cell> {
 }
 
 fn budgets(all: &[BudgetReport]) -> Table {
-    let mut table = Table::new(&["GROUP", "BUDGET", "SPENT THIS MONTH", "FORECAST", "ENFORCED", "STATUS"]);
+    let mut table = Table::new(&["GROUP", "BUDGET", "SPENT THIS MONTH", "MONTH-END FORECAST", "ENFORCED", "STATUS"]);
     for it in all {
         let status = match it.status.as_str() {
             "ok" => Cell::toned("within budget", Tone::Good),

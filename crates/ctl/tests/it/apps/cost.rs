@@ -33,8 +33,8 @@ LABEL       INSTANCES  CPUS  CPUS USED  MEMORY  MEMORY USED  MONTHLY
 (no price)                                                   unknown  1 node
 Total                                                         584.00  without nodes that have no price
 
-GROUP  BUDGET  SPENT THIS MONTH  FORECAST  ENFORCED  STATUS
-/pay   100.00             40.00    140.00  yes       forecast exceeds budget
+GROUP  BUDGET  SPENT THIS MONTH  MONTH-END FORECAST  ENFORCED  STATUS
+/pay   100.00             40.00              140.00  yes       forecast exceeds budget
 -- stderr
 warning: the cost of node vm-2 is unknown
 -- exit 0
@@ -84,4 +84,18 @@ async fn rejects_invalid_options_without_a_request() {
         let printed = FakeServer::new().run(line).await;
         assert!(printed.contains(expect) && !printed.contains("exit 0"), "{line}: {printed}");
     }
+}
+
+#[tokio::test]
+async fn plan_prints_the_monthly_difference() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("web.yaml");
+    std::fs::write(&file, "id: /demo/web\nimage: web:1\n").unwrap();
+    let cost = json!({ "before": 20, "after": 12.5, "difference": -7.5, "afterAtMost": 50, "unpricedNodes": 2 });
+    let plan = json!({ "token": "t", "changes": 1, "apps": [], "cost": cost });
+    let printed =
+        FakeServer::new().on("POST /v3/plan?strict=true", 200, plan).run(&format!("plan {}", file.display())).await;
+    let expect = "monthly cost: -7.50 (20.00 → 12.50 for the changed apps); autoscaling can raise their cost to 50.00; \
+                  estimated without 2 nodes whose price is unknown\n";
+    assert!(printed.contains(expect), "{printed}");
 }
