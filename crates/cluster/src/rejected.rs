@@ -316,6 +316,14 @@ pub enum Rejected {
         /// The problem and its fix.
         why: String,
     },
+    /// An app's running instances could not be replaced after a service's password changes.
+    #[error(
+        "A new password would lock out app '{app}', which runs an earlier version because its last deployment failed"
+    )]
+    RotationBlocked {
+        /// The app.
+        app: AppId,
+    },
     /// A backing service would start on data that it may be unable to read.
     #[error(
         "App '{app}' cannot become {to} in place, because it has the data of {}. To move the data: 1. stop the apps \

@@ -30,6 +30,7 @@ app:
     # The image's setup server does not listen on 127.0.0.1.
     command: MYSQL_PWD="$MARIADB_PASSWORD" mariadb --host 127.0.0.1 --user app --execute 'DO 1'
     interval: 5s
+    timeout: 5s
     delay: 1s
     grace: 30m
     max_failures: 12

@@ -169,6 +169,10 @@ codes! {
     VolumeConflict = "E0222",
     /// The app cannot load the snapshot.
     NotImportable = "E0223",
+    /// A backing service's type or major version would change.
+    ServiceVersion = "E0224",
+    /// A new password would lock out an app whose last deployment failed.
+    RotationBlocked = "E0225",
     /// Another app uses the route.
     RouteTaken = "E0230",
     /// The gateway is still running.

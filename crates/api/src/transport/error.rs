@@ -303,10 +303,12 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::SecretMissing { .. }
         | Rejected::SecretOutOfScope { .. }
         | Rejected::ReleaseCommand { .. }
+        | Rejected::ServiceVersion { .. }
         | Rejected::PolicyViolations(_)
         | Rejected::UnresolvedServices(_)
         | Rejected::VolumeTaken { .. } => StatusCode::UNPROCESSABLE_ENTITY,
         Rejected::Exists { .. }
+        | Rejected::RotationBlocked { .. }
         | Rejected::GroupExists { .. }
         | Rejected::PathIsApp { .. }
         | Rejected::PathIsGroup { .. }

@@ -167,6 +167,8 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::TooManyEnvironments => Code::TooManyEnvironments,
         Rejected::SecretMissing { .. } => Code::SecretMissing,
         Rejected::SecretOutOfScope { .. } => Code::SecretOutOfScope,
+        Rejected::RotationBlocked { .. } => Code::RotationBlocked,
+        Rejected::ServiceVersion { .. } => Code::ServiceVersion,
         Rejected::ReleaseCommand { .. } => Code::ReleaseCommand,
         Rejected::SecretUsed { .. } => Code::SecretUsed,
         Rejected::TooManySecrets => Code::TooManySecrets,

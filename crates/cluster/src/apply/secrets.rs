@@ -31,7 +31,11 @@ impl Applier<'_> {
             return Err(Rejected::TooManySecrets);
         }
         // A service accepts only one password, so it and its apps must change together.
-        let restart = restart || self.state.is_service_password(&path);
+        let is_rotation = self.state.is_service_password(&path);
+        if is_rotation && !force {
+            self.check_rotation(&path)?;
+        }
+        let restart = restart || is_rotation;
         let users = self
             .state
             .restarted_for(&path)

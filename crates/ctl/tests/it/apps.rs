@@ -2,11 +2,13 @@
 
 pub(crate) mod app;
 pub(crate) mod certificates;
-pub(crate) mod data;
+pub(crate) mod cost;
+mod data;
 pub(crate) mod group;
 pub(crate) mod pod;
 pub(crate) mod policies;
 pub(crate) mod queue;
 pub(crate) mod routes;
 pub(crate) mod secrets;
-pub(crate) mod task;
+pub(crate) mod services;
+mod task;

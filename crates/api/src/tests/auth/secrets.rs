@@ -1,6 +1,8 @@
 //! Setting, using and listing secrets without exposing their values.
 
 use crate::tests::harness::{TestApi, app};
+use cluster::state::format_version::FORMAT_VERSION;
+use cluster::{Command, Principal};
 use serde_json::{Value, json};
 
 const VALUE: &str = "correct-horse";
@@ -126,4 +128,23 @@ async fn app_can_use_only_existing_secrets_in_scope() {
     assert_eq!((&read["environment"]["A"]["secret"], &read["volumes"][0]["secret"]), (&json!("db"), &json!("db")));
     assert_eq!(read["containers"][0]["environment"], json!({ "B": { "secret": "db" } }));
     assert_eq!(world.call("PUT /v2/pods/pay/pod?strict=true", read).await.status, 200);
+}
+
+#[tokio::test]
+async fn generates_a_service_password_on_deploy_and_on_request() {
+    let world = TestApi::new();
+    world.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
+    let mut db = app_with_secret("/pay/db", "pay/db-password");
+    db["labels"] = json!({ "EKIDEN_BACKING_SERVICE": "postgres:17" });
+    let body = json!({ "apps": [db] });
+    assert_eq!(world.call("POST /v3/plan", body.clone()).await.status, 200);
+    assert_eq!(world.call("GET /v3/secrets/pay/db-password", Value::Null).await.status, 404, "a plan stores nothing");
+    for _ in 0..2 {
+        assert_eq!(world.call("POST /v3/deploy", body.clone()).await.status, 202);
+        world.fake.settle();
+    }
+    assert_eq!(set(&world, "pay/db-password", json!({ "generate": true, "value": VALUE })).await.0, 422);
+    let (status, rotated) = set(&world, "pay/db-password", json!({ "generate": true })).await;
+    assert_eq!((status, rotated["versions"].as_array().map(Vec::len)), (200, Some(2)), "{rotated}");
+    assert!(rotated["deploymentId"].is_string(), "{rotated}");
 }

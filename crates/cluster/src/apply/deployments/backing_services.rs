@@ -6,7 +6,7 @@ use crate::command::Rejected;
 use crate::event::Event;
 use crate::state::format_version::BACKING_SERVICES;
 use imbl::OrdMap;
-use model::{AppSpec, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRETS_MAX, Secret, SecretValue, Volume};
+use model::{App, AppSpec, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRETS_MAX, Secret, SecretValue, Volume};
 use std::sync::Arc;
 
 impl Applier<'_> {
@@ -44,11 +44,24 @@ impl Applier<'_> {
         Ok(())
     }
 
+    /// Rejects a new password while an app depends on instances that a restart is unlikely to replace.
+    pub(crate) fn check_rotation(&self, password: &PathId) -> Result<(), Rejected> {
+        let is_behind = |app: &App| self.state.instances_of(app).any(|it| it.is_desired() && !app.is_current(it));
+        // A deployment in progress is reported as a lock.
+        let mut idle = self.state.restarted_for(password).into_iter().filter(|it| it.deployment.is_none());
+        let stuck = idle.find(|it| !it.is_job() && (it.is_blocked() || is_behind(it)));
+        stuck.map_or(Ok(()), |it| Err(Rejected::RotationBlocked { app: it.id.clone() }))
+    }
+
     /// Keeps a rollback from returning to instances that started before a rotation, whose password no longer works.
     pub(crate) fn skip_rotated_runs(&self, targets: &mut Targets) {
         for target in &mut targets.apps {
-            if let Target::Spec(spec, run) = target {
-                *run = run.filter(|it| *it >= self.state.last_rotation(spec));
+            if let Target::Spec(spec, run) = target
+                && run.take_if(|it| *it < self.state.last_rotation(spec)).is_some()
+                && targets.undo
+            {
+                // The rotation itself may be what is undone, with some instances not yet replaced.
+                targets.renewed.insert(spec.id.clone());
             }
         }
     }

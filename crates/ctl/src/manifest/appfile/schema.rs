@@ -207,7 +207,11 @@ mod tests {
         let schema = schema();
         for (form, _) in names::APP {
             let table = names::all().into_iter().find(|it| it.0.contains(&format!("`{form}`")));
-            let nested = if *form == "ingress" { names::TLS } else { &[] };
+            let nested = match *form {
+                "ingress" => names::TLS,
+                "use" => &[names::BACKUP, names::PLACE].concat(),
+                _ => &[],
+            };
             let expect: BTreeSet<&str> = table.map_or(&[][..], |it| it.1).iter().chain(nested).map(|it| it.0).collect();
             assert_eq!(names_in(&schema["definitions"]["app"]["properties"][form]), expect, "{form}");
         }

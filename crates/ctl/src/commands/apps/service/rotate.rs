@@ -18,7 +18,7 @@ pub struct Rotate {
     /// The service, such as /shop/db
     #[arg(value_name = "SERVICE", value_parser = text::id)]
     pub(super) id: String,
-    /// Override running deployments
+    /// Override running deployments, and rotate even if an app's last deployment failed
     #[arg(long)]
     force: bool,
     #[command(flatten)]

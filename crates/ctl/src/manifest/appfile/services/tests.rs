@@ -85,7 +85,7 @@ fn an_environment_overrides_single_settings() {
 
 #[test]
 fn a_service_is_next_to_an_app_without_a_project() {
-    let apps = apps("{ id: /shop/web, image: web, network: host, use: { queue: redis } }");
+    let apps = apps("id: /shop/web\nimage: web\nnetwork: host\nuse: { queue: redis }");
     assert!(apps.contains_key("/shop/queue"));
     assert!(apps["/shop/web"]["env"]["REDIS_URL"].as_str().unwrap().ends_with("@queue.shop.ekiden.internal:6379"));
 }
@@ -133,7 +133,7 @@ fn reports_invalid_declarations() {
 fn operators_add_types_and_override_images() {
     let mut templates = Templates::default();
     templates.add("postgres", "image: mirror.example/postgres:{version}").unwrap();
-    let nats = "{ version: 2, image: 'nats:{version}', variable: NATS_URL, url: 'nats://{host}', app: { mem: 64MiB } }";
+    let nats = "version: 2\nimage: nats:{version}\nvariable: NATS_URL\nurl: nats://{host}\napp: { mem: 64MiB }";
     templates.add("nats", nats).unwrap();
     assert_eq!(templates.add("kafka", "image: kafka").unwrap_err().message, "the template needs `app`");
     assert_eq!(templates.add("redis", "imgae: x").unwrap_err().hint.unwrap(), "did you mean `image`?");
