@@ -16,6 +16,7 @@ queue = redis.Redis.from_url(os.environ["REDIS_URL"], decode_responses=True, soc
 
 @contextmanager
 def transaction() -> Iterator[psycopg2.extensions.cursor]:
-    """Connect as PGHOST, PGUSER, PGPASSWORD and PGDATABASE specify, and commit when the block ends."""
-    with closing(psycopg2.connect(connect_timeout=5)) as connection, connection, connection.cursor() as cursor:
+    """Connect to the database, and commit when the block ends."""
+    connection = psycopg2.connect(os.environ["DATABASE_URL"], connect_timeout=5)
+    with closing(connection), connection, connection.cursor() as cursor:
         yield cursor

@@ -1,5 +1,5 @@
 FROM ekiden-test-base:1
-COPY mariadb-entrypoint /usr/local/bin/
+COPY mariadb-entrypoint /usr/local/bin/docker-entrypoint.sh
 COPY mariadb.cnf /etc/mysql/my.cnf
-ENTRYPOINT ["mariadb-entrypoint"]
+ENTRYPOINT ["docker-entrypoint.sh"]
 CMD ["mariadbd"]

@@ -22,6 +22,8 @@ apps:
     # An instance is healthy and discoverable while this check passes.
     health: { http: /healthz, interval: 10s, timeout: 2s, grace: 30s }
 [% endif %]
+    # A database and a cache. The app gets DATABASE_URL and REDIS_URL.
+    # use: { db: postgres:17, cache: redis:7 }
     # Roll back automatically if a new version does not become healthy in time.
     update: { deadline: 5m, autoRollback: true }
 

@@ -1,6 +1,6 @@
 //! Runs the `sh` blocks of the tutorials in one shell, replacing only ports and image names.
 
-use super::project::{build_images, image_id, replace, repository};
+use super::project::{build_images, image_id, replace, repository, write_templates};
 use crate::harness::ekiden::ekiden;
 use crate::harness::process::{Process, Scratch, free_ports, port_range, run, stdout_of};
 use crate::harness::tools::skip;
@@ -24,10 +24,7 @@ fn quickstart_runs_as_written() {
     stdout_of("cp", &["-r", &repository("examples/web-postgres").to_string_lossy(), &example.to_string_lossy()]);
     // The test's base image already has the libraries.
     edit(&example.join("Dockerfile"), &[("python:3.13-slim", "ekiden-test-python:1"), ("RUN pip", "# pip")]);
-    edit(
-        &example.join("ekiden.yaml"),
-        &[("postgres:17", &image_id("ekiden-test-postgres:1")), ("redis:7", &image_id("ekiden-test-redis:1"))],
-    );
+    write_templates(&example);
 
     let (first, last) = port_range();
     // The minimum healthy time has its own tests and would only slow this one down.

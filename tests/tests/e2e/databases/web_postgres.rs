@@ -29,7 +29,7 @@ fn a_web_app_with_a_database_loses_no_rows() {
     build_versions();
     let mut stack = Stack { project };
 
-    stack.deploy_with_a_secret();
+    stack.deploy();
     let writer = stack.writer(0);
     stack.migrate(&writer);
     stack.fail_a_migration_and_retry(&writer);
@@ -73,10 +73,7 @@ struct Stack {
 }
 
 impl Stack {
-    fn deploy_with_a_secret(&self) {
-        let rejected = self.project.deploy(65, &Self::file(1));
-        assert!(rejected.err.contains("db-password"), "{rejected:?}");
-        self.project.set_secret("notes/db-password");
+    fn deploy(&self) {
         self.project.deploy(0, &Self::file(1));
         self.assert_running("/notes", 1);
         self.assert_schema(DB, 1);
@@ -120,7 +117,7 @@ impl Stack {
             assert_eq!(self.project.dev.cluster().tasks("/notes/web").len(), instances);
             writer.save_more(5);
         }
-        for app in ["web", "redis", "db"] {
+        for app in ["web", "cache", "db"] {
             self.project.run(&format!("app restart /notes/{app} --wait --timeout 3m"));
             self.assert_nothing_lost(writer);
         }
@@ -148,6 +145,8 @@ impl Stack {
         self.wait_for_worker(PREVIEW_DB, "preview");
         self.assert_running("/previews/pr-7", 4);
         self.assert_schema(PREVIEW_DB, 4);
+        let [own, base] = [PREVIEW_DB, DB].map(|it| self.project.shell(it, "echo $POSTGRES_PASSWORD"));
+        assert_ne!(own, base, "the preview has its own password");
         self.assert_schema(DB, 3);
         self.assert_nothing_lost(writer);
 
@@ -162,7 +161,13 @@ impl Stack {
         let saved = self.writer(in_backup).stop();
         self.assert_exactly(saved);
 
-        self.project.deploy(0, &replace(&Self::file(2), "--dbname notes", "--dbname mistyped"));
+        let template = self.project.dev.scratch.path(".ekiden/services/postgres.yaml");
+        let working = fs::read_to_string(&template).expect("the project has a template");
+        let restore = "until pg_isready -q -h 127.0.0.1; do sleep 0.2; done; pg_restore --dbname mistyped";
+        fs::write(&template, format!("{working}app: {{ data: {{ restore: '{restore}' }} }}"))
+            .expect("write the template");
+        self.project.deploy(0, &Self::file(2));
+        fs::write(&template, working).expect("write the template");
         let failed = self.project.exits(3, &["data", "import", DB, &backup, "--yes", "--timeout", "3m"]);
         assert!(failed.err.contains(r#"database "mistyped" does not exist"#), "{failed:?}");
         self.project.dev.cluster().settled(DB, 1);
@@ -203,9 +208,8 @@ impl Stack {
         let file = fs::read_to_string(repository(EXAMPLE).join("ekiden.yaml")).expect("the example has an app file");
         let changes = [
             ("build: .", format!("image: {}", image(version))),
-            ("postgres:17", image_id("ekiden-test-postgres:1")),
-            ("redis:7", image_id("ekiden-test-redis:1")),
-            // The nightly job must not become due during the test.
+            // The backup and the nightly job must not become due during the test.
+            ("0 4 * * *", "0 4 29 2 *".to_owned()),
             ("30 3 * * *", "30 3 29 2 *".to_owned()),
         ];
         changes.iter().fold(file, |file, (from, to)| replace(&file, from, to))
@@ -217,7 +221,7 @@ impl Stack {
 
     #[track_caller]
     fn sql(&self, db: &str, statement: &str) -> String {
-        self.project.shell(db, &format!("psql -U notes -At -c \"{statement}\""))
+        self.project.shell(db, &format!("psql -At -c \"{statement}\""))
     }
 
     #[track_caller]

@@ -1,0 +1,3 @@
+FROM ekiden-test-base:1
+USER memcache
+CMD ["memcached"]
