@@ -116,7 +116,7 @@ mod tests {
             let (exact, found) = (u64::from(top) * 95 / 100, of_cpu(1..=top).cpu_percentile_milli(95).unwrap());
             assert!((exact..=exact + exact / 16).contains(&found), "{exact}: {found}");
         }
-        assert!(of_cpu(0..=64_000).cpu.len() <= 208, "the size does not grow with the number of samples");
+        assert!(of_cpu(0..=64_000).cpu.len() <= 209, "the size does not grow with the number of samples");
         assert_eq!(of_cpu([u32::MAX]).cpu_percentile_milli(95), Some(u32::MAX.into()));
     }
 

@@ -17,12 +17,12 @@ use std::time::{Duration, Instant};
 pub(crate) const TITLE: &str = "Consolidation of a large cluster";
 
 const METHOD: &str = "Three servers and simulated agents on loopback. Each node runs about 10 instances that reserve half \
-         of its CPU. Apps have 50 instances and come in five sizes, and a quarter each have a `UNIQUE` or `MAX_PER` \
+         of its CPU. Apps have 20 instances and come in five sizes, and a quarter each have a `UNIQUE` or `MAX_PER` \
          constraint on the host name.\nOne client updates a secret, one write at a time with a 5 ms \
          pause, first on the idle cluster and then while the leader computes `GET /v3/consolidation`.";
 
 const PER_NODE: usize = 10;
-const PER_APP: usize = 50;
+const PER_APP: usize = 20;
 const WRITE_PAUSE: Duration = Duration::from_millis(5);
 
 /// Runs this section.

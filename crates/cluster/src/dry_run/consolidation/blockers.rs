@@ -109,6 +109,11 @@ impl Blocker {
         instances.filter_map(|it| state.app(&it.app)).find_map(|app| Self::of_app(state, app))
     }
 
+    /// Returns the instance that would have no node, if that is the reason.
+    pub(super) const fn shortfall(&self) -> Option<&Shortfall> {
+        if let Self::Placement(it) | Self::Failover(_, it) = self { Some(it) } else { None }
+    }
+
     fn of_app(state: &State, app: &App) -> Option<Self> {
         let version = app.target_version().unwrap_or(&app.current);
         if app.is_job() {

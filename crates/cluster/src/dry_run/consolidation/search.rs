@@ -19,6 +19,9 @@ const BATCH_MAX: usize = 32;
 /// Up to this many remaining nodes, the sample of node losses includes all of them.
 const SAMPLE_ALL_NODES: usize = 16;
 
+/// After this many candidates in a row are kept for lack of capacity, the cluster counts as full.
+const FULL_AFTER_FAILURES: usize = 16;
+
 /// The nodes to free and their moves, in the order of their drains.
 type Drains = Vec<(NodeId, Moves)>;
 
@@ -30,12 +33,14 @@ pub(super) struct Search<'a> {
     start: &'a Trial,
     /// The node whose loss last failed a check. It is checked first, because it probably fails again.
     critical: Option<NodeId>,
+    /// The latest consecutive candidates that were kept for lack of capacity.
+    too_full: Vec<NodeId>,
     kept: BTreeMap<NodeId, Blocker>,
 }
 
 impl<'a> Search<'a> {
     pub(super) const fn new(state: &'a State, start: &'a Trial) -> Self {
-        Self { state, start, critical: None, kept: BTreeMap::new() }
+        Self { state, start, critical: None, too_full: Vec::new(), kept: BTreeMap::new() }
     }
 
     /// Frees candidates, preferring earlier ones. The marked ones must come first. Returns the drains and the blockers
@@ -49,7 +54,7 @@ impl<'a> Search<'a> {
             None => (&[][..], (self.start.clone(), Drains::new())),
         };
         let mut chosen = self.choose(trial, &ids[settled.len()..]);
-        let mut n_to_return = chosen.len() / 100 + 1;
+        let mut n_to_return = chosen.len() / 50 + 1;
         while !chosen.is_empty() {
             match self.verify(&[settled, &chosen].concat()) {
                 Ok((_, drains)) => return (drains, self.kept),
@@ -64,14 +69,23 @@ impl<'a> Search<'a> {
     fn choose(&mut self, mut trial: Trial, mut candidates: &[NodeId]) -> Vec<NodeId> {
         let (mut chosen, mut batch_len, mut n_moves) = (Vec::new(), 1, 0);
         while !candidates.is_empty() && n_moves < MOVES_MAX {
+            if let Some(blocker) = self.inferred_blocker(&trial, &candidates[0]) {
+                self.kept.insert(candidates[0].clone(), blocker);
+                candidates = &candidates[1..];
+                continue;
+            }
             let (batch, rest) = candidates.split_at(batch_len.min(candidates.len()));
             n_moves += batch.iter().filter_map(|it| trial.state.node(it)).map(|it| it.instances.len()).sum::<usize>();
             match (self.try_batch(&trial, batch), batch) {
                 (Ok(next), _) => {
                     chosen.extend_from_slice(batch);
+                    self.too_full.clear();
                     (trial, candidates, batch_len) = (next, rest, BATCH_MAX.min(batch.len() * 2));
                 }
                 (Err(blocker), [node]) => {
+                    if blocker.shortfall().is_some_and(|it| it.lacks_capacity) {
+                        self.too_full.push(node.clone());
+                    }
                     self.kept.insert(node.clone(), blocker);
                     candidates = rest;
                 }
@@ -80,6 +94,16 @@ impl<'a> Search<'a> {
         }
         self.kept.extend(candidates.iter().map(|it| (it.clone(), Blocker::Limit)));
         chosen
+    }
+
+    /// In a full cluster, returns the last candidate's blocker without a simulation, if this node offers the blocked app
+    /// at least as much capacity.
+    fn inferred_blocker(&self, trial: &Trial, node: &NodeId) -> Option<Blocker> {
+        let last = self.too_full.last().filter(|_| self.too_full.len() >= FULL_AFTER_FAILURES)?;
+        let (blocker, capacity) = (self.kept.get(last)?, |id| Some(self.state.node(id)?.description.capacity));
+        let names_node = matches!(blocker, Blocker::Failover(lost, _) if lost == node);
+        let is_alike = capacity(node)?.covers(&capacity(last)?) && trial.could_run(&blocker.shortfall()?.app, node);
+        (is_alike && !names_node).then(|| blocker.clone())
     }
 
     fn try_batch(&mut self, trial: &Trial, batch: &[NodeId]) -> Result<Trial, Blocker> {
@@ -118,7 +142,7 @@ impl<'a> Search<'a> {
 
     /// Keeps the last `n` chosen nodes after a failed verification, starting with those that could help.
     fn return_nodes(&mut self, chosen: &mut Vec<NodeId>, n: usize, blocker: &Blocker) {
-        if let Blocker::Placement(shortfall) | Blocker::Failover(_, shortfall) = blocker {
+        if let Some(shortfall) = blocker.shortfall() {
             chosen.sort_by_cached_key(|it| self.start.could_run(&shortfall.app, it));
         }
         let returned = chosen.drain(chosen.len().saturating_sub(n)..);

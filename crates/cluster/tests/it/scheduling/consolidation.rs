@@ -143,6 +143,22 @@ fn large_cluster_keeps_room_for_constrained_apps() {
 }
 
 #[test]
+fn full_pool_does_not_end_the_search_of_other_pools() {
+    let mut cluster = running(0, []);
+    for n in 0..26 {
+        let pool = if n < 22 { "a" } else { "b" };
+        cluster
+            .register(&format!("{pool}{n}"), &[("pool", pool), ("price_per_hour", if n < 22 { "2" } else { "1" })])
+            .unwrap();
+    }
+    cluster.put(constrained(sized("/a", 42, 2_000, 64), &[("pool", Operator::Is, Some("a"))])).unwrap();
+    cluster.settle();
+    let plan = plan_of(&cluster);
+    assert_eq!(freed(&plan), ["b22", "b23", "b24", "b25"].map(NodeId::new));
+    assert!(plan.kept.len() == 22 && plan.kept.values().all(|it| matches!(it, Blocker::Failover(..))), "{plan:?}");
+}
+
+#[test]
 fn frees_the_most_expensive_nodes_and_leaves_room_for_a_loss() {
     let mut cluster = running(0, []);
     for (name, price) in [("n1", "0.1"), ("n2", "0.3"), ("n3", "0.1"), ("n4", "0.1"), ("n5", "0.2")] {
@@ -192,7 +208,7 @@ fn reports_what_keeps_each_node() {
 
 #[test]
 fn plan_stays_the_same_while_it_is_applied() {
-    let mut cluster = running(6, [sized("/web", 8, 500, 64), upgrade(sized("/api", 6, 200, 64), 50, 0)]);
+    let mut cluster = running(6, [sized("/web", 8, 500, 64), upgrade(sized("/api", 6, 200, 64), 100, 0)]);
     let plan = plan_of(&cluster);
     let nodes = freed(&plan);
     assert_eq!(nodes.len(), 3);

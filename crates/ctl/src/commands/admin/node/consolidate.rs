@@ -49,7 +49,8 @@ impl Consolidate {
             print_plan(session, &plan)?;
         }
         if !self.apply {
-            if !plan.freed.is_empty() || plan.kept.iter().any(|it| it.cordoned) {
+            let is_pending = |it: &v3::FreedNode| !it.cordoned || !it.moves.is_empty();
+            if plan.freed.iter().any(is_pending) || plan.kept.iter().any(|it| it.cordoned) {
                 session.note("run the command again with `--apply` to carry out this plan");
             }
             return Ok(());
@@ -166,7 +167,11 @@ fn moves(node: &v3::FreedNode) -> String {
         nodes.collect::<Vec<_>>().join(", ")
     };
     let moves: Vec<String> = node.moves.iter().map(|it| format!("{} moves to {}", it.app, to(&it.to))).collect();
-    if moves.is_empty() { "nothing to move".to_owned() } else { moves.join("; ") }
+    match (moves.is_empty(), node.cordoned) {
+        (true, true) => "already cordoned, with nothing left to move".to_owned(),
+        (true, false) => "nothing to move".to_owned(),
+        (false, _) => moves.join("; "),
+    }
 }
 
 /// Describes the saving, as the end of a sentence.
