@@ -77,7 +77,9 @@ fn load_takes_an_app_from_one_to_four_instances_and_back_without_a_failed_reques
     stop_without_failures(light);
     assert_eq!(history(cluster).0, before.0);
     let explained = run_cli(&cluster, &["explain", "/shop/web"]).out;
-    assert!(explained.contains("to 4 instances") && explained.contains("target 2 per instance"), "{explained}");
+    for expect in ["between 1 and 4 instances, every 2s", "to 1 instance", "target 2 per instance"] {
+        assert!(explained.contains(expect), "{explained}");
+    }
 
     let mut is_burning = false;
     eventually("CPU use adds an instance", seconds(180), || {

@@ -58,7 +58,10 @@ fn reason(it: &Decision, now: ClusterTime) -> (&'static str, String) {
             ("awaiting-instances", keeping("the load needs more, but too few of these are healthy yet"))
         }
         Reason::Stabilizing { until } => {
-            let left = time::format_seconds(until.since_ms(now).div_ceil(1000).max(1));
+            let left = match until.since_ms(now).div_ceil(1000).max(1) {
+                seconds @ ..120 => format!("{seconds}s"),
+                seconds => format!("{}m", seconds.div_ceil(60)),
+            };
             ("stabilizing", keeping(&format!("scaling down in {left} if the load stays low")))
         }
         Reason::MissingSamples => ("missing-samples", keeping("samples are missing, so part of the load is unknown")),

@@ -54,6 +54,10 @@ pub(super) fn definition(version: &AppVersion) -> Map<String, Value> {
         serde_json::to_value(app(version))
     };
     let mut fields = if let Ok(Value::Object(fields)) = printed { fields } else { Map::new() };
+    // The count of an autoscaled app is not part of its definition.
+    if version.spec.instances > 0 && version.spec.autoscale().is_some() {
+        fields.shift_remove("instances");
+    }
     // Not a Marathon field, but a refresh changes it.
     if !version.spec.run.digests.is_empty() {
         fields.insert("digests".to_owned(), serde_json::to_value(&version.spec.run.digests).unwrap_or_default());

@@ -7,7 +7,7 @@
 //! exited without a reason.
 
 use super::faults::{Fault, Lcg};
-use super::stack::{self, Stack};
+use super::stack::Stack;
 use super::witness::Witness;
 use super::{Lab, N, StopOnDrop, consul_endpoints, consul_endpoints_with_mode, web};
 use crate::harness::app::with;
@@ -293,9 +293,7 @@ fn converges_after_faults_without_losing_writes() {
             let (caller, more) = (&caller, Lcg(dice.roll(u64::MAX >> 33)));
             scope.spawn(move || caller.visit(quiet, faults, over, more));
             if let Some(stack) = &stack {
-                // Separate seeds keep a run's faults the same with and without the stack.
-                (0..stack::N_WRITERS)
-                    .for_each(|n| drop(scope.spawn(move || stack.write(over, Lcg(n_rounds * 8 + n as u64)))));
+                (1..=N).for_each(|edge| drop(scope.spawn(move || stack.write(edge, over))));
             }
             for fault in faults {
                 fault.inject();

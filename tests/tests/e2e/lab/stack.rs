@@ -2,7 +2,6 @@
 //!
 //! Clients write rows through the edge gateways to an autoscaled app, which reaches PostgreSQL by its service name.
 
-use super::faults::Lcg;
 use super::{Lab, N, address, lab_command};
 use crate::harness::cluster::list;
 use crate::harness::ekiden::run_cli_in;
@@ -17,9 +16,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 const WEB: &str = "/stack/web";
-
-/// The number of concurrent writers.
-pub(super) const N_WRITERS: usize = 4;
 
 /// `PUT /N` stores row N, and `GET /rows` lists the rows. The health check does not depend on the database.
 const APP_FILE: &str = r#"project: stack
@@ -109,12 +105,12 @@ impl Stack {
         Self::default()
     }
 
-    /// Writes rows through random edges until the round ends.
-    pub(super) fn write(&self, over: &AtomicBool, mut dice: Lcg) {
+    /// Writes rows through one edge until the round ends, so that a dead edge does not hold up the other writers.
+    pub(super) fn write(&self, edge: u64, over: &AtomicBool) {
         while !over.load(Ordering::Relaxed) {
             let n = self.tried.fetch_add(1, Ordering::Relaxed);
             // The body shows that the app has committed, and that the response was not cut short.
-            if request(1 + dice.roll(N), "PUT", &format!("/{n}")).is_ok_and(|it| it == "null") {
+            if request(edge, "PUT", &format!("/{n}")).is_ok_and(|it| it == "null") {
                 self.acknowledged.lock().expect("lock is not poisoned").insert(n);
             }
             std::thread::sleep(Duration::from_millis(100));

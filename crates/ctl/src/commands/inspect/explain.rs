@@ -167,8 +167,8 @@ impl Page {
     }
 
     fn autoscaling(&mut self, it: &Autoscaling, now_ms: u64) {
-        let every = wire::time::format_seconds(it.interval_seconds);
-        self.line(&format!("autoscaling between {} and {} instances, every {every}", it.min, it.max));
+        let Autoscaling { min, max, interval_seconds, .. } = it;
+        self.line(&format!("autoscaling between {min} and {max} instances, every {interval_seconds}s"));
         let latest = it.latest.iter().filter(|it| it.from == it.to);
         for decision in latest.chain(it.history.iter().take(SCALINGS_MAX)) {
             self.line(&format!("  {} ago: {}", text::age(now_ms, &decision.at), decision.message));
