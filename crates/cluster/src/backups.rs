@@ -273,7 +273,9 @@ impl Assessor<'_> {
         match source.map(|it| it.instance) {
             _ if self.app.running_import().is_some() => Some("an import is in progress"),
             None => Some("the app has no running instance and no stored data"),
-            Some(None) => self.dump().map(|_| "the dump command needs a running instance"),
+            Some(None) if self.dump().is_some() => Some("the dump command needs a running instance"),
+            // An instance that started during the copy would not be paused.
+            Some(None) => (self.app.desired_count() > 0).then_some("the instance is starting"),
             Some(Some(it)) if !it.is_running() => Some("the instance is starting"),
             Some(Some(it)) => (self.dump().is_some() && has_checks && it.health == Health::Unknown)
                 .then_some("the instance has not passed a health check yet"),

@@ -16,6 +16,9 @@ use tokio::time::{sleep, timeout};
 /// A command that takes longer fails. Progress reports keep the launch from timing out, so it needs its own limit.
 const COMMAND_TIMEOUT: Duration = Duration::from_hours(6);
 
+/// The least time that the app gets to save the anonymized data. The default grace period is only a few seconds.
+const GRACE_MS_MIN: u64 = 30_000;
+
 /// How often progress is reported.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -51,7 +54,7 @@ impl Data {
         assignment: &Assignment,
         reservation: InstanceId,
     ) -> Result<(), String> {
-        succeeded("stop", docker.stop(assignment.instance, assignment.kill_grace_ms).await)?;
+        succeeded("stop", docker.stop(assignment.instance, assignment.kill_grace_ms.max(GRACE_MS_MIN)).await)?;
         succeeded("remove", docker.remove(assignment.instance).await)?;
         self.on_disk(move |dirs| dirs.finish_restore(reservation)).await
     }

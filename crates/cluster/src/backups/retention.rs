@@ -28,8 +28,8 @@ pub fn expired(state: &State, app: &App, seen: &Observation, now: Timestamp) -> 
     let old = own().filter(|it| it.1.taken < newest && *it.2 != DataState::Making && !kept.contains(&it.1.taken));
     let mut old: Vec<_> = old.map(|it| (it.0.clone(), it.1.id())).collect();
     if !old.is_empty() {
-        let used = in_use(state, app);
-        old.retain(|it| !used.contains(&None) && !used.contains(&it.1.taken));
+        let used = in_use(state, app, &intact);
+        old.retain(|it| it.1.taken.is_some_and(|it| !used.contains(&it)));
     }
     old
 }
@@ -47,18 +47,23 @@ fn kept(state: &State, app: &App, intact: &[&DataSnapshot], keep: usize) -> BTre
     kept.into_iter().map(|it| it.taken).collect()
 }
 
-/// Returns the times of `owner`'s snapshots that an app is loading or is set to load. `None` stands for an instance that
-/// is loading whichever was the newest when it started.
-fn in_use(state: &State, owner: &App) -> BTreeSet<Option<Timestamp>> {
+/// Returns the times of `owner`'s snapshots that an app may be loading or is set to load.
+fn in_use(state: &State, owner: &App, intact: &[&DataSnapshot]) -> BTreeSet<Timestamp> {
+    let is_owners = |it: &SnapshotName| it.name.as_str() == owner.id.as_str();
     let mut used = BTreeSet::new();
     for app in state.apps() {
-        let is_starting = || state.instances_of(app).any(|it| !it.is_running() && !it.has_ended());
         let label = app.current.spec.policy.labels.get(DATA_LABEL).and_then(|it| it.parse::<SnapshotName>().ok());
-        let label = label.filter(|it| it.taken.is_some() || is_starting());
+        if label.as_ref().is_some_and(|it| is_owners(it) && it.taken.is_none()) {
+            for instance in state.instances_of(app).filter(|it| !it.is_running() && !it.has_ended()) {
+                // It loads whichever was the newest at some time since its launch. The last one that began before the
+                // launch may have been unfinished then.
+                let later = intact.iter().take_while(|it| it.taken > instance.launched_at).count();
+                used.extend(intact.iter().take(later + 2).map(|it| it.taken));
+            }
+        }
         let imported = app.running_import().and_then(|it| Some(it.source.as_ref()?.snapshot()));
-        let reset = app.initial_snapshot().filter(|it| it.taken.is_some());
-        let names = [label, imported, reset].into_iter().flatten();
-        used.extend(names.filter(|it| it.name.as_str() == owner.id.as_str()).map(|it| it.taken));
+        let names = [label, imported, app.initial_snapshot()].into_iter().flatten();
+        used.extend(names.filter(is_owners).filter_map(|it| it.taken));
     }
     used
 }

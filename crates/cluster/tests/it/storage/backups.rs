@@ -197,10 +197,13 @@ fn backups_in_use_do_not_expire() {
     let source = Some(ImportSource { requested: "/db".parse().unwrap(), taken: Timestamp(2 * HOUR) });
     change(&mut world.cluster, VolumeChange::Import { app: id("/pinned"), source }).unwrap();
     assert_eq!(world.expired(), [3]);
-    world.cluster.put(copy("/newest", "/db")).unwrap();
-    assert_eq!(world.expired(), [0; 0], "it may be loading any of them");
     world.cluster.settle();
-    assert_eq!(world.expired(), [2, 3]);
+    world.advance_to(5 * HOUR + MINUTE);
+    world.cluster.put(copy("/newest", "/db")).unwrap();
+    world.succeed(6..=8);
+    assert_eq!(world.expired(), [2, 3], "it may be loading any of the later ones");
+    world.cluster.settle();
+    assert_eq!(world.expired(), [2, 3, 4, 5, 6]);
 }
 
 #[test]

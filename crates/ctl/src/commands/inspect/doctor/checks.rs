@@ -138,7 +138,7 @@ fn data_backups(all: &[v3::AppBackup]) -> Vec<Finding> {
     if all.is_empty() {
         Vec::new()
     } else {
-        check.or(format!("no backup of {} is overdue", text::count(all.len(), "app")))
+        check.or(format!("{} with a backup schedule, none overdue", text::count(all.len(), "app")))
     }
 }
 
