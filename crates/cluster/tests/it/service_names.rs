@@ -210,7 +210,7 @@ fn a_preview_does_not_reach_the_base_after_its_own_database_is_removed() {
         preview(&mut cluster, &["web", "worker", "db"], ReleaseMode::Skip).unwrap();
         let first = cluster.app("/pr/worker").current.version;
         let addresses = |cluster: &Cluster| cluster.app("/pr/web").current.spec.run.addresses["db"].clone();
-        let (before, old) = (addresses(&cluster), cluster.state.clone());
+        let old = cluster.state.clone();
         cluster.submit(Command::RemoveApp { app: id("/pr/db"), force: false }).unwrap();
         cluster.settle();
         cluster.submit(Command::RestoreApp { app: id("/pr/worker"), version: first, pin: None, force: false }).unwrap();
@@ -218,7 +218,7 @@ fn a_preview_does_not_reach_the_base_after_its_own_database_is_removed() {
 
         let mut table = routing_table::derive(&old);
         routing_table::update(&mut table, &old, &cluster.state);
-        assert_eq!(addresses(&cluster), before);
+        assert_eq!(addresses(&cluster), "removed.invalid:5432");
         for caller in [id("/pr/web"), id("/pr/worker")] {
             assert!(!table.may_call(Some(&caller), &id("/shop/db")), "{caller}");
             let instance = cluster.state.instance(cluster.wanted(caller.as_str())[0]).unwrap();

@@ -15,6 +15,9 @@ const NAMES_LISTED: usize = 10;
 /// The domain of Consul's service names.
 const CONSUL_DOMAIN: &str = ".service.consul";
 
+/// The host of a service whose copy was removed from a preview. It never resolves.
+const REMOVED_HOST: &str = "removed.invalid";
+
 /// The new definitions in a change. `None` removes the app.
 pub(crate) type Changed<'a> = BTreeMap<&'a AppId, Option<&'a AppSpec>>;
 
@@ -112,12 +115,9 @@ impl State {
         for (app, reference) in &references {
             let address = match (app, support.filter(|_| !self.settings.consul_references)) {
                 (None, _) => Err(format!("no such app; {}", self.names_in(&scope.search, spec, changed))),
-                // The address of the removed copy leads nowhere, and works again when the copy is back.
                 (Some(app), _) if scope.blocked.contains(&app.id) => {
-                    let stored = self.stored_addresses(spec).find(|it| it.0 == reference.name);
-                    stored.map(|it| it.1.clone()).ok_or_else(|| {
-                        format!("the preview's copy of '{}' was removed; run `ekiden preview up` again", app.id)
-                    })
+                    let port = service_port_numbers(&app.run).into_iter().next().unwrap_or_default();
+                    Ok(reference.expand(REMOVED_HOST, Some(port)).unwrap_or_default())
                 }
                 (Some(app), None) => reference.in_consul(app),
                 (Some(app), Some(support)) => {
