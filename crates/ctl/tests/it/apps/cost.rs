@@ -73,16 +73,17 @@ MONTH    HOURS  RESERVED  USED   APPS
     );
 }
 
-#[tokio::test]
-async fn rejects_invalid_options_without_a_request() {
+#[test]
+fn rejects_invalid_options() {
     for (line, expect) in [
         ("cost --by team", "label:KEY"),
         ("policy set pay --digests --budget NaN", "positive number"),
         ("policy set pay --budget 300EUR", "without a currency"),
         ("policy set pay --enforce", "--budget"),
     ] {
-        let printed = FakeServer::new().run(line).await;
-        assert!(printed.contains(expect) && !printed.contains("exit 0"), "{line}: {printed}");
+        let words = std::iter::once("ekiden").chain(line.split(' '));
+        let error = ctl::client_cli("ekiden").try_get_matches_from(words).unwrap_err().to_string();
+        assert!(error.contains(expect), "{line}: {error}");
     }
 }
 
