@@ -2,6 +2,7 @@
 
 use crate::context::Api;
 use crate::transport::error::Error;
+use cluster::state::format_version::COSTS;
 use cluster::{ClusterTime, Command, Costs, Principal, Rejected};
 use control::SubmitError;
 use std::time::Duration;
@@ -47,7 +48,7 @@ impl Api {
         }
         let state = self.local_state().await?;
         let is_wanted = state.cost_history().until.is_some() || state.nodes().any(|it| it.price_per_hour().is_some());
-        if !is_wanted || state.level() < cluster::state::format_version::COSTS {
+        if !is_wanted || state.level() < COSTS {
             return Ok(());
         }
         drop(state);
@@ -79,6 +80,12 @@ mod tests {
     use cluster::price::Money;
     use cluster::{NodeDescription, Resources};
     use tokio_util::sync::CancellationToken;
+
+    fn control_plane() -> FakeControlPlane {
+        let fake = FakeControlPlane::new();
+        fake.apply(Principal::Leader, Command::Raise { level: COSTS }).unwrap();
+        fake
+    }
 
     fn server(fake: &FakeControlPlane) -> Api {
         let metrics = HttpMetrics::register(&prometheus::Registry::new()).unwrap();
@@ -112,7 +119,7 @@ mod tests {
 
     #[tokio::test]
     async fn writes_nothing_without_prices() {
-        let fake = FakeControlPlane::new();
+        let fake = control_plane();
         fake.add_node("n1", 4, 4096);
         run(&fake, &server(&fake), &mut Samples::default(), 90).await;
         assert_eq!(recorded(&fake).0, 0);
@@ -120,7 +127,7 @@ mod tests {
 
     #[tokio::test]
     async fn retries_without_waiting_for_the_next_sample() {
-        let fake = FakeControlPlane::new();
+        let fake = control_plane();
         let (api, mut samples) = (server(&fake), Samples::default());
         set_price(&fake, "1");
         fake.set_failure(Some(SubmitError::Unavailable { why: "no quorum".to_owned() }));
@@ -132,7 +139,7 @@ mod tests {
 
     #[tokio::test]
     async fn records_hourly_averages_across_a_leader_change_and_an_outage() {
-        let fake = FakeControlPlane::new();
+        let fake = control_plane();
         let (first, mut samples) = (server(&fake), Samples::default());
         set_price(&fake, "1");
         run(&fake, &first, &mut samples, 31).await;

@@ -22,7 +22,7 @@ const COST_GET: Action = Action {
                 text("by", "What the lines stand for: `app` (the default), `group`, `env` or `label:KEY`."),
             ])
             .responses(200, "The costs.", Schema::of::<v3::CostReport>())
-            .errors(&[400, 404])
+            .errors(&[404, 422])
     },
 };
 
@@ -34,6 +34,6 @@ const COST_HISTORY: Action = Action {
         endpoint_spec("Returns past costs by day and by month")
             .query(&[GROUP])
             .responses(200, "The history. It includes apps that no longer exist.", Schema::of::<v3::CostHistory>())
-            .errors(&[400, 404])
+            .errors(&[404, 422])
     },
 };

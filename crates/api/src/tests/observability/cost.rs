@@ -79,7 +79,7 @@ async fn report_uses_measurements_and_matches_the_metrics() {
     }
     world.fake.set_leadership(Leadership { leading: false, leader_http: None, this_http: "a:1".to_owned() });
     let metrics = world.call("GET /metrics/prometheus", Value::Null).await.text;
-    assert!(metrics.contains("ekiden_apps") && !metrics.contains("cost"), "a follower would double the sums");
+    assert!(metrics.contains("ekiden_apps") && !metrics.contains("ekiden_cost"), "a follower would double the sums");
 }
 
 #[tokio::test]
@@ -106,17 +106,12 @@ async fn scoped_token_sees_only_its_own_costs() {
         assert_eq!(world.call(&format!("PUT /v3/policies{group}"), json!({ "budget": 900 })).await.status, 200);
     }
     world.fake.apply(Principal::Leader, Command::RecordCosts { monthly: Costs::default() }).unwrap();
-    world.fake.advance_ms(10 * 3_600_000 - 1);
-    let terms = TokenOptions {
-        name: "pay".to_owned(),
-        sum: truncated_sha256("secret"),
-        role: Role::Viewer,
-        scope: PathId::parse("/pay").unwrap(),
-        for_ms: None,
-        replaces: false,
-        of_login: false,
-    };
-    world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+    world.fake.advance_ms(10 * 3_600_000 - 2);
+    for (name, role, scope) in [("ops", Role::Admin, "/"), ("secret", Role::Viewer, "/pay")] {
+        let (sum, name, scope) = (truncated_sha256(name), name.to_owned(), PathId::parse(scope).unwrap());
+        let terms = TokenOptions { name, sum, role, scope, for_ms: None, replaces: false, of_login: false };
+        world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+    }
     let get = async |path: &str| world.send(&format!("GET {path}"), &[("authorization", "Bearer secret")], "").await;
     let report = get("/v3/cost?group=/&by=group").await.json();
     assert_eq!(lines(&report), json!([["/pay", 146, null]]));
@@ -132,7 +127,7 @@ async fn scoped_token_sees_only_its_own_costs() {
 #[tokio::test]
 async fn rejects_invalid_parameters_and_budgets() {
     let world = priced().await;
-    for (query, status) in [("by=team", 400), ("by=label:", 400), ("group=/A%20b", 400), ("group=/none", 404)] {
+    for (query, status) in [("by=team", 422), ("by=label:", 422), ("group=/A%20b", 422), ("group=/none", 404)] {
         assert_eq!(world.call(&format!("GET /v3/cost?{query}"), Value::Null).await.status, status, "{query}");
     }
     for budget in [json!(0), json!(-5), json!("$300"), json!(1e12), json!([300])] {
