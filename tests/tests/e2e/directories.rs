@@ -55,12 +55,14 @@ fn applies_encrypted_secrets_and_changes_nothing_without_the_right_key() {
     // Each of these attempts would set a secret, create a policy and prune an app.
     write(&dev, "policies.yaml", "policies: { shop: { quota: { instances: 5 } } }");
     succeed(&dev, "rm old.yaml; echo horse-2 | $EKIDEN secret edit --set shop/key; cp secrets.enc.yaml ../good");
-    succeed(&dev, "XDG_CONFIG_HOME=$PWD/../other $EKIDEN secret recipients --my-key");
+    succeed(&dev, "XDG_CONFIG_HOME=$PWD/../other $EKIDEN secret recipients --my-key >../ci");
     let content = || ["/v2/apps", "/v3/secrets", "/v3/policies", "/v3/deployments"].map(|it| cluster.get(it));
     let before = content();
     for (setup, code) in [
-        ("export EKIDEN_AGE_KEY=AGE-SECRET-KEY-1WRONG", 77),
+        ("export EKIDEN_AGE_KEY=AGE-SECRET-KEY-1WRONG", 65),
         ("export EKIDEN_AGE_KEY_FILE=../other/ekiden/age-key.txt", 77),
+        // The user hands the file over and stops being a recipient.
+        ("$EKIDEN secret recipients --add ci=$(cat ../ci) --remove $($EKIDEN secret recipients -o name) --yes", 77),
         (r"sed -i -E 's|^(  shop/key: .*).{12}$|\1|' secrets.enc.yaml", 65),
         (": >secrets.enc.yaml", 65),
     ] {

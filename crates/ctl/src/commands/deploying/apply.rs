@@ -58,7 +58,7 @@ impl Apply {
             let text = directory::print(session, &wanted, &plan);
             session.data(&text).map_err(|err| err.fail_on_closed_pipe("nothing was changed"))?;
         }
-        self.confirm(session, dir, &plan)?;
+        self.confirm(session, &plan)?;
         if plan.up_to_date {
             return change::finish_with_urls(session, Vec::new(), &self.wait, &wanted.deploy.ids).await;
         }
@@ -95,11 +95,11 @@ impl Apply {
         Ok(directory::fetch(session, wanted, &self.order.reading.care).await?.0)
     }
 
-    fn confirm(&self, session: &mut Session<'_>, dir: &str, plan: &ApplyPlan) -> Result<()> {
+    fn confirm(&self, session: &mut Session<'_>, plan: &ApplyPlan) -> Result<()> {
         let removed = plan.dropped.iter().filter(|it| it.kind == "app" && it.kept.is_none());
         let removed: Vec<String> = removed.map(|it| it.path.clone()).collect();
         if !removed.is_empty() || self.expect_count.is_some() {
-            return session.confirm_removal(&format!("Apply {dir}"), &removed, self.expect_count);
+            return session.confirm_removal("Apply with --prune", &removed, self.expect_count);
         }
         match plan.plan.changes {
             0 => Ok(()),
