@@ -29,11 +29,11 @@ app:
   health:
     # The image's setup server does not listen on 127.0.0.1.
     command: MYSQL_PWD="$MARIADB_PASSWORD" mariadb --host 127.0.0.1 --user app --execute 'DO 1'
-    interval: 5s
-    timeout: 5s
+    interval: 10s
+    timeout: 10s
     delay: 1s
     grace: 30m
-    max_failures: 12
+    max_failures: 30
   data:
     dump: MYSQL_PWD="$MARIADB_PASSWORD" mariadb-dump --user root --single-transaction --routines --events app
     restore: >-

@@ -13,4 +13,4 @@ app:
   # A quarter of the memory is left for connections and the hash table.
   run: exec memcached --memory-limit="$((${MARATHON_APP_RESOURCE_MEM%.*} * 3 / 4))"
   drainTimeout: 2s
-  health: { tcp: true, interval: 5s, timeout: 5s, delay: 1s }
+  health: { tcp: true, interval: 10s, timeout: 10s, delay: 1s, max_failures: 30 }

@@ -25,11 +25,11 @@ app:
     command: >-
       pg_isready -q -h 127.0.0.1 && { [ -e /tmp/password-set ] ||
       { printf '%s\n' "$POSTGRES_PASSWORD" "$POSTGRES_PASSWORD" | psql -X -c '\password' && touch /tmp/password-set; }; }
-    interval: 5s
-    timeout: 5s
+    interval: 10s
+    timeout: 10s
     delay: 1s
     grace: 30m
-    max_failures: 12
+    max_failures: 30
   data:
     dump: pg_dump --format custom
     restore: >-

@@ -20,4 +20,4 @@ app:
       --maxmemory "$((${MARATHON_APP_RESOURCE_MEM%.*} * 2 / 3))mb" --maxmemory-policy "${MAXMEMORY_POLICY:-noeviction}"
   drainTimeout: 2s
   taskKillGracePeriodSeconds: 60
-  health: { command: valkey-cli ping | grep -q PONG, interval: 5s, timeout: 5s, delay: 1s, grace: 30m, max_failures: 12 }
+  health: { command: valkey-cli ping | grep -q PONG, interval: 10s, timeout: 10s, delay: 1s, grace: 30m, max_failures: 30 }

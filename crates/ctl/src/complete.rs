@@ -84,7 +84,7 @@ fn object_kind(path: &[String], arg: &Arg) -> Option<ObjectKind> {
     };
     match command {
         _ if !is_name || !arg.is_positional() => None,
-        "app" | "job" | "run" => Some(ObjectKind::App),
+        "app" | "job" | "service" | "run" => Some(ObjectKind::App),
         "pod" => Some(ObjectKind::Pod),
         "group" => Some(ObjectKind::Group),
         "deployment" => Some(ObjectKind::Deployment),
@@ -294,6 +294,7 @@ mod tests {
             "release diff before",
             "release diff after",
             "preview swap images",
+            "service connect arguments",
             "context add servers",
             "perf compare parent",
             "perf compare child",

@@ -51,7 +51,12 @@ fn file(service: &str) -> String {
     format!(
         "project: shop
 apps:
-  client: {{ image: '{image}', run: [sleep, infinity], taskKillGracePeriodSeconds: 0, use: {{ {service} }} }}"
+  client:
+    image: '{image}'
+    cpus: 0.05
+    run: [sleep, infinity]
+    taskKillGracePeriodSeconds: 0
+    use: {{ {service} }}"
     )
 }
 
