@@ -104,6 +104,7 @@ await test("create, scale, edit, break, diagnose, roll back and delete an app", 
   await page.getByText("ekiden app scale /mouse/web 3").waitFor();
   await page.locator("dialog").getByRole("button", { name: "Scale" }).click();
   await lead(page, "3 of 3 instances healthy.");
+  await toast(page, "Scale /mouse/web: succeeded");
 
   await page.getByRole("link", { name: "Configuration" }).click();
   await page.getByRole("button", { name: "JSON", exact: true }).click();

@@ -1,4 +1,5 @@
 // Has the server convert app files, with the CLI's own code.
+import { useEffect, useState } from "preact/hooks";
 import { usePolled } from "../lib/poll.ts";
 import { ask } from "./client.ts";
 import type { Resource } from "./resource.ts";
@@ -15,5 +16,8 @@ export const oneOffJob = (request: CommandRequest): Promise<SingleDefinition> =>
 /** A definition as the text of an app file. Without a definition, nothing is requested. */
 export function useAppFile(app: object | undefined): Resource<string> {
   const write = async (): Promise<string | undefined> => app && (await ask<GeneratedAppFile>("POST", "/v3/convert/definition", { app })).text;
-  return usePolled(JSON.stringify(app ?? null), write, false);
+  const [retries, setRetries] = useState(false);
+  const { value, error } = usePolled(JSON.stringify(app ?? null), write, retries);
+  useEffect(() => setRetries(error !== undefined && (error.isUnclear || error.status >= 500)), [error]);
+  return { value, error };
 }

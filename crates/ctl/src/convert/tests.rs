@@ -105,15 +105,15 @@ fn compose_import_reads_no_files_or_variables() {
     let env_file = dir.path().join("web.env");
     std::fs::write(&env_file, "GREETING=from-the-server\n").unwrap();
     let text = format!(
-        "name: shop\nservices:\n  web:\n    image: web:1\n    env_file: {}\n    environment:\n      \
-         SEARCH: ${{PATH:-unset}}\n      DB_PASSWORD: ${{DB_PASSWORD}}\n",
+        "name: shop\nservices:\n  web:\n    image: web:1\n    env_file: {0}\n    secrets: [key]\n    environment:\n      \
+         SEARCH: ${{PATH:-unset}}\nsecrets:\n  key:\n    file: {0}\n",
         env_file.display()
     );
     let found = compose(&ComposeRequest { text });
     let all = serde_json::to_string(&found).unwrap();
     assert!(!all.contains("from-the-server"), "{all}");
     assert!(found.warnings.iter().any(|it| it.message.contains("env_file")), "{all}");
-    assert_eq!(found.secrets, ["/shop/db-password"]);
+    assert_eq!(found.secrets, ["/shop/key"]);
     assert_eq!(read(&found.text.unwrap()).definitions[0]["env"]["SEARCH"], "unset");
 }
 

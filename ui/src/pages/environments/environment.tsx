@@ -66,7 +66,8 @@ function Row({ of, app: { id, status, image, services, serviceAddress, addresses
       <td class="endpoints">
         {urls?.map((it) => <div key={it}><Url of={it} /></div>)}
         {addresses.filter((it) => /:\d+$/.test(it)).map((it) => <div key={it}><a href={`http://${it}/`} target="_blank" rel="noreferrer noopener"><code>{it}</code></a></div>)}
-        {serviceAddress ? <div><code>{serviceAddress}</code> <Copy text={serviceAddress} what={serviceAddress} /></div> : services.length > 0 && <details><summary>Consul names</summary>{services.map((it) => <div key={it}><code>{it}</code> <Copy text={it} what={it} /></div>)}</details>}
+        {serviceAddress && <div><code>{serviceAddress}</code> <Copy text={serviceAddress} what={serviceAddress} /></div>}
+        {services.length > 0 && <details><summary>Consul names</summary>{services.map((it) => <div key={it}><code>{it}</code> <Copy text={it} what={it} /></div>)}</details>}
       </td>
       <td>{first && summary(first) && <Act class="small" aria-label={`Change image of ${name}`} onClick={() => swap(of, name, image)}>Change image</Act>}</td>
     </tr>
