@@ -3,7 +3,7 @@
 use super::{Problems, limits};
 use crate::limits::INSTANCES_MAX;
 use cluster::AppSpec;
-use model::autoscale::{Autoscale, MAX_LABEL, Metric};
+use model::autoscale::{Autoscale, MAX_LABEL};
 
 /// Validates an app's autoscaling settings, and sets its `instances` to the minimum unless it is stopped. A definition
 /// that a client has read with the current count therefore equals the stored one.
@@ -30,9 +30,6 @@ pub(super) fn read(problems: &mut Problems, spec: &mut AppSpec) {
     }
     if u64::from(settings.max) > INSTANCES_MAX {
         invalid(MAX_LABEL, &format!("must be at most {INSTANCES_MAX}"));
-    }
-    if settings.targets.contains_key(&Metric::Cpu) && spec.run.resources.cpu_milli == 0 {
-        invalid(Metric::Cpu.label(), "is a percentage of `cpus`, which must not be 0");
     }
     if spec.instances > 0 {
         spec.instances = settings.min;

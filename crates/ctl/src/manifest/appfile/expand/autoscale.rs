@@ -84,7 +84,6 @@ mod tests {
             ("autoscale: { max: 4, concurrency: -2 }", "autoscale.concurrency: must be a whole number"),
             ("autoscale: { max: 4, cpu: 0.7 }", "`cpu` must be a percentage"),
             ("autoscale: { max: 4, cpu: 0% }", "autoscale.cpu: must be a whole percentage from 1 to 1000"),
-            ("autoscale: { max: 4, cpu: 50% }\n    cpus: 0", "autoscale.cpu: is a percentage of `cpus`"),
             ("autoscale: { max: 4, rps: 5, interval: 1s }", "autoscale.interval: must be a whole number of seconds"),
             ("autoscale: { max: 4, rps: 5 }\n    job: true", "a job cannot be autoscaled"),
             ("autoscale: { max: 4, rps: 5 }\n    volumes: { d: { path: /d, size: 1GiB } }", "persistent volume cannot"),
