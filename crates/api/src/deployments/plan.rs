@@ -49,7 +49,7 @@ pub(super) fn dry_run(
     let changed: BTreeSet<&String> = plan.apps.iter().map(|it| &it.id).collect();
     let unchanged: Vec<String> = asked.into_iter().filter(|it| !changed.contains(it)).collect();
     let warnings = warnings.iter().map(|it| v3::Violation { path: it.path.clone(), message: it.message.clone() });
-    let warnings = warnings.chain(render::budget_warnings(state, &seen));
+    let warnings = warnings.chain(render::budget_warnings(&seen));
     let warnings = warnings.chain(unchanged.iter().flat_map(|it| outdated_secret_warnings(state, it))).collect();
     Ok(v3::Plan { unchanged, refused, warnings, ..plan })
 }

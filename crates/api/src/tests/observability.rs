@@ -2,7 +2,8 @@
 
 pub(crate) mod annotations;
 pub(crate) mod cluster_events;
-pub(crate) mod events;
+pub(crate) mod cost;
+mod events;
 pub(crate) mod exec;
 pub(crate) mod live;
 pub(crate) mod logging;

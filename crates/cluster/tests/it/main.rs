@@ -3,6 +3,7 @@
 mod access;
 mod certificates;
 mod consistency_check;
+mod costs;
 mod deployments;
 mod diagnostics;
 mod environments;
