@@ -12,6 +12,12 @@ pub use cluster::gateway::{PUBLISH_LABEL, SERVICE_ALIASES_LABEL};
 pub use cluster::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
 pub use cluster::SECRET_BYTES_MAX;
+pub use cluster::{BACKING_SERVICE_LABEL, CONNECT_LABEL, PASSWORD_SUFFIX};
+
+/// Returns the name under which every app can call the app `id`, or `None` if the ID is invalid.
+pub fn full_service_name(id: &str) -> Option<String> {
+    cluster::AppId::parse(id).ok().map(|it| cluster::gateway::service_name(&it))
+}
 
 /// Read-only fields that `GET` returns alongside a definition.
 pub const READ_ONLY_FIELDS: &[&str] = &[

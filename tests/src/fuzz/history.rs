@@ -153,7 +153,7 @@ fn rare_command(state: &State, dice: &mut SeededRng) -> (Principal, Command) {
                 ..DeploymentOptions::default()
             };
             let apps = vec![(fresh(&app, n), Expect::Any)];
-            Command::Deploy { order: Box::new(DeployCommand { apps, force, once, terms }) }
+            Command::Deploy { order: Box::new(DeployCommand { apps, force, once, terms, passwords: Vec::new() }) }
         }
         13 => Command::SetSecret { path: path("/g/s"), sealed: Ciphertext::new(vec![n as u8]), restart: force, force },
         14 => Command::RemoveSecret { path: path("/g/s") },
@@ -184,7 +184,13 @@ fn rare_command(state: &State, dice: &mut SeededRng) -> (Principal, Command) {
                 ..EnvironmentOptions::default()
             };
             let apps = vec![(fresh(&id("/e/c"), n), Expect::Any)];
-            let order = Box::new(DeployCommand { apps, force, once: None, terms: DeploymentOptions::default() });
+            let order = Box::new(DeployCommand {
+                apps,
+                force,
+                once: None,
+                terms: DeploymentOptions::default(),
+                passwords: Vec::new(),
+            });
             Command::PutEnvironment { path: path("/e"), terms, order }
         }
         24 => Command::EndEnvironment { path: path("/e") },

@@ -120,7 +120,13 @@ fn put(apps: Vec<(AppSpec, Expect)>, force: bool, rng: &mut Rng) -> Command {
     }
     let once = IdempotencyKey { key: Hash128(rng.below(u64::MAX), rng.below(u64::MAX)), body: Hash128(0, 0) };
     Command::Deploy {
-        order: Box::new(DeployCommand { apps, force, once: Some(once), terms: DeploymentOptions::default() }),
+        order: Box::new(DeployCommand {
+            apps,
+            force,
+            once: Some(once),
+            terms: DeploymentOptions::default(),
+            passwords: Vec::new(),
+        }),
     }
 }
 

@@ -98,7 +98,7 @@ fn preview(state: &State, rng: &mut Rng, force: bool) -> Command {
 
 fn order(apps: Vec<AppSpec>, force: bool) -> Box<DeployCommand> {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    Box::new(DeployCommand { apps, force, once: None, terms: DeploymentOptions::default() })
+    Box::new(DeployCommand { apps, force, once: None, terms: DeploymentOptions::default(), passwords: Vec::new() })
 }
 
 fn path(text: &str) -> PathId {

@@ -46,7 +46,13 @@ fn up(cluster: &mut Cluster, to: &str, apps: &[(&str, &str)]) -> Result<Applied,
 
 fn put(cluster: &mut Cluster, to: &str, apps: Vec<AppSpec>) -> Result<Applied, Rejected> {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    let order = Box::new(DeployCommand { apps, force: false, once: None, terms: DeploymentOptions::default() });
+    let order = Box::new(DeployCommand {
+        apps,
+        force: false,
+        once: None,
+        terms: DeploymentOptions::default(),
+        passwords: Vec::new(),
+    });
     let base = Some(path("/staging"));
     let terms = EnvironmentOptions { base, for_ms: Some(HOUR_MS), ..EnvironmentOptions::default() };
     let applied = cluster.submit_as("ada", Command::PutEnvironment { path: path(to), terms, order });
@@ -184,8 +190,13 @@ fn idle_environment_suspends_and_resumes() {
     put(&mut cluster, "/previews/pr-1", vec![db, fixed("/previews/pr-1/api", 9004, &[])]).unwrap();
     let at = path("/previews/pr-1");
     let say = |cluster: &mut Cluster, terms: EnvironmentOptions| {
-        let order =
-            Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
+        let order = Box::new(DeployCommand {
+            apps: vec![],
+            force: false,
+            once: None,
+            terms: DeploymentOptions::default(),
+            passwords: Vec::new(),
+        });
         let done = cluster.submit_as("ada", Command::PutEnvironment { path: at.clone(), terms, order });
         cluster.settle();
         done.map(|it| it.deployment.is_some())
@@ -226,7 +237,13 @@ fn idle_environment_suspends_and_resumes() {
 
     // A deploy can interrupt a suspension, but must wait for a deployment that resumes the app.
     say(&mut cluster, rest(false)).unwrap();
-    let order = Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
+    let order = Box::new(DeployCommand {
+        apps: vec![],
+        force: false,
+        once: None,
+        terms: DeploymentOptions::default(),
+        passwords: Vec::new(),
+    });
     cluster.submit_as("ada", Command::PutEnvironment { path: at.clone(), terms: rest(true), order }).unwrap();
     let api = |tag: &str| image(fixed("/previews/pr-1/api", 9004, &[]), tag);
     cluster.put(api("api:3")).unwrap();
@@ -234,7 +251,13 @@ fn idle_environment_suspends_and_resumes() {
     cluster.settle();
     assert_eq!((run(&cluster), sleeps(&cluster)), ([0, 1], false));
     say(&mut cluster, rest(true)).unwrap();
-    let order = Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
+    let order = Box::new(DeployCommand {
+        apps: vec![],
+        force: false,
+        once: None,
+        terms: DeploymentOptions::default(),
+        passwords: Vec::new(),
+    });
     let nowhere = Command::PutEnvironment { path: path("/previews/pr-2"), terms: rest(true), order };
     assert_eq!(cluster.submit(nowhere).unwrap_err(), Rejected::NoEnvironment { path: path("/previews/pr-2") });
 }
@@ -244,8 +267,13 @@ fn expiry_is_announced_once_an_hour_before() {
     let mut cluster = staging();
     let at = path("/previews/pr-1");
     let say = |cluster: &mut Cluster, hours: u64| {
-        let order =
-            Box::new(DeployCommand { apps: vec![], force: false, once: None, terms: DeploymentOptions::default() });
+        let order = Box::new(DeployCommand {
+            apps: vec![],
+            force: false,
+            once: None,
+            terms: DeploymentOptions::default(),
+            passwords: Vec::new(),
+        });
         let terms = EnvironmentOptions { for_ms: Some(hours * HOUR_MS), ..EnvironmentOptions::default() };
         cluster.submit(Command::PutEnvironment { path: at.clone(), terms, order }).unwrap();
     };

@@ -76,7 +76,9 @@ fn breaks_down_release_lead_time() {
             ..DeploymentOptions::default()
         };
         let apps = vec![(image(app("/pay/api", 1), tag), Expect::Any)];
-        Command::Deploy { order: Box::new(DeployCommand { apps, force: true, once: None, terms }) }
+        Command::Deploy {
+            order: Box::new(DeployCommand { apps, force: true, once: None, terms, passwords: Vec::new() }),
+        }
     };
     cluster.submit(order("web:1", "/pay/1.0.0", 30 * SECOND)).unwrap();
     // A slow image pull, then a slow start.

@@ -12,5 +12,6 @@ pub(crate) mod queue;
 pub(crate) mod route;
 pub(crate) mod run;
 pub(crate) mod secret;
+pub(crate) mod service;
 pub(crate) mod task;
 pub(crate) mod volume;

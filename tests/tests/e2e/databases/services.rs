@@ -98,7 +98,7 @@ fn keeps_its_data(client: &Client) {
     project.run("service rotate store --yes");
     project.dev.kill_hard();
     project.dev.restart();
-    project.dev.cluster().settled_within(CLIENT, 1, seconds(180));
+    project.dev.cluster().settled_within(SERVICE, 1, seconds(180));
     project.dev.cluster().wait_for_deployments();
     assert_eq!(project.shell(CLIENT, &client.read), "42");
     let with_old_password = format!("URL='{old_url}'; if {} >/dev/null 2>&1; then echo accepted; fi", client.read);

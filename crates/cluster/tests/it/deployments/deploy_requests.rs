@@ -5,7 +5,7 @@ use cluster::*;
 
 fn deploy_request(apps: Vec<AppSpec>, once: Option<IdempotencyKey>) -> DeployCommand {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    DeployCommand { apps, force: false, once, terms: DeploymentOptions::default() }
+    DeployCommand { apps, force: false, once, terms: DeploymentOptions::default(), passwords: Vec::new() }
 }
 
 fn deploy(cluster: &mut Cluster, order: DeployCommand) -> Result<Applied, Rejected> {

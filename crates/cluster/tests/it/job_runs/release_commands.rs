@@ -32,7 +32,13 @@ pub(crate) fn job(name: &str, label: (&str, &str)) -> AppSpec {
 
 pub(crate) fn order(apps: Vec<AppSpec>) -> Box<DeployCommand> {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    Box::new(DeployCommand { apps, force: false, once: None, terms: DeploymentOptions::default() })
+    Box::new(DeployCommand {
+        apps,
+        force: false,
+        once: None,
+        terms: DeploymentOptions::default(),
+        passwords: Vec::new(),
+    })
 }
 
 /// Deploys as `ekiden deploy` does, and lets everything start that can.

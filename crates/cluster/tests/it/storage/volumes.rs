@@ -307,7 +307,13 @@ fn end_of_an_environment_destroys_its_volumes_only() {
     let earlier = retained(&cluster);
     let path = PathId::parse("/pr").unwrap();
     let apps = vec![(named("/pr/a"), Expect::Any), (named("/pr/b"), Expect::Any)];
-    let order = Box::new(DeployCommand { apps, force: false, once: None, terms: DeploymentOptions::default() });
+    let order = Box::new(DeployCommand {
+        apps,
+        force: false,
+        once: None,
+        terms: DeploymentOptions::default(),
+        passwords: Vec::new(),
+    });
     cluster
         .submit(Command::PutEnvironment { path: path.clone(), terms: EnvironmentOptions::default(), order })
         .unwrap();

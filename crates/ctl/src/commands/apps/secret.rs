@@ -10,6 +10,8 @@ mod secrets_file;
 mod set;
 mod versions;
 
+pub(super) use set::report_set;
+
 use crate::client::session::Session;
 use crate::error::Result;
 use crate::text;
@@ -51,6 +53,6 @@ impl Secret {
 }
 
 /// Returns the API path of a secret.
-fn path(id: &str) -> String {
+pub(super) fn path(id: &str) -> String {
     format!("/v3/secrets{}", text::app_id(id))
 }
