@@ -113,7 +113,9 @@ impl DryRun {
             // Future job runs are not part of the change.
             let is_later = |it: &Step| matches!(it, Step::Tick { .. } | Step::Stop { reason: StopReason::Overdue, .. });
             steps.retain(|it| !is_later(it));
-            if steps.iter().any(|it| matches!(it, Step::Expire { .. })) {
+            // An earlier deployment that only waits out `min_healthy_time` succeeds when it expires.
+            let can_fail = |id| self.state.deployment(id).is_none_or(|it| it.observes_until.is_none());
+            if steps.iter().any(|it| matches!(it, Step::Expire { deployment, .. } if can_fail(*deployment))) {
                 return false;
             }
             n_steps += steps.len();

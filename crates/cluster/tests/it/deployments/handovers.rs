@@ -2,7 +2,7 @@
 
 use crate::job_runs::release_commands::{images, outcome, scale};
 use crate::support::{Cluster, app, image, upgrade};
-use cluster::dry_run::suggestion;
+use cluster::dry_run::{prediction, suggestion};
 use cluster::scheduling::explain;
 use cluster::state::format_version::FORMAT_VERSION;
 use cluster::*;
@@ -36,6 +36,17 @@ fn next_change_proceeds_once_all_instances_are_healthy() {
     cluster.settle();
     assert_eq!([first, second, third].map(|it| outcome(&cluster, &it)), [const { Some(Outcome::Succeeded) }; 3]);
     assert_eq!(images(&cluster, "/web"), ["web:2"; 3]);
+}
+
+#[test]
+fn dry_run_continues_past_the_end_of_the_earlier_deployment() {
+    let mut cluster = cluster(2);
+    cluster.put(app("/web", 2)).unwrap();
+    cluster.settle();
+    let update = Command::PutApps { apps: vec![(image(app("/web", 2), "web:2"), Expect::Any)], force: false };
+    let user = Principal::anonymous("10.0.0.1");
+    let result = prediction::predict(&cluster.state, user, update, ClusterTime(cluster.now)).unwrap();
+    assert_eq!((result.waiting, result.apps[0].stops, result.apps[0].stays), (vec![], 2, 0));
 }
 
 #[test]
