@@ -18,11 +18,14 @@ const REUSE_MS: u64 = 15_000;
 /// The age after which measurements are ignored.
 const STALE_MS: u64 = 15 * 60_000;
 
+/// Measurements and the time at which they were taken.
+type Sample = (ClusterTime, Arc<Measurements>);
+
 /// The source of cost figures. It sees the whole cluster, so callers must filter them by scope. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct CostMeter {
     control: Scoped,
-    latest: Arc<Mutex<Option<(ClusterTime, Arc<Measurements>)>>>,
+    latest: Arc<Mutex<Option<Sample>>>,
     /// Held while the agents are queried, so that concurrent requests share the result.
     querying: Arc<tokio::sync::Mutex<()>>,
 }

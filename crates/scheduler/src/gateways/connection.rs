@@ -157,7 +157,7 @@ impl Connection<'_> {
             match receive(receiver).await? {
                 FromGateway::Hello { .. } => return Err(Error::Closed),
                 FromGateway::Report { traffic, problems, closed_ports } => {
-                    self.subscription.report(traffic, &problems, closed_ports)
+                    self.subscription.report(traffic, &problems, closed_ports);
                 }
                 FromGateway::Applied { revision } => {
                     let mut unconfirmed = lock(&self.unconfirmed);

@@ -78,7 +78,7 @@ pub fn drift(state: &State, directory: &Directory) -> v3::Drift {
                 all.extend(fields.into_iter().map(|it| row("changed", Some(it), author)));
             }
             Drift::Removed { author, exists } => {
-                all.push(row(if *exists { "recreated" } else { "removed" }, None, author))
+                all.push(row(if *exists { "recreated" } else { "removed" }, None, author));
             }
         }
     }

@@ -316,7 +316,9 @@ fn converges_after_faults_without_losing_writes() {
         for writer in &writers {
             writer.check(&lab);
         }
-        stack.iter().for_each(|it| it.check(&lab));
+        if let Some(stack) = &stack {
+            stack.check(&lab);
+        }
         n_spared +=
             witness.verify(&lab, &faults, &quiet).unwrap_or_else(|it| panic!("unexpected container events: {it}"));
         let history = lock(&heard).check().unwrap_or_else(|it| panic!("not linearizable: {it}"));
@@ -328,7 +330,9 @@ fn converges_after_faults_without_losing_writes() {
             *kinds.entry(fault.kind()).or_default() += 1;
         }
     }
-    stack.iter().for_each(|it| it.finish(&lab));
+    if let Some(stack) = &stack {
+        stack.finish(&lab);
+    }
     let (succeeded, failed) = (caller.succeeded.load(Ordering::Relaxed), caller.failed.load(Ordering::Relaxed));
     print_measurement("rounds", format!("{n_rounds}; slowest recovery {longest:.1?}; faults: {kinds:?}"));
     print_measurement("containers verified to have survived a round", n_spared);

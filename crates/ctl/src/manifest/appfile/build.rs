@@ -66,7 +66,9 @@ pub(super) fn normalize_apps(file: &mut Node, normalize_app: fn(&mut Node)) {
             "defaults" => normalize_app(&mut field.node),
             "apps" => fields_mut(&mut field.node).iter_mut().for_each(|it| normalize_app(&mut it.node)),
             "environments" => {
-                fields_mut(&mut field.node).iter_mut().for_each(|it| normalize_apps(&mut it.node, normalize_app))
+                for it in fields_mut(&mut field.node) {
+                    normalize_apps(&mut it.node, normalize_app);
+                }
             }
             _ => {}
         }

@@ -63,7 +63,9 @@ apps:
     ));
     let is_on_spare = || hosts.api().settled(WEB, 3).iter().any(|it| host_of(it) == SPARE);
     assert!(is_on_spare());
-    [1, 2].into_iter().for_each(|edge| hosts.wait_for(edge, HTTP));
+    for edge in [1, 2] {
+        hosts.wait_for(edge, HTTP);
+    }
 
     without_failures(&hosts, "consolidation", &[Generator::Wrk(1, HTTP), Generator::Wrk(2, HTTP)], || {
         let output = hosts.cli("consolidate --apply");

@@ -51,7 +51,7 @@ pub(crate) fn print(session: &Session<'_>, wanted: &PreparedApply, plan: &ApplyP
             "not created by this directory, so never pruned unless you pass --adopt: {}",
             names(&plan.not_owned)
         );
-        output += &format!("{} {}\n", session.paint(Tone::Busy, "!"), text::line(&line));
+        output.extend([&session.paint(Tone::Busy, "!"), " ", &text::line(&line), "\n"]);
     }
     let changes = match plan.plan.changes {
         0 => "no changes".to_owned(),
