@@ -40,7 +40,7 @@ const toast = (page, text) => page.locator(".deed", { hasText: text }).waitFor()
 const job = (id, cmd, labels = {}) => web(id, { cmd, labels: { EKIDEN_JOB: "true", ...labels }, container: { type: "DOCKER", docker: { image: "ekiden-demo-shell:1" } }, healthChecks: [] });
 /** Creates a release whose commit is two hours old, as a CI build would. */
 const release = async (id) => {
-  const content = { notes: `# ${id}\n\n## New\n\n- sorting (9f31c2e0)\n`, file: "apps: { sorter: { image: ekiden-demo } }", images: { sorter: "ekiden-demo:1@sha256:5e1f" } };
+  const content = { notes: `# ${id}\n\n## New\n\n- sorting (9f31c2e0)\n`, file: "apps: { sorter: { image: ekiden-demo } }", images: { sorter: `ekiden-demo:1@sha256:${"5e1f".repeat(16)}` } };
   const git = { sha: "9f31c2e0aa", branch: "main", subject: "feat: sorting", repo: "https://git.example/shop.git" };
   const ci = { url: "https://ci.example/41", build: "41", actor: "anna" };
   const put = await api("PUT", `/v3/releases${id}`, { content, git, ci, committedAt: new Date(Date.now() - 7_200_000).toISOString() });
@@ -503,7 +503,7 @@ await test("snapshots are listed, and one can be removed", async () => {
   await takeSnapshot("/kept/db", "kept-db");
   const { id } = (await api("GET", "/v3/data")).json.snapshots[0];
   await page.reload();
-  await page.getByRole("row", { name: /^\/kept-db \/kept\/db \d+ s ago .* MiB ready / }).waitFor();
+  await page.getByRole("row", { name: /^\/kept-db manual \/kept\/db \d+ s ago .* MiB ready / }).waitFor();
   await page.getByRole("link", { name: "/kept/db" }).click();
   await status(page, "Running");
   await page.getByRole("link", { name: "Snapshots of this app" }).click();

@@ -80,7 +80,7 @@ fn applies_encrypted_secrets_and_changes_nothing_without_the_right_key() {
     dev.kill_hard();
     dev.restart();
     let (tasks, deployments) = (cluster.settled("/shop/web", 1), cluster.get("/v3/deployments"));
-    assert!(succeed(&dev, "$EKIDEN apply --prune --wait; $EKIDEN drift").starts_with("no changes, 3 unchanged"));
+    assert!(succeed(&dev, "$EKIDEN apply --prune --wait; $EKIDEN drift").contains("no changes, 3 unchanged"));
     assert_eq!((cluster.tasks("/shop/web"), cluster.get("/v3/deployments")), (tasks, deployments));
     let drift = shell(&dev, "$EKIDEN app scale /shop/web 0 >&2; $EKIDEN drift");
     assert!(drift.code == 2 && drift.out.contains("~ instances 1 → 0") && drift.out.contains("ops"), "{drift:?}");

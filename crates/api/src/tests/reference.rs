@@ -11,17 +11,18 @@ const BEGIN: &str = "<!-- BEGIN GENERATED: UPDATE_EXPECT=1 cargo test -p api --l
 const END: &str = "<!-- END GENERATED -->\n";
 
 /// The page's sections, each with the OpenAPI tags that it covers.
-const SECTIONS: [(&str, &[&str]); 13] = [
+const SECTIONS: [(&str, &[&str]); 14] = [
     ("Apps and instances", &["apps", "instances"]),
-    ("Deployments", &["deploy", "plan", "convert", "deployments"]),
+    ("Deployments", &["deploy", "plan", "apply", "drift", "convert", "deployments"]),
     ("Routes, gateways and certificates", &["routes", "gateways", "certificates"]),
     ("Locks", &["locks"]),
     ("Environments, releases and performance reports", &["environments", "releases", "flow", "perf"]),
     ("Secrets and run policies", &["secrets", "policies"]),
-    ("Volumes and data snapshots", &["volumes", "data", "imports"]),
+    ("Volumes and data snapshots", &["volumes", "data", "imports", "backups"]),
     ("Logs", &["logs"]),
-    ("Events and resource usage", &["events", "stream", "stats", "recommendations"]),
-    ("Nodes", &["nodes", "orphans", "rebalance", "consolidation", "breaker"]),
+    ("Events and resource usage", &["events", "stream", "stats"]),
+    ("Cost and sizing", &["cost", "recommendations", "consolidation"]),
+    ("Nodes", &["nodes", "orphans", "rebalance", "breaker"]),
     ("Servers and backups", &["members", "snapshot"]),
     ("Authentication", &["session", "login", "tokens", "audit"]),
     ("API description", &["openapi.json", "errors"]),

@@ -272,7 +272,15 @@ fn every_list_and_map_has_reported_limit() {
         let problems = validate(kind, &vec![json!("x"); n].into_iter().collect::<Value>().to_string());
         assert_eq!(problems, [format!("/: is too long: {n} items, but the limit is {}", n - 1)], "{kind:?}");
     }
-    let named = |name: &str| lists.iter().any(|(_, it)| it.ends_with(&format!("/{name}")));
+    let of_apply = ["files", "policies", "secrets"];
+    for name in of_apply {
+        let n = items_max(name) + 1;
+        let body = json!({ "directory": "shop", "apps": [], name: vec![json!({}); n] });
+        let problems = parse::apply_request(body.as_object().unwrap()).map(drop).unwrap_err().details();
+        let expected = format!("is too long: {n} items, but the limit is {}", n - 1);
+        assert!(problems.iter().any(|it| it.path == format!("/{name}") && it.errors.contains(&expected)), "{name}");
+    }
+    let named = |name: &str| of_apply.contains(&name) || lists.iter().any(|(_, it)| it.ends_with(&format!("/{name}")));
     let unused: Vec<_> = LISTS.iter().filter(|(it, _)| !named(it)).collect();
     assert!(unused.is_empty(), "limits for lists that do not exist: {unused:?}");
     assert!(LISTS.iter().all(|(_, max)| *max > ITEMS_MAX));
