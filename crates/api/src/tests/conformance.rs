@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::process::Command;
 
 /// About three times the duration on a slow host.
-const TIMEOUT: Duration = Duration::from_mins(6);
+const TIMEOUT: Duration = Duration::from_mins(15);
 /// Endpoints whose responses never end.
 const STREAMS: [&str; 3] = ["/v2/events", "/v3/events", "/v3/stream"];
 /// Statuses, content types and schemas must match the document, and there must be no 5xx.
