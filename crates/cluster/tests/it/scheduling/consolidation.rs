@@ -52,7 +52,9 @@ fn is_waiting(cluster: &Cluster) -> bool {
 /// Frees nodes on a copy of the cluster, then loses each remaining node. Returns whether nothing is left waiting.
 fn can_free(cluster: &Cluster, nodes: &[NodeId]) -> bool {
     let mut copy = Cluster::with_new_leader(cluster.state.clone());
-    nodes.iter().for_each(|it| cordon(&mut copy, it, false));
+    for node in nodes {
+        cordon(&mut copy, node, false);
+    }
     for node in nodes {
         cordon(&mut copy, node, true);
         copy.settle();
@@ -127,7 +129,6 @@ fn frees_within_one_node_of_the_optimum() {
         *by_gap.entry(optimum(&cluster, nodes.len()) - nodes.len()).or_default() += 1;
         n_freed += nodes.len();
     }
-    println!("clusters by distance from the optimum: {by_gap:?}; {n_freed} nodes freed");
     assert!(by_gap.range(..=1).map(|it| it.1).sum::<u32>() >= 95, "{by_gap:?}");
     assert!(n_freed >= 200, "the clusters are too full to test the search");
 }
@@ -213,7 +214,9 @@ fn plan_stays_the_same_while_it_is_applied() {
     let nodes = freed(&plan);
     assert_eq!(nodes.len(), 3);
     assert!(plan.freed.iter().flat_map(|it| it.1.values()).flatten().all(|(to, _)| !nodes.contains(to)));
-    nodes.iter().for_each(|it| cordon(&mut cluster, it, false));
+    for node in &nodes {
+        cordon(&mut cluster, node, false);
+    }
     for (n, node) in nodes.iter().enumerate() {
         assert_eq!(plan_of(&cluster).freed[n..], plan.freed[n..]);
         cordon(&mut cluster, node, true);
@@ -229,7 +232,9 @@ fn plan_stays_the_same_while_it_is_applied() {
 #[test]
 fn cordoned_node_is_kept_when_demand_grows() {
     let mut cluster = running(4, [sized("/web", 4, 1_000, 64)]);
-    freed(&plan_of(&cluster)).iter().for_each(|it| cordon(&mut cluster, it, false));
+    for node in &freed(&plan_of(&cluster)) {
+        cordon(&mut cluster, node, false);
+    }
     cluster.put(sized("/web", 6, 1_000, 64)).unwrap();
     cluster.settle();
     let plan = try_plan(&cluster, &Options { only_marked: true, ..Options::default() }).unwrap();
