@@ -61,16 +61,19 @@ pub(super) fn handle(
                     Ok(reply) if reply.response.status().is_informational() => {
                         Box::pin(switch_protocols(&plan, upgrade, reply, active)).await
                     }
-                    Ok(reply) => forward(&plan, reply, active),
+                    Ok(reply) => {
+                        if head.version != Version::HTTP_2 {
+                            batch_write().await;
+                        }
+                        forward(&plan, reply, active)
+                    }
+                    // This must not yield: after a timeout, the connection closes unless the response is ready.
                     Err(failure) => respond(LocalResponse::Fail(failure), is_head, active),
                 }
             }
         };
         if is_public && let Some(id) = head.headers.get(&REQUEST_ID) {
             response.headers_mut().entry(&REQUEST_ID).or_insert_with(|| id.clone());
-        }
-        if head.version != Version::HTTP_2 {
-            batch_write().await;
         }
         // The client learns of the close before it can send another request, so no request is lost.
         if client.worker.shared.stopping.is_set() && head.version != Version::HTTP_2 {
