@@ -16,6 +16,7 @@ const METHOD: &str = "\
 Each proxy has one worker thread, no access log and the same ECDSA P-256 certificate.
 It sets `X-Forwarded-For` and forwards over keep-alive connections to one nginx, which responds with 100 bytes.
 `wrk` sends HTTP/1.1 requests on 64 keep-alive connections, and CPU time is that of the proxy's process, including kernel time.
+Each round opens new connections, so the TLS figures include 64 handshakes, which dominate every proxy's p99.
 Ekiden's figures come from a release build of `crates/gateway/examples/bench_proxy.rs`, which runs the proxy code of `ekiden gateway` without a cluster.
 A route change is therefore timed from the gateway's receipt of it to the first successful request, and the service address is one hop within a node, without the firewall redirect.
 Memory is the growth in resident size after each connection has carried one request.
