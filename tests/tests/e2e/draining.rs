@@ -39,15 +39,6 @@ fn under_load<T>(consul: &Consul, services: &[String], act: impl FnOnce() -> T) 
     })
 }
 
-/// Returns an app that a starved machine does not disturb. With the defaults, three health checks that take over a
-/// second kill an instance, and a client has only 250 ms from looking an instance up in Consul to reaching it.
-fn patient(id: &str, instances: u32) -> Value {
-    let mut app = with(web(id, instances), json!({ "cpus": 0.02, "labels": { "EKIDEN_STOP_DELAY": "2" } }));
-    let check = json!({ "timeoutSeconds": 20, "gracePeriodSeconds": 120, "maxConsecutiveFailures": 30 });
-    app["healthChecks"][0] = with(app["healthChecks"][0].take(), check);
-    app
-}
-
 #[test]
 fn drain_follows_plan_without_failed_requests() {
     if !have(&[Tool::Docker, Tool::Consul]) {
@@ -63,13 +54,16 @@ fn drain_follows_plan_without_failed_requests() {
         // An app without over-capacity moves one instance at a time.
         let over = u32::from(name != "a");
         let upgrade = json!({ "minimumHealthCapacity": 0.5, "maximumOverCapacity": over });
-        cluster.post("/v2/apps", &with(patient(&format!("/drain/{name}"), n), json!({ "upgradeStrategy": upgrade })));
+        cluster.post(
+            "/v2/apps",
+            &with(web(&format!("/drain/{name}"), n), json!({ "cpus": 0.02, "upgradeStrategy": upgrade })),
+        );
     }
-    let stays = json!({ "constraints": [["hostname", "LIKE", "node-1"]] });
-    cluster.post("/v2/apps", &with(patient("/stays", 1), stays));
+    let stays = json!({ "cpus": 0.02, "constraints": [["hostname", "LIKE", "node-1"]] });
+    cluster.post("/v2/apps", &with(web("/stays", 1), stays));
     for (name, n) in APPS {
         cluster.settled_within(&format!("/drain/{name}"), n as usize, seconds(120));
-        eventually("Consul lists the instances", seconds(60), || match consul.catalog(&format!("{name}-drain")) {
+        eventually("Consul lists the instances", seconds(10), || match consul.catalog(&format!("{name}-drain")) {
             Ok(named) if named.len() == n as usize => Ok(()),
             other => Err(format!("{other:?}")),
         });
@@ -137,7 +131,7 @@ fn rebalance_fills_empty_node_without_failed_requests() {
     let cluster = world.servers[0].cluster;
     let names = ["a", "b", "c"];
     for name in names {
-        cluster.post("/v2/apps", &patient(&format!("/fill/{name}"), 2));
+        cluster.post("/v2/apps", &with(web(&format!("/fill/{name}"), 2), json!({ "cpus": 0.02 })));
     }
     for name in names {
         cluster.settled_within(&format!("/fill/{name}"), 2, seconds(60));
