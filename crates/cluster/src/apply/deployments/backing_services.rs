@@ -60,7 +60,7 @@ impl Applier<'_> {
                 && run.take_if(|it| *it < self.state.last_rotation(spec)).is_some()
                 && targets.undo
             {
-                // The rotation itself may be what is undone, with some instances not yet replaced.
+                // The rollback may undo the rotation's own deployment, before it has replaced every instance.
                 targets.renewed.insert(spec.id.clone());
             }
         }

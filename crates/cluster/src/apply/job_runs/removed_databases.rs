@@ -1,7 +1,8 @@
 //! Keeps a preview's release commands away from the base's database after the preview's own copy is removed.
 //!
-//! A release job is generated from its app, so `removed_copies` does not cover it. The apps that used it get a label, which blocks their release commands
-//! until the database is back. Copying an app from the base again drops the label, and `copies` then decides.
+//! A release job is generated from its app, so `removed_copies` does not cover it. The apps that used the database get
+//! a label, which blocks their release commands until the database is back. Copying an app from the base again drops
+//! the label, and `copies` then decides.
 
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
