@@ -29,6 +29,11 @@ impl Applier<'_> {
 
     fn apply_objects(&mut self, order: &ApplyCommand) -> Result<(), Rejected> {
         self.check_preconditions(order)?;
+        for secret in order.secrets.iter().filter(|it| it.sealed.is_some() && !order.deploy.force) {
+            if self.state.is_service_password(&secret.path) {
+                self.check_rotation(&secret.path)?;
+            }
+        }
         let created: BTreeSet<ObjectId> = order.objects().filter(|it| !self.state.has_object(it)).collect();
         let targets = self.additional_targets(order)?;
         for ObjectId { kind, path } in &order.prune {

@@ -122,6 +122,20 @@ fn a_rotation_does_not_lock_out_an_app_whose_release_command_failed() {
     exit(&mut cluster, JOB, 1);
     let set = |force| Command::SetSecret { path: path(PASSWORD), sealed: sealed("second"), restart: true, force };
     assert_eq!(cluster.submit(set(false)), Err(Rejected::RotationBlocked { app: id(WEB) }));
+    let before = cluster.state.secret(&path(PASSWORD)).map(|it| it.newest());
+    let apply = ApplyCommand {
+        directory: Directory::default(),
+        deploy: DeployCommand { force: false, ..*order(Vec::new()) },
+        secrets: vec![DesiredSecret { path: path(PASSWORD), before, sealed: Some(sealed("second")) }],
+        policies: Vec::new(),
+        files: Vec::new(),
+        prune: Vec::new(),
+        forget: Vec::new(),
+        adopt: false,
+        destroy_data: false,
+    };
+    let applied = cluster.submit(Command::Apply { order: Box::new(apply) });
+    assert_eq!(applied, Err(Rejected::RotationBlocked { app: id(WEB) }));
     assert_eq!(passwords(&cluster, DB), [sealed("first")]);
     cluster.submit(set(true)).unwrap();
 }
