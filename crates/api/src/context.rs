@@ -3,7 +3,6 @@
 use crate::images::ImageResolver;
 use crate::login::{OidcConfig, Provider};
 use crate::scoped::Scoped;
-use crate::shared::archive::Archive;
 use crate::shared::audit::Audit;
 use crate::shared::backups::{Backups, Schedule};
 use crate::shared::callbacks::{Callbacks, Source};
@@ -11,6 +10,7 @@ use crate::shared::converter::Converter;
 use crate::shared::cost_meter::CostMeter;
 use crate::shared::data_backups::DataBackups;
 use crate::shared::definition_cache::DefinitionCache;
+use crate::shared::deployment_archive::Archive;
 use crate::shared::event_cache::{EventCache, Frame, Position};
 use crate::shared::logging::Logging;
 use crate::shared::metrics::HttpMetrics;

@@ -1,6 +1,5 @@
 //! Long-lived services that the handlers of several features share.
 
-pub(crate) mod archive;
 pub(crate) mod audit;
 pub mod backups;
 pub(crate) mod callbacks;
@@ -8,6 +7,7 @@ pub mod converter;
 pub(crate) mod cost_meter;
 pub(crate) mod data_backups;
 pub(crate) mod definition_cache;
+pub(crate) mod deployment_archive;
 pub(crate) mod event_cache;
 pub(crate) mod journal;
 pub mod logging;

@@ -1,4 +1,4 @@
-//! Writes finished deployments to the [archive](crate::shared::archive).
+//! Writes finished deployments to the [archive](crate::shared::deployment_archive).
 
 use crate::context::Api;
 use cluster::DeploymentId;

@@ -1,6 +1,6 @@
 //! The side that faces apps and other gateways.
 
+mod backend_search;
 pub(crate) mod exchange;
 pub(crate) mod pool;
-mod search;
 pub(crate) mod upload;

@@ -1,7 +1,7 @@
 //! Sends a request or opens a TCP stream to an instance, and tries another when that is safe.
 
+use super::backend_search::Search;
 use super::pool::{self, Http1, Key, Link, STREAM_WINDOW};
-use super::search::Search;
 use super::upload::{RequestBody, Upload};
 use crate::proxy::balance::{Address, App, Backend, Choice};
 use crate::proxy::call::{Call, Failure, Report};
