@@ -261,7 +261,7 @@ impl Copier<'_> {
                 }
                 Shared::FixedAddress(app) => (
                     format!("'{app}'"),
-                    "Refer to it by its name or as `${service.NAME}` instead of by a fixed address, ".to_owned(),
+                    "Refer to that app by its name or as `${service.NAME}` instead of by a fixed address, ".to_owned(),
                 ),
                 Shared::External => ("the database of the base".to_owned(), String::new()),
             };

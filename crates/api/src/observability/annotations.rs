@@ -65,7 +65,7 @@ impl Api {
                         tracing::warn!(
                             url = grafana.url,
                             why,
-                            "cannot post annotations to Grafana; not logged again until a post succeeds"
+                            "cannot post annotations to Grafana; further failures are not logged until one succeeds"
                         );
                     }
                     is_failing = failure.is_some();

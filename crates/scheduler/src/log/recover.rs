@@ -157,10 +157,10 @@ fn merge(
     let Replayed { mut hard_state, base, mut entries } = log;
     let mark = snapshot.as_ref().map(|it| it.mark).unwrap_or_default();
     if base.is_some_and(|it| it.index > mark.index) {
-        return Err(damaged("the snapshot that it follows is missing"));
+        return Err(damaged("the snapshot that the log continues from is missing"));
     }
     if entries.first().is_some_and(|it| it.index > mark.index + 1) {
-        return Err(damaged("entries between it and the snapshot are missing"));
+        return Err(damaged("the log entries that follow the snapshot are missing"));
     }
     let at_mark = entries.iter().position(|it| it.index == mark.index);
     let mut superseded = None;

@@ -120,7 +120,10 @@ pub(super) fn check_limits(problems: &mut Problems, app: &Object, resources: &Re
     let mib = resources.memory_bytes as f64 / 1_048_576.0;
     let is_asked_for = |it: &Value| it.as_f64().is_some_and(|it| (it - mib).abs() < 1e-6);
     if limits.get("mem").is_some_and(|it| !is_asked_for(it)) {
-        problems.invalid(&limits.at("mem"), "the memory limit is always 'mem': omit it");
+        problems.invalid(
+            &limits.at("mem"),
+            "the memory limit must equal the app's 'mem': remove this field and set 'mem' instead",
+        );
     }
 }
 

@@ -445,7 +445,7 @@ async fn rejects_other_invalid_fields() {
         (
             with("/resourceLimits", json!({ "mem": "unlimited" })),
             "/resourceLimits/mem",
-            "the memory limit is always 'mem'",
+            "the memory limit must equal the app's 'mem'",
         ),
         (with("/role", json!("dev")), "/role", "the available roles are '*'"),
         (
