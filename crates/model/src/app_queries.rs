@@ -237,7 +237,7 @@ impl App {
     }
 
     /// Returns the minimum healthy and maximum total instance counts during an update to one of the app's versions
-    /// (`docs/reference/api-v2.md`, Upgrade strategy). A resident app never exceeds its desired count: an old instance
+    /// (`docs/explanation/deployments.md`). A resident app never exceeds its desired count: an old instance
     /// stops before its replacement starts.
     pub fn limits(&self, version: &AppVersion) -> (u32, u32) {
         let (n, upgrade) = (self.instance_count_of(version), version.spec.policy.upgrade);

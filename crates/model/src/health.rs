@@ -3,7 +3,7 @@
 use super::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// One check that the agent runs against each instance of an app (`docs/reference/api-v2.md`, Health checks).
+/// One check that the agent runs against each instance of an app (`docs/reference/api-v2.md`).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HealthCheck {
     /// The kind of probe.
@@ -26,7 +26,7 @@ pub struct HealthCheck {
     pub ipv6: bool,
 }
 
-/// Checks whether a new instance may replace an old one (`docs/reference/api-v2.md`, Readiness checks). It runs until the first
+/// Checks whether a new instance may replace an old one (`docs/reference/api-v2.md`). It runs until the first
 /// success, after which the instance stays ready.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadinessCheck {

@@ -1,4 +1,4 @@
-//! Volumes and fetched files (`docs/reference/api-v2.md`, Volumes).
+//! Volumes and fetched files (`docs/reference/api-v2.md`).
 
 use super::{AppId, InstanceId, NodeId, VolumeRole};
 use serde::{Deserialize, Serialize};

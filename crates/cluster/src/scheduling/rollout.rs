@@ -1,7 +1,7 @@
 //! Decides how many instances of an app to launch and which to stop.
 //!
 //! Decisions depend only on the current instances, never on stored counters, so history does not matter
-//! (`docs/reference/api-v2.md`, Upgrade strategy). The order of an update follows from two limits: at least
+//! (`docs/explanation/deployments.md`). The order of an update follows from two limits: at least
 //! [`UpgradeStrategy::min_healthy`](crate::UpgradeStrategy::min_healthy) instances are healthy, and at most
 //! [`max_running`](crate::UpgradeStrategy::max_running) exist.
 

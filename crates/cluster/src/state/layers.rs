@@ -1,4 +1,4 @@
-//! Orders the apps of a deployment so that dependencies come first (`docs/reference/api-v2.md`, Dependencies).
+//! Orders the apps of a deployment so that dependencies come first (`docs/explanation/deployments.md`).
 //!
 //! An app has its own dependencies and those of all its enclosing groups. Depending on a group means depending on all
 //! apps in it. Paths that do not exist are ignored.
