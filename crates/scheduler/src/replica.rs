@@ -33,7 +33,7 @@ pub use metrics::Metrics;
 
 use crate::log::{self, Disk, Log, Recovered, SNAPSHOT_HEAD_BYTES_MAX, SnapshotFile, Spare, write_snapshot};
 use crate::machine::{Payload, StateMachine, Unreadable};
-use crate::member::{self, ClockReading, CommandReply, Input, Member, Now, Output, RequestError, Ticket};
+use crate::member::{self, ClockReading, CommandReply, Input, Member, Now, Output, RequestError, Status, Ticket};
 use crate::peers::{Inbox, PeerEvent, Peers};
 use background::BackgroundWorker;
 use clocks::ClockMonitor;
@@ -185,9 +185,11 @@ impl<M: StateMachine> ReplicaBuilder<M> {
             group: member.membership(),
             n_lapses: 0,
         });
+        let statuses = watch::Sender::new(member.status());
         let handle = Handle {
             inbox: self.inbox.clone(),
             seen: receiver,
+            statuses: statuses.subscribe(),
             events: ring.source(),
             metrics: metrics.clone(),
             compared: Arc::clone(&compared),
@@ -202,6 +204,7 @@ impl<M: StateMachine> ReplicaBuilder<M> {
             peers,
             metrics,
             seen,
+            statuses,
             ring,
             reply_senders: HashMap::new(),
             readers: HashMap::new(),
@@ -260,6 +263,8 @@ struct Replica<M: StateMachine> {
     clocks: ClockMonitor,
     n_ticks: u32,
     seen: watch::Sender<ReplicaState<M::View>>,
+    /// Updated after `seen`.
+    statuses: watch::Sender<Status>,
 }
 
 type ReplySender<M> = oneshot::Sender<Result<CommandReply<<M as StateMachine>::Reply>, RequestError>>;
@@ -515,6 +520,9 @@ impl<M: StateMachine> Replica<M> {
                     seen.view = view;
                 }
             });
+            if let Some(status) = output.status {
+                self.statuses.send_replace(status);
+            }
         }
         // Events follow the state, so that a subscriber on the leader sees a state that includes them.
         self.ring.push(output.replaced, output.events, applied);

@@ -27,6 +27,9 @@ use tokio::time::{Instant, sleep};
 /// How often the clock and the edges' connections are checked.
 const TICK: Duration = Duration::from_millis(500);
 
+/// The pause after a change in the state, so that a busy log does not wake the manager for every entry.
+const CHANGE_PAUSE: Duration = Duration::from_millis(20);
+
 /// The longest time between two evaluations. Certificates expire without any change in the state.
 const EVALUATION_INTERVAL_MS: u64 = 10_000;
 
@@ -41,10 +44,9 @@ const REST_FACTOR: u32 = 10;
 
 /// Manages the certificates whenever this server is the leader, until the replica stops.
 pub(crate) async fn run(control: Control, config: CertificateConfig) {
-    let mut watch = control.replica().watch();
-    while let Ok(term) = watch.wait_for(|it| it.status.leading).await.map(|it| it.status.term) {
+    let mut statuses = control.replica().statuses();
+    while let Ok(term) = statuses.wait_for(|it| it.leading).await.map(|it| it.term) {
         let issuing = Arc::new(Issuing::new(control.clone(), config.clone()));
-        let deposed = async { drop(watch.wait_for(|it| !it.status.leading || it.status.term != term).await) };
         let mut manager = Manager {
             control: &control,
             issuing: Arc::clone(&issuing),
@@ -56,7 +58,7 @@ pub(crate) async fn run(control: Control, config: CertificateConfig) {
         };
         tokio::select! {
             biased;
-            () = deposed => {}
+            () = control.replica().deposed(term) => {}
             () = manager.run() => {}
             () = advice::follow(&issuing) => {}
         }
@@ -97,7 +99,7 @@ impl Manager<'_> {
                 && Inputs::of(&self.control.local()) == inputs
             {
                 tokio::select! {
-                    Ok(()) = watch.changed() => {}
+                    Ok(()) = watch.changed() => sleep(CHANGE_PAUSE).await,
                     Some(_) = self.tasks.join_next() => break,
                     () = sleep(TICK) => {}
                 }

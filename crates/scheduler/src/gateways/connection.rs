@@ -28,11 +28,9 @@ const FORMAT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Serves the gateway of the node with this agent ID, until it disconnects or this server's term as leader ends.
 pub(crate) async fn serve(publisher: &Publisher, agent: u64, link: Link<Stream>) {
     let term = publisher.replica().status().term;
-    let mut states = publisher.replica().watch();
-    let deposed = async { drop(states.wait_for(|it| !it.status.leading || it.status.term != term).await) };
     tokio::select! {
         biased;
-        () = deposed => {}
+        () = publisher.replica().deposed(term) => {}
         Err(error) = run(publisher, term, agent, link) => {
             tracing::debug!(agent = format!("{agent:016x}"), %error, "gateway disconnected");
         }

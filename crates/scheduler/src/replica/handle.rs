@@ -57,6 +57,7 @@ impl<V> ReplicaState<V> {
 pub struct Handle<M: StateMachine> {
     pub(super) inbox: SyncSender<Event<M>>,
     pub(super) seen: watch::Receiver<ReplicaState<M::View>>,
+    pub(super) statuses: watch::Receiver<Status>,
     pub(super) compared: PendingComparison<M::View>,
     pub(super) events: Source<M::Event>,
     pub(super) metrics: Metrics,
@@ -67,6 +68,7 @@ impl<M: StateMachine> Clone for Handle<M> {
         Self {
             inbox: self.inbox.clone(),
             seen: self.seen.clone(),
+            statuses: self.statuses.clone(),
             compared: Arc::clone(&self.compared),
             events: self.events.clone(),
             metrics: self.metrics.clone(),
@@ -127,7 +129,18 @@ impl<M: StateMachine> Handle<M> {
         self.metrics.is_full()
     }
 
-    /// Subscribes to state and status changes.
+    /// Subscribes to leadership changes only.
+    pub fn statuses(&self) -> watch::Receiver<Status> {
+        self.statuses.clone()
+    }
+
+    /// Waits until this member does not lead in `term`, or the replica has stopped.
+    pub async fn deposed(&self, term: u64) {
+        let _ = self.statuses().wait_for(|it| !it.leading || it.term != term).await;
+    }
+
+    /// Subscribes to state and status changes. Every write wakes the subscriber, so a task that exists per connection
+    /// should use [`statuses`](Self::statuses).
     pub fn watch(&self) -> watch::Receiver<ReplicaState<M::View>> {
         self.seen.clone()
     }
@@ -149,8 +162,8 @@ impl<M: StateMachine> Handle<M> {
 
     /// Waits until the replica has stopped.
     pub async fn stopped(&self) {
-        let mut seen = self.seen.clone();
-        while seen.changed().await.is_ok() {}
+        let mut statuses = self.statuses();
+        while statuses.changed().await.is_ok() {}
     }
 
     /// Stops the replica, after up to one second to transfer leadership and finish pending requests.

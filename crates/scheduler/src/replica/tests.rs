@@ -172,6 +172,22 @@ async fn acknowledged_commands_survive_restart() {
 }
 
 #[tokio::test]
+async fn writes_do_not_wake_leadership_subscribers() {
+    let dir = tempfile::tempdir().unwrap();
+    let handle = start_single(dir.path(), Config::new(1, vec![1]));
+    let mut statuses = handle.statuses();
+    let term = statuses.wait_for(|it| it.leading).await.unwrap().term;
+    for number in 1..=20 {
+        handle.submit(add(number)).await.unwrap();
+    }
+    assert!(!statuses.has_changed().unwrap());
+    assert!(futures::FutureExt::now_or_never(handle.deposed(term)).is_none());
+    handle.deposed(term - 1).await;
+    handle.stop();
+    handle.deposed(term).await;
+}
+
+#[tokio::test]
 async fn replays_events_and_reports_gaps() {
     let dir = tempfile::tempdir().unwrap();
     let mut config = Config::new(1, vec![1]);
