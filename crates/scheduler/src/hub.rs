@@ -19,8 +19,10 @@ use model::protocol::{AgentQuery, FromAgent, ToAgent};
 use model::protocol::{NEEDED_IMAGES_TICKET, NeededImagesRequest};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::future::poll_fn;
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::{Notify, oneshot};
@@ -72,7 +74,7 @@ struct Inner {
 struct SessionTable {
     sessions: Sessions,
     /// Wakes each connection's task when there is something to send.
-    wakers: BTreeMap<LinkId, Arc<Notify>>,
+    wakers: BTreeMap<LinkId, Waker>,
     next_link: LinkId,
 }
 
@@ -128,13 +130,24 @@ impl Hub {
 
     /// Runs `act` on the session state machine and performs the resulting effects.
     pub fn sessions<R>(&self, act: impl FnOnce(&mut Sessions) -> R) -> R {
+        self.sessions_from(None, act)
+    }
+
+    /// Like [`sessions`](Self::sessions), but does not wake the `caller`'s task, which must poll
+    /// [`next_action`](Self::next_action) afterwards. A task that wakes itself also wakes an idle worker thread, which
+    /// costs more than handling a heartbeat.
+    fn sessions_from<R>(&self, caller: Option<LinkId>, act: impl FnOnce(&mut Sessions) -> R) -> R {
         let mut asked = Vec::new();
         let res = {
-            let mut desk = self.table();
-            let res = act(&mut desk.sessions);
-            for effect in desk.sessions.effects() {
+            let mut table = self.table();
+            let res = act(&mut table.sessions);
+            for effect in table.sessions.effects() {
                 if let Effect::Wake(link) = effect {
-                    desk.wakers.get(&link).into_iter().for_each(|it| it.notify_one());
+                    if caller != Some(link)
+                        && let Some(waker) = table.wakers.get(&link)
+                    {
+                        waker.wake_by_ref();
+                    }
                 } else {
                     asked.push(effect);
                 }
@@ -146,6 +159,19 @@ impl Hub {
             tokio::spawn(async move { hub.perform(effect).await });
         }
         res
+    }
+
+    /// Waits for a connection's next action. Every poll looks for one, whether or not the task was woken for it.
+    async fn next_action(&self, link: LinkId) -> LinkAction {
+        poll_fn(|context| {
+            let mut table = self.table();
+            if let Some(action) = table.sessions.next(link) {
+                return Poll::Ready(action);
+            }
+            table.wakers.entry(link).or_insert_with(|| Waker::noop().clone()).clone_from(context.waker());
+            Poll::Pending
+        })
+        .await
     }
 
     /// Performs a submit or read effect and passes the result back to the sessions.
@@ -263,21 +289,17 @@ impl Hub {
         self.inner.replica.local()
     }
 
-    fn open(&self, protocol: u32, passed_on: bool) -> Option<(LinkId, Arc<Notify>)> {
-        let mut desk = self.table();
-        desk.next_link += 1;
-        let link = desk.next_link;
-        let woken = Arc::new(Notify::new());
-        desk.sessions.open(link, protocol, passed_on, self.clock()).then(|| {
-            desk.wakers.insert(link, Arc::clone(&woken));
-            (link, woken)
-        })
+    fn open(&self, protocol: u32, passed_on: bool) -> Option<LinkId> {
+        let mut table = self.table();
+        table.next_link += 1;
+        let link = table.next_link;
+        table.sessions.open(link, protocol, passed_on, self.clock()).then_some(link)
     }
 
     fn closed(&self, link: LinkId) {
-        let mut desk = self.table();
-        desk.wakers.remove(&link);
-        desk.sessions.closed(link, self.clock());
+        let mut table = self.table();
+        table.wakers.remove(&link);
+        table.sessions.closed(link, self.clock());
     }
 
     fn table(&self) -> MutexGuard<'_, SessionTable> {
@@ -297,20 +319,22 @@ fn failure_result(error: SubmitError) -> LogResult {
 /// server relayed it.
 pub async fn serve(hub: Hub, stream: Stream, protocol: u32, agent: u64, passed_on: bool) {
     let from = stream.peer_addr().ok();
-    let Some((link, woken)) = hub.open(protocol, passed_on) else {
+    let Some(link) = hub.open(protocol, passed_on) else {
         return tracing::warn!(?from, "rejected an agent: too many connections");
     };
     let (mut sender, receiver) = Link::limited(stream, HELLO_BYTES_MAX, hub.inner.read_budget.clone()).split();
     let welcomed = Notify::new();
-    let mut ear = AgentReader { receiver, welcomed: &welcomed };
-    let mut talk = AgentWriter { hub: &hub, link, woken: &woken, welcomed: &welcomed, node: None };
+    let mut reader = AgentReader { receiver, welcomed: &welcomed };
+    let mut writer = AgentWriter { hub: &hub, link, welcomed: &welcomed, node: None };
     let ended = tokio::select! {
-        ended = talk.send_loop(&mut sender) => ended,
-        ended = receive_loop(&hub, link, agent, &mut ear) => ended,
+        // The send loop must run second, because received messages do not wake it.
+        biased;
+        ended = receive_loop(&hub, link, agent, &mut reader) => ended,
+        ended = writer.send_loop(&mut sender) => ended,
     };
-    let node = talk.node.take();
+    let node = writer.node.take();
     let ended = match ended {
-        Ok(Some((to, hello))) => relay(&hub, link, &woken, to, hello, (protocol, agent), sender, ear).await,
+        Ok(Some((to, hello))) => relay(&hub, link, to, hello, (protocol, agent), sender, reader).await,
         Ok(None) => Ok(()),
         Err(error) => Err(error),
     };
@@ -327,9 +351,14 @@ pub async fn serve(hub: Hub, stream: Stream, protocol: u32, agent: u64, passed_o
 type RelayRequest = Option<(u64, FromAgent)>;
 
 /// Passes an agent's messages to the sessions. An agent may only register as its own node.
-async fn receive_loop(hub: &Hub, link: LinkId, agent: u64, ear: &mut AgentReader<'_>) -> Result<RelayRequest, Error> {
+async fn receive_loop(
+    hub: &Hub,
+    link: LinkId,
+    agent: u64,
+    reader: &mut AgentReader<'_>,
+) -> Result<RelayRequest, Error> {
     loop {
-        let message = decode(&ear.next().await?.bytes)?;
+        let message = decode(&reader.next().await?.bytes)?;
         if let FromAgent::Hello { node, .. } = &message
             && node.agent != agent
         {
@@ -338,11 +367,13 @@ async fn receive_loop(hub: &Hub, link: LinkId, agent: u64, ear: &mut AgentReader
             continue;
         }
         let (state, clock) = (hub.state(), hub.clock());
-        if let FromAgent::Obeys { time: Some(theirs), .. } = &message {
-            let ahead_ms = theirs.0.cast_signed().saturating_sub(Timestamp::from(SystemTime::now()).0.cast_signed());
-            hub.sessions(|it| it.compare_clocks(link, ahead_ms, &state));
-        }
-        hub.sessions(|it| it.on_message(link, message, &state, clock));
+        hub.sessions_from(Some(link), |it| {
+            if let FromAgent::Obeys { time: Some(theirs), .. } = &message {
+                let ours = Timestamp::from(SystemTime::now());
+                it.compare_clocks(link, theirs.0.cast_signed().saturating_sub(ours.0.cast_signed()), &state);
+            }
+            it.on_message(link, message, &state, clock);
+        });
     }
 }
 
@@ -369,7 +400,6 @@ impl AgentReader<'_> {
 struct AgentWriter<'a> {
     hub: &'a Hub,
     link: LinkId,
-    woken: &'a Notify,
     welcomed: &'a Notify,
     /// Set once the agent is admitted.
     node: Option<String>,
@@ -379,12 +409,12 @@ impl AgentWriter<'_> {
     async fn send_loop(&mut self, sender: &mut Sender<Stream>) -> Result<RelayRequest, Error> {
         let mut sent = SentAssignments::default();
         loop {
-            match self.hub.sessions(|it| it.next(self.link)) {
-                Some(LinkAction::Send(message)) => {
+            match self.hub.next_action(self.link).await {
+                LinkAction::Send(message) => {
                     self.observe(&message);
                     send(sender, &message).await?;
                 }
-                Some(LinkAction::Update { node, news }) => {
+                LinkAction::Update { node, news } => {
                     sent.add_changes(news);
                     while let Some(mut message) = sent.next(&self.hub.state(), &node) {
                         if let ToAgent::Assign { generation, more, assignments, secrets, .. } = &mut message {
@@ -395,9 +425,8 @@ impl AgentWriter<'_> {
                         send(sender, &message).await?;
                     }
                 }
-                Some(LinkAction::Relay { to, hello }) => return Ok(Some((to, hello))),
-                Some(LinkAction::Close) => return Ok(None),
-                None => self.woken.notified().await,
+                LinkAction::Relay { to, hello } => return Ok(Some((to, hello))),
+                LinkAction::Close => return Ok(None),
             }
         }
     }
@@ -421,11 +450,9 @@ async fn send(sender: &mut Sender<Stream>, message: &ToAgent) -> Result<(), Erro
 
 /// Relays frames between an agent and the leader until either side disconnects or the leader changes. A leader change
 /// also cancels a pending connection attempt, because agents often request a relay to a leader that has just died.
-#[expect(clippy::too_many_arguments, reason = "needs both connections and the session handles")]
 async fn relay(
     hub: &Hub,
     link: LinkId,
-    woken: &Notify,
     to: u64,
     hello: FromAgent,
     (protocol, agent): (u32, u64),
@@ -464,10 +491,10 @@ async fn relay(
     };
     let over = async {
         loop {
-            match hub.sessions(|it| it.next(link)) {
-                Some(LinkAction::Send(farewell)) => return Some(farewell),
-                Some(LinkAction::Close) => return None,
-                _ => woken.notified().await,
+            match hub.next_action(link).await {
+                LinkAction::Send(farewell) => return Some(farewell),
+                LinkAction::Close => return None,
+                LinkAction::Update { .. } | LinkAction::Relay { .. } => {}
             }
         }
     };
