@@ -382,7 +382,7 @@ impl Control {
                     leader.plan(&view, self.moment())
                 };
                 self.inner.metrics.plan.observe(began.elapsed().as_secs_f64());
-                self.propose(ask, &completed);
+                self.propose(ask.and_then(|it| leader.postpone_progress(it, &view, self.moment())), &completed);
             }
         }
     }
@@ -465,11 +465,11 @@ impl ControlPlane for Control {
             let goes_on = !matches!(items[..], [EventItem::Lagged]);
             Some((stream::iter(items), goes_on.then_some((events, false))))
         });
-        let mut watch = self.inner.replica.watch();
+        let mut statuses = self.inner.replica.statuses();
         let stopped_leading = async move {
             // A follower may be about to become the leader, so only losing leadership ends the stream.
-            let _ = watch.wait_for(|it| it.status.leading).await;
-            let _ = watch.wait_for(|it| !it.status.leading).await;
+            let _ = statuses.wait_for(|it| it.leading).await;
+            let _ = statuses.wait_for(|it| !it.leading).await;
         };
         items.flatten().take_until(Box::pin(stopped_leading)).boxed()
     }

@@ -5,7 +5,9 @@
 
 use cluster::liveness::{Heartbeat, Liveness};
 use cluster::plan;
-use cluster::{AppId, ClusterId, ClusterTime, Command, Event, Member, NodeId, Settings, State, Timestamp, WorkQueue};
+use cluster::{
+    AppId, ClusterId, ClusterTime, Command, Event, Member, NodeId, Settings, State, Step, Timestamp, WorkQueue,
+};
 use model::protocol::HeartbeatTiming;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,6 +68,9 @@ impl LeaderProposal {
 
 /// Delay before a plan's apps are re-evaluated, whatever the outcome of its steps.
 const REEVALUATE_MS: u64 = 1_000;
+
+/// Minimum time between log entries that only record a deployment's progress.
+const PROGRESS_INTERVAL_MS: u64 = 100;
 
 /// While a timer is pending, cluster time is written to the log at least this often. Time since the last entry is
 /// waited out again if all servers restart.
@@ -234,6 +239,28 @@ impl Leader {
         Some(LeaderProposal::Plan(Command::Execute { steps: plan.steps }))
     }
 
+    /// Drops a plan that only records the progress of deployments that have just made some, and plans its apps again
+    /// later. Otherwise each scaling request would be followed by a second log entry, which delays the next write.
+    pub fn postpone_progress(
+        &mut self,
+        proposal: LeaderProposal,
+        state: &State,
+        now: ClusterTime,
+    ) -> Option<LeaderProposal> {
+        let LeaderProposal::Plan(Command::Execute { steps }) = &proposal else { return Some(proposal) };
+        let is_early = |step: &Step| {
+            let Step::Progress { deployment, .. } = step else { return false };
+            state.deployment(*deployment).is_some_and(|it| now < it.progress_at.plus_ms(PROGRESS_INTERVAL_MS))
+        };
+        if !steps.iter().all(is_early) {
+            return Some(proposal);
+        }
+        for app in self.plan_in_flight.take().into_iter().flatten() {
+            self.queue.requeue_at(app, now.plus_ms(PROGRESS_INTERVAL_MS));
+        }
+        None
+    }
+
     /// Records that a proposal has completed, successfully or not.
     pub fn on_completed(&mut self, ask: &LeaderProposal, now: ClusterTime) {
         match ask {
@@ -287,6 +314,28 @@ mod tests {
         assert_eq!(lost_at(&format!("{address}:4800"), 1_100), Some(3_900), "the remainder of its timeout");
         assert_eq!(lost_at(&format!("{address}:4800"), 4_000), Some(1_750), "the time to find a leader");
         assert_eq!(lost_at("elsewhere:4800", 1_100), Some(10_000));
+    }
+
+    #[test]
+    fn progress_alone_is_postponed_but_not_lost() {
+        for (n_nodes, is_postponed) in [(0, true), (1, false)] {
+            let mut state = cluster_of(n_nodes);
+            let apply = |state: &mut State, command| {
+                let (index, time, moment) = (state.index() + 1, Timestamp(1_000), ClusterTime(1_000));
+                state.apply(Entry { index, time, moment, principal: Principal::Leader, command }).unwrap();
+            };
+            let apps = vec![(cluster::testing::app("/web", 1), cluster::Expect::Any)];
+            apply(&mut state, Command::PutApps { apps, force: false });
+            let start = (Timestamp(0), state.moment());
+            let mut leader = Leader::new(&state, Bootstrap::default(), Settings::default(), 0, start);
+            let mut propose = |ms| {
+                let now = ClusterTime(ms);
+                leader.plan(&state, now).and_then(|it| leader.postpone_progress(it, &state, now))
+            };
+            assert_eq!(propose(1_001).is_none(), is_postponed, "a plan with a launch is never postponed");
+            assert_eq!(propose(1_100), None);
+            assert_eq!(propose(1_101).is_some(), is_postponed);
+        }
     }
 
     #[test]
