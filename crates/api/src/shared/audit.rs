@@ -21,6 +21,13 @@ const WAITING_MAX: usize = 4096;
 /// Limit on logged failures of unauthenticated requests, so that they cannot fill the disk.
 const ANONYMOUS_PER_MINUTE: u32 = 60;
 
+/// The pause after each write. A lone entry is written immediately, and a busy server does not wake the thread for
+/// every request.
+const WRITE_PAUSE: Duration = Duration::from_millis(10);
+
+/// How long a reader waits for queued entries.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// Precedes the hash in a line.
 const HASH_PREFIX: &str = ",\"sum\":\"";
 
@@ -28,9 +35,17 @@ const HASH_PREFIX: &str = ",\"sum\":\"";
 #[derive(Clone, Debug)]
 pub(crate) struct Audit {
     journal: Journal,
-    entries: SyncSender<AuditEntry>,
+    entries: SyncSender<Queued>,
     dropped: Arc<AtomicU64>,
     anonymous_window: Arc<Mutex<(Option<Instant>, u32)>>,
+}
+
+/// An item in the write queue.
+#[derive(Debug)]
+enum Queued {
+    Entry(AuditEntry),
+    /// Dropped once the earlier entries are written.
+    Flush(SyncSender<()>),
 }
 
 impl Audit {
@@ -51,7 +66,7 @@ impl Audit {
         }
         let n = self.dropped.swap(0, Ordering::Relaxed);
         let left_out = (n > 0).then_some(n);
-        if self.entries.try_send(AuditEntry { left_out, ..entry }).is_err() {
+        if self.entries.try_send(Queued::Entry(AuditEntry { left_out, ..entry })).is_err() {
             self.dropped.fetch_add(n + 1, Ordering::Relaxed);
         }
     }
@@ -65,12 +80,16 @@ impl Audit {
         minute.1 <= ANONYMOUS_PER_MINUTE
     }
 
-    /// Returns the last `n_max` matching entries, and the time of the last break in the hash chain, if any.
+    /// Returns the last `n_max` matching entries, and the time of the last break in the hash chain, if any. Blocks
+    /// until the queued entries are written.
     pub(crate) fn last(
         &self,
         n_max: usize,
         is_wanted: impl Fn(&AuditEntry) -> bool,
     ) -> (VecDeque<AuditEntry>, Option<String>) {
+        let (flush, flushed) = sync_channel(0);
+        drop(self.entries.try_send(Queued::Flush(flush)));
+        let _ = flushed.recv_timeout(FLUSH_TIMEOUT);
         let (mut last, mut broken, mut chain) = (VecDeque::new(), None, HashChain::default());
         self.journal.read(|line| {
             let Some((entry, follows)) = chain.read(line) else { return };
@@ -89,13 +108,20 @@ impl Audit {
 }
 
 /// Writes entries until all senders are dropped.
-fn write_loop(journal: &Journal, entries: &Receiver<AuditEntry>) {
+fn write_loop(journal: &Journal, entries: &Receiver<Queued>) {
     let (mut chain, mut fails) = (HashChain::default(), false);
     journal.read(|line| drop(chain.read(line)));
     while let Ok(first) = entries.recv() {
-        let mut next = chain.clone();
-        let lines: String =
-            iter::once(first).chain(entries.try_iter().take(WAITING_MAX)).map(|it| next.render(&it)).collect();
+        let (mut next, mut lines, mut readers) = (chain.clone(), String::new(), Vec::new());
+        for item in iter::once(first).chain(entries.try_iter().take(WAITING_MAX)) {
+            match item {
+                Queued::Entry(entry) => lines.push_str(&next.render(&entry)),
+                Queued::Flush(reader) => readers.push(reader),
+            }
+        }
+        if lines.is_empty() {
+            continue;
+        }
         match journal.append(&lines) {
             Ok(()) => (chain, fails) = (next, false),
             Err(error) if !fails => {
@@ -105,6 +131,8 @@ fn write_loop(journal: &Journal, entries: &Receiver<AuditEntry>) {
             }
             Err(_) => {}
         }
+        drop(readers);
+        std::thread::sleep(WRITE_PAUSE);
     }
 }
 
@@ -174,14 +202,8 @@ mod tests {
             audit.record(AuditEntry { status: 401, ..entry("/v2/apps") });
         }
         audit.record(entry("/last"));
-        let all = loop {
-            let (all, broken) = audit.last(usize::MAX, |_| true);
-            if all.back().is_some_and(|it| it.path == "/last") {
-                assert_eq!(broken, None);
-                break all;
-            }
-            std::thread::yield_now();
-        };
+        let (all, broken) = audit.last(usize::MAX, |_| true);
+        assert_eq!(broken, None);
         assert_eq!((all.len(), all[all.len() - 1].left_out), (ANONYMOUS_PER_MINUTE as usize + 1, Some(7)));
         std::fs::remove_dir_all(dir).unwrap();
     }

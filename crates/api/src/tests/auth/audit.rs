@@ -45,10 +45,6 @@ async fn audit_log_records_changes_and_denials() {
         entries.iter().map(print).collect::<Vec<_>>()
     };
     let all = ["ci POST /v2/apps 201", "ci DELETE /v3/tokens/root 403", "- GET /v2/apps 401", "ci GET /v3/audit 403"];
-    // Entries are written asynchronously.
-    while reported("").await.len() < all.len() {
-        tokio::task::yield_now().await;
-    }
     assert_eq!(reported("").await, all);
     assert_eq!(reported("?denied=true").await, all[1..]);
     assert_eq!(reported("?user=ci&since=1h&tail=2").await, [all[1], all[3]]);
