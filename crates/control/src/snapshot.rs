@@ -103,11 +103,31 @@ pub enum SnapshotError {
     Unreadable(String),
 }
 
+/// Encodes a state as MessagePack. Raft snapshots use this too, because each copy of the codec takes minutes to compile.
+///
+/// # Panics
+///
+/// Never, because every state can be encoded.
+#[inline(never)]
+pub fn encode_state(state: &State) -> Vec<u8> {
+    rmp_serde::to_vec_named(state).expect("the state serializes")
+}
+
+/// Decodes the output of [`encode_state`], ignoring unknown fields. Call [`State::indexed`] on the result.
+///
+/// # Errors
+///
+/// Fails if the bytes are not a state.
+#[inline(never)]
+pub fn decode_state(bytes: &[u8]) -> Result<State, rmp_serde::decode::Error> {
+    rmp_serde::from_slice(bytes)
+}
+
 /// Encodes a snapshot. Slow for a large state.
 pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Vec<u8> {
     let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    rmp_serde::encode::write_named(&mut packed, state).expect("the state serializes");
-    let body = packed.finish().expect("writing to memory cannot fail");
+    let body =
+        packed.write_all(&encode_state(state)).and_then(|()| packed.finish()).expect("writing to memory cannot fail");
     let mut text = format!(
         "{MAGIC}{FORMAT}\ncluster: {cluster}\nid: {}\nlevel: {}\nindex: {}\ntime: {}\nversion: {version}\nbytes: {}\n",
         state.cluster(),
@@ -155,7 +175,7 @@ pub fn read(bytes: &[u8]) -> Result<Snapshot, SnapshotError> {
     let unreadable = |it: &dyn std::fmt::Display| SnapshotError::Unreadable(it.to_string());
     let mut encoded = Vec::new();
     GzDecoder::new(body).read_to_end(&mut encoded).map_err(|it| unreadable(&it))?;
-    let state: State = rmp_serde::from_slice(&encoded).map_err(|it| unreadable(&it))?;
+    let state = decode_state(&encoded).map_err(|it| unreadable(&it))?;
     let (cluster, id, index, time) = (field("cluster")?, field("id")?, state.index(), field("time")?);
     Ok(Snapshot { head: SnapshotHeader { cluster, id, level, index, time, version }, state: state.indexed() })
 }

@@ -5,7 +5,7 @@ use cluster::state::format_version::FORMAT_VERSION;
 use cluster::{
     Applied, ClusterTime, Command, Entry, Event, Instance, Node, PerfReport, Principal, Rejected, Release, Run, State,
 };
-use control::EventBatch;
+use control::{EventBatch, snapshot};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -114,13 +114,13 @@ impl StateMachine for State {
     }
 
     fn save(view: &Arc<State>) -> Vec<u8> {
-        rmp_serde::to_vec_named(&**view).expect("a state can be encoded")
+        snapshot::encode_state(view)
     }
 
     fn restore(data: &[u8]) -> Result<Self, Unreadable> {
         // Skip the unknown-field check, which is slow on large snapshots. Such fields imply a higher format version,
         // which is checked below.
-        let state: State = rmp_serde::from_slice(data).map_err(|it| unreadable(&it))?;
+        let state = snapshot::decode_state(data).map_err(|it| unreadable(&it))?;
         if state.level() > FORMAT_VERSION { Err(too_new(state.level())) } else { Ok(state.indexed()) }
     }
 }
