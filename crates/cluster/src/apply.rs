@@ -539,7 +539,7 @@ impl Applier<'_> {
                     (app.deployment, app.held) = (None, None);
                 }
                 if let Some((failing, to)) = failed
-                    && let Some(arrival) = Arc::make_mut(&mut app.arrivals).get_mut(&to)
+                    && let Some(arrival) = app.arrivals.get_mut(&to)
                 {
                     arrival.failed = Some(failing);
                 }

@@ -26,7 +26,7 @@ pub struct App {
     pub versions: OrdMap<Version, Arc<AppVersion>>,
     /// The origin of each of [`App::versions`], if known.
     #[serde(default)]
-    pub arrivals: Arc<BTreeMap<Version, VersionOrigin>>,
+    pub arrivals: OrdMap<Version, VersionOrigin>,
     /// Its instances, including exited ones whose container removal is not confirmed yet.
     pub instances: OrdSet<InstanceId>,
     /// The volume reservations of a resident app.
@@ -463,7 +463,7 @@ impl App {
 
     /// Attributes the desired version to another deployment.
     pub fn take_over(&mut self, by: &VersionOrigin) {
-        if let Some(arrival) = Arc::make_mut(&mut self.arrivals).get_mut(&self.current.version) {
+        if let Some(arrival) = self.arrivals.get_mut(&self.current.version) {
             (arrival.deployment, arrival.failed) = (by.deployment, None);
         }
     }
@@ -471,7 +471,7 @@ impl App {
     /// Marks the desired version as good although its deployment failed.
     pub fn forget_failed_deployment(&mut self) {
         for version in [self.current.version, self.current.configured] {
-            if let Some(arrival) = Arc::make_mut(&mut self.arrivals).get_mut(&version) {
+            if let Some(arrival) = self.arrivals.get_mut(&version) {
                 arrival.failed = None;
             }
         }

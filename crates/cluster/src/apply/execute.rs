@@ -8,6 +8,7 @@ use super::stored_text::StoredText;
 use crate::command::{Rejected, Step};
 use crate::event::Event;
 use crate::scheduling::rollout::{self, HealthGate, MigrationLimits};
+use crate::state::capacity;
 use model::{
     App, AppId, AppVersion, Change, ChangeProgress, ClusterTime, Condition, Deployment, DeploymentId, FAILURES_KEPT,
     Goal, Health, HostPortSpec, Instance, InstanceId, Node, NodeId, Outcome, PathId, PhaseTimings, Protocol, Readiness,
@@ -82,49 +83,57 @@ impl Applier<'_> {
         }
         counts.new += 1;
         counts.existing += 1;
-        let mut node = Node::clone(node);
+        let (app_id, node, is_trial) =
+            (app.id.clone(), node.id().clone(), node.trouble.as_ref().is_some_and(|it| it.rests > 0));
+        // Otherwise the change would copy the app.
+        drop(app);
         let ordinal = self.next_ordinal();
         let id = InstanceId::derive(self.state.cluster, self.state.index, ordinal);
-        if let Some(trouble) = node.trouble.as_mut().filter(|it| it.rests > 0) {
-            Arc::make_mut(trouble).trial = Some(id);
+        if is_trial {
+            self.change_node(&node, |node| {
+                if let Some(trouble) = &mut node.trouble {
+                    Arc::make_mut(trouble).trial = Some(id);
+                }
+            });
         }
-        self.allocate(App::clone(&app), &aim, node, Allocation { id, ports, reservation, extra_bytes });
-        true
+        self.allocate(&app_id, &aim, &node, Allocation { id, ports, reservation, extra_bytes }).is_some()
     }
 
-    /// Creates an instance on a node and allocates its resources.
+    /// Creates an instance on a node and allocates its resources. Returns `None` if the node does not exist.
     pub(super) fn allocate(
         &mut self,
-        mut app: App,
+        app: &AppId,
         aim: &AppVersion,
-        mut node: Node,
-        seat: Allocation,
-    ) -> Arc<Instance> {
-        let Allocation { id, ports, reservation, extra_bytes } = seat;
+        node_id: &NodeId,
+        allocation: Allocation,
+    ) -> Option<Arc<Instance>> {
+        let Allocation { id, ports, reservation, extra_bytes } = allocation;
         let resources = aim.spec.run.resources;
+        let node = Arc::make_mut(self.state.nodes.get_mut(node_id)?);
+        let load_before = capacity::load(node);
         node.used = node.used.plus(&resources);
         node.instances.insert(id);
         for (port, (_, protocol)) in ports.iter().zip(aim.spec.run.host_ports()) {
             node.hold_port(*port, protocol, id);
-            if is_dynamic_port(&node, *port) {
+            if is_dynamic_port(node, *port) {
                 node.next_port = port.checked_add(1).unwrap_or(node.description.ports.first);
             }
         }
-        let resident = aim.spec.is_resident();
-        let reservation = resident.then(|| reservation.unwrap_or(id));
+        let reservation = aim.spec.is_resident().then(|| reservation.unwrap_or(id));
+        let mut new_reservation = None;
         if let Some(reservation) = reservation {
             let kept = self.state.reservations.get(&reservation).map(|it| it.disk_bytes);
             if kept.is_none() {
                 node.used.disk_bytes += extra_bytes;
                 node.reservations.insert(reservation);
-                app.reservations.insert(reservation);
+                new_reservation = Some(reservation);
             }
             let disk_bytes = kept.unwrap_or(extra_bytes);
             let unused = self.state.reservations.get(&reservation).is_none_or(|it| it.unused);
             let record = Reservation {
                 id: reservation,
-                app: app.id.clone(),
-                node: node.id().clone(),
+                app: app.clone(),
+                node: node_id.clone(),
                 disk_bytes,
                 holder: Some(id),
                 doomed: false,
@@ -133,17 +142,20 @@ impl Applier<'_> {
             };
             self.state.reservations.insert(reservation, Arc::new(record));
         }
-        let of = app.id.clone();
-        if let Some(run) = app.runs.as_mut().and_then(|it| Arc::make_mut(it).open.as_mut()) {
-            run.instance = Some(id);
-        }
-        self.put_app(App { instances: app.instances.update(id), ..app });
+        self.state.capacity.update_load(node, load_before);
+        self.change_app(app, |app| {
+            app.instances.insert(id);
+            app.reservations.extend(new_reservation);
+            if let Some(run) = app.runs.as_mut().and_then(|it| Arc::make_mut(it).open.as_mut()) {
+                run.instance = Some(id);
+            }
+        });
         let instance = self.put_instance(Instance {
             id,
-            app: of,
+            app: app.clone(),
             version: aim.version,
             run: aim.run,
-            node: node.id().clone(),
+            node: node_id.clone(),
             resources,
             ports,
             goal: Goal::Run,
@@ -166,9 +178,8 @@ impl Applier<'_> {
             ip: None,
             message: String::new(),
         });
-        self.put_node(node);
         self.event(Event::InstanceLaunched { instance: Arc::clone(&instance) });
-        instance
+        Some(instance)
     }
 
     /// Returns the additional disk space that the instance's volumes need: 0 if it is not resident or reuses a

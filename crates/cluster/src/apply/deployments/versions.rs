@@ -127,7 +127,7 @@ impl Applier<'_> {
                     it.store(&mut app.autoscaled);
                 }
                 app.versions.insert(version, Arc::clone(&next));
-                Arc::make_mut(&mut app.arrivals).insert(version, arrival.clone());
+                app.arrivals.insert(version, arrival.clone());
                 (app.current, app.gate.fallback) = (Arc::clone(&next), None);
                 (app.deployment, app.held, app.removing) = (Some(deployment), Some(held), false);
             });
@@ -136,7 +136,7 @@ impl Applier<'_> {
             self.put_app(App {
                 id: id.clone(),
                 versions: OrdMap::unit(version, Arc::clone(&next)),
-                arrivals: Arc::new(BTreeMap::from([(version, arrival.clone())])),
+                arrivals: OrdMap::unit(version, arrival.clone()),
                 current: Arc::clone(&next),
                 instances: OrdSet::new(),
                 reservations: OrdSet::new(),
@@ -244,9 +244,9 @@ impl Applier<'_> {
             self.change_app(id, |app| {
                 for it in &old {
                     app.versions.remove(it);
+                    app.arrivals.remove(it);
                     app.gate.blocked.remove(it);
                 }
-                Arc::make_mut(&mut app.arrivals).retain(|it, _| !old.contains(it));
             });
         }
     }

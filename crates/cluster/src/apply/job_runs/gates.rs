@@ -15,7 +15,7 @@ impl Applier<'_> {
             let version = app.current.version;
             app.gate.blocked.insert(version, jobs.clone());
             app.gate.fallback = app.held.and_then(|it| it.at);
-            if !is_rolled_out && let Some(arrival) = Arc::make_mut(&mut app.arrivals).get_mut(&version) {
+            if !is_rolled_out && let Some(arrival) = app.arrivals.get_mut(&version) {
                 arrival.failed = Some(VersionFailure::Failed);
             }
         });
@@ -72,7 +72,7 @@ impl Applier<'_> {
             app.versions.insert(version, scaled);
             app.gate.fallback = Some(version);
             if let Some(arrival) = app.arrivals.get(&before.version).cloned() {
-                Arc::make_mut(&mut app.arrivals).insert(version, arrival);
+                app.arrivals.insert(version, arrival);
             }
         });
     }

@@ -112,10 +112,11 @@ impl Applier<'_> {
         for it in listed {
             self.forget_orphan(it.id(), instance);
         }
-        let (Some(app), Some(node)) = (self.state.apps.get(id), self.state.nodes.get(&node)) else { return };
-        let (app, node) = (app.as_ref().clone(), node.as_ref().clone());
-        let extra_bytes = version.spec.volume_bytes();
-        let instance = self.allocate(app, version, node, Allocation { id: instance, ports, reservation, extra_bytes });
-        self.observe(&instance, seen);
+        let allocation = Allocation { id: instance, ports, reservation, extra_bytes: version.spec.volume_bytes() };
+        if self.state.apps.contains_key(id)
+            && let Some(instance) = self.allocate(id, version, &node, allocation)
+        {
+            self.observe(&instance, seen);
+        }
     }
 }
