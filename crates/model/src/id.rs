@@ -1,16 +1,19 @@
 //! Identifiers, with a distinct type for each kind.
+//!
+//! Names of up to 23 bytes are stored inline. They are the keys of most maps in the state, where following a pointer
+//! for each comparison and counting references for each copy would dominate.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use smol_str::SmolStr;
 use std::fmt;
 use std::num::NonZeroU128;
 use std::str::FromStr;
-use std::sync::Arc;
 
 /// An app's absolute path, such as `/pay/api`.
 ///
 /// Segments follow Marathon's pattern: lowercase letters, digits and inner hyphens, in parts separated by dots.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct AppId(Arc<str>);
+pub struct AppId(SmolStr);
 
 /// Why an app ID is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -75,7 +78,7 @@ impl AppId {
 
 /// The absolute path of an app, a pod or a group, such as `/pay`; `/` is the root group.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PathId(Arc<str>);
+pub struct PathId(SmolStr);
 
 impl PathId {
     /// The root group.
@@ -167,13 +170,13 @@ impl PathId {
 
     /// Converts the path to an app ID.
     pub fn as_app(&self) -> AppId {
-        AppId(Arc::clone(&self.0))
+        AppId(self.0.clone())
     }
 }
 
 impl From<&AppId> for PathId {
     fn from(app: &AppId) -> Self {
-        Self(Arc::clone(&app.0))
+        Self(app.0.clone())
     }
 }
 
@@ -191,7 +194,7 @@ fn in_node_name(it: u8) -> bool {
 
 /// A node's name, unique in the cluster. Defaults to the host name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct NodeId(Arc<str>);
+pub struct NodeId(SmolStr);
 
 impl NodeId {
     /// Creates a name without validating it. See [`NodeId::is_valid`].
