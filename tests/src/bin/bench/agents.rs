@@ -3,11 +3,15 @@
 use crate::servers::BenchCluster;
 use agent_core::{DialOutcome, Dialer};
 use anyhow::{Context as _, Result, bail};
-use cluster::{CheckResult, Health, InstanceId, NodeDescription, NodeId, PortRange, Readiness, Resources, Timestamp};
+use cluster::{
+    AppId, CheckResult, Health, InstanceId, NodeDescription, NodeId, PortRange, Readiness, Resources, Timestamp,
+};
 use identity::{Ca, Identity, Role, Stream, Subject};
 use link::{Greeting, Link};
-use model::protocol::{Assignment, FromAgent, Observation, PROTOCOL, ToAgent};
-use std::collections::{BTreeMap, BTreeSet};
+use model::protocol::{
+    AgentQuery, Assignment, FromAgent, InstanceUsage, Observation, PROTOCOL, StatsResponse, ToAgent, Usage,
+};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
@@ -31,6 +35,15 @@ pub(crate) struct AgentCounters {
     n_running: AtomicU64,
     /// Agents whose first report is committed.
     n_settled: AtomicU64,
+    /// Instances whose usage was sent to the leader.
+    n_sampled: AtomicU64,
+}
+
+/// How an agent reaches the leader.
+#[derive(Clone)]
+struct Route {
+    leader: String,
+    identity: Identity,
 }
 
 impl Agents {
@@ -39,8 +52,9 @@ impl Agents {
         let mut agents = Self { tasks: Vec::new(), seen: Arc::default() };
         let leader = members.rpc.to_string();
         for n in 0..n_nodes {
-            let (link, alive_every) = connect_with_retry(&leader, &identity(&members.ca, n)?, n).await;
-            agents.tasks.push(tokio::spawn(serve(link, alive_every, Arc::clone(&agents.seen))));
+            let route = Route { leader: leader.clone(), identity: identity(&members.ca, n)? };
+            let (link, alive_every) = connect_with_retry(&route, n).await;
+            agents.tasks.push(tokio::spawn(serve(link, alive_every, route, Arc::clone(&agents.seen))));
         }
         Ok(agents)
     }
@@ -50,10 +64,10 @@ impl Agents {
         let seen: Arc<AgentCounters> = Arc::default();
         let identities = (0..n_nodes).map(|n| identity(&members.ca, n)).collect::<Result<Vec<_>>>()?;
         let dial = |(n, identity)| {
-            let (seen, leader) = (Arc::clone(&seen), members.rpc.to_string());
+            let (seen, route) = (Arc::clone(&seen), Route { leader: members.rpc.to_string(), identity });
             tokio::spawn(async move {
-                let (link, alive_every) = connect_with_retry(&leader, &identity, n).await;
-                serve(link, alive_every, seen).await
+                let (link, alive_every) = connect_with_retry(&route, n).await;
+                serve(link, alive_every, route, seen).await
             })
         };
         Ok(Self { tasks: identities.into_iter().enumerate().map(dial).collect(), seen })
@@ -66,6 +80,11 @@ impl Agents {
     /// Returns the number of agents that have all their assignments and whose reports are committed.
     pub(crate) fn n_settled(&self) -> u64 {
         self.seen.n_settled.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of usage samples sent to the leader.
+    pub(crate) fn n_sampled(&self) -> u64 {
+        self.seen.n_sampled.load(Ordering::Relaxed)
     }
 
     /// Disconnects `n` agents permanently.
@@ -92,11 +111,11 @@ impl Drop for Agents {
 
 /// Connects, retrying with a real agent's backoff. A server limits concurrent unauthenticated connections, and a new
 /// leader accepts no agents at first.
-async fn connect_with_retry(leader: &str, identity: &Identity, n: usize) -> (Link<Stream>, Duration) {
-    let mut dialer = Dialer::new(vec![leader.to_owned()], n as u64);
+async fn connect_with_retry(route: &Route, n: usize) -> (Link<Stream>, Duration) {
+    let mut dialer = Dialer::new(vec![route.leader.clone()], n as u64);
     loop {
         let call = dialer.next_attempt();
-        if let Ok(Ok(it)) = timeout(WELCOME_TIMEOUT, handshake(leader, identity, n)).await {
+        if let Ok(Ok(it)) = timeout(WELCOME_TIMEOUT, handshake(&route.leader, &route.identity, n)).await {
             return it;
         }
         let pause_ms = dialer.record_outcome(&call, DialOutcome::Unreachable, 0);
@@ -105,7 +124,7 @@ async fn connect_with_retry(leader: &str, identity: &Identity, n: usize) -> (Lin
 }
 
 /// Issues the TLS identity of agent `n`.
-fn identity(authority: &Ca, n: usize) -> Result<Identity> {
+pub(crate) fn identity(authority: &Ca, n: usize) -> Result<Identity> {
     let subject = Subject { cluster: "ekiden".to_owned(), role: Role::Agent(node(n).agent), since: 0 };
     Ok(Identity::new(authority.issue_credentials(&subject, SystemTime::now())?)?)
 }
@@ -120,7 +139,7 @@ async fn handshake(leader: &str, identity: &Identity, n: usize) -> Result<(Link<
         life: 0,
         taken_in: false,
         relay: false,
-        opens: false,
+        opens: true,
     })
     .await?;
     match link.receive().await? {
@@ -144,17 +163,35 @@ fn node(n: usize) -> NodeDescription {
 
 /// The running instances of one agent. Dropping this subtracts them from the shared count.
 struct RunningInstances {
-    instances: BTreeSet<InstanceId>,
+    instances: BTreeMap<InstanceId, AppId>,
     seen: Arc<AgentCounters>,
 }
 
 impl RunningInstances {
-    fn set(&mut self, instance: InstanceId, runs: bool) {
-        if runs && self.instances.insert(instance) {
-            self.seen.n_running.fetch_add(1, Ordering::Relaxed);
-        } else if !runs && self.instances.remove(&instance) {
-            self.seen.n_running.fetch_sub(1, Ordering::Relaxed);
+    fn set(&mut self, assignment: &Assignment) {
+        if assignment.stop {
+            let was_running = self.instances.remove(&assignment.instance).is_some();
+            self.seen.n_running.fetch_sub(was_running.into(), Ordering::Relaxed);
+        } else {
+            let is_new = self.instances.insert(assignment.instance, assignment.app.clone()).is_none();
+            self.seen.n_running.fetch_add(is_new.into(), Ordering::Relaxed);
         }
+    }
+
+    /// Returns one usage sample per instance.
+    fn usage(&self) -> Vec<InstanceUsage> {
+        let sample = |(instance, app): (&InstanceId, &AppId)| InstanceUsage {
+            instance: *instance,
+            app: app.clone(),
+            slot: None,
+            cpu_milli: 100,
+            memory_limit_bytes: Some(GIB),
+            ended_ms: None,
+            failed: false,
+            missing: Vec::new(),
+            used: Usage::default().map(|()| vec![Some(50_000)]),
+        };
+        self.instances.iter().map(sample).collect()
     }
 }
 
@@ -164,16 +201,28 @@ impl Drop for RunningInstances {
     }
 }
 
-async fn serve(mut link: Link<Stream>, alive_every: Duration, seen: Arc<AgentCounters>) -> Result<()> {
+/// Responds to a usage query over a new connection, as a real agent does.
+async fn send_usage(route: Route, ticket: u64, usage: Vec<InstanceUsage>, seen: Arc<AgentCounters>) -> Result<()> {
+    let mut link = Link::new(route.identity.connect(&route.leader, None).await?);
+    link.send(&Greeting::<()>::Stream { ticket, relay: true, passed_on: None }).await?;
+    if let AgentQuery::Stats(_) = link.receive().await? {
+        seen.n_sampled.fetch_add(usage.len() as u64, Ordering::Relaxed);
+        link.send(&StatsResponse::Used(usage)).await?;
+        link.send(&StatsResponse::End).await?;
+    }
+    Ok(())
+}
+
+async fn serve(mut link: Link<Stream>, alive_every: Duration, route: Route, seen: Arc<AgentCounters>) -> Result<()> {
     let mut alive = tokio::time::interval(alive_every);
     let (mut sequence, mut obeyed, mut settled, mut waits) = (0, 0, false, false);
     let mut pending: BTreeMap<InstanceId, Observation> = BTreeMap::new();
-    let mut running = RunningInstances { instances: BTreeSet::new(), seen: Arc::clone(&seen) };
+    let mut running = RunningInstances { instances: BTreeMap::new(), seen: Arc::clone(&seen) };
     loop {
         let message = tokio::select! {
             message = link.receive() => message?,
             _ = alive.tick() => {
-                link.send(&FromAgent::Obeys { generation: obeyed, time: None }).await?;
+                link.send(&FromAgent::Obeys { generation: obeyed, time: Some(SystemTime::now().into()) }).await?;
                 continue;
             }
         };
@@ -181,7 +230,7 @@ async fn serve(mut link: Link<Stream>, alive_every: Duration, seen: Arc<AgentCou
             ToAgent::Assign { generation, time, assignments, .. } => {
                 obeyed = generation;
                 for it in &assignments {
-                    running.set(it.instance, !it.stop);
+                    running.set(it);
                 }
                 pending.extend(assignments.iter().map(|it| (it.instance, observe(it, time))));
             }
@@ -190,6 +239,9 @@ async fn serve(mut link: Link<Stream>, alive_every: Duration, seen: Arc<AgentCou
                 if pending.is_empty() && !std::mem::replace(&mut settled, true) {
                     seen.n_settled.fetch_add(1, Ordering::Relaxed);
                 }
+            }
+            ToAgent::Open { ticket } => {
+                tokio::spawn(send_usage(route.clone(), ticket, running.usage(), Arc::clone(&seen)));
             }
             ToAgent::Elsewhere { .. } | ToAgent::Refused { .. } => bail!("redirected or rejected: {message:?}"),
             _ => {}

@@ -20,8 +20,7 @@ const METHOD: &str = "Each system runs three servers on loopback, with default s
          the previous one. There are no nodes, so nothing launches, but the leader still attempts \
          placement.\n*etcd*: acknowledged `Put` of 256 bytes over gRPC, one key per client.\nBoth clients are \
          minimal implementations that share one thread; the table includes their CPU time. Each ratio is the median \
-         of the per-round ratios.\n\
-         The [design notes](../explanation/design/raft-and-storage.md#where-the-time-goes) have a profile.";
+         of the per-round ratios.";
 
 const CLIENTS: [usize; 4] = [1, 16, 64, 256];
 const N_ROUNDS: usize = 3;
@@ -94,11 +93,12 @@ fn report_results(table: &mut Table, seen: &[[Vec<Sample>; 2]]) {
         median(ours.iter().zip(theirs).map(|(ours, theirs)| of(ours) / of(theirs)))
     };
     let latency = ratio(0, |it| it.stats.p50_ms);
-    table.push(Row::at_most("median latency at 1 client, Ekiden / etcd", latency, 0.9, "×"));
+    table.push(Row::at_most("median write latency at 1 client, Ekiden / etcd", latency, 0.9, "×").headline());
     for (n, n_clients) in CLIENTS.into_iter().enumerate() {
-        let what = format!("throughput at {n_clients} clients, Ekiden / etcd");
+        let what = format!("write throughput at {n_clients} clients, Ekiden / etcd");
         let rate = ratio(n, |it| it.stats.rate);
-        table.push(if n_clients >= 64 { Row::at_least(what, rate, 2.0, "×") } else { Row::plain(what, rate, "×") });
+        let row = if n_clients >= 64 { Row::at_least(what, rate, 2.0, "×") } else { Row::plain(what, rate, "×") };
+        table.push(row.headline_if(n_clients == 256));
     }
     let mut lines = Vec::new();
     for (n_clients, both) in CLIENTS.into_iter().zip(seen) {

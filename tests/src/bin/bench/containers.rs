@@ -79,8 +79,10 @@ impl Bench<'_> {
         let best =
             best.iter().min_by(|a, b| median_of(&seen, a).total_cmp(&median_of(&seen, b))).context("no baseline")?;
         let ratio = |name: &str| median(seen[name].iter().zip(&seen[best]).map(|(it, bare)| it / bare));
-        table.push(Row::at_most(format!("{n} containers, Ekiden / {best}"), ratio("Ekiden"), 1.10, "×"));
-        table.push(Row::plain(format!("{n} containers, Swarm / {best}"), ratio("Swarm"), "×"));
+        table.push(
+            Row::at_most(format!("starting {n} containers, Ekiden / {best}"), ratio("Ekiden"), 1.05, "×").headline(),
+        );
+        table.push(Row::plain(format!("starting {n} containers, Swarm / {best}"), ratio("Swarm"), "×"));
         let lines: Vec<_> = seen
             .iter()
             .map(|(name, times)| {
@@ -138,7 +140,9 @@ impl Bench<'_> {
         }
 
         let ratio = |name: &str| median_of(&seen, name) / median_of(&seen, BARE);
-        table.push(Row::at_most("kill to replacement, Ekiden / bare create and start", ratio("Ekiden"), 1.25, "×"));
+        table.push(
+            Row::at_most("kill to replacement, Ekiden / bare create and start", ratio("Ekiden"), 1.2, "×").headline(),
+        );
         table.push(Row::plain(
             "kill to replacement, bare client reacting to the exit event",
             ratio("bare, killed"),

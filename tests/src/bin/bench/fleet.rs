@@ -5,11 +5,12 @@ use crate::agents::Agents;
 use crate::api::{Lister, definition};
 use crate::events;
 use crate::http;
+use crate::idle_gateways::Gateways;
 use crate::load::drive;
 use crate::process::{Process, Scratch, as_root, open_files_max};
 use crate::report::{Row, Table};
 use crate::servers::BenchCluster;
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -17,14 +18,17 @@ pub(crate) const TITLE: &str = "Thousands of agents: idle, reconnect storm and n
 
 const METHOD: &str = "Three servers and simulated agents on loopback, each with 50 instances that are healthy as soon as they are \
          assigned. With the default settings, a node is marked lost after 4 s without a heartbeat, or after 2 s if \
-         its heartbeats were regular.\n*Idle*: the agents only send heartbeats. Afterwards, one client repeatedly \
-         lists all apps.\n*Reconnect storm*: all servers are killed and restarted, and all agents connect to the new \
+         its heartbeats were regular.\n*Idle*: each node has a gateway, which follows the routing table and reports every 2 s. The \
+         figure adds one round of usage sampling, divided by its interval of five minutes. Afterwards, one client \
+         repeatedly lists all apps.\n*Reconnect storm*: all servers are killed and restarted, and all agents connect to the new \
          leader at the same time. It ends when every agent has its assignments and its report is committed.\n*10% \
          node loss*: a tenth of the agents disconnect at the same time. It ends when the remaining nodes run the \
          original number of instances, so it includes the heartbeat timeout.\nCPU time is the leader's unless noted.";
 
 const PER_NODE: usize = 50;
 const PER_APP: usize = 100;
+/// How often the leader samples the usage of all instances.
+const USAGE_INTERVAL: Duration = Duration::from_mins(5);
 /// Timeout for each step.
 const STEP_TIMEOUT: Duration = Duration::from_mins(3);
 
@@ -52,16 +56,8 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     let what = format!("{n_nodes} agents, {n_instances} instances");
     table.push(Row::plain(format!("{what}: time to create and assign all"), took, "s"));
 
-    table.progress("idle");
     events::wait_for_deployments(&members).await?;
-    let (begun, before, entry) = (Instant::now(), cpu_usage(&members), applied(&members).await?);
-    tokio::time::sleep(scale.load.max(Duration::from_secs(1)) * 5).await;
-    let (after, seconds) = (cpu_usage(&members), begun.elapsed().as_secs_f64());
-    let [leader, followers] = [0, 1].map(|it| (after[it] - before[it]) * 1e3 / seconds);
-    table.push(Row::at_most("idle: leader CPU time per second", leader, 100.0, "ms"));
-    table.push(Row::at_most("idle: CPU time per second of both followers", followers, 20.0, "ms"));
-    let entries = (applied(&members).await? - entry) as f64 / seconds;
-    table.push(Row::at_most("idle: Raft log entries per second", entries, 0.2, ""));
+    measure_idle(table, &members, &agents, scale).await?;
     let request = http::request("GET", "/v2/apps", "");
     let connection = http::Connection::open(members.leader).await?;
     let seen = drive(vec![Lister { connection, request }], scale.load).await?;
@@ -91,9 +87,42 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     Ok(())
 }
 
-/// Each agent needs a file descriptor here and one in the leader.
+/// Connects a gateway per node, and measures the servers while nothing changes.
+async fn measure_idle(table: &mut Table, members: &BenchCluster, agents: &Agents, scale: &Scale) -> Result<()> {
+    table.progress("connecting gateways");
+    let begun = Instant::now();
+    let mut gateways = Gateways::start(members, scale.n_nodes).await?;
+    table.push(Row::plain("time to send the routing table to a gateway per node", begun.elapsed().as_secs_f64(), "s"));
+
+    table.progress("idle");
+    // The last registrations are still being sent to the other gateways.
+    tokio::time::sleep(scale.load).await;
+    let entry = applied(members).await?;
+    let (begun, before) = (Instant::now(), cpu_usage(members));
+    tokio::time::sleep(scale.load.max(Duration::from_secs(1)) * 5).await;
+    let (after, seconds) = (cpu_usage(members), begun.elapsed().as_secs_f64());
+    let [leader, followers] = [0, 1].map(|it| (after[it] - before[it]) / seconds);
+    let entries = (applied(members).await? - entry) as f64 / seconds;
+
+    let (begun, before) = (Instant::now(), members.leading().cpu_seconds());
+    let (status, response) = http::send_request(members.leader, "GET", "/v3/cost", "").await?;
+    let sampling = members.leading().cpu_seconds() - before - leader * begun.elapsed().as_secs_f64();
+    ensure!(status == 200, "GET /v3/cost: {status}: {response}");
+    ensure!(agents.n_sampled() == agents.n_running(), "only {} instances were sampled", agents.n_sampled());
+    gateways.check()?;
+
+    let total = (leader + sampling / USAGE_INTERVAL.as_secs_f64()) * 1e3;
+    let what = format!("idle leader with {} agents: CPU time per second", scale.n_nodes);
+    table.push(Row::at_most(what, total, 50.0, "ms").headline());
+    table.push(Row::plain("leader CPU time for one round of usage sampling", sampling, "s"));
+    table.push(Row::at_most("idle: CPU time per second of both followers", followers * 1e3, 20.0, "ms"));
+    table.push(Row::at_most("idle: Raft log entries per second", entries, 0.2, ""));
+    Ok(())
+}
+
+/// Each agent and each gateway needs a file descriptor here and one in the leader.
 pub(crate) fn raise_open_files_limit(n_nodes: usize) -> Result<()> {
-    let needed = n_nodes as u64 + 1_000;
+    let needed = 2 * n_nodes as u64 + 1_000;
     if open_files_max()? < needed {
         as_root(&["prlimit", "--pid", &std::process::id().to_string(), &format!("--nofile={needed}:{needed}")])?;
     }

@@ -7,15 +7,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::Instant;
 
-/// Returns the introduction and hardware table of `docs/reference/benchmarks.md`. `disk` holds the data directories.
-pub(crate) fn head(disk: &Path) -> String {
-    let mut text = "# Benchmarks\n\n`make bench` runs all benchmarks and writes this file. `make bench ONLY=\"plan \
-             commands\"` reruns the named sections and keeps the rest.\nCompared systems run alternately on the same \
-             host, and targets apply to their ratios. The absolute figures come from a small host whose two cores \
-             also run the load generator.\n\
-             Failover times are in [Guarantees](../explanation/guarantees.md#failover-times).\n\n\
-             ## Hardware\n\n| Component | Value |\n|---|---|\n"
-        .to_owned();
+/// Returns the hardware section of `docs/reference/benchmarks.md`. `disk` holds the data directories.
+pub(crate) fn hardware(disk: &Path) -> String {
+    let mut text = "## Hardware\n\n| Component | Value |\n|---|---|\n".to_owned();
     for (what, here) in describe(disk) {
         let _ = writeln!(text, "| {what} | {here} |");
     }

@@ -22,6 +22,7 @@ mod gateway;
 mod groups;
 mod host;
 mod http;
+mod idle_gateways;
 mod load;
 mod logs;
 mod plan;
@@ -37,6 +38,10 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
+
+/// The allocator of `ekiden`, because some sections run its code in this process.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The sections, in document order.
 const SECTIONS: [(&str, &str); 13] = [
@@ -147,7 +152,7 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
     let scale = if quick { &QUICK } else { &FULL };
     let document = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/benchmarks.md");
     // A partial run changes only its own sections.
-    let head = if wanted.is_empty() { Some(host::head(&scratch.fresh("disk")?)) } else { None };
+    let hardware = if wanted.is_empty() { Some(host::hardware(&scratch.fresh("disk")?)) } else { None };
     let titles = SECTIONS.map(|(_, title)| title);
     let mut summary = String::new();
     for (name, title) in SECTIONS {
@@ -180,10 +185,8 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
             _ => api::run(&mut table, &scratch, scale).await?,
         }
         summary.push_str(&table.summary());
-        match &head {
-            _ if quick => {}
-            Some(head) => table.write(&document, head, &when, &titles)?,
-            None => table.update(&document, &when)?,
+        if !quick {
+            table.write(&document, hardware.as_deref(), &when, &titles)?;
         }
     }
     println!("{summary}");

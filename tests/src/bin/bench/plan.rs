@@ -190,6 +190,6 @@ pub(crate) fn run(table: &mut Table) {
         world.settle();
         let took = one_more(&mut world, Mix::Mixed);
         let what = format!("one more instance: {n_nodes} nodes, {n_instances} instances (median)");
-        table.push(Row::at_most(what, took.as_secs_f64() * 1e3, 0.05, "ms"));
+        table.push(Row::at_most(what, took.as_secs_f64() * 1e3, 0.05, "ms").headline_if(n_instances == 1_000_000));
     }
 }

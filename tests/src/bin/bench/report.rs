@@ -3,12 +3,27 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+const INTRODUCTION: &str = "# Benchmarks
+
+`make bench` runs all benchmarks and writes this page; `make bench ONLY=\"plan commands\"` reruns only the named sections.
+Compared systems take turns on one host whose cores also run the load generator, so ratios matter more than absolute figures.
+The [design notes](../explanation/design/raft-and-storage.md#where-the-time-goes) have profiles, and [Guarantees](../explanation/guarantees.md#failover-times) has the failover times.
+
+## Headline figures
+
+Each figure links to its method.
+
+";
+
+const COLUMNS: &str = "| Metric | Result | Target | |\n|---|---|---|---|\n";
+
 /// A measurement and its optional target.
 pub(crate) struct Row {
     what: String,
     value: f64,
     unit: &'static str,
     bound: Option<(Bound, f64)>,
+    is_headline: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -19,16 +34,26 @@ enum Bound {
 
 impl Row {
     pub(crate) fn at_least(what: impl Into<String>, value: f64, bound: f64, unit: &'static str) -> Self {
-        Self { what: what.into(), value, unit, bound: Some((Bound::AtLeast, bound)) }
+        Self { bound: Some((Bound::AtLeast, bound)), ..Self::plain(what, value, unit) }
     }
 
     pub(crate) fn at_most(what: impl Into<String>, value: f64, bound: f64, unit: &'static str) -> Self {
-        Self { what: what.into(), value, unit, bound: Some((Bound::AtMost, bound)) }
+        Self { bound: Some((Bound::AtMost, bound)), ..Self::plain(what, value, unit) }
     }
 
     /// A measurement without a target.
     pub(crate) fn plain(what: impl Into<String>, value: f64, unit: &'static str) -> Self {
-        Self { what: what.into(), value, unit, bound: None }
+        Self { what: what.into(), value, unit, bound: None, is_headline: false }
+    }
+
+    /// Moves the row from its section to the top of the page, if `is_headline` is set.
+    pub(crate) fn headline_if(self, is_headline: bool) -> Self {
+        Self { is_headline, ..self }
+    }
+
+    /// Moves the row from its section to the top of the page.
+    pub(crate) fn headline(self) -> Self {
+        self.headline_if(true)
     }
 
     fn cells(&self) -> [String; 4] {
@@ -107,41 +132,35 @@ impl Table {
         }
     }
 
-    /// Returns each section's title and Markdown. `when` is the time of measurement.
-    fn markdown(&self, when: &str) -> Vec<(&str, String)> {
-        self.sections.iter().map(|it| (it.title.as_str(), it.markdown(when))).collect()
-    }
-
     /// Returns only the result tables, for stdout.
     pub(crate) fn summary(&self) -> String {
-        self.sections.iter().fold(String::new(), |text, it| format!("{text}## {}\n\n{}\n", it.title, it.figures()))
+        let mut text = String::new();
+        for it in &self.sections {
+            let _ = writeln!(text, "## {}\n\n{}", it.title, figures(it.rows.iter()));
+        }
+        text
     }
 
-    /// Writes `head` and then the sections in `order`. Sections that were not rerun are copied from the existing file.
-    pub(crate) fn write(&self, path: &Path, head: &str, when: &str, order: &[&str]) -> std::io::Result<()> {
+    /// Writes the page with its sections in `order`. `when` is the time of measurement. Sections that were not run, and
+    /// the hardware section if it is `None`, are copied from the existing page.
+    pub(crate) fn write(&self, path: &Path, hardware: Option<&str>, when: &str, order: &[&str]) -> std::io::Result<()> {
         let before = std::fs::read_to_string(path).unwrap_or_default();
-        let measured = self.markdown(when);
-        let mut text = head.to_owned();
+        let mut text = format!("{INTRODUCTION}{COLUMNS}");
+        let mut sections = vec![hardware.map(str::to_owned).or_else(|| existing_section(&before, "Hardware"))];
         for &title in order {
-            let now = measured.iter().find(|(it, _)| *it == title).map(|(_, text)| text.clone());
-            if let Some(section) = now.or_else(|| existing_section(&before, title)) {
-                text.push('\n');
-                text.push_str(section.trim_end());
-                text.push('\n');
+            let link = format!("](#{})", anchor(title));
+            if let Some(section) = self.sections.iter().find(|it| it.title == title) {
+                for [what, rest @ ..] in section.rows.iter().filter(|it| it.is_headline).map(Row::cells) {
+                    let _ = writeln!(text, "| [{what}{link} | {} |", rest.join(" | "));
+                }
+                sections.push(Some(section.markdown(when)));
+            } else {
+                text.extend(before.split_inclusive('\n').filter(|it| it.starts_with("| [") && it.contains(&link)));
+                sections.push(existing_section(&before, title));
             }
         }
-        std::fs::write(path, text)
-    }
-
-    /// Replaces or appends the measured sections, and leaves the rest of the file as it is.
-    pub(crate) fn update(&self, path: &Path, when: &str) -> std::io::Result<()> {
-        let mut text = std::fs::read_to_string(path)?;
-        for (title, section) in self.markdown(when) {
-            let section = format!("{}\n", section.trim_end());
-            text = match existing_section(&text, title) {
-                Some(old) => text.replacen(&old, &section, 1),
-                None => format!("{text}\n{section}"),
-            };
+        for section in sections.into_iter().flatten() {
+            let _ = writeln!(text, "\n{}", section.trim_end());
         }
         std::fs::write(path, text)
     }
@@ -149,16 +168,22 @@ impl Table {
 
 impl Section {
     fn markdown(&self, when: &str) -> String {
-        format!("## {}\n\n{}Measured {when}.\n\n{}{}", self.title, self.method, self.figures(), self.raw)
+        let figures = figures(self.rows.iter().filter(|it| !it.is_headline));
+        format!("## {}\n\n{}Measured {when}.\n\n{figures}{}", self.title, self.method, self.raw)
     }
+}
 
-    fn figures(&self) -> String {
-        let mut text = "| Metric | Result | Target | |\n|---|---|---|---|\n".to_owned();
-        for row in &self.rows {
-            let _ = writeln!(text, "| {} |", row.cells().join(" | "));
-        }
-        text
+fn figures<'a>(rows: impl Iterator<Item = &'a Row>) -> String {
+    let mut text = COLUMNS.to_owned();
+    for row in rows {
+        let _ = writeln!(text, "| {} |", row.cells().join(" | "));
     }
+    text
+}
+
+/// Returns the fragment that links to a heading.
+fn anchor(title: &str) -> String {
+    title.to_lowercase().replace(|it: char| !it.is_alphanumeric() && !matches!(it, ' ' | '-'), "").replace(' ', "-")
 }
 
 /// Returns the section with this title from an existing document, including its heading.

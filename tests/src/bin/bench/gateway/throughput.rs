@@ -38,7 +38,7 @@ pub(super) fn run(table: &mut Table, testbed: &Testbed, rounds: usize, seconds: 
         let [ours, nginx, haproxy, traefik] = &results;
         let ratio = |other: &[Round]| median(ours.iter().zip(other).map(|(a, b)| a.per_cpu_second / b.per_cpu_second));
         let what = |other: &str| format!("{label}: requests per CPU-second relative to {other}");
-        table.push(Row::at_least(what("Traefik"), ratio(traefik), 3.0, "×"));
+        table.push(Row::at_least(what("Traefik"), ratio(traefik), 3.0, "×").headline());
         table.push(Row::at_least(what("HAProxy"), ratio(haproxy), 0.8, "×"));
         table.push(Row::plain(what("nginx"), ratio(nginx), "×"));
         table.push(Row::plain(format!("{label}: p99 latency"), median(ours.iter().map(|it| it.p99_ms)), "ms"));
