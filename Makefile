@@ -117,15 +117,16 @@ deb-test: ## Install, use, upgrade and purge a debug package on a clean Debian w
 bench: ## Benchmark against etcd, Docker Swarm, other proxies and a bare client, and write docs/reference/benchmarks.md: make bench ONLY="plan api"
 ifneq ($(filter gateway,$(or $(ONLY),gateway)),)
 	scripts/setup build openssl wrk nginx haproxy traefik postgres
-	cargo build --release --locked -p gateway --example bench_proxy
 endif
 ifeq ($(ONLY),gateway)
+	cargo build --release --locked -p gateway --example bench_proxy
 	cargo build --locked -p tests --bin bench --features bench
 	ulimit -Sn 20000; target/debug/bench gateway
 else
 	scripts/setup build docker etcd
-	cargo build --release --locked -p ekiden -p tests --bin ekiden --bin bench --features tests/bench
-	scripts/with-docker target/release/bench $(ONLY)
+	cargo build --release --locked -p ekiden -p tests -p gateway --bin ekiden --bin bench --example bench_proxy \
+		--features tests/bench
+	ulimit -Sn 20000; scripts/with-docker target/release/bench $(ONLY)
 endif
 
 sim: ## Replay one simulation seed: make sim SEED=7
