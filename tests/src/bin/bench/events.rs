@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use tokio::net::TcpSocket;
 use tokio::runtime::Runtime;
 
 pub(crate) const TITLE: &str = "Event fan-out to 1,000 subscribers";
@@ -202,11 +202,12 @@ impl Subscribers {
     async fn open(address: SocketAddr, n: usize) -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let mut readers = Self { all: Vec::new(), runtime: None };
-        for _ in 0..n {
+        // A server limits the streams per client address.
+        for host in (1..=10).cycle().take(n) {
             let reader = Arc::new(Subscriber::default());
             readers.all.push(Arc::clone(&reader));
             runtime.spawn(async move {
-                let _ = reader.read(address).await;
+                let _ = reader.read(SocketAddr::from(([127, 0, 0, host], 0)), address).await;
                 reader.disconnected.store(true, Ordering::Relaxed);
             });
         }
@@ -266,8 +267,10 @@ impl Drop for Subscribers {
 }
 
 impl Subscriber {
-    async fn read(&self, address: SocketAddr) -> Result<()> {
-        let mut stream = TcpStream::connect(address).await?;
+    async fn read(&self, from: SocketAddr, address: SocketAddr) -> Result<()> {
+        let socket = TcpSocket::new_v4()?;
+        socket.bind(from)?;
+        let mut stream = socket.connect(address).await?;
         stream.write_all(b"GET /v2/events HTTP/1.1\r\nhost: bench\r\naccept: text/event-stream\r\n\r\n").await?;
         let mut buffer = vec![0; 16 * 1024];
         // Keep the previous two bytes at the front, because an event marker may span two reads.
