@@ -170,12 +170,16 @@ struct RunningInstances {
 impl RunningInstances {
     fn set(&mut self, assignment: &Assignment) {
         if assignment.stop {
-            let was_running = self.instances.remove(&assignment.instance).is_some();
-            self.seen.n_running.fetch_sub(was_running.into(), Ordering::Relaxed);
+            self.remove(assignment.instance);
         } else {
             let is_new = self.instances.insert(assignment.instance, assignment.app.clone()).is_none();
             self.seen.n_running.fetch_add(is_new.into(), Ordering::Relaxed);
         }
+    }
+
+    fn remove(&mut self, instance: InstanceId) {
+        let was_running = self.instances.remove(&instance).is_some();
+        self.seen.n_running.fetch_sub(was_running.into(), Ordering::Relaxed);
     }
 
     /// Returns one usage sample per instance.
@@ -227,8 +231,11 @@ async fn serve(mut link: Link<Stream>, alive_every: Duration, route: Route, seen
             }
         };
         match message {
-            ToAgent::Assign { generation, time, assignments, .. } => {
+            ToAgent::Assign { generation, time, assignments, forget, .. } => {
                 obeyed = generation;
+                for it in forget {
+                    running.remove(it);
+                }
                 for it in &assignments {
                     running.set(it);
                 }

@@ -17,8 +17,9 @@ use std::time::{Duration, Instant};
 pub(crate) const TITLE: &str = "Thousands of agents: idle, reconnect storm and node loss";
 
 const METHOD: &str = "Three servers and simulated agents on loopback, each with 50 instances that are healthy as soon as they are \
-         assigned. With the default settings, a node is marked lost after 4 s without a heartbeat, or after 2 s if \
-         its heartbeats were regular.\n*Idle*: each node has a gateway, which follows the routing table and reports every 2 s. The \
+         assigned. The heartbeat timeout is 10 s instead of the default 4 s, because the host cannot run both \
+         ends of 6,000 heartbeats per second and a reconnect storm. A node whose heartbeats were regular is marked lost \
+         after half of it.\n*Idle*: each node has a gateway, which follows the routing table and reports every 2 s. The \
          figure adds one round of usage sampling, divided by its interval of five minutes. Afterwards, one client \
          repeatedly lists all apps.\n*Reconnect storm*: all servers are killed and restarted, and all agents connect to the new \
          leader at the same time. It ends when every agent has its assignments and its report is committed.\n*10% \
@@ -39,7 +40,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     let n_nodes = scale.n_nodes;
     let n_instances = (n_nodes * PER_NODE) as u64;
     raise_open_files_limit(n_nodes)?;
-    let members = BenchCluster::start(scratch).await?;
+    let members = BenchCluster::start_with(scratch, "heartbeat_timeout = '10s'").await?;
     table.progress(&format!("{n_nodes} agents with {n_instances} instances"));
     let mut agents = Agents::start(&members, n_nodes).await?;
     let begun = Instant::now();

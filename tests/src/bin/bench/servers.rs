@@ -41,12 +41,17 @@ struct ServerSlot {
 impl BenchCluster {
     /// Starts three servers and waits for a leader.
     pub(crate) async fn start(scratch: &Scratch) -> Result<Self> {
-        Self::bootstrap(scratch, "ekiden", false).await
+        Self::start_with(scratch, "").await
+    }
+
+    /// Like `start`, with more top-level lines in each configuration file.
+    pub(crate) async fn start_with(scratch: &Scratch, settings: &str) -> Result<Self> {
+        Self::bootstrap(scratch, "ekiden", false, settings).await
     }
 
     /// Like `start`, with TLS and token authentication. Also returns an authenticated endpoint.
     pub(crate) async fn secured(scratch: &Scratch) -> Result<(Self, ApiEndpoint)> {
-        let members = Self::bootstrap(scratch, "ekiden-secured", true).await?;
+        let members = Self::bootstrap(scratch, "ekiden-secured", true, "").await?;
         let mut door = ApiEndpoint { address: members.leader, tls: members.tls.clone(), token: None };
         let first = json!({ "name": "bench", "role": "admin" }).to_string();
         let (status, made) = http::send_request(door.clone(), "POST", "/v3/tokens", &first).await?;
@@ -55,7 +60,7 @@ impl BenchCluster {
     }
 
     /// `name` is the prefix of the servers' files.
-    async fn bootstrap(scratch: &Scratch, name: &str, secured: bool) -> Result<Self> {
+    async fn bootstrap(scratch: &Scratch, name: &str, secured: bool, settings: &str) -> Result<Self> {
         let ports: [u16; 6] = free_ports()?;
         let mut members = String::new();
         for n in 0..3 {
@@ -89,7 +94,7 @@ impl BenchCluster {
             let (http, rpc) = (ports[n], ports[3 + n]);
             let own = format!("id = {}\nlisten = \"127.0.0.1:{http}\"\nrpc_listen = \"127.0.0.1:{rpc}\"\n", n + 1);
             // Every benchmark client has its own deployment in progress.
-            let limit = "\n[settings]\nmax_deployments = 100000\n";
+            let limit = format!("{settings}\n[settings]\nmax_deployments = 100000\n");
             std::fs::write(&config, format!("{own}data_dir = \"{dir}\"\n{limit}{tls}{members}"))?;
             let config = config.to_str().context("path is not UTF-8")?;
             let [http, rpc] = [http, rpc].map(|it| SocketAddr::from(([127, 0, 0, 1], it)));
