@@ -34,9 +34,9 @@ pub enum Blocker {
     /// This app stops all its instances before their replacements start.
     Downtime(AppId),
     /// Without the node, an instance has nowhere to run.
-    Placement(Shortfall),
+    Placement(Box<Shortfall>),
     /// Without the node, the loss of this other node would leave an instance waiting.
-    Failover(NodeId, Shortfall),
+    Failover(NodeId, Box<Shortfall>),
     /// Fewer than two nodes would remain.
     TooFewNodes,
     /// The search reached its work limit first.

@@ -54,7 +54,11 @@ impl Trial {
         if let Some(app) = apps.keys().filter_map(|it| state.app(it)).map(AsRef::as_ref).find(is_stuck) {
             let rules = PlacementRules::of(state, app, dry_run.now());
             let remaining = state.nodes().map(AsRef::as_ref).filter(|it| it.is_schedulable());
-            return Err(if hit_limit { Blocker::Limit } else { Blocker::Placement(shortfall(app, &rules, remaining)) });
+            return Err(if hit_limit {
+                Blocker::Limit
+            } else {
+                Blocker::Placement(Box::new(shortfall(app, &rules, remaining)))
+            });
         }
         let moves = apps.into_keys().map(|app| (dry_run.tally(&app).launched, app));
         let moves = moves.filter(|(to, _)| !to.is_empty()).map(|(to, app)| (app, to)).collect();
@@ -79,7 +83,7 @@ impl Trial {
             let found = shortfall(app, &rules, room.nodes().filter(|it| it.is_schedulable()));
             let mut marked = state.nodes().filter(|it| is_marked(it) && it.id() != lost);
             if found.lacks_capacity || marked.any(|it| could_run(app, &rules, it)) {
-                return Err(Blocker::Failover(lost.clone(), found));
+                return Err(Blocker::Failover(lost.clone(), Box::new(found)));
             }
         }
         Ok(())
