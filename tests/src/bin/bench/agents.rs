@@ -32,11 +32,11 @@ pub(crate) struct Agents {
 #[derive(Default)]
 pub(crate) struct AgentCounters {
     /// Instances that are assigned and not told to stop.
-    n_running: AtomicU64,
+    running: AtomicU64,
     /// Agents whose first report is committed.
-    n_settled: AtomicU64,
+    settled: AtomicU64,
     /// Instances whose usage was sent to the leader.
-    n_sampled: AtomicU64,
+    sampled: AtomicU64,
 }
 
 /// How an agent reaches the leader.
@@ -59,32 +59,34 @@ impl Agents {
         Ok(agents)
     }
 
-    /// Connects `n_nodes` agents concurrently.
+    /// Connects `n_nodes` agents concurrently. They reconnect if the overloaded leader closes their connections.
     pub(crate) fn start_concurrently(members: &BenchCluster, n_nodes: usize) -> Result<Self> {
         let seen: Arc<AgentCounters> = Arc::default();
         let identities = (0..n_nodes).map(|n| identity(&members.ca, n)).collect::<Result<Vec<_>>>()?;
         let dial = |(n, identity)| {
             let (seen, route) = (Arc::clone(&seen), Route { leader: members.rpc.to_string(), identity });
             tokio::spawn(async move {
-                let (link, alive_every) = connect_with_retry(&route, n).await;
-                serve(link, alive_every, route, seen).await
+                loop {
+                    let (link, alive_every) = connect_with_retry(&route, n).await;
+                    let _ = serve(link, alive_every, route.clone(), Arc::clone(&seen)).await;
+                }
             })
         };
         Ok(Self { tasks: identities.into_iter().enumerate().map(dial).collect(), seen })
     }
 
     pub(crate) fn n_running(&self) -> u64 {
-        self.seen.n_running.load(Ordering::Relaxed)
+        self.seen.running.load(Ordering::Relaxed)
     }
 
     /// Returns the number of agents that have all their assignments and whose reports are committed.
     pub(crate) fn n_settled(&self) -> u64 {
-        self.seen.n_settled.load(Ordering::Relaxed)
+        self.seen.settled.load(Ordering::Relaxed)
     }
 
     /// Returns the number of usage samples sent to the leader.
     pub(crate) fn n_sampled(&self) -> u64 {
-        self.seen.n_sampled.load(Ordering::Relaxed)
+        self.seen.sampled.load(Ordering::Relaxed)
     }
 
     /// Disconnects `n` agents permanently.
@@ -164,6 +166,7 @@ fn node(n: usize) -> NodeDescription {
 /// The running instances of one agent. Dropping this subtracts them from the shared count.
 struct RunningInstances {
     instances: BTreeMap<InstanceId, AppId>,
+    is_settled: bool,
     seen: Arc<AgentCounters>,
 }
 
@@ -173,13 +176,13 @@ impl RunningInstances {
             self.remove(assignment.instance);
         } else {
             let is_new = self.instances.insert(assignment.instance, assignment.app.clone()).is_none();
-            self.seen.n_running.fetch_add(is_new.into(), Ordering::Relaxed);
+            self.seen.running.fetch_add(is_new.into(), Ordering::Relaxed);
         }
     }
 
     fn remove(&mut self, instance: InstanceId) {
         let was_running = self.instances.remove(&instance).is_some();
-        self.seen.n_running.fetch_sub(was_running.into(), Ordering::Relaxed);
+        self.seen.running.fetch_sub(was_running.into(), Ordering::Relaxed);
     }
 
     /// Returns one usage sample per instance.
@@ -201,7 +204,8 @@ impl RunningInstances {
 
 impl Drop for RunningInstances {
     fn drop(&mut self) {
-        self.seen.n_running.fetch_sub(self.instances.len() as u64, Ordering::Relaxed);
+        self.seen.running.fetch_sub(self.instances.len() as u64, Ordering::Relaxed);
+        self.seen.settled.fetch_sub(self.is_settled.into(), Ordering::Relaxed);
     }
 }
 
@@ -210,7 +214,7 @@ async fn send_usage(route: Route, ticket: u64, usage: Vec<InstanceUsage>, seen: 
     let mut link = Link::new(route.identity.connect(&route.leader, None).await?);
     link.send(&Greeting::<()>::Stream { ticket, relay: true, passed_on: None }).await?;
     if let AgentQuery::Stats(_) = link.receive().await? {
-        seen.n_sampled.fetch_add(usage.len() as u64, Ordering::Relaxed);
+        seen.sampled.fetch_add(usage.len() as u64, Ordering::Relaxed);
         link.send(&StatsResponse::Used(usage)).await?;
         link.send(&StatsResponse::End).await?;
     }
@@ -219,9 +223,9 @@ async fn send_usage(route: Route, ticket: u64, usage: Vec<InstanceUsage>, seen: 
 
 async fn serve(mut link: Link<Stream>, alive_every: Duration, route: Route, seen: Arc<AgentCounters>) -> Result<()> {
     let mut alive = tokio::time::interval(alive_every);
-    let (mut sequence, mut obeyed, mut settled, mut waits) = (0, 0, false, false);
+    let (mut sequence, mut obeyed, mut waits) = (0, 0, false);
     let mut pending: BTreeMap<InstanceId, Observation> = BTreeMap::new();
-    let mut running = RunningInstances { instances: BTreeMap::new(), seen: Arc::clone(&seen) };
+    let mut running = RunningInstances { instances: BTreeMap::new(), is_settled: false, seen: Arc::clone(&seen) };
     loop {
         let message = tokio::select! {
             message = link.receive() => message?,
@@ -241,17 +245,15 @@ async fn serve(mut link: Link<Stream>, alive_every: Duration, route: Route, seen
                 }
                 pending.extend(assignments.iter().map(|it| (it.instance, observe(it, time))));
             }
-            ToAgent::Reported { .. } => {
-                waits = false;
-                if pending.is_empty() && !std::mem::replace(&mut settled, true) {
-                    seen.n_settled.fetch_add(1, Ordering::Relaxed);
-                }
-            }
+            ToAgent::Reported { .. } => waits = false,
             ToAgent::Open { ticket } => {
                 tokio::spawn(send_usage(route.clone(), ticket, running.usage(), Arc::clone(&seen)));
             }
             ToAgent::Elsewhere { .. } | ToAgent::Refused { .. } => bail!("redirected or rejected: {message:?}"),
             _ => {}
+        }
+        if obeyed > 0 && !waits && pending.is_empty() && !std::mem::replace(&mut running.is_settled, true) {
+            seen.settled.fetch_add(1, Ordering::Relaxed);
         }
         // Like a real agent, keep at most one report in flight.
         if !waits && !pending.is_empty() {
