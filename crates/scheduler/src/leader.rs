@@ -324,7 +324,9 @@ mod tests {
                 let (index, time, moment) = (state.index() + 1, Timestamp(1_000), ClusterTime(1_000));
                 state.apply(Entry { index, time, moment, principal: Principal::Leader, command }).unwrap();
             };
-            let apps = vec![(cluster::testing::app("/web", 1), cluster::Expect::Any)];
+            let mut app = cluster::testing::app("/web", 0);
+            app.run.resources = cluster::Resources::default();
+            let apps = vec![(app, cluster::Expect::Any)];
             apply(&mut state, Command::PutApps { apps, force: false });
             let start = (Timestamp(0), state.moment());
             let mut leader = Leader::new(&state, Bootstrap::default(), Settings::default(), 0, start);
