@@ -382,7 +382,7 @@ mod tests {
             }
             leader.tick(state, Timestamp(clock), state.moment())
         };
-        for clock in (100..10_000).step_by(100) {
+        for clock in (0..10_000).step_by(100) {
             assert_eq!(lose(&mut leader, &state, 750, clock), []);
         }
         let first = lose(&mut leader, &state, 750, 10_000);
