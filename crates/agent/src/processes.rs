@@ -1,4 +1,4 @@
-//! Finds and kills tagged processes on the host through `/proc`.
+//! Finds and kills processes on the host through `/proc`, by tag or by container.
 //!
 //! Commands that the agent runs in a container carry a tag in their environment. Children inherit it, even if they
 //! leave their session or parent. The agent kills them from the host, so the image needs no shell or `kill`, and
@@ -20,6 +20,9 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A parent that has not reaped a child within this time is assumed never to do so.
 const REAP_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// The length of a full Docker container ID.
+const CONTAINER_ID_LEN: usize = 64;
 
 /// A unique process identity: its PID and its start time in clock ticks.
 pub(crate) type ProcessKey = (i32, u64);
@@ -115,6 +118,31 @@ pub(crate) async fn kill_tagged(
     }
 }
 
+/// Kills the processes in a container's cgroup, and returns how many there were. Blocks while it scans `/proc`.
+pub(crate) fn kill_in_container(id: &str) -> usize {
+    let mut killed = BTreeSet::new();
+    loop {
+        let mut found_more = false;
+        for (pid, process) in all_pids().filter_map(|it| Some((it, read_stat(it)?))) {
+            let cgroups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
+            if !process.is_zombie && is_in_container(&cgroups, id) && killed.insert((pid, process.start_time)) {
+                signal(pid, process.start_time, Signal::KILL);
+                found_more = true;
+            }
+        }
+        // A process may have forked just before it was killed.
+        if !found_more {
+            return killed.len();
+        }
+    }
+}
+
+/// Returns whether the contents of `/proc/PID/cgroup` name this container, as Docker's cgroupfs or systemd driver does.
+fn is_in_container(cgroups: &str, id: &str) -> bool {
+    let scope = format!("docker-{id}.scope");
+    id.len() == CONTAINER_ID_LEN && cgroups.split(['/', '\n']).any(|it| it == id || it == scope)
+}
+
 /// Returns the killed processes that remain as zombies. If their parent is a container's PID 1, they remain for the
 /// life of the container.
 pub(crate) async fn unreaped(ended: &BTreeSet<ProcessKey>) -> BTreeSet<ProcessKey> {
@@ -193,6 +221,21 @@ mod tests {
         let mut first = [0];
         std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut first).unwrap();
         child
+    }
+
+    #[test]
+    fn only_a_full_container_id_matches_a_cgroup() {
+        let id = "ab".repeat(32);
+        for (cgroups, expect) in [
+            (format!("0::/docker/{id}\n"), true),
+            (format!("0::/system.slice/docker-{id}.scope/init.scope\n"), true),
+            (format!("5:memory:/docker/{id}\n0::/\n"), true),
+            (format!("0::/system.slice/backup-{id}.service\n"), false),
+            (format!("0::/docker/{}\n", "cd".repeat(32)), false),
+        ] {
+            assert_eq!(is_in_container(&cgroups, &id), expect, "{cgroups}");
+            assert!(!is_in_container(&cgroups, "") && !is_in_container(&cgroups, "docker"));
+        }
     }
 
     #[tokio::test]

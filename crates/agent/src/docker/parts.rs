@@ -7,6 +7,7 @@
 use super::names::member_name;
 use super::spec::{LABEL_GRACE, LABEL_INSTANCE, LABEL_RESERVATION};
 use super::{Docker, Error, LIST_DEADLINE, READ_DEADLINE, STOP_MARGIN, WRITE_DEADLINE, inspected};
+use crate::processes;
 use agent_core::{Container, ContainerRole, InstanceContainer, OperationResult, fold};
 use bollard::models::ContainerSummary;
 use bollard::query_parameters::{
@@ -194,6 +195,9 @@ impl Docker {
         parts.sort_by_key(|it| !matches!(it.part.role, ContainerRole::Member(_)));
         let is_pod = parts.iter().any(|it| it.part.role != ContainerRole::Sole);
         for part in parts {
+            if part.part.container == Container::Created {
+                kill_leftover_processes(instance, part.id).await;
+            }
             if let Err(error) = self.remove_one(&part.name, is_pod).await {
                 return self.handle_refusal(instance, error).await;
             }
@@ -213,5 +217,14 @@ impl Docker {
             Ok(()) | Err(Error::Refused { status: 404, .. }) => Ok(()),
             Err(error) => Err(error),
         }
+    }
+}
+
+/// Kills the processes of a container that Docker considers never started. A daemon that dies during a start forgets
+/// them, and gives their IP address to a later container, which then cannot be reached.
+async fn kill_leftover_processes(instance: InstanceId, container: String) {
+    let killed = tokio::task::spawn_blocking(move || processes::kill_in_container(&container)).await;
+    if let Ok(count @ 1..) = killed {
+        tracing::warn!(%instance, count, "killed processes that Docker left behind after an interrupted start");
     }
 }

@@ -1,6 +1,6 @@
 //! Tests of the agent against a mock Docker daemon that injects faults.
 
-use crate::common::{RunningAgent, Scheduler, app, container_of, wait_for};
+use crate::common::{RunningAgent, Scheduler, app, container_of, docker, docker_is_available, wait_for};
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::service::service_fn;
@@ -19,6 +19,8 @@ use tokio::net::UnixListener;
 #[derive(Default)]
 struct MockDocker {
     containers: BTreeMap<String, (&'static str, Value)>,
+    /// The ID that it reports for every container.
+    container_id: Option<String>,
     images: BTreeSet<String>,
     /// Every request, such as `GET /info`.
     calls: Vec<String>,
@@ -75,7 +77,7 @@ impl MockDocker {
             }
             (_, ["containers", name, ..]) if !self.containers.contains_key(*name) => missing(),
             (&Method::GET, ["containers", name, "json"]) => {
-                (200, json!({"State": {"Status": self.containers[*name].0, "ExitCode": 143}}))
+                (200, json!({"Id": self.container_id, "State": {"Status": self.containers[*name].0, "ExitCode": 143}}))
             }
             (&Method::POST, ["containers", name, action @ ("start" | "stop")]) => {
                 let state = if *action == "start" { "running" } else { "exited" };
@@ -246,6 +248,28 @@ async fn full_disk_fails_start_and_degrades_node() {
     assert_eq!(end.kind, TerminationKind::NotStarted);
     assert!(end.message.contains("Docker's disk is full"), "{}", end.message);
     wait_for("a degraded node", || desk.scheduler.reports.lock().unwrap().degraded.is_some()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn kills_processes_that_an_interrupted_start_left_behind() {
+    if !docker_is_available() {
+        return;
+    }
+    // Real containers provide the processes and cgroups.
+    let run = || docker(&["run", "--detach", "--rm", "--network", "none", crate::common::IMAGE, "sleep", "120"]).1;
+    let is_running = |id: &str| docker(&["inspect", "--format", "{{.State.Running}}", id]).1 == "true";
+    let (leftover, other) = (run(), run());
+    assert!(is_running(&leftover));
+    let harness = Harness::new(&[crate::common::IMAGE], None).await;
+    harness.docker.lock().unwrap().container_id = Some(leftover.clone());
+    let it = harness.scheduler.launch(app("true"));
+    let start = format!("POST /containers/{}/start", container_of(it.instance)).leak();
+    harness.inject(&[(start, Fault::Status(409, "task already exists"))]);
+    harness.scheduler.assign(std::slice::from_ref(&it));
+    assert_eq!(harness.scheduler.ended(it.instance).await.kind, TerminationKind::NotStarted);
+    wait_for("the leftover process to exit", || !is_running(&leftover)).await;
+    assert!(is_running(&other));
+    docker(&["kill", &other]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
