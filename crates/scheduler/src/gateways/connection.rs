@@ -125,6 +125,13 @@ impl Connection<'_> {
                 generation = keys.generation;
             }
             if let Some(newest) = newest {
+                if revision == 0 {
+                    let encoded = feed.encoded_table().await?;
+                    for frame in &encoded.frames {
+                        timeout(TIMEOUT, sender.send_encoded(frame.clone())).await.unwrap_or(Err(Error::Closed))?;
+                    }
+                    sent = encoded.table.clone();
+                }
                 let update = sent.diff(&newest);
                 if revision == 0 || generation != sent_generation || !update.is_empty() {
                     revision += 1;

@@ -164,7 +164,7 @@ impl Publisher {
         apps.into_iter().map(sum).collect()
     }
 
-    pub(super) fn replica(&self) -> &Handle<State> {
+    pub(crate) fn replica(&self) -> &Handle<State> {
         &self.inner.replica
     }
 
@@ -182,7 +182,8 @@ impl Publisher {
         has_room.then(|| Subscription { publisher: self.clone(), id, feed: self.feed(term) })
     }
 
-    fn feed(&self, term: u64) -> Arc<Feed> {
+    /// Returns this term's feed, and starts it if no connection uses it yet.
+    pub(crate) fn feed(&self, term: u64) -> Arc<Feed> {
         let mut shared = lock(&self.inner.feed);
         shared.upgrade().filter(|it| it.term == term).unwrap_or_else(|| {
             *lock(&self.inner.window) = Window::new(self.now_ms());

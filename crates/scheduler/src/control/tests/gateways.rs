@@ -9,6 +9,7 @@ use model::gateway::{Challenge, FromGateway, GATEWAY_TICKET, GatewayInfo, Table,
 struct Gateway {
     link: Link<Stream>,
     table: Table,
+    /// 0 while an update is incomplete.
     revision: u64,
 }
 
@@ -29,9 +30,9 @@ impl Gateway {
     /// Applies updates, without confirming them, until there is a table that satisfies `is_done`.
     async fn wait_for(&mut self, is_done: impl Fn(&Table) -> bool) {
         while self.revision == 0 || !is_done(&self.table) {
-            if let ToGateway::Update { revision, update, .. } = self.next().await.expect("an open connection") {
+            if let ToGateway::Update { revision, update, more } = self.next().await.expect("an open connection") {
                 self.table.apply(&update);
-                self.revision = revision;
+                self.revision = if more { 0 } else { revision };
             }
         }
     }
@@ -81,6 +82,27 @@ async fn relayed_gateway_follows_the_table_until_the_leader_changes() {
     gateway.wait_for(|it| it.services.is_empty()).await;
     leader.step_down().await.unwrap();
     while gateway.next().await.is_some() {}
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn first_table_is_current_although_the_shared_encoding_is_older() {
+    let group = TestCluster::start(1).await;
+    let leader = &group.controls[&group.leader(None).await];
+    deploy_web(leader).await;
+    let mut first = Gateway::connect(leader, 7, false, None).await;
+    first.wait_for(|_| true).await;
+    let feed = leader.publisher().feed(leader.publisher().replica().status().term);
+    let encoded = feed.encoded_table().await.unwrap();
+    let app = encoded.table.services.get_min().unwrap().0.clone();
+    leader.submit(Principal::anonymous("test"), Command::RemoveApp { app, force: true }).await.unwrap();
+    first.wait_for(|it| it.services.is_empty()).await;
+
+    let mut second = Gateway::connect(leader, 8, false, None).await;
+    second.wait_for(|_| true).await;
+    assert!(second.table.services.is_empty());
+    assert!(Arc::ptr_eq(&encoded, &feed.encoded_table().await.unwrap()));
+    drop(encoded);
+    assert!(feed.encoded_table().await.unwrap().table.services.is_empty(), "an unused encoding is discarded");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
