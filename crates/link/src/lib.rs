@@ -208,8 +208,9 @@ impl<S: AsyncWrite> Sender<S> {
         while self.queued.has_remaining() {
             self.writer.write_buf(&mut self.queued).await?;
         }
-        if self.queued.capacity() > QUEUED_BYTES {
-            // Release the memory: large frames are rare, and there are many connections.
+        // Release a large buffer: large frames are rare, and there are many connections. `capacity` would not count the
+        // bytes that were just written.
+        if self.queued.try_reclaim(QUEUED_BYTES + 1) {
             self.queued = BytesMut::new();
         }
         Ok(self.writer.flush().await?)
@@ -281,6 +282,15 @@ mod tests {
         let (left, _right) = tokio::io::duplex(64);
         let sent = Link::new(left).send(&vec![0_u8; MAX_FRAME_BYTES]).await;
         assert!(matches!(sent, Err(Error::TooLong { max: MAX_FRAME_BYTES, .. })));
+    }
+
+    #[tokio::test]
+    async fn keeps_only_a_small_send_buffer() {
+        for bytes in [100, QUEUED_BYTES, 1 << 20] {
+            let (mut sender, _receiver) = Link::new(tokio::io::empty()).split();
+            sender.send_encoded(vec![0; bytes].into()).await.unwrap();
+            assert_eq!(sender.queued.try_reclaim(bytes), bytes == 100, "{bytes} bytes");
+        }
     }
 
     #[tokio::test]
