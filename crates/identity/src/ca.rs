@@ -4,7 +4,7 @@
 //! ends. Each older key cross-signs the newest, so peers that know only an older CA accept new certificates and need
 //! not all switch at once.
 
-use crate::credentials::{Credentials, SigningRequest, fingerprint, seconds, subject_name};
+use crate::credentials::{Credentials, SigningRequest, fingerprint, generate_key, seconds, subject_name};
 use crate::subject::Subject;
 use crate::{Error, files, random};
 use rcgen::{
@@ -191,7 +191,7 @@ impl Ca {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         params.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
+        let key = generate_key()?;
         let certificate = params.signed_by(&key, &self.keys[0].issuer)?.pem();
         Ok((certificate + &self.chain(now)?, key.serialize_pem()))
     }
@@ -211,7 +211,7 @@ impl Key {
         // Path length 1 lets it cross-sign its successor, which issues leaf certificates.
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
-        let key = KeyPair::generate()?;
+        let key = generate_key()?;
         let certificate = params.self_signed(&key)?;
         Self::new(key, certificate.pem(), seconds(alone_from))
     }

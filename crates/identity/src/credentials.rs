@@ -111,11 +111,15 @@ impl fmt::Debug for Credentials {
     }
 }
 
+/// Generates a P-256 key. The library's default, P-384, would multiply the cost of each handshake, even as a CA's key.
+pub(crate) fn generate_key() -> Result<KeyPair, Error> {
+    Ok(KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)
+}
+
 impl SigningRequest {
     /// Generates a key.
     pub fn new() -> Result<Self, Error> {
-        // Gateways shake hands for every TCP stream between nodes, and P-256 is far faster than the default P-384.
-        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let key = generate_key()?;
         let text = CertificateParams::default().serialize_request(&key)?.pem()?;
         Ok(Self { key, text })
     }

@@ -143,6 +143,27 @@ async fn old_ca_peers_accept_new_certificates_until_overlap_ends() {
 }
 
 #[tokio::test]
+async fn rotation_replaces_p384_ca_with_p256() {
+    let algorithm = |ca: &Ca| {
+        let pem = ca.to_pem();
+        rcgen::KeyPair::from_pem(&pem[pem.find("-----BEGIN").unwrap()..]).unwrap().algorithm()
+    };
+    let now = SystemTime::now();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
+    let mut params = rcgen::CertificateParams::default();
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Constrained(1));
+    let mut ca = Ca::from_pem(&(key.serialize_pem() + &params.self_signed(&key).unwrap().pem())).unwrap();
+    assert_eq!(algorithm(&ca), &rcgen::PKCS_ECDSA_P384_SHA384);
+    let old = identity(&ca, Role::Member(2), now);
+    ca.rotate("test", now, DAY).unwrap();
+    assert_eq!(algorithm(&ca), &rcgen::PKCS_ECDSA_P256_SHA256);
+    let new = identity(&ca, Role::Member(2), now);
+    for (client, server) in [(&old, &new), (&new, &old)] {
+        assert_eq!(handshake(client, server).await, (Ok(()), Ok(Some(subject(Role::Member(2))))));
+    }
+}
+
+#[tokio::test]
 async fn join_token_survives_ca_rotation() {
     let now = SystemTime::now();
     let (dir, member) = member(now);
