@@ -27,8 +27,8 @@ const METHOD: &str = "The benchmark runs a private Docker daemon in its own netw
          small, preloaded static image.\n*Bare* is a Docker API client that only creates and starts containers, with \
          the same limits and a fixed concurrency. Its fastest concurrency is the baseline.\n*Ekiden* is `ekiden \
          dev`, timed from `POST /v2/apps` until `tasksRunning` in `GET /v2/apps/{id}` reaches the target, polled \
-         every 10 ms.\n*Swarm* is the daemon's swarm mode, timed from creating the service until all tasks run, \
-         polled every 10 ms. It publishes ports in `host` mode to match bridge containers; its default routing mesh \
+         every 50 ms.\n*Swarm* is the daemon's swarm mode, timed from creating the service until all tasks run, \
+         polled every 50 ms. It publishes ports in `host` mode to match bridge containers; its default routing mesh \
          is slower.\nThe systems run alternately, and all containers are removed between runs. Each ratio is the \
          median of the per-round ratios.\nReplacement time runs from the kill request to Docker's start event for \
          the replacement. Killed instances are older than their app's backoff, so no launch delay applies.\n*Bare, \
@@ -40,6 +40,8 @@ const METHOD: &str = "The benchmark runs a private Docker daemon in its own netw
 const CONCURRENCY: [usize; 3] = [4, 8, 12];
 /// The name of the baseline for replacement time.
 const BARE: &str = "bare create and start";
+/// The bare client does not poll, and frequent polls would take CPU time from Docker.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const MEMORY: u64 = 32 << 20;
 /// The instance count of the app in the kill benchmark.
 const N_KILL_INSTANCES: usize = 3;
@@ -393,7 +395,7 @@ async fn until(n: usize, mut running: impl AsyncFnMut() -> Result<u64>) -> Resul
         if start.elapsed() > Duration::from_mins(3) {
             bail!("count is {n_running} after three minutes, expected {n}");
         }
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

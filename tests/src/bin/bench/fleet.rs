@@ -23,13 +23,15 @@ const METHOD: &str = "Three servers and simulated agents on loopback, each with 
          figure adds one round of usage sampling, divided by its interval of five minutes. Afterwards, one client \
          repeatedly lists all apps.\n*Reconnect storm*: all servers are killed and restarted, and all agents connect to the new \
          leader at the same time. It ends when every agent has its assignments and its report is committed.\n*10% \
-         node loss*: a tenth of the agents disconnect at the same time. It ends when the remaining nodes run the \
+         node loss*: a minute later, a tenth of the agents disconnect at the same time. It ends when the remaining nodes run the \
          original number of instances, so it includes the heartbeat timeout.\nCPU time is the leader's unless noted.";
 
 const PER_NODE: usize = 50;
 const PER_APP: usize = 100;
 /// How often the leader samples the usage of all instances.
 const USAGE_INTERVAL: Duration = Duration::from_mins(5);
+/// Heartbeats that were late during the storm extend a node's timeout for this long.
+const REGULAR_AFTER: Duration = Duration::from_secs(62);
 /// Timeout for each step.
 const STEP_TIMEOUT: Duration = Duration::from_mins(3);
 
@@ -76,9 +78,11 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     until(&mut agents, |it| it.n_settled() == n_nodes as u64).await?;
     table.push(Row::plain("reconnect storm: time until all agents are in sync", begun.elapsed().as_secs_f64(), "s"));
     table.push(Row::plain("reconnect storm: leader CPU time", leader.cpu_seconds() - before, "s"));
+    table.push(Row::at_most("reconnect storm: nodes marked lost", members.count_in_logs("node lost")? as f64, 0.0, ""));
 
     table.progress("10% node loss");
     events::wait_for_deployments(&members).await?;
+    tokio::time::sleep(REGULAR_AFTER).await;
     let (begun, before) = (Instant::now(), leader.cpu_seconds());
     agents.disconnect(n_nodes / 10);
     until(&mut agents, |it| it.n_running() < n_instances).await?;

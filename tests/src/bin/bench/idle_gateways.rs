@@ -5,7 +5,7 @@ use crate::servers::BenchCluster;
 use anyhow::{Context as _, Result, bail};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use identity::Stream;
-use link::{Greeting, Link};
+use link::{Greeting, Link, Receiver, Sender};
 use model::gateway::{FromGateway, GATEWAY_TICKET, GatewayInfo};
 use serde::Deserialize;
 use std::time::Duration;
@@ -15,6 +15,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Number of gateways that connect concurrently.
 const CONCURRENCY: usize = 8;
+
+const MESSAGEPACK_TRUE: u8 = 0xc3;
 
 /// A `ToGateway` without its table, which would take the benchmark longer to decode than the leader to send.
 #[derive(Deserialize)]
@@ -45,25 +47,31 @@ impl Gateways {
     }
 }
 
-async fn connect(members: &BenchCluster, n: usize) -> Result<Link<Stream>> {
+async fn connect(members: &BenchCluster, n: usize) -> Result<(Sender<Stream>, Receiver<Stream>)> {
     let mut link = Link::new(identity(&members.ca, n)?.connect(&members.rpc.to_string(), None).await?);
     link.send(&Greeting::<()>::Stream { ticket: GATEWAY_TICKET, relay: true, passed_on: None }).await?;
     let info = GatewayInfo { peer_port: 4801, ..GatewayInfo::default() };
     link.send(&FromGateway::Hello { cluster: None, info }).await?;
+    let (sender, mut receiver) = link.split();
     loop {
-        match link.receive().await? {
-            Received::Update { more: false, .. } => return Ok(link),
+        let frame = receiver.receive_encoded().await?.bytes;
+        // Even skipping over a table's entries takes longer than sending them. `more` is an update's last field.
+        if frame.last() == Some(&MESSAGEPACK_TRUE) {
+            continue;
+        }
+        match link::decode(&frame)? {
+            Received::Update { more: false, .. } => return Ok((sender, receiver)),
             Received::Rejected { reason } => bail!("gateway rejected: {reason}"),
             _ => {}
         }
     }
 }
 
-async fn serve(mut link: Link<Stream>) -> Result<()> {
+async fn serve((mut sender, mut receiver): (Sender<Stream>, Receiver<Stream>)) -> Result<()> {
     let mut reports = tokio::time::interval(REPORT_INTERVAL);
     loop {
         let response = tokio::select! {
-            message = link.receive() => match message? {
+            message = receiver.receive() => match message? {
                 Received::Update { revision, more: false } => FromGateway::Applied { revision },
                 _ => continue,
             },
@@ -71,6 +79,6 @@ async fn serve(mut link: Link<Stream>) -> Result<()> {
                 FromGateway::Report { traffic: Vec::new(), problems: Vec::new(), closed_ports: Vec::new() }
             }
         };
-        link.send(&response).await?;
+        sender.send(&response).await?;
     }
 }

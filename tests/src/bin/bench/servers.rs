@@ -151,6 +151,11 @@ impl BenchCluster {
         Process::start(&command, &[("EKIDEN_LOG", "warn")], &scratch.file(&format!("agent-{name}.log")))
     }
 
+    /// Returns how often the servers have logged `text`.
+    pub(crate) fn count_in_logs(&self, text: &str) -> Result<usize> {
+        self.slots.iter().map(|it| Ok(std::fs::read_to_string(&it.log)?.matches(text).count())).sum()
+    }
+
     /// Returns a follower's API address.
     pub(crate) fn follower(&self) -> SocketAddr {
         self.slots[(self.leading + 1) % self.slots.len()].http
