@@ -189,7 +189,7 @@ impl Api {
         Ok(self.control.view(Freshness::Linearizable).await?)
     }
 
-    /// Returns the local state immediately. It may be stale.
+    /// Returns the local state without contacting other servers. It may be stale.
     pub(crate) async fn local_state(&self) -> Result<Arc<State>, Error> {
         Ok(self.control.view(Freshness::Local).await?)
     }

@@ -185,7 +185,7 @@ pub struct MemberState {
 pub enum Freshness {
     /// Includes every change acknowledged before the read.
     Linearizable,
-    /// Returns the local state immediately. It is stale on a partitioned server.
+    /// Returns the local state without contacting other servers. It is stale on a partitioned server.
     Local,
 }
 

@@ -3,6 +3,8 @@
 //! The leader loop is the I/O shell around [`Leader`]. It feeds events, heartbeats and time to that pure core and
 //! proposes the commands it returns. It also notifies agent sessions of changes.
 
+mod readiness;
+
 use crate::gateways::Publisher;
 use crate::hub::Hub;
 use crate::leader::{Bootstrap, Leader, LeaderProposal};
@@ -73,6 +75,8 @@ struct Inner {
     /// The directory that holds the Raft log.
     data_dir: PathBuf,
     bootstrap: Bootstrap,
+    /// The settings that this server writes to the state when it becomes the leader.
+    settings: Settings,
     /// The servers known at startup, including this one.
     initial_members: BTreeMap<u64, Member>,
     hub: Hub,
@@ -92,13 +96,12 @@ enum LeaderExit {
 }
 
 impl Control {
-    /// Creates the control plane for a running replica whose log is in `data_dir`. `loss_after_ms` is the heartbeat
-    /// timeout for nodes.
+    /// Creates the control plane for a running replica whose log is in `data_dir`.
     pub fn new(
         replica: Handle<State>,
         (bootstrap, data_dir): (Bootstrap, PathBuf),
         initial_members: BTreeMap<u64, Member>,
-        loss_after_ms: u64,
+        settings: Settings,
         identity: Identity,
         registry: &Registry,
     ) -> Self {
@@ -107,7 +110,7 @@ impl Control {
             sessions::Config {
                 members: rpc_addresses(&initial_members),
                 authorities: identity.trusted_cas(),
-                loss_after_ms,
+                loss_after_ms: settings.node_loss_after_ms,
             },
             identity,
         );
@@ -118,6 +121,7 @@ impl Control {
             id,
             data_dir,
             bootstrap,
+            settings,
             initial_members,
             hub,
             held,
@@ -130,7 +134,7 @@ impl Control {
     /// Runs the leader loop whenever this server is the leader, until the replica stops. `step_down` bounds how long a
     /// deposed leader takes to notice. Until `upgrade_deadline`, nodes that were registered by a release without
     /// certificates are not marked lost before their agents have connected.
-    pub async fn run(self, settings: Settings, tick: Duration, step_down: Duration, upgrade_deadline: Option<Instant>) {
+    pub async fn run(self, tick: Duration, step_down: Duration, upgrade_deadline: Option<Instant>) {
         let mut seen = self.inner.replica.watch();
         loop {
             let status = seen.borrow_and_update().status;
@@ -142,7 +146,7 @@ impl Control {
                 let is_upgrade = self.local().members().is_empty() && self.local().n_nodes() > 0;
                 let grace =
                     upgrade_deadline.filter(|_| is_upgrade).map(|it| it.saturating_duration_since(Instant::now()));
-                if self.lead(&settings, tick, step_down.max(grace.unwrap_or_default())).await == LeaderExit::Stopped {
+                if self.lead(tick, step_down.max(grace.unwrap_or_default())).await == LeaderExit::Stopped {
                     return self.hub().sessions(sessions::Sessions::close);
                 }
                 self.set_breaker_nodes(Vec::new());
@@ -284,16 +288,6 @@ impl Control {
             .to_owned())
     }
 
-    /// Waits for format version `level`, giving the servers of a new cluster time to announce what they support.
-    async fn wait_for_format_version(&self, level: u32) -> Result<(), Rejected> {
-        let mut watch = self.inner.replica.watch();
-        let all_said = |it: &State| {
-            it.level() >= level || (it.is_announced() && it.format_upgrade(it.members().keys().copied()).is_none())
-        };
-        let _ = tokio::time::timeout(BOOTSTRAP_TIMEOUT, watch.wait_for(|it| all_said(&it.view))).await;
-        if self.local().level() < level { Err(Rejected::FormatNotEnabled) } else { Ok(()) }
-    }
-
     /// Rejects removing a server if the cluster would lose its quorum.
     fn check_quorum_without(&self, member: u64) -> Result<(), Rejected> {
         if self.local().members().keys().eq([&member]) {
@@ -317,7 +311,7 @@ impl Control {
     }
 
     /// Runs the leader loop for one term.
-    async fn lead(&self, settings: &Settings, tick: Duration, step_down: Duration) -> LeaderExit {
+    async fn lead(&self, tick: Duration, step_down: Duration) -> LeaderExit {
         let mut watch = self.inner.replica.watch();
         let (Status { term, previous_leader, .. }, applied, view) = {
             let seen = watch.borrow_and_update();
@@ -326,7 +320,8 @@ impl Control {
         let mut events = self.inner.replica.events(Some(applied));
         let (clock, step_down_ms) = (self.hub().clock(), step_down.as_millis() as u64);
         let now = (clock, self.moment());
-        let mut leader = Leader::new(&view, self.inner.bootstrap.clone(), settings.clone(), step_down_ms, now);
+        let mut leader =
+            Leader::new(&view, self.inner.bootstrap.clone(), self.inner.settings.clone(), step_down_ms, now);
         if let Some((link, ticks)) =
             previous_leader.and_then(|(id, ticks)| Some((self.member_field(id, |it| it.link.clone())?, ticks)))
         {
@@ -439,6 +434,9 @@ impl ControlPlane for Control {
         if command.level() > self.local().level() {
             self.wait_for_format_version(command.level()).await?;
         }
+        if matches!(principal, Principal::User { .. }) {
+            self.wait_for_settings().await;
+        }
         if let Command::RemoveMember { member } = &command {
             self.check_quorum_without(*member)?;
         }
@@ -450,6 +448,7 @@ impl ControlPlane for Control {
     }
 
     async fn view(&self, freshness: Freshness) -> Result<Arc<State>, SubmitError> {
+        self.wait_for_settings().await;
         match freshness {
             Freshness::Local => Ok(self.inner.replica.local()),
             Freshness::Linearizable => self.inner.replica.read().await.map_err(|it| self.convert_error(it)),

@@ -126,10 +126,9 @@ pub fn start(
     let metrics = replica::Metrics::new(registry);
     let handle = starting.run(replica_config, Arc::new(disk), State::new, peers, metrics, fatal)?;
 
-    let control =
-        Control::new(handle, (beginning, data_dir), members, settings.node_loss_after_ms, identity.clone(), registry);
+    let control = Control::new(handle, (beginning, data_dir), members, settings, identity.clone(), registry);
     let upgrade_deadline = enrollment.is_first_start.then(|| Instant::now() + AGENT_UPGRADE_GRACE);
-    tokio::spawn(control.clone().run(settings, tick, step_down, upgrade_deadline));
+    tokio::spawn(control.clone().run(tick, step_down, upgrade_deadline));
     tokio::spawn(shutdown.clone().run_until_cancelled_owned(route_certificates::run(control.clone(), certificates)));
     tokio::spawn(shutdown.clone().run_until_cancelled_owned(crate::autoscaler::run(control.clone())));
     let vault = Arc::clone(control.hub().vault());

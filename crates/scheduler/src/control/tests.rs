@@ -2,6 +2,7 @@
 
 mod gateways;
 mod membership;
+mod readiness;
 
 use super::*;
 use crate::peers::tests::{AUTHORITY, identity};
@@ -30,6 +31,10 @@ struct TestCluster {
 impl TestCluster {
     /// Starts `n` servers.
     async fn start(n: u64) -> Self {
+        Self::start_with(n, &Settings::default()).await
+    }
+
+    async fn start_with(n: u64, settings: &Settings) -> Self {
         let mut listeners = BTreeMap::new();
         let mut members = BTreeMap::new();
         for id in 1..=n {
@@ -53,7 +58,7 @@ impl TestCluster {
                 pin_format_version: false,
                 enrollment: crate::Enrollment::default(),
                 certificates: crate::CertificateConfig::default(),
-                settings: cluster::Settings::default(),
+                settings: settings.clone(),
             };
             let fatal = |error| panic!("{error}");
             let (api, from_members) = mpsc::channel(1);
