@@ -32,7 +32,7 @@ const METHOD: &str = "The benchmark runs a private Docker daemon in its own netw
          is slower.\nThe systems run alternately, and all containers are removed between runs. Each ratio is the \
          median of the per-round ratios.\nReplacement time runs from the kill request to Docker's start event for \
          the replacement. Killed instances are older than their app's backoff, so no launch delay applies.\n*Bare, \
-         killed* is the lower bound: a client that creates and starts a container as soon as it receives Docker's \
+         killed* is a client that creates and starts a container as soon as it receives Docker's \
          exit event, while Docker is still cleaning up. The latency of the exit event is listed separately for each \
          system.";
 
