@@ -24,7 +24,8 @@ use model::{AppSpec, GroupUpdate, Settings};
 /// | 9 | the lost nodes counted by the node-loss circuit breaker |
 /// | 10 | no backoff for instances that die with their host |
 /// | 11 | release commands that block launches; retained volumes and staged restores; secrets inherited from a preview's base; reworded failure messages |
-pub const FORMAT_VERSION: u32 = 11;
+/// | 12 | the constants below that have this value |
+pub const FORMAT_VERSION: u32 = 12;
 
 /// The format version that stores the servers in the state.
 pub const MEMBERS: u32 = 2;
