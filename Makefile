@@ -8,8 +8,8 @@ TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
 export PATH := $(TOOLS):$(PATH):/usr/sbin
 # Cuts the build time of tests to a third. An existing RUSTC_WRAPPER takes precedence.
 export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
-# The setup groups that the tests need. If all are available, a skipped test counts as a failure.
-TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk
+# The setup groups that the tests need. With CI=true, a skipped test is a failure; see scripts/skip.
+TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk compose
 # Most tests wait for containers or conditions, so run one more thread than there are cores.
 THREADS := $(shell echo $$(($$(nproc) + 1)))
 # The demo builds Ekiden's own crates unoptimized, in a third of the time. OPT_LEVEL=1 reuses the build of `make test`.
@@ -33,11 +33,10 @@ clean-demo: ## Remove the demo app, stop Ekiden and delete its data
 	rm -rf .demo
 
 test: ## Run the unit, property, simulation and end-to-end tests, with real Docker and Consul
-	scripts/setup $(TESTED_WITH) compose
+	scripts/setup $(TESTED_WITH)
 	scripts/ui --if-possible
 	cargo build --workspace --locked
-	EKIDEN_E2E=$$({ scripts/setup $(TESTED_WITH) && scripts/ui --if-possible; } 2>&1 | grep -q 'not available' || echo require) \
-		RUST_TEST_THREADS=$(THREADS) scripts/with-docker cargo test --workspace --locked --no-fail-fast
+	RUST_TEST_THREADS=$(THREADS) scripts/list-skips scripts/with-docker cargo test --workspace --locked --no-fail-fast
 
 engine: ## Run the agent tests against another Debian suite's Docker: make engine SUITE=forky
 	scripts/setup build lab machine docker consul
@@ -89,7 +88,7 @@ screenshots: ## Regenerate the README's screenshots; run make demo first
 	node ui/tests/screenshots.mjs http://127.0.0.1:8080 docs/images apps-light waiting-dark
 
 lint: ## Check formatting, lints, docs, licences and dependency rules
-	scripts/setup build
+	scripts/setup build deny
 	scripts/lint
 
 fmt: ## Format the Rust sources

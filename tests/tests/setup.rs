@@ -1,5 +1,5 @@
-//! Tests of the shell scripts with stubbed commands: `scripts/setup` while apt is locked, and `.ci/run` when a step
-//! fails.
+//! Tests of the shell scripts with stubbed commands: `scripts/setup` while apt is locked, `.ci/run` when a step
+//! fails, and skipped checks.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -95,5 +95,44 @@ fn ci_fails_if_any_step_fails() {
     assert_eq!(ci_exit_code("nothing"), Some(0));
     for target in ["lint", "test", "demo", "chaos"] {
         assert_eq!(ci_exit_code(target), Some(1), "{target}");
+    }
+}
+
+/// Runs a shell command in the repository, with only `PATH` and these variables.
+fn shell(script: &str, variables: &[(&str, &str)]) -> Output {
+    let mut command = Command::new("sh");
+    command.args(["-c", script]).current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
+    command.env_clear().env("PATH", "/usr/bin:/bin").envs(variables.iter().copied()).output().expect("starts")
+}
+
+#[test]
+fn skip_fails_in_ci_unless_its_reason_is_allowed() {
+    let unlisted = "scripts/skip routes 'wrk is not installed'";
+    let listed = "scripts/skip advisories 'cannot download the advisory database'";
+    assert!(shell(unlisted, &[]).status.success());
+    for strict in [("CI", "true"), ("EKIDEN_E2E", "require")] {
+        assert!(!shell(unlisted, &[strict]).status.success(), "{strict:?}");
+        assert!(shell(listed, &[strict]).status.success(), "{strict:?}");
+    }
+}
+
+#[test]
+fn skips_are_listed_by_reason_and_the_exit_code_is_kept() {
+    let tests = "scripts/skip b 'no wrk'; scripts/skip c 'no dig'; scripts/skip a 'no wrk'; exit 3";
+    let output = shell(&format!("scripts/list-skips sh -c \"{tests}\""), &[]);
+    let listing = String::from_utf8_lossy(&output.stdout);
+    assert!(listing.contains("Skipped:\n  no dig\n    c\n  no wrk\n    a\n    b\n"), "{listing}");
+    assert_eq!(output.status.code(), Some(3));
+}
+
+#[test]
+fn lab_that_cannot_start_fails_in_ci() {
+    let machine = Sandbox::new("lab-without-root", "exit 0");
+    machine.program("id", "echo 1000");
+    let path = format!("{}/bin:/usr/bin:/bin", machine.0.display());
+    for script in ["scripts/lab chaos", "scripts/other-engine forky"] {
+        let output = shell(script, &[("PATH", &path)]);
+        assert!(output.status.success() && String::from_utf8_lossy(&output.stderr).contains("missing: root"));
+        assert!(!shell(script, &[("PATH", &path), ("CI", "true")]).status.success(), "{script}");
     }
 }

@@ -14,16 +14,16 @@ use serde_json::Value;
 
 /// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
 /// is deployed rather than linked.
-const EDGES: [(&str, &[&str]); 20] = [
+const EDGES: [(&str, &[&str]); 21] = [
     ("acme", &["http-client", "link", "model"]),
-    ("agent", &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store"]),
+    ("agent", &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store", "test-skip"]),
     ("agent-core", &["model"]),
-    ("api", &["cluster", "control", "http-client", "link", "model", "store", "wire"]),
+    ("api", &["cluster", "control", "http-client", "link", "model", "store", "test-skip", "wire"]),
     ("cluster", &["agent-core", "model"]),
     ("consul-agent", &[]),
     ("consulrs_derive", &[]),
     ("control", &["cluster", "model"]),
-    ("ctl", &["control", "http-client", "perf", "wire"]),
+    ("ctl", &["control", "http-client", "perf", "test-skip", "wire"]),
     ("demo-app", &[]),
     (
         "ekiden",
@@ -41,6 +41,7 @@ const EDGES: [(&str, &[&str]); 20] = [
             "link",
             "scheduler",
             "store",
+            "test-skip",
             "wire",
         ],
     ),
@@ -52,6 +53,7 @@ const EDGES: [(&str, &[&str]); 20] = [
     ("perf", &[]),
     ("scheduler", &["acme", "agent-core", "cluster", "control", "identity", "link", "model", "wire"]),
     ("store", &["model"]),
+    ("test-skip", &[]),
     ("wire", &["cluster", "control", "model"]),
 ];
 
@@ -125,6 +127,11 @@ fn every_source_has_a_module_comment() {
 #[test]
 fn no_test_is_ignored_without_a_reason() {
     assert_eq!(over_sources(ignored_without_reason), NOTHING);
+}
+
+#[test]
+fn every_skip_is_reported() {
+    assert_eq!(over_sources(unreported_skip), NOTHING);
 }
 
 #[test]
@@ -265,6 +272,13 @@ fn without_module_comment(file: &File) -> Vec<String> {
 fn ignored_without_reason(file: &File) -> Vec<String> {
     let bare = concat!("#[", "ignore]");
     if file.is("rs") { file.lines_with(|line| line.contains(bare), "ignored without a reason") } else { vec![] }
+}
+
+/// Finds code that prints a skip itself. CI would pass, because only `scripts/skip` makes a skip fail.
+fn unreported_skip(file: &File) -> Vec<String> {
+    let prints = [concat!("println!(\"", "skip"), concat!("stderr(), \"", "skip"), concat!("echo \"", "skip")];
+    let prints_skip = |line: &str| prints.iter().any(|call| line.to_lowercase().contains(call));
+    if file.path == "scripts/skip" { vec![] } else { file.lines_with(prints_skip, "use `test_skip` or scripts/skip") }
 }
 
 fn unfinished(file: &File) -> Vec<String> {
@@ -433,8 +447,11 @@ mod bad_examples {
 
         let mut packages = allowed_packages();
         packages.retain(|it| !["api", "ctl", "perf"].contains(&it.name.as_str()));
-        packages.push(package("api", &["cluster", "control", "http-client", "link", "model", "scheduler", "wire"]));
-        packages.push(package("ctl", &["control", "http-client", "perf", "wire"]));
+        packages.push(package(
+            "api",
+            &["cluster", "control", "http-client", "link", "model", "scheduler", "test-skip", "wire"],
+        ));
+        packages.push(package("ctl", &["control", "http-client", "perf", "test-skip", "wire"]));
         packages.push(package("utils", &["serde"]));
         packages.push(package("tests", &["cluster", "ctl"]));
         assert_eq!(
@@ -539,6 +556,13 @@ mod bad_examples {
         let silent = concat!("//! T.\n#[", "ignore]\nfn t() {}");
         assert_eq!(ignored_without_reason(&file("a.rs", silent)).len(), 1);
         assert_eq!(ignored_without_reason(&file("a.rs", "#[ignore = \"needs a second machine\"]")), NOTHING);
+    }
+
+    #[test]
+    fn detects_unreported_skip() {
+        assert_eq!(unreported_skip(&file("a.rs", concat!("eprintln!(\"", "skipped: no Docker\");"))).len(), 1);
+        assert_eq!(unreported_skip(&file("scripts/a", concat!("echo \"", "Skipping the lab\""))).len(), 1);
+        assert_eq!(unreported_skip(&file("a.rs", "test_skip::skip(\"no Docker\");")), NOTHING);
     }
 
     #[test]

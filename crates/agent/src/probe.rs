@@ -315,7 +315,7 @@ mod tests {
     async fn does_not_verify_instance_certificates() {
         let dir = tempfile::tempdir().unwrap();
         let Some(server) = TlsServer::new(dir.path()) else {
-            eprintln!("skipped: no openssl");
+            test_skip::skip("openssl is not installed: run scripts/setup openssl");
             return;
         };
         let get = HttpGet { host: "127.0.0.1".into(), port: server.1, path: "/ready".into(), tls: true };

@@ -133,7 +133,7 @@ fn worker_runs_and_stops_on_sigterm() {
     assert!(lines.last().unwrap().contains("stopped"));
 }
 
-/// Starts a project's program. Returns `None` if Node.js is missing, unless `EKIDEN_E2E=require` is set.
+/// Starts a project's program. Skips the test if Node.js is missing.
 fn node(dir: &TempDir, program: &str, args: &[&str]) -> Option<Child> {
     let mut node = Command::new("node");
     node.arg(program)
@@ -144,8 +144,7 @@ fn node(dir: &TempDir, program: &str, args: &[&str]) -> Option<Child> {
         .stdout(Stdio::piped());
     let started = node.spawn();
     if let Err(err) = &started {
-        assert_ne!(std::env::var("EKIDEN_E2E").as_deref(), Ok("require"), "cannot start node: {err}");
-        eprintln!("skipped: cannot start node: {err}");
+        test_skip::skip(&format!("cannot start node: {err}"));
     }
     started.ok()
 }

@@ -27,8 +27,7 @@ fn dir(name: &str) -> PathBuf {
 fn package_is_complete_and_reproducible() {
     let has = |program: &str| Command::new(program).arg("--version").stdout(Stdio::null()).status().is_ok();
     if !["dpkg-shlibdeps", "objcopy", "python3"].into_iter().all(has) {
-        assert_ne!(std::env::var("EKIDEN_E2E").as_deref(), Ok("require"), "`scripts/setup package` was not run");
-        eprintln!("skipped: `scripts/setup package` installs what this needs");
+        test_skip::skip("the packaging tools are not installed: run scripts/setup package");
         return;
     }
     let made = dir("package");

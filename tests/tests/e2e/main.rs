@@ -3,7 +3,7 @@
 //! [`harness`] starts, queries and cleans up clusters. Each other module tests one feature.
 //!
 //! Every test has its own cluster on free loopback ports and removes that cluster's containers. A test whose tools are
-//! missing is skipped with a message, or fails with `EKIDEN_E2E=require`.
+//! missing is skipped with a message, or fails in CI.
 
 mod age;
 mod autoscaling;

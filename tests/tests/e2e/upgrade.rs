@@ -28,7 +28,7 @@ fn upgrade_and_downgrade_fail_no_request() {
         return;
     }
     if release_without_certificates().is_some() {
-        eprintln!("skipped: a release without certificates cannot share a cluster with this one");
+        test_skip::skip("a release without certificates cannot share a cluster with this one");
         return;
     }
     let mut world = World::<3>::before_an_upgrade();

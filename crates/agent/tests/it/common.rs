@@ -29,11 +29,10 @@ pub(crate) fn identity(role: Role) -> Identity {
     Identity::new(AUTHORITY.issue_credentials(&subject, SystemTime::now()).unwrap()).unwrap()
 }
 
-/// Returns whether Docker and the test image are available. Prints the reason if not.
+/// Returns whether Docker and the test image are available. Skips the test if not.
 pub(crate) fn docker_is_available() -> bool {
     if !docker(&["info"]).0 {
-        eprintln!("skipped: Docker is not available; run scripts/setup docker");
-        return false;
+        return test_skip::skip("docker is not installed: run scripts/setup docker");
     }
     make_image()
 }
@@ -58,8 +57,7 @@ fn make_image() -> bool {
     }
     let busybox = cache().join("busybox");
     if !busybox.exists() {
-        eprintln!("skipped: no static busybox; run scripts/setup busybox");
-        return false;
+        return test_skip::skip("busybox is not installed: run scripts/setup busybox");
     }
     let dir = tempfile::tempdir().unwrap();
     std::fs::create_dir_all(dir.path().join("bin")).unwrap();
@@ -70,7 +68,9 @@ fn make_image() -> bool {
         std::os::unix::fs::symlink("busybox", dir.path().join("bin").join(applet)).unwrap();
     }
     let script = format!("tar -C {} -c . | docker import --change 'ENV PATH=/bin' - {IMAGE}", dir.path().display());
-    Command::new("sh").args(["-c", &script]).output().is_ok_and(|it| it.status.success())
+    let import = Command::new("sh").args(["-c", &script]).output().unwrap();
+    assert!(import.status.success(), "{}", String::from_utf8_lossy(&import.stderr));
+    true
 }
 
 /// Waits until the condition holds, and panics after a minute.

@@ -28,7 +28,7 @@ impl TestConsul {
         let Some(program) =
             found.or_else(on_path).or(Some(crate::common::cache().join("consul"))).filter(|it| it.exists())
         else {
-            eprintln!("skipped: no Consul; scripts/setup consul");
+            test_skip::skip("consul is not installed: run scripts/setup consul");
             return None;
         };
         let dir = tempfile::tempdir().unwrap();

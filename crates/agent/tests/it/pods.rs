@@ -316,7 +316,7 @@ async fn health_check_uses_ipv6_address() {
     let cluster = scheduler.cluster.to_string();
     let subnet = format!("fd00:{}:{}:{}::/64", &cluster[..4], &cluster[4..8], &cluster[8..]);
     if !docker(&["network", "create", "--ipv6", "--subnet", &subnet, &name]).0 {
-        eprintln!("skipped: this Docker daemon cannot create IPv6 networks");
+        test_skip::skip("this Docker daemon cannot create IPv6 networks");
         return;
     }
     let _agent = RunningAgent::new(scheduler.args(dir.path()));

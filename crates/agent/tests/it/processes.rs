@@ -134,21 +134,23 @@ async fn reports_and_limits_zombies_without_init() {
 const BARE: &str = "ekiden-agent-test-bare:1";
 
 /// Builds an image with one binary and no shell.
-fn bare_image() -> bool {
+fn build_bare_image() {
     if docker(&["image", "inspect", BARE]).0 {
-        return true;
+        return;
     }
     let dir = tempfile::tempdir().unwrap();
     std::fs::copy(cache().join("busybox"), dir.path().join("busybox")).unwrap();
     let script = format!("tar -C {} -c . | docker import - {BARE}", dir.path().display());
-    Command::new("sh").args(["-c", &script]).output().is_ok_and(|it| it.status.success())
+    let import = Command::new("sh").args(["-c", &script]).output().unwrap();
+    assert!(import.status.success(), "{}", String::from_utf8_lossy(&import.stderr));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reports_missing_shell() {
-    if !docker_is_available() || !bare_image() {
+    if !docker_is_available() {
         return;
     }
+    build_bare_image();
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut spec = checked("sleep 4714");

@@ -26,10 +26,9 @@ fn schemathesis() -> Option<PathBuf> {
     let cache = std::env::var_os("XDG_CACHE_HOME").filter(|it| !it.is_empty()).map(PathBuf::from);
     let home = || PathBuf::from(std::env::var_os("HOME").unwrap_or_default()).join(".cache");
     let program = cache.unwrap_or_else(home).join("ekiden/schemathesis/bin/schemathesis");
-    let found = program.exists().then_some(program);
-    let required = std::env::var("EKIDEN_E2E").is_ok_and(|it| it == "require");
-    assert!(found.is_some() || !required, "schemathesis is not installed; run scripts/setup schemathesis");
-    found
+    let is_installed =
+        program.exists() || test_skip::skip("schemathesis is not installed: run scripts/setup schemathesis");
+    is_installed.then_some(program)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

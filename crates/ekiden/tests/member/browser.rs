@@ -41,17 +41,14 @@ const tries = [
 })();
 "#;
 
-/// Finds a browser. With `EKIDEN_E2E=require`, one must exist.
+/// Finds a browser, or skips the test.
 fn chromium() -> Option<&'static str> {
     let found = ["chromium", "chromium-browser", "google-chrome"].into_iter().find(|it| {
         let version = Command::new(it).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
         version.is_ok_and(|it| it.success())
     });
-    let what = "chromium is not installed; run scripts/setup chromium";
     if found.is_none() {
-        assert!(!std::env::var("EKIDEN_E2E").is_ok_and(|it| it == "require"), "{what}");
-        // The test harness would capture `eprintln!`.
-        let _ = writeln!(std::io::stderr(), "skipped: {what}");
+        test_skip::skip("chromium is not installed: run scripts/setup chromium");
     }
     found
 }

@@ -1,9 +1,8 @@
 //! External tools that the tests need, and skipping tests when one is missing.
 
 use super::process::run;
-use std::io::Write as _;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU32, Ordering};
+pub(crate) use test_skip::skip;
 
 /// A tool that `scripts/setup` installs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +48,7 @@ pub(crate) enum Tool {
     Echo,
 }
 
-/// Returns whether all tools are installed. If not, skips the test, or fails it with `EKIDEN_E2E=require`.
+/// Returns whether all tools are installed. If not, skips the test, or fails it in CI.
 #[track_caller]
 pub(crate) fn have(tools: &[Tool]) -> bool {
     let Some(missing) = tools.iter().find(|it| !it.is_installed()) else { return true };
@@ -58,19 +57,6 @@ pub(crate) fn have(tools: &[Tool]) -> bool {
         it => format!("{it:?}").to_lowercase(),
     };
     skip(&format!("{group} is not installed: run scripts/setup {group}"))
-}
-
-/// Reports a test as skipped and returns false. With `EKIDEN_E2E=require`, fails it instead.
-#[track_caller]
-pub(crate) fn skip(what: &str) -> bool {
-    static SKIPPED: AtomicU32 = AtomicU32::new(0);
-    let required = std::env::var("EKIDEN_E2E").is_ok_and(|it| it == "require");
-    assert!(!required, "{what}");
-    let count = SKIPPED.fetch_add(1, Ordering::Relaxed) + 1;
-    let test = std::thread::current().name().unwrap_or("a test").to_owned();
-    // Unlike `eprintln!`, this is shown when the test passes.
-    let _ = writeln!(std::io::stderr(), "skipped: {what} ({test}; {count} skipped so far)");
-    false
 }
 
 impl Tool {

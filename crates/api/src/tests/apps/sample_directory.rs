@@ -105,7 +105,7 @@ fn assert_documented_rejection(docs: &str, file: &str, response: &crate::tests::
 #[tokio::test]
 async fn samples_are_accepted_or_rejected_as_documented() {
     let Some(directory) = std::env::var_os("EKIDEN_MARATHON_SAMPLES") else {
-        println!("skipped: EKIDEN_MARATHON_SAMPLES is not set");
+        test_skip::skip("EKIDEN_MARATHON_SAMPLES is not set");
         return;
     };
     let docs = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/api-v2.md")).unwrap();

@@ -7,7 +7,6 @@ use crate::manifest::appfile::{self, Overrides};
 use crate::text::input;
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;
-use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -265,11 +264,7 @@ fn generated_projects_match_compose() {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let Some(program) = std::env::split_paths(&path).map(|it| it.join("docker-compose")).find(|it| is_recent(it))
     else {
-        // Unlike `eprintln!`, this is shown when the test passes.
-        let _ = writeln!(
-            std::io::stderr(),
-            "skipped: docker-compose 5.5 or later is not on PATH: run scripts/setup compose"
-        );
+        test_skip::skip("docker-compose 5.5 or later is not on PATH: run scripts/setup compose");
         return;
     };
     let seeds = std::env::var("EKIDEN_COMPOSE_SEEDS").map_or(6, |it| it.parse().unwrap());
