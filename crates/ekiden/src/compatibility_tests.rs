@@ -1,7 +1,7 @@
 //! Every command, flag, route and configuration key of every release in `tests/released` is still accepted.
 
 use crate::cli::Cli;
-use crate::config::{ServerArgs, read};
+use crate::config::{GatewayArgs, ServerArgs, read};
 use clap::CommandFactory;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use std::path::PathBuf;
 fn releases() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released")).unwrap();
     let releases: Vec<_> = entries.map(|it| it.unwrap().path()).filter(|it| it.is_dir()).collect();
-    assert!(releases.len() >= 2, "{releases:?}");
+    assert!(releases.len() >= 3, "{releases:?}");
     releases
 }
 
@@ -52,5 +52,9 @@ fn released_configuration_keys_are_accepted() {
     for release in releases() {
         read::<ServerArgs>(&release.join("server.toml")).unwrap();
         read::<agent::Args>(&release.join("agent.toml")).unwrap();
+        let gateway = release.join("gateway.toml");
+        if gateway.exists() {
+            read::<GatewayArgs>(&gateway).unwrap();
+        }
     }
 }

@@ -8,6 +8,7 @@
 //! and the entry as JSON. The logs include the planner's entries, so changes to the planner do not affect them.
 
 use cluster::{Command, Entry, State};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// Returns the 64-bit FNV-1a hash of the encoded state, in hexadecimal.
@@ -29,18 +30,22 @@ fn read(name: &str) -> Vec<(String, Entry)> {
 
 #[test]
 fn released_format_versions_reach_the_recorded_states() {
-    for name in
-        ["v1-instances", "v1-rollbacks", "v1-random", "v10-instances", "v10-rollbacks", "v10-jobs", "v10-random"]
-    {
+    let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/logs").read_dir().unwrap();
+    let names = files.map(|file| file.unwrap().path().file_stem().unwrap().to_str().unwrap().to_owned());
+    let mut levels = BTreeSet::new();
+    for name in names {
         let mut state = State::new();
-        for (recorded, entry) in read(name) {
+        for (recorded, entry) in read(&name) {
             let line = entry.index;
-            state.apply(entry).unwrap_or_else(|error| panic!("{name}.log:{line} was rejected: {error}"));
+            // An entry that the release rejected must be rejected too, which the checksum shows.
+            let rejection = state.apply(entry).err();
             let encoded = serde_json::to_string(&state).unwrap();
-            assert_eq!(checksum(&encoded), recorded, "the state differs after {name}.log:{line}: {encoded}");
+            assert_eq!(checksum(&encoded), recorded, "the state differs after {name}.log:{line} ({rejection:?}): {encoded}");
         }
         assert!(name.starts_with(&format!("v{}-", state.level())), "{name} ends at version {}", state.level());
+        levels.insert(state.level());
     }
+    assert_eq!(levels, [1, 10, 11].into());
 }
 
 /// Replays the scripted logs of version 10 at format version `level`, and returns all encoded states.

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Fields that are computed from the time of the request.
-const VOLATILE: &[&str] = &["lastUpdated", "until"];
+const VOLATILE: &[&str] = &["expiresAt", "lastUpdated", "until"];
 
 /// An unpacked copy of one release's data.
 struct Release {
@@ -24,7 +24,7 @@ impl Release {
     fn all() -> Vec<Self> {
         let entries = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released")).unwrap();
         let all: Vec<_> = entries.map(|it| it.unwrap().path()).filter(|it| it.is_dir()).map(Self::unpack).collect();
-        assert!(all.len() >= 2);
+        assert!(all.len() >= 3);
         all
     }
 
@@ -141,7 +141,9 @@ fn agents_keep_their_node_assignments_and_volumes() {
         let volumes = fs::read_dir(release.path("agent/volumes")).unwrap();
         let rows: Vec<_> =
             volumes.map(|it| fs::read_to_string(it.unwrap().path().join("data/rows")).unwrap()).collect();
-        assert_eq!(rows, ["precious"]);
+        // From 312b7a88 on, there is also an imported volume and the one that it replaced.
+        let n_volumes = if release.fixtures.join("gateway.toml").exists() { 3 } else { 1 };
+        assert_eq!(rows, vec!["precious"; n_volumes]);
         release.assert_same_responses(&["/v3/nodes"]);
     }
 }
