@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod audit;
 pub(crate) mod first_token;
+pub(crate) mod local_token;
 pub(crate) mod logins;
 pub(crate) mod routes;
 pub(crate) mod tokens;

@@ -57,4 +57,5 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
+pub use auth::local_token::LocalTokenError;
 pub use context::{Api, Config, Grafana};

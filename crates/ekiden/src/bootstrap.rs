@@ -1,5 +1,6 @@
 //! Cluster bootstrap and joining: `ekiden server init`, `join-token`, `join` and `ekiden agent join`.
 
+use crate::admin_token::{self, AdminTokenArgs};
 use crate::ca::{self, CaArgs};
 use crate::config::{AgentDir, ServerDir};
 use crate::process::print_stderr;
@@ -29,6 +30,8 @@ pub(crate) enum ServerCommand {
     Join(ServerJoinArgs),
     /// Print the cluster's CA certificate and fingerprint, or rotate the CA
     Ca(CaArgs),
+    /// Create an admin token without having one
+    AdminToken(AdminTokenArgs),
     /// Create a new encryption key for secrets
     Rekey(RekeyArgs),
     /// Recover from quorum loss with this server as the only voter
@@ -136,6 +139,7 @@ pub(crate) async fn server(command: ServerCommand) -> anyhow::Result<()> {
         ServerCommand::Init(args) => init(&args),
         ServerCommand::JoinToken(args) => create_join_token(&args),
         ServerCommand::Ca(args) => ca::run(args).await,
+        ServerCommand::AdminToken(args) => admin_token::create(args).await,
         ServerCommand::Recover(args) => recover(&args),
         ServerCommand::Restore(args) => {
             ensure_no_credentials(&args.dir.path()?)?;

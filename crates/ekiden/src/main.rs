@@ -5,6 +5,7 @@
 //! snapshot, `ca` manages the CA, and `certificate` renews the API's certificate. `enrollment` gets the first
 //! certificate of a process that starts without `init` or `join`.
 
+mod admin_token;
 mod agent;
 mod bootstrap;
 mod ca;

@@ -154,6 +154,7 @@ pub(crate) struct Server {
     /// Stops the replica. It is separate from the API's token, because in-flight requests need the replica to finish.
     member_shutdown: CancellationToken,
     fatal: oneshot::Receiver<scheduler::replica::Error>,
+    data_dir: PathBuf,
 }
 
 impl Server {
@@ -166,12 +167,12 @@ impl Server {
     ) -> anyhow::Result<Self> {
         let member_shutdown = CancellationToken::new();
         let (tell_fatal, fatal) = oneshot::channel();
-        let data_dir = config.data_dir.display().to_string();
+        let data_dir = config.data_dir.clone();
         let tell = |err| drop(tell_fatal.send(err));
         let (api, from_members) = mpsc::channel(FORWARDED_CONNECTION_BACKLOG);
         let control = scheduler::start(config, identity, (link, api), registry, member_shutdown.clone(), tell)
-            .with_context(|| format!("cannot start the server with data directory {data_dir}"))?;
-        Ok(Self { control, from_members, member_shutdown, fatal })
+            .with_context(|| format!("cannot start the server with data directory {}", data_dir.display()))?;
+        Ok(Self { control, from_members, member_shutdown, fatal, data_dir })
     }
 
     /// Serves the API until `shutdown`, drains in-flight requests, then stops the replica.
@@ -182,7 +183,7 @@ impl Server {
         registry: &Registry,
         shutdown: CancellationToken,
     ) -> anyhow::Result<()> {
-        let Self { control, from_members, member_shutdown, mut fatal } = self;
+        let Self { control, from_members, member_shutdown, mut fatal, data_dir } = self;
         let metrics = HttpMetrics::register(registry).context("cannot register the API's metrics")?;
         let limits = Limits::for_file_limit(files::limit());
         let readers_max = SubscriberLimits::for_connections(limits.connections_max);
@@ -197,6 +198,7 @@ impl Server {
             tokio::spawn(service.clone().run_archiver()),
             tokio::spawn(service.clone().run_annotator()),
             tokio::spawn(service.clone().make_first_token()),
+            tokio::spawn(crate::admin_token::serve(service.clone(), data_dir)),
             tokio::spawn(service.clone().run_backups()),
             tokio::spawn(service.clone().run_data_backups()),
             tokio::spawn(service.clone().run_cost_recorder()),

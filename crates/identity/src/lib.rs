@@ -31,6 +31,7 @@ mod keyring;
 mod random;
 pub mod registry;
 pub mod rotation;
+pub mod token_request;
 mod stream;
 mod subject;
 mod tcp;

@@ -72,8 +72,11 @@ impl StateMachine for State {
         if let Principal::Member(id) = principal {
             return match command {
                 Command::Announce { member, .. } | Command::Compared { member, .. } if member == id => Ok(()),
-                // Submitted on behalf of a joining server or agent.
-                Command::InviteMember { .. } | Command::AddMembers { .. } | Command::Revoke { .. } => Ok(()),
+                // Submitted on behalf of a joining server or agent, or of `ekiden server admin-token`.
+                Command::InviteMember { .. }
+                | Command::AddMembers { .. }
+                | Command::Revoke { .. }
+                | Command::AddToken { .. } => Ok(()),
                 _ => Err(not_forwarded()),
             };
         }

@@ -129,6 +129,9 @@ pub const COSTS: u32 = 11;
 /// Adds backing services and their generated passwords.
 pub(crate) const BACKING_SERVICES: u32 = 11;
 
+/// A follower may forward a new admin token to the leader.
+pub const LOCAL_ADMIN_TOKENS: u32 = 12;
+
 /// Adds autoscaling.
 pub(crate) const AUTOSCALING: u32 = 11;
 

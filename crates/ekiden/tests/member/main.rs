@@ -1,5 +1,6 @@
 //! Tests of a real server process, without Docker.
 
+mod admin_token;
 mod bootstrap;
 mod browser;
 mod connection_limits;
