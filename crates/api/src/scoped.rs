@@ -200,6 +200,16 @@ impl Scoped {
             && self.inner.is_secret_value(path, sealed, value)
     }
 
+    /// The scoped state restricts the encrypted values that a caller can pass.
+    pub(crate) fn examine_secret(
+        &self,
+        path: &PathId,
+        sealed: &Ciphertext,
+        examine: &control::SecretExaminer<'_>,
+    ) -> Option<String> {
+        self.inner.examine_secret(path, sealed, examine)
+    }
+
     pub(crate) async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<ExecSession, String> {
         // The scoped state restricts the instances, and a logged command authorizes the exec.
         self.inner.exec(node, query).await

@@ -484,6 +484,10 @@ impl ControlPlane for FakeControlPlane {
         self.encrypt_secret(path, value).as_ref() == Ok(sealed)
     }
 
+    fn examine_secret(&self, _: &PathId, sealed: &Ciphertext, examine: &control::SecretExaminer<'_>) -> Option<String> {
+        examine(&String::from_utf8(sealed.as_bytes().iter().map(|byte| !byte).collect()).ok()?)
+    }
+
     /// Echoes its input and exits when the input ends.
     async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<ExecSession, String> {
         if query.command == ["nothing"] {

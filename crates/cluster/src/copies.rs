@@ -4,20 +4,22 @@
 //! traffic and shares none of its data.
 
 pub(crate) mod databases;
-mod hostnames;
+pub mod fixed_addresses;
+pub(crate) mod hostnames;
 mod hosts;
 mod services;
 
 use crate::state::State;
 use crate::state::environments::rebase_path;
+use crate::state::format_version::COPIED_DATA;
 use databases::{Database, Shared};
 use hostnames::Hostnames;
 use hosts::PreviewHosts;
 use model::catalog::{LABEL, NAME_OVERRIDE, dns_label};
 use model::{
-    AppId, AppSpec, BACKUP_LABELS, CheckPort, DATA_LABEL, HealthKind, HostPortSpec, Network, PathId, Pod,
-    RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy, Volume,
-    VolumeMode,
+    AppId, AppSpec, BACKUP_LABELS, CheckPort, DATA_LABEL, HealthKind, HostPortSpec, Network, PREVIEW_HOST_VARIABLE,
+    PathId, Pod, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy,
+    Volume, VolumeMode,
 };
 use services::Passwords;
 use std::collections::{BTreeMap, BTreeSet};
@@ -101,6 +103,15 @@ pub fn copies(
             );
         }
     }
+    // The base's data stays out of reach after its copy is removed, so apps that need it get a new copy.
+    for original in state.environment(path).into_iter().flat_map(|environment| state.copied_data(environment)) {
+        let own = rebase_path(&PathId::from(&original.id), base, path).and_then(|id| state.live_app(&id.as_app()));
+        let migrates = |user: &AppSpec| release != ReleaseMode::Skip && state.release_command(user).is_some();
+        let is_needed = users.iter().any(|user| migrates(user) || databases::refers_to(state, user, original));
+        if let Some(place) = place(&original.id).filter(|_| own.is_none() && is_needed) {
+            all.entry(place).or_default();
+        }
+    }
     let apps = state.apps_in(path).filter(|it| !it.removing).map(|it| it.id.clone());
     let new = all.keys().filter_map(|it| rebase_path(&PathId::from(it), &PathId::root(), path)).map(|it| it.as_app());
     let apps: BTreeSet<AppId> = apps.chain(new).collect();
@@ -109,7 +120,7 @@ pub fn copies(
     let specs = || originals().map(|it| &it.current.spec);
     let databases = specs().filter(|it| databases::is_database(it));
     let databases = databases.map(|spec| Database { spec, is_copied: is_copied(spec) }).collect();
-    let hostnames = Hostnames::of(specs().filter(|it| is_copied(it)), suffix(path));
+    let hostnames = Hostnames::of(specs().filter(|it| is_copied(it)), path);
     let hosts = PreviewHosts::of(state, base, path, specs());
     let passwords = Passwords::of(specs().filter(|it| is_copied(it)), base, path);
     let copying = Copier { state, base, path, apps, release, databases, hostnames, hosts, passwords };
@@ -195,7 +206,11 @@ impl Copier<'_> {
                 }
             }
         }
-        wrong.extend(self.copy_release_command(original, requested, &mut copy));
+        copy.run.secret_env.retain(|name, _| !requested.env.contains_key(name));
+        copy.run.env.extend(requested.env.clone());
+        let shared_database = self.copy_release_command(original, requested, &mut copy);
+        // No option overrides a fixed address, so it must be reported first.
+        wrong.extend(shared_database.map(|why| self.fixed_address(&copy).unwrap_or(why)));
         if let Some(data) = requested.data.as_ref().filter(|it| !it.is_for(&copy.id) && !it.is_for(&original.id)) {
             let group = data.name.parent();
             wrong.push(format!("cannot start from the snapshot {data}, which is available only to apps in '{group}'"));
@@ -204,8 +219,9 @@ impl Copier<'_> {
             return Err(wrong);
         }
         copy.policy.labels.retain(|name, _| !BACKUP_LABELS.contains(&name.as_str()));
-        copy.run.secret_env.retain(|name, _| !requested.env.contains_key(name));
-        copy.run.env.extend(requested.env.clone());
+        if let Some(host) = self.hosts.host_of(self.state, &original.id) {
+            copy.run.env.insert(PREVIEW_HOST_VARIABLE.to_owned(), host.to_owned());
+        }
         // A service's `data` is its own production data, which a preview gets only on request.
         if copy.backing_service().is_some() {
             copy.policy.labels.remove(DATA_LABEL);
@@ -227,6 +243,13 @@ impl Copier<'_> {
         let dependencies = copy.policy.dependencies.iter().filter(|it| !is_release_job(it));
         copy.policy.dependencies = dependencies.filter_map(|it| self.dependency(it)).collect();
         Ok(copy)
+    }
+
+    /// Returns the problem and the fix if the copy has a fixed address of a database that the environment has copied.
+    fn fixed_address(&self, copy: &AppSpec) -> Option<String> {
+        let copied = self.databases.iter().filter(|database| database.is_copied && self.state.level() >= COPIED_DATA);
+        let originals: Vec<&AppSpec> = copied.map(|database| database.spec).collect();
+        fixed_addresses::in_definition(self.state, copy, &originals)
     }
 
     /// Maps a dependency to the environment's copy. Dependencies on uncopied apps of the base are dropped, since those

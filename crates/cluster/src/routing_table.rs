@@ -7,7 +7,7 @@ use crate::state::State;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use model::gateway::{AppProtocol, Endpoint, NodeEntry, Service, ServicePort, Table, service_port_numbers};
-use model::{App, AppId, Goal, Instance, Node, StopReason};
+use model::{App, AppId, Environment, Goal, Instance, Node, StopReason};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -113,7 +113,8 @@ pub fn affected_apps(old: &State, new: &State) -> BTreeSet<AppId> {
     }
     // An environment can be the base of others, whose scopes then include its own base.
     let mut environments = changes(&old.environments, &new.environments);
-    if environments.any(|(_, was, is)| was.map(|it| &it.base) != is.map(|it| &it.base)) {
+    let is_same = |was: &Environment, is: &Environment| was.base == is.base && was.copied_data == is.copied_data;
+    if environments.any(|(_, was, is)| !was.zip(is).is_some_and(|(was, is)| is_same(was, is))) {
         let all = old.environments.keys().chain(new.environments.keys());
         apps.extend(all.flat_map(|it| new.apps_in(it)).map(|it| &it.id));
     }

@@ -75,6 +75,10 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Returns whether `sealed`, a value of the secret at `path`, is `value`. False if it cannot be decrypted.
     fn is_secret_value(&self, path: &PathId, sealed: &Ciphertext, value: &Plaintext) -> bool;
 
+    /// Returns what `examine` finds in `sealed`, a value of the secret at `path`, so that the value stays here. `None` if
+    /// it cannot be decrypted or is not text.
+    fn examine_secret(&self, path: &PathId, sealed: &Ciphertext, examine: &SecretExaminer<'_>) -> Option<String>;
+
     /// Runs a command in a container through a node's agent. The first message reports whether it started.
     ///
     /// # Errors
@@ -116,6 +120,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Returns the current cluster time, which has advanced since [`State::moment`]. Use it for remaining delays.
     fn moment(&self) -> ClusterTime;
 }
+
+/// Looks for a problem in a secret's value, and describes it without quoting the value.
+pub type SecretExaminer<'a> = dyn Fn(&str) -> Option<String> + 'a;
 
 /// The open node-loss circuit breaker: so many nodes are unresponsive that the leader may be the one partitioned, so
 /// none is marked lost.

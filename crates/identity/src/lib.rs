@@ -31,7 +31,6 @@ mod keyring;
 mod random;
 pub mod registry;
 pub mod rotation;
-pub mod token_request;
 mod stream;
 mod subject;
 mod tcp;
@@ -39,6 +38,7 @@ mod tcp;
 mod tests;
 mod tls;
 mod tls_errors;
+pub mod token_request;
 
 pub use blocking::{Incoming, Outgoing};
 pub use ca::{Ca, LIFETIME};

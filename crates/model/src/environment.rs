@@ -4,7 +4,7 @@
 
 use super::{AppId, ClusterTime, PathId, Timestamp};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of environments.
 pub const ENVIRONMENTS_MAX: usize = 1_000;
@@ -14,6 +14,9 @@ pub const ENVIRONMENT_MS_MAX: u64 = 90 * 24 * 60 * 60 * 1000;
 
 /// How long before an environment expires the notice is sent.
 pub const ENVIRONMENT_NOTICE_MS: u64 = 60 * 60 * 1000;
+
+/// The variable in which a preview's copies get the preview's public host.
+pub const PREVIEW_HOST_VARIABLE: &str = "EKIDEN_PREVIEW_HOST";
 
 /// A group that is deleted as a whole, with all its contents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +42,9 @@ pub struct Environment {
     /// Its suspension settings and state.
     #[serde(default, skip_serializing_if = "Suspension::is_none")]
     pub rest: Suspension,
+    /// The apps of its bases whose data it has or had its own copy of. Its apps may not reach them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub copied_data: BTreeSet<AppId>,
 }
 
 /// An environment's suspension settings and state.

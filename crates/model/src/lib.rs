@@ -85,7 +85,8 @@ pub use deployment::{Change, ChangeProgress, Deployment, FAILURES_KEPT, Outcome,
 pub use diagnostics::{Diagnostics, HealthCheckFailure, LogLine, Stream, signal};
 pub use directory::{AppliedContent, AppliedRecord, ChangeAuthor, Directory, ObjectId, ObjectKind, SourceFile};
 pub use environment::{
-    ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions, Suspension,
+    ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions,
+    PREVIEW_HOST_VARIABLE, Suspension,
 };
 pub use gap::Gap;
 pub use grants::{Grants, RESTRICTED_PARAMETERS, RequiredGrant};

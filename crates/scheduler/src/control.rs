@@ -510,6 +510,15 @@ impl ControlPlane for Control {
         self.hub().vault().matches(path, sealed, value)
     }
 
+    fn examine_secret(
+        &self,
+        path: &PathId,
+        sealed: &Ciphertext,
+        examine: &control::SecretExaminer<'_>,
+    ) -> Option<String> {
+        examine(str::from_utf8(self.hub().vault().decrypt(path, sealed)?.expose()).ok()?)
+    }
+
     async fn exec(&self, node: &NodeId, query: ExecQuery) -> Result<ExecSession, String> {
         let (mut sender, receiver) = self.hub().query(node, &AgentQuery::Exec(query)).await?.split();
         let (input, mut output) = mpsc::channel(EXEC_INPUT_CAPACITY);

@@ -90,7 +90,7 @@ impl Vault {
         self.decrypt(due.path, due.sealed?)
     }
 
-    fn decrypt(&self, path: &PathId, sealed: &Ciphertext) -> Option<Plaintext> {
+    pub(crate) fn decrypt(&self, path: &PathId, sealed: &Ciphertext) -> Option<Plaintext> {
         let value = self.decrypt_bytes(path.as_str(), sealed).map(Plaintext::new);
         value.inspect_err(|error| tracing::error!(secret = %path, %error, "cannot decrypt a secret")).ok()
     }

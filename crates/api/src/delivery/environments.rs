@@ -1,5 +1,6 @@
 //! Creates, lists and removes preview environments, which consist of copies of a base group's apps.
 
+use super::preview_data;
 use crate::context::Api;
 use crate::deployments::deploy::{Deployed, deploy_response};
 use crate::secrets::passwords;
@@ -31,7 +32,7 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let (path, requested) = (path_of(request)?, parse::environment(&request.object()?)?);
     let state = api.state().await?;
-    let (apps, has_isolation) = (copy(&state, &path, &requested)?, state.level() >= GATEWAYS);
+    let (apps, has_isolation) = (copy(api, &state, &path, &requested)?, state.level() >= GATEWAYS);
     let EnvironmentRequest { mut options, force, .. } = requested;
     // Until every server supports isolation, all apps share one network anyway.
     options.network_of = options.network_of.filter(|_| has_isolation);
@@ -57,7 +58,7 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
 }
 
 /// Builds the requested app copies.
-fn copy(state: &State, path: &PathId, requested: &EnvironmentRequest) -> Result<Vec<AppSpec>, Error> {
+fn copy(api: &Api, state: &State, path: &PathId, requested: &EnvironmentRequest) -> Result<Vec<AppSpec>, Error> {
     if requested.apps.is_empty() && !requested.full {
         return Ok(Vec::new());
     }
@@ -84,7 +85,11 @@ fn copy(state: &State, path: &PathId, requested: &EnvironmentRequest) -> Result<
             break;
         }
     }
-    if problems.is_empty() { Ok(copies) } else { Err(problems.into()) }
+    if !problems.is_empty() {
+        return Err(problems.into());
+    }
+    preview_data::check_secrets(api, state, base, path, &copies)?;
+    Ok(copies)
 }
 
 /// Responds with the deployment, or with the environment if nothing is deployed.

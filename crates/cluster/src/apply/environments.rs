@@ -188,7 +188,8 @@ impl Applier<'_> {
         let base = base.or_else(|| self.state.environment(path)?.base.clone());
         let network_of = network_of.or_else(|| self.state.environment(path)?.network_of.clone());
         let owner = self.principal.display_name().to_owned();
-        Environment { path: path.clone(), base, network_of, owner, link, since: self.time(), until, notice, rest }
+        let (path, since, copied_data) = (path.clone(), self.time(), BTreeSet::new());
+        Environment { path, base, network_of, owner, link, since, until, notice, rest, copied_data }
     }
 
     /// Returns the expiry time for a TTL, and the time of the expiry notice.

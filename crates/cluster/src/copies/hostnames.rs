@@ -5,7 +5,7 @@
 //! does not fall back to the original name while a copy is down.
 
 use model::catalog::dns_label;
-use model::{AppSpec, Network, RunSpec};
+use model::{AppSpec, Network, PathId, RunSpec};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The Docker parameters that put a container's name into a network's DNS.
@@ -15,24 +15,24 @@ const ALIAS_PARAMETER: &str = "dns-alias";
 
 /// The DNS names of the base's apps that a preview has copies of, by network.
 #[derive(Debug)]
-pub(super) struct Hostnames<'a> {
+pub(crate) struct Hostnames<'a> {
     by_network: BTreeMap<&'a str, BTreeSet<&'a str>>,
     suffix: String,
 }
 
 impl<'a> Hostnames<'a> {
-    pub(super) fn of(originals: impl Iterator<Item = &'a AppSpec>, suffix: String) -> Self {
+    pub(crate) fn of(originals: impl Iterator<Item = &'a AppSpec>, environment: &PathId) -> Self {
         let mut by_network: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for original in originals {
             if let Some(network) = network_name(&original.run) {
                 by_network.entry(network).or_default().extend(dns_names(&original.run));
             }
         }
-        Self { by_network, suffix }
+        Self { by_network, suffix: super::suffix(environment) }
     }
 
     /// Renames a copy and gives it the aliases of its network. Applying it again changes nothing.
-    pub(super) fn isolate(&self, copy: &mut RunSpec) {
+    pub(crate) fn isolate(&self, copy: &mut RunSpec) {
         let Some(names) = network_name(copy).and_then(|it| self.by_network.get(it)) else { return };
         let renamed = |name: &str| dns_label(&format!("{name}-{}", self.suffix));
         for (key, value) in &mut copy.parameters {

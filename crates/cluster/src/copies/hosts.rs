@@ -11,7 +11,11 @@ type Layout<'a> = BTreeSet<(usize, &'a str, &'a AppId, usize)>;
 
 /// Maps the hosts of a base to those of one preview.
 #[derive(Debug, Default)]
-pub(super) struct PreviewHosts<'a>(BTreeMap<&'a str, String>);
+pub(super) struct PreviewHosts<'a> {
+    hosts: BTreeMap<&'a str, String>,
+    /// The base's hosts, in the order of their apps.
+    order: Vec<&'a str>,
+}
 
 impl<'a> PreviewHosts<'a> {
     /// Names each host of `originals` after the app with its shortest path. All of the base's apps count, so that a
@@ -34,7 +38,7 @@ impl<'a> PreviewHosts<'a> {
         }
         let name = preview.segments().next_back().unwrap_or_default();
         let (mut hosts, mut by_layout, mut used) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
-        for host in order {
+        for &host in &order {
             let layout = &layouts[host];
             let Some((.., owner, _)) = layout.first() else { continue };
             // Hosts that route alike, such as example.com and www.example.com, need only one name.
@@ -53,13 +57,19 @@ impl<'a> PreviewHosts<'a> {
             });
             hosts.insert(host, chosen.clone());
         }
-        Self(hosts)
+        Self { hosts, order }
+    }
+
+    /// Returns the first host of a copy of `original`, or the preview's first host if the app has no route.
+    pub(super) fn host_of(&self, state: &State, original: &AppId) -> Option<&str> {
+        let own = http_routes(state, original).next().map(|route| route.host.as_str());
+        self.hosts.get(own.or_else(|| self.order.first().copied())?).map(String::as_str)
     }
 
     /// Returns the labels that give a copy of `original` its routes.
     pub(super) fn labels(&self, state: &State, original: &AppId) -> Vec<(String, String)> {
         let mut seen = BTreeSet::new();
-        let moved = |it: &HttpRoute| Some(HttpRoute { host: self.0.get(it.host.as_str())?.clone(), ..it.clone() });
+        let moved = |it: &HttpRoute| Some(HttpRoute { host: self.hosts.get(it.host.as_str())?.clone(), ..it.clone() });
         let routes =
             http_routes(state, original).filter_map(moved).filter(|it| seen.insert((it.host.clone(), it.path.clone())));
         routes.enumerate().flat_map(|(n, route)| ingress_labels(n, &route)).collect()

@@ -1,7 +1,7 @@
 //! Environment lookups, and the groups in which an app looks for other apps.
 
 use crate::state::State;
-use model::{AppId, Environment, PathId};
+use model::{AppId, AppSpec, Environment, PathId};
 use std::sync::Arc;
 
 /// Maximum number of groups searched, since bases may form a cycle.
@@ -37,6 +37,18 @@ impl State {
             rebase_path(path, &environment.path, environment.base.as_ref()?)
         };
         std::iter::successors(in_base(&PathId::from(app)), in_base).take(GROUPS_MAX).map(|it| it.as_app())
+    }
+
+    /// Returns the existing apps of its bases whose data an environment has or had its own copy of.
+    pub fn copied_data<'a>(&'a self, environment: &'a Environment) -> impl Iterator<Item = &'a AppSpec> {
+        environment.copied_data.iter().filter_map(|id| self.live_app(id)).map(|app| &app.current.spec)
+    }
+
+    /// Returns the apps that an app may not call, because its environment or a base has or had a copy of their data.
+    pub(crate) fn hidden_originals(&self, app: &AppId) -> impl Iterator<Item = AppId> + use<'_> {
+        let of_base = |environment: &&Arc<Environment>| self.environment_of(environment.base.as_ref()?);
+        let environments = std::iter::successors(self.environment_of(&PathId::from(app)), of_base);
+        environments.take(GROUPS_MAX).flat_map(|environment| environment.copied_data.iter().cloned())
     }
 
     /// Returns whether an environment is suspended and none of its apps has been scaled up since.

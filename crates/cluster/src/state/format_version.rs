@@ -135,6 +135,9 @@ pub const LOCAL_ADMIN_TOKENS: u32 = 12;
 /// Adds autoscaling.
 pub(crate) const AUTOSCALING: u32 = 11;
 
+/// An environment records the data that it has copied, and every change keeps its apps away from the originals.
+pub(crate) const COPIED_DATA: u32 = 12;
+
 /// Adds applied directories.
 const DIRECTORIES: u32 = 11;
 

@@ -42,6 +42,8 @@ impl State {
         };
         let bases = std::iter::successors(environment.and_then(|it| it.base.clone()), next_base);
         let spec = environment.and_then(|_| self.apps.get(app)).map(|it| &it.current.spec);
+        let mut blocked: BTreeSet<AppId> = self.hidden_originals(app).collect();
+        blocked.extend(spec.into_iter().flat_map(blocked_apps));
         let isolating = self.run_policies_over(app).filter(|it| it.1.isolated);
         let isolated = isolating.max_by_key(|it| it.0.as_str().len());
         Scope {
@@ -51,7 +53,7 @@ impl State {
             isolated: isolated.map(|it| it.0.clone()),
             allow_from: isolated.map(|it| it.1.allow_from.iter().cloned().collect()).unwrap_or_default(),
             shared_with: None,
-            blocked: spec.map(blocked_apps).into_iter().flatten().collect(),
+            blocked: blocked.into_iter().collect(),
         }
     }
 

@@ -10,6 +10,7 @@ mod environments;
 mod format_versions;
 mod job_runs;
 mod nodes;
+mod preview_data;
 mod previews;
 mod recorded_logs;
 mod release_stats;

@@ -104,7 +104,7 @@ fn rejects_release_command_that_could_migrate_the_base() {
     for (url, base, apps) in [
         ("postgres://db/app", db(), &["web"][..]),
         ("postgres://db/app", db(), &["web-release"]),
-        ("postgres://db-shop.service.consul/app", db(), &["web", "db"]),
+        ("postgres://db-shop.service.consul/app", db(), &["web"]),
         ("postgres://10.0.0.1:5432/app", published, &["web", "db"]),
         ("postgres://rds.example.com/app", Vec::new(), &["web"]),
     ] {
@@ -112,6 +112,17 @@ fn rejects_release_command_that_could_migrate_the_base() {
         let why = copy(&cluster, PREVIEW, apps, ReleaseMode::default()).unwrap_err();
         assert!(why.contains("--allow-base-migration"), "{url}: {why}");
         assert!(copy(&cluster, PREVIEW, apps, ReleaseMode::AllowBase).is_ok(), "{url}");
+    }
+}
+
+#[test]
+fn no_option_accepts_a_fixed_address_of_a_copied_database() {
+    let mut cluster = shop("postgres://db-shop.service.consul/app", vec![stateful("db", "postgres:17")]);
+    let why = copy(&cluster, PREVIEW, &["web", "db"], ReleaseMode::default()).unwrap_err();
+    assert!(why.contains("the Consul name of '/shop/db'") && !why.contains("--"), "{why}");
+    for mode in [ReleaseMode::Skip, ReleaseMode::AllowBase] {
+        let apps = copy(&cluster, PREVIEW, &["web", "db"], mode).unwrap();
+        assert!(matches!(cluster.submit(put(PREVIEW, apps)), Err(Rejected::InvalidEnvironment { .. })));
     }
 }
 

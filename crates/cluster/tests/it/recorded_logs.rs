@@ -40,7 +40,11 @@ fn released_format_versions_reach_the_recorded_states() {
             // An entry that the release rejected must be rejected too, which the checksum shows.
             let rejection = state.apply(entry).err();
             let encoded = serde_json::to_string(&state).unwrap();
-            assert_eq!(checksum(&encoded), recorded, "the state differs after {name}.log:{line} ({rejection:?}): {encoded}");
+            assert_eq!(
+                checksum(&encoded),
+                recorded,
+                "the state differs after {name}.log:{line} ({rejection:?}): {encoded}"
+            );
         }
         assert!(name.starts_with(&format!("v{}-", state.level())), "{name} ends at version {}", state.level());
         levels.insert(state.level());

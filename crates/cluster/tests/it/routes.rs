@@ -152,6 +152,18 @@ fn previews_get_unique_and_stable_hosts() {
 }
 
 #[test]
+fn every_copy_gets_the_host_of_the_preview() {
+    let mut cluster = cluster();
+    let apps =
+        vec![labeled("/pay/admin", &[(HOST, "x")]), labeled("/pay/db", &[]), labeled("/pay/web", &[(HOST, "y")])];
+    put(&mut cluster, apps).unwrap();
+    preview(&mut cluster, "/pr-7");
+    let host = |app| cluster.app(app).current.spec.run.env.get(PREVIEW_HOST_VARIABLE).map(String::as_str);
+    let hosts = ["/pr-7/web", "/pr-7/db", "/pay/web"].map(host);
+    assert_eq!(hosts, [Some("web-pr-7.pr.example"), Some("admin-pr-7.pr.example"), None]);
+}
+
+#[test]
 fn host_ports_of_previews_and_routed_ports_stay_apart() {
     let mut cluster = cluster();
     let mut db = labeled("/pay/db", &[("EKIDEN_INGRESS_0_TCP", "10001")]);

@@ -8,7 +8,7 @@ use cluster::*;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-const RESOLVER: NameMode = NameMode::Resolver(std::net::Ipv4Addr::new(198, 18, 0, 1));
+pub(crate) const RESOLVER: NameMode = NameMode::Resolver(std::net::Ipv4Addr::new(198, 18, 0, 1));
 
 fn path(text: &str) -> PathId {
     PathId::parse(text).unwrap()
@@ -19,14 +19,14 @@ fn start_gateway(cluster: &mut Cluster, on: &str, names: NameMode) {
     cluster.submit(Command::RegisterGateway { agent: node(on, &[]).agent, info }).unwrap();
 }
 
-fn with_gateways(names: NameMode) -> Cluster {
+pub(crate) fn with_gateways(names: NameMode) -> Cluster {
     let mut cluster = cluster();
     start_gateway(&mut cluster, "n1", names);
     start_gateway(&mut cluster, "n2", names);
     cluster
 }
 
-fn database(name: &str, host_port: HostPortSpec) -> AppSpec {
+pub(crate) fn database(name: &str, host_port: HostPortSpec) -> AppSpec {
     let mut spec = app(name, 1);
     (spec.run.ports[0].container_port, spec.run.ports[0].host_port) = (5432, host_port);
     let volume = PersistentVolume { container_path: "/data".to_owned(), size_mib: 10, mode: VolumeMode::Rw };
@@ -34,7 +34,7 @@ fn database(name: &str, host_port: HostPortSpec) -> AppSpec {
     spec
 }
 
-fn calling(mut spec: AppSpec, address: &str) -> AppSpec {
+pub(crate) fn calling(mut spec: AppSpec, address: &str) -> AppSpec {
     spec.run.env = [("DB".to_owned(), address.to_owned())].into();
     spec
 }
@@ -48,7 +48,12 @@ fn expand(cluster: &mut Cluster, spec: AppSpec) -> Result<String, String> {
     Ok(cluster.state.spec_of(instance).unwrap().run.env["DB"].clone())
 }
 
-fn put_environment(cluster: &mut Cluster, at: &str, base: &str, apps: Vec<AppSpec>) -> Result<Applied, Rejected> {
+pub(crate) fn put_environment(
+    cluster: &mut Cluster,
+    at: &str,
+    base: &str,
+    apps: Vec<AppSpec>,
+) -> Result<Applied, Rejected> {
     let terms = EnvironmentOptions { base: Some(path(base)), ..EnvironmentOptions::default() };
     let applied = cluster.submit(Command::PutEnvironment { path: path(at), terms, order: order(apps) });
     cluster.settle();
@@ -56,7 +61,7 @@ fn put_environment(cluster: &mut Cluster, at: &str, base: &str, apps: Vec<AppSpe
 }
 
 /// Copies apps from `/shop` to `/pr`.
-fn preview(cluster: &mut Cluster, apps: &[&str], mode: ReleaseMode) -> Result<(), String> {
+pub(crate) fn preview(cluster: &mut Cluster, apps: &[&str], mode: ReleaseMode) -> Result<(), String> {
     let requests = apps.iter().map(|it| (id(it), CopyOptions::default())).collect();
     let apps = copies(&cluster.state, &path("/shop"), &path("/pr"), &requests, false, mode);
     put_environment(cluster, "/pr", "/shop", apps.map_err(|it| it[0].why.clone())?).unwrap();
@@ -231,7 +236,7 @@ fn a_preview_does_not_reach_the_base_after_its_own_database_is_removed() {
 
         let found = |cluster: &Cluster| routing_table::derive(&cluster.state).resolve(Some(&id("/pr/worker")), "db");
         preview(&mut cluster, &["worker"], ReleaseMode::Skip).unwrap();
-        assert_eq!(found(&cluster), Some(id("/shop/db")), "a new copy shares what the preview lacks");
+        assert_eq!(found(&cluster), None, "a new copy is blocked too");
         preview(&mut cluster, &["db"], ReleaseMode::Skip).unwrap();
         assert_eq!(routing_table::derive(&cluster.state).resolve(Some(&id("/pr/web")), "db"), Some(id("/pr/db")));
     }

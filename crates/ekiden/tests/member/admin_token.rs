@@ -15,7 +15,8 @@ impl Server {
     fn start(data_dir: &Path) -> Self {
         let (api, log) = (free_address(), data_dir.with_extension("log"));
         let (listen, rpc, data_dir) = (api.to_string(), free_address().to_string(), data_dir.display().to_string());
-        let process = Daemon::start(&["server", "--data-dir", &data_dir, "--listen", &listen, "--rpc-listen", &rpc], &log);
+        let process =
+            Daemon::start(&["server", "--data-dir", &data_dir, "--listen", &listen, "--rpc-listen", &rpc], &log);
         eventually("the server has a leader", || {
             let response = http_get(api, "/v2/leader")?;
             if response.starts_with("HTTP/1.1 200") { Ok(()) } else { Err(response) }

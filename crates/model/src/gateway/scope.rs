@@ -27,7 +27,7 @@ pub struct Scope {
     pub isolated: Option<PathId>,
     /// The groups whose apps may call it regardless of isolation.
     pub allow_from: Vec<PathId>,
-    /// The apps that it may not call, because its environment's copies of them were removed.
+    /// The apps that it may not call, because its environment has or had its own copy of their data.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub blocked: Vec<AppId>,
     /// The app that this scope belongs to, if the app only shares it.

@@ -62,6 +62,39 @@ async fn preview_lifecycle() {
     }
 }
 
+/// Adds `/staging/db`, which has a volume.
+async fn add_database(world: &TestApi) {
+    let mut db = app("/staging/db", 1);
+    db["container"]["volumes"] = json!([{ "containerPath": "data", "mode": "RW", "persistent": { "size": 10 } }]);
+    world.run(db).await;
+}
+
+#[tokio::test]
+async fn rejects_a_secret_with_a_fixed_address_of_copied_data() {
+    let world = staging().await;
+    add_database(&world).await;
+    let set_url = async |host: &str| {
+        let body = json!({ "value": format!("postgres://app:hunter2@{host}/app") });
+        assert!(world.call("PUT /v3/secrets/staging/url", body).await.status < 300);
+    };
+    set_url("db-staging.service.consul").await;
+    let mut web = app("/staging/web", 1);
+    web["secrets"] = json!({ "url": { "source": "staging/url" } });
+    web["env"] = json!({ "DATABASE_URL": { "secret": "url" } });
+    world.run(web).await;
+    let copy = async |app: &str| {
+        let response = world.call("PUT /v3/environments/pr", json!({ "base": "/staging", "apps": { app: {} } })).await;
+        world.fake.settle();
+        response
+    };
+    assert_eq!(copy("web").await.status, 202, "the preview shares the database");
+    let rejected = copy("db").await;
+    let is_explained = rejected.text.contains("its secret '/staging/url' has the Consul name of '/staging/db'");
+    assert!(rejected.status == 409 && is_explained && !rejected.text.contains("hunter2"), "{}", rejected.text);
+    set_url("db").await;
+    assert_eq!(copy("db").await.status, 202);
+}
+
 #[tokio::test]
 async fn preview_resumes_with_previous_instance_count() {
     let world = staging().await;

@@ -85,6 +85,9 @@ impl Applier<'_> {
         self.keep_digests(&mut targets);
         self.skip_rotated_runs(&mut targets);
         self.block_originals(&mut targets);
+        let environments = self.environments_after(&targets);
+        self.isolate_hostnames(&environments, &mut targets);
+        self.check_copied_data(&environments, &targets)?;
         self.resolve_addresses(&mut targets)?;
         self.mark_removed_databases(&mut targets);
         self.sync_release_jobs(&mut targets)?;
@@ -123,6 +126,7 @@ impl Applier<'_> {
         }
         let steps = self.steps(&targets, &inherited.changes)?;
         self.postpone_suspension(&targets.apps.iter().map(|it| it.app().clone()).collect());
+        self.record_copied_data(environments);
         let id = self.next_deployment();
         for holder in holders {
             match observers.get(&holder) {

@@ -53,7 +53,7 @@ impl Applier<'_> {
             if let Some(database) = removed_databases(app).find(|it| self.spec_with(targets, it).is_none()) {
                 let why = format!(
                     "it could migrate the base's database, because '{database}' was removed; run `ekiden preview up` \
-                     again with `--data` or `--full` to restore it, or with `--skip-release` or `--allow-base-migration`"
+                     again with `--data` or `--full` to restore it, or with `--skip-release`"
                 );
                 return Err(Rejected::ReleaseCommand { app: app.id.clone(), why });
             }

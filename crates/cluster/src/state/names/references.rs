@@ -3,7 +3,7 @@
 use crate::command::UnresolvedService;
 use crate::state::State;
 use crate::state::environments::rebase_path;
-use crate::state::format_version::GATEWAYS;
+use crate::state::format_version::{COPIED_DATA, GATEWAYS};
 use model::catalog;
 use model::gateway::{NameMode, SERVICE_DOMAIN, Scope, blocked_apps, service_name, service_port_numbers};
 use model::{AppId, AppSpec, HostPortSpec, Network, NodeId, PathId};
@@ -109,7 +109,8 @@ impl State {
         support: Option<NameSupport<'_>>,
     ) -> Result<BTreeMap<String, String>, Vec<UnresolvedService>> {
         let (mut found, mut wrong) = (BTreeMap::new(), Vec::new());
-        let scope = Scope { blocked: blocked_apps(spec).collect(), ..self.scope(&spec.id) };
+        let blocked = blocked_apps(spec).chain(self.hidden_originals(&spec.id)).collect();
+        let scope = Scope { blocked, ..self.scope(&spec.id) };
         let references = spec.run.named_services().into_iter().map(Reference::parse);
         let references: Vec<_> = references.map(|it| (self.referenced(spec, it.path, &scope, changed), it)).collect();
         for (app, reference) in &references {
@@ -158,7 +159,14 @@ impl State {
         // An absolute path names the same app everywhere, except that an environment prefers its own copy.
         let own = self.environment_of(&PathId::from(&of.id)).filter(|_| path.starts_with('/'));
         let own = own.and_then(|it| rebase_path(&PathId::parse(path).ok()?, it.base.as_ref()?, &it.path));
-        own.into_iter().chain(candidates).find_map(there)
+        let found = own.into_iter().chain(candidates).find_map(there)?;
+        // A path that starts above the base, such as `shop/db`, also leads to the nearest copy.
+        let layers: Vec<&PathId> = scope.environment.iter().chain(&scope.bases).collect();
+        let layer = layers.iter().position(|layer| layer.contains(found.id.as_str()));
+        let Some(layer) = layer.filter(|_| self.level() >= COPIED_DATA) else { return Some(found) };
+        let mut copies =
+            layers[..layer].iter().filter_map(|to| rebase_path(&PathId::from(&found.id), layers[layer], to));
+        copies.find_map(there).or(Some(found))
     }
 
     /// Returns why `caller` cannot use the service address of `target`, with the fix.

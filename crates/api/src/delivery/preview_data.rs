@@ -1,0 +1,39 @@
+//! Checks and pins the data of a preview's copies, with what the state machine cannot see: secrets and snapshots.
+
+use crate::context::Api;
+use crate::transport::error::Error;
+use cluster::copies::fixed_addresses::{self, has_data};
+use cluster::{AppSpec, PathId, Rejected, State};
+
+/// Rejects a preview in which a secret has a fixed address of data that the preview has its own copy of.
+pub(super) fn check_secrets(
+    api: &Api,
+    state: &State,
+    base: &PathId,
+    path: &PathId,
+    copies: &[AppSpec],
+) -> Result<(), Error> {
+    let stored = state.apps_in(path).filter(|app| !app.removing && copies.iter().all(|copy| copy.id != app.id));
+    let apps: Vec<&AppSpec> = copies.iter().chain(stored.map(|app| &app.current.spec)).collect();
+    let original_of = |copy: &AppSpec| {
+        let id = PathId::parse(&format!("{base}/{}", copy.id.as_str().strip_prefix(path.as_str())?)).ok()?;
+        state.live_app(&id.as_app()).map(|app| &app.current.spec)
+    };
+    let copied = apps.iter().filter_map(|copy| original_of(copy)).filter(|original| has_data(original));
+    let removed = state.environment(path).into_iter().flat_map(|environment| state.copied_data(environment));
+    let originals: Vec<&AppSpec> = copied.chain(removed).collect();
+    for app in apps.iter().filter(|_| !originals.is_empty()) {
+        let own = original_of(app).map(|original| &original.id);
+        let others: Vec<&AppSpec> = originals.iter().copied().filter(|original| Some(&original.id) != own).collect();
+        let examine = |value: &str| fixed_addresses::find(state, app, &[value], &others);
+        for secret in app.run.secrets.values().filter_map(|path| state.secret(path)) {
+            let newest = secret.at(secret.newest()).map(|(_, value)| &value.sealed);
+            if let Some(problem) = newest.and_then(|sealed| api.control.examine_secret(&secret.path, sealed, &examine))
+            {
+                let why = format!("cannot run '{}': its secret '{}' {problem}", app.id, secret.path);
+                return Err(Rejected::InvalidEnvironment { path: path.clone(), why }.into());
+            }
+        }
+    }
+    Ok(())
+}
