@@ -68,7 +68,10 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The last backup of server {{ $labels.instance }} is {{ $value | humanizeDuration }} old.
+          # The metric is 0 until the first success, which makes the age that of the Unix epoch.
+          summary: >-
+            {{ if gt $value 1e9 }}Server {{ $labels.instance }} has no backup.
+            {{- else }}The last backup of server {{ $labels.instance }} is {{ $value | humanizeDuration }} old.{{ end }}
           description: If all servers are lost, so are the changes since that backup. The backup directory may be full or not mounted.
           runbook: ekiden runbook EkidenBackupOld
 

@@ -5,13 +5,15 @@
 
 mod retention;
 
+pub use model::select_snapshot;
 pub use retention::expired;
 
 use crate::state::State;
-use model::protocol::{DataState, TakeSnapshotRequest};
+use crate::state::format_version::NESTED_SNAPSHOTS;
+use model::protocol::{DataState, StoreLayout, TakeSnapshotRequest};
 use model::{
     App, BACKUP_CLOCK_SKEW_MS, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, BackupPolicy, DUMP_LABEL, DataSnapshot,
-    Health, Instance, InstanceId, NodeId, PathId, Timestamp,
+    DATA_LABEL, Health, InitialData, SnapshotName, Instance, InstanceId, NodeId, PathId, Timestamp,
 };
 use std::collections::BTreeMap;
 
@@ -165,6 +167,25 @@ pub fn assess(state: &State, app: &App, seen: &Observation, now: Timestamp) -> O
     Some(merged.unwrap_or_else(|| context.report(None)))
 }
 
+/// Returns where a volume of the app got its first data. `None` means that it may have started empty.
+pub fn initial_data(app: &App, volume: InstanceId) -> Option<InitialData> {
+    if let Some(import) = &app.import {
+        // An import that failed has returned the app to the volumes of the one before.
+        let is_imported = import.loaded.contains(&volume) || import.previous.contains(&volume);
+        if let Some(baseline) = import.baseline.as_ref().filter(|_| is_imported) {
+            return baseline.snapshot.as_ref().map(|_| InitialData::Import);
+        }
+    }
+    let seed: SnapshotName = app.current.spec.policy.labels.get(DATA_LABEL)?.parse().ok()?;
+    let is_own_backup = seed.name.as_str() == app.id.as_str();
+    Some(if is_own_backup { InitialData::Import } else { InitialData::Seed })
+}
+
+/// Returns the layout for new snapshots.
+pub fn store_layout(state: &State) -> StoreLayout {
+    if state.level() >= NESTED_SNAPSHOTS { StoreLayout::Nested } else { StoreLayout::Escaped }
+}
+
 /// Returns the time since which these labels have had their current values.
 fn unchanged_since(app: &App, labels: &[&str]) -> Timestamp {
     let current = &app.current.spec.policy.labels;
@@ -263,7 +284,7 @@ impl Assessor<'_> {
 
     /// Returns the node that has the only copy of a snapshot. A directory that several nodes list is shared.
     fn only_node(&self, snapshot: &DataSnapshot) -> Option<NodeId> {
-        let mut nodes = self.seen.copies().filter(|it| it.1 == snapshot).map(|it| it.0);
+        let mut nodes = self.seen.copies().filter(|it| it.1.id() == snapshot.id()).map(|it| it.0);
         nodes.next().filter(|_| snapshot.origin.node_local && nodes.next().is_none()).cloned()
     }
 
@@ -313,6 +334,8 @@ impl Assessor<'_> {
             keep: u32::MAX,
             cluster: Some(self.state.cluster()),
             due: Some(due),
+            initial_data: source.volume.and_then(|volume| initial_data(self.app, volume)),
+            layout: store_layout(self.state),
         }
     }
 }

@@ -141,6 +141,19 @@ pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Ve
     [text.into_bytes(), body].concat()
 }
 
+/// Returns the ID of the cluster that wrote a file, or `None` if the file has no header. Reads only the header.
+///
+/// # Errors
+///
+/// Fails if the file cannot be read.
+pub fn cluster_id(file: &std::path::Path) -> std::io::Result<Option<String>> {
+    let mut start = Vec::new();
+    std::fs::File::open(file)?.take(HEADER_BYTES_MAX as u64).read_to_end(&mut start)?;
+    let start = String::from_utf8_lossy(&start);
+    let mut header = start.lines().take_while(|line| !line.is_empty());
+    Ok(header.find_map(|line| line.strip_prefix("id: ")).map(str::to_owned))
+}
+
 /// Decodes a snapshot and verifies its checksum.
 ///
 /// # Errors

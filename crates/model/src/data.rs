@@ -1,5 +1,11 @@
 //! Data snapshots: how they are taken and how they initialize an app's new volumes.
 
+mod selection;
+mod verification;
+
+pub use selection::{AmbiguousSnapshot, select_snapshot};
+pub use verification::{Verification, VerificationOutcome};
+
 use super::{AppId, BACKUP_SCHEDULE_LABEL, BackupPolicy, ClusterId, InstanceId, PathId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -90,6 +96,12 @@ pub struct DataSnapshot {
     /// How and where it was taken.
     #[serde(default)]
     pub origin: SnapshotOrigin,
+    /// The result of its last verification.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<Box<Verification>>,
+    /// A verification that is running or was skipped. Only its agent knows of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification_attempt: Option<Box<Verification>>,
 }
 
 /// How and where a snapshot was taken. Earlier releases recorded none of this.
@@ -104,12 +116,29 @@ pub struct SnapshotOrigin {
     pub volume: Option<InstanceId>,
     /// It was written to a disk of the app's node.
     pub node_local: bool,
+    /// Where the volume got its first data. `None` if it started empty, or if that is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub initial_data: Option<InitialData>,
+}
+
+/// Where a volume got its first data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum InitialData {
+    /// From the snapshot that the app's definition gives to every new volume.
+    Seed,
+    /// From a snapshot that a user imported, or from the app's own backups.
+    Import,
 }
 
 impl DataSnapshot {
     /// Returns the exact reference to this snapshot.
     pub fn id(&self) -> SnapshotName {
         SnapshotName { name: self.name.clone(), taken: Some(self.taken) }
+    }
+
+    /// Returns whether its last verification succeeded.
+    pub fn is_verified(&self) -> bool {
+        self.verification.as_ref().is_some_and(|it| it.outcome.is_success())
     }
 }
 

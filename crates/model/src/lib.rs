@@ -79,7 +79,7 @@ pub use cordon::{Cordon, CordonOptions};
 pub use cost_history::{COST_DAYS_KEPT, COST_MONTHS_KEPT, COST_PATHS_MAX, CostHistory, CostPeriod, Costs, Spend};
 pub use data::{
     ANONYMIZE_LABEL, ANONYMIZE_PREFIX, DATA_LABEL, DUMP_LABEL, DataSnapshot, ParseSnapshotNameError, RESTORE_LABEL,
-    SNAPSHOT_COMMAND, SnapshotName, SnapshotOrigin, invalid_data_labels,
+    SNAPSHOT_COMMAND, SnapshotName, SnapshotOrigin, invalid_data_labels, AmbiguousSnapshot, InitialData, Verification, VerificationOutcome, select_snapshot,
 };
 pub use deployment::{Change, ChangeProgress, Deployment, FAILURES_KEPT, Outcome, PhaseTimings};
 pub use diagnostics::{Diagnostics, HealthCheckFailure, LogLine, Stream, signal};

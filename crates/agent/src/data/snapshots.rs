@@ -1,26 +1,30 @@
 //! The snapshot store: a directory or an S3-compatible bucket.
 //!
 //! A snapshot is two objects, its data and its description. The description is written last, and the snapshot exists if
-//! the description does. An unreadable one makes the snapshot broken, not missing.
+//! the description does. An unreadable one makes the snapshot broken, not missing. A third object holds the result of its
+//! last verification, which therefore outlives the cluster.
 
 use super::download;
 use agent_core::dir_name;
 use futures::{StreamExt as _, TryStreamExt as _};
-use model::protocol::DataState;
-use model::{AppId, DataSnapshot, PathId, SnapshotName, SnapshotOrigin, Timestamp};
+use model::protocol::{DataState, StoreLayout};
+use model::{AppId, DataSnapshot, PathId, SnapshotName, SnapshotOrigin, Timestamp, select_snapshot};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{GetResultPayload, ObjectStore, ObjectStoreExt as _};
-use std::collections::BTreeMap;
+use object_store::{GetResult, GetResultPayload, ObjectStore, ObjectStoreExt as _};
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::io::Read;
 use std::sync::Arc;
 use tokio::io::AsyncWriteExt as _;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
-/// The extensions of a snapshot's data and of its description.
+/// The extensions of a snapshot's data, of its description and of its verification result.
 const DATA: &str = "zst";
 const DESCRIPTION: &str = "json";
+const VERIFICATION: &str = "verification.json";
+
+const LAYOUTS: [StoreLayout; 2] = [StoreLayout::Escaped, StoreLayout::Nested];
 
 /// The number of descriptions that are read concurrently.
 const CONCURRENT_READS: usize = 16;
@@ -39,6 +43,23 @@ pub(super) struct Store {
     prefix: Path,
     /// The directory or bucket, as configured.
     location: String,
+}
+
+/// The size of each object in bytes.
+type Sizes = BTreeMap<Path, u64>;
+
+/// The place of a snapshot's objects.
+struct Key {
+    name: PathId,
+    taken: Timestamp,
+    layout: StoreLayout,
+}
+
+impl Key {
+    /// Returns the places that a snapshot can be in.
+    fn all(name: &PathId, taken: Timestamp) -> [Self; 2] {
+        LAYOUTS.map(|layout| Self { name: name.clone(), taken, layout })
+    }
 }
 
 impl Store {
@@ -68,34 +89,55 @@ impl Store {
         format!("cannot {action} snapshot store {}: {}", self.location, store::describe(error))
     }
 
-    fn directory(&self, name: &PathId) -> Path {
-        self.prefix.clone().join(dir_name(name.as_str().trim_start_matches('/')))
+    fn directory(&self, name: &PathId, layout: StoreLayout) -> Path {
+        match layout {
+            StoreLayout::Escaped => self.prefix.clone().join(dir_name(name.as_str().trim_start_matches('/'))),
+            StoreLayout::Nested => name.segments().fold(self.prefix.clone(), Path::join),
+        }
     }
 
-    fn path(&self, name: &PathId, taken: Timestamp, extension: &str) -> Path {
-        self.directory(name).join(format!("{taken}.{extension}"))
+    fn path(&self, key: &Key, extension: &str) -> Path {
+        self.directory(&key.name, key.layout).join(format!("{}.{extension}", key.taken))
     }
 
     /// Returns the snapshot whose description is at `path`, or `None` for unrelated objects.
-    fn described_by(&self, path: &Path) -> Option<(PathId, Timestamp)> {
-        let mut parts = path.as_ref().rsplit('/');
-        let taken = parts.next()?.strip_suffix(DESCRIPTION)?.strip_suffix('.')?.parse().ok()?;
+    fn described_by(&self, path: &Path) -> Option<Key> {
+        let (directory, file) = path.as_ref().strip_prefix(self.prefix.as_ref())?.rsplit_once('/')?;
+        let taken = file.strip_suffix(DESCRIPTION)?.strip_suffix('.')?.parse().ok()?;
         // `dir_name` escapes the slashes of a name, and `Path` escapes the percent sign of that.
-        let name = PathId::parse(&parts.next()?.replace("%252f", "/")).ok()?;
-        (self.path(&name, taken, DESCRIPTION) == *path).then_some((name, taken))
+        let name = PathId::parse(&directory.replace("%252f", "/")).ok()?;
+        Key::all(&name, taken).into_iter().find(|key| self.path(key, DESCRIPTION) == *path)
+    }
+
+    /// Opens the data of a snapshot, in whichever layout it is stored.
+    async fn open_data(&self, snapshot: &DataSnapshot) -> object_store::Result<(Key, GetResult)> {
+        let [escaped, nested] = Key::all(&snapshot.name, snapshot.taken);
+        match self.objects.get(&self.path(&escaped, DATA)).await {
+            Err(object_store::Error::NotFound { .. }) => {
+                let found = self.objects.get(&self.path(&nested, DATA)).await?;
+                Ok((nested, found))
+            }
+            found => Ok((escaped, found?)),
+        }
     }
 
     /// Stores a file as the data of a snapshot. On success the snapshot survives a power loss.
-    pub(super) async fn save(&self, snapshot: &DataSnapshot, file: &std::path::Path) -> Result<(), String> {
-        let result = self.write(snapshot, file).await.map_err(|it| self.failed("write to", &*it));
+    pub(super) async fn save(
+        &self,
+        snapshot: &DataSnapshot,
+        file: &std::path::Path,
+        layout: StoreLayout,
+    ) -> Result<(), String> {
+        let result = self.write(snapshot, file, layout).await.map_err(|it| self.failed("write to", &*it));
         if result.is_err() {
             let _ = self.remove(&snapshot.name, snapshot.taken).await;
         }
         result
     }
 
-    async fn write(&self, snapshot: &DataSnapshot, file: &std::path::Path) -> Result<(), Box<dyn Error + Send + Sync>> {
-        let [data, description] = [DATA, DESCRIPTION].map(|it| self.path(&snapshot.name, snapshot.taken, it));
+    async fn write(&self, snapshot: &DataSnapshot, file: &std::path::Path, layout: StoreLayout) -> Result<(), Box<dyn Error + Send + Sync>> {
+        let key = Key { name: snapshot.name.clone(), taken: snapshot.taken, layout };
+        let [data, description] = [DATA, DESCRIPTION].map(|it| self.path(&key, it));
         let mut from = tokio::fs::File::open(file).await?;
         let mut to = store::writer(Arc::clone(&self.uploads), data.clone(), snapshot.kept_bytes);
         if let Err(error) = tokio::io::copy(&mut from, &mut to).await {
@@ -109,13 +151,13 @@ impl Store {
         Ok(self.sync(&description).await?)
     }
 
-    /// Flushes a file and its two parent directories to disk, which `object_store` does not do.
+    /// Flushes a file and its parent directories in the store to disk, which `object_store` does not do.
     async fn sync(&self, path: &Path) -> std::io::Result<()> {
         if store::is_bucket(&self.location) {
             return Ok(());
         }
         let file = LocalFileSystem::new_with_prefix(&self.location)?.path_to_filesystem(path)?;
-        for path in file.ancestors().take(3) {
+        for path in file.ancestors().take(path.parts().count() + 1) {
             tokio::fs::File::open(path).await?.sync_all().await?;
         }
         Ok(())
@@ -127,44 +169,74 @@ impl Store {
             // `object_store` lists a missing directory as empty, but its disk may have been unmounted.
             drop(tokio::fs::read_dir(&self.location).await.map_err(|it| self.failed("list", &it))?);
         }
-        let prefix = name.map_or_else(|| self.prefix.clone(), |it| self.directory(it));
-        let objects = self.objects.list(Some(&prefix)).map_ok(|it| (it.location, it.size));
-        let sizes: BTreeMap<Path, u64> = objects.try_collect().await.map_err(|it| self.failed("list", &it))?;
+        let prefixes = LAYOUTS.map(|layout| name.map_or_else(|| self.prefix.clone(), |it| self.directory(it, layout)));
+        let mut sizes = Sizes::new();
+        for prefix in BTreeSet::from(prefixes) {
+            let objects = self.objects.list(Some(&prefix)).map_ok(|it| (it.location, it.size));
+            sizes.extend(objects.try_collect::<Sizes>().await.map_err(|it| self.failed("list", &it))?);
+        }
         let mut reads = Vec::new();
-        for (name, taken) in sizes.keys().filter_map(|it| self.described_by(it)) {
-            let size = sizes.get(&self.path(&name, taken, DATA)).copied().unwrap_or_default();
-            reads.push(self.inspect(name, taken, size));
+        for key in sizes.keys().filter_map(|it| self.described_by(it)) {
+            // The directory of a name also contains those of longer names.
+            if name.is_none_or(|name| *name == key.name) {
+                reads.push(self.inspect(key, &sizes));
+            }
         }
         let all: Vec<_> = futures::stream::iter(reads).buffered(CONCURRENT_READS).collect().await;
-        Ok(all.into_iter().flatten().collect())
+        all.into_iter().flatten().collect()
     }
 
-    /// Returns a snapshot and its state, given the size of its data in the store.
-    async fn inspect(&self, name: PathId, taken: Timestamp, size: u64) -> Option<(DataSnapshot, DataState)> {
-        let id = SnapshotName { name: name.clone(), taken: Some(taken) };
-        let path = self.path(&name, taken, DESCRIPTION);
-        let bytes = async { self.objects.get(&path).await?.bytes().await };
-        let problem = match bytes.await.map(|it| serde_json::from_slice::<DataSnapshot>(&it)) {
-            Ok(Ok(snapshot)) if snapshot.id() == id => {
+    /// Returns a snapshot and its state.
+    async fn inspect(&self, key: Key, sizes: &Sizes) -> Option<Result<(DataSnapshot, DataState), String>> {
+        let id = SnapshotName { name: key.name.clone(), taken: Some(key.taken) };
+        let size = sizes.get(&self.path(&key, DATA)).copied().unwrap_or_default();
+        let description = self.get(&self.path(&key, DESCRIPTION)).await;
+        let problem = match description.map(|it| serde_json::from_slice::<DataSnapshot>(&it)) {
+            Ok(Ok(mut snapshot)) if snapshot.id() == id => {
                 let state = defect(&snapshot, size).map_or(DataState::Kept, DataState::Broken);
-                return Some((snapshot, state));
+                let path = self.path(&key, VERIFICATION);
+                if sizes.contains_key(&path) {
+                    match self.get(&path).await {
+                        // A damaged result only means that the snapshot is verified again.
+                        Ok(bytes) => snapshot.verification = serde_json::from_slice(&bytes).ok(),
+                        Err(object_store::Error::NotFound { .. }) => {}
+                        // Without its result, retention could remove the last verified backup.
+                        Err(error) => return Some(Err(self.failed("read a verification result from", &error))),
+                    }
+                }
+                return Some(Ok((snapshot, state)));
             }
+            // It belongs to another store, whose prefix is inside this one.
+            Ok(Ok(other)) if other.name != key.name && key.name.as_str().ends_with(other.name.as_str()) => return None,
             Ok(Ok(other)) => format!("the description of {id} belongs to {}", other.id()),
             Ok(Err(error)) => format!("the description of {id} is damaged: {error}"),
             Err(error) => self.failed(&format!("read the description of {id} from"), &error),
         };
         // The app is unknown without the description. By default a snapshot is named after it.
-        let app = AppId::parse(name.as_str()).ok()?;
-        let origin = SnapshotOrigin::default();
-        let snapshot = DataSnapshot { name, taken, app, volumes: Vec::new(), bytes: 0, kept_bytes: size, origin };
-        Some((snapshot, DataState::Broken(problem)))
+        let snapshot = DataSnapshot {
+            app: AppId::parse(key.name.as_str()).ok()?,
+            name: key.name,
+            taken: key.taken,
+            volumes: Vec::new(),
+            bytes: 0,
+            kept_bytes: size,
+            origin: SnapshotOrigin::default(),
+            verification: None,
+            verification_attempt: None,
+        };
+        Some(Ok((snapshot, DataState::Broken(problem))))
     }
 
-    /// Returns the snapshot with this name and time, or the newest with this name. Never falls back to an older one.
+    async fn get(&self, path: &Path) -> object_store::Result<bytes::Bytes> {
+        self.objects.get(path).await?.bytes().await
+    }
+
+    /// Returns the snapshot that a name refers to. Never falls back to an older one.
     pub(super) async fn find(&self, name: &SnapshotName) -> Result<DataSnapshot, String> {
         let all = self.list(Some(&name.name)).await?;
-        let matching = all.into_iter().filter(|it| name.taken.is_none_or(|taken| taken == it.0.taken));
-        match matching.max_by_key(|it| it.0.taken) {
+        let stored = all.iter().map(|(snapshot, state)| (snapshot, *state == DataState::Kept));
+        let selected = select_snapshot(name, stored).map_err(|it| it.to_string())?.map(|it| it.taken);
+        match all.into_iter().find(|(snapshot, _)| Some(snapshot.taken) == selected) {
             Some((_, DataState::Broken(problem))) => Err(problem),
             Some((snapshot, _)) => Ok(snapshot),
             None => Err(format!("there is no such snapshot in {}; see `ekiden data list`", self.location)),
@@ -173,8 +245,8 @@ impl Store {
 
     /// Opens the data of a snapshot for a thread that may block.
     pub(super) async fn read(&self, snapshot: &DataSnapshot) -> Result<Box<dyn Read + Send>, String> {
-        let path = self.path(&snapshot.name, snapshot.taken, DATA);
-        let found = self.objects.get(&path).await.map_err(|it| self.failed("read from", &it))?;
+        let (key, found) = self.open_data(snapshot).await.map_err(|it| self.failed("read from", &it))?;
+        let path = self.path(&key, DATA);
         if let Some(problem) = defect(snapshot, found.meta.size) {
             return Err(problem);
         }
@@ -189,8 +261,14 @@ impl Store {
 
     /// Removes a snapshot, its description first.
     pub(super) async fn remove(&self, name: &PathId, taken: Timestamp) -> Result<(), String> {
-        for extension in [DESCRIPTION, DATA] {
-            match self.objects.delete(&self.path(name, taken, extension)).await {
+        let keys = Key::all(name, taken);
+        let mut paths: Vec<Path> = Vec::new();
+        for extension in [DESCRIPTION, DATA, VERIFICATION] {
+            paths.extend(keys.iter().map(|key| self.path(key, extension)));
+        }
+        paths.dedup();
+        for path in paths {
+            match self.objects.delete(&path).await {
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
                 Err(error) => return Err(self.failed("delete from", &error)),
             }

@@ -4,7 +4,7 @@ use super::command::{self, DumpOutput, Tail, WAITING_MAX};
 use super::{Data, compress, pack};
 use crate::docker::Docker;
 use model::protocol::{DataState, FromExec, TakeSnapshotRequest, ToExec};
-use model::{BACKUP_CLOCK_SKEW_MS, DataSnapshot, InstanceId, Stream, Timestamp};
+use model::{BACKUP_CLOCK_SKEW_MS, DataSnapshot, InstanceId, SnapshotName, Stream, Timestamp, select_snapshot};
 use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -83,7 +83,7 @@ impl Data {
                 (None, _) => self.archive(docker, request, file.clone()).await?,
             };
             snapshot.origin.node_local = self.store()?.is_node_local().await;
-            self.store()?.save(snapshot, &file).await
+            self.store()?.save(snapshot, &file, request.layout).await
         };
         let stored = stored.await;
         let _ = tokio::fs::remove_file(&file).await;
@@ -96,9 +96,7 @@ impl Data {
             return Ok(());
         }
         let store = self.store()?;
-        let manual = store.list(Some(&request.name)).await?.into_iter().filter(|it| !it.0.origin.scheduled);
-        let all: Vec<_> = manual.map(|(it, state)| (it.taken, state == DataState::Kept)).collect();
-        for taken in expired(&all, request.at, request.keep) {
+        for taken in evicted(&store.list(Some(&request.name)).await?, request) {
             store.remove(&request.name, taken).await?;
         }
         Ok(())
@@ -168,6 +166,23 @@ pub(super) fn is_same_backup(stored: &DataSnapshot, request: &TakeSnapshotReques
     let origin = stored.origin;
     let is_same_source = origin.cluster == request.cluster && origin.volume == request.reservation;
     origin.scheduled && is_same_source && (due..=request.at.plus_ms(BACKUP_CLOCK_SKEW_MS)).contains(&stored.taken)
+}
+
+/// Returns the manual snapshots that the one in `request` replaces.
+///
+/// Only those that this cluster is known to have written expire. The last verified one stays, and so does the data of
+/// an earlier volume if the new snapshot may lack it.
+pub(super) fn evicted(stored: &[(DataSnapshot, DataState)], request: &TakeSnapshotRequest) -> Vec<Timestamp> {
+    let stored = stored.iter().map(|(snapshot, state)| (snapshot, *state == DataState::Kept));
+    let own = stored.filter(|(it, _)| !it.origin.scheduled && it.origin.cluster == request.cluster);
+    let verified = own.clone().filter(|(it, is_intact)| *is_intact && it.is_verified());
+    let mut protected: Vec<Timestamp> = verified.map(|(it, _)| it.taken).max().into_iter().collect();
+    if let Err(ambiguous) = select_snapshot(&SnapshotName { name: request.name.clone(), taken: None }, own.clone()) {
+        let earlier = ambiguous.earlier.iter().take(request.keep as usize);
+        protected.extend(earlier.map(|it| it.taken));
+    }
+    let all: Vec<_> = own.map(|(it, is_intact)| (it.taken, is_intact)).collect();
+    expired(&all, request.at, request.keep).into_iter().filter(|it| !protected.contains(it)).collect()
 }
 
 /// Returns the snapshots to remove after `new` was stored. `all` has each snapshot's time and whether it is intact.

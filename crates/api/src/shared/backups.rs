@@ -77,6 +77,10 @@ pub(crate) struct Backups {
     prefix: String,
     /// This server's directory in the bucket. Each server prunes only its own.
     bucket_dir: String,
+    /// This cluster. Clusters with the same name may share a directory.
+    cluster: ClusterId,
+    /// A file with the time of the last success, for a restart while no destination can be listed.
+    last_success_file: Option<PathBuf>,
     last: IntGauge,
     failures: IntCounter,
     /// Why the last attempt failed, if it did.
@@ -106,6 +110,8 @@ impl Backups {
             schedule,
             prefix: prefix(cluster),
             bucket_dir: String::new(),
+            cluster: ClusterId::default(),
+            last_success_file: None,
             last,
             failures,
             last_error: Arc::default(),
@@ -125,21 +131,51 @@ impl Backups {
 
     /// Sets the bucket directory for this server.
     pub(crate) fn for_server(self, cluster: ClusterId, member: u64) -> Self {
-        Self { bucket_dir: format!("{cluster}-{member}"), ..self }
+        Self { bucket_dir: format!("{cluster}-{member}"), cluster, ..self }
+    }
+
+    /// Records the time of the last success in this directory of the server.
+    pub(crate) fn recording_in(self, directory: Option<&Path>) -> Self {
+        Self { last_success_file: directory.map(|it| it.join("last-backup")), ..self }
     }
 
     /// Returns the time of the newest stored backup, so that the schedule continues after a restart.
     pub(crate) async fn latest(&self) -> Timestamp {
-        let here = self.schedule.directory.as_ref().and_then(|it| names_in(it).ok());
+        let recorded = self.last_success_file.as_ref().and_then(|it| time::parse(&fs::read_to_string(it).ok()?));
+        // Listing an unreachable bucket takes a while.
+        self.last.set(recorded.map_or(0, |it| (it.0 / 1000) as i64));
+        let here = self.schedule.directory.as_ref().map(|it| self.own_files(it).ok());
         let there = match self.bucket() {
-            Some(Ok(it)) => it.names().await.ok(),
-            _ => None,
+            Some(Ok(it)) => Some(it.names().await.ok()),
+            Some(Err(_)) => Some(None),
+            None => None,
+        };
+        let newest = |listing: Option<Vec<String>>| match listing {
+            Some(names) => Some(names.iter().filter_map(|it| parse_time(&self.prefix, it)).max().unwrap_or_default()),
+            None => recorded,
         };
         // Take the older of the two, since both destinations must be current.
-        let newest = |names: Vec<String>| names.iter().filter_map(|it| parse_time(&self.prefix, it)).max();
-        let last = here.into_iter().chain(there).map(|it| newest(it).unwrap_or_default()).min().unwrap_or_default();
-        self.last.set((last.0 / 1000) as i64);
+        let last = here.into_iter().chain(there).filter_map(newest).min().unwrap_or_default();
+        self.set_last_success(last);
         last
+    }
+
+    fn set_last_success(&self, at: Timestamp) {
+        self.last.set((at.0 / 1000) as i64);
+        let Some(file) = self.last_success_file.as_ref().filter(|_| at != Timestamp::default()) else { return };
+        let created = file.parent().map_or(Ok(()), fs::create_dir_all);
+        if let Err(error) = created.and_then(|()| fs::write(file, time::print(at))) {
+            tracing::warn!(file = %file.display(), %error, "cannot record the time of the last backup");
+        }
+    }
+
+    /// Lists a directory, without the backups of other clusters.
+    fn own_files(&self, directory: &Path) -> io::Result<Vec<String>> {
+        let own = self.cluster.to_string();
+        let mut names = names_in(directory)?;
+        names.retain(|name| parse_time(&self.prefix, name).is_some());
+        names.retain(|name| snapshot::cluster_id(&directory.join(name)).is_ok_and(|id| id.is_none_or(|it| it == own)));
+        Ok(names)
     }
 
     /// Creates a backup that is not stored anywhere yet.
@@ -212,7 +248,7 @@ impl Backups {
         }
         snapshot::write_atomically(file, bytes)?;
         tracing::info!(file = %file.display(), bytes = bytes.len(), "wrote a backup");
-        expired(names_in(directory)?, &self.prefix, self.schedule.retain)
+        expired(self.own_files(directory)?, &self.prefix, self.schedule.retain)
             .iter()
             .try_for_each(|it| fs::remove_file(directory.join(it)))
     }
@@ -240,7 +276,7 @@ impl Backups {
     pub(crate) fn record_result(&self, written: Result<Timestamp, String>) {
         let problem = match written {
             Ok(at) => {
-                self.last.set((at.0 / 1000) as i64);
+                self.set_last_success(at);
                 None
             }
             Err(why) => {
@@ -405,6 +441,40 @@ mod tests {
         }
         assert_eq!(names(), [both[1].clone(), name(&all.prefix, third.at, 2)]);
         assert_eq!(all.latest().await, third.at);
+    }
+
+    #[tokio::test]
+    async fn another_cluster_with_the_same_name_keeps_its_backups() {
+        let dir = tempfile::tempdir().unwrap();
+        let old = backups(dir.path(), &[]);
+        let bytes = snapshot::write(&cluster::State::default(), "prod", "1", NOW);
+        old.store(&mut old.make(NOW, 0, bytes)).await.unwrap();
+        let new = backups(dir.path(), &[]).for_server(ClusterId(2), 1);
+        assert_eq!(new.latest().await, Timestamp(0));
+        for n in 1..5 {
+            new.store(&mut backup(&new, n)).await.unwrap();
+        }
+        assert!(dir.path().join(name(&old.prefix, NOW, 0)).exists());
+        assert_eq!(names_in(dir.path()).unwrap().len(), 3);
+    }
+
+    #[tokio::test]
+    async fn remembers_the_last_success_while_no_destination_can_be_listed() {
+        let own = tempfile::tempdir().unwrap();
+        let missing = own.path().join("missing");
+        let start = |in_bucket: bool| {
+            let mut all = backups(&missing, &[]).recording_in(Some(own.path()));
+            if in_bucket {
+                let store = all.schedule.directory.take().unwrap().display().to_string();
+                all.schedule.bucket = Some(store::Config { store, endpoint: None, region: None, key: None });
+            }
+            all
+        };
+        start(true).record_result(Ok(NOW));
+        for restarted in [start(true), start(false)] {
+            assert_eq!(restarted.latest().await, NOW);
+            assert_eq!(restarted.state().last, Some(time::print(NOW)));
+        }
     }
 
     #[tokio::test]

@@ -6,7 +6,7 @@ use crate::transport::request::Request;
 use crate::transport::response::{ok, path_of};
 use axum::response::{IntoResponse as _, Response};
 use cluster::{
-    App, Command, Condition, DUMP_LABEL, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName, State, Volume,
+    App, AppSpec, DATA_LABEL, Command, Condition, DUMP_LABEL, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName, State, Volume,
 };
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
@@ -23,6 +23,9 @@ const CONCURRENT_QUERIES: usize = 16;
 
 /// A store that does not respond within this time is reported as unreachable.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What each node's store contains, or why it could not be listed.
+pub(crate) type Stores = [(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)];
 
 /// `GET /v3/data?name=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {
@@ -96,6 +99,8 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
         keep: requested.keep,
         cluster: Some(state.cluster()),
         due: None,
+        initial_data: place.reservation.and_then(|volume| cluster::backups::initial_data(app, volume)),
+        layout: cluster::backups::store_layout(&state),
     };
     let snapshot = order.snapshot();
     query_agent(api, &place.node, DataQuery::Take(Box::new(order))).await.map_err(Error::NoData)?;
@@ -170,6 +175,27 @@ fn find_instance(state: &State, app: &App, text: &str) -> Result<InstanceId, Err
         [id] => Ok(id),
         _ => Err(Error::NoData(format!("'{text}' matches several instances of {}; use a longer ID", app.id))),
     }
+}
+
+/// Returns the snapshot that a name refers to, among those that the nodes have listed.
+pub(crate) fn select<'a>(name: &SnapshotName, stores: &'a Stores) -> Result<Option<&'a DataSnapshot>, Error> {
+    let listed = stores.iter().flat_map(|(_, list)| list.iter().flatten());
+    let finished = listed.filter(|(_, state)| matches!(state, DataState::Kept | DataState::Broken(_)));
+    let stored = finished.map(|(snapshot, state)| (snapshot, *state == DataState::Kept));
+    cluster::backups::select_snapshot(name, stored)
+        .map_err(|ambiguous| Error::NotImportable(format!("{ambiguous}; nothing was changed")))
+}
+
+/// Rejects new apps whose `data` snapshot is ambiguous. Their agents would refuse to start them.
+pub(crate) async fn check_initial_data(api: &Api, state: &State, apps: &[AppSpec]) -> Result<(), Error> {
+    let new = apps.iter().filter(|spec| state.live_app(&spec.id).is_none());
+    let names = new.filter_map(|spec| spec.policy.labels.get(DATA_LABEL)?.parse::<SnapshotName>().ok());
+    let names: Vec<_> = names.filter(|name| name.taken.is_none()).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    let stores = query_all_agents(api, &DataQuery::List).await;
+    names.iter().try_for_each(|name| select(name, &stores).map(drop))
 }
 
 /// Sends `query` to all connected agents.

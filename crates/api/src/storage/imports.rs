@@ -1,6 +1,6 @@
 //! Imports: the snapshot is validated here, before any instance is stopped for it.
 
-use super::data;
+use super::data::{self, Stores};
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
@@ -11,9 +11,6 @@ use http::StatusCode;
 use model::protocol::{DataQuery, DataState};
 use wire::parse::{self, ImportRequest};
 use wire::{render, v3};
-
-/// What each node's store contains, or why it could not be listed.
-type Stores = [(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)];
 
 /// `GET /v3/imports/{id}`
 pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
@@ -73,12 +70,10 @@ async fn latest(api: &Api, id: &AppId) -> Result<v3::Import, Error> {
 
 /// Finds the snapshot and checks that the app can load it on each of `nodes`.
 fn validate(name: SnapshotName, spec: &AppSpec, nodes: &[NodeId], stores: &Stores) -> Result<ImportSource, Error> {
-    let is_named = |it: &DataSnapshot| it.name == name.name && name.taken.is_none_or(|taken| it.taken == taken);
+    let selected = data::select(&name, stores)?.map(DataSnapshot::id);
     let listed = stores.iter().flat_map(|(node, list)| list.iter().flatten().map(move |it| (node, &it.0, &it.1)));
-    let stored = listed.filter(|it| is_named(it.1) && matches!(it.2, DataState::Kept | DataState::Broken(_)));
-    let mut copies: Vec<_> = stored.collect();
-    let newest = copies.iter().map(|it| it.1.taken).max();
-    copies.retain(|it| Some(it.1.taken) == newest);
+    let stored = listed.filter(|it| matches!(it.2, DataState::Kept | DataState::Broken(_)));
+    let copies: Vec<_> = stored.filter(|it| selected == Some(it.1.id())).collect();
     for (node, list) in stores {
         // A store that cannot be listed may have the snapshot, or a newer one.
         if let Err(error) = list
@@ -145,6 +140,8 @@ mod tests {
                 bytes: 1,
                 kept_bytes: 1,
                 origin: cluster::SnapshotOrigin::default(),
+                verification: None,
+                verification_attempt: None,
             },
             state,
         )
@@ -173,7 +170,13 @@ mod tests {
         let failing = |node: &str| (NodeId::new(node), Err("access denied".to_owned()));
         let kept = |volumes: &[&str]| snapshot(1, volumes, DataState::Kept);
         let broken = snapshot(2, &[], DataState::Broken("truncated".to_owned()));
+        let of_volume = |n| {
+            let (mut snapshot, state) = snapshot(n, &["/data"], DataState::Kept);
+            snapshot.origin.volume = Some(cluster::InstanceId::derive(cluster::ClusterId(1), n, 0));
+            (snapshot, state)
+        };
         for (stores, expected) in [
+            (vec![on("n1", vec![of_volume(2)]), on("n2", vec![of_volume(1)])], "is ambiguous"),
             (vec![on("n1", vec![])], "there is no snapshot"),
             (vec![on("n1", vec![kept(&[])])], "no restore command"),
             (vec![on("n1", vec![kept(&["/other"])])], "the volumes [/other]"),

@@ -3,13 +3,13 @@
 use super::{Observation, is_backup_of, sources, unchanged_since};
 use crate::state::State;
 use model::protocol::DataState;
-use model::{App, BACKUP_LABELS, BackupPolicy, DATA_LABEL, DataSnapshot, NodeId, SnapshotName, Timestamp};
+use model::{App, BACKUP_LABELS, BackupPolicy, DATA_LABEL, DataSnapshot, NodeId, SnapshotName, Timestamp, VerificationOutcome};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 /// Returns the backups of an app that newer ones have replaced, each with a node that stores it.
 ///
-/// Manual snapshots, those of other clusters and those in use always stay.
+/// Manual snapshots, those of other clusters, those in use and the last verified backup always stay.
 pub fn expired(state: &State, app: &App, seen: &Observation, now: Timestamp) -> Vec<(NodeId, SnapshotName)> {
     let Ok(Some(policy)) = BackupPolicy::of(&app.current.spec.policy.labels) else { return Vec::new() };
     let own = || seen.copies().filter(|it| it.1.origin.scheduled && is_backup_of(state, app, it.1, now));
@@ -24,7 +24,9 @@ pub fn expired(state: &State, app: &App, seen: &Observation, now: Timestamp) -> 
     if seen.stores.values().any(|it| it.error.is_some()) {
         return Vec::new();
     }
-    let kept = kept(state, app, &intact, policy.keep as usize);
+    let mut kept = kept(state, app, &intact, policy.keep as usize);
+    let verified = kept_for_verification(&own().map(|it| it.1).collect::<Vec<_>>(), &kept);
+    kept.extend(verified);
     let old = own().filter(|it| it.1.taken < newest && *it.2 != DataState::Making && !kept.contains(&it.1.taken));
     let mut old: Vec<_> = old.map(|it| (it.0.clone(), it.1.id())).collect();
     if !old.is_empty() {
@@ -45,6 +47,22 @@ fn kept(state: &State, app: &App, intact: &[&DataSnapshot], keep: usize) -> BTre
     let mut visited = current;
     kept.extend(intact.iter().filter(|it| visited.insert(it.origin.volume)).take(keep));
     kept.into_iter().map(|it| it.taken).collect()
+}
+
+/// Returns the times of the backups that stay because of a verification, in addition to `kept`.
+fn kept_for_verification(copies: &[&DataSnapshot], kept: &BTreeSet<Timestamp>) -> Vec<Timestamp> {
+    let newest = |is_wanted: &dyn Fn(&DataSnapshot) -> bool| {
+        copies.iter().filter(|snapshot| is_wanted(snapshot)).map(|snapshot| snapshot.taken).max()
+    };
+    // The verified backup of an empty replacement must not push out that of the volume with the data.
+    let volumes: BTreeSet<_> = copies.iter().filter(|it| kept.contains(&it.taken)).map(|it| it.origin.volume).collect();
+    let of_volumes = volumes.iter().map(|volume| newest(&|it| it.is_verified() && it.origin.volume == *volume));
+    let is_running = |snapshot: &DataSnapshot| {
+        snapshot.verification_attempt.as_ref().is_some_and(|it| it.outcome == VerificationOutcome::Running)
+    };
+    // A failed verification is recorded with its backup, and is reported until a later one succeeds.
+    let others = [newest(&DataSnapshot::is_verified), newest(&|it| it.verification.is_some()), newest(&is_running)];
+    of_volumes.chain(others).flatten().collect()
 }
 
 /// Returns the times of `owner`'s snapshots that an app may be loading or is set to load.

@@ -138,6 +138,9 @@ pub(crate) const AUTOSCALING: u32 = 11;
 /// An environment records the data that it has copied, and every change keeps its apps away from the originals.
 pub(crate) const COPIED_DATA: u32 = 12;
 
+/// Data snapshots are stored under their plain names.
+pub(crate) const NESTED_SNAPSHOTS: u32 = 12;
+
 /// Adds applied directories.
 const DIRECTORIES: u32 = 11;
 

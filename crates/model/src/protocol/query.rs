@@ -6,7 +6,7 @@
 use super::secrets::plaintext;
 use super::{Assignment, Observation};
 use crate::{
-    AppId, ClusterId, DataSnapshot, InstanceId, PathId, Plaintext, SnapshotName, SnapshotOrigin, Stream, Timestamp,
+    AppId, ClusterId, DataSnapshot, InitialData, InstanceId, PathId, Plaintext, SnapshotName, SnapshotOrigin, Stream, Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -67,6 +67,22 @@ pub struct TakeSnapshotRequest {
     /// nothing afterwards.
     #[serde(default)]
     pub due: Option<Timestamp>,
+    /// Where the volume got its first data.
+    #[serde(default)]
+    pub initial_data: Option<InitialData>,
+    /// Where to put the snapshot in the store.
+    #[serde(default)]
+    pub layout: StoreLayout,
+}
+
+/// How a snapshot's name becomes a directory of the store.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StoreLayout {
+    /// One directory with escaped slashes, `shop%252fdb`. Earlier releases read only this.
+    #[default]
+    Escaped,
+    /// One directory for each part of the name, `shop/db`.
+    Nested,
 }
 
 impl TakeSnapshotRequest {
@@ -84,7 +100,10 @@ impl TakeSnapshotRequest {
                 cluster: self.cluster,
                 volume: self.reservation,
                 node_local: false,
+                initial_data: self.initial_data,
             },
+            verification: None,
+            verification_attempt: None,
         }
     }
 }

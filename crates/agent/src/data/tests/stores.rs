@@ -2,15 +2,16 @@
 
 use crate::data::download;
 use crate::data::snapshots::Store;
+use crate::data::take::evicted;
 use futures::{StreamExt as _, TryStreamExt as _};
-use model::protocol::DataState;
-use model::{AppId, DataSnapshot, PathId, Plaintext, Timestamp};
+use model::protocol::{DataState, StoreLayout, TakeSnapshotRequest};
+use model::{ClusterId, InstanceId, NodeId, Verification, VerificationOutcome, AppId, DataSnapshot, PathId, Plaintext, Timestamp};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 fn snapshot(taken: u64, size: usize) -> DataSnapshot {
@@ -24,6 +25,8 @@ fn snapshot(taken: u64, size: usize) -> DataSnapshot {
         bytes: 5,
         kept_bytes: size as u64,
         origin: model::SnapshotOrigin::default(),
+        verification: None,
+        verification_attempt: None,
     }
 }
 
@@ -32,9 +35,13 @@ fn directory(path: &Path) -> store::Config {
 }
 
 async fn keep(store: &Store, snapshot: &DataSnapshot, bytes: &[u8]) {
+    keep_in(store, snapshot, bytes, StoreLayout::Nested).await;
+}
+
+async fn keep_in(store: &Store, snapshot: &DataSnapshot, bytes: &[u8], layout: StoreLayout) {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, bytes).unwrap();
-    store.save(snapshot, file.path()).await.unwrap();
+    store.save(snapshot, file.path(), layout).await.unwrap();
 }
 
 async fn read(store: &Store, snapshot: &DataSnapshot) -> Vec<u8> {
@@ -55,13 +62,12 @@ async fn keeps_finds_and_removes(config: &store::Config) {
     // Large enough for a multipart upload.
     let bytes: Vec<u8> = (0..12_000_000_u32).map(|it| (it / 7) as u8).collect();
     let [old, new] = [1_000, 2_000].map(|it| snapshot(it, bytes.len()));
-    for it in [&old, &new] {
-        keep(&store, it, &bytes).await;
-    }
+    keep_in(&store, &old, &bytes, StoreLayout::Escaped).await;
+    keep(&store, &new, &bytes).await;
     assert_eq!(latest(&store).await.as_ref(), Ok(&new));
     assert_eq!(store.find(&old.id()).await.as_ref(), Ok(&old));
     assert!(store.find(&"/pay".parse().unwrap()).await.unwrap_err().contains("no such snapshot"));
-    assert!(read(&store, &old).await == bytes);
+    assert!(read(&store, &old).await == bytes && read(&store, &new).await == bytes);
     assert_eq!(store.list(None).await.unwrap(), [&old, &new].map(|it| (it.clone(), DataState::Kept)));
     for it in [&old, &new, &new] {
         store.remove(&it.name, it.taken).await.unwrap();
@@ -100,7 +106,7 @@ async fn a_damaged_newest_snapshot_is_an_error_and_can_be_removed() {
         for it in [&old, &new] {
             keep(&store, it, b"data").await;
         }
-        let dir: PathBuf = fs::read_dir(temp.path()).unwrap().next().unwrap().unwrap().path();
+        let dir = temp.path().join("pay/db");
         fs::write(dir.join("unrelated.json"), "{}").unwrap();
         fs::write(dir.join(format!("{}.{extension}", new.taken)), contents).unwrap();
 
@@ -111,6 +117,57 @@ async fn a_damaged_newest_snapshot_is_an_error_and_can_be_removed() {
         store.remove(&new.name, new.taken).await.unwrap();
         assert_eq!(latest(&store).await.as_ref(), Ok(&old));
     }
+}
+
+#[tokio::test]
+async fn ignores_the_snapshots_of_a_store_inside_it() {
+    let temp = tempfile::tempdir().unwrap();
+    keep(&Store::open(&directory(&temp.path().join("prod"))).unwrap(), &snapshot(1_000, 4), b"data").await;
+    assert_eq!(Store::open(&directory(temp.path())).unwrap().list(None).await, Ok(Vec::new()));
+}
+
+/// A manual snapshot that this cluster took of this volume, which is named after its app.
+fn manual(taken: u64, cluster: u64, volume: u64) -> DataSnapshot {
+    let mut snapshot = DataSnapshot { app: AppId::parse("/pay/db").unwrap(), ..snapshot(taken, 4) };
+    snapshot.origin.cluster = Some(ClusterId(cluster));
+    snapshot.origin.volume = Some(InstanceId::derive(ClusterId(cluster), volume, 0));
+    snapshot
+}
+
+#[tokio::test]
+async fn a_name_does_not_select_the_snapshot_of_a_new_volume() {
+    let temp = tempfile::tempdir().unwrap();
+    let store = Store::open(&directory(temp.path())).unwrap();
+    let (real, empty) = (manual(1_000, 1, 1), manual(2_000, 1, 2));
+    for it in [&real, &empty] {
+        keep(&store, it, b"data").await;
+    }
+    assert!(latest(&store).await.unwrap_err().contains(&real.id().to_string()));
+    assert_eq!(store.find(&empty.id()).await, Ok(empty));
+}
+
+#[test]
+fn keep_spares_foreign_and_verified_snapshots_and_those_of_an_earlier_volume() {
+    let outcome = VerificationOutcome::Passed;
+    let passed = Verification { started: Timestamp(9), duration_ms: 1, node: NodeId::new("n1"), outcome };
+    let verified = |taken| DataSnapshot { verification: Some(Box::new(passed.clone())), ..manual(taken, 1, 2) };
+    let (unknown, foreign, new) = (snapshot(1, 4), manual(2, 7, 1), manual(8, 1, 2));
+    let request = TakeSnapshotRequest {
+        name: new.name.clone(),
+        at: new.taken,
+        app: new.app.clone(),
+        instance: None,
+        reservation: new.origin.volume,
+        volumes: Vec::new(),
+        dump: None,
+        keep: 1,
+        cluster: new.origin.cluster,
+        due: None,
+        initial_data: None,
+        layout: StoreLayout::Nested,
+    };
+    let stored = [unknown, foreign, manual(3, 1, 1), manual(4, 1, 1), verified(5), verified(6), manual(7, 1, 2), new];
+    assert_eq!(evicted(&stored.map(|it| (it, DataState::Kept)), &request), [3, 5, 7].map(Timestamp));
 }
 
 #[tokio::test]

@@ -77,6 +77,14 @@ impl World {
         }
     }
 
+    /// Records the result of a verification that started a minute after the backup of this hour.
+    fn set_verified(&mut self, hour: u64, outcome: VerificationOutcome) {
+        let (snapshot, _) = self.store().iter_mut().find(|(it, _)| it.taken.0 == hour * HOUR).unwrap();
+        let started = snapshot.taken.plus_ms(MINUTE);
+        snapshot.verification =
+            Some(Box::new(Verification { started, duration_ms: 1500, node: NodeId::new("n1"), outcome }));
+    }
+
     /// Returns the hours of the expired backups.
     fn expired(&self) -> Vec<u64> {
         let all = expired(&self.cluster.state, self.cluster.app("/db"), &self.seen, Timestamp(100 * HOUR));
@@ -215,6 +223,50 @@ fn the_last_backup_of_a_replaced_volume_stays() {
     world.cluster.settle();
     world.succeed(3..=5);
     assert_eq!(world.expired(), [1, 3]);
+}
+
+#[test]
+fn the_last_verified_backup_of_each_volume_stays() {
+    let mut world = World::new(hourly(1));
+    world.succeed(1..=6);
+    world.set_verified(1, VerificationOutcome::Passed);
+    world.set_verified(2, VerificationOutcome::Passed);
+    world.set_verified(4, VerificationOutcome::Failed("no such role".to_owned()));
+    assert_eq!(world.expired(), [1, 3]);
+    change(&mut world.cluster, VolumeChange::Import { app: id("/db"), source: None }).unwrap();
+    world.cluster.settle();
+    world.succeed(7..=10);
+    world.set_verified(7, VerificationOutcome::Passed);
+    assert_eq!(world.expired(), [1, 3, 4, 5, 8]);
+}
+
+#[test]
+fn a_name_is_ambiguous_from_the_backup_of_an_empty_volume_until_an_import() {
+    let mut world = World::new(hourly(1));
+    let select = |world: &mut World| {
+        let stored = world.store().iter().map(|(snapshot, _)| (snapshot, true));
+        let selected = backups::select_snapshot(&"/db".parse().unwrap(), stored);
+        selected.map(|it| it.unwrap().taken.0 / HOUR).map_err(|error| error.earlier[0].taken.0 / HOUR)
+    };
+    let import = |world: &mut World, hour: Option<u64>| {
+        let source = hour.map(|hour| ImportSource { requested: "/db".parse().unwrap(), taken: Timestamp(hour * HOUR) });
+        change(&mut world.cluster, VolumeChange::Import { app: id("/db"), source }).unwrap();
+    };
+    world.succeed(1..=2);
+    import(&mut world, None);
+    world.cluster.settle();
+    assert_eq!(select(&mut world), Ok(2));
+    world.succeed([3]);
+    assert_eq!(select(&mut world), Err(2));
+    import(&mut world, Some(2));
+    world.cluster.settle();
+    world.succeed([4]);
+    assert_eq!(select(&mut world), Ok(4));
+    import(&mut world, None);
+    change(&mut world.cluster, VolumeChange::CancelImport { app: id("/db") }).unwrap();
+    world.cluster.settle();
+    world.succeed([5]);
+    assert_eq!(select(&mut world), Ok(5));
 }
 
 #[test]

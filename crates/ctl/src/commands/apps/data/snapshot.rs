@@ -68,11 +68,12 @@ impl Snapshot {
             };
             (it, value, failed_polls) = (list.snapshots[index].clone(), all["snapshots"][index].clone(), 0);
             let is_beside =
-                |other: &&DataSnapshot| other.status == "kept" && !other.scheduled && other.nodes == it.nodes;
+                |other: &&DataSnapshot| other.status == "kept" && !other.scheduled && !other.other_cluster && other.nodes == it.nodes;
             let n_kept = list.snapshots.iter().filter(is_beside).count();
             if it.status == "kept" && n_kept > self.keep as usize {
                 session.note(&format!(
-                    "warning: {n_kept} snapshots of {} remain, because old ones could not be removed; see the agent's log",
+                    "warning: {n_kept} snapshots of {} remain; the older ones are verified, are of an earlier volume or \
+                     release, or could not be removed (see the agent's log)",
                     it.name
                 ));
             }

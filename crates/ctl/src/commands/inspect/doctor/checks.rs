@@ -293,8 +293,8 @@ fn backups(members: &[v3::Member], now_ms: u64) -> Vec<Finding> {
         if now_ms.saturating_sub(last_ms) <= 2 * 1000 * backup.every_seconds.max(BACKUP_SECONDS_MIN) {
             continue;
         }
-        let since =
-            backup.last.as_ref().map_or_else(|| "yet".to_owned(), |it| format!("for {}", text::age(now_ms, it)));
+        let since = backup.last.as_ref().map(|it| format!("for {}", text::age(now_ms, it)));
+        let since = since.unwrap_or_else(|| "since it started, and finds no earlier one".to_owned());
         let why = backup.problem.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
         let what = format!("{} has not written a backup {since}{why}", it.address);
         check.add(
