@@ -56,6 +56,8 @@ tests:
       - { series: 'ekiden_app_backup_status{app="/db",status="failed"}', values: "_x6 1x4 stale" }
       - { series: 'ekiden_app_backup_status{app="/db",status="ok"}', values: "1x5 _x5 1x29" }
       - { series: 'ekiden_app_backup_node_local{app="/db"}', values: "0x40" }
+      - { series: 'ekiden_app_backup_verification_status{app="/db",status="passed"}', values: "1x40" }
+      - { series: 'ekiden_app_backup_verification_duration_seconds{app="/db"}', values: "90x40" }
       - { series: 'ekiden_app_status{app="/web",status="running"}', values: "1x10 _x3 1x26" }
       - { series: 'ekiden_app_status{app="/web",status="deploying"}', values: "_x10 1x3 _x26" }
       - { series: 'ekiden_deployment_seconds_count{instance="m1",result="succeeded"}', values: "0+1x40" }
@@ -93,6 +95,9 @@ tests:
       - { series: 'ekiden_app_backup_status{instance="m3",app="/db",status="failed"}', values: "_x37 1x3" }
       - { series: 'ekiden_app_backup_status{instance="m3",app="/files",status="late"}', values: "1x40" }
       - { series: 'ekiden_app_backup_node_local{instance="m3",app="/db"}', values: "1x40" }
+      - { series: 'ekiden_app_backup_verification_status{instance="m3",app="/db",status="failed"}', values: "1x40" }
+      - { series: 'ekiden_app_backup_verification_duration_seconds{instance="m3",app="/db"}', values: "90x40" }
+      - { series: 'ekiden_app_backup_verification_status{instance="m3",app="/files",status="skipped"}', values: "1x40" }
       # Nine days is below the threshold for server and agent certificates, but above the one for the API certificate.
       - { series: 'ekiden_link_certificate_until_seconds{instance="m1"}', values: "777600x40" }
       - { series: 'ekiden_link_certificate_until_seconds{instance="m2"}', values: "2592000x40" }
@@ -161,6 +166,8 @@ tests:
           - { labels: '{alertname="EkidenRouteCertificateFailing"}', value: 1 }
           - { labels: '{alertname="EkidenDataBackupFailing"}', value: 2 }
           - { labels: '{alertname="EkidenDataBackupOnNode"}', value: 1 }
+          - { labels: '{alertname="EkidenDataBackupVerificationFailed"}', value: 1 }
+          - { labels: '{alertname="EkidenDataBackupUnverified"}', value: 1 }
 
   - name: EkidenNoLeader fires when there are no metrics
     interval: 1m

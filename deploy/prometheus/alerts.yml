@@ -313,3 +313,23 @@ groups:
           summary: The backups of {{ $labels.app }} are stored only on the node that has its data.
           description: If that node is lost, the data and its backups are lost together.
           runbook: ekiden runbook EkidenDataBackupOnNode
+
+      - alert: EkidenDataBackupVerificationFailed
+        expr: >-
+          max by (app) (last_over_time(ekiden_app_backup_verification_duration_seconds[2m]))
+          and max by (app) (max_over_time(ekiden_app_backup_verification_status{status="failed"}[2m])) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The test restore of a backup of {{ $labels.app }} failed after {{ $value | humanizeDuration }}.
+          description: If its volume is lost, its recent backups may be unusable. The last verified backup is kept.
+          runbook: ekiden runbook EkidenDataBackupVerificationFailed
+
+      - alert: EkidenDataBackupUnverified
+        expr: max by (app) (max_over_time(ekiden_app_backup_verification_status{status="skipped"}[2m])) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The backups of {{ $labels.app }} cannot be verified.
+          description: Usually no node has room for the temporary instance. Backups continue.
+          runbook: ekiden runbook EkidenDataBackupUnverified

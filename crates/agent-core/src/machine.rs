@@ -271,6 +271,12 @@ impl Agent {
         })
     }
 
+    /// Returns the resources of the instances that run or are about to.
+    pub fn assigned_resources(&self) -> model::Resources {
+        let specs = self.instances.values().filter_map(|instance| instance.assignment.spec.as_ref());
+        specs.fold(model::Resources::default(), |sum, spec| sum.plus(&spec.run.resources))
+    }
+
     /// Counts instances by state.
     pub fn counts(&self) -> Counts {
         let mut counts = Counts { quarantined: self.quarantined.len() as u64, ..Counts::default() };

@@ -1,4 +1,4 @@
-//! Snapshots of app data: taking them, storing them, and restoring them into new volumes.
+//! Snapshots of app data: taking, storing and verifying them, and restoring them into new volumes.
 //!
 //! Volumes are archived while their container is paused. The result is what a power loss leaves, which databases can
 //! recover from. An app with a dump command is not paused; the command's output is stored instead.
@@ -14,6 +14,8 @@ mod take;
 #[cfg(test)]
 mod tests;
 mod unpack;
+mod verifications;
+mod verify;
 
 use crate::blocking_pool::BlockingPool;
 use crate::dirs::Dirs;
@@ -43,12 +45,22 @@ struct Inner {
     attempts: Mutex<Attempts>,
     /// Instances whose restore command did not finish, and whose containers may still be running.
     interrupted: Mutex<BTreeSet<InstanceId>>,
+    verifications: verifications::Verifications,
 }
 
 impl Data {
     pub(crate) fn new(config: store::Config, dirs: Dirs, pool: BlockingPool) -> Self {
         let interrupted = Mutex::new(dirs.unfinished_restores().into_iter().collect());
-        let inner = Inner { config, store: OnceLock::new(), dirs, pool, attempts: Mutex::default(), interrupted };
+        let verifications = verifications::Verifications::default();
+        let inner = Inner {
+            config,
+            store: OnceLock::new(),
+            dirs,
+            pool,
+            attempts: Mutex::default(),
+            interrupted,
+            verifications,
+        };
         Self { inner: Arc::new(inner) }
     }
 
@@ -84,13 +96,19 @@ impl Data {
             DataQuery::List => self.list().await,
             DataQuery::Take(request) => self.start_snapshot(docker.clone(), *request).map(|()| Vec::new()),
             DataQuery::Remove(name) => self.remove(&name).await.map(|()| Vec::new()),
+            DataQuery::Verify(request) => self.start_verification(docker.clone(), *request).map(|()| Vec::new()),
         }
     }
 
     async fn list(&self) -> Result<Vec<DataResponse>, String> {
         // Attempts are read first: one that finishes while the store is being listed must not be missing from both.
         let attempts = self.attempts().clone();
-        let stored = self.store()?.list(None).await?;
+        let verifications = self.inner.verifications.attempts();
+        let mut stored = self.store()?.list(None).await?;
+        for (snapshot, _) in &mut stored {
+            let attempt = verifications.iter().find(|it| it.snapshot == snapshot.id());
+            snapshot.verification_attempt = attempt.map(|it| Box::new(it.verification.clone()));
+        }
         let mut all: Attempts = stored.into_iter().map(|it| ((it.0.taken, it.0.name.clone()), it)).collect();
         all.extend(attempts);
         Ok(all.into_values().map(|(snapshot, state)| DataResponse::Snapshot(snapshot, state)).collect())

@@ -15,6 +15,7 @@
 //! of the host out.
 
 mod restores;
+mod verifications;
 
 use agent_core::{VolumeDirAction, dir_name, volume_dir_action};
 use model::InstanceId;

@@ -70,7 +70,7 @@ use spec::{ContainerRequest, HostContext};
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::timeout;
@@ -119,6 +119,8 @@ struct Inner {
     /// Held while creating a network.
     networks: tokio::sync::Mutex<()>,
     zones: zones::Zones,
+    /// The temporary instances of verifications that listings have found.
+    verifications: std::sync::Mutex<BTreeSet<InstanceId>>,
 }
 
 /// The node-specific parts of a [`HostContext`].
@@ -229,6 +231,7 @@ impl Docker {
                 log_limit,
                 networks,
                 zones,
+                verifications: std::sync::Mutex::default(),
             }),
         }
     }
@@ -296,6 +299,13 @@ impl Docker {
             let mut own = container.names.iter().flatten().map(|it| it.trim_start_matches('/'));
             let name = own.find(|it| !it.contains('/')).map(str::to_owned);
             let Some((instance, maker, part)) = listed(container) else { continue };
+            if instance.is_verification() {
+                // Agents may share a daemon.
+                if maker.node == self.inner.place.node.as_str() {
+                    self.inner.verifications.lock().unwrap_or_else(PoisonError::into_inner).insert(instance);
+                }
+                continue;
+            }
             let is_running = matches!(part.container, Container::Running { .. });
             names.extend(
                 name.filter(|_| !matches!(part.role, ContainerRole::Member(_))).map(|it| (is_running, instance, it)),
@@ -310,6 +320,11 @@ impl Docker {
         self.inner.names.expire();
         self.collect_bridges();
         Ok(fold_list(parts))
+    }
+
+    /// Returns the temporary instances that [`Self::list`] has left out since the last call.
+    pub(crate) fn take_listed_verifications(&self) -> BTreeSet<InstanceId> {
+        std::mem::take(&mut self.inner.verifications.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn filters(cluster: ClusterId) -> HashMap<String, Vec<String>> {

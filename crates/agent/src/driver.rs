@@ -150,6 +150,7 @@ impl Driver {
                 _ = pulse.tick() => {
                     self.check_pools();
                     self.publish_running();
+                    self.data.make_room(|| self.agent.assigned_resources());
                 }
                 () = sleep_until_some(keep_at.filter(|_| !self.is_saving)) => {
                     keep_at = None;
@@ -229,7 +230,7 @@ impl Driver {
     /// instance.
     fn sweep(&self, found: Vec<InstanceId>, containers: &BTreeSet<InstanceId>) {
         let known: BTreeSet<InstanceId> = self.agent.instances().collect();
-        let is_dead = |it: &InstanceId| !containers.contains(it) && !known.contains(it);
+        let is_dead = |it: &InstanceId| !containers.contains(it) && !known.contains(it) && !it.is_verification();
         let dead: Vec<InstanceId> = found.into_iter().filter(is_dead).collect();
         if dead.is_empty() {
             return;
@@ -298,6 +299,7 @@ impl Driver {
             Output::Start { assignment } => {
                 let instance = assignment.instance;
                 tracing::info!(%instance, app = %assignment.app, "starting");
+                self.data.make_room(|| self.agent.assigned_resources());
                 let abandoned = CancellationToken::new();
                 self.starts.insert(instance, abandoned.clone());
                 let data = self.data.clone();

@@ -195,6 +195,7 @@ pub async fn run(
     tasks.spawn(diagnostics.clone().prune_forever());
     tasks.spawn(store.clone().run(docker.clone()));
     tasks.spawn(data.clean_up(docker.clone()));
+    tasks.spawn(data.clone().sweep_verifications_forever(docker.clone()));
     let tidied = docker.clone();
     tasks.spawn(async move { tidied.kill_leftovers_forever().await });
     tasks.spawn(driver::watch_docker(docker.clone(), watched_cluster.clone(), events.clone()));
@@ -263,7 +264,7 @@ pub async fn run(
         identity: dir.id,
         clock: Clock::new(),
         docker,
-        data,
+        data: data.clone(),
         dirs,
         diagnostics,
         prober: Prober::new(),
@@ -288,6 +289,7 @@ pub async fn run(
         is_stalled: false,
     };
     driver.run(shutdown).await;
+    data.stop_verification().await;
     tasks.shutdown().await;
     // A hung disk must not prevent the exit.
     let _ = tokio::time::timeout(Duration::from_secs(2), usage_saver).await;

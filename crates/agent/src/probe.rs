@@ -1,7 +1,10 @@
 //! Runs health and readiness checks.
 
 mod listeners;
+mod offline;
 mod tcp;
+
+pub(crate) use offline::OfflineProbe;
 
 use crate::docker::Docker;
 use crate::http_get::{self, GetRequest, Tls};

@@ -188,6 +188,7 @@ pub enum Endpoint {
     PerfReportList,
     DataRemove,
     DataTake,
+    DataVerify,
     ReleaseGet,
     ReleaseList,
     ReleasePut,

@@ -177,6 +177,7 @@ impl Scoped {
             DataQuery::List => None,
             DataQuery::Take(it) => Some(&it.name),
             DataQuery::Remove(it) => Some(&it.name),
+            DataQuery::Verify(it) => Some(&it.snapshot.name),
         };
         if let Some(name) = name.filter(|it| !part.scope.covers(it.as_str())) {
             let reason = format!("the name {name} is outside the caller's scope {}", part.scope);

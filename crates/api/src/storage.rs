@@ -4,4 +4,5 @@ pub(crate) mod backups;
 pub(crate) mod data;
 pub(crate) mod imports;
 pub(crate) mod routes;
+pub(crate) mod verifications;
 pub(crate) mod volumes;

@@ -464,6 +464,14 @@ impl ControlPlane for FakeControlPlane {
                 kept.push(DataSnapshot { bytes: 4 << 20, kept_bytes: 1 << 20, ..it.snapshot() });
                 Vec::new()
             }
+            DataQuery::Verify(request) => {
+                let outcome = cluster::VerificationOutcome::Passed;
+                let passed = cluster::Verification { duration_ms: 1500, outcome, ..request.verification() };
+                for snapshot in kept.iter_mut().filter(|it| it.id() == request.snapshot) {
+                    snapshot.verification = Some(Box::new(passed.clone()));
+                }
+                Vec::new()
+            }
             DataQuery::Remove(it) => {
                 kept.retain(|of| of.id() != it);
                 Vec::new()

@@ -4,6 +4,8 @@
 //! leader therefore reaches the same decision as the old one, and a backup that a crash interrupted is due again.
 
 mod retention;
+pub mod temporary_instance;
+pub mod verification;
 
 pub use model::select_snapshot;
 pub use retention::expired;
@@ -12,8 +14,8 @@ use crate::state::State;
 use crate::state::format_version::NESTED_SNAPSHOTS;
 use model::protocol::{DataState, StoreLayout, TakeSnapshotRequest};
 use model::{
-    App, BACKUP_CLOCK_SKEW_MS, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, BackupPolicy, DUMP_LABEL, DataSnapshot,
-    DATA_LABEL, Health, InitialData, SnapshotName, Instance, InstanceId, NodeId, PathId, Timestamp,
+    App, BACKUP_CLOCK_SKEW_MS, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, BackupPolicy, DATA_LABEL, DUMP_LABEL,
+    DataSnapshot, Health, InitialData, Instance, InstanceId, NodeId, PathId, SnapshotName, Timestamp,
 };
 use std::collections::BTreeMap;
 
@@ -39,6 +41,8 @@ pub struct Observation {
     pub stores: BTreeMap<NodeId, Listing>,
     /// The latest backup request for each volume.
     pub attempts: BTreeMap<Option<InstanceId>, Attempt>,
+    /// The latest verification request.
+    pub verification_attempt: Option<Attempt>,
 }
 
 /// An app's snapshots in one node's store.
@@ -50,12 +54,12 @@ pub struct Listing {
     pub error: Option<String>,
 }
 
-/// A backup request to an agent.
+/// A request to an agent.
 #[derive(Clone, Debug)]
 pub struct Attempt {
     /// When it was sent.
     pub at: Timestamp,
-    /// Why the backup did not start.
+    /// Why the work did not start.
     pub error: Option<String>,
 }
 
@@ -95,6 +99,10 @@ pub struct Report {
     pub next: Option<Timestamp>,
     /// The backup to start now.
     pub take: Option<(NodeId, TakeSnapshotRequest)>,
+    /// The verification of its backups.
+    pub verification: verification::Report,
+    /// The app has data, but no snapshot of it yet.
+    pub is_unprotected: bool,
     /// When to list the store again.
     pub check_at: Timestamp,
 }
@@ -161,10 +169,26 @@ pub fn assess(state: &State, app: &App, seen: &Observation, now: Timestamp) -> O
     let merged = reports.reduce(|a, b| {
         let is_worse = |it: &Report| (it.status, std::cmp::Reverse(it.last.as_ref().map(|it| it.taken)));
         let (worse, other) = if is_worse(&b) > is_worse(&a) { (b, a) } else { (a, b) };
-        let check_at = worse.check_at.min(other.check_at);
-        Report { take: worse.take.or(other.take), only_on: worse.only_on.or(other.only_on), check_at, ..worse }
+        Report {
+            take: worse.take.or(other.take),
+            only_on: worse.only_on.or(other.only_on),
+            verification: worse.verification.merge(other.verification),
+            is_unprotected: worse.is_unprotected || other.is_unprotected,
+            check_at: worse.check_at.min(other.check_at),
+            ..worse
+        }
     });
     Some(merged.unwrap_or_else(|| context.report(None)))
+}
+
+/// Returns the apps that have data and no backup schedule. Previews hold only copies, so they are left out.
+pub fn unscheduled_apps(state: &State) -> impl Iterator<Item = &App> {
+    state.apps().map(|it| &**it).filter(|app| {
+        let labels = &app.current.spec.policy.labels;
+        let has_data = app.current.spec.is_resident() || labels.contains_key(DUMP_LABEL);
+        let is_preview = || state.environment_of(&PathId::from(&app.id)).is_some_and(|it| it.base.is_some());
+        has_data && !app.removing && !labels.contains_key(BACKUP_SCHEDULE_LABEL) && !is_preview()
+    })
 }
 
 /// Returns where a volume of the app got its first data. `None` means that it may have started empty.
@@ -221,6 +245,9 @@ impl Assessor<'_> {
         let (now, next) = (self.now, self.policy.schedule.after(self.now));
         let last = self.backups(source).filter(|it| *it.1 == DataState::Kept).map(|it| it.0).max_by_key(|it| it.taken);
         let refresh = now.plus_ms(REFRESH_MS);
+        let verification = self.verification(source, last);
+        let poll_at = verification.poll_ms(now).map_or(refresh, |it| now.plus_ms(it));
+        let is_listed = source.is_some_and(|it| self.seen.stores.contains_key(it.node));
         let mut report = Report {
             status: if last.is_some() { Status::Ok } else { Status::Pending },
             reason: None,
@@ -229,7 +256,9 @@ impl Assessor<'_> {
             keep: self.policy.keep,
             next,
             take: None,
-            check_at: next.map_or(refresh, |it| it.min(refresh)),
+            verification,
+            is_unprotected: is_listed && !self.seen.copies().any(|(_, _, state)| *state == DataState::Kept),
+            check_at: next.map_or(poll_at, |it| it.min(poll_at)),
         };
         let covered = last.map_or(self.since, |it| it.taken.max(self.since));
         let Some(due) = self.policy.schedule.until(now).filter(|it| *it > covered) else { return report };

@@ -284,6 +284,7 @@ mod tests {
             "cluster migrate marathon",
             "exec command",
             "run command",
+            "data verify snapshot",
             "data import snapshot",
             "data rm snapshot",
             "release create new",

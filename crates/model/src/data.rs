@@ -6,7 +6,7 @@ mod verification;
 pub use selection::{AmbiguousSnapshot, select_snapshot};
 pub use verification::{Verification, VerificationOutcome};
 
-use super::{AppId, BACKUP_SCHEDULE_LABEL, BackupPolicy, ClusterId, InstanceId, PathId, Timestamp};
+use super::{AppId, BACKUP_CHECK_LABEL, BACKUP_SCHEDULE_LABEL, BackupPolicy, ClusterId, InstanceId, PathId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -136,6 +136,16 @@ impl DataSnapshot {
         SnapshotName { name: self.name.clone(), taken: Some(self.taken) }
     }
 
+    /// Returns whether a verification of it is running.
+    pub fn is_being_verified(&self) -> bool {
+        self.verification_attempt.as_ref().is_some_and(|it| it.outcome == VerificationOutcome::Running)
+    }
+
+    /// Returns its most recent verification, whether or not that has a result.
+    pub fn latest_verification(&self) -> Option<&Verification> {
+        self.verification_attempt.iter().chain(&self.verification).map(Box::as_ref).max_by_key(|it| it.started)
+    }
+
     /// Returns whether its last verification succeeded.
     pub fn is_verified(&self) -> bool {
         self.verification.as_ref().is_some_and(|it| it.outcome.is_success())
@@ -153,7 +163,7 @@ pub fn invalid_data_labels(labels: &BTreeMap<String, String>, keeps_data: bool) 
         }
     }
     let is_void = |name: &&&str| labels.get(**name).is_some_and(|it| it.trim().is_empty());
-    let void = [&DUMP_LABEL, &RESTORE_LABEL, &ANONYMIZE_LABEL].into_iter().filter(is_void);
+    let void = [&DUMP_LABEL, &RESTORE_LABEL, &ANONYMIZE_LABEL, &BACKUP_CHECK_LABEL].into_iter().filter(is_void);
     wrong.extend(void.map(|it| (*it, "must be a command line".to_owned())));
     if labels.contains_key(ANONYMIZE_LABEL) && !keeps_data {
         wrong.push((ANONYMIZE_LABEL, "the app has no persistent volume to anonymize".to_owned()));

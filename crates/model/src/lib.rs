@@ -71,15 +71,17 @@ pub use app::{
 };
 pub use backing_service::{BACKING_SERVICE_LABEL, CONNECT_LABEL, PASSWORD_SUFFIX};
 pub use backup::{
-    BACKUP_CLOCK_SKEW_MS, BACKUP_KEEP_LABEL, BACKUP_LABELS, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, BackupPolicy,
+    BACKUP_CHECK_LABEL, BACKUP_CLOCK_SKEW_MS, BACKUP_KEEP_LABEL, BACKUP_LABELS, BACKUP_SCHEDULE_LABEL,
+    BACKUP_VERIFY_LABEL, BACKUP_ZONE_LABEL, BackupPolicy,
 };
 pub use comparison::Comparison;
 pub use constraint::{Constraint, Operator};
 pub use cordon::{Cordon, CordonOptions};
 pub use cost_history::{COST_DAYS_KEPT, COST_MONTHS_KEPT, COST_PATHS_MAX, CostHistory, CostPeriod, Costs, Spend};
 pub use data::{
-    ANONYMIZE_LABEL, ANONYMIZE_PREFIX, DATA_LABEL, DUMP_LABEL, DataSnapshot, ParseSnapshotNameError, RESTORE_LABEL,
-    SNAPSHOT_COMMAND, SnapshotName, SnapshotOrigin, invalid_data_labels, AmbiguousSnapshot, InitialData, Verification, VerificationOutcome, select_snapshot,
+    ANONYMIZE_LABEL, ANONYMIZE_PREFIX, AmbiguousSnapshot, DATA_LABEL, DUMP_LABEL, DataSnapshot, InitialData,
+    ParseSnapshotNameError, RESTORE_LABEL, SNAPSHOT_COMMAND, SnapshotName, SnapshotOrigin, Verification,
+    VerificationOutcome, invalid_data_labels, select_snapshot,
 };
 pub use deployment::{Change, ChangeProgress, Deployment, FAILURES_KEPT, Outcome, PhaseTimings};
 pub use diagnostics::{Diagnostics, HealthCheckFailure, LogLine, Stream, signal};

@@ -19,8 +19,8 @@ pub use messages::{Assignment, FromAgent, Observation, ObservedState, PROTOCOL, 
 pub use query::{
     AdoptableOrphan, AgentQuery, AppLogSource, DataQuery, DataResponse, DataState, ExecQuery, FromExec, ImageQuery,
     ImageResponse, InstanceUsage, LogLines, LogPosition, LogQuery, LogResponse, LogSkipped, LogSource, LoggedLine,
-    OrphanResponse, SAMPLE_INTERVAL_MS, SAMPLES_RETAINED, StatsQuery, StatsResponse, StoreLayout, TakeSnapshotRequest, TerminalSize,
-    ToExec, Usage, is_container_name,
+    OrphanResponse, SAMPLE_INTERVAL_MS, SAMPLES_RETAINED, StatsQuery, StatsResponse, StoreLayout, TakeSnapshotRequest,
+    TerminalSize, ToExec, Usage, VerifyRequest, is_container_name,
 };
 pub use secrets::{Secrets, attach_secrets};
 pub use timing::{HeartbeatTiming, SLACK_MS};

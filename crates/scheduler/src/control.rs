@@ -498,7 +498,10 @@ impl ControlPlane for Control {
         self.query_agent(node, AgentQuery::Orphans)
     }
 
-    fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
+    fn data(&self, node: &NodeId, mut query: DataQuery) -> BoxStream<'static, DataResponse> {
+        if let DataQuery::Verify(request) = &mut query {
+            request.secrets = self.hub().vault().decrypt_for(request.assignment.as_slice(), &self.local());
+        }
         self.query_agent(node, AgentQuery::Data(query))
     }
 
@@ -700,7 +703,10 @@ impl AgentResponse for DataResponse {
     }
 
     fn cut() -> Option<Self> {
-        Some(Self::failed("its agent closed the connection: older agents do not support data snapshots".to_owned()))
+        Some(Self::failed(
+            "its agent closed the connection: older agents cannot verify snapshots, and the oldest cannot take them"
+                .to_owned(),
+        ))
     }
 }
 

@@ -177,6 +177,8 @@ codes! {
     RouteTaken = "E0230",
     /// The gateway is still running.
     GatewayRunning = "E0231",
+    /// The verification of a snapshot cannot start.
+    NotVerifiable = "E0255",
     /// Deployments in progress have locked the app.
     Locked = "E0301",
     /// Another user holds a lock.

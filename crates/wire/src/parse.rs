@@ -41,7 +41,7 @@ mod volumes;
 
 pub(crate) use container::privileged;
 pub use cordon::{cordon, rebalance_instances};
-pub use data::{DataSnapshotRequest, data};
+pub use data::{DataSnapshotRequest, data, verification};
 pub use deploy::seconds;
 pub use deploy::{DeployRequest, RequestedApp, deploy_request};
 pub use directory::{DirectoryRequest, apply_request};

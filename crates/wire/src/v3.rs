@@ -47,7 +47,10 @@ pub use conversion::{
     SingleDefinition,
 };
 pub use cost::{BudgetReport, CostHistory, CostLine, CostPeriod, CostReport, PlanCost};
-pub use data::{AppBackup, BackupList, DataList, DataRequest, DataSnapshot, UnreachableStore};
+pub use data::{
+    AppBackup, BackupList, BackupVerification, DataList, DataRequest, DataSnapshot, UnprotectedApp, UnreachableStore,
+    Verification, VerificationRequest,
+};
 pub use deployment::{Change, DeployResponse, Deployment, DeploymentList, InstanceCounts, Pause};
 pub use diagnostics::{FailedHealthCheck, FailureDiagnostics, LogLine};
 pub use directory::{ApplyPlan, Drift, DriftChange, DroppedObject, PlannedObject};

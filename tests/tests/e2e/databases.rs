@@ -7,5 +7,6 @@ mod interrupted;
 pub(crate) mod project;
 mod services;
 mod tutorials;
+mod verification;
 mod web_postgres;
 mod writer;

@@ -3059,6 +3059,8 @@ export interface CommandRequest {
 export interface BackupList {
   /** One entry for each app that has a backup schedule, sorted by app. */
   backups: AppBackup[];
+  /** The apps that have data and no backup, apart from previews. */
+  unprotected?: UnprotectedApp[];
 }
 
 /** The status of an app's scheduled backups. */
@@ -3083,6 +3085,44 @@ export interface AppBackup {
   next?: string;
   /** The app's node, if the newest backup is stored nowhere else. */
   onlyOnNode?: string;
+  /** Whether its backups can be restored. Older servers omit it. */
+  verification?: BackupVerification | null;
+}
+
+/** The verification of an app's scheduled backups. */
+export interface BackupVerification {
+  /** `off`, `pending`, `running`, `passed`, `readable`, `skipped` (one is due but cannot run), or `failed`. */
+  status: string;
+  /** The cause of the status. */
+  reason?: string;
+  /** The result for the newest backup that has one. */
+  last?: Verification | null;
+}
+
+/** A test restore of a snapshot into a temporary, isolated instance. */
+export interface Verification {
+  /** The ID of the snapshot. */
+  snapshot: string;
+  /** `running`, `passed`, `readable` (the data is complete, but the app could not be checked on it), `failed`, or `skipped` (it could not run to its end). */
+  status: string;
+  /** The cause of the status. */
+  reason?: string;
+  /** When it started. */
+  started: string;
+  /** How long it took. 0 while it runs. */
+  durationMs: number;
+  /** The node that ran it. */
+  node: string;
+}
+
+/** An app that has data and no backup. */
+export interface UnprotectedApp {
+  /** The app. */
+  app: string;
+  /** Whether it has a backup schedule, whose first backup is still to come. */
+  scheduled: boolean;
+  /** Whether it is a backing service. */
+  service: boolean;
 }
 
 /** Response of `GET /v3/data`. */
@@ -3119,6 +3159,8 @@ export interface DataSnapshot {
   scheduled?: boolean;
   /** Whether another cluster that uses the same store took it. */
   otherCluster?: boolean;
+  /** Its most recent verification. */
+  verification?: Verification | null;
 }
 
 /** A node whose snapshot store could not be queried. */
@@ -3139,6 +3181,12 @@ export interface DataRequest {
   instance?: string;
   /** Number of snapshots with this name to retain, from 1 to 1000. Default: 5. */
   keep?: number;
+}
+
+/** Body of `POST /v3/verifications`. */
+export interface VerificationRequest {
+  /** `NAME@TIME`, or a name or an app for its newest snapshot. */
+  snapshot: string;
 }
 
 /** The latest import of an app. */

@@ -27,7 +27,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// nothing while they build indexes.
 const IDLE_MAX: Duration = Duration::from_mins(30);
 
-type Progress = dyn Fn(String) + Send + Sync;
+pub(super) type Progress = dyn Fn(String) + Send + Sync;
 
 /// The steps of a restore that need a running container.
 #[derive(Debug)]
@@ -190,7 +190,7 @@ impl Data {
         self.on_disk(move |dirs| dirs.destroy_volumes(reservation)).await
     }
 
-    async fn unpack_volumes(
+    pub(super) async fn unpack_volumes(
         &self,
         reservation: InstanceId,
         snapshot: &DataSnapshot,
@@ -213,7 +213,7 @@ impl Data {
     }
 
     /// Feeds a dump to the restore command.
-    async fn load_dump(
+    pub(super) async fn load_dump(
         &self,
         docker: &Docker,
         instance: InstanceId,
@@ -277,7 +277,7 @@ fn volume_paths(spec: &AppSpec) -> Vec<&str> {
 }
 
 /// Checks that an app can use a snapshot. Returns the restore command if the snapshot is a dump.
-fn restore_command(snapshot: &DataSnapshot, spec: &AppSpec) -> Result<Option<String>, String> {
+pub(super) fn restore_command(snapshot: &DataSnapshot, spec: &AppSpec) -> Result<Option<String>, String> {
     if snapshot.volumes.is_empty() {
         let command = spec.policy.labels.get(RESTORE_LABEL).cloned();
         return command.map(Some).ok_or_else(|| "it is a dump, and the app has no `data.restore` command".to_owned());
@@ -315,14 +315,14 @@ async fn with_progress<T>(
 }
 
 /// The data of a snapshot. Counts the bytes read, and fails once the restore is cancelled.
-struct Source {
+pub(super) struct Source {
     from: Box<dyn Read + Send>,
     cancelled: CancellationToken,
     bytes_read: Arc<AtomicU64>,
 }
 
 impl Source {
-    fn new(from: Box<dyn Read + Send>, cancelled: CancellationToken) -> Self {
+    pub(super) fn new(from: Box<dyn Read + Send>, cancelled: CancellationToken) -> Self {
         Self { from, cancelled, bytes_read: Arc::default() }
     }
 }

@@ -8,7 +8,7 @@ use super::download;
 use agent_core::dir_name;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::protocol::{DataState, StoreLayout};
-use model::{AppId, DataSnapshot, PathId, SnapshotName, SnapshotOrigin, Timestamp, select_snapshot};
+use model::{AppId, DataSnapshot, PathId, SnapshotName, SnapshotOrigin, Timestamp, Verification, select_snapshot};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{GetResult, GetResultPayload, ObjectStore, ObjectStoreExt as _};
@@ -135,7 +135,12 @@ impl Store {
         result
     }
 
-    async fn write(&self, snapshot: &DataSnapshot, file: &std::path::Path, layout: StoreLayout) -> Result<(), Box<dyn Error + Send + Sync>> {
+    async fn write(
+        &self,
+        snapshot: &DataSnapshot,
+        file: &std::path::Path,
+        layout: StoreLayout,
+    ) -> Result<(), Box<dyn Error + Send + Sync>> {
         let key = Key { name: snapshot.name.clone(), taken: snapshot.taken, layout };
         let [data, description] = [DATA, DESCRIPTION].map(|it| self.path(&key, it));
         let mut from = tokio::fs::File::open(file).await?;
@@ -149,6 +154,17 @@ impl Store {
         self.sync(&data).await?;
         self.objects.put(&description, serde_json::to_vec_pretty(snapshot)?.into()).await?;
         Ok(self.sync(&description).await?)
+    }
+
+    /// Stores the result of a verification next to its snapshot.
+    pub(super) async fn save_verification(&self, snapshot: &DataSnapshot, result: &Verification) -> Result<(), String> {
+        let write = async {
+            let (key, _) = self.open_data(snapshot).await?;
+            let path = self.path(&key, VERIFICATION);
+            self.objects.put(&path, serde_json::to_vec_pretty(result)?.into()).await?;
+            Ok::<_, Box<dyn Error + Send + Sync>>(self.sync(&path).await?)
+        };
+        write.await.map_err(|it| self.failed("write the result to", &*it))
     }
 
     /// Flushes a file and its parent directories in the store to disk, which `object_store` does not do.

@@ -97,7 +97,10 @@ impl Data {
         }
         let store = self.store()?;
         for taken in evicted(&store.list(Some(&request.name)).await?, request) {
-            store.remove(&request.name, taken).await?;
+            let name = SnapshotName { name: request.name.clone(), taken: Some(taken) };
+            if !self.inner.verifications.is_verifying(&name) {
+                store.remove(&request.name, taken).await?;
+            }
         }
         Ok(())
     }

@@ -41,7 +41,7 @@ impl Dirs {
         ignore_not_found(&dir, fs::remove_dir_all(&dir))
     }
 
-    fn part(&self, reservation: InstanceId) -> PathBuf {
+    pub(super) fn part(&self, reservation: InstanceId) -> PathBuf {
         self.reservation_dir(reservation).with_extension(PART)
     }
 

@@ -33,7 +33,9 @@ impl Docker {
         let mut files = Vec::new();
         for container in containers {
             let Some(id) = container.id.clone() else { continue };
-            let Some((instance, maker, part)) = listed(container) else { continue };
+            let Some((instance, maker, part)) = listed(container).filter(|it| !it.0.is_verification()) else {
+                continue;
+            };
             let Ok(app) = AppId::parse(&maker.app) else { continue };
             let name = match part.role {
                 ContainerRole::Network { .. } => continue,

@@ -210,7 +210,15 @@ impl Docker {
         OperationResult::Succeeded(Container::Absent)
     }
 
-    /// Removes a container. Only pods need `force`, because parts of a half-created pod may still run.
+    /// Kills and removes an instance's containers.
+    pub(crate) async fn force_remove(&self, instance: InstanceId) -> Result<(), Error> {
+        for part in self.parts(instance).await? {
+            self.remove_one(&part.name, true).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes a container. Pods need `force`, because parts of a half-created pod may still run.
     async fn remove_one(&self, name: &str, force: bool) -> Result<(), Error> {
         let options = RemoveContainerOptions { v: true, force, ..Default::default() };
         match self.call("remove", WRITE_DEADLINE, |it| it.remove_container(name, Some(options))).await {

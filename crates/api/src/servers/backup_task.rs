@@ -36,7 +36,8 @@ impl Api {
                 _ => tokio::time::sleep(POLL_INTERVAL).await,
             }
         };
-        let backups = backups.for_server(cluster, self.control.member().await.id).recording_in(self.config.archive.as_deref());
+        let backups =
+            backups.for_server(cluster, self.control.member().await.id).recording_in(self.config.archive.as_deref());
         let (mut made, mut left, mut tried) = (backups.latest().await, None::<Backup>, None);
         loop {
             let now = self.control.now();

@@ -1,7 +1,7 @@
 //! What the leader has observed of apps' scheduled backups. It is a cache of the snapshot stores.
 
 use cluster::backups::{self, Observation, REFRESH_MS, Report};
-use cluster::{App, AppId, PathId, State, Timestamp, Version};
+use cluster::{App, AppId, DataSnapshot, NodeId, PathId, State, Timestamp, Version};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -56,6 +56,20 @@ impl DataBackups {
     pub(crate) fn invalidate(&self, name: &PathId) {
         if let Some(it) = self.lock().get_mut(&name.as_app()) {
             it.check_at = Timestamp(0);
+        }
+    }
+
+    /// Takes over what another listing shows of a backup, so that the status agrees with what a user has just seen.
+    pub(crate) fn record_verification(&self, node: &NodeId, listed: &DataSnapshot) {
+        let mut all = self.lock();
+        let Some(tracked) = all.get_mut(&listed.app) else { return };
+        let mut known = tracked.seen.stores.get_mut(node).into_iter().flat_map(|store| &mut store.snapshots);
+        if let Some((known, _)) = known.find(|(known, _)| known.id() == listed.id())
+            && known.latest_verification() != listed.latest_verification()
+        {
+            known.verification.clone_from(&listed.verification);
+            known.verification_attempt.clone_from(&listed.verification_attempt);
+            tracked.check_at = Timestamp(0);
         }
     }
 

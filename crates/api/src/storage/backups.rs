@@ -1,4 +1,4 @@
-//! Takes scheduled backups of apps' data on the leader, and serves their status. `cluster::backups` decides.
+//! Takes and verifies scheduled backups of apps' data on the leader, and serves their status. `cluster::backups` decides.
 
 use super::data::query_agent;
 use crate::context::Api;
@@ -10,7 +10,7 @@ use axum::response::Response;
 use cluster::backups::{self, Attempt, Listing, Observation};
 use cluster::{App, AppId, DataSnapshot, NodeId, PathId, State, Timestamp};
 use futures::{StreamExt as _, stream};
-use model::protocol::{DataQuery, DataState, TakeSnapshotRequest};
+use model::protocol::{DataQuery, DataState, TakeSnapshotRequest, VerifyRequest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use wire::{render, v3};
@@ -36,7 +36,12 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let path = path.map_err(|error| Error::Argument(format!("parameter 'app' is invalid: {error}")))?;
     let state = api.state().await?;
     let reports = api.data_backups.reports(&state, &path, api.control.now());
-    ok(&v3::BackupList { backups: reports.iter().map(|(app, report)| render::backup(app, report)).collect() })
+    let unscheduled = backups::unscheduled_apps(&state).filter(|app| path.covers(app.id.as_str()));
+    let not_yet = reports.iter().filter(|(_, report)| report.is_unprotected).map(|(app, _)| *app);
+    ok(&v3::BackupList {
+        backups: reports.iter().map(|(app, report)| render::backup(app, report)).collect(),
+        unprotected: unscheduled.chain(not_yet).map(render::unprotected).collect(),
+    })
 }
 
 impl Api {
@@ -63,6 +68,7 @@ impl Api {
         // A deposed leader fails here. Listing takes time, so the state may also have changed.
         let Ok(state) = self.state().await else { return };
         let mut busy = busy_nodes(&stores, self.control.now());
+        let mut verifying = verifying_nodes(&stores);
         for (id, mut seen) in due {
             let Some(app) = state.live_app(&id) else { continue };
             observe(&mut seen, &state, app, &stores);
@@ -75,6 +81,9 @@ impl Api {
                     self.start_backup(&mut seen, node, request).await;
                 }
             }
+            if let Some(request) = report.verification.start.filter(|it| verifying.insert(it.node.clone())) {
+                self.start_verification(&mut seen, request).await;
+            }
             self.remove_expired(&state, app, &mut seen).await;
             self.data_backups.insert(id, Tracked { seen, version: app.current.version, check_at: report.check_at });
         }
@@ -84,9 +93,11 @@ impl Api {
     async fn list_stores(&self, state: &State, due: &BTreeMap<AppId, Observation>) -> Stores {
         let connected: BTreeSet<NodeId> = self.control.answering().into_iter().collect();
         let mut nodes = BTreeSet::new();
-        for app in due.keys().filter_map(|it| state.live_app(it)) {
+        for (app, seen) in due.iter().filter_map(|(id, seen)| Some((state.live_app(id)?, seen))) {
             let sources = backups::sources(state, app);
             nodes.extend(sources.iter().map(|it| it.node).chain(connected.first().filter(|_| sources.is_empty())));
+            nodes
+                .extend(backups::verification::other_nodes(state, app, seen).iter().filter_map(|it| connected.get(it)));
         }
         let mut stores = self.list_nodes(connected.iter().filter(|it| nodes.contains(it)).cloned().collect()).await;
         let mut listed = stores.values().flatten().flatten().map(|it| &it.0);
@@ -115,6 +126,22 @@ impl Api {
             seen.stores.entry(node).or_default().snapshots.push((snapshot, DataState::Making));
         }
         seen.attempts.insert(volume, Attempt { at, error });
+    }
+
+    async fn start_verification(&self, seen: &mut Observation, request: VerifyRequest) {
+        let (id, node, started) = (request.snapshot.clone(), request.node.clone(), request.verification());
+        let error = query_agent(self, &node, DataQuery::Verify(Box::new(request))).await.err();
+        if let Some(error) = &error {
+            tracing::warn!(snapshot = %id, %node, error, "cannot start a scheduled verification");
+        } else {
+            tracing::info!(snapshot = %id, %node, "started a scheduled verification");
+            let listed = &mut seen.stores.entry(node.clone()).or_default().snapshots;
+            for (snapshot, _) in listed.iter_mut().filter(|(it, _)| it.id() == id) {
+                snapshot.verification_attempt = Some(Box::new(started.clone()));
+            }
+        }
+        let error = error.map(|error| format!("cannot start it on node {node}: {error}"));
+        seen.verification_attempt = Some(Attempt { at: started.started, error });
     }
 
     /// Removes an app's expired backups. After an error, the next check tries again.
@@ -161,4 +188,10 @@ fn observe(seen: &mut Observation, state: &State, app: &App, stores: &Stores) {
 fn busy_nodes(stores: &Stores, now: Timestamp) -> BTreeMap<NodeId, usize> {
     let is_busy = |it: &&(DataSnapshot, DataState)| it.1 == DataState::Making && now.since_ms(it.0.taken) < BUSY_MS_MAX;
     stores.iter().map(|(node, list)| (node.clone(), list.iter().flatten().filter(is_busy).count())).collect()
+}
+
+/// Returns the nodes that are running a verification. Each runs one at a time.
+fn verifying_nodes(stores: &Stores) -> BTreeSet<NodeId> {
+    let busy = stores.iter().filter(|(_, list)| list.iter().flatten().any(|(it, _)| it.is_being_verified()));
+    busy.map(|(node, _)| node.clone()).collect()
 }

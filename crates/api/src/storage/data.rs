@@ -6,7 +6,8 @@ use crate::transport::request::Request;
 use crate::transport::response::{ok, path_of};
 use axum::response::{IntoResponse as _, Response};
 use cluster::{
-    App, AppSpec, DATA_LABEL, Command, Condition, DUMP_LABEL, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName, State, Volume,
+    App, AppSpec, Command, Condition, DATA_LABEL, DUMP_LABEL, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName,
+    State, Volume,
 };
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
@@ -40,8 +41,16 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         });
         for (it, state) in snapshots.into_iter().filter(|it| name.as_ref().is_none_or(|name| it.0.name == name.name)) {
             let key = (it.taken, it.name.clone());
+            api.data_backups.record_verification(&node, &it);
             match all.get_mut(&key) {
-                Some(known) if precedence(&known.1) == precedence(&state) => known.2.push(node.to_string()),
+                Some(known) if precedence(&known.1) == precedence(&state) => {
+                    known.2.push(node.to_string());
+                    // Only the node that runs a verification knows of it.
+                    let started = |snapshot: &DataSnapshot| snapshot.latest_verification().map(|it| it.started);
+                    if started(&it) > started(&known.0) {
+                        known.0 = it;
+                    }
+                }
                 Some(known) if precedence(&known.1) > precedence(&state) => {}
                 _ => drop(all.insert(key, (it, state, vec![node.to_string()]))),
             }

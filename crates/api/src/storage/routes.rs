@@ -1,6 +1,6 @@
 //! The routes for volumes and data snapshots.
 
-use super::{backups, data, imports, volumes};
+use super::{backups, data, imports, verifications, volumes};
 use crate::route::operation::{endpoint_spec, required, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
@@ -12,6 +12,7 @@ pub(crate) const ROUTES: &[Route] = &[
     DATA_LIST.at("GET", "/v3/data"),
     DATA_TAKE.at("POST", "/v3/data"),
     DATA_REMOVE.at("DELETE", "/v3/data/{id}"),
+    DATA_VERIFY.at("POST", "/v3/verifications"),
     IMPORT_GET.at("GET", "/v3/imports/{id}"),
     IMPORT_START.at("POST", "/v3/imports/{id}"),
     IMPORT_CANCEL.at("DELETE", "/v3/imports/{id}"),
@@ -65,6 +66,18 @@ const DATA_REMOVE: Action = Action {
             .query(&[required("taken", "The time of the snapshot, such as `2026-12-24T13:05:00.000Z`.")])
             .empty_response(204, "The snapshot is removed.")
             .errors(&[409, 422])
+    },
+};
+
+const DATA_VERIFY: Action = Action {
+    endpoint: Endpoint::DataVerify,
+    access: Access::InScope(Role::Deployer),
+    handler: |api, request| Box::pin(verifications::start(api, request)),
+    describe: || {
+        endpoint_spec("Starts to restore a snapshot into a temporary instance; `GET /v3/data` shows the result")
+            .request_body(Schema::of::<v3::VerificationRequest>())
+            .responses(202, "The verification has started.", Schema::of::<v3::Verification>())
+            .errors(&[404, 409])
     },
 };
 

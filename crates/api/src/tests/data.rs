@@ -93,7 +93,8 @@ async fn only_the_leader_takes_and_expires_scheduled_backups() {
     fake.set_logs("n1", Vec::new());
     fake.set_logs("n2", Vec::new());
     let mut db = database("/shop/db");
-    db["labels"] = json!({ "EKIDEN_BACKUP_SCHEDULE": "@hourly", "EKIDEN_BACKUP_KEEP": "2" });
+    db["labels"] =
+        json!({ "EKIDEN_BACKUP_SCHEDULE": "@hourly", "EKIDEN_BACKUP_KEEP": "2", "EKIDEN_BACKUP_VERIFY": "off" });
     world.run(db).await;
     let manual = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
     for expected in [1, 2, 2] {
@@ -119,4 +120,36 @@ async fn only_the_leader_takes_and_expires_scheduled_backups() {
     new_leader().check_data_backups().await;
     fake.set_leadership(leadership);
     assert_eq!(world.call("GET /v3/data", Value::Null).await.json(), before);
+}
+
+#[tokio::test]
+async fn verifies_on_request_and_on_schedule_and_names_apps_without_backups() {
+    let mut world = TestApi::new();
+    world.fake.set_logs("n1", Vec::new());
+    world.fake.set_logs("n2", Vec::new());
+    let mut db = database("/shop/db");
+    db["labels"] = json!({ "EKIDEN_BACKUP_SCHEDULE": "@hourly" });
+    world.run(db).await;
+    world.run(database("/shop/files")).await;
+    let unprotected = world.call("GET /v3/backups", Value::Null).await.json()["unprotected"].clone();
+    assert_eq!(unprotected, json!([{ "app": "/shop/files", "scheduled": false, "service": false }]));
+
+    let verify = json!({ "snapshot": "/shop/files" });
+    assert_eq!(world.call("POST /v3/verifications", verify.clone()).await.status, 404);
+    let manual = world.call("POST /v3/data", json!({ "app": "/shop/files", "name": "/nightly" })).await.json();
+    let started = world.call("POST /v3/verifications", verify).await.json();
+    assert_eq!((&started["snapshot"], &started["status"]), (&manual["id"], &json!("running")), "{started}");
+    let listed = world.call("GET /v3/data", Value::Null).await.json()["snapshots"][0]["verification"].clone();
+    assert_eq!((&listed["status"], &listed["durationMs"]), (&json!("passed"), &json!(1500)), "{listed}");
+
+    world.fake.advance_ms(60 * 60 * 1000);
+    for _step in ["back up", "verify", "read the result"] {
+        let metrics = crate::shared::metrics::HttpMetrics::register(&prometheus::Registry::new()).unwrap();
+        let leader = crate::Api::new(world.fake.clone(), crate::Config::default(), metrics, world.shutdown.clone());
+        leader.check_data_backups().await;
+        world.router = leader.router();
+    }
+    let metrics = world.call("GET /metrics/prometheus", Value::Null).await.text;
+    assert!(metrics.contains(r#"backup_verification_status{app="/shop/db",status="passed"} 1"#), "{metrics}");
+    assert!(metrics.contains(r#"backup_verification_duration_seconds{app="/shop/db"} 1.5"#), "{metrics}");
 }

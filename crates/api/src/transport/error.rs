@@ -141,6 +141,9 @@ pub enum Error {
     /// An app's data cannot be snapshotted.
     #[error("cannot take a data snapshot: {0}")]
     NoData(String),
+    /// The verification of a snapshot cannot start.
+    #[error("{0}")]
+    NotVerifiable(String),
     /// A secret value cannot be encrypted.
     #[error("this server cannot encrypt secrets: {0}")]
     EncryptionFailed(String),
@@ -224,6 +227,7 @@ impl Error {
             | Self::NotHeld(_)
             | Self::GatewayRunning(_)
             | Self::NotRun(_)
+            | Self::NotVerifiable(_)
             | Self::NoData(_) => plain(StatusCode::CONFLICT),
             Self::Stale { .. } | Self::StalePlan => plain(StatusCode::PRECONDITION_FAILED),
             Self::Method { .. } => plain(StatusCode::METHOD_NOT_ALLOWED),

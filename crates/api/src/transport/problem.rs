@@ -103,6 +103,7 @@ fn code(error: &Error) -> Code {
         Error::Forbidden(_) => Code::Forbidden,
         Error::NoExec { .. } => Code::NoExec,
         Error::NotRun(_) => Code::NotRun,
+        Error::NotVerifiable(_) => Code::NotVerifiable,
         Error::NoData(_) => Code::NoData,
         Error::NotImportable(_) => Code::NotImportable,
         Error::NoWebSocket => Code::NoWebSocket,

@@ -3,7 +3,7 @@
 use super::{Observation, is_backup_of, sources, unchanged_since};
 use crate::state::State;
 use model::protocol::DataState;
-use model::{App, BACKUP_LABELS, BackupPolicy, DATA_LABEL, DataSnapshot, NodeId, SnapshotName, Timestamp, VerificationOutcome};
+use model::{App, BACKUP_LABELS, BackupPolicy, DATA_LABEL, DataSnapshot, NodeId, SnapshotName, Timestamp};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -57,11 +57,12 @@ fn kept_for_verification(copies: &[&DataSnapshot], kept: &BTreeSet<Timestamp>) -
     // The verified backup of an empty replacement must not push out that of the volume with the data.
     let volumes: BTreeSet<_> = copies.iter().filter(|it| kept.contains(&it.taken)).map(|it| it.origin.volume).collect();
     let of_volumes = volumes.iter().map(|volume| newest(&|it| it.is_verified() && it.origin.volume == *volume));
-    let is_running = |snapshot: &DataSnapshot| {
-        snapshot.verification_attempt.as_ref().is_some_and(|it| it.outcome == VerificationOutcome::Running)
-    };
     // A failed verification is recorded with its backup, and is reported until a later one succeeds.
-    let others = [newest(&DataSnapshot::is_verified), newest(&|it| it.verification.is_some()), newest(&is_running)];
+    let others = [
+        newest(&DataSnapshot::is_verified),
+        newest(&|it| it.verification.is_some()),
+        newest(&DataSnapshot::is_being_verified),
+    ];
     of_volumes.chain(others).flatten().collect()
 }
 

@@ -71,7 +71,10 @@ impl State {
 
     /// Returns the secrets to send with an assignment. Empty if the instance has started or must stop.
     pub fn secrets_to_deliver<'a>(&'a self, order: &'a Assignment) -> impl Iterator<Item = SecretDelivery<'a>> {
-        let run = self.instance(order.instance).map(|it| it.run).filter(|_| !order.stop && !order.started);
+        // The temporary instance of a verification is not in the state.
+        let run = self.instance(order.instance).map(|it| it.run);
+        let run = run.or_else(|| order.instance.is_verification().then_some(order.version));
+        let run = run.filter(|_| !order.stop && !order.started);
         run.zip(order.spec.as_deref()).into_iter().flat_map(move |(run, spec)| {
             spec.run
                 .secrets

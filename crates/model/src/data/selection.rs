@@ -69,7 +69,7 @@ impl DataSnapshot {
 
 impl fmt::Display for AmbiguousSnapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let describe = |it: &DataSnapshot| format!("{} ({} KiB)", it.id(), it.bytes.div_ceil(1024));
+        let describe = |it: &DataSnapshot| format!("{} ({} bytes)", it.id(), it.bytes);
         let earlier: Vec<String> = self.earlier.iter().take(CANDIDATES_MAX).map(describe).collect();
         write!(
             f,

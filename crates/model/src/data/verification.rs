@@ -1,7 +1,10 @@
 //! Verifications: test restores of a snapshot into a temporary, isolated instance.
 
-use crate::{NodeId, Timestamp};
+use crate::{ClusterId, InstanceId, NodeId, Timestamp};
 use serde::{Deserialize, Serialize};
+
+/// The largest index that fits into an ID. No log reaches it.
+const VERIFICATION_INDEX: u64 = (1 << 48) - 1;
 
 /// One verification of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +32,18 @@ pub enum VerificationOutcome {
     Failed(String),
     /// It could not run to its end, for this reason. That proves nothing about the snapshot.
     Skipped(String),
+}
+
+impl InstanceId {
+    /// Returns the ID for the temporary instance and volume of a verification that starts at this time.
+    pub const fn for_verification(cluster: ClusterId, started: Timestamp) -> Self {
+        Self::derive(cluster, VERIFICATION_INDEX, started.0 as u32)
+    }
+
+    /// Returns whether it belongs to a verification, so that no app has it.
+    pub const fn is_verification(self) -> bool {
+        self.index() == VERIFICATION_INDEX
+    }
 }
 
 impl VerificationOutcome {

@@ -4,9 +4,10 @@
 //! Backpressure stops at the agent, so a slow reader affects only its own query.
 
 use super::secrets::plaintext;
-use super::{Assignment, Observation};
+use super::{Assignment, Observation, Secrets};
 use crate::{
-    AppId, ClusterId, DataSnapshot, InitialData, InstanceId, PathId, Plaintext, SnapshotName, SnapshotOrigin, Stream, Timestamp,
+    AppId, ClusterId, DataSnapshot, InitialData, InstanceId, NodeId, PathId, Plaintext, Resources, SnapshotName,
+    SnapshotOrigin, Stream, Timestamp, Verification, VerificationOutcome,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -39,6 +40,37 @@ pub enum DataQuery {
     Take(Box<TakeSnapshotRequest>),
     /// Remove a stored snapshot.
     Remove(SnapshotName),
+    /// Verify a snapshot. The agent responds once it has started; [`Self::List`] shows the result. Older agents close
+    /// the connection.
+    Verify(Box<VerifyRequest>),
+}
+
+/// A request to restore a snapshot into a temporary instance without a network, and to check it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VerifyRequest {
+    /// The snapshot, with its time.
+    pub snapshot: SnapshotName,
+    /// The leader's time.
+    pub at: Timestamp,
+    /// The node that runs it.
+    pub node: NodeId,
+    /// The temporary instance. Without one, the agent only reads the snapshot.
+    pub assignment: Option<Assignment>,
+    /// Why there is no instance, or why it may be unhealthy although its data is good.
+    pub limitation: Option<String>,
+    /// What the node's apps may use beside the instance. The agent ends the verification if they need more.
+    pub room_for_apps: Resources,
+    /// The instance's secrets. The server adds them when it sends the request.
+    #[serde(with = "plaintext")]
+    pub secrets: Vec<(InstanceId, Secrets)>,
+}
+
+impl VerifyRequest {
+    /// Returns the verification that this request starts.
+    pub fn verification(&self) -> Verification {
+        let outcome = VerificationOutcome::Running;
+        Verification { started: self.at, duration_ms: 0, node: self.node.clone(), outcome }
+    }
 }
 
 /// A request to take a data snapshot.

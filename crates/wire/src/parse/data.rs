@@ -3,7 +3,7 @@
 use super::Problems;
 use super::lock::strict_result;
 use super::read::Object;
-use cluster::{AppId, PathId};
+use cluster::{AppId, PathId, SnapshotName};
 use serde_json::{Map, Value};
 
 /// The default and maximum number of snapshots retained per name.
@@ -50,5 +50,22 @@ pub fn data(body: &Map<String, Value>) -> Result<DataSnapshotRequest, Problems> 
     match app.zip(name) {
         Some((app, name)) => strict_result(problems, DataSnapshotRequest { app, name, instance, keep }),
         None => Err(problems),
+    }
+}
+
+/// Parses the body of `POST /v3/verifications`.
+///
+/// # Errors
+/// Returns all validation errors.
+pub fn verification(body: &Map<String, Value>) -> Result<SnapshotName, Problems> {
+    let mut problems = Problems::default();
+    let object = Object::root(body);
+    object.check_known(&mut problems, &["snapshot"]);
+    match object.text(&mut problems, "snapshot").unwrap_or_default().parse::<SnapshotName>() {
+        Ok(name) => strict_result(problems, name),
+        Err(error) => {
+            problems.invalid("/snapshot", error.to_string());
+            Err(problems)
+        }
     }
 }

@@ -3,7 +3,7 @@
 use super::app::mib;
 use crate::v3;
 use cluster::backups::Report;
-use cluster::{App, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, ClusterId, DataSnapshot};
+use cluster::{App, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, ClusterId, DataSnapshot, SnapshotName, Verification};
 use model::protocol::DataState;
 
 /// Renders a snapshot stored on these nodes of `cluster`.
@@ -27,6 +27,29 @@ pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>, cluster: Cl
         nodes,
         scheduled: it.origin.scheduled,
         other_cluster: it.origin.cluster.is_some_and(|it| it != cluster),
+        verification: it.latest_verification().map(|latest| verification(&it.id(), latest)),
+    }
+}
+
+/// Renders a verification of a snapshot.
+pub fn verification(snapshot: &SnapshotName, it: &Verification) -> v3::Verification {
+    v3::Verification {
+        snapshot: snapshot.to_string(),
+        status: it.outcome.name().to_owned(),
+        reason: it.outcome.reason().map(str::to_owned),
+        started: it.started.to_string(),
+        duration_ms: it.duration_ms,
+        node: it.node.to_string(),
+    }
+}
+
+/// Renders an app that has data and no backup.
+pub fn unprotected(app: &App) -> v3::UnprotectedApp {
+    let spec = &app.current.spec;
+    v3::UnprotectedApp {
+        app: app.id.to_string(),
+        scheduled: spec.policy.labels.contains_key(BACKUP_SCHEDULE_LABEL),
+        service: spec.backing_service().is_some(),
     }
 }
 
@@ -44,5 +67,10 @@ pub fn backup(app: &App, report: &Report) -> v3::AppBackup {
         last_taken: report.last.as_ref().map(|it| it.taken.to_string()),
         next: report.next.map(|it| it.to_string()),
         only_on_node: report.only_on.as_ref().map(ToString::to_string),
+        verification: Some(v3::BackupVerification {
+            status: report.verification.status.name().to_owned(),
+            reason: report.verification.reason.clone(),
+            last: report.verification.last.as_ref().map(|last| verification(&last.snapshot, &last.verification)),
+        }),
     }
 }

@@ -46,6 +46,61 @@ pub struct DataSnapshot {
     /// Whether another cluster that uses the same store took it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub other_cluster: bool,
+    /// Its most recent verification.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<Verification>,
+}
+
+/// A test restore of a snapshot into a temporary, isolated instance.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Verification {
+    /// The ID of the snapshot.
+    pub snapshot: String,
+    /// `running`, `passed`, `readable` (the data is complete, but the app could not be checked on it), `failed`, or
+    /// `skipped` (it could not run to its end).
+    pub status: String,
+    /// The cause of the status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// When it started.
+    pub started: String,
+    /// How long it took. 0 while it runs.
+    pub duration_ms: u64,
+    /// The node that ran it.
+    pub node: String,
+}
+
+/// Body of `POST /v3/verifications`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(example = VerificationRequest { snapshot: "/shop/db".to_owned() })]
+pub struct VerificationRequest {
+    /// `NAME@TIME`, or a name or an app for its newest snapshot.
+    pub snapshot: String,
+}
+
+/// The verification of an app's scheduled backups.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct BackupVerification {
+    /// `off`, `pending`, `running`, `passed`, `readable`, `skipped` (one is due but cannot run), or `failed`.
+    pub status: String,
+    /// The cause of the status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The result for the newest backup that has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last: Option<Verification>,
+}
+
+/// An app that has data and no backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct UnprotectedApp {
+    /// The app.
+    pub app: String,
+    /// Whether it has a backup schedule, whose first backup is still to come.
+    pub scheduled: bool,
+    /// Whether it is a backing service.
+    pub service: bool,
 }
 
 /// Response of `GET /v3/backups`.
@@ -53,6 +108,9 @@ pub struct DataSnapshot {
 pub struct BackupList {
     /// One entry for each app that has a backup schedule, sorted by app.
     pub backups: Vec<AppBackup>,
+    /// The apps that have data and no backup, apart from previews.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unprotected: Vec<UnprotectedApp>,
 }
 
 /// The status of an app's scheduled backups.
@@ -85,6 +143,9 @@ pub struct AppBackup {
     /// The app's node, if the newest backup is stored nowhere else.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub only_on_node: Option<String>,
+    /// Whether its backups can be restored. Older servers omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<BackupVerification>,
 }
 
 /// A node whose snapshot store could not be queried.

@@ -45,7 +45,7 @@ const CLIENT: &str = "
     env: { PGUSER: app, PGDATABASE: shop, PGPASSWORD: test, PGCONNECT_TIMEOUT: 5 }
 ";
 
-const EVERY_THREE_SECONDS: &str = r#"{ schedule: "*/3 * * * * *", keep: 2 }"#;
+const EVERY_THREE_SECONDS: &str = r#"{ schedule: "*/3 * * * * *", keep: 2, verify: off }"#;
 const ONCE_IN_FOUR_YEARS: &str = r#"{ schedule: "0 0 29 2 *" }"#;
 
 fn file(backup: &str, more_apps: &str) -> String {

@@ -9,7 +9,7 @@ import { count, figure, mib } from "../../lib/format.ts";
 import { Message } from "../../parts/actions.tsx";
 import { Bar, Card, Chip, Cli, Empty, Heading, Icon } from "../../parts/parts.tsx";
 import { href } from "../../shell/router.ts";
-import { BackupChip, BackupReason, LastBackup, isBackupFailing, useBackups } from "../data/backups.tsx";
+import { BackupChip, BackupProblem, LastBackup, isBackupFailing, useBackups } from "../data/backups.tsx";
 import { DeploymentTable } from "../deployments/table.tsx";
 import { NodeChip } from "../nodes/nodes.tsx";
 import { AWAITS_APPROVAL } from "../routes/approval.tsx";
@@ -53,7 +53,7 @@ export function ClusterPage() {
     )),
     ...backups.filter(isBackupFailing).slice(0, APPS_MAX).map((it) => (
       <Problem key={`backup ${it.app}`} name={<a href={href("/backups")}>Backup of {it.app}</a>} chip={<BackupChip of={it} />}>
-        <p class="muted"><BackupReason of={it} /> Last backup: <LastBackup of={it} />.</p>
+        <p class="muted"><BackupProblem of={it} /> Last backup: <LastBackup of={it} />.</p>
       </Problem>
     )),
     ...secrets.filter((it) => it.users.some((user) => user.outdated)).map((it) => (

@@ -16,6 +16,7 @@ import { href } from "../../shell/router.ts";
 import type { Tone } from "../../status.ts";
 import { appsWithData } from "./dialogs.tsx";
 import { StorageTabs } from "./tabs.tsx";
+import { BackupsVerification } from "./verification.tsx";
 
 const TONES: Record<string, Tone> = { ok: "ok", pending: "info", running: "info", late: "warn", failed: "bad", unknown: "warn" };
 
@@ -27,11 +28,21 @@ export function useBackups(app?: string): Resource<AppBackup[]> {
   return { value: value?.backups, error };
 }
 
-export const isBackupFailing = ({ status }: AppBackup): boolean => status === "late" || status === "failed";
+const isMissing = ({ status }: AppBackup): boolean => status === "late" || status === "failed";
 
-export const BackupChip = ({ of: { status } }: { of: AppBackup }) => <Chip tone={TONES[status] ?? "mute"}>{status === "ok" ? "up to date" : status}</Chip>;
+/** Backups are taken, but cannot be restored. */
+const isUnusable = (backup: AppBackup): boolean => !isMissing(backup) && backup.verification?.status === "failed";
+
+export const isBackupFailing = (backup: AppBackup): boolean => isMissing(backup) || isUnusable(backup);
+
+export const BackupChip = ({ of }: { of: AppBackup }) =>
+  isUnusable(of) ? <Chip tone="bad">failed verification</Chip> : <Chip tone={TONES[of.status] ?? "mute"}>{of.status === "ok" ? "up to date" : of.status}</Chip>;
 
 export const BackupReason = ({ of }: { of: AppBackup }) => <Message text={of.reason ? sentence(of.reason, "") : ""} />;
+
+/** Why the backups need attention. */
+export const BackupProblem = ({ of }: { of: AppBackup }) =>
+  isUnusable(of) ? <Message text={sentence(of.verification?.reason ?? "", "")} /> : <BackupReason of={of} />;
 
 export const LastBackup = ({ of: { app, lastTaken } }: { of: AppBackup }) =>
   lastTaken ? <a class="nowrap" title={clock(lastTaken)} href={href("/data", { filter: app })}><Ago time={lastTaken} /></a> : <span class="muted">none yet</span>;
@@ -56,6 +67,7 @@ export function BackupsPage() {
             { title: "Status", class: "changes", cell: (it) => <><BackupChip of={it} /><div class="hint"><BackupReason of={it} /></div></> },
             { title: "Schedule", cell: (it) => <><Schedule of={it} /><div class="hint">{it.zone}, keeps {it.keep}</div></> },
             { title: "Last backup", cell: (it) => <><LastBackup of={it} />{it.onlyOnNode && <div class="caution">only on {it.onlyOnNode}</div>}</> },
+            { title: "Verification", cell: (it) => <BackupsVerification of={it.verification} /> },
             { title: `Next (${timeZone})`, cell: (it) => (it.next ? clock(it.next) : "–") },
             { title: "", cell: (it) => <Act class="small" aria-label={`Change the backups of ${it.app}`} onClick={() => scheduleBackups(it.app)}>Change</Act> },
           ]} />
@@ -78,6 +90,7 @@ export function AppBackups({ id }: { id: string }) {
           <dl class="kv">
             <dt>Status</dt><dd><BackupChip of={backup} /> <BackupReason of={backup} /></dd>
             <dt>Last backup</dt><dd><LastBackup of={backup} /></dd>
+            <dt>Verification</dt><dd><BackupsVerification of={backup.verification} /></dd>
             <dt>Schedule</dt><dd><Schedule of={backup} /> ({backup.zone}), keeping {count(backup.keep, "backup")}</dd>
             {backup.next && <><dt>Next</dt><dd>{clock(backup.next)} ({timeZone})</dd></>}
           </dl>

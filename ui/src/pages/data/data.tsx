@@ -13,8 +13,9 @@ import { parameter, setParameters } from "../../shell/router.ts";
 import type { Tone } from "../../status.ts";
 import { removeSnapshot, restoreSnapshot, takeSnapshot } from "./dialogs.tsx";
 import { StorageTabs } from "./tabs.tsx";
+import { SnapshotVerification, verifySnapshot } from "./verification.tsx";
 
-/** Each request queries the stores of all nodes, so it is frequent only while a snapshot is in progress. */
+/** Each request queries the stores of all nodes, so it is frequent only while a snapshot or a verification is in progress. */
 const [PACE, BUSY_PACE] = [10_000, 1000];
 
 const TONES: Record<string, Tone> = { kept: "ok", making: "info", failed: "bad", broken: "bad" };
@@ -23,7 +24,7 @@ export function DataPage() {
   const [pace, setPace] = useState(PACE);
   const { value, error } = useResource<DataList>("/v3/data", pace);
   const all = value?.snapshots;
-  useEffect(() => setPace(all?.some((it) => it.status === "making") ? BUSY_PACE : PACE), [all]);
+  useEffect(() => setPace(all?.some((it) => it.status === "making" || it.verification?.status === "running") ? BUSY_PACE : PACE), [all]);
   const filter = parameter("filter");
   const shown = all?.filter((it) => [it.name, it.app].some((name) => name.includes(filter.trim()))) ?? [];
   return (
@@ -52,10 +53,12 @@ export function DataPage() {
                 { title: "Created", class: "nowrap", cell: (it) => <span title={clock(it.taken)}><Ago time={it.taken} /></span> },
                 { title: "Size", class: "num", cell: (it) => (it.size < 1 ? "< 1 MiB" : mib(it.size)) },
                 { title: "Status", cell: (it) => <><Chip tone={TONES[it.status] ?? "mute"}>{labelOf(it.status)}</Chip>{it.reason && <div class="hint">{it.reason}</div>}</> },
+                { title: "Verification", cell: (it) => <SnapshotVerification of={it.verification} /> },
                 { title: "Nodes", cell: (it) => it.nodes.join(", ") || "–" },
                 { title: "", cell: (it) => (
                   <>
                     {it.status === "kept" && <Act class="small" aria-label={`Restore ${it.name} of ${clock(it.taken)}`} onClick={() => restoreSnapshot(it)}>Restore</Act>}
+                    {it.status === "kept" && <Act class="small" aria-label={`Verify ${it.name} of ${clock(it.taken)}`} onClick={() => verifySnapshot(it)}>Verify</Act>}
                     {it.status !== "making" && <Act needs="operator" class="small danger" aria-label={`Remove ${it.name} of ${clock(it.taken)}`} onClick={() => removeSnapshot(it)}>Remove</Act>}
                   </>
                 ) },

@@ -5,7 +5,9 @@ use crate::data::snapshots::Store;
 use crate::data::take::evicted;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::protocol::{DataState, StoreLayout, TakeSnapshotRequest};
-use model::{ClusterId, InstanceId, NodeId, Verification, VerificationOutcome, AppId, DataSnapshot, PathId, Plaintext, Timestamp};
+use model::{
+    AppId, ClusterId, DataSnapshot, InstanceId, NodeId, PathId, Plaintext, Timestamp, Verification, VerificationOutcome,
+};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
@@ -28,6 +30,11 @@ fn snapshot(taken: u64, size: usize) -> DataSnapshot {
         verification: None,
         verification_attempt: None,
     }
+}
+
+fn passed() -> Verification {
+    let outcome = VerificationOutcome::Passed;
+    Verification { started: Timestamp(9), duration_ms: 1, node: NodeId::new("n1"), outcome }
 }
 
 fn directory(path: &Path) -> store::Config {
@@ -69,6 +76,10 @@ async fn keeps_finds_and_removes(config: &store::Config) {
     assert!(store.find(&"/pay".parse().unwrap()).await.unwrap_err().contains("no such snapshot"));
     assert!(read(&store, &old).await == bytes && read(&store, &new).await == bytes);
     assert_eq!(store.list(None).await.unwrap(), [&old, &new].map(|it| (it.clone(), DataState::Kept)));
+    for it in [&old, &new] {
+        store.save_verification(it, &passed()).await.unwrap();
+        assert!(Store::open(config).unwrap().find(&it.id()).await.unwrap().is_verified());
+    }
     for it in [&old, &new, &new] {
         store.remove(&it.name, it.taken).await.unwrap();
     }
@@ -79,6 +90,7 @@ async fn keeps_finds_and_removes(config: &store::Config) {
 async fn a_directory_is_a_store() {
     let temp = tempfile::tempdir().unwrap();
     keeps_finds_and_removes(&directory(&temp.path().join("new/snapshots"))).await;
+    assert_eq!(fs::read_dir(temp.path().join("new/snapshots")).unwrap().count(), 0, "every object is removed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -148,9 +160,7 @@ async fn a_name_does_not_select_the_snapshot_of_a_new_volume() {
 
 #[test]
 fn keep_spares_foreign_and_verified_snapshots_and_those_of_an_earlier_volume() {
-    let outcome = VerificationOutcome::Passed;
-    let passed = Verification { started: Timestamp(9), duration_ms: 1, node: NodeId::new("n1"), outcome };
-    let verified = |taken| DataSnapshot { verification: Some(Box::new(passed.clone())), ..manual(taken, 1, 2) };
+    let verified = |taken| DataSnapshot { verification: Some(Box::new(passed())), ..manual(taken, 1, 2) };
     let (unknown, foreign, new) = (snapshot(1, 4), manual(2, 7, 1), manual(8, 1, 2));
     let request = TakeSnapshotRequest {
         name: new.name.clone(),

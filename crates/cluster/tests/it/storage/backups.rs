@@ -2,6 +2,7 @@
 
 use crate::storage::volumes::{change, database, in_use};
 use crate::support::*;
+use cluster::backups::verification::{Status as Verified, other_nodes};
 use cluster::backups::{Attempt, Observation, Report, Status, assess, expired};
 use cluster::copies::{ReleaseMode, copies};
 use cluster::state::format_version::FORMAT_VERSION;
@@ -313,6 +314,125 @@ fn only_a_preview_is_anonymized_and_it_has_no_schedule() {
     let source = Some(ImportSource { requested: "/shop/db".parse().unwrap(), taken: Timestamp(HOUR) });
     change(&mut cluster, VolumeChange::Import { app: id("/pr/db"), source }).unwrap();
     assert_eq!(assigned(&cluster, "/pr/db"), "anonymized copy of /shop/db@1970-01-01T01:00:00.000Z");
+}
+
+const WEEK: u64 = 7 * 24;
+
+impl World {
+    /// Returns the status of the verification, and the hour of the backup whose verification starts.
+    fn verification(&self, now: u64) -> (Verified, Option<u64>) {
+        let report = self.report(now).verification;
+        (report.status, report.start.map(|request| request.snapshot.taken.unwrap().0 / HOUR))
+    }
+}
+
+#[test]
+fn verifies_the_first_backup_and_then_one_a_week() {
+    let mut world = World::new(hourly(1));
+    let mut verified = Vec::new();
+    for hour in 1..=2 * WEEK + 5 {
+        world.succeed([hour]);
+        if let (_, Some(hour)) = world.verification(hour * HOUR + MINUTE) {
+            world.set_verified(hour, VerificationOutcome::Passed);
+            verified.push(hour);
+        }
+        assert_eq!(world.verification(hour * HOUR + MINUTE), (Verified::Passed, None));
+        let expired = expired(&world.cluster.state, world.cluster.app("/db"), &world.seen, Timestamp(hour * HOUR));
+        world.store().retain(|(snapshot, _)| expired.iter().all(|(_, name)| *name != snapshot.id()));
+    }
+    assert_eq!(verified, [1, 1 + WEEK, 1 + 2 * WEEK]);
+}
+
+#[test]
+fn a_failed_verification_is_reported_until_one_passes_or_it_is_turned_off() {
+    let mut world = World::new(hourly(1));
+    world.succeed([1]);
+    world.set_verified(1, VerificationOutcome::Failed("no such role".to_owned()));
+    assert_eq!(world.verification(HOUR + 2 * MINUTE), (Verified::Failed, None));
+    world.succeed([2]);
+    assert_eq!(world.verification(2 * HOUR + MINUTE), (Verified::Failed, Some(2)));
+    world.set_verified(2, VerificationOutcome::Failed("no such role".to_owned()));
+    world.advance_to(2 * HOUR + 2 * MINUTE);
+    world.deploy(labelled(hourly(1), &[(RESTORE_LABEL, "fixed")]));
+    assert_eq!(world.verification(2 * HOUR + 9 * MINUTE), (Verified::Failed, Some(2)));
+    world.deploy(labelled(hourly(1), &[(BACKUP_VERIFY_LABEL, "off")]));
+    assert_eq!(world.verification(2 * HOUR + 9 * MINUTE), (Verified::Off, None));
+    world.deploy(labelled(hourly(1), &[(BACKUP_VERIFY_LABEL, "2h")]));
+    world.succeed([3]);
+    world.set_verified(3, VerificationOutcome::Passed);
+    world.succeed([4]);
+    assert_eq!(world.verification(4 * HOUR + MINUTE), (Verified::Passed, None));
+    world.succeed([5]);
+    assert_eq!(world.verification(5 * HOUR + MINUTE), (Verified::Pending, Some(5)));
+}
+
+#[test]
+fn a_verification_is_repeated_after_an_agent_crash_but_not_after_a_leader_change() {
+    let mut world = World::new(hourly(1));
+    world.succeed([1]);
+    let request = world.report(HOUR).verification.start.unwrap();
+    world.store()[0].0.verification_attempt = Some(Box::new(request.verification()));
+    assert_eq!(world.verification(HOUR + MINUTE), (Verified::Running, None));
+    world.succeed(2..=4);
+    assert_eq!(world.expired(), [2]);
+    world.store()[0].0.verification_attempt = None;
+    world.seen.verification_attempt = Some(Attempt { at: request.at, error: None });
+    assert_eq!(world.verification(4 * HOUR), (Verified::Pending, Some(4)));
+}
+
+#[test]
+fn a_verification_that_does_not_fit_says_so_or_uses_another_node() {
+    let mut world = World::new(hourly(1));
+    let mut large = hourly(1);
+    let capacity = world.cluster.state.nodes().next().unwrap().description.capacity;
+    large.run.resources.memory_bytes = capacity.memory_bytes * 2 / 3;
+    world.deploy(large);
+    world.succeed([1]);
+    let report = world.report(HOUR).verification;
+    assert_eq!((report.status, &report.start), (Verified::Skipped, &None));
+    assert!(report.reason.unwrap().contains("does not fit"));
+
+    world.cluster.register("n2", &[]).unwrap();
+    let others = other_nodes(&world.cluster.state, world.cluster.app("/db"), &world.seen);
+    assert_eq!(others, [NodeId::new("n2")].into());
+    let shared = world.seen.stores[&NodeId::new("n1")].clone();
+    world.seen.stores.insert(NodeId::new("n2"), shared);
+    assert_eq!(world.report(HOUR).verification.start.unwrap().node, NodeId::new("n2"));
+}
+
+#[test]
+fn the_temporary_instance_shares_nothing_with_other_containers() {
+    let mut world = World::new(hourly(1));
+    world.succeed([1]);
+    let mut spec = hourly(1);
+    let own = spec.run.volumes.clone();
+    let path = "/run/postgresql".to_owned();
+    spec.run.volumes.push(Volume::Host(HostVolume {
+        container_path: path.clone(),
+        host_path: path,
+        mode: VolumeMode::Ro,
+    }));
+    let parameters = [("shm-size", "1g"), ("label", "traefik.enable=true"), ("name", "db"), ("privileged", "true")];
+    spec.run.parameters = parameters.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+    world.cluster.put(spec).unwrap();
+    let request = world.report(HOUR).verification.start.unwrap();
+    let assignment = request.assignment.unwrap();
+    assert!(assignment.gateway.is_none() && assignment.reservation.unwrap().is_verification());
+    let run = &assignment.spec.unwrap().run;
+    assert_eq!(run.volumes, own);
+    assert_eq!(run.parameters.iter().map(|(key, _)| key.as_str()).collect::<Vec<_>>(), ["shm-size", "oom-score-adj"]);
+    assert!(request.limitation.unwrap().contains("host and external volumes"));
+}
+
+#[test]
+fn names_apps_with_data_and_no_backup() {
+    let mut world = World::new(database(1));
+    let unscheduled = |world: &World| backups::unscheduled_apps(&world.cluster.state).count();
+    assert_eq!(unscheduled(&world), 1);
+    world.deploy(hourly(1));
+    assert_eq!((unscheduled(&world), world.report(MINUTE).is_unprotected), (0, true));
+    world.succeed([1]);
+    assert!(!world.report(HOUR).is_unprotected);
 }
 
 proptest! {

@@ -5,6 +5,7 @@ mod import;
 mod list;
 mod rm;
 mod snapshot;
+mod verify;
 
 use crate::client::session::Session;
 use crate::error::Result;
@@ -18,6 +19,8 @@ pub enum Data {
     /// List data snapshots, newest first
     #[command(alias = "ls")]
     List(list::List),
+    /// Test a snapshot by restoring it into a temporary instance
+    Verify(verify::Verify),
     /// Replace an app's data with a snapshot
     Import(import::Import),
     /// Replace an app's data with the snapshot that it started from
@@ -35,6 +38,7 @@ impl Data {
         match self {
             Self::Snapshot(it) => it.run(session).await,
             Self::List(it) => it.run(session).await,
+            Self::Verify(it) => it.run(session).await,
             Self::Import(it) => it.run(session).await,
             Self::Reset(it) => it.run(session).await,
             Self::Clear(it) => it.run(session).await,

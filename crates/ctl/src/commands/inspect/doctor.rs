@@ -61,7 +61,7 @@ impl Doctor {
             let gateways = session.request::<v3::GatewayList>(Request::get("/v3/gateways")).await;
             seen.gateways = gateways.map(|it| it.0.gateways).unwrap_or_default();
             seen.apps = apps.map(|it| it.0.apps).unwrap_or_default();
-            seen.data_backups = crate::commands::apps::data::backups::fetch(session, "/").await;
+            seen.data_backups = crate::commands::apps::data::backups::fetch_list(session, "/").await;
             let list = session.request::<v3::CertificateList>(Request::get("/v3/certificates")).await;
             seen.certificates = list.map(|it| it.0.certificates).unwrap_or_default();
         }

@@ -40,7 +40,7 @@ const PAGES: &[Page] = pages! {
     EkidenAppDown EkidenAppCrashLooping EkidenAppWaiting EkidenAppDegraded EkidenDeploymentFailed EkidenOutOfMemory
     EkidenMemoryNearLimit EkidenCpuShort EkidenBudgetSpent EkidenBudgetForecast
     EkidenRouteCertificateExpiring EkidenRouteCertificateFailing
-    EkidenDataBackupFailing EkidenDataBackupOnNode
+    EkidenDataBackupFailing EkidenDataBackupOnNode EkidenDataBackupVerificationFailed EkidenDataBackupUnverified
 };
 
 impl Page {

@@ -298,7 +298,9 @@ pub(crate) fn status_text(how: &AppStatus) -> String {
 pub(crate) fn tone(status: &str) -> Tone {
     match status {
         "running" | "ready" => Tone::Good,
-        "deploying" | "waiting" | "delayed" | "backup-node-local" | "backup-unknown" => Tone::Busy,
+        "deploying" | "waiting" | "delayed" | "backup-node-local" | "backup-unknown" | "backup-unverified" => {
+            Tone::Busy
+        }
         "idle" | "suspended" => Tone::Muted,
         _ => Tone::Bad,
     }

@@ -207,11 +207,18 @@ pub(super) const BACKUP: &[KeyDoc] = &[
     ("schedule", "A cron schedule: `30 3 * * *` or `@daily`."),
     ("zone", "The schedule's time zone: `Europe/Berlin`. Defaults to UTC."),
     ("keep", "The number of scheduled backups to keep, from 1 to 1000. Defaults to 7."),
+    ("verify", "The interval between test restores of a backup: `1d`, or `off`. Defaults to `7d`."),
+    ("check", "A shell line that checks the restored data in a test restore, instead of the health checks."),
 ];
 
 /// The keys of `backup` and their labels.
-pub(super) const BACKUP_LABELS: [(&str, &str); 3] =
-    [("schedule", "EKIDEN_BACKUP_SCHEDULE"), ("zone", "EKIDEN_BACKUP_TIME_ZONE"), ("keep", "EKIDEN_BACKUP_KEEP")];
+pub(super) const BACKUP_LABELS: [(&str, &str); 5] = [
+    ("schedule", "EKIDEN_BACKUP_SCHEDULE"),
+    ("zone", "EKIDEN_BACKUP_TIME_ZONE"),
+    ("keep", "EKIDEN_BACKUP_KEEP"),
+    ("verify", "EKIDEN_BACKUP_VERIFY"),
+    ("check", "EKIDEN_BACKUP_CHECK"),
+];
 
 /// A job.
 pub(super) const JOB: &[KeyDoc] = &[

@@ -116,7 +116,11 @@ fn short(name: &str) -> Value {
             _ => text_or_number(),
         }),
         "backup" => {
-            let backup = object(names::BACKUP, &|it| if it == "keep" { number() } else { text() });
+            let backup = object(names::BACKUP, &|key| match key {
+                "keep" => number(),
+                "verify" => json!({ "type": ["string", "boolean"] }),
+                _ => text(),
+            });
             either(&[backup, json!({ "type": "null" })])
         }
         "data" => either(&[text(), object(names::DATA, &|_| text())]),

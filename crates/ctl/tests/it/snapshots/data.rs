@@ -67,3 +67,29 @@ async fn the_list_warns_about_backups_that_fail_or_stay_on_their_node() {
         assert!(output.contains(expected) && output.ends_with("-- exit 0\n"), "{output}");
     }
 }
+
+fn verification(status: &str) -> Value {
+    let id = format!("/db@{TAKEN}");
+    json!({ "snapshot": id, "status": status, "reason": "why", "started": TAKEN, "durationMs": 4200, "node": "n1" })
+}
+
+#[tokio::test]
+async fn verify_succeeds_only_with_a_result() {
+    for (status, expected, code) in [
+        (Some("passed"), "passed verification  4.2 s", 0),
+        (Some("readable"), "not fully verified: why", 0),
+        (Some("failed"), "failed verification after 4.2 s: why", 3),
+        (Some("skipped"), "was not verified: why", 75),
+        (None, "was interrupted", 75),
+    ] {
+        let mut listed = snapshot(TAKEN, "kept");
+        listed["verification"] = json!(status.map(verification));
+        let fake = FakeServer::new().on("POST /v3/verifications", 202, verification("running")).on(
+            "GET /v3/data?name=/db",
+            200,
+            json!({ "snapshots": [listed] }),
+        );
+        let output = fake.run("data verify db").await;
+        assert!(output.contains(expected) && output.ends_with(&format!("-- exit {code}\n")), "{output}");
+    }
+}

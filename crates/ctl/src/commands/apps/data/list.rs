@@ -38,9 +38,10 @@ impl List {
                 status.into(),
                 it.nodes.join(", ").into(),
                 origin(it).into(),
+                it.verification.as_ref().map_or("-".to_owned(), |it| backups::describe(it, session.now_ms())).into(),
             ]
         };
-        let rows = (&["SNAPSHOT", "APP|OF", "AGE", "SIZE", "STATUS", "NODES|ON", "ORIGIN"][..], row);
+        let rows = (&["SNAPSHOT", "APP|OF", "AGE", "SIZE", "STATUS", "NODES|ON", "ORIGIN", "VERIFICATION"][..], row);
         let nothing = "No snapshots. Take one with `ekiden data snapshot APP`.";
         session.list((&list.snapshots, &value["snapshots"]), |_| true, rows, nothing)?;
         for backup in backups::fetch(session, &self.name.as_deref().map_or("/".to_owned(), text::app_id)).await {

@@ -67,8 +67,9 @@ impl Snapshot {
                 return Err(Error::new(Kind::Failed, message).hint("`ekiden data list` shows whether it was stored"));
             };
             (it, value, failed_polls) = (list.snapshots[index].clone(), all["snapshots"][index].clone(), 0);
-            let is_beside =
-                |other: &&DataSnapshot| other.status == "kept" && !other.scheduled && !other.other_cluster && other.nodes == it.nodes;
+            let is_beside = |other: &&DataSnapshot| {
+                other.status == "kept" && !other.scheduled && !other.other_cluster && other.nodes == it.nodes
+            };
             let n_kept = list.snapshots.iter().filter(is_beside).count();
             if it.status == "kept" && n_kept > self.keep as usize {
                 session.note(&format!(

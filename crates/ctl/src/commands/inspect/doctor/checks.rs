@@ -41,7 +41,7 @@ pub(super) struct ClusterData {
     pub(super) apps: Vec<v3::AppSummary>,
     pub(super) routes: v3::RouteList,
     pub(super) gateways: Vec<v3::Gateway>,
-    pub(super) data_backups: Vec<v3::AppBackup>,
+    pub(super) data_backups: v3::BackupList,
     pub(super) certificates: Vec<v3::Certificate>,
     /// The isolated apps that publish ports, each with its environment or isolated group.
     pub(super) published: Vec<(String, String)>,
@@ -128,18 +128,30 @@ fn isolation(seen: &ClusterData) -> Vec<Finding> {
     check.findings
 }
 
-/// Checks the scheduled backups of apps' data. Reports nothing unless an app has a schedule.
-fn data_backups(all: &[v3::AppBackup]) -> Vec<Finding> {
+/// Checks the backups of apps' data. Reports nothing unless an app has data.
+fn data_backups(list: &v3::BackupList) -> Vec<Finding> {
     let mut check = Check::new("data");
-    for (app, it) in all.iter().filter_map(|it| Some((&it.app, problem(it)?))) {
+    for (app, it) in list.backups.iter().filter_map(|it| Some((&it.app, problem(it)?))) {
         let severity = if it.is_severe { Severity::Wrong } else { Severity::Odd };
         check.add(severity, format!("{app}: {}", it.message), format!("see `{}`", it.next));
     }
-    if all.is_empty() {
-        Vec::new()
-    } else {
-        check.or(format!("{} with a backup schedule, none overdue", text::count(all.len(), "app")))
+    for v3::UnprotectedApp { app, scheduled, service } in &list.unprotected {
+        if *scheduled {
+            let remedy = format!("wait for its schedule, or run `ekiden data snapshot {app}`");
+            check.add(Severity::Odd, format!("{app} has data and no backup yet"), remedy);
+        } else {
+            let place = if *service { "its entry under `use`" } else { "the app" };
+            let remedy = format!(
+                "add `backup: {{ schedule: \"@daily\" }}` to {place} in its app file and deploy; without an app file, run \
+                 `ekiden app update {app} labels.EKIDEN_BACKUP_SCHEDULE=@daily`"
+            );
+            check.add(Severity::Odd, format!("{app} has data and no backup schedule"), remedy);
+        }
     }
+    if list.backups.is_empty() {
+        return check.findings;
+    }
+    check.or(format!("{} with a backup schedule, none overdue", text::count(list.backups.len(), "app")))
 }
 
 /// Runs all checks, the most fundamental first.
@@ -576,6 +588,27 @@ mod tests {
             "docker",
         ];
         assert_eq!(checks, names.map(|it| (it, Severity::Well)));
+    }
+
+    #[test]
+    fn names_data_without_a_backup_that_can_be_restored() {
+        let backup = |app: &str, status: &str| v3::AppBackup {
+            app: app.to_owned(),
+            status: "ok".to_owned(),
+            verification: Some(v3::BackupVerification { status: status.to_owned(), reason: None, last: None }),
+            ..v3::AppBackup::default()
+        };
+        let unprotected = |app: &str, scheduled| v3::UnprotectedApp { app: app.to_owned(), scheduled, service: false };
+        let mut seen = well();
+        seen.data_backups.backups = vec![backup("/a", "passed"), backup("/b", "failed"), backup("/c", "skipped")];
+        seen.data_backups.unprotected = vec![unprotected("/d", false), unprotected("/e", true)];
+        let expected = [
+            "✗ data: /b: backup failed verification",
+            "! data: /c: backup is not verified",
+            "! data: /d has data and no backup schedule",
+            "! data: /e has data and no backup yet",
+        ];
+        assert_eq!(found(&seen), expected);
     }
 
     #[test]

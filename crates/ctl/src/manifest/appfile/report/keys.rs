@@ -133,6 +133,7 @@ mod tests {
             ("restart: { factor: 0.5 }", "restart.factor: must be between"),
             ("backup: { schedule: nightly }", "backup.schedule: must be 'MINUTE HOUR"),
             ("backup: { schedule: '@daily', keep: 0 }", "backup.keep: must be a whole number from 1 to 1000"),
+            ("backup: { schedule: '@daily', verify: 0d }", "backup.verify: must be an interval"),
             ("backup: { schedule: '@daily', zone: Mars }", "backup.zone: unknown time zone"),
             ("backup: { schedule: '@daily' }", "backup.schedule: the app has no data to back up"),
             ("data: { anonymize: scrub }", "data.anonymize: the app has no persistent volume"),

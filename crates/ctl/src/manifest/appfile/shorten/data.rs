@@ -11,6 +11,8 @@ pub(super) fn data(app: &Fields) -> Option<Fields> {
 
 pub(super) fn backup(app: &Fields) -> Option<Fields> {
     let mut app = from_labels(app, "backup", &BACKUP_LABELS)?;
+    // The labels for verification can exist without a schedule, but `backup` cannot.
+    app["backup"].get("schedule")?;
     if let Some(keep) = app["backup"].get_mut("keep") {
         *keep = json!(keep.as_str()?.parse::<u32>().ok()?);
     }
