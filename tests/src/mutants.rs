@@ -72,6 +72,8 @@ pub enum Mutant {
     SkipsRetention,
     /// A failed import destroys the app's old volumes.
     DropsFallbackVolumes,
+    /// Removing a node makes its apps forget that they had data.
+    ForgetsLostVolumes,
     /// Plans ignore readiness checks, and apply does not recheck them.
     IgnoresReadiness,
     /// Delays and deadlines use the highest wall-clock time that any leader has seen.
@@ -215,6 +217,7 @@ impl Mutant {
         (Self::DestroysVolumes, &["residents"], 1),
         (Self::TakesSpareVolume, &["volumes"], 3),
         (Self::SkipsRetention, &["residents"], 6),
+        (Self::ForgetsLostVolumes, &["missing-data"], 1),
         (Self::DropsFallbackVolumes, &["volumes"], 1),
         (Self::IgnoresReadiness, &["update-limits"], 1),
         (Self::CountsByWallClocks, &["monotonicity", "progress"], 1),

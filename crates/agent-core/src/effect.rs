@@ -358,6 +358,8 @@ pub enum Output {
     Orphans {
         /// All of the cluster's containers on this node that have no assignment.
         strangers: Vec<UnassignedContainer>,
+        /// The node's inventory, once per connection.
+        inventory: Option<Box<model::protocol::Inventory>>,
     },
     /// Send [`model::protocol::FromAgent::Writers`].
     Writers {
@@ -499,6 +501,9 @@ pub struct SavedState {
     pub instances: Vec<SavedInstance>,
     /// Recently removed instances that were told to stop. The stop still applies if one of their containers reappears.
     pub gone: Vec<Assignment>,
+    /// The latest use of each persistent volume.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub volumes: std::collections::BTreeMap<InstanceId, model::protocol::VolumeUse>,
 }
 
 /// The persistent state of one instance.

@@ -3,6 +3,7 @@
 mod assignments;
 mod disconnected;
 mod gateway;
+mod inventory;
 mod reconcile;
 mod results;
 mod volume_deletes;
@@ -15,7 +16,7 @@ use super::reporter::Reporter;
 use super::tracked_instance::TrackedInstance;
 use super::{ContainerAction, HealthChecker, Input, Output, SavedInstance, SavedState};
 use model::catalog::{DesiredServices, GoneWriters, Writer};
-use model::protocol::{AdoptableOrphan, Assignment};
+use model::protocol::{AdoptableOrphan, Assignment, VolumeUse};
 use model::{AppId, ClusterId, Gap, InstanceId, NodeId, Timestamp, UnassignedContainer};
 use std::collections::{BTreeMap, BTreeSet};
 use volume_deletes::PendingVolumeDelete;
@@ -101,6 +102,8 @@ pub struct Agent {
     writers_reported: Option<(BTreeSet<Writer>, Timestamp)>,
     /// The writers that have left the cluster.
     gone_writers: GoneWriters,
+    /// The latest use of each persistent volume.
+    volumes: BTreeMap<InstanceId, VolumeUse>,
     /// Reservations whose volumes must be destroyed.
     pending_deletes: BTreeMap<InstanceId, PendingVolumeDelete>,
     daemon: DaemonStatus,
@@ -141,6 +144,7 @@ impl Agent {
             writers: BTreeSet::new(),
             writers_reported: None,
             gone_writers: GoneWriters::default(),
+            volumes: saved.volumes,
             pending_deletes: BTreeMap::new(),
             daemon: DaemonStatus::default(),
             reporter: Reporter::default(),
@@ -163,6 +167,7 @@ impl Agent {
             generation: self.generation,
             instances: self.instances.values().map(TrackedInstance::saved).collect(),
             gone: self.gone.values().cloned().collect(),
+            volumes: self.volumes.clone(),
         }
     }
 

@@ -339,8 +339,19 @@ impl TrackedInstance {
 
     /// Returns the data needed to adopt it, if it is a running orphan.
     pub(super) fn adoptable(&self) -> Option<AdoptableOrphan> {
-        let runs = self.orphan && self.is_running() && self.assignment.spec.is_some();
-        let mut seen = self.to_observation(self.current_state().filter(|_| runs)?);
+        self.to_orphan().filter(|_| self.is_running())
+    }
+
+    /// Returns the data needed to adopt it, if it is newer than the cluster's backup and has run. One that has exited
+    /// still tells which definition and volume its app had last.
+    pub(super) fn survivor(&self) -> Option<AdoptableOrphan> {
+        let has_run = self.is_running() || (self.ran && self.ended.is_some());
+        self.to_orphan().filter(|_| self.missing_from_backup && has_run)
+    }
+
+    fn to_orphan(&self) -> Option<AdoptableOrphan> {
+        let is_orphan = self.orphan && self.assignment.spec.is_some();
+        let mut seen = self.to_observation(self.current_state().filter(|_| is_orphan)?);
         limit_observation(&mut seen);
         Some(AdoptableOrphan { assignment: self.assignment.clone(), seen })
     }

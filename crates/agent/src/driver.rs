@@ -396,7 +396,12 @@ impl Driver {
                 self.metrics.report();
                 self.send(FromAgent::Report { sequence, observations, destroyed });
             }
-            Output::Orphans { strangers } => self.send(FromAgent::Strangers { strangers }),
+            Output::Orphans { strangers, mut inventory } => {
+                if let Some(inventory) = &mut inventory {
+                    limit_survivors(inventory);
+                }
+                self.send(FromAgent::Strangers { strangers, inventory });
+            }
             Output::Writers { writers } => self.send(FromAgent::Writers { writers }),
             Output::Degraded { reason, discovery_error } => {
                 if let Some(reason) = &reason {
@@ -435,6 +440,18 @@ impl Driver {
             let _ = events.send(Event::Input(input));
         });
     }
+}
+
+/// Drops the survivors that do not fit in one log entry. They stay orphans, which a user can adopt.
+fn limit_survivors(inventory: &mut model::protocol::Inventory) {
+    const BYTES_MAX: usize = 640 << 10;
+    // Apps with data come first.
+    inventory.survivors.sort_by_key(|it| it.assignment.reservation.is_none());
+    let mut bytes = 0;
+    inventory.survivors.retain(|survivor| {
+        bytes += rmp_serde::to_vec_named(survivor).map_or(BYTES_MAX, |it| it.len());
+        bytes < BYTES_MAX
+    });
 }
 
 /// Destroys a reservation's volumes, unless any container, even an orphan, mounts them.

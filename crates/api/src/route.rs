@@ -216,6 +216,7 @@ pub enum Endpoint {
     TokenRevoke,
     UiAsset,
     UiPage,
+    RecoveryList,
     VolumeList,
     VolumeRemove,
     VolumeRestore,

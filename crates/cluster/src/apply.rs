@@ -40,6 +40,7 @@ use crate::state::State;
 use crate::state::format_version::{JOB_GATES, NO_BACKOFF_ON_HOST_FAILURE, SHARED_BACKOFF};
 use crate::state::routes::RouteIndex;
 use job_runs::jobs::AttemptResult;
+use membership::adopt::AdoptedBy;
 use model::{
     App, AppId, ClusterId, ClusterTime, Comparison, Condition, Deployment, DeploymentId, FailedInstance, Failure, Goal,
     Hash128, Instance, InstanceId, Node, NodeId, Outcome, PathId, Reservation, Settings, StartFailureCause, StopReason,
@@ -168,8 +169,11 @@ impl Applier<'_> {
             Command::ApproveEdge { agent, approved } => self.approve_edge(agent, approved),
             Command::RemoveGateway { node } => self.remove_gateway(&node),
             Command::FindStrangers { node, strangers } => self.update_orphans(&node, &strangers),
+            Command::ReportInventory { node, strangers, inventory } => {
+                self.record_inventory(&node, &strangers, inventory.map(|it| *it))
+            }
             Command::RemoveOrphans { instances } => self.remove_orphans(&instances),
-            Command::AdoptOrphans { app, adoptions } => self.adopt(&app, adoptions),
+            Command::AdoptOrphans { app, adoptions } => self.adopt(&app, adoptions, AdoptedBy::User),
             Command::Report { node, observations, destroyed } => self.report(&node, observations, &destroyed),
             Command::Execute { steps } => self.execute(steps),
         }

@@ -7,7 +7,7 @@ pub use directory::{ApplyCommand, DesiredPolicy, DesiredSecret};
 use crate::event::Event;
 pub use crate::rejected::{AccessDenied, LockConflict, PolicyViolation, Rejected, SharedService, UnresolvedService};
 use model::gateway::GatewayInfo;
-use model::protocol::Observation;
+use model::protocol::{AdoptableOrphan, AdoptionHints, Inventory, Observation};
 use model::{
     AppId, AppSpec, ChangeProgress, Ciphertext, ClusterId, ClusterTime, CordonOptions, DeploymentId,
     EnvironmentOptions, GroupUpdate, Hash128, IdempotencyKey, InstanceId, Lock, LockId, LockOptions, Member,
@@ -482,6 +482,15 @@ pub enum Command {
         /// The containers.
         strangers: Vec<UnassignedContainer>,
     },
+    /// Reports a node's unassigned containers together with its inventory.
+    ReportInventory {
+        /// The agent's node.
+        node: NodeId,
+        /// The unassigned containers.
+        strangers: Vec<UnassignedContainer>,
+        /// The inventory. An agent of an earlier release has none.
+        inventory: Option<Box<Inventory>>,
+    },
     /// Stops and removes orphaned containers.
     RemoveOrphans {
         /// The orphans' instance IDs.
@@ -574,6 +583,7 @@ impl Command {
             | Self::Autoscale { .. }
             | Self::Degrade { .. }
             | Self::FindStrangers { .. }
+            | Self::ReportInventory { .. }
             | Self::Report { .. }
             | Self::Execute { .. } => false,
         }
@@ -643,6 +653,33 @@ pub struct OrphanToAdopt {
     pub reservation: Option<InstanceId>,
     /// The agent's observation of it.
     pub seen: Observation,
+    /// What its last assignment said about its app.
+    #[serde(default, skip_serializing_if = "model::is_default")]
+    pub hints: Arc<AdoptionHints>,
+}
+
+impl Adoption {
+    /// Groups orphans by app and run spec.
+    pub fn by_app(orphans: impl IntoIterator<Item = (NodeId, AdoptableOrphan)>) -> BTreeMap<AppId, Vec<Self>> {
+        let mut all: BTreeMap<AppId, Vec<Self>> = BTreeMap::new();
+        for (node, AdoptableOrphan { assignment, seen }) in orphans {
+            let Some(spec) = assignment.spec else { continue };
+            let version = assignment.version.max(assignment.policy);
+            let (ports, reservation, hints) = (assignment.ports, assignment.reservation, assignment.hints);
+            let orphan = OrphanToAdopt { node, ports, reservation, seen, hints };
+            let of_app = all.entry(assignment.app).or_default();
+            match of_app.iter_mut().find(|it| it.spec.run == spec.run) {
+                Some(same) => {
+                    if same.version < version {
+                        (same.version, same.spec.policy) = (version, spec.policy.clone());
+                    }
+                    same.orphans.push(orphan);
+                }
+                None => of_app.push(Self { version, spec: (*spec).clone(), orphans: vec![orphan] }),
+            }
+        }
+        all
+    }
 }
 
 /// A new instance count for an app.
@@ -724,6 +761,8 @@ pub enum Step {
         /// The volume.
         volume: InstanceId,
     },
+    /// Apply the agents' inventories to a restored cluster.
+    FinishRestore,
     /// Lift an expired cordon.
     Uncordon {
         /// The node.
@@ -771,7 +810,7 @@ impl Step {
             Self::Settle { app, .. } | Self::Progress { app, .. } | Self::Tick { app, .. } => app.as_str().len(),
             Self::Expire { reason, .. } => reason.len(),
             Self::Decline { app, reason, .. } => app.as_str().len() + reason.len(),
-            Self::Stop { .. } => return Self::STOP_BYTES,
+            Self::Stop { .. } | Self::FinishRestore => return Self::STOP_BYTES,
             Self::Uncordon { node } => node.as_str().len(),
             Self::EndEnvironment { path } => path.as_str().len(),
             Self::Follow { .. } | Self::Unlock { .. } | Self::Stay { .. } | Self::ExpireVolume { .. } => 0,

@@ -19,6 +19,7 @@
 //! | [`cost`] | What apps cost, and budgets |
 //! | [`routing_table`] | The table that gateways serve |
 //! | [`restored`] | Restoring the state from a backup |
+//! | [`recovery`] | Data that apps cannot reach, and how to get it back |
 //! | [`backups`] | Scheduled backups of apps' data |
 //! | [`release_stats`] | Release lead times |
 //! | `work` | Work counters for complexity tests |
@@ -36,6 +37,7 @@ pub mod backups;
 pub mod copies;
 pub mod cost;
 pub mod liveness;
+pub mod recovery;
 mod rejected;
 pub mod release_stats;
 pub mod restored;

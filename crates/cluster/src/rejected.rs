@@ -324,6 +324,38 @@ pub enum Rejected {
         /// The app.
         app: AppId,
     },
+    /// A backing service would have several instances.
+    #[error(
+        "Service '{app}' cannot have more than one instance, because each would have its own data behind the same name"
+    )]
+    ServiceInstances {
+        /// The service.
+        app: AppId,
+    },
+    /// An app would get other data while its old instance may still accept writes.
+    #[error(
+        "App '{app}' may still be running on node '{node}', which cannot confirm that it has stopped. Both instances \
+         would accept writes, and the old one's would not be in the new data"
+    )]
+    WriterMayRun {
+        /// The app.
+        app: AppId,
+        /// The node of its volume.
+        node: NodeId,
+    },
+    /// An app would restart with a secret's value from a backup.
+    #[error(
+        "App '{app}' cannot start new instances: the secret '{path}' has changed since the backup that the cluster was \
+         restored from, and the cluster lacks its current value. Run `{fix}`"
+    )]
+    SecretChanged {
+        /// The app.
+        app: AppId,
+        /// The secret.
+        path: PathId,
+        /// The command that gives the secret a value again.
+        fix: String,
+    },
     /// A backing service would start on data that it may be unable to read.
     #[error(
         "App '{app}' cannot become {to} in place, because it has the data of {}. To move the data: 1. stop the apps \

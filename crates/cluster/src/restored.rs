@@ -2,14 +2,19 @@
 //!
 //! Containers keep running in the meantime. Agents ignore a control plane that is older than the last one they heard
 //! from, and containers are named after the log entries that launched them. The log therefore resumes after every index
-//! that could have been used ([`first_entry`]). Containers launched after the backup are in no assignment and are not
-//! stopped: they stay discoverable, as orphans, until an operator decides ([`Gap`]).
+//! that could have been used ([`first_entry`]).
+//!
+//! The backup may be older than what runs. Until the agents have sent their inventories, the leader plans nothing and
+//! gateways keep their tables. One log entry then adopts the instances that were launched after the backup ([`Gap`]).
 
 use crate::command::{Command, Entry, Principal};
 use crate::state::State;
 use crate::state::format_version::{FORMAT_VERSION, JOB_GATES};
+use crate::state::restore::Restore;
 use imbl::OrdMap;
 use model::{Comparison, Gap, Member, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// No cluster has written this many entries per millisecond since 1970, and the result fits in 48 bits until the year
 /// 2861.
@@ -33,7 +38,8 @@ impl State {
     #[must_use]
     pub fn restored(mut self, entry: u64, member: Member) -> Self {
         let id = self.restoring_member();
-        self.gaps.push(Gap { after: self.index, until: entry });
+        let gap = Gap { after: self.index, until: entry };
+        self.gaps.push(gap);
         self.index = entry;
         if std::mem::replace(&mut self.level, FORMAT_VERSION) < JOB_GATES {
             self.block_unreleased_apps();
@@ -41,6 +47,16 @@ impl State {
         self.former_members.extend(self.members.keys().copied());
         (self.members, self.last_member) = (OrdMap::unit(id, member), id);
         (self.readers, self.comparison) = (OrdMap::new(), Comparison::default());
+        self.restore = Some(Arc::new(Restore {
+            gap,
+            started: self.moment,
+            first_report: None,
+            unreported: self.nodes.values().map(|it| it.description.agent).collect(),
+            reported: BTreeSet::new(),
+            inventories: Some(OrdMap::new()),
+            last_used: BTreeMap::new(),
+            unclaimed: BTreeMap::new(),
+        }));
         for deployment in self.active.clone() {
             let (time, moment, command) = (self.time, self.moment, Command::Pause { deployment });
             // Cannot fail: the deployment is active.

@@ -64,7 +64,10 @@ pub fn endpoints(state: &State, app: &App) -> Vec<Endpoint> {
     if chosen.is_empty() && !others.is_empty() {
         let stands_in = may_use_replaced(state, app);
         let is_usable = |it: &&Arc<Instance>| {
-            !state.is_unreachable(it) || it.goal == Goal::Run || (stands_in && it.goal == Goal::Stop(StopReason::Lost))
+            // Writes to a volume that the app has given up would be lost.
+            let has_old_data = it.reservation.and_then(|id| state.reservation(id)).is_some_and(|it| !it.is_active());
+            let is_stand_in = stands_in && it.goal == Goal::Stop(StopReason::Lost);
+            !has_old_data && (!state.is_unreachable(it) || it.goal == Goal::Run || is_stand_in)
         };
         chosen.extend(others.into_iter().filter(is_usable));
     }
@@ -103,6 +106,7 @@ pub fn affected_apps(old: &State, new: &State) -> BTreeSet<AppId> {
         return apps.into_iter().chain(new.apps.keys()).cloned().collect();
     }
     apps.extend(changes(&old.instances, &new.instances).filter_map(|(_, was, is)| Some(&is.or(was)?.app)));
+    apps.extend(changes(&old.reservations, &new.reservations).filter_map(|(_, was, is)| Some(&is.or(was)?.app)));
     for (_, was, is) in changes(&old.nodes, &new.nodes) {
         if let Some(node) = is.filter(|is| was.is_none_or(|was| was.is_lost() != is.is_lost())) {
             apps.extend(new.instances_on(node).map(|it| &it.app));

@@ -1,6 +1,7 @@
 //! Decides which instances to start and stop, and on which nodes.
 
 pub mod explain;
+pub mod launch_hold;
 pub mod move_benefit;
 pub mod place;
 pub mod plan;

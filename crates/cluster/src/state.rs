@@ -11,9 +11,11 @@ pub mod format_version;
 pub(crate) mod instance_index;
 pub mod layers;
 mod lookups;
+pub(crate) mod missing_volumes;
 pub(crate) mod names;
 pub(crate) mod needed_images;
 pub(crate) mod release_jobs;
+pub mod restore;
 pub mod rollback;
 pub mod routes;
 pub(crate) mod run_policies;
@@ -38,6 +40,7 @@ use model::{
     PathId, PerfReport, PodCommand, Policy, Release, Reservation, RevocationList, RunPolicy, RunSpec, Secret, Settings,
     Shared, StopReason, Timestamp, Token, Tombstone, Trust, Version,
 };
+use restore::Restore;
 use routes::RouteIndex;
 use serde::{Deserialize, Serialize};
 use services::Services;
@@ -156,6 +159,12 @@ pub struct State {
     /// Index ranges lost in restores from backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) gaps: Vec<Gap>,
+    /// The progress of the latest restore from a backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) restore: Option<Arc<Restore>>,
+    /// Secrets whose values are older than those of running instances, until they are set again.
+    #[serde(default, skip_serializing_if = "OrdSet::is_empty")]
+    pub(crate) changed_secrets: OrdSet<PathId>,
     /// Number of service ports in use within the dynamic range. Derived from `service_ports` and `settings`.
     #[serde(skip)]
     pub(crate) n_service_ports: usize,
@@ -197,6 +206,7 @@ impl PartialEq for State {
             && self.applied_records == other.applied_records
             && self.certificates == other.certificates
             && self.costs == other.costs
+            && (&self.restore, &self.changed_secrets) == (&other.restore, &other.changed_secrets)
             && (&self.gateways, &self.approved_edges) == (&other.gateways, &other.approved_edges)
             && (&self.tokens, &self.secrets, &self.run_policies) == (&other.tokens, &other.secrets, &other.run_policies)
             && (&self.environments, &self.releases, &self.perf_reports)
@@ -669,11 +679,14 @@ impl State {
             version: instance.version,
             ports: instance.ports.clone(),
             stop,
-            started: instance.is_running() || instance.has_ended(),
+            // An instance from a backup may have been replaced since, so its agent must not start it.
+            started: instance.is_running() || instance.has_ended() || self.predates_restore(instance),
             kill_grace_ms: self.kill_grace_ms(instance),
             min_live_ms: policy.map_or(0, |it| self.min_healthy_time_ms(it)),
             leave_after: policy.map_or(1, |it| self.deregister_after_failures(it)),
             reservation: instance.reservation,
+            has_data: instance.reservation.and_then(|it| self.reservations.get(&it)).is_some_and(|it| it.has_data),
+            hints: if stop { Arc::default() } else { Arc::new(self.adoption_hints(instance)) },
             policy: followed.map_or_else(Version::default, |it| it.configured),
             spec: if stop { None } else { self.spec_of(instance).map(|it| self.with_initial_data(instance, it)) },
             gateway: self.attachment(instance),

@@ -59,7 +59,9 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
          instances {}, nodes {}.\n\
          - Stop all other servers and empty their data directories. Join them again once this server is the leader.\n\
          - Remove `id` and the list of servers from server.toml, if present, then run `ekiden server --config FILE`\n\
-         - Containers launched after the snapshot keep running and stay discoverable: `ekiden node orphan list`\n\
+         - Running containers are not touched. Once the agents have reported, the cluster adopts those that are newer \
+         than the snapshot.\n\
+         - Then run `ekiden cluster doctor`, which names the secrets and volumes that have changed since\n\
          - Deployments that were in progress are paused: `ekiden deployment list`\n",
         content.head.time,
         content.apps.len(),

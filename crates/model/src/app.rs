@@ -31,6 +31,9 @@ pub struct App {
     pub instances: OrdSet<InstanceId>,
     /// The volume reservations of a resident app.
     pub reservations: OrdSet<InstanceId>,
+    /// The volumes whose data it waits for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<crate::MissingVolume>,
     /// Its latest data import.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub import: Option<Arc<Import>>,

@@ -32,6 +32,15 @@ pub struct ImportSource {
     pub taken: Timestamp,
 }
 
+/// Which volumes an import replaces, and on what condition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportOptions {
+    /// The only volume to replace. `None` replaces all of the app's volumes.
+    pub volume: Option<InstanceId>,
+    /// Replace a volume even if its instance may still be running.
+    pub force: bool,
+}
+
 /// How an import finished.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImportOutcome {

@@ -41,6 +41,7 @@ mod instance;
 mod job;
 mod lock;
 mod member;
+mod missing_volume;
 mod node;
 mod node_condition;
 mod node_trust;
@@ -99,7 +100,7 @@ pub use health::{
 pub use id::{AppId, ClusterId, DeploymentId, IdError, InstanceId, LockId, NodeId, PathId};
 pub use idempotency::{CompletedRequest, Hash128, IDEMPOTENCY_KEYS_MAX, IDEMPOTENCY_TTL_MS, IdempotencyKey};
 pub use image::{DOCKER_HUB, ImageReference, registry_of};
-pub use import::{Baseline, Import, ImportOutcome, ImportSource};
+pub use import::{Baseline, Import, ImportOptions, ImportOutcome, ImportSource};
 pub use instance::{Condition, Goal, Instance, Since, StopReason, Termination, TerminationKind};
 pub use job::LATE_MS_MAX;
 pub use job::{
@@ -109,6 +110,7 @@ pub use job::{
 pub use lock::{LOCK_MS, LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LOCKS_MAX, Lock, LockEnd, LockOptions};
 pub use member::is_default;
 pub use member::{MEMBERS_MAX, Member};
+pub use missing_volume::{MissingCause, MissingVolume, VOLUME_DISAPPEARED};
 pub use node::attribute;
 pub use node::{Node, NodeDescription, NodeStatus, PortHolders, PortRange};
 pub use node_condition::NodeCondition;

@@ -73,8 +73,7 @@ impl OrphanReason {
             Self::NodeGone => "the node that created it is no longer in the cluster",
             Self::NodeLost => "the cluster has no such instance, and the node that created it is lost",
             Self::Unsaved => {
-                "it is newer than the backup that the cluster was restored from; it stays registered until it is \
-                 removed"
+                "it is newer than the backup that the cluster was restored from, and could not be adopted automatically"
             }
         }
     }

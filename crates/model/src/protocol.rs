@@ -1,6 +1,7 @@
 //! The messages between servers and agents.
 
 mod docker_parameters;
+mod inventory;
 mod limits;
 mod marathon_ids;
 mod messages;
@@ -13,6 +14,7 @@ mod usage_history;
 pub use docker_parameters::{
     PARAMETERS, PIDS_MAX, ParameterError, bytes, check_parameter, device, parameter_allowed, publish, ulimit,
 };
+pub use inventory::{AdoptionHints, Inventory, VolumeUse};
 pub use limits::{estimated_size, limit_diagnostics, limit_observation, limit_observations, limit_text};
 pub use marathon_ids::task_id;
 pub use messages::{Assignment, FromAgent, Observation, ObservedState, PROTOCOL, ToAgent};

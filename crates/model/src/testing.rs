@@ -102,6 +102,8 @@ pub fn assignment(instance: InstanceId, spec: AppSpec) -> Assignment {
         min_live_ms: 0,
         leave_after: 1,
         reservation: None,
+        has_data: false,
+        hints: Arc::default(),
         policy: Timestamp(1_000),
         spec: Some(Arc::new(spec)),
         gateway: None,

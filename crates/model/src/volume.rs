@@ -122,6 +122,9 @@ pub struct Reservation {
     /// No container has run with it yet, so it has no data and can be dropped after a failed start.
     #[serde(default)]
     pub unused: bool,
+    /// An instance has been seen running on it, so its directories must exist.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub has_data: bool,
     /// The role of its volumes.
     #[serde(default, skip_serializing_if = "VolumeRole::is_active")]
     pub role: VolumeRole,

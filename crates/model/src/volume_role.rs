@@ -1,7 +1,8 @@
 //! The roles of persistent volumes, and the changes that users can request (`docs/how-to/volumes-and-snapshots.md`).
 
 use super::{
-    App, AppId, AppSpec, ClusterTime, ImportSource, InstanceId, PersistentVolume, Reservation, Timestamp, Volume,
+    App, AppId, AppSpec, ClusterTime, ImportOptions, ImportSource, InstanceId, PersistentVolume, Reservation,
+    Timestamp, Volume,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -49,6 +50,15 @@ pub enum RetentionReason {
     Replaced,
     /// It was created for an import that did not succeed, and a container may have written to it.
     ImportFailed,
+    /// The cluster was restored from a backup, and cannot tell whether the app still needs it. It does not expire.
+    ClusterRestore,
+}
+
+impl Retention {
+    /// When the volume is destroyed, unless only a user can destroy it.
+    pub fn expiry(&self) -> Option<ClusterTime> {
+        (self.reason != RetentionReason::ClusterRestore).then_some(self.until)
+    }
 }
 
 /// A user's change to persistent volumes.
@@ -67,6 +77,9 @@ pub enum VolumeChange {
         app: AppId,
         /// The app's active volumes that they replace. May be empty if there is only one possibility.
         replace: Vec<InstanceId>,
+        /// Replace them even if their instances may still be running.
+        #[serde(default, skip_serializing_if = "crate::is_default")]
+        force: bool,
     },
     /// Starts an import.
     Import {
@@ -74,6 +87,9 @@ pub enum VolumeChange {
         app: AppId,
         /// What to load. `None` gives the app empty volumes.
         source: Option<ImportSource>,
+        /// Which volumes it replaces, and on what condition.
+        #[serde(default, skip_serializing_if = "crate::is_default")]
+        options: ImportOptions,
     },
     /// Cancels the running import of an app.
     CancelImport {

@@ -33,7 +33,7 @@ use cluster::liveness::claims::IdentityClaims;
 use cluster::liveness::deadlines::DeadlineQueue;
 use cluster::{Command, InstanceId, NodeDescription, NodeId, State, Timestamp, UnassignedContainer};
 use model::catalog::GoneWriters;
-use model::protocol::{FromAgent, HeartbeatTiming, Observation, ToAgent};
+use model::protocol::{FromAgent, HeartbeatTiming, Inventory, Observation, ToAgent};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A connection ID, assigned by the owner.
@@ -226,6 +226,7 @@ struct Report {
 #[derive(Debug)]
 struct OrphanReport {
     containers: Vec<UnassignedContainer>,
+    inventory: Option<Box<Inventory>>,
     attempt: Attempt,
 }
 

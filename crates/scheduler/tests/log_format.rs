@@ -12,7 +12,7 @@ use cluster::{
     Resources, Role, RunSpec, Scaling, SecretVolume, Settings, Step, StopReason, Stream, Termination, TerminationKind,
     Timestamp, TokenOptions, UnassignedContainer, Unreachable, UpgradeStrategy, Volume, VolumeMode,
 };
-use cluster::{Grants, ImportSource, PerfReport, Quota, Release, RunPolicy, VolumeChange};
+use cluster::{Grants, ImportOptions, ImportSource, PerfReport, Quota, Release, RunPolicy, VolumeChange};
 use model::protocol::{Observation, ObservedState};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -190,6 +190,13 @@ fn orphan() -> UnassignedContainer {
     UnassignedContainer { instance: instance(1), app, node, agent: Some(5), running: true, footprint: None }
 }
 
+fn inventory() -> model::protocol::Inventory {
+    let used =
+        model::protocol::VolumeUse { app: AppId::parse("/pay/db").unwrap(), instance: instance(2), instances: Some(1) };
+    let (containers, volumes) = ([instance(2)].into(), [(instance(1), used)].into());
+    model::protocol::Inventory { containers, survivors: Vec::new(), volumes }
+}
+
 /// Returns an orphan report with a resource footprint.
 fn with_footprint() -> Command {
     let footprint = Some(Footprint { resources: spec().run.resources, ports: vec![(31_000, Protocol::Both)] });
@@ -365,6 +372,11 @@ fn commands() -> Vec<(&'static str, Command)> {
             terms: Some(CordonOptions { drains: true, reason: "kernel".to_owned(), for_ms: Some(3_600_000) }),
         },
         Command::FindStrangers { node: node_id.clone(), strangers: vec![orphan()] },
+        Command::ReportInventory {
+            node: node_id.clone(),
+            strangers: vec![orphan()],
+            inventory: Some(Box::new(inventory())),
+        },
         Command::RemoveOrphans { instances: vec![instance(1)] },
         Command::Move { instances: vec![instance(1)] },
         adoption(),
@@ -450,16 +462,23 @@ fn certificate_changes() -> [(&'static str, Command); 8] {
 }
 
 /// Each change to volumes, and the setting for their retention.
-fn volume_changes() -> [(&'static str, Command); 5] {
+fn volume_changes() -> [(&'static str, Command); 7] {
     let app = || AppId::parse("/pay/db").unwrap();
     let change = |change| Command::ChangeVolumes { change };
     let source = Some(ImportSource { requested: "/nightly".parse().unwrap(), taken: Timestamp(5) });
-    let restore = VolumeChange::Restore { volumes: vec![instance(1)], app: app(), replace: vec![instance(2)] };
+    let restore =
+        VolumeChange::Restore { volumes: vec![instance(1)], app: app(), replace: vec![instance(2)], force: false };
+    let options = ImportOptions { volume: Some(instance(1)), force: true };
     let settings = Settings { volume_retention_ms: 1, ..Settings::default() };
     [
         ("change_volumes", change(VolumeChange::Remove { volume: instance(1) })),
         ("change_volumes_restore", change(restore)),
-        ("change_volumes_import", change(VolumeChange::Import { app: app(), source })),
+        (
+            "change_volumes_import",
+            change(VolumeChange::Import { app: app(), source, options: ImportOptions::default() }),
+        ),
+        ("change_volumes_import_options", change(VolumeChange::Import { app: app(), source: None, options })),
+        ("execute_finish_restore", Command::Execute { steps: vec![Step::FinishRestore] }),
         ("change_volumes_cancel_import", change(VolumeChange::CancelImport { app: app() })),
         ("configure_volume_retention", Command::Configure { settings }),
     ]
@@ -515,7 +534,13 @@ fn with_addresses() -> Command {
 /// Returns a command that adopts orphaned containers.
 fn adoption() -> Command {
     let (spec, seen) = (spec(), observations(Timestamp(5)).remove(0));
-    let orphan = OrphanToAdopt { node: NodeId::new("n1"), ports: vec![31_000], reservation: Some(instance(1)), seen };
+    let orphan = OrphanToAdopt {
+        node: NodeId::new("n1"),
+        ports: vec![31_000],
+        reservation: Some(instance(1)),
+        seen,
+        hints: Arc::default(),
+    };
     let adoptions = vec![Adoption { version: Timestamp(5), spec, orphans: vec![orphan] }];
     Command::AdoptOrphans { app: AppId::parse("/pay/api").unwrap(), adoptions }
 }
@@ -629,6 +654,7 @@ fn name(command: &Command) -> &'static str {
         Command::Cordon { .. } => "cordon",
         Command::Move { .. } => "move",
         Command::FindStrangers { .. } => "find_strangers",
+        Command::ReportInventory { .. } => "report_inventory",
         Command::RemoveOrphans { .. } => "remove_orphans",
         Command::AdoptOrphans { .. } => "adopt_orphans",
         Command::Report { .. } => "report",

@@ -179,6 +179,12 @@ codes! {
     GatewayRunning = "E0231",
     /// The verification of a snapshot cannot start.
     NotVerifiable = "E0255",
+    /// A backing service would have several instances.
+    ServiceInstances = "E0270",
+    /// The app's old instance may still accept writes.
+    WriterMayRun = "E0271",
+    /// A secret has changed since the backup that the cluster was restored from.
+    SecretChanged = "E0272",
     /// Deployments in progress have locked the app.
     Locked = "E0301",
     /// Another user holds a lock.

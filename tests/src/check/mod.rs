@@ -23,6 +23,7 @@ mod lifecycle;
 mod linearizability;
 mod locks;
 mod migrations;
+mod missing_data;
 mod monotonicity;
 mod pause;
 mod preconditions;
@@ -297,6 +298,7 @@ impl Checks {
             Box::<lifecycle::Lifecycle>::default(),
             Box::<residents::Residents>::default(),
             Box::<volumes::Volumes>::default(),
+            Box::<missing_data::MissingData>::default(),
             Box::<diagnostics::Diagnostics>::default(),
             Box::<progress::Progress>::default(),
             Box::<app_status::AppStatus>::default(),

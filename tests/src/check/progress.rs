@@ -210,7 +210,9 @@ fn fits_on(state: &State, engines: &[(NodeId, SimDocker)], node: &Node, app: &Ap
         is_resident(spec) && kept.iter().any(|it| it.app == app.id && it.holder.is_none() && it.is_active());
     if is_resident(spec) && !comes_home {
         let own = state.reservations().filter(|it| it.app == app.id && it.is_active()).count();
-        if own >= spec.instances as usize {
+        let n_missing = app.missing.iter().filter(|it| !it.is_being_replaced).count();
+        let has_only_missing = own == 0 && n_missing > 0 && app.running_import().is_none();
+        if own + n_missing >= spec.instances as usize || has_only_missing {
             return false;
         }
         disk_bytes += volume_bytes(spec);

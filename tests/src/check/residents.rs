@@ -122,6 +122,10 @@ impl Residents {
         let it = self.reservations.entry(now.id).or_insert_with(|| Reservation::new(&now.app, &now.node, None));
         let moment = state.moment().0;
         if !now.doomed {
+            // A removed node that joins again brings the volume back.
+            if std::mem::take(&mut it.node_removed) {
+                it.released = false;
+            }
             it.retained_at = now.retention().map(|_| moment);
             return Ok(());
         }

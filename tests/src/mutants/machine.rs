@@ -104,6 +104,7 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
         }
         Some(Mutant::TakesSpareVolume) => volumes::prefer_spare_volumes(state, entry),
         Some(Mutant::SkipsRetention) => volumes::skip_retention(state, entry),
+        Some(Mutant::ForgetsLostVolumes) => volumes::forget_lost_volumes(state, entry),
         Some(Mutant::DropsFallbackVolumes) => volumes::drop_fallback_volumes(state, entry),
         Some(Mutant::ForgetsHomes) => {
             let res = state.apply(entry);

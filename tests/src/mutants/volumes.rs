@@ -50,3 +50,13 @@ pub(super) fn drop_fallback_volumes(state: &mut State, entry: Entry) -> Result<A
     }
     result
 }
+
+/// Applies an entry, and then drops the record of the volumes that apps wait for.
+pub(super) fn forget_lost_volumes(state: &mut State, entry: Entry) -> Result<Applied, Rejected> {
+    let result = state.apply(entry);
+    let waiting: Vec<String> = state.apps().filter(|it| !it.missing.is_empty()).map(|it| it.id.to_string()).collect();
+    if !waiting.is_empty() {
+        *state = edit(state, |json| waiting.iter().for_each(|app| json["apps"][app]["missing"] = json!([])));
+    }
+    result
+}

@@ -6,9 +6,9 @@ use cluster::state::format_version::FORMAT_VERSION;
 use cluster::testing;
 use cluster::{
     App, AppId, AppSpec, CheckPort, Command, Constraint, DeployCommand, DeploymentOptions, Expect, GroupUpdate,
-    Hash128, HealthCheck, HealthKind, HostPortSpec, IdempotencyKey, KillSelection, LockOptions, Operator, PathId,
-    PersistentVolume, PortSpec, Protocol, ReadinessCheck, Resources, Scaling, State, Unreachable, UpgradeStrategy,
-    Volume, VolumeChange, VolumeMode,
+    Hash128, HealthCheck, HealthKind, HostPortSpec, IdempotencyKey, ImportOptions, KillSelection, LockOptions,
+    Operator, PathId, PersistentVolume, PortSpec, Protocol, ReadinessCheck, Resources, Scaling, State, Unreachable,
+    UpgradeStrategy, Volume, VolumeChange, VolumeMode,
 };
 use std::collections::BTreeMap;
 
@@ -101,7 +101,11 @@ fn volume_change(state: &State, app: &App, rng: &mut Rng) -> VolumeChange {
     if inactive.is_empty() || rng.chance(400) {
         return match app.running_import() {
             Some(_) => VolumeChange::CancelImport { app: app.id.clone() },
-            None => VolumeChange::Import { app: app.id.clone(), source: None },
+            None => VolumeChange::Import {
+                app: app.id.clone(),
+                source: None,
+                options: ImportOptions { volume: None, force: rng.chance(500) },
+            },
         };
     }
     let volume = *rng.pick(&inactive);
@@ -110,7 +114,7 @@ fn volume_change(state: &State, app: &App, rng: &mut Rng) -> VolumeChange {
     }
     let current = state.app(&volume.app).and_then(|it| state.active_volumes(it).next());
     let replace = current.map(|it| it.id).into_iter().collect();
-    VolumeChange::Restore { volumes: vec![volume.id], app: volume.app.clone(), replace }
+    VolumeChange::Restore { volumes: vec![volume.id], app: volume.app.clone(), replace, force: false }
 }
 
 /// Generates a put, or a deploy request with an idempotency key.

@@ -348,6 +348,9 @@ impl Options {
             Mutant::WritesAhead => (self.operator_ms, self.first_level) = (4_000, MEMBERS),
             Mutant::TakesSpareVolume => (self.think_ms, self.container_ms) = (1_000, 2_000),
             Mutant::DropsFallbackVolumes => (self.think_ms, self.start_fails) = (500, 300),
+            Mutant::ForgetsLostVolumes => {
+                (self.node_ms, self.node_removals, self.first_level) = (8_000, 1_000, FORMAT_VERSION);
+            }
             Mutant::OldWishesWin => self.consul = true,
             Mutant::NeverFails => self.node_gone = false,
             _ => {}

@@ -479,7 +479,9 @@ impl World {
                 self.agent_sends(n, FromAgent::Degraded { reason, mute: discovery_error });
             }
             Output::Orphans { .. } if mutants::is_injected(Mutant::HidesOrphans) => {}
-            Output::Orphans { strangers } => self.agent_sends(n, FromAgent::Strangers { strangers }),
+            Output::Orphans { strangers, inventory } => {
+                self.agent_sends(n, FromAgent::Strangers { strangers, inventory });
+            }
             Output::Reconnect { reason } => {
                 self.log(format_args!("n{n} reconnects: {reason}"));
                 self.disconnect_agent(n, DialOutcome::Abandoned);

@@ -1,6 +1,6 @@
 //! Restores a cluster from a backup after losing all servers, without disturbing running containers.
 
-use crate::harness::cluster::{Task, list, text};
+use crate::harness::cluster::{Task, list};
 use crate::harness::ekiden::run_cli;
 use crate::harness::wait::{print_measurement, timed};
 use crate::harness::world::World;
@@ -24,7 +24,7 @@ fn restore_from_backup_keeps_containers_running() {
     a["secrets"] = json!({ "word": { "source": "word" } });
     a["env"] = json!({ "WORD": { "secret": "word" } });
     let tasks_of_a = cluster.deploy(&a);
-    let first_of_b = cluster.deploy(&web("/b", 1));
+    cluster.deploy(&web("/b", 1));
 
     let file = world.scratch.path("all.snapshot");
     let saved = run_cli(&world.servers[1].cluster, &["snapshot", "save", &file.display().to_string()]);
@@ -47,40 +47,23 @@ fn restore_from_backup_keeps_containers_running() {
         Ok::<_, String>(())
     });
     print_measurement("time to restore from a backup", format!("{took:?}"));
-    let orphans = || {
-        let all = cluster.get("/v3/orphans")["orphans"].take();
-        all.as_array().into_iter().flatten().map(|it| text(&it["id"]).to_owned()).collect::<BTreeSet<_>>()
-    };
-    let late: BTreeSet<String> = tasks_of_b
-        .iter()
-        .filter(|it| !first_of_b.contains(it))
-        .chain(&unknown)
-        .map(|it| it.instance().to_owned())
-        .collect();
-    eventually("instances created after the backup are listed as orphans", seconds(40), || {
-        if orphans() == late { Ok(()) } else { Err(format!("{:?}, not {late:?}", orphans())) }
+    // The cluster adopts the newer instances by itself, without restarting them.
+    eventually("the cluster has caught up", seconds(60), || match cluster.get("/v3/recovery")["steps"].take() {
+        Value::Array(steps) if steps.is_empty() => Ok(()),
+        steps => Err(steps.to_string()),
     });
     assert_eq!(cluster.settled("/a", 2), tasks_of_a, "the same instances are still managed");
-    assert_eq!(cluster.settled("/b", 1), first_of_b);
-    assert_eq!(docker::running(&world.id), running, "no container was stopped or started");
-    assert_eq!(consul.catalog("c").expect("Consul responds").len(), 1, "the orphan stays registered");
-
-    let nodes = cluster.get("/v3/nodes");
-    let booked: u64 = list(&nodes["nodes"]).filter_map(|it| it["usedPorts"].as_u64()).sum();
-    assert_eq!(booked, 5, "the orphans' ports stay reserved: {nodes}");
-
-    // Adopting the orphans does not restart them.
-    let plan = run_cli(&cluster, &["orphan", "adopt", "--all", "--dry-run"]);
-    assert!(plan.code == 0 && plan.err.contains("/c  is recreated with 1 orphan"), "{plan:?}");
-    assert_eq!(orphans(), late, "a dry run changes nothing");
-    let adopted = run_cli(&cluster, &["orphan", "adopt", "--all"]);
-    assert_eq!(adopted.code, 0, "{adopted:?}");
     // Adoption gives them a new version, so compare only ids.
     let ids = |tasks: &[Task]| tasks.iter().map(|it| it.id.clone()).collect::<BTreeSet<_>>();
     assert_eq!(ids(&cluster.settled("/b", 2)), ids(&tasks_of_b));
     assert_eq!(ids(&cluster.settled("/c", 1)), ids(&unknown));
-    assert_eq!((docker::running(&world.id), orphans()), (running, BTreeSet::new()));
+    assert_eq!(docker::running(&world.id), running, "no container was stopped or started");
     assert_eq!(consul.catalog("c").expect("Consul responds").len(), 1, "the adopted instance stays registered");
+    let nodes = cluster.get("/v3/nodes");
+    let booked: u64 = list(&nodes["nodes"]).filter_map(|it| it["usedPorts"].as_u64()).sum();
+    assert_eq!(booked, 5, "their ports are reserved: {nodes}");
+    let adopted = run_cli(&cluster, &["orphan", "adopt", "--all"]);
+    assert!(adopted.code == 0 && adopted.err.contains("No orphans"), "{adopted:?}");
     cluster.put("/c", &json!({ "instances": 2 }));
     let scaled = cluster.settled("/c", 2);
     assert!(ids(&scaled).is_superset(&ids(&unknown)), "{scaled:?}");

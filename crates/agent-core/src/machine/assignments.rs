@@ -44,8 +44,10 @@ impl Agent {
             (self.has_synced, self.complete) = (true, true);
             let spoken_of: BTreeSet<InstanceId> = orders.iter().map(|it| it.instance).collect();
             for known in self.instances.values_mut().filter(|it| !spoken_of.contains(&it.id())) {
+                // An instance that the cluster had already given up is not missing from its backup.
+                let was_wanted = !known.orphan || known.missing_from_backup;
+                known.missing_from_backup = was_wanted && self.gaps.iter().any(|it| it.contains(known.id()));
                 known.orphan = true;
-                known.missing_from_backup = self.gaps.iter().any(|it| it.contains(known.id()));
                 self.dirty.insert(known.id());
             }
         }

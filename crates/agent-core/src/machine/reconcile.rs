@@ -120,7 +120,8 @@ impl Agent {
 
     /// Reports orphans when they change, and periodically, because the status of their creators can change too.
     fn report_orphans(&mut self, now: Timestamp) {
-        if !self.connected || !self.complete || !self.daemon.listed {
+        let is_first = self.orphans_reported.is_none();
+        if !self.connected || !self.complete || !self.daemon.listed || (is_first && !self.is_inventory_ready()) {
             return;
         }
         let (node, agent) = (self.settings.node.to_string(), Some(self.settings.agent));
@@ -142,7 +143,8 @@ impl Agent {
         });
         if !known {
             self.orphans_reported = Some((strangers.clone(), now));
-            self.outputs.push(Output::Orphans { strangers });
+            let inventory = is_first.then(|| Box::new(self.inventory()));
+            self.outputs.push(Output::Orphans { strangers, inventory });
         }
     }
 

@@ -253,6 +253,7 @@ impl Agent {
             let app = known.assignment.app.clone();
             self.outputs.push(Output::Note(Note::Exited { instance, app, end }));
         }
+        self.record_volume_use(instance);
         self.dirty.insert(instance);
         self.reporter.changed(instance);
         self.registrations_stale = true;

@@ -81,6 +81,9 @@ impl Agent {
         match result {
             Ok(()) => {
                 self.pending_deletes.remove(&reservation);
+                if self.volumes.remove(&reservation).is_some() {
+                    self.outputs.push(Output::Save);
+                }
                 self.reporter.destroyed(reservation);
             }
             Err(message) => {

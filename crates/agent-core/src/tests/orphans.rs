@@ -29,7 +29,9 @@ fn list(desk: &mut Harness, containers: &[(u32, ContainerOrigin)]) -> Vec<Output
 
 fn reported_orphans(outputs: &[Output]) -> Option<Vec<(InstanceId, Option<u64>, bool)>> {
     outputs.iter().rev().find_map(|it| match it {
-        Output::Orphans { strangers } => Some(strangers.iter().map(|it| (it.instance, it.agent, it.running)).collect()),
+        Output::Orphans { strangers, .. } => {
+            Some(strangers.iter().map(|it| (it.instance, it.agent, it.running)).collect())
+        }
         _ => None,
     })
 }
@@ -141,5 +143,8 @@ fn orphan_is_described_by_its_labels() {
         running: true,
         footprint,
     };
-    assert!(outputs.contains(&Output::Orphans { strangers: vec![expect] }), "{outputs:?}");
+    assert!(
+        outputs.iter().any(|it| matches!(it, Output::Orphans { strangers, .. } if *strangers == [expect.clone()])),
+        "{outputs:?}"
+    );
 }

@@ -135,6 +135,13 @@ impl Data {
     ) -> Result<Option<Pending>, String> {
         let Some((spec, reservation)) = assignment.spec.as_ref().zip(assignment.reservation) else { return Ok(None) };
         let dirs = &self.inner.dirs;
+        if assignment.has_data && !dirs.has_volumes(reservation) {
+            return Err(format!(
+                "volume {reservation} {}: {} is missing. If the node's disk is not mounted, mount it",
+                model::VOLUME_DISAPPEARED,
+                dirs.reservation_dir(reservation).display()
+            ));
+        }
         let is_incomplete = dirs.is_restoring(reservation);
         if volume_paths(spec).is_empty() || dirs.has_volumes(reservation) && !is_incomplete {
             return Ok(None);

@@ -288,7 +288,7 @@ async fn serve(
                         book.lock().unwrap().degraded = reason;
                         continue;
                     }
-                    Ok(FromAgent::Strangers { strangers }) => {
+                    Ok(FromAgent::Strangers { strangers, .. }) => {
                         book.lock().unwrap().orphans = strangers;
                         continue;
                     }

@@ -2,6 +2,7 @@
 
 use crate::context::Api;
 use crate::ingress::problems;
+use crate::storage::recovery;
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::ok;
@@ -22,6 +23,7 @@ pub(crate) async fn app(api: &Api, request: &Request) -> Result<Response, Error>
     }
     let are_edges_down = problems::are_edges_down(&state, &api.control.gateway_activity());
     explanation.waiting.extend(problems::of(&state, app, are_edges_down).iter().map(|it| format!("{id}: {it}")));
+    explanation.recovery = recovery::steps(api, &state, &(&id).into()).await;
     ok(&explanation)
 }
 

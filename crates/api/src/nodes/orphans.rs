@@ -6,8 +6,8 @@ use crate::transport::problem;
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::{IntoResponse as _, Response};
-use cluster::dry_run::adoption::{adoptions, dry_run};
-use cluster::{Adoption, AppId, Command, InstanceId, Node, NodeId, Orphan, Rejected, State};
+use cluster::dry_run::adoption::dry_run;
+use cluster::{Adoption, AppId, Command, Event, InstanceId, Node, NodeId, Orphan, Rejected, State};
 use control::SubmitError;
 use futures::{StreamExt, stream};
 use http::StatusCode;
@@ -49,8 +49,9 @@ pub(crate) async fn adopt(api: &Api, request: &Request) -> Result<Response, Erro
     for ((app, adoptions), reported) in
         all.into_iter().zip(&mut reported.apps).filter(|(_, reported)| reported.refused.is_none())
     {
-        match api.submit(request, Command::AdoptOrphans { app, adoptions }).await {
-            Ok(_) => {
+        match api.submit(request, Command::AdoptOrphans { app: app.clone(), adoptions }).await {
+            Ok(applied) => {
+                record_outcome(reported, &*api.state().await?, &app, &applied.events);
                 tracing::info!(app = reported.id, n = reported.orphans.len(), by = request.peer, "orphans adopted");
             }
             Err(SubmitError::Rejected(why)) if !applies_to_all_apps(&why) => {
@@ -60,6 +61,18 @@ pub(crate) async fn adopt(api: &Api, request: &Request) -> Result<Response, Erro
         }
     }
     ok(&reported)
+}
+
+/// Replaces the prediction with what the adoption did. `started` counts the instances that are still to be launched.
+fn record_outcome(reported: &mut v3::AdoptedApp, state: &State, id: &AppId, events: &[Event]) {
+    let Some(app) = state.live_app(id) else { return };
+    let is_stop = |it: &&Event| matches!(it, Event::InstanceStopping { instance } if instance.app == *id);
+    let is_adopted = |it: &InstanceId| reported.orphans.contains(&it.to_string());
+    let n_kept =
+        state.instances_of(app).filter(|it| it.is_desired() && (it.is_running() || is_adopted(&it.id))).count();
+    reported.stopped = events.iter().filter(is_stop).count() as u32;
+    reported.instances = app.instance_count();
+    reported.started = app.instance_count().saturating_sub(n_kept as u32);
 }
 
 /// Returns whether the rejection would apply to every app.
@@ -107,7 +120,7 @@ async fn plan_adoption(api: &Api, request: &Request) -> Result<(v3::Adoption, BT
         why: skip_reason(node, it, silent.get(node.id())),
     });
     let left = left.collect();
-    let all = adoptions(known.into_values());
+    let all = Adoption::by_app(known.into_values());
     let apps = all.iter().map(|(app, adoptions)| predict_adoption(api, &state, app, adoptions)).collect();
     Ok((v3::Adoption { apps, left }, all))
 }

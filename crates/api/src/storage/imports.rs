@@ -19,7 +19,8 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 
 /// `POST /v3/imports/{id}`
 pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Error> {
-    let (id, requested) = (app_id(request)?, parse::import(&request.object()?)?);
+    let id = app_id(request)?;
+    let (requested, options) = parse::import(&request.object()?)?;
     let state = api.state().await?;
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
     let spec = app.current.spec.clone();
@@ -31,7 +32,8 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
         ImportRequest::Reset => app.initial_snapshot(),
         ImportRequest::Empty => None,
     };
-    let nodes = state.active_volumes(app).filter_map(|it| state.node(&it.node)).filter(|it| it.is_schedulable());
+    let replaced = state.active_volumes(app).filter(|it| options.volume.is_none_or(|chosen| chosen == it.id));
+    let nodes = replaced.filter_map(|it| state.node(&it.node)).filter(|it| it.is_schedulable());
     let nodes: Vec<NodeId> = nodes.map(|it| it.id().clone()).collect();
     let base_ids: Vec<_> = state.base_ids(&id).collect();
     drop(state);
@@ -45,7 +47,8 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
         Some(name) => Some(validate(name, &spec, &nodes, &data::query_all_agents(api, &DataQuery::List).await)?),
         None => None,
     };
-    api.submit(request, Command::ChangeVolumes { change: VolumeChange::Import { app: id.clone(), source } }).await?;
+    api.submit(request, Command::ChangeVolumes { change: VolumeChange::Import { app: id.clone(), source, options } })
+        .await?;
     Ok(json(StatusCode::ACCEPTED, &latest(api, &id).await?))
 }
 

@@ -1,6 +1,6 @@
 //! The routes for volumes and data snapshots.
 
-use super::{backups, data, imports, verifications, volumes};
+use super::{backups, data, imports, recovery, verifications, volumes};
 use crate::route::operation::{endpoint_spec, required, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
@@ -16,6 +16,7 @@ pub(crate) const ROUTES: &[Route] = &[
     IMPORT_GET.at("GET", "/v3/imports/{id}"),
     IMPORT_START.at("POST", "/v3/imports/{id}"),
     IMPORT_CANCEL.at("DELETE", "/v3/imports/{id}"),
+    RECOVERY_LIST.at("GET", "/v3/recovery"),
     VOLUME_LIST.at("GET", "/v3/volumes"),
     VOLUME_RESTORE.at("POST", "/v3/volumes/restore"),
     VOLUME_REMOVE.at("DELETE", "/v3/volumes/{volume}"),
@@ -112,6 +113,18 @@ const IMPORT_CANCEL: Action = Action {
         endpoint_spec("Cancels the running import and returns the app to its previous volumes")
             .responses(200, "The cancelled import.", Schema::of::<v3::Import>())
             .errors(&[404, 409])
+    },
+};
+
+const RECOVERY_LIST: Action = Action {
+    endpoint: Endpoint::RecoveryList,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(recovery::list(api, request)),
+    describe: || {
+        endpoint_spec("Lists the data and secrets that apps lack after a failure, with the commands that recover them")
+            .query(&[text("app", "Only this app, or the apps in this group.")])
+            .responses(200, "The recovery steps.", Schema::of::<v3::RecoveryList>())
+            .errors(&[422])
     },
 };
 

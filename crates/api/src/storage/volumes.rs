@@ -35,7 +35,7 @@ pub(crate) async fn remove(api: &Api, request: &Request) -> Result<Response, Err
 
 /// `POST /v3/volumes/restore`
 pub(crate) async fn restore(api: &Api, request: &Request) -> Result<Response, Error> {
-    let RestoreRequest { volumes, app, replace } = parse::volume_restore(&request.object()?)?;
+    let RestoreRequest { volumes, app, replace, force } = parse::volume_restore(&request.object()?)?;
     let state = api.state().await?;
     let mut owners: BTreeSet<AppId> = volumes.iter().map(|it| owner(&state, *it)).collect::<Result<_, _>>()?;
     drop(state);
@@ -43,7 +43,7 @@ pub(crate) async fn restore(api: &Api, request: &Request) -> Result<Response, Er
     let app = app.ok_or_else(|| {
         Error::Argument("the volumes belong to different apps; restore them one app at a time".to_owned())
     })?;
-    let change = VolumeChange::Restore { volumes: volumes.clone(), app: app.clone(), replace };
+    let change = VolumeChange::Restore { volumes: volumes.clone(), app: app.clone(), replace, force };
     let applied = api.submit(request, Command::ChangeVolumes { change }).await?;
     let replaced = applied.events.iter().filter_map(|it| match it {
         Event::ReservationChanged { reservation } if !reservation.is_attached() => Some(reservation.id.to_string()),

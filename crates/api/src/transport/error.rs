@@ -308,11 +308,14 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::SecretOutOfScope { .. }
         | Rejected::ReleaseCommand { .. }
         | Rejected::ServiceVersion { .. }
+        | Rejected::ServiceInstances { .. }
         | Rejected::PolicyViolations(_)
         | Rejected::UnresolvedServices(_)
         | Rejected::VolumeTaken { .. } => StatusCode::UNPROCESSABLE_ENTITY,
         Rejected::Exists { .. }
         | Rejected::RotationBlocked { .. }
+        | Rejected::WriterMayRun { .. }
+        | Rejected::SecretChanged { .. }
         | Rejected::GroupExists { .. }
         | Rejected::PathIsApp { .. }
         | Rejected::PathIsGroup { .. }

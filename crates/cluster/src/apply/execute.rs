@@ -40,6 +40,8 @@ impl Applier<'_> {
         let mut taken = false;
         for step in steps {
             taken |= match step {
+                Step::FinishRestore => self.finish_restore(),
+                _ if self.state.is_restoring() => false,
                 Step::Launch { app, version, node, ports, reservation } => {
                     let place = LaunchTarget { node, ports, reservation };
                     self.launch(&app, version, place, &mut counts)
@@ -70,6 +72,10 @@ impl Applier<'_> {
     ) -> bool {
         let Some(app) = self.state.live_app(app).map(Arc::clone) else { return false };
         let Some(aim) = app.target_version().filter(|it| it.version == version).map(Arc::clone) else { return false };
+        // An orphan may have been reported since the plan was made.
+        if aim.spec.is_resident() && self.state.unsaved_orphans(&app.id).next().is_some() {
+            return false;
+        }
         let LaunchTarget { node, ports, reservation } = place;
         let Some(extra_bytes) = self.extra_disk_bytes(&app, &aim, &node, reservation) else { return false };
         let Some(node) = self.state.nodes.get(&node).filter(|it| fits(it, &aim, &ports, extra_bytes, self.now()))
@@ -130,6 +136,7 @@ impl Applier<'_> {
             }
             let disk_bytes = kept.unwrap_or(extra_bytes);
             let unused = self.state.reservations.get(&reservation).is_none_or(|it| it.unused);
+            let has_data = self.state.reservations.get(&reservation).is_some_and(|it| it.has_data);
             let record = Reservation {
                 id: reservation,
                 app: app.clone(),
@@ -138,6 +145,7 @@ impl Applier<'_> {
                 holder: Some(id),
                 doomed: false,
                 unused,
+                has_data,
                 role: VolumeRole::Active,
             };
             self.state.reservations.insert(reservation, Arc::new(record));
@@ -198,9 +206,7 @@ impl Applier<'_> {
                 (free && aim.spec.is_resident()).then_some(0)
             }
             None if !aim.spec.is_resident() => Some(0),
-            None => {
-                (self.state.active_volumes(app).count() < aim.spec.instances as usize).then(|| aim.spec.volume_bytes())
-            }
+            None => (self.state.n_new_volumes(app, aim.spec.instances) > 0).then(|| aim.spec.volume_bytes()),
         }
     }
 

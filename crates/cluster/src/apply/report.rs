@@ -125,6 +125,8 @@ impl Applier<'_> {
             // A requested stop is classified by its reason, not by the exit code.
             Goal::Stop(StopReason::Unhealthy) => end.kind = TerminationKind::Unhealthy,
             Goal::Stop(_) => end.kind = TerminationKind::Killed,
+            // The cluster replaced it after the backup that it was restored from.
+            Goal::Run if self.was_replaced_after_backup(instance, &end) => {}
             Goal::Run if end.kind.is_failure() && !self.is_job_completion(instance, end.kind) => {
                 let cause = instance.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.as_ref());
                 let message = match cause {
@@ -148,6 +150,10 @@ impl Applier<'_> {
             self.finish_attempt(&ended, tried);
         }
         Some(ended)
+    }
+
+    fn was_replaced_after_backup(&self, instance: &Instance, end: &Termination) -> bool {
+        end.kind == TerminationKind::Vanished && end.exit_code.is_none() && self.state.predates_restore(instance)
     }
 
     /// Returns whether this exit is the successful completion of a job.

@@ -6,8 +6,10 @@ use crate::command::{Principal, Rejected};
 use crate::event::Event;
 use crate::state::format_version::{GATEWAYS, PROJECT_PREVIEWS};
 use model::gateway::{Route, Tls, ingress};
+use model::protocol::AdoptionHints;
 use model::{
-    AppId, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRET_VERSIONS_KEPT, SECRETS_MAX, Secret, SecretValue, Version,
+    AppId, AppSpec, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRET_VERSIONS_KEPT, SECRETS_MAX, Secret, SecretValue,
+    Version,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,6 +48,7 @@ impl Applier<'_> {
             self.new_version()
         } else {
             let mut targets = Targets::of(users.iter().cloned().map(Target::Restart).collect());
+            targets.fixes_secret = self.state.changed_secrets.contains(&path);
             // A job gets the new value for its next run, and does not run now.
             let is_job = |it: &AppId| self.state.live_app(it).is_some_and(|it| it.current.spec.policy.is_job());
             targets.jobs.incidental = users.into_iter().filter(is_job).collect();
@@ -77,6 +80,7 @@ impl Applier<'_> {
         let mut secret =
             before.map_or_else(|| Secret { path: path.clone(), values: imbl::OrdMap::new() }, |it| Secret::clone(it));
         let created = secret.values.is_empty();
+        self.state.changed_secrets.remove(&path);
         secret.values.insert(version, value);
         self.prune_secret_values(&mut secret);
         self.state.secrets.insert(path.clone(), Arc::new(secret));
@@ -112,7 +116,42 @@ impl Applier<'_> {
             return Err(Rejected::SecretUsed { app, path });
         }
         self.state.secrets.remove(&path);
+        self.state.changed_secrets.remove(&path);
         self.event(Event::SecretRemoved { path });
+        Ok(())
+    }
+
+    /// Records the secrets that had a newer value than the cluster's when an orphan was assigned.
+    pub(super) fn note_changed_secrets(&mut self, spec: &AppSpec, hints: &AdoptionHints) {
+        for path in spec.run.secrets.values() {
+            let known = self.state.secret(path).map(|it| it.newest());
+            if known.is_none_or(|known| hints.secrets.get(path).is_some_and(|it| *it > known)) {
+                self.state.changed_secrets.insert(path.clone());
+            }
+        }
+    }
+
+    /// Rejects a change that would start instances with a secret's value from a backup.
+    pub(super) fn check_changed_secrets(&self, targets: &Targets) -> Result<(), Rejected> {
+        if self.state.changed_secrets.is_empty() || targets.fixes_secret {
+            return Ok(());
+        }
+        for target in &targets.apps {
+            let stored = self.state.live_app(target.app()).map(|it| &it.current.spec);
+            let starts_instances = match (target, stored) {
+                (Target::Spec(spec, _), Some(stored)) => {
+                    spec.instances > stored.instances || spec.run != stored.run || targets.renewed.contains(&spec.id)
+                }
+                (Target::Scaled(_, instances), Some(stored)) => *instances > stored.instances,
+                (Target::Removed(_), _) => false,
+                _ => true,
+            };
+            let Some(spec) = target.spec().or(stored).filter(|_| starts_instances) else { continue };
+            if let Some(path) = spec.run.secrets.values().find(|it| self.state.changed_secrets.contains(*it)) {
+                let fix = self.state.changed_secret_fix(path);
+                return Err(Rejected::SecretChanged { app: spec.id.clone(), path: path.clone(), fix });
+            }
+        }
         Ok(())
     }
 
@@ -126,7 +165,10 @@ impl Applier<'_> {
                 _ => None,
             });
             for path in spec.run.secrets.values().chain(certificates) {
-                if !self.state.secrets.contains_key(path) {
+                if !self.state.secrets.contains_key(path)
+                    && !targets.is_catching_up
+                    && !self.state.changed_secrets.contains(path)
+                {
                     return Err(Rejected::SecretMissing { app: spec.id.clone(), path: path.clone() });
                 }
                 if !self.may_use_secret(&spec.id, path, targets) {

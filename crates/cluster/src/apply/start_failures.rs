@@ -2,7 +2,7 @@
 
 use super::Applier;
 use crate::event::Event;
-use crate::state::format_version::NEVER_HEALTHY;
+use crate::state::format_version::{MISSING_VOLUMES, NEVER_HEALTHY};
 use model::{
     App, Condition, Instance, InstanceId, MIN_FAILED_APPS, Node, NodeId, Reservation, StartFailureCause, StartFailures,
     Trust,
@@ -63,6 +63,11 @@ impl Applier<'_> {
             self.update_node_trust(&instance.node, |it| it.record_start(now));
         }
         self.mark_volume_used(instance);
+        if let Some(volume) = instance.reservation.and_then(|it| self.state.reservations.get_mut(&it))
+            && self.state.level >= MISSING_VOLUMES
+        {
+            Arc::make_mut(volume).has_data = true;
+        }
         let n_nodes = self.state.nodes.len();
         let Some(app) = self.state.apps.get(&instance.app).filter(|it| !it.shunned.0.is_empty()) else { return };
         let mut app = App::clone(app);

@@ -55,6 +55,14 @@ pub(crate) struct Targets {
     /// Apps that get new instances even if their definition is the same, because a secret has a new value.
     pub(crate) renewed: BTreeSet<AppId>,
     pub(crate) jobs: JobPlan,
+    /// The definitions are those of running containers, so the rules that protect an app's data do not apply.
+    pub(crate) is_adoption: bool,
+    /// A restored cluster records what already runs, even if it is locked or uses a secret that the backup lacks.
+    pub(crate) is_catching_up: bool,
+    /// The change gives a secret a value again after a restore, and need not wait for the app's other secrets.
+    pub(crate) fixes_secret: bool,
+    /// Apps that the directory no longer defines, whether or not they are removed.
+    pub(crate) dropped: Vec<AppId>,
 }
 
 impl Targets {

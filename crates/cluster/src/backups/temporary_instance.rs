@@ -179,6 +179,8 @@ fn assignment(state: &State, app: &App, now: Timestamp) -> Assignment {
         min_live_ms: 0,
         leave_after: 1,
         reservation: Some(instance),
+        has_data: false,
+        hints: Arc::default(),
         policy: app.current.configured,
         spec: Some(Arc::new(spec)),
         gateway: None,

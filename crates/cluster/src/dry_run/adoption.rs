@@ -1,11 +1,9 @@
 //! Dry runs of orphan adoption, using the real command and planner on a copy of the state.
 
-use crate::command::{Adoption, Command, OrphanToAdopt, Principal, Rejected};
+use crate::command::{Adoption, Command, Principal, Rejected};
 use crate::dry_run::simulator::DryRun;
 use crate::state::State;
-use model::protocol::AdoptableOrphan;
-use model::{AppId, ClusterTime, NodeId};
-use std::collections::BTreeMap;
+use model::{AppId, ClusterTime};
 
 /// Maximum number of plans in a dry run.
 const PLANS_MAX: usize = 200;
@@ -21,27 +19,6 @@ pub struct AdoptionPreview {
     pub started: u32,
     /// Number of replacement or outdated instances that would stop.
     pub stopped: u32,
-}
-
-/// Groups orphans by app and run spec.
-pub fn adoptions(remembered: impl IntoIterator<Item = (NodeId, AdoptableOrphan)>) -> BTreeMap<AppId, Vec<Adoption>> {
-    let mut all: BTreeMap<AppId, Vec<Adoption>> = BTreeMap::new();
-    for (node, AdoptableOrphan { assignment, seen }) in remembered {
-        let Some(spec) = assignment.spec else { continue };
-        let version = assignment.version.max(assignment.policy);
-        let orphan = OrphanToAdopt { node, ports: assignment.ports, reservation: assignment.reservation, seen };
-        let of_app = all.entry(assignment.app).or_default();
-        match of_app.iter_mut().find(|it| it.spec.run == spec.run) {
-            Some(same) => {
-                if same.version < version {
-                    (same.version, same.spec.policy) = (version, spec.policy.clone());
-                }
-                same.orphans.push(orphan);
-            }
-            None => of_app.push(Adoption { version, spec: (*spec).clone(), orphans: vec![orphan] }),
-        }
-    }
-    all
 }
 
 /// Predicts the effect of adopting an app's orphans.

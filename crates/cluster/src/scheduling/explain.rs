@@ -1,5 +1,6 @@
 //! Explains to users why an app or deployment is waiting. Computed on demand.
 
+use crate::scheduling::launch_hold::{LaunchHold, describe_missing};
 use crate::scheduling::place::{PlacementRules, Reason};
 use crate::scheduling::replacement_throttle;
 use crate::scheduling::rollout;
@@ -166,6 +167,15 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
 
 fn sentence(state: &State, app: &App, waiting: &Waiting, now: ClusterTime) -> String {
     let Waiting { app: id, count, backoff_until, reasons, n_declining, nodes, .. } = waiting;
+    if let Some(hold) = LaunchHold::of(state, app) {
+        return format!("{id}: {count} to launch; {}", hold.describe());
+    }
+    if let Some(volume) = app.missing.first().filter(|_| state.awaits_data(app)) {
+        return format!(
+            "{id}: {count} to launch; it does not start on an empty volume, because {} (see `ekiden status {id}`)",
+            describe_missing(volume)
+        );
+    }
     if let Some(until) = backoff_until {
         let seconds = until.since_ms(now).div_ceil(1000);
         let n = app.backoff.failures;

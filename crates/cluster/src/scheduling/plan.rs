@@ -15,7 +15,8 @@ use crate::scheduling::rollout::{self, Decision};
 use crate::state::State;
 use crate::state::format_version::PLACEMENT_FAILURES;
 use model::{
-    App, AppId, ClusterTime, Deployment, DeploymentId, Environment, InstanceId, LockId, NodeId, PathId, StopReason,
+    App, AppId, ClusterTime, Deployment, DeploymentId, Environment, InstanceId, LockId, NodeId, PathId, Retention,
+    StopReason,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,6 +34,9 @@ const PLACEMENT_FAILURES_MAX: usize = 20;
 
 /// Delay before checking that a planned expiry took effect.
 const EXPIRE_RETRY_MS: u64 = 1_000;
+
+/// Interval at which a restored cluster checks whether its agents have reported.
+const RESTORE_CHECK_MS: u64 = 250;
 
 /// The apps to plan, and the timers that trigger planning.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,6 +56,8 @@ pub struct WorkQueue {
     environments: Timers<PathId>,
     /// Retained volume expiries.
     volumes: Timers<InstanceId>,
+    /// When to check again whether a restore can finish. Nothing else is planned until then.
+    restore_check: Option<ClusterTime>,
     /// Throttles replacements when many instances fail at once.
     throttle: ReplacementThrottle,
 }
@@ -125,11 +131,12 @@ impl WorkQueue {
         let cordons = state.nodes().filter_map(|it| Some((it.cordon.as_ref()?.until?, it.id().clone())));
         Self {
             due: state.apps().map(|it| it.id.clone()).collect(),
+            restore_check: state.is_restoring().then_some(state.moment()),
             cordons: cordons.collect(),
             deadlines: deadlines.collect(),
             locks: locks.collect(),
             environments: environments.collect(),
-            volumes: state.reservations().filter_map(|it| Some((it.retention()?.until, it.id))).collect(),
+            volumes: state.reservations().filter_map(|it| Some((it.retention()?.expiry()?, it.id))).collect(),
             ..Self::default()
         }
     }
@@ -207,8 +214,8 @@ impl WorkQueue {
                 }
                 Event::NodeChanged { node } => self.on_node_changed(state, node.id()),
                 Event::ReservationChanged { reservation } => {
-                    match reservation.retention() {
-                        Some(retention) => self.volumes.set(retention.until, reservation.id),
+                    match reservation.retention().and_then(Retention::expiry) {
+                        Some(until) => self.volumes.set(until, reservation.id),
                         None => self.volumes.drop(&reservation.id),
                     }
                     self.add(reservation.app.clone());
@@ -252,7 +259,7 @@ impl WorkQueue {
     /// Returns the time of the next timer.
     pub fn next_wake(&self) -> Option<ClusterTime> {
         let all = [self.timers.next(), self.deadlines.next(), self.locks.next(), self.cordons.next()];
-        all.into_iter().chain([self.environments.next(), self.volumes.next()]).flatten().min()
+        all.into_iter().chain([self.environments.next(), self.volumes.next(), self.restore_check]).flatten().min()
     }
 
     /// Returns whether any timer or deployment deadline is pending.
@@ -326,12 +333,12 @@ impl WorkQueue {
         while steps.has_capacity()
             && let Some(volume) = self.volumes.take(now)
         {
-            let Some(retention) = state.reservation(volume).and_then(|it| it.retention()) else { continue };
-            if retention.until <= now {
+            let Some(until) = state.reservation(volume).and_then(|it| it.retention()?.expiry()) else { continue };
+            if until <= now {
                 steps.push(Step::ExpireVolume { volume });
             }
             // Check again in case the step is lost.
-            self.volumes.set(retention.until.max(now.plus_ms(EXPIRE_RETRY_MS)), volume);
+            self.volumes.set(until.max(now.plus_ms(EXPIRE_RETRY_MS)), volume);
         }
     }
 
@@ -402,6 +409,14 @@ impl Steps {
 
 /// Plans the next steps for the queued apps.
 pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
+    if state.is_restoring() {
+        *agenda = WorkQueue { restore_check: Some(now.plus_ms(RESTORE_CHECK_MS)), ..WorkQueue::default() };
+        let steps = state.can_finish_restore(now).then_some(Step::FinishRestore).into_iter().collect();
+        return Plan { steps, apps: Vec::new() };
+    }
+    if agenda.restore_check.is_some() {
+        *agenda = WorkQueue::everything(state);
+    }
     let (mut steps, mut apps) = (Steps::default(), Vec::new());
     agenda.expire_deployments(state, now, &mut steps);
     agenda.expire_locks(state, now, &mut steps);
@@ -415,6 +430,9 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
     {
         let Some(app) = state.app(&id) else { continue };
         let mut decision = rollout::decide(state, app, now);
+        if decision.hold.is_some() {
+            agenda.waiting.insert(id.clone());
+        }
         // A rolling update has its own limits.
         if !app.is_rolling_out() {
             let held = agenda.throttle.throttle(state, &mut wards, &decision.stop, now);

@@ -5,6 +5,7 @@
 //! [`UpgradeStrategy::min_healthy`](crate::UpgradeStrategy::min_healthy) instances are healthy, and at most
 //! [`max_running`](crate::UpgradeStrategy::max_running) exist.
 
+use crate::scheduling::launch_hold::LaunchHold;
 use crate::state::State;
 use crate::state::instance_index::{HealthyTimes, KindInstances};
 use crate::work;
@@ -22,6 +23,8 @@ use std::sync::Arc;
 pub struct Decision {
     /// Number of instances of the desired version to launch now.
     pub launch: u32,
+    /// Why fewer are launched than the app's limits allow.
+    pub hold: Option<LaunchHold>,
     /// Instances to stop.
     pub stop: Vec<(InstanceId, StopReason)>,
     /// Missing instances of the desired version, including those that may not be launched yet.
@@ -353,6 +356,12 @@ fn decide_counts(state: &State, app: &App, proof: &HealthGate, sets: &InstanceSe
     if app.is_job() && sets.n_stopping > 0 {
         // Runs of a job never overlap.
         decision.launch = 0;
+    }
+    if decision.launch > 0
+        && let Some(hold) = LaunchHold::of(state, app)
+    {
+        decision.launch = hold.allowed(app, decision.launch, missing);
+        decision.hold = Some(hold);
     }
     decision.n_lost = n_lost;
     let (idle, serving) = in_stop_order(state, app, proof, &sets.lost);

@@ -2,6 +2,7 @@
 //!
 //! [`RULES`] is ordered from most to least severe, and the first match wins.
 
+use crate::scheduling::launch_hold::LaunchHold;
 use crate::scheduling::place::{PlacementRules, Reason};
 use crate::scheduling::rollout;
 use crate::state::{State, Tally};
@@ -102,8 +103,8 @@ pub const RULES: [Rule; 10] = [
     },
     Rule {
         word: StatusKind::Waiting,
-        description: "an instance is ready to launch, but no node fits it",
-        matches: |it| it.declined().is_some(),
+        description: "an instance is ready to launch, but no node fits it, or it waits for its data or a cluster restore",
+        matches: |it| it.awaited().is_some() || it.declined().is_some(),
     },
     Rule {
         word: StatusKind::Deploying,
@@ -204,6 +205,17 @@ impl<'a> Facts<'a> {
         }
     }
 
+    /// Returns what a missing instance waits for, if it is not capacity.
+    fn awaited(&self) -> Option<&'static str> {
+        let Self { state, app, now, .. } = *self;
+        if self.serving >= self.wanted || rollout::missing(state, app, now) == 0 {
+            return None;
+        }
+        LaunchHold::of(state, app)
+            .and_then(|it| it.label())
+            .or_else(|| state.awaits_data(app).then_some("data missing"))
+    }
+
     /// Counts the nodes' reasons for rejecting a due launch. Returns `None` if no launch is due or a node fits.
     fn declined(&self) -> Option<BTreeMap<Reason, u32>> {
         let Self { state, app, now, .. } = *self;
@@ -253,6 +265,7 @@ impl<'a> Facts<'a> {
             StatusKind::CrashLooping | StatusKind::Delayed | StatusKind::Failed => {
                 app.last_failure.as_deref().map(cause).unwrap_or_default()
             }
+            StatusKind::Waiting if let Some(awaited) = self.awaited() => awaited.to_owned(),
             StatusKind::Waiting => self.declined().map(|it| top_rejection_reason(&it).to_owned()).unwrap_or_default(),
             StatusKind::Deploying if app.is_paused() => "paused".to_owned(),
             StatusKind::Deploying if app.removing => "removing".to_owned(),

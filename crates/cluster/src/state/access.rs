@@ -236,6 +236,7 @@ impl State {
             | Command::Hold { .. }
             | Command::Degrade { .. }
             | Command::FindStrangers { .. }
+            | Command::ReportInventory { .. }
             | Command::Report { .. }
             | Command::Execute { .. } => vec![PathId::root()],
         }
@@ -393,6 +394,7 @@ impl Command {
             | Self::Autoscale { .. }
             | Self::Degrade { .. }
             | Self::FindStrangers { .. }
+            | Self::ReportInventory { .. }
             | Self::Report { .. }
             | Self::Execute { .. } => Role::Admin,
         }

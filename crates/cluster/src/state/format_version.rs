@@ -7,7 +7,7 @@
 
 use crate::command::{Command, Step};
 use crate::state::State;
-use model::{AppSpec, GroupUpdate, Settings};
+use model::{AppSpec, GroupUpdate, Settings, VolumeChange};
 
 /// The newest format version that this binary reads. It also reads all earlier ones.
 ///
@@ -144,6 +144,9 @@ pub(crate) const NESTED_SNAPSHOTS: u32 = 12;
 /// Adds applied directories.
 const DIRECTORIES: u32 = 11;
 
+/// Apps wait for missing volumes, a restored cluster adopts what its agents run, and a service has one instance.
+pub(crate) const MISSING_VOLUMES: u32 = 12;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
@@ -165,6 +168,17 @@ impl Command {
             | Self::RenewCertificate { .. }
             | Self::ChangeCertificates { .. } => GATEWAYS,
             Self::PutEnvironment { terms, .. } if terms.network_of.is_some() => GATEWAYS,
+            Self::ReportInventory { .. }
+            | Self::ChangeVolumes { change: VolumeChange::Restore { force: true, .. } } => MISSING_VOLUMES,
+            Self::ChangeVolumes { change: VolumeChange::Import { options, .. } } if !model::is_default(options) => {
+                MISSING_VOLUMES
+            }
+            Self::Execute { steps } if steps.contains(&Step::FinishRestore) => MISSING_VOLUMES,
+            Self::AdoptOrphans { adoptions, .. }
+                if adoptions.iter().flat_map(|it| &it.orphans).any(|it| !model::is_default(&it.hints)) =>
+            {
+                MISSING_VOLUMES
+            }
             Self::ChangeVolumes { .. } => VOLUMES,
             Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,

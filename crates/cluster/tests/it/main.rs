@@ -13,6 +13,7 @@ mod nodes;
 mod preview_data;
 mod previews;
 mod recorded_logs;
+mod recovery;
 mod release_stats;
 mod restoring;
 mod routes;

@@ -1,11 +1,12 @@
-//! Restoring from a backup: how agents react, and how the cluster treats their containers.
+//! Restoring from a backup: how agents react, and how the cluster treats the containers of an agent that sends no
+//! inventory, as those of earlier releases do. `recovery` has the tests with inventories.
 
 use crate::support::*;
 use agent_core::{
     Agent, Container, ContainerOrigin, Input, ListedContainer, ListedState, OperationResult, Output, SavedState,
     Settings,
 };
-use cluster::dry_run::adoption::{AdoptionPreview, adoptions, dry_run};
+use cluster::dry_run::adoption::{AdoptionPreview, dry_run};
 use cluster::restored::first_entry;
 use cluster::*;
 use model::protocol::{Assignment, ObservedState};
@@ -71,7 +72,7 @@ impl Node {
                         inputs.push(Input::Published { revision });
                         continue;
                     }
-                    Output::Orphans { strangers } => {
+                    Output::Orphans { strangers, .. } => {
                         self.strangers = strangers;
                         continue;
                     }
@@ -154,14 +155,18 @@ fn agent_follows_restored_cluster_and_keeps_unknown_containers() {
 
     // The cluster records why each container is an orphan.
     let mut cluster = Cluster::with_new_leader(restored);
-    let strangers = std::mem::take(&mut node.strangers);
-    cluster.submit(Command::FindStrangers { node: NodeId::new("n1"), strangers }).unwrap();
+    let strangers = node.strangers.clone();
+    cluster.submit(Command::ReportInventory { node: NodeId::new("n1"), strangers, inventory: None }).unwrap();
     let orphans = &cluster.state.node(&NodeId::new("n1")).unwrap().orphans;
     assert!(orphans.values().all(|it| it.reason == OrphanReason::Unsaved) && orphans.len() == 3, "{orphans:?}");
-    // A missing instance is replaced, with an ID that was never used.
+    // A missing instance is replaced once its orphan is gone, with an ID that was never used.
     let end = Termination { kind: TerminationKind::Vanished, exit_code: None, message: String::new() };
     cluster.report(first, ObservedState::Ended(end));
     cluster.wait(60_000);
+    cluster.settle();
+    assert_eq!(cluster.wanted("/a"), [], "no replacement starts beside the orphan");
+    let others = node.strangers.iter().filter(|it| it.app != "/a").cloned().collect();
+    cluster.submit(Command::FindStrangers { node: NodeId::new("n1"), strangers: others }).unwrap();
     cluster.settle();
     let new = cluster.wanted("/a");
     assert!(new.len() == 1 && !runs.contains(&new[0]) && new[0] > *runs.last().unwrap(), "{new:?}");
@@ -232,15 +237,14 @@ impl RestoredCluster {
                 after.cluster.report(gone, ObservedState::Removed);
             }
         }
-        // Missing instances are launched on ports that orphans already hold.
-        after.cluster.wait(20_000);
         after.report_orphans();
+        after.cluster.wait(20_000);
         after
     }
 
     fn report_orphans(&mut self) {
         let (node, strangers) = (NodeId::new("n1"), std::mem::take(&mut self.node.strangers));
-        self.cluster.submit(Command::FindStrangers { node, strangers }).unwrap();
+        self.cluster.submit(Command::ReportInventory { node, strangers, inventory: None }).unwrap();
     }
 
     /// Runs a dry run, then adopts an app's orphans.
@@ -251,7 +255,7 @@ impl RestoredCluster {
     fn adopt_those(&mut self, app: &str, are: impl Fn(InstanceId) -> bool) -> Result<AdoptionPreview, Rejected> {
         let remembered = self.node.agent.adoptable_orphans().into_iter().filter(|it| are(it.seen.instance));
         let remembered = remembered.map(|it| (NodeId::new("n1"), it));
-        let all = adoptions(remembered).remove(&id(app)).unwrap_or_default();
+        let all = Adoption::by_app(remembered).remove(&id(app)).unwrap_or_default();
         let outlook = dry_run(&self.cluster.state, &id(app), all.clone(), self.cluster.state.moment())?;
         self.cluster.submit(Command::AdoptOrphans { app: id(app), adoptions: all })?;
         Ok(outlook)
@@ -301,8 +305,7 @@ fn adopts_orphans_without_restarting_them() {
         "they can be adopted one at a time"
     );
     assert_eq!(after.adopt("/scaled"), Ok(outlook(false, 3, 0)));
-    // The cluster has meanwhile started the version from the backup.
-    assert_eq!(after.adopt("/updated"), Ok(outlook(false, 1, 1)));
+    assert_eq!(after.adopt("/updated"), Ok(outlook(false, 1, 0)));
     assert_eq!(after.adopt("/same"), Err(Rejected::NoChange), "it has no orphans");
     after.settle();
     assert!(after.node.ended.is_disjoint(&runs), "none of them was stopped");

@@ -121,6 +121,14 @@ impl Cluster {
         }
     }
 
+    /// Reports that the containers of all stopping instances on reachable nodes are gone.
+    pub(crate) fn remove_stopped(&mut self) {
+        let stopping = self.state.instances().filter(|it| it.goal != Goal::Run && !self.state.is_unreachable(it));
+        for instance in stopping.map(|it| it.id).collect::<Vec<_>>() {
+            self.report(instance, ObservedState::Removed);
+        }
+    }
+
     /// Runs the agents until nothing changes.
     pub(crate) fn settle(&mut self) {
         for _ in 0..100 {

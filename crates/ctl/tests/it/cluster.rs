@@ -142,8 +142,10 @@ async fn orphan_adopt_previews_its_effect() {
         &fake.run("orphan adopt c000001 c000002").await,
         "
 -- stderr
+/a  would be recreated with 1 orphan of web:2, 1 desired
+/b  would continue with 1 orphan of web:2, 1 desired, 1 instance to stop
 /a  is recreated with 1 orphan of web:2, 1 desired
-/b  continues with 1 orphan of web:2, 1 desired, 1 instance stopped (replacements)
+/b  continues with 1 orphan of web:2, 1 desired, 1 instance stopped
 ✓ 2 orphans adopted
 -- exit 0
 ",

@@ -1,7 +1,7 @@
 //! Messages between the scheduler and agents: MessagePack with named fields, in length-prefixed frames.
 
-use super::HeartbeatTiming;
 use super::secrets::{Secrets, plaintext};
+use super::{AdoptionHints, HeartbeatTiming, Inventory};
 use crate::catalog::{GoneWriters, Writer};
 use crate::gateway::Attachment;
 use crate::{
@@ -42,6 +42,12 @@ pub struct Assignment {
     pub leave_after: u32,
     /// The reservation that holds its volumes, for resident apps.
     pub reservation: Option<InstanceId>,
+    /// An instance has run on those volumes. If they are not on the node, the start fails instead of creating them.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub has_data: bool,
+    /// What the cluster needs to adopt it, should the cluster lose its record.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub hints: Arc<AdoptionHints>,
     /// The version that the policy in `spec` comes from.
     #[serde(default)]
     pub policy: Version,
@@ -150,6 +156,9 @@ pub enum FromAgent {
     Strangers {
         /// The containers.
         strangers: Vec<UnassignedContainer>,
+        /// The node's inventory, in the first such message on a connection. Earlier releases send none.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        inventory: Option<Box<Inventory>>,
     },
     /// The other agents with registrations at this node's Consul agent. Sent on change and periodically. The response
     /// is [`ToAgent::Gone`].

@@ -65,7 +65,9 @@ impl Drop for Feed {
 async fn derive(mut states: watch::Receiver<ReplicaState<Arc<State>>>, tables: watch::Sender<Option<Table>>) {
     let (mut old, mut table) = (Arc::new(State::new()), Table::default());
     loop {
-        let Ok(new) = states.wait_for(|it| it.view.index() != old.index()).await.map(|it| Arc::clone(&it.view)) else {
+        // A restored state may lack instances that serve, so gateways keep their tables until it has caught up.
+        let is_news = |it: &ReplicaState<Arc<State>>| it.view.index() != old.index() && !it.view.is_restoring();
+        let Ok(new) = states.wait_for(is_news).await.map(|it| Arc::clone(&it.view)) else {
             return;
         };
         let began = Instant::now();

@@ -65,17 +65,18 @@ impl Sessions {
                 session.report = Some(Report { sequence, observations, destroyed, attempt });
                 self.submit_report(link, node);
             }
-            FromAgent::Strangers { strangers: containers } if containers.len() > MAX_REPORTED_ORPHANS => {
+            FromAgent::Strangers { strangers: containers, .. } if containers.len() > MAX_REPORTED_ORPHANS => {
                 self.close_session(link, None);
             }
-            FromAgent::Strangers { strangers: mut containers } => {
+            FromAgent::Strangers { strangers: mut containers, inventory } => {
                 if state.level() < FOOTPRINTS {
                     // Agents resend periodically, so footprints arrive once all servers support them.
                     for it in &mut containers {
                         it.footprint = None;
                     }
                 }
-                session.orphans = Some(OrphanReport { containers, attempt: Attempt::RetryAt(clock) });
+                let inventory = inventory.or_else(|| session.orphans.take()?.inventory);
+                session.orphans = Some(OrphanReport { containers, inventory, attempt: Attempt::RetryAt(clock) });
                 self.submit_orphans(link, &node, state);
             }
             FromAgent::Writers { writers } if writers.len() > MAX_WRITERS => self.close_session(link, None),
@@ -136,11 +137,19 @@ impl Sessions {
     pub(super) fn submit_orphans(&mut self, link: LinkId, node: &NodeId, state: &State) {
         let Some(session) = self.links.get_mut(&link) else { return };
         let Some(found) = session.orphans.as_ref() else { return };
-        if state.node(node).is_none_or(|it| state.orphans_among(it, &found.containers) == it.orphans) {
-            session.orphans = None;
-            return;
-        }
-        let command = Command::FindStrangers { node: node.clone(), strangers: found.containers.clone() };
+        let strangers = found.containers.clone();
+        let command = match state.node(node) {
+            Some(known) if state.needs_inventory(known, found.inventory.as_deref()) => {
+                Command::ReportInventory { node: node.clone(), strangers, inventory: found.inventory.clone() }
+            }
+            Some(known) if state.orphans_among(known, &strangers) != known.orphans => {
+                Command::FindStrangers { node: node.clone(), strangers }
+            }
+            _ => {
+                session.orphans = None;
+                return;
+            }
+        };
         let question = self.submit(LogRequest::Orphans { link }, node.clone(), command);
         if let Some(found) = self.links.get_mut(&link).and_then(|it| it.orphans.as_mut()) {
             found.attempt = Attempt::InFlight(question);

@@ -453,7 +453,7 @@ fn records_orphan_footprints_once_format_allows() {
         (cluster::state::format_version::FOOTPRINTS, footprint),
     ] {
         desk.apply(Command::Raise { level });
-        desk.receive(link, FromAgent::Strangers { strangers: vec![unknown.clone()] });
+        desk.receive(link, FromAgent::Strangers { strangers: vec![unknown.clone()], inventory: None });
         desk.complete_requests(&LogResult::Done);
         assert_eq!(desk.state.node(&NodeId::new("n1")).unwrap().orphans[&instance].footprint, expect);
     }

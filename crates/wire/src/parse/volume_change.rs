@@ -3,7 +3,7 @@
 use super::Problems;
 use super::lock::strict_result;
 use super::read::Object;
-use cluster::{AppId, InstanceId, SnapshotName};
+use cluster::{AppId, ImportOptions, InstanceId, SnapshotName};
 use serde_json::{Map, Value};
 
 /// The body of `POST /v3/volumes/restore`.
@@ -15,6 +15,8 @@ pub struct RestoreRequest {
     pub app: Option<AppId>,
     /// The volumes to replace.
     pub replace: Vec<InstanceId>,
+    /// Replace them even if their instances may still be running.
+    pub force: bool,
 }
 
 /// The body of `POST /v3/imports/{id}`.
@@ -35,14 +37,15 @@ pub enum ImportRequest {
 pub fn volume_restore(body: &Map<String, Value>) -> Result<RestoreRequest, Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
-    object.check_known(&mut problems, &["volumes", "app", "replace"]);
+    object.check_known(&mut problems, &["volumes", "app", "replace", "force"]);
     let (volumes, replace) = (ids(&mut problems, &object, "volumes"), ids(&mut problems, &object, "replace"));
     if volumes.is_empty() {
         problems.invalid("/volumes", "must list at least one volume id");
     }
     let app = object.text(&mut problems, "app").map(AppId::parse);
     let app = app.and_then(|it| it.map_err(|error| problems.invalid("/app", error.to_string())).ok());
-    strict_result(problems, RestoreRequest { volumes, app, replace })
+    let force = object.boolean(&mut problems, "force") == Some(true);
+    strict_result(problems, RestoreRequest { volumes, app, replace, force })
 }
 
 fn ids(problems: &mut Problems, object: &Object<'_>, name: &str) -> Vec<InstanceId> {
@@ -58,16 +61,22 @@ fn ids(problems: &mut Problems, object: &Object<'_>, name: &str) -> Vec<Instance
 ///
 /// # Errors
 /// Returns every problem in the body.
-pub fn import(body: &Map<String, Value>) -> Result<ImportRequest, Problems> {
+pub fn import(body: &Map<String, Value>) -> Result<(ImportRequest, ImportOptions), Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
-    object.check_known(&mut problems, &["snapshot", "reset", "empty"]);
+    object.check_known(&mut problems, &["snapshot", "reset", "empty", "volume", "force"]);
+    let volume = object.text(&mut problems, "volume").map(str::parse::<InstanceId>);
+    if matches!(volume, Some(Err(_))) {
+        problems.invalid("/volume", "must be a volume id, as `GET /v3/volumes` lists them");
+    }
+    let force = object.boolean(&mut problems, "force") == Some(true);
+    let options = ImportOptions { volume: volume.and_then(Result::ok), force };
     let snapshot = object.text(&mut problems, "snapshot").map(str::parse::<SnapshotName>);
     let (reset, empty) = (object.boolean(&mut problems, "reset"), object.boolean(&mut problems, "empty"));
     match (snapshot, reset == Some(true), empty == Some(true)) {
-        (Some(Ok(name)), false, false) => return strict_result(problems, ImportRequest::Snapshot(name)),
-        (None, true, false) => return strict_result(problems, ImportRequest::Reset),
-        (None, false, true) => return strict_result(problems, ImportRequest::Empty),
+        (Some(Ok(name)), false, false) => return strict_result(problems, (ImportRequest::Snapshot(name), options)),
+        (None, true, false) => return strict_result(problems, (ImportRequest::Reset, options)),
+        (None, false, true) => return strict_result(problems, (ImportRequest::Empty, options)),
         (Some(Err(error)), ..) => problems.invalid("/snapshot", error.to_string()),
         _ => problems.invalid("/snapshot", "set exactly one of 'snapshot', 'reset' and 'empty'"),
     }

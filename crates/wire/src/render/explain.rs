@@ -7,8 +7,10 @@ use crate::v2::DeclinedOfferStep;
 use crate::{time, v3};
 use cluster::dry_run::evacuation::{DrainPreview, Unmovable, UnmovableReason};
 use cluster::dry_run::suggestion::{self, Fix, Suggestion};
+use cluster::recovery;
 use cluster::scheduling::explain;
 use cluster::scheduling::explain::Waiting;
+use cluster::scheduling::launch_hold::LaunchHold;
 use cluster::scheduling::status::{self, StatusKind};
 use cluster::{
     App, AppVersion, ClusterTime, Condition, Constraint, Deployment, Failure, Goal, Health, Instance, InstanceId, Node,
@@ -38,7 +40,9 @@ pub fn explanation(state: &State, app: &App, now: ClusterTime) -> v3::Explanatio
         detail: detail.clone(),
     });
     let is_well = matches!(how.word, StatusKind::Running | StatusKind::Suspended) && !app.is_blocked();
-    let needs_room = matches!(how.word, StatusKind::Waiting | StatusKind::Lost);
+    // No change of the definition helps an app that waits for its data.
+    let is_held = LaunchHold::of(state, app).is_some() || !recovery::losses(state, app).is_empty();
+    let needs_room = matches!(how.word, StatusKind::Waiting | StatusKind::Lost) && !is_held;
     let closest = needs_room.then(|| suggestion::closest(state, app, now)).flatten();
     let suggestions = if needs_room { suggestion::of(state, app, now) } else { Vec::new() };
     v3::Explanation {
@@ -53,7 +57,7 @@ pub fn explanation(state: &State, app: &App, now: ClusterTime) -> v3::Explanatio
             None => explain::sentences(state, app, now),
         },
         reasons: reasons.collect(),
-        nodes: nodes.collect(),
+        nodes: nodes.filter(|_| !is_held).collect(),
         closest: closest.map(|it| v3::ClosestNode {
             node: it.node,
             lacks: it.failed_filters.iter().map(cluster::scheduling::place::PlacementFilter::shortfall).collect(),
@@ -62,6 +66,7 @@ pub fn explanation(state: &State, app: &App, now: ClusterTime) -> v3::Explanatio
         evidence: app.last_failure.as_ref().map(|it| failure_diagnostics(&app.id, it)),
         certificates: Vec::new(),
         autoscaling: None,
+        recovery: Vec::new(),
     }
 }
 

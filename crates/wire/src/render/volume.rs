@@ -23,6 +23,7 @@ pub fn volume(state: &State, it: &Reservation, now: (Timestamp, ClusterTime)) ->
         RetentionReason::AppRemoved => "app-removed",
         RetentionReason::Replaced => "replaced",
         RetentionReason::ImportFailed => "import-failed",
+        RetentionReason::ClusterRestore => "cluster-restore",
     });
     v3::StoredVolume {
         id: it.id.to_string(),
@@ -37,7 +38,7 @@ pub fn volume(state: &State, it: &Reservation, now: (Timestamp, ClusterTime)) ->
             .is_some_and(|(app, it)| app.is_instance_healthy(it) && !state.is_unreachable(it)),
         reason: reason.map(str::to_owned),
         retained_at: retention.map(|it| time::print(it.since)),
-        expires_at: retention.map(|it| time::print(now.0.plus_ms(it.until.since_ms(now.1)))),
+        expires_at: retention.and_then(|it| Some(time::print(now.0.plus_ms(it.expiry()?.since_ms(now.1))))),
     }
 }
 

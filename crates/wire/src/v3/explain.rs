@@ -43,6 +43,9 @@ pub struct Explanation {
     /// The autoscaler's settings and decisions, if the app is autoscaled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub autoscaling: Option<super::Autoscaling>,
+    /// The data and secrets that it lacks, and how to get them back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recovery: Vec<super::RecoveryStep>,
 }
 
 /// Why a node was rejected.

@@ -36,13 +36,13 @@ pub struct StoredVolume {
     /// Whether that instance is running and passes its health checks.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub healthy: bool,
-    /// Why it is retained: `app-removed`, `replaced` or `import-failed`.
+    /// Why it is retained: `app-removed`, `replaced`, `import-failed` or `cluster-restore`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// When it was retained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retained_at: Option<String>,
-    /// When it is destroyed, unless it is restored before.
+    /// When it is destroyed, unless it is restored before. Absent if it does not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<String>,
 }
@@ -62,6 +62,9 @@ pub struct VolumeRestoreRequest {
     /// The app's current volumes that they replace. Needed only if there is more than one possibility.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub replace: Vec<String>,
+    /// Replace a volume even if its instance may still be running on a lost or degraded node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// Response of `POST /v3/volumes/restore`.
@@ -79,7 +82,7 @@ pub struct VolumeRestore {
     pub deployment_id: Option<String>,
 }
 
-/// Body of `POST /v3/imports/{id}`. Set exactly one field.
+/// Body of `POST /v3/imports/{id}`. Set exactly one of `snapshot`, `reset` and `empty`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(example = ImportRequest { snapshot: Some("/staging-db".to_owned()), ..ImportRequest::default() })]
 pub struct ImportRequest {
@@ -92,6 +95,12 @@ pub struct ImportRequest {
     /// Give the app empty volumes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub empty: bool,
+    /// Replace only this volume, instead of those of all instances.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume: Option<String>,
+    /// Replace a volume even if its instance may still be running on a lost or degraded node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// The latest import of an app.

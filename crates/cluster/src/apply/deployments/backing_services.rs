@@ -4,7 +4,7 @@ use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::state::format_version::BACKING_SERVICES;
+use crate::state::format_version::{BACKING_SERVICES, MISSING_VOLUMES};
 use imbl::OrdMap;
 use model::{App, AppSpec, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRETS_MAX, Secret, SecretValue, Volume};
 use std::sync::Arc;
@@ -64,6 +64,27 @@ impl Applier<'_> {
                 targets.renewed.insert(spec.id.clone());
             }
         }
+    }
+
+    /// Rejects a second instance of a service. One that an earlier release scaled up may keep its instances.
+    pub(crate) fn check_service_instances(&self, targets: &Targets) -> Result<(), Rejected> {
+        if self.state.level() < MISSING_VOLUMES {
+            return Ok(());
+        }
+        let most = |spec: &AppSpec, instances: u32| spec.autoscale().map_or(instances, |it| it.max.max(instances));
+        for target in &targets.apps {
+            let stored = self.state.live_app(target.app()).map(|it| &it.current.spec);
+            let (spec, instances) = match (target, stored) {
+                (Target::Spec(spec, _), _) => (&**spec, spec.instances),
+                (Target::Scaled(_, instances), Some(spec)) => (spec, *instances),
+                _ => continue,
+            };
+            let before = stored.filter(|it| it.backing_service().is_some()).map_or(1, |it| most(it, it.instances));
+            if spec.backing_service().is_some() && most(spec, instances) > before.max(1) {
+                return Err(Rejected::ServiceInstances { app: spec.id.clone() });
+            }
+        }
+        Ok(())
     }
 
     /// Rejects a service that would start on data that another type or major version has written.

@@ -95,15 +95,21 @@ impl Applier<'_> {
         self.plan_jobs(&mut targets)?;
         self.check_removed_databases(&targets)?;
         self.check_paths(&targets)?;
-        self.check_backing_services(&targets)?;
-        self.check_persistent_volumes(&targets)?;
+        if !targets.is_adoption {
+            self.check_backing_services(&targets)?;
+            self.check_persistent_volumes(&targets)?;
+            self.check_changed_secrets(&targets)?;
+        }
+        self.check_service_instances(&targets)?;
         self.check_external_volumes(&targets)?;
         self.check_secrets(&targets)?;
         self.check_run_policies(&targets)?;
         self.check_routes(&targets)?;
         self.check_services(&targets)?;
         self.check_service_ports(&targets)?;
-        self.check_locks(&targets)?;
+        if !targets.is_catching_up {
+            self.check_locks(&targets)?;
+        }
         let held = targets.apps.iter().filter_map(|it| Some((it, self.state.apps.get(it.app())?.deployment?)));
         let matters = |it: &Target| targets.is_deploy_request || self.is_change(it);
         let holders: BTreeSet<DeploymentId> = held.filter(|it| matters(it.0)).map(|it| it.1).collect();
@@ -265,6 +271,8 @@ impl Applier<'_> {
         steps: &BTreeMap<AppId, u32>,
     ) {
         let version = self.new_version();
+        let predecessors = self.predecessors(&targets);
+        let is_adoption = targets.is_adoption;
         let DeploymentOptions { deadline_ms, rolls_back, provenance } = targets.terms;
         let provenance = Arc::new(Provenance { by: self.principal.requester(), ..provenance });
         let arrival = VersionOrigin { deployment: id, provenance: Arc::clone(&provenance), failed: None };
@@ -295,6 +303,10 @@ impl Applier<'_> {
             }
         }
         let changed = !changes.is_empty();
+        self.await_predecessors(predecessors);
+        for (app, _) in changes.iter().filter(|(_, it)| it.from.is_none() && !is_adoption) {
+            self.await_unclaimed_volumes(app);
+        }
         self.note_new_volumes(&changes);
         for (app, change) in inherited.changes {
             if let Some(record) = self.state.apps.get(&app).filter(|_| !changes.contains_key(&app)) {

@@ -85,6 +85,8 @@ impl Applier<'_> {
         let pruned: BTreeSet<AppId> = pruned.map(|it| it.path.as_app()).collect();
         let defined: BTreeSet<&AppId> = order.deploy.apps.iter().map(|it| &it.0.id).collect();
         let mut targets = Targets { is_directory: true, ..Targets::default() };
+        let dropped = self.state.dropped_objects(order).into_iter().filter(|it| it.object.kind == ObjectKind::App);
+        targets.dropped = dropped.map(|it| it.object.path.as_app()).collect();
         for app in self.state.renewed_by(order).into_iter().filter(|it| !pruned.contains(it)) {
             self.check_lock(&PathId::from(&app))?;
             // A release job changes along with its app, which may drop it.

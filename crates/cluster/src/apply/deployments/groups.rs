@@ -3,7 +3,7 @@
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
-use crate::state::format_version::SINGLE_INSTANCE_JOBS;
+use crate::state::format_version::{MISSING_VOLUMES, SINGLE_INSTANCE_JOBS};
 use model::{AppId, AppSpec, GroupSpec, GroupUpdate, PathId, Version};
 use std::collections::BTreeSet;
 
@@ -56,7 +56,11 @@ impl Applier<'_> {
         self.check_group(group)?;
         let scaled = |it: &AppSpec, instances: u32| {
             let product = (u128::from(instances) * u128::from(factor_ppm)).div_ceil(1_000_000);
-            let most = if it.policy.is_job() && self.state.level() >= SINGLE_INSTANCE_JOBS { 1 } else { u32::MAX };
+            let most = match self.state.level() {
+                SINGLE_INSTANCE_JOBS.. if it.policy.is_job() => 1,
+                MISSING_VOLUMES.. if it.backing_service().is_some() => instances,
+                _ => u32::MAX,
+            };
             u32::try_from(product).map_or(most, |it| it.min(most))
         };
         let apps = self

@@ -140,6 +140,7 @@ impl Applier<'_> {
                 current: Arc::clone(&next),
                 instances: OrdSet::new(),
                 reservations: OrdSet::new(),
+                missing: Vec::new(),
                 import: None,
                 deployment: Some(deployment),
                 held: Some(held),

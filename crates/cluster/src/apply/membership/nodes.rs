@@ -178,6 +178,7 @@ impl Applier<'_> {
             self.remove_instance(&instance);
         }
         for reservation in &node.reservations {
+            self.lose_volume(*reservation);
             self.mark_reservation_for_deletion(*reservation);
             self.forget_reservation(*reservation);
         }

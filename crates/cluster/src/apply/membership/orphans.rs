@@ -95,6 +95,8 @@ impl State {
             min_live_ms: 0,
             leave_after: 1,
             reservation: None,
+            has_data: false,
+            hints: Arc::default(),
             policy: Timestamp::default(),
             spec: None,
             gateway: None,

@@ -4,8 +4,8 @@ use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::event::Event;
 use model::{
-    App, AppId, Baseline, Condition, DATA_LABEL, Goal, Import, ImportOutcome, ImportSource, Instance, InstanceId,
-    PathId, Reservation, RetentionReason, StopReason, TerminationKind, VolumeRole,
+    App, AppId, Baseline, Condition, DATA_LABEL, Goal, Import, ImportOptions, ImportOutcome, ImportSource, Instance,
+    InstanceId, PathId, Reservation, RetentionReason, StopReason, TerminationKind, VolumeRole,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,14 +21,31 @@ impl Applier<'_> {
         }
     }
 
-    pub(crate) fn start_import(&mut self, id: &AppId, source: Option<ImportSource>) -> Result<(), Rejected> {
+    pub(crate) fn start_import(
+        &mut self,
+        id: &AppId,
+        source: Option<ImportSource>,
+        options: ImportOptions,
+    ) -> Result<(), Rejected> {
         let app = self.live_app(id)?;
         self.check_lock(&PathId::from(id))?;
         Self::check_no_import(&app)?;
         if !app.current.spec.is_resident() {
             return Err(Rejected::VolumeConflict(format!("{id} has no persistent volume")));
         }
-        let previous: Vec<Arc<Reservation>> = self.state.active_volumes(&app).map(Arc::clone).collect();
+        let is_chosen = |volume: InstanceId| options.volume.is_none_or(|it| it == volume);
+        let previous = self.state.active_volumes(&app).filter(|it| is_chosen(it.id));
+        let previous: Vec<Arc<Reservation>> = previous.map(Arc::clone).collect();
+        if let Some(volume) = options.volume
+            && previous.is_empty()
+            && app.missing.iter().all(|it| it.id != volume)
+        {
+            return Err(Rejected::VolumeConflict(format!("{id} neither uses volume {volume} nor waits for it")));
+        }
+        if !options.force {
+            self.check_no_writer(&previous)?;
+        }
+        self.change_app(id, |app| app.missing.iter_mut().for_each(|it| it.is_being_replaced = is_chosen(it.id)));
         for old in &previous {
             self.stop_volume_user(old);
             self.set_volume_role(old.id, VolumeRole::Fallback);
@@ -62,7 +79,15 @@ impl Applier<'_> {
             app.reservations.insert(id);
         });
         let role = VolumeRole::Active;
-        self.put_volume(Reservation { id, disk_bytes: 0, holder: None, unused: true, role, ..old.clone() });
+        self.put_volume(Reservation {
+            id,
+            disk_bytes: 0,
+            holder: None,
+            unused: true,
+            has_data: false,
+            role,
+            ..old.clone()
+        });
     }
 
     pub(crate) fn cancel_import(&mut self, id: &AppId) -> Result<(), Rejected> {
@@ -103,7 +128,8 @@ impl Applier<'_> {
         }
         let new: Vec<InstanceId> =
             self.state.active_volumes(&app).map(|it| it.id).filter(|it| import.loads(*it)).collect();
-        let is_complete = self.state.active_volumes(&app).count() >= app.desired_count() as usize;
+        let n_awaited = app.missing.iter().filter(|it| !it.is_being_replaced).count();
+        let is_complete = self.state.active_volumes(&app).count() + n_awaited >= app.desired_count() as usize;
         if is_complete && !new.is_empty() && new.iter().all(|it| import.loaded.contains(it)) {
             self.commit_import(&app, import);
         } else if import != *before {
@@ -115,6 +141,7 @@ impl Applier<'_> {
         for old in &import.previous {
             self.retain_volume(*old, RetentionReason::Replaced);
         }
+        self.change_app(&app.id, |app| app.missing.retain(|it| !it.is_being_replaced));
         let bytes = app.volume_definition().unwrap_or(&app.current.spec).volume_bytes();
         for new in app.reservations.iter().copied().filter(|it| import.loads(*it)) {
             if import.loaded.contains(&new) {
@@ -145,6 +172,7 @@ impl Applier<'_> {
                 self.set_volume_role(volume, VolumeRole::Active);
             }
         }
+        self.change_app(id, |app| app.missing.iter_mut().for_each(|it| it.is_being_replaced = false));
         self.put_import(id, Import { outcome: Some(outcome), ..import.clone() });
         self.match_volumes_to_instances(id);
         self.launch_without_delay(id);
@@ -155,7 +183,7 @@ impl Applier<'_> {
     }
 
     /// Resets the backoff, because failures on other data do not predict the next instance.
-    fn launch_without_delay(&mut self, id: &AppId) {
+    pub(crate) fn launch_without_delay(&mut self, id: &AppId) {
         self.change_app(id, App::reset_failures);
         self.event(Event::BackoffReset { app: id.clone() });
     }

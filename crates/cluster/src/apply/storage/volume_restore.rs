@@ -3,7 +3,10 @@
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
-use model::{App, AppId, AppSpec, Deployment, InstanceId, NodeId, PathId, Reservation, RetentionReason, VolumeRole};
+use crate::state::format_version::MISSING_VOLUMES;
+use model::{
+    App, AppId, AppSpec, Deployment, InstanceId, MissingCause, NodeId, PathId, Reservation, RetentionReason, VolumeRole,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -20,9 +23,10 @@ impl Applier<'_> {
         ids: &[InstanceId],
         id: &AppId,
         replace: &[InstanceId],
+        force: bool,
     ) -> Result<(), Rejected> {
         let ids: BTreeSet<InstanceId> = ids.iter().copied().collect();
-        let volumes = with_roles(ids.into_iter().map(|it| self.restorable(it)).collect::<Result<_, _>>()?);
+        let volumes = with_roles(ids.into_iter().map(|it| self.restorable(it, id)).collect::<Result<_, _>>()?);
         let (first, _) = volumes.first().ok_or(Rejected::NoChange)?;
         let n_active = volumes.iter().filter(|it| it.1.is_active()).count();
         self.check_lock(&PathId::from(id))?;
@@ -45,15 +49,27 @@ impl Applier<'_> {
         for (volume, _) in &volumes {
             self.check_mounted(volume, &spec)?;
         }
+        let taken: Vec<Arc<Reservation>> =
+            volumes.iter().map(|it| Arc::clone(&it.0)).filter(|it| it.is_active()).collect();
+        if !force {
+            self.check_no_writer(&replaced)?;
+            self.check_no_writer(&taken)?;
+        }
         let bytes = spec.volume_bytes();
         self.check_disk(&volumes, &replaced, bytes)?;
         if app.is_none() {
             self.deploy(Targets::of(vec![Target::Spec(Box::new(spec), None)]), false)?;
         }
+        for volume in taken {
+            self.stop_volume_user(&volume);
+            self.await_volume(&volume.app, &volume, MissingCause::Moved { to: id.clone() });
+        }
         for volume in replaced {
             self.retain_volume(volume.id, RetentionReason::Replaced);
         }
+        let restored: Vec<InstanceId> = volumes.iter().map(|it| it.0.id).collect();
         self.attach(volumes, id, bytes);
+        self.stop_awaiting(id, &restored);
         Ok(())
     }
 
@@ -67,14 +83,18 @@ impl Applier<'_> {
             };
             let volumes = with_roles(self.state.reservations().filter(was_removed).map(Arc::clone).collect());
             let bytes = app.current.spec.volume_bytes();
-            // Without disk space they stay retained, and the app starts empty.
             if !volumes.is_empty() && self.check_disk(&volumes, &[], bytes).is_ok() {
                 self.attach(volumes, id, bytes);
+            } else if self.state.level() >= MISSING_VOLUMES {
+                // Without disk space they stay retained, and the app waits.
+                for (volume, _) in volumes.iter().filter(|it| it.1.is_active()) {
+                    self.await_volume(id, volume, MissingCause::Redefined);
+                }
             }
         }
     }
 
-    fn restorable(&self, id: InstanceId) -> Result<Arc<Reservation>, Rejected> {
+    fn restorable(&self, id: InstanceId, to: &AppId) -> Result<Arc<Reservation>, Rejected> {
         let volume = self.state.reservations.get(&id).ok_or(Rejected::NoVolume { volume: id })?;
         let (app, node) = (&volume.app, &volume.node);
         if volume.doomed {
@@ -83,7 +103,9 @@ impl Applier<'_> {
         if let Some(owner) = self.state.apps.get(app).filter(|_| volume.is_attached()) {
             self.check_lock(&PathId::from(app))?;
             Self::check_no_import(owner)?;
-            if volume.is_active() {
+            // A renamed app takes its volume from the app that has the old ID.
+            let is_awaited = self.state.live_app(to).is_some_and(|to| to.missing.iter().any(|it| it.id == id));
+            if volume.is_active() && !is_awaited {
                 let state = if owner.removing { "is still being removed" } else { "already has it" };
                 return conflict(format!("volume {id} is not retained: {app} {state}"));
             }
@@ -153,7 +175,7 @@ impl Applier<'_> {
         Ok(())
     }
 
-    fn attach(&mut self, volumes: Restored, app: &AppId, disk_bytes: u64) {
+    pub(crate) fn attach(&mut self, volumes: Restored, app: &AppId, disk_bytes: u64) {
         for (volume, role) in volumes {
             let id = volume.id;
             self.reserve_disk(id, disk_bytes);

@@ -15,15 +15,24 @@ use model::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// How much longer an expired volume is retained while an app waits for it.
+const AWAITED_RETENTION_MS: u64 = 24 * 60 * 60 * 1000;
+
 impl Applier<'_> {
     pub(crate) fn change_volumes(&mut self, change: VolumeChange) -> Result<(), Rejected> {
         if self.state.level() < VOLUMES {
             return Err(Rejected::FormatNotEnabled);
         }
+        if self.state.is_restoring() {
+            let why = "the restored cluster does not know yet which volumes are in use; try again when its agents have reported";
+            return Err(Rejected::VolumeConflict(why.to_owned()));
+        }
         match change {
             VolumeChange::Remove { volume } => self.remove_volume(volume),
-            VolumeChange::Restore { volumes, app, replace } => self.restore_volumes(&volumes, &app, &replace),
-            VolumeChange::Import { app, source } => self.start_import(&app, source),
+            VolumeChange::Restore { volumes, app, replace, force } => {
+                self.restore_volumes(&volumes, &app, &replace, force)
+            }
+            VolumeChange::Import { app, source, options } => self.start_import(&app, source, options),
             VolumeChange::CancelImport { app } => self.cancel_import(&app),
         }
     }
@@ -105,7 +114,7 @@ impl Applier<'_> {
         self.reserve_disk(id, 0);
         let retention_ms = self.state.volume_retention_ms();
         let is_empty = volume.unused && volume.holder.is_none();
-        if retention_ms == 0 || is_empty {
+        if (retention_ms == 0 || is_empty) && reason != RetentionReason::ClusterRestore {
             self.mark_reservation_for_deletion(id);
             return;
         }
@@ -128,14 +137,20 @@ impl Applier<'_> {
         self.set_volume_role(id, VolumeRole::Retained(Arc::new(retention)));
     }
 
-    /// Destroys a retained volume if it has expired. Returns whether it did.
+    /// Destroys a retained volume if it has expired, or extends its retention if an app waits for it. Returns whether it
+    /// did either.
     pub(crate) fn expire_volume(&mut self, id: InstanceId) -> bool {
-        let until = self.state.reservations.get(&id).and_then(|it| it.retention()).map(|it| it.until);
-        let has_expired = until.is_some_and(|it| it <= self.now());
-        if has_expired {
+        let retention = self.state.reservations.get(&id).and_then(|it| it.retention());
+        let Some(retention) = retention.filter(|it| it.expiry().is_some_and(|at| at <= self.now())) else {
+            return false;
+        };
+        if self.state.is_awaited(id) {
+            let retention = Retention { until: self.now().plus_ms(AWAITED_RETENTION_MS), ..retention.clone() };
+            self.set_volume_role(id, VolumeRole::Retained(Arc::new(retention)));
+        } else {
             self.mark_reservation_for_deletion(id);
         }
-        has_expired
+        true
     }
 
     /// Destroys the volumes of an environment that has ended. Apps that had the same ids before it existed keep theirs.
@@ -172,7 +187,8 @@ impl Applier<'_> {
             let app = self.state.apps.get(id).filter(|it| it.current.spec.is_resident())?;
             let Some(from) = change.from else {
                 let has_retained = self.state.reservations().any(|it| it.app == *id && it.retention().is_some());
-                return (has_retained && app.reservations.is_empty()).then(|| (id.clone(), VolumeNotice::Retained));
+                return (has_retained && app.reservations.is_empty() && app.missing.is_empty())
+                    .then(|| (id.clone(), VolumeNotice::Retained));
             };
             let (before, after) = (app.versions.get(&from)?.spec.instances, app.current.spec.instances);
             let existing = self.state.volumes_of(app).filter(|it| it.role != VolumeRole::Fallback).count() as u32;

@@ -91,8 +91,7 @@ impl<'a> PlacementRules<'a> {
             needed,
             free_reservations: if resident { homes } else { BTreeMap::new() },
             needed_on_reservation: spec.run.resources,
-            n_new_reservations: resident
-                .then(|| (n_volumes as usize).saturating_sub(state.active_volumes(app).count())),
+            n_new_reservations: resident.then(|| state.n_new_volumes(app, n_volumes)),
             n_dynamic_ports: host_ports.len() - fixed_ports.len(),
             fixed_ports,
             host_ports,

@@ -204,7 +204,8 @@ fn backups_in_use_do_not_expire() {
     let copy = |name, snapshot| labelled(AppSpec { id: id(name), ..database(1) }, &[(DATA_LABEL, snapshot)]);
     world.deploy(copy("/pinned", "/db@1970-01-01T01:00:00.000Z"));
     let source = Some(ImportSource { requested: "/db".parse().unwrap(), taken: Timestamp(2 * HOUR) });
-    change(&mut world.cluster, VolumeChange::Import { app: id("/pinned"), source }).unwrap();
+    change(&mut world.cluster, VolumeChange::Import { app: id("/pinned"), source, options: ImportOptions::default() })
+        .unwrap();
     assert_eq!(world.expired(), [3]);
     world.cluster.settle();
     world.advance_to(5 * HOUR + MINUTE);
@@ -219,7 +220,11 @@ fn backups_in_use_do_not_expire() {
 fn the_last_backup_of_a_replaced_volume_stays() {
     let mut world = World::new(hourly(1));
     world.succeed(1..=2);
-    change(&mut world.cluster, VolumeChange::Import { app: id("/db"), source: None }).unwrap();
+    change(
+        &mut world.cluster,
+        VolumeChange::Import { app: id("/db"), source: None, options: ImportOptions::default() },
+    )
+    .unwrap();
     assert!(!world.step(3 * HOUR).1, "the import is in progress");
     world.cluster.settle();
     world.succeed(3..=5);
@@ -234,7 +239,11 @@ fn the_last_verified_backup_of_each_volume_stays() {
     world.set_verified(2, VerificationOutcome::Passed);
     world.set_verified(4, VerificationOutcome::Failed("no such role".to_owned()));
     assert_eq!(world.expired(), [1, 3]);
-    change(&mut world.cluster, VolumeChange::Import { app: id("/db"), source: None }).unwrap();
+    change(
+        &mut world.cluster,
+        VolumeChange::Import { app: id("/db"), source: None, options: ImportOptions::default() },
+    )
+    .unwrap();
     world.cluster.settle();
     world.succeed(7..=10);
     world.set_verified(7, VerificationOutcome::Passed);
@@ -251,7 +260,8 @@ fn a_name_is_ambiguous_from_the_backup_of_an_empty_volume_until_an_import() {
     };
     let import = |world: &mut World, hour: Option<u64>| {
         let source = hour.map(|hour| ImportSource { requested: "/db".parse().unwrap(), taken: Timestamp(hour * HOUR) });
-        change(&mut world.cluster, VolumeChange::Import { app: id("/db"), source }).unwrap();
+        change(&mut world.cluster, VolumeChange::Import { app: id("/db"), source, options: ImportOptions::default() })
+            .unwrap();
     };
     world.succeed(1..=2);
     import(&mut world, None);
@@ -312,7 +322,9 @@ fn only_a_preview_is_anonymized_and_it_has_no_schedule() {
     assert_eq!(backups::scheduled_apps(&cluster.state).map(|it| it.id.as_str()).collect::<Vec<_>>(), ["/shop/db"]);
 
     let source = Some(ImportSource { requested: "/shop/db".parse().unwrap(), taken: Timestamp(HOUR) });
-    change(&mut cluster, VolumeChange::Import { app: id("/pr/db"), source }).unwrap();
+    change(&mut cluster, VolumeChange::Import { app: id("/pr/db"), source, options: ImportOptions::default() })
+        .unwrap();
+    cluster.remove_stopped();
     assert_eq!(assigned(&cluster, "/pr/db"), "anonymized copy of /shop/db@1970-01-01T01:00:00.000Z");
 }
 

@@ -9,7 +9,10 @@ const SNAPSHOT: &str = "/nightly@1970-01-01T00:00:00.005Z";
 
 fn start(cluster: &mut Cluster) -> Result<Applied, Rejected> {
     let source = Some(ImportSource { requested: "/nightly".parse().unwrap(), taken: Timestamp(5) });
-    change(cluster, VolumeChange::Import { app: id("/db"), source })
+    let options = ImportOptions { volume: None, force: true };
+    let started = change(cluster, VolumeChange::Import { app: id("/db"), source, options });
+    cluster.remove_stopped();
+    started
 }
 
 fn outcome(cluster: &Cluster) -> Option<ImportOutcome> {
@@ -137,7 +140,10 @@ fn clear_ignores_the_snapshot_in_the_definition() {
     cluster.put(spec).unwrap();
     cluster.settle();
     assert!(cluster.app("/db").initial_snapshot().is_some());
-    change(&mut cluster, VolumeChange::Import { app: id("/db"), source: None }).unwrap();
+    change(&mut cluster, VolumeChange::Import { app: id("/db"), source: None, options: ImportOptions::default() })
+        .unwrap();
+    assert_eq!(cluster.wanted("/db"), [], "the old instance stops first");
+    cluster.remove_stopped();
     assert_eq!(assigned_snapshot(&cluster), None);
     cluster.settle();
     assert_eq!((outcome(&cluster), cluster.app("/db").initial_snapshot()), (Some(ImportOutcome::Succeeded), None));
@@ -166,10 +172,10 @@ fn lock_of_another_user_blocks_volume_changes() {
     cluster.submit_as("ada", Command::Lock { path: PathId::parse("/db").unwrap(), terms }).unwrap();
     let volume = in_use(&cluster)[0];
     for change in [
-        VolumeChange::Import { app: id("/db"), source: None },
+        VolumeChange::Import { app: id("/db"), source: None, options: ImportOptions::default() },
         VolumeChange::CancelImport { app: id("/db") },
         VolumeChange::Remove { volume },
-        VolumeChange::Restore { volumes: vec![volume], app: id("/db"), replace: Vec::new() },
+        VolumeChange::Restore { volumes: vec![volume], app: id("/db"), replace: Vec::new(), force: false },
     ] {
         assert!(matches!(cluster.submit_as("bob", Command::ChangeVolumes { change }), Err(Rejected::LockConflict(_))));
     }

@@ -44,7 +44,10 @@ pub(crate) fn change(cluster: &mut Cluster, change: VolumeChange) -> Result<Appl
 }
 
 pub(crate) fn restore(cluster: &mut Cluster, volumes: &[InstanceId]) -> Result<Applied, Rejected> {
-    change(cluster, VolumeChange::Restore { volumes: volumes.to_vec(), app: id("/db"), replace: Vec::new() })
+    change(
+        cluster,
+        VolumeChange::Restore { volumes: volumes.to_vec(), app: id("/db"), replace: Vec::new(), force: false },
+    )
 }
 
 fn scale(cluster: &mut Cluster, n: u32) -> Applied {
@@ -256,8 +259,11 @@ fn restore_rejects_what_would_not_work_and_changes_nothing() {
     scale(&mut cluster, 2);
     let new = in_use(&cluster);
     assert_conflict(restore(&mut cluster, &old), "--replace");
-    change(&mut cluster, VolumeChange::Restore { volumes: old.clone(), app: id("/db"), replace: vec![new[0]] })
-        .unwrap();
+    change(
+        &mut cluster,
+        VolumeChange::Restore { volumes: old.clone(), app: id("/db"), replace: vec![new[0]], force: false },
+    )
+    .unwrap();
     cluster.settle();
     assert_eq!(in_use(&cluster), [old[0], new[1]]);
     cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();

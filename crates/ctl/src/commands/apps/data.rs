@@ -3,6 +3,7 @@
 pub(crate) mod backups;
 mod import;
 mod list;
+pub(crate) mod recovery;
 mod rm;
 mod snapshot;
 mod verify;

@@ -62,6 +62,10 @@ impl Doctor {
             seen.gateways = gateways.map(|it| it.0.gateways).unwrap_or_default();
             seen.apps = apps.map(|it| it.0.apps).unwrap_or_default();
             seen.data_backups = crate::commands::apps::data::backups::fetch_list(session, "/").await;
+            match crate::commands::apps::data::recovery::fetch(session, "/").await {
+                Ok(steps) => seen.recovery = steps,
+                Err(err) => seen.unchecked.push(("recovery", err.message.into())),
+            }
             let list = session.request::<v3::CertificateList>(Request::get("/v3/certificates")).await;
             seen.certificates = list.map(|it| it.0.certificates).unwrap_or_default();
         }

@@ -113,6 +113,11 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
     for sentence in &it.waiting {
         page.line(sentence.strip_prefix(&prefix).unwrap_or(sentence));
     }
+    for step in &it.recovery {
+        let subject = if step.id == it.app { String::new() } else { format!("{}: ", step.id) };
+        page.line(&format!("{subject}{}", step.message));
+        page.line(&format!("next: {}", step.advice));
+    }
     for line in it.certificates.iter().filter_map(|it| cert::problem(it, session.now_ms())) {
         page.line(&line);
     }

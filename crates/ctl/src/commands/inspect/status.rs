@@ -2,7 +2,7 @@
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
-use crate::commands::apps::data::backups;
+use crate::commands::apps::data::{backups, recovery};
 use crate::commands::apps::route::urls;
 use crate::error::{Kind, Result};
 use crate::output::table::{Card, Cell, Table, Tone};
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use wire::v2::LeaderInfo;
-use wire::v3::{AppBackup, AppStatus, AppSummary, AppSummaryList, Node, NodeList};
+use wire::v3::{AppBackup, AppStatus, AppSummary, AppSummaryList, Node, NodeList, RecoveryStep};
 
 /// Further problems are only counted, unless the output is wide.
 const LISTED_MAX: usize = 30;
@@ -53,7 +53,7 @@ struct AttentionItem<'a> {
     since: Option<&'a str>,
     restarts: u32,
     /// The command that helps, if it is not `ekiden explain`.
-    next: Option<&'static str>,
+    next: Option<&'a str>,
 }
 
 impl<'a> AttentionItem<'a> {
@@ -92,6 +92,11 @@ impl<'a> AttentionItem<'a> {
         Some(Self { id: &it.app, status, status_text: message, since: None, restarts: 0, next: Some(next) })
     }
 
+    fn of_recovery(it: &'a RecoveryStep) -> Self {
+        let next = it.command.as_deref().or((it.id == "/").then_some("ekiden cluster doctor"));
+        Self { id: &it.id, status: &it.kind, status_text: it.kind.replace('-', " "), since: None, restarts: 0, next }
+    }
+
     /// Returns the command that explains the problem.
     fn explain_command(&self) -> String {
         self.next.map_or_else(|| format!("ekiden explain {}", self.id), str::to_owned)
@@ -107,6 +112,8 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     let leader = session.request_optional::<LeaderInfo>(Request::get("/v2/leader")).await?.map(|it| it.0.leader);
     let nodes_troubled = nodes.nodes.iter().filter_map(AttentionItem::of_node);
     let mut troubles: Vec<_> = nodes_troubled.chain(apps.apps.iter().filter_map(AttentionItem::of_app)).collect();
+    let steps = recovery::fetch(session, group).await?;
+    troubles.extend(steps.iter().map(AttentionItem::of_recovery));
     let backups = backups::fetch(session, group).await;
     troubles.extend(backups.iter().filter_map(AttentionItem::of_backup));
     if session.is_json() {
@@ -162,6 +169,7 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     if troubles.len() > n_listed {
         session.note(&format!("and {} more; list them all with `ekiden status -o wide`", troubles.len() - n_listed));
     }
+    recovery::print(session, &steps);
     Ok(())
 }
 
@@ -212,7 +220,9 @@ async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -
     }
     session.card(&card)?;
     urls::warn(session, &routes);
-    if let Some(next) = explain_command(app) {
+    let steps = recovery::fetch(session, &app.id).await?;
+    recovery::print(session, &steps);
+    if let Some(next) = explain_command(app).filter(|_| steps.is_empty()) {
         session.note(&format!("run `{next}` for the cause and a fix"));
     }
     Ok(())

@@ -166,6 +166,9 @@ impl Script {
     fn next(&mut self, request: &str, body: &str) -> (u16, String, String) {
         self.requests.push(if body.is_empty() { request.to_owned() } else { format!("{request} {body}") });
         let Some(at) = self.responses.iter().position(|it| it.request == request) else {
+            if request.starts_with("GET /v3/recovery?") {
+                return (200, String::new(), r#"{"steps":[]}"#.to_owned());
+            }
             return (500, String::new(), format!(r#"{{"message":"no scripted response for {request}"}}"#));
         };
         let is_last = !self.responses.iter().skip(at + 1).any(|it| it.request == request);

@@ -2,14 +2,15 @@
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::data::recovery;
 use crate::commands::apps::volume::notice;
 use crate::commands::change;
 use crate::error::{Kind, Result};
 use crate::text;
 use clap::Args;
 
-/// Remove a lost node and everything that was on it. Its agent is rejected until it joins again with a new token, and
-/// its containers are then orphans.
+/// Remove a lost node and everything that was on it. Apps that had a volume there wait until you restore their data.
+/// Its agent is rejected until it joins again with a new token, and its containers are then orphans.
 #[derive(Clone, Debug, Args)]
 pub struct Remove {
     /// The node name
@@ -19,7 +20,7 @@ pub struct Remove {
 
 impl Remove {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        notice::destruction(session, Request::get("/v3/volumes").with("node", &self.id), |_| true).await;
+        notice::node_removal(session, &self.id).await;
         session.confirm(&format!("Remove {} and everything that was on it?", self.id))?;
         let reported = session.request_empty(Request::delete(super::path(&self.id))).await;
         reported.map_err(|err| match err.kind {
@@ -29,6 +30,9 @@ impl Remove {
             _ => err,
         })?;
         session.note(&format!("{} removed", self.id));
+        // The node is removed, so a failure here must not fail the command.
+        let steps = recovery::fetch(session, "/").await.unwrap_or_default();
+        recovery::print(session, &steps);
         change::done(session, "forgotten")
     }
 }

@@ -25,7 +25,7 @@ pub struct Adopt {
 }
 
 const AFTER_HELP: &str = "\
-Use this after restoring a backup that is older than the containers. An app that is missing from the backup is \
+A restored cluster adopts most containers by itself; use this for the rest. An app that is missing from the backup is \
 recreated from its containers. An existing app takes the definition of its newest container and the instance count \
 from that time.
 
@@ -54,9 +54,8 @@ impl Adopt {
         }
         session.confirm(&format!("Adopt {}?", text::count(n, "orphan")))?;
         let (done, _) = session.request::<v3::Adoption>(with_ids(Request::post(PATH, ""))).await?;
-        // Report rejections that were not in the plan.
-        for it in done.apps.iter().filter(|it| it.refused.is_some() && !plan.apps.contains(it)) {
-            print_app(session, it);
+        for it in done.apps.iter().filter(|it| it.refused.is_none() || !plan.apps.contains(it)) {
+            print_app(session, it, &OUTCOME);
         }
         let (n, n_left) = (n_adopted(&done), n_orphans(&done) - n_adopted(&done));
         session.note_toned("✓ ", Tone::Good, &format!("{} adopted", text::count(n, "orphan")));
@@ -80,21 +79,31 @@ fn n_orphans(it: &v3::Adoption) -> usize {
 
 fn print_plan(session: &mut Session<'_>, plan: &v3::Adoption) {
     for it in &plan.apps {
-        print_app(session, it);
+        print_app(session, it, &PREDICTION);
     }
     for it in &plan.left {
         session.note_toned("! ", Tone::Busy, &format!("{}  {} stays an orphan: {}", it.app, it.id, it.why));
     }
 }
 
-fn print_app(session: &mut Session<'_>, it: &v3::AdoptedApp) {
+/// The words that tell a prediction from an outcome.
+struct Tense {
+    recreated: &'static str,
+    continued: &'static str,
+    stopped: &'static str,
+}
+
+const PREDICTION: Tense = Tense { recreated: "would be recreated", continued: "would continue", stopped: "to stop" };
+const OUTCOME: Tense = Tense { recreated: "is recreated", continued: "continues", stopped: "stopped" };
+
+fn print_app(session: &mut Session<'_>, it: &v3::AdoptedApp, tense: &Tense) {
     let n = text::count(it.orphans.len(), "orphan");
     if let Some(why) = &it.refused {
         return session.note_toned("! ", Tone::Busy, &format!("{}  {n} cannot be adopted: {}", it.id, why.detail));
     }
-    let how = if it.returns { "is recreated" } else { "continues" };
+    let how = if it.returns { tense.recreated } else { tense.continued };
     let mut what = format!("{}  {how} with {n} of {}, {} desired", it.id, it.image, it.instances);
-    for (n, word) in [(it.started, "started"), (it.stopped, "stopped (replacements)")] {
+    for (n, word) in [(it.started, "to start"), (it.stopped, tense.stopped)] {
         if n > 0 {
             what = format!("{what}, {} {word}", text::count(n as usize, "instance"));
         }

@@ -53,6 +53,12 @@ pub(in crate::commands) struct ImportOptions {
     /// The app, such as /shop/db
     #[arg(value_parser = text::id)]
     pub(in crate::commands) app: String,
+    /// Replace only this volume, if the app has several instances
+    #[arg(long, value_name = "VOLUME", value_parser = text::id)]
+    volume: Option<String>,
+    /// Continue even if the old instance may still be running on a lost or degraded node
+    #[arg(long)]
+    force: bool,
     /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
@@ -100,6 +106,12 @@ impl ImportOptions {
     async fn run(&self, session: &mut Session<'_>, request: ImportRequest) -> Result<()> {
         let app = text::app_id(&self.app);
         let list = volume::fetch(session, &app).await?;
+        // A volume that was lost with its node is not listed.
+        let full_id = |typed: &String| {
+            let listed = list.volumes.iter().find(|it| it.app == app && volume::short(&it.id) == typed);
+            listed.map_or_else(|| typed.clone(), |it| it.id.clone())
+        };
+        let request = ImportRequest { volume: self.volume.as_ref().map(full_id), force: self.force, ..request };
         if list.volumes.iter().any(|it| it.app == app && matches!(it.status.as_str(), "in-use" | "unused")) {
             volume::notice::replaced(session, &app, list.retention_seconds);
             if !self.yes {
@@ -126,7 +138,8 @@ impl ImportOptions {
         session.note_toned("✓ ", Tone::Good, &format!("{app} runs on {data}  {}", text::duration(started.elapsed())));
         if list.retention_seconds > 0 && !import.previous_volumes.is_empty() {
             let ids: Vec<&str> = import.previous_volumes.iter().map(|it| volume::short(it)).collect();
-            session.note(&format!("`ekiden volume restore {}` restores the previous data", ids.join(" ")));
+            let condition = if self.force { ", once its node is back" } else { "" };
+            session.note(&format!("`ekiden volume restore {}` restores the previous data{condition}", ids.join(" ")));
         }
         change::done(session, "succeeded")
     }
@@ -166,7 +179,7 @@ fn failure(import: &v3::Import, is_healthy: bool) -> Error {
         None => Error::new(Kind::Superseded, format!("the import into {app} was cancelled")),
     };
     match (import.previous_volumes.is_empty(), is_healthy) {
-        (true, _) => error,
+        (true, _) => error.hint(format!("run `ekiden explain {app}`")),
         (false, true) => error.detail(format!("{app} is back on its previous data")),
         (false, false) => error
             .detail(format!("{app} has its previous data again, but is not healthy yet"))

@@ -80,6 +80,21 @@ pub(crate) async fn destruction(
     volumes.iter().any(is_destroyed)
 }
 
+/// Warns that the cluster is about to forget the volumes on a node.
+pub(crate) async fn node_removal(session: &mut Session<'_>, node: &str) {
+    let list = lookup(session, Request::get("/v3/volumes").with("node", node)).await.unwrap_or_default();
+    for it in list.volumes.iter().filter(|it| it.status != "destroying") {
+        let (id, app, paths) = (short(&it.id), &it.app, it.paths.join(", "));
+        warn(
+            session,
+            &format!("the cluster loses volume {id} of {app} ({paths}); its files stay on the disk of {node}"),
+        );
+    }
+    if list.volumes.iter().any(|it| it.instance.is_some()) {
+        warn(session, &format!("make sure that {node} is powered off, or its containers may still accept writes"));
+    }
+}
+
 /// Warns that removing the environment at `path` destroys its volumes.
 pub(crate) async fn environment(session: &mut Session<'_>, path: &str) {
     destruction(session, Request::get("/v3/volumes").with("app", path), |_| true).await;

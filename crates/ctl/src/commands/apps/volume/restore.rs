@@ -24,6 +24,9 @@ pub struct Restore {
     /// Replace this volume, if the app uses several
     #[arg(long, value_name = "VOLUME", value_parser = text::id)]
     replace: Vec<String>,
+    /// Continue even if the old instance may still be running on a lost or degraded node
+    #[arg(long)]
+    force: bool,
     /// Wait until the app is healthy on the restored volumes
     #[arg(long)]
     wait: bool,
@@ -56,6 +59,7 @@ impl Restore {
             volumes: volumes.iter().map(|it| it.id.clone()).collect(),
             app: self.to.as_deref().map(text::app_id),
             replace: replace.collect::<Result<_>>()?,
+            force: self.force,
         };
         let app = body.app.as_ref().unwrap_or(&volumes[0].app);
         let is_current = |it: &StoredVolume| it.app == *app && matches!(it.status.as_str(), "in-use" | "unused");

@@ -42,6 +42,7 @@ pub(super) struct ClusterData {
     pub(super) routes: v3::RouteList,
     pub(super) gateways: Vec<v3::Gateway>,
     pub(super) data_backups: v3::BackupList,
+    pub(super) recovery: Vec<v3::RecoveryStep>,
     pub(super) certificates: Vec<v3::Certificate>,
     /// The isolated apps that publish ports, each with its environment or isolated group.
     pub(super) published: Vec<(String, String)>,
@@ -154,6 +155,15 @@ fn data_backups(list: &v3::BackupList) -> Vec<Finding> {
     check.or(format!("{} with a backup schedule, none overdue", text::count(list.backups.len(), "app")))
 }
 
+/// Reports nothing unless data or a secret is missing.
+fn recovery(steps: &[v3::RecoveryStep]) -> Vec<Finding> {
+    let mut check = Check::new("recovery");
+    for step in steps {
+        check.add(Severity::Wrong, format!("{}: {}", step.id, step.message), &step.advice);
+    }
+    check.findings
+}
+
 /// Runs all checks, the most fundamental first.
 pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     let mut all = servers(seen);
@@ -165,6 +175,7 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     if let Some(it) = &seen.nodes {
         all.extend([nodes(it, seen.breaker.as_ref()), orphans(it)].concat());
     }
+    all.extend(recovery(&seen.recovery));
     all.extend(seen.deployments.iter().flat_map(|it| deployments(it, seen.now_ms)));
     all.extend(seen.queue.iter().flat_map(|it| app_health(it, seen)));
     all.extend(certificates(seen));

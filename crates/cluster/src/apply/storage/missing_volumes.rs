@@ -1,0 +1,199 @@
+//! Makes an app wait for its data instead of starting on an empty volume (`docs/how-to/disaster-recovery.md`).
+
+use crate::apply::Applier;
+use crate::apply::targets::{Target, Targets};
+use crate::command::Rejected;
+use crate::state::format_version::MISSING_VOLUMES;
+use model::gateway::{Route, ingress};
+use model::{
+    App, AppId, AppSpec, DATA_LABEL, ImageReference, InstanceId, MissingCause, MissingVolume, NodeId, PathId,
+    Reservation, RetentionReason, VolumeRole,
+};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The volumes that a new app has to wait for.
+pub(crate) struct Predecessor {
+    app: AppId,
+    cause: MissingCause,
+    volumes: Vec<Arc<Reservation>>,
+}
+
+impl Applier<'_> {
+    pub(crate) fn await_volume(&mut self, app: &AppId, volume: &Reservation, cause: MissingCause) {
+        let missing = MissingVolume {
+            id: volume.id,
+            node: volume.node.clone(),
+            since: self.time(),
+            cause,
+            is_being_replaced: volume.role == VolumeRole::Fallback,
+        };
+        self.change_app(app, |app| app.missing.push(missing));
+    }
+
+    /// Records that a volume is about to be lost with its node.
+    pub(crate) fn lose_volume(&mut self, id: InstanceId) {
+        let Some(volume) = self.state.reservations.get(&id).map(Arc::clone) else { return };
+        let Some(app) = self.state.live_app(&volume.app).filter(|_| self.state.level() >= MISSING_VOLUMES) else {
+            return;
+        };
+        // The import loads another volume instead.
+        let is_loading = app.running_import().is_some_and(|import| import.loads(id));
+        let is_needed = matches!(volume.role, VolumeRole::Active | VolumeRole::Fallback) && !volume.doomed;
+        if is_needed && !volume.unused && !is_loading {
+            self.await_volume(&volume.app, &volume, MissingCause::NodeRemoved);
+        }
+    }
+
+    /// Gives a volume back to the app that waits for it, after its removed node has joined again.
+    pub(crate) fn regain_volume(&mut self, app: &AppId, id: InstanceId, node: &NodeId) {
+        let Some(bytes) = self.state.regainable_volume(app, id).map(AppSpec::volume_bytes) else { return };
+        self.change_app(app, |app| app.missing.retain(|it| it.id != id));
+        self.record_volume(app, id, node);
+        self.reserve_disk(id, bytes);
+    }
+
+    /// Records an existing volume as an active one of `app`. It reserves no disk space yet.
+    pub(crate) fn record_volume(&mut self, app: &AppId, id: InstanceId, node: &NodeId) {
+        self.change_node(node, |node| {
+            node.reservations.insert(id);
+        });
+        self.change_app(app, |app| {
+            app.reservations.insert(id);
+        });
+        self.put_volume(Reservation {
+            id,
+            app: app.clone(),
+            node: node.clone(),
+            disk_bytes: 0,
+            holder: None,
+            doomed: false,
+            unused: false,
+            has_data: true,
+            role: VolumeRole::Active,
+        });
+    }
+
+    /// Ends the wait for these volumes, which the app now has. Any other volume stands in for a missing one only if
+    /// the app has no place left for that one.
+    pub(crate) fn stop_awaiting(&mut self, id: &AppId, volumes: &[InstanceId]) {
+        let Some(app) = self.state.apps.get(id).filter(|it| !it.missing.is_empty()) else { return };
+        let n_places = (app.instance_count().max(1) as usize).saturating_sub(self.state.active_volumes(app).count());
+        self.change_app(id, |app| {
+            let n_left = app.missing.len().saturating_sub(volumes.len());
+            app.missing.retain(|it| !volumes.contains(&it.id));
+            app.missing.truncate(n_left.max(n_places));
+        });
+    }
+
+    /// Rejects the replacement of a volume whose instance may still be running, since both would accept writes.
+    pub(crate) fn check_no_writer(&self, volumes: &[Arc<Reservation>]) -> Result<(), Rejected> {
+        match volumes.iter().find(|it| self.state.unreachable_writer(it).is_some()) {
+            Some(volume) if self.state.level() >= MISSING_VOLUMES => {
+                Err(Rejected::WriterMayRun { app: volume.app.clone(), node: volume.node.clone() })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Finds the new apps that take the place of an app with data. Call it before the targets are applied.
+    pub(crate) fn predecessors(&self, targets: &Targets) -> Vec<Predecessor> {
+        if self.state.level() < MISSING_VOLUMES || targets.is_adoption || targets.undo {
+            return Vec::new();
+        }
+        let is_new = |spec: &&AppSpec| {
+            spec.is_resident()
+                && !self.state.apps.contains_key(&spec.id)
+                && self.state.environment_of(&PathId::from(&spec.id)).is_none()
+        };
+        let new = targets.apps.iter().filter_map(Target::spec).filter(is_new);
+        new.filter_map(|spec| self.renamed_app(spec, targets).or_else(|| self.removed_app(spec))).collect()
+    }
+
+    /// Makes new apps wait for the volumes of their predecessors.
+    pub(crate) fn await_predecessors(&mut self, predecessors: Vec<Predecessor>) {
+        for Predecessor { app, cause, volumes } in predecessors {
+            for volume in volumes {
+                self.await_volume(&app, &volume, cause.clone());
+            }
+        }
+    }
+
+    /// Returns the existing app that `spec` replaces: one that leaves in the same change, or a service whose user
+    /// switches to `spec`.
+    fn renamed_app(&self, spec: &AppSpec, targets: &Targets) -> Option<Predecessor> {
+        let removed = targets.apps.iter().filter(|it| matches!(it, Target::Removed(_))).map(Target::app);
+        let leaving = removed.chain(&targets.dropped).filter_map(|id| self.state.apps.get(id));
+        let mut candidates = leaving.chain(self.abandoned_services(spec, targets));
+        candidates.find_map(|old| {
+            let volumes: Vec<_> = self.state.active_volumes(old).filter(|it| !it.unused).map(Arc::clone).collect();
+            let is_same = is_same_kind(&old.current.spec, spec) && !names_other_data(&old.current.spec, spec);
+            let cause = MissingCause::Renamed { from: old.id.clone() };
+            (is_same && !volumes.is_empty()).then(|| Predecessor { app: spec.id.clone(), cause, volumes })
+        })
+    }
+
+    /// Returns the services that the users of the new `service` stop using in this change.
+    fn abandoned_services(&self, service: &AppSpec, targets: &Targets) -> Vec<&Arc<App>> {
+        let mut abandoned = Vec::new();
+        let users = targets.apps.iter().filter_map(Target::spec).filter(|it| it.uses_service(service));
+        for user in users.filter(|_| service.backing_service().is_some()) {
+            let Some(before) = self.state.live_app(&user.id) else { continue };
+            let used =
+                before.current.spec.policy.dependencies.iter().filter_map(|it| self.state.live_app(&it.as_app()));
+            abandoned.extend(used.filter(|old| !user.uses_service(&old.current.spec)));
+        }
+        abandoned
+    }
+
+    /// Returns the removed app that `spec` replaces: one with its ID and other volumes, or with one of its routes. An
+    /// app that is removed and created again unchanged starts empty, as in Marathon.
+    fn removed_app(&self, spec: &AppSpec) -> Option<Predecessor> {
+        let retained = || {
+            let all = self.state.reservations().filter_map(|volume| Some((volume, volume.retention()?)));
+            all.filter(|(_, it)| it.reason == RetentionReason::AppRemoved && it.spare_from.is_none())
+        };
+        let routes = route_names(spec);
+        let is_related =
+            |old: &AppSpec| old.id == spec.id || (is_same_kind(old, spec) && !route_names(old).is_disjoint(&routes));
+        let (_, last) = retained().filter(|(_, it)| is_related(&it.definition)).max_by_key(|(_, it)| it.entry)?;
+        let old = &last.definition;
+        let is_unchanged =
+            old.persistent_volumes().eq(spec.persistent_volumes()) && old.backing_service() == spec.backing_service();
+        if (old.id == spec.id && is_unchanged) || names_other_data(old, spec) {
+            return None;
+        }
+        let cause =
+            if old.id == spec.id { MissingCause::Redefined } else { MissingCause::Renamed { from: old.id.clone() } };
+        let volumes = retained().filter(|(volume, it)| volume.app == old.id && it.entry == last.entry);
+        let volumes = volumes.map(|(volume, _)| Arc::clone(volume)).collect();
+        Some(Predecessor { app: spec.id.clone(), cause, volumes })
+    }
+}
+
+/// Returns whether two apps keep the same kind of data: they are services of one type, or have a volume name in common
+/// and share their image repository, their last path segment or a route.
+fn is_same_kind(old: &AppSpec, new: &AppSpec) -> bool {
+    fn service_type(spec: &AppSpec) -> Option<&str> {
+        spec.backing_service()?.split(':').next()
+    }
+    if service_type(old).is_some() || service_type(new).is_some() {
+        return service_type(old) == service_type(new);
+    }
+    let shares_volume = old
+        .persistent_volumes()
+        .any(|volume| new.persistent_volumes().any(|it| it.container_path == volume.container_path));
+    let repository = |spec: &AppSpec| ImageReference::parse(&spec.run.image).repository;
+    let same_name = old.id.as_str().rsplit('/').next() == new.id.as_str().rsplit('/').next();
+    shares_volume
+        && (repository(old) == repository(new) || same_name || !route_names(old).is_disjoint(&route_names(new)))
+}
+
+/// Returns whether the new definition asks to start from a snapshot that the old one did not name.
+fn names_other_data(old: &AppSpec, new: &AppSpec) -> bool {
+    new.policy.labels.get(DATA_LABEL).is_some_and(|it| old.policy.labels.get(DATA_LABEL) != Some(it))
+}
+
+fn route_names(spec: &AppSpec) -> BTreeSet<String> {
+    ingress(spec).routes.iter().map(Route::name).collect()
+}

@@ -1,0 +1,91 @@
+//! Reasons not to launch a missing instance, although a node may have capacity for it.
+
+use crate::state::State;
+use model::{App, MissingCause, MissingVolume, NodeId, NodeStatus};
+
+/// Why an app's launches wait.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LaunchHold {
+    /// The cluster was restored from a backup, and the agents are still reporting what they run.
+    ClusterRestore,
+    /// The node of one of its volumes has not reported since the restore.
+    NodeUnreported(NodeId),
+    /// This many containers that are newer than the backup run in place of its instances.
+    Orphans(u32),
+    /// Its previous instance has not stopped yet, and only one may write at a time.
+    PreviousWriter,
+}
+
+impl LaunchHold {
+    /// Returns why the app's launches wait, if they do.
+    pub fn of(state: &State, app: &App) -> Option<Self> {
+        if state.is_restoring() {
+            return Some(Self::ClusterRestore);
+        }
+        let is_resident = app.target_version().is_some_and(|it| it.spec.is_resident());
+        // A deploy is how a user replaces orphans that cannot be adopted.
+        if is_resident || app.deployment.is_none() {
+            let n = state.unsaved_orphans(&app.id).count() as u32;
+            if n > 0 {
+                return Some(Self::Orphans(n));
+            }
+        }
+        if !is_resident {
+            return None;
+        }
+        if let Some(volume) = state.active_volumes(app).find(|it| it.holder.is_none() && state.is_unreported(&it.node))
+        {
+            return Some(Self::NodeUnreported(volume.node.clone()));
+        }
+        let is_ready = |node: &NodeId| state.node(node).is_some_and(|it| it.status == NodeStatus::Ready);
+        let is_stopping =
+            || state.instances_of(app).any(|it| !it.is_desired() && !it.has_ended() && is_ready(&it.node));
+        (app.desired_count() == 1 && is_stopping()).then_some(Self::PreviousWriter)
+    }
+
+    /// Returns how many of `launches` may go ahead. `missing` is the number of instances that the app lacks.
+    pub(crate) fn allowed(&self, app: &App, launches: u32, missing: u32) -> u32 {
+        match self {
+            Self::Orphans(n) if !app.current.spec.is_resident() => launches.min(missing.saturating_sub(*n)),
+            _ => 0,
+        }
+    }
+
+    /// Returns the reason that follows the status `waiting`, or `None` if the wait is part of normal operation.
+    pub(crate) const fn label(&self) -> Option<&'static str> {
+        match self {
+            Self::ClusterRestore | Self::NodeUnreported(_) => Some("cluster restore"),
+            Self::Orphans(_) => Some("orphans"),
+            Self::PreviousWriter => None,
+        }
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        match self {
+            Self::ClusterRestore => "the restored cluster is waiting for its agents to report what they run".to_owned(),
+            Self::NodeUnreported(node) => {
+                format!("its volume is on node {node}, which has not reported since the cluster was restored")
+            }
+            Self::Orphans(_) => {
+                "containers that are newer than the cluster's backup run in its place; see `ekiden node orphan list`"
+                    .to_owned()
+            }
+            Self::PreviousWriter => "waiting for its previous instance to stop".to_owned(),
+        }
+    }
+}
+
+/// Explains why an app does not have a volume.
+pub fn describe_missing(volume: &MissingVolume) -> String {
+    let node = &volume.node;
+    match &volume.cause {
+        MissingCause::NodeRemoved => format!("its volume was on node {node}, which was removed"),
+        MissingCause::Redefined => "it was removed and created again, and its data is still retained".to_owned(),
+        MissingCause::Renamed { from } => format!("it takes the place of {from}, which has the data"),
+        MissingCause::Moved { to } => format!("its volume was given to {to}"),
+        MissingCause::Unconfirmed => {
+            format!("the restored cluster cannot tell whether its volume on node {node} is the one that it used last")
+        }
+        MissingCause::Newer => format!("it has used a volume on node {node} since the cluster's backup was taken"),
+    }
+}

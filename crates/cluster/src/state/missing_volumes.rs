@@ -1,0 +1,35 @@
+//! Queries about the data that apps wait for, and about volumes that may still have a writer.
+
+use crate::state::State;
+use model::{App, Instance, InstanceId, NodeStatus, Reservation};
+
+impl State {
+    /// Returns how many new volumes an app may get so that it has `wanted`. None takes the place of a missing volume,
+    /// unless an import replaces that one.
+    pub(crate) fn n_new_volumes(&self, app: &App, wanted: u32) -> usize {
+        let n_active = self.active_volumes(app).count();
+        let n_awaited = app.missing.iter().filter(|it| !it.is_being_replaced).count();
+        // Scaling up must not make an empty instance the only one that serves.
+        if n_awaited > 0 && n_active == 0 && app.running_import().is_none() {
+            return 0;
+        }
+        (wanted as usize).saturating_sub(n_active + n_awaited)
+    }
+
+    /// Returns whether an app lacks instances, or would once it is started, because it waits for a missing volume.
+    pub fn awaits_data(&self, app: &App) -> bool {
+        let is_waiting = app.missing.iter().any(|it| !it.is_being_replaced);
+        is_waiting && self.active_volumes(app).count() < app.instance_count().max(1) as usize
+    }
+
+    /// Returns whether any app waits for this volume.
+    pub fn is_awaited(&self, volume: InstanceId) -> bool {
+        self.apps.values().any(|app| app.missing.iter().any(|it| it.id == volume))
+    }
+
+    /// Returns the instance that may still write to a volume, if its node cannot confirm that it has stopped.
+    pub fn unreachable_writer(&self, volume: &Reservation) -> Option<&Instance> {
+        let holder = self.instances.get(&volume.holder?).filter(|it| !it.has_ended())?;
+        (self.nodes.get(&volume.node)?.status != NodeStatus::Ready).then_some(holder)
+    }
+}

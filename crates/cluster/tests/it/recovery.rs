@@ -1,0 +1,6 @@
+//! Recovery from lost nodes and lost servers, with the real state machine, planner and agents.
+
+mod hosts;
+mod lost_volumes;
+mod restores;
+mod simulation;
