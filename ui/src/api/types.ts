@@ -1512,6 +1512,8 @@ export interface Explanation {
   certificates?: Certificate[];
   /** The autoscaler's settings and decisions, if the app is autoscaled. */
   autoscaling?: Autoscaling | null;
+  /** The data and secrets that it lacks, and how to get them back. */
+  recovery?: RecoveryStep[];
 }
 
 /** An app's instance counts by version. */
@@ -1650,6 +1652,24 @@ export interface AutoscaleReading {
   complete: boolean;
   /** A readable description. */
   message: string;
+}
+
+/** Something that is missing, and how to get it back. */
+export interface RecoveryStep {
+  /** `data-missing`, `data-unreachable`, `secret-changed` or `cluster-restoring`. */
+  kind: string;
+  /** The app, the secret, or `/` for the cluster. */
+  id: string;
+  /** The apps that are affected. */
+  apps: string[];
+  /** What is missing, and why. */
+  message: string;
+  /** The last good backup of the data, if there is one. */
+  backup?: string;
+  /** What to do, as a sentence that contains `command` in backticks. */
+  advice: string;
+  /** The command that recovers it. Absent if every choice loses data, or if there is nothing to run. */
+  command?: string;
 }
 
 /** A deployment in progress (RAML `DeploymentStepInfo`). */
@@ -3211,7 +3231,7 @@ export interface Import {
   previousVolumes: string[];
 }
 
-/** Body of `POST /v3/imports/{id}`. Set exactly one field. */
+/** Body of `POST /v3/imports/{id}`. Set exactly one of `snapshot`, `reset` and `empty`. */
 export interface ImportRequest {
   /** The snapshot to load: `/staging-db` for the latest, or `/staging-db@2026-12-24T13:05:00.000Z`. */
   snapshot?: string;
@@ -3219,6 +3239,16 @@ export interface ImportRequest {
   reset?: boolean;
   /** Give the app empty volumes. */
   empty?: boolean;
+  /** Replace only this volume, instead of those of all instances. */
+  volume?: string;
+  /** Replace a volume even if its instance may still be running on a lost or degraded node. */
+  force?: boolean;
+}
+
+/** Response of `GET /v3/recovery`. */
+export interface RecoveryList {
+  /** The steps. Empty if nothing needs to be recovered. */
+  steps: RecoveryStep[];
 }
 
 /** Response of `GET /v3/volumes`. */
@@ -3247,11 +3277,11 @@ export interface StoredVolume {
   instance?: string;
   /** Whether that instance is running and passes its health checks. */
   healthy?: boolean;
-  /** Why it is retained: `app-removed`, `replaced` or `import-failed`. */
+  /** Why it is retained: `app-removed`, `replaced`, `import-failed` or `cluster-restore`. */
   reason?: string;
   /** When it was retained. */
   retainedAt?: string;
-  /** When it is destroyed, unless it is restored before. */
+  /** When it is destroyed, unless it is restored before. Absent if it does not expire. */
   expiresAt?: string;
 }
 
@@ -3275,6 +3305,8 @@ export interface VolumeRestoreRequest {
   app?: string;
   /** The app's current volumes that they replace. Needed only if there is more than one possibility. */
   replace?: string[];
+  /** Replace a volume even if its instance may still be running on a lost or degraded node. */
+  force?: boolean;
 }
 
 /** Response of `GET /v3/certificates`. */

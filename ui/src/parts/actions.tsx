@@ -168,11 +168,12 @@ function Scale({ app }: { app: App }) {
   const to = /^\d+$/.test(text) ? Number(text) : NaN;
   const tasks = app.tasks ?? [];
   const fewer = app.instances - to;
+  const isSecondWriter = "EKIDEN_BACKING_SERVICE" in (app.labels ?? {}) && to > Math.max(app.instances, 1);
   return (
     <Ask
       title={`Scale ${app.id}`}
       verb="Scale"
-      ready={Number.isInteger(to) && to !== app.instances}
+      ready={Number.isInteger(to) && to !== app.instances && !isSecondWriter}
       danger={to === 0}
       line={(force) => cli.scale(app.id, Number.isNaN(to) ? "N" : to, force)}
       run={(force) => change("PUT", withForce(appPath(app.id), force), app.id, { instances: to })}
@@ -185,7 +186,7 @@ function Scale({ app }: { app: App }) {
         {Number.isNaN(to) ? "Enter a whole number, 0 or more." : fewer > 0 ? `${count(fewer, "instance")} will be stopped.` : fewer < 0 ? `${count(-fewer, "instance")} will be started.` : "No change."}
       </p>
       {"EKIDEN_AUTOSCALE_MAX" in app.labels && <p class="hint">This app is autoscaled between {app.labels["EKIDEN_AUTOSCALE_MIN"] ?? 1} and {app.labels["EKIDEN_AUTOSCALE_MAX"]} instances. The autoscaler continues from the new count; 0 stops the app.</p>}
-      {hasPersistentVolume(app) && <ScalingNote app={app} added={-fewer} />}
+      {isSecondWriter ? <p class="wrong">A service has one instance. A second one would have its own data behind the same name.</p> : hasPersistentVolume(app) && <ScalingNote app={app} added={-fewer} />}
     </Ask>
   );
 }

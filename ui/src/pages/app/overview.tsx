@@ -19,6 +19,7 @@ import { appHref, href } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
 import { AppBackups } from "../data/backups.tsx";
 import { LastRestore, takeSnapshot } from "../data/dialogs.tsx";
+import { AppRecovery } from "../data/recovery.tsx";
 import { ServiceCard, UsedServices } from "../services/parts.tsx";
 import type { Part } from "./app.tsx";
 import { Autoscaling } from "./autoscaling.tsx";
@@ -38,6 +39,7 @@ export function Overview({ app, why, how }: Part) {
   return (
     <div class="two">
       <div class="col">
+        <AppRecovery id={app.id} />
         {isFailing && failure}
         {why && how.waits && (
           <Card title={isFailing ? "Retries" : "Waiting for placement"} tone="held" aside={`${why.missing > 0 ? `${count(why.missing, "instance")} missing ` : ""}since ${clock(how.since)}${how.restarts > 0 ? `, ${count(how.restarts, "restart")}` : ""}`}

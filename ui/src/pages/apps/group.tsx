@@ -6,6 +6,7 @@ import type { AppSummary, DeploymentResult, Rollback } from "../../api/types.ts"
 import { Check, Field } from "../../kit/fields.tsx";
 import { Table } from "../../kit/table.tsx";
 import { word } from "../../lib/cli.ts";
+import { scaledText } from "../../lib/group-scale.ts";
 import { count } from "../../lib/format.ts";
 import { isWithin } from "../../lib/paths.ts";
 import { Ask, Typed, done, open } from "../../parts/actions.tsx";
@@ -54,7 +55,8 @@ function Scale({ group }: { group: string }) {
       run={async (force) => (await ask<DeploymentResult>("PUT", groupPath(group, force), { scaleBy: factor })).deploymentId}
     >
       <Field label="Factor" value={text} onValue={setText} hint="2 doubles, 0.5 halves and 0 stops all instances. Counts are rounded up." error={text && factor === undefined ? "Enter a number, such as 2 or 0.5." : undefined} />
-      <Members group={group} text={({ instances: { wanted } }) => `${wanted} → ${Math.ceil(wanted * (factor ?? 1))}`} />
+      <Members group={group} text={(app) => scaledText(app, factor ?? 1)} />
+      <p class="hint">Instances do not share persistent volumes. Each new instance of an app with a volume starts empty.</p>
     </Ask>
   );
 }

@@ -10,6 +10,7 @@ import { Message } from "../../parts/actions.tsx";
 import { Bar, Card, Chip, Cli, Empty, Heading, Icon } from "../../parts/parts.tsx";
 import { href } from "../../shell/router.ts";
 import { BackupChip, BackupProblem, LastBackup, isBackupFailing, useBackups } from "../data/backups.tsx";
+import { RecoveryAdvice, useRecovery } from "../data/recovery.tsx";
 import { DeploymentTable } from "../deployments/table.tsx";
 import { NodeChip } from "../nodes/nodes.tsx";
 import { AWAITS_APPROVAL } from "../routes/approval.tsx";
@@ -28,10 +29,14 @@ export function ClusterPage() {
   const certificates = useResource<CertificateList>("/v3/certificates").value?.certificates ?? [];
   const gateways = useResource<GatewayList>("/v3/gateways").value?.gateways ?? [];
   const backups = useBackups().value ?? [];
+  const recovery = useRecovery("/");
   if (!isLoaded.value) return <><Heading title="Cluster" /><Loading error={undefined} /></>;
   const apps = failing(everything.value);
   const badNodes = (nodes.value ?? []).filter((it) => ["lost", "silent", "degraded"].includes(it.status) || it.conditions?.length);
   const problems = [
+    ...recovery.map((it) => (
+      <Problem key={`recovery ${it.id} ${it.advice}`} name={it.id === "/" ? "Cluster" : it.id} chip={<Chip tone="bad">{it.kind.replace("-", " ")}</Chip>}><RecoveryAdvice step={it} /></Problem>
+    )),
     ...apps.slice(0, APPS_MAX).map((it) => <AppProblem key={it.id} app={it} />),
     ...badNodes.slice(0, NODES_MAX).map((it) => (
       <Problem key={`node ${it.name}`} name={<a href={href(`/node/${encodeURIComponent(it.name)}`)}>Node {it.name}</a>} chip={<NodeChip of={it} />}>

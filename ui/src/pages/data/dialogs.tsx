@@ -4,7 +4,7 @@ import { encodeId } from "../../api/client.ts";
 import { mutate, useResource } from "../../api/resource.ts";
 import { everything, ids, touch } from "../../api/store.ts";
 import type { DataSnapshot, Import, VolumeList } from "../../api/types.ts";
-import { Choice, Field } from "../../kit/fields.tsx";
+import { Check, Choice, Field } from "../../kit/fields.tsx";
 import { Loading } from "../../kit/loading.tsx";
 import { word } from "../../lib/cli.ts";
 import { clock } from "../../lib/format.ts";
@@ -13,6 +13,7 @@ import { retention, volumeName } from "../../lib/volumes.ts";
 import { Ask, Typed, open } from "../../parts/actions.tsx";
 import { Act, Ago, Chip } from "../../parts/parts.tsx";
 import { appHref, go, href } from "../../shell/router.ts";
+import { useRecovery } from "./recovery.tsx";
 
 const importPath = (app: string): string => `/v3/imports${encodeId(app)}`;
 
@@ -67,8 +68,13 @@ function Restore({ snapshot }: { snapshot: DataSnapshot }) {
   const { value, error } = useResource<VolumeList>("/v3/volumes");
   const [chosen, choose] = useState(snapshot.app);
   const [typed, setTyped] = useState("");
-  const apps = value ? appsWithData(value, "EKIDEN_RESTORE").filter((it) => isWithin(it, parentOf(snapshot.name))) : [];
+  const [isOff, setOff] = useState(false);
+  const lacking = useRecovery("/").filter((it) => it.kind.startsWith("data-"));
+  const withData = value ? new Set([...appsWithData(value, "EKIDEN_RESTORE"), ...lacking.map((it) => it.id)]) : [];
+  const apps = [...withData].filter((it) => isWithin(it, parentOf(snapshot.name)));
   const app = apps.includes(chosen) ? chosen : "";
+  const isUnreachable = lacking.some((it) => it.id === app && it.kind === "data-unreachable");
+  const force = isUnreachable && isOff;
   return (
     <Ask
       title={`Restore ${snapshot.name}`}
@@ -76,9 +82,9 @@ function Restore({ snapshot }: { snapshot: DataSnapshot }) {
       result="started"
       danger
       ready={app !== "" && typed === app}
-      line={() => `ekiden data import ${word(app || "APP")} ${word(snapshot.id)}`}
+      line={() => `ekiden data import ${word(app || "APP")} ${word(snapshot.id)}${force ? " --force" : ""}`}
       run={async () => {
-        await mutate("POST", importPath(app), { snapshot: snapshot.id });
+        await mutate("POST", importPath(app), { snapshot: snapshot.id, ...(force && { force }) });
         touch(app);
         go(appHref(app));
         return undefined;
@@ -92,6 +98,7 @@ function Restore({ snapshot }: { snapshot: DataSnapshot }) {
             <p><strong>{app} is unavailable while its data is replaced.</strong> If the restore fails, the app restarts on its current volumes.</p>
             <p>{value.retentionSeconds > 0 ? `If it succeeds, the current volumes are retained for ${retention(value.retentionSeconds)}.` : <strong>If it succeeds, the current data is destroyed.</strong>}</p>
           </div>
+          {isUnreachable && <Check label="Its node is lost. I have made sure that the old instance accepts no writes." checked={isOff} onChecked={setOff} />}
           <Typed name={app} typed={typed} onTyped={setTyped} />
         </>
       )}
