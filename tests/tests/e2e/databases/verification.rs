@@ -17,7 +17,7 @@ apps:
     cpus: 0.1
     mem: 256MiB
     ports: { sql: { port: 5432, host: false } }
-    secrets: { password: { source: password } }
+    secrets: { password: { source: /shop/password } }
     env: { POSTGRES_USER: app, POSTGRES_DB: shop, POSTGRES_PASSWORD: { secret: password }, PGUSER: app, PGDATABASE: shop }
     volumes: { data: { path: /var/lib/postgresql/data, size: 100MiB } }
     health: { command: pg_isready -q -h 127.0.0.1, interval: 1s, delay: 1s, max_failures: 0 }
