@@ -123,12 +123,18 @@ pub fn other_nodes(state: &State, app: &App, seen: &Observation) -> BTreeSet<Nod
     nodes
 }
 
+/// Returns the newest of these snapshots that has a result.
+fn last_result<'a>(snapshots: impl Iterator<Item = &'a DataSnapshot>) -> Option<(&'a DataSnapshot, &'a Verification)> {
+    let results = snapshots.filter_map(|snapshot| Some((snapshot, snapshot.verification.as_deref()?)));
+    results.max_by_key(|(snapshot, result)| (snapshot.taken, result.started))
+}
+
 impl Assessor<'_> {
     /// Reports on the verification of a source's backups, of which `newest` is the last intact one.
     pub(super) fn verification(&self, source: Option<&Source<'_>>, newest: Option<&DataSnapshot>) -> Report {
         let backups = || self.backups(source).map(|(snapshot, _)| snapshot);
-        let results = backups().filter_map(|snapshot| Some((snapshot, snapshot.verification.as_deref()?)));
-        let mut last = results.max_by_key(|(snapshot, result)| (snapshot.taken, result.started));
+        // A manual snapshot shows just as well whether the app's data can be restored.
+        let mut last = last_result(backups().chain(self.manual_snapshots(source)));
         let is_on = self.policy.verify_interval_ms.is_some();
         if !is_on {
             // Turning verification off also dismisses its results. `data verify` may have added one since.
@@ -146,15 +152,15 @@ impl Assessor<'_> {
         if let Some(running) = attempts().find(|it| it.outcome == VerificationOutcome::Running) {
             return report.with_progress(running.started, Status::Running, None);
         }
-        let Some(newest) = newest.filter(|newest| self.is_verification_due(newest, last)) else { return report };
+        let is_due = |newest: &&DataSnapshot| {
+            self.is_verification_due(newest, last_result(backups())) || self.is_verification_due(newest, last)
+        };
+        let Some(newest) = newest.filter(is_due) else { return report };
 
         // A deploy may have removed the obstacle, so it ends the delays.
-        let last_result = last.map(|(_, result)| result.started);
+        let answered = backups().filter_map(|it| Some(it.verification.as_ref()?.started)).max();
         let is_recent = |at: Timestamp, delay_ms: u64| {
-            Some(at) > last_result
-                && at >= self.app.current.version
-                && at <= self.now
-                && self.now.since_ms(at) < delay_ms
+            Some(at) > answered && at >= self.app.current.version && at <= self.now && self.now.since_ms(at) < delay_ms
         };
         if let Some(skipped) = attempts().find(|it| is_recent(it.started, it.duration_ms.saturating_add(AFTER_SKIP_MS)))
         {
@@ -173,12 +179,20 @@ impl Assessor<'_> {
         }
     }
 
+    fn manual_snapshots(&self, source: Option<&Source<'_>>) -> impl Iterator<Item = &DataSnapshot> {
+        let volume = source.and_then(|it| it.volume);
+        self.seen.copies().map(|(_, snapshot, _)| snapshot).filter(move |snapshot| {
+            let origin = snapshot.origin;
+            !origin.scheduled && origin.cluster == Some(self.state.cluster()) && origin.volume == volume
+        })
+    }
+
     fn is_verification_due(&self, newest: &DataSnapshot, last: Option<(&DataSnapshot, &Verification)>) -> bool {
         let Some(interval_ms) = self.policy.verify_interval_ms else { return false };
         let Some((verified, result)) = last else { return true };
         let has_failed = !result.outcome.is_success();
         // A deploy may have fixed the restore command.
-        if has_failed && self.app.current.configured > result.started {
+        if has_failed && newest.taken >= verified.taken && self.app.current.configured > result.started {
             return true;
         }
         let interval_ms = if has_failed { interval_ms.min(AFTER_FAILURE_MS) } else { interval_ms };

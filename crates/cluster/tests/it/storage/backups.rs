@@ -379,6 +379,19 @@ fn a_failed_verification_is_reported_until_one_passes_or_it_is_turned_off() {
 }
 
 #[test]
+fn a_manual_snapshot_counts_for_the_status_but_not_for_the_schedule() {
+    let mut world = World::new(hourly(1));
+    world.succeed([1]);
+    world.store()[0].0.origin.scheduled = false;
+    world.set_verified(1, VerificationOutcome::Failed("no such role".to_owned()));
+    assert_eq!(world.verification(HOUR + MINUTE), (Verified::Failed, None));
+    world.set_verified(1, VerificationOutcome::Passed);
+    assert_eq!(world.verification(HOUR + MINUTE), (Verified::Passed, None));
+    world.succeed([2]);
+    assert_eq!(world.verification(2 * HOUR), (Verified::Pending, Some(2)));
+}
+
+#[test]
 fn a_verification_is_repeated_after_an_agent_crash_but_not_after_a_leader_change() {
     let mut world = World::new(hourly(1));
     world.succeed([1]);
