@@ -33,3 +33,4 @@ export { backingServices } from "../src/lib/services.ts";
 export { marked, plain } from "../src/lib/lines.ts";
 export { fieldError, summarize } from "../src/lib/errors.ts";
 export { costCharts } from "../src/lib/cost.ts";
+export { scaledText } from "../src/lib/group-scale.ts";

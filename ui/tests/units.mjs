@@ -370,6 +370,15 @@ test("the retention time is exact, and scaling explains which instances start em
   assert.match(it.scalingNote(-1, 0), /are kept/);
 });
 
+test("scaling a group gives no service and no job a second instance", () => {
+  const app = { instances: { wanted: 1 }, labels: {} };
+  const service = { ...app, labels: { EKIDEN_BACKING_SERVICE: "postgres" } };
+  assert.equal(it.scaledText(app, 2), "1 → 2");
+  assert.match(it.scaledText(service, 2), /^stays at 1/);
+  assert.equal(it.scaledText(service, 0), "1 → 0");
+  assert.match(it.scaledText({ ...app, job: {} }, 2), /^unchanged/);
+});
+
 test("API errors that are written for programs are reworded", () => {
   assert.equal(it.fieldError("/mem", "error.expected.jsnumber"), "must be a number");
   assert.match(it.fieldError("/id", "must fully match regular expression '^a$'"), /lowercase letters/);

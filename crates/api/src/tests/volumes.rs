@@ -99,3 +99,30 @@ async fn import_is_validated_tracked_and_cancelled() {
     assert_eq!(world.call(&route("DELETE"), Value::Null).await.json()["status"], "cancelled");
     assert_eq!(statuses(&world).await[..2], ["retained", "in-use"]);
 }
+
+#[tokio::test]
+async fn recovery_names_the_import_that_the_cluster_accepts() {
+    let world = setup().await;
+    let steps = async || world.call("GET /v3/recovery?app=/shop", Value::Null).await.json()["steps"].clone();
+    let taken = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
+    let import = format!("ekiden data import /shop/db {}", taken["id"].as_str().unwrap());
+    assert_eq!(steps().await, json!([]));
+
+    let node = world.fake.state().reservations().next().unwrap().node.clone();
+    world.fake.apply(Principal::Leader, Command::Lose { node: node.clone() }).unwrap();
+    let step = steps().await[0].clone();
+    assert_eq!((&step["kind"], &step["command"]), (&json!("data-unreachable"), &json!(format!("{import} --force"))));
+    let body = json!({ "snapshot": taken["id"] });
+    assert_eq!(world.call("POST /v3/imports/shop/db", body.clone()).await.json()["code"], "E0271");
+
+    assert_eq!(world.call(&format!("DELETE /v3/nodes/{node}"), Value::Null).await.status, 204);
+    world.fake.settle();
+    let step = steps().await[0].clone();
+    assert_eq!((&step["kind"], &step["command"]), (&json!("data-missing"), &json!(import)));
+    assert_eq!(volumes(&world).await, [] as [Value; 0], "the app must not start empty");
+    assert_eq!(world.call("GET /v3/recovery?app=/other", Value::Null).await.json()["steps"], json!([]));
+
+    assert_eq!(world.call("POST /v3/imports/shop/db", body).await.json()["status"], "running");
+    world.fake.settle();
+    assert_eq!((steps().await, statuses(&world).await), (json!([]), vec![json!("in-use")]));
+}
