@@ -42,6 +42,7 @@ pub struct Args {
     /// The machine type, exposed as the attribute `profile`.
     pub profile: Option<String>,
     /// The hourly price as a decimal number, exposed as the attribute `price_per_hour`.
+    #[serde(deserialize_with = "resources::price")]
     pub price_per_hour: Option<String>,
     /// Directories under which apps may mount host volumes.
     pub volumes_allowed: Vec<PathBuf>,

@@ -67,6 +67,20 @@ fn cores(key: &'static str, output: Option<f64>, least: f64) -> Result<Option<u6
     }
 }
 
+/// Reads a price with or without quotes.
+pub(super) fn price<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged, expecting = "expected a decimal number, such as 0.096")]
+    enum Price {
+        Text(String),
+        Number(f64),
+    }
+    Ok(Some(match Price::deserialize(deserializer)? {
+        Price::Text(text) => text,
+        Price::Number(number) => number.to_string(),
+    }))
+}
+
 /// Adds the profile and price to the attributes, so that constraints can use them.
 pub(super) fn with_profile(
     mut attributes: BTreeMap<String, String>,

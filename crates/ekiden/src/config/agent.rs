@@ -84,7 +84,7 @@ impl AgentArgs {
 fn price_place(path: &Path) -> Option<String> {
     #[derive(serde::Deserialize)]
     struct File {
-        price_per_hour: toml::Spanned<String>,
+        price_per_hour: toml::Spanned<toml::Value>,
     }
     let text = std::fs::read_to_string(path).ok()?;
     let start = toml::from_str::<File>(&text).ok()?.price_per_hour.span().start;
@@ -127,8 +127,15 @@ mod tests {
             let err = check(&format!("price_per_hour = '{price}'")).unwrap_err();
             assert!(err.contains(&format!("agent.toml:3: '{price}' must be a decimal number")), "{err}");
         }
-        let err = check("price_per_hour = 0.1").unwrap_err();
-        assert!(err.contains("agent.toml") && err.contains("line 3"), "{err}");
+        for price in ["-0.1", "nan", "inf"] {
+            let err = check(&format!("price_per_hour = {price}")).unwrap_err();
+            assert!(err.contains("agent.toml:3: "), "{err}");
+        }
+        let err = check("price_per_hour = true").unwrap_err();
+        assert!(err.contains("line 3") && err.contains("expected a decimal number"), "{err}");
+        for price in ["0.096", "2", "0.000001"] {
+            assert_eq!(check(&format!("price_per_hour = {price}")), Ok(()));
+        }
         assert_eq!(check("price_per_hour = '0.008219178'"), Ok(()));
         assert_eq!(check("attributes = { price_per_hour = 'spot' }"), Ok(()), "an attribute may have any value");
     }
