@@ -177,6 +177,8 @@ codes! {
     RouteTaken = "E0230",
     /// The gateway is still running.
     GatewayRunning = "E0231",
+    /// A backing service cannot use the value as its password.
+    UnusablePassword = "E0232",
     /// The verification of a snapshot cannot start.
     NotVerifiable = "E0255",
     /// A backing service would have several instances.

@@ -3,6 +3,7 @@
 use super::deploy::{Deployed, ParsedDeploy, deploy_response, idempotency_key, plan_id, token_of};
 use super::plan::dry_run;
 use crate::context::Api;
+use crate::secrets::passwords;
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::{ok, with_applied_warnings};
@@ -145,6 +146,9 @@ impl ParsedApply {
             adopt: *adopt,
             destroy_data: *destroy_data,
         };
+        for ((path, value), _) in secrets.iter().zip(&order.secrets).filter(|(_, desired)| desired.sealed.is_some()) {
+            passwords::check(state, order.deploy.apps.iter().map(|app| &app.0), path, value)?;
+        }
         let dropped = state.dropped_objects(&order);
         order.prune = dropped.iter().filter(|it| *prune && it.kept.is_none()).map(|it| it.object.clone()).collect();
         let forgotten = dropped.iter().filter(|it| it.kept.as_ref().is_some_and(KeepReason::is_final));

@@ -1,10 +1,38 @@
-//! Generates random secret values, such as the passwords of backing services. No client ever sees them.
+//! Generates the passwords of backing services, which no client ever sees, and checks those that users choose.
 
 use crate::context::Api;
 use crate::transport::error::Error;
 use cluster::{AppSpec, Ciphertext, DeployCommand, PathId, Plaintext, State};
 use std::fs::File;
 use std::io::Read as _;
+
+/// The longest password that MySQL accepts.
+const MYSQL_PASSWORD_BYTES_MAX: usize = 256;
+
+/// Rejects a value that cannot be the password of a service, which either runs or is among `deployed`. The state
+/// machine cannot check this, because it sees only ciphertext.
+pub(crate) fn check<'a>(
+    state: &'a State,
+    deployed: impl Iterator<Item = &'a AppSpec>,
+    path: &PathId,
+    value: &Plaintext,
+) -> Result<(), Error> {
+    let running = path.password_owner().and_then(|id| state.live_app(&id)).map(|app| &app.current.spec);
+    let Some(service) = deployed.chain(running).find(|spec| spec.service_password() == Some(path)) else {
+        return Ok(());
+    };
+    let is_mysql = service.backing_service().is_some_and(|kind| kind.starts_with("mysql:"));
+    let problem = match str::from_utf8(value.expose()) {
+        Ok(text) if text.ends_with(['\n', '\r']) => "ends in a line break".to_owned(),
+        Ok(text) if text.contains(['\n', '\r']) => "contains a line break".to_owned(),
+        Ok(text) if is_mysql && text.len() > MYSQL_PASSWORD_BYTES_MAX => {
+            format!("is longer than {MYSQL_PASSWORD_BYTES_MAX} bytes")
+        }
+        Ok(text) if !text.contains('\0') => return Ok(()),
+        _ => "is not text".to_owned(),
+    };
+    Err(Error::UnusablePassword { service: service.id.clone(), problem })
+}
 
 /// Adds a password for each service in `order` that has none yet.
 pub(crate) fn generate(api: &Api, state: &State, order: &mut DeployCommand) -> Result<(), Error> {

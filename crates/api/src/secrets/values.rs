@@ -27,7 +27,10 @@ pub(crate) async fn set(api: &Api, request: &Request) -> Result<Response, Error>
     let (path, force) = (path_of(request)?, request.query.flag("force", false)?);
     let SetSecretRequest { value, restart } = parse::secret(&request.object()?)?;
     let sealed = match value {
-        Some(value) => api.control.seal(&path, &value).map_err(Error::EncryptionFailed)?,
+        Some(value) => {
+            passwords::check(&*api.state().await?, std::iter::empty(), &path, &value)?;
+            api.control.seal(&path, &value).map_err(Error::EncryptionFailed)?
+        }
         None => passwords::random_value(api, &path)?,
     };
     let applied = api.submit(request, Command::SetSecret { path: path.clone(), sealed, restart, force }).await?;

@@ -141,6 +141,14 @@ pub enum Error {
     /// An app's data cannot be snapshotted.
     #[error("cannot take a data snapshot: {0}")]
     NoData(String),
+    /// A backing service or its clients could not use the value as a password.
+    #[error("the password of the service {service} {problem}; nothing was changed")]
+    UnusablePassword {
+        /// The service.
+        service: cluster::AppId,
+        /// What is wrong with the value.
+        problem: String,
+    },
     /// The verification of a snapshot cannot start.
     #[error("{0}")]
     NotVerifiable(String),
@@ -219,7 +227,9 @@ impl Error {
                 let message = if problems.has_type_error() { "Invalid JSON" } else { "Object is not valid" };
                 detailed(StatusCode::UNPROCESSABLE_ENTITY, message, Details::List(problems.details()))
             }
-            Self::Argument(_) | Self::NotImportable(_) => plain(StatusCode::UNPROCESSABLE_ENTITY),
+            Self::Argument(_) | Self::NotImportable(_) | Self::UnusablePassword { .. } => {
+                plain(StatusCode::UNPROCESSABLE_ENTITY)
+            }
             Self::Bad(_) | Self::TlsRequired { .. } => plain(StatusCode::BAD_REQUEST),
             Self::NotFound(..) => plain(StatusCode::NOT_FOUND),
             Self::Conflict(_)

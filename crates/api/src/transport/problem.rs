@@ -106,6 +106,7 @@ fn code(error: &Error) -> Code {
         Error::NotVerifiable(_) => Code::NotVerifiable,
         Error::NoData(_) => Code::NoData,
         Error::NotImportable(_) => Code::NotImportable,
+        Error::UnusablePassword { .. } => Code::UnusablePassword,
         Error::NoWebSocket => Code::NoWebSocket,
         Error::Invalid(_) => Code::Invalid,
         Error::NotFound(missing, _) => match missing {

@@ -148,3 +148,26 @@ async fn generates_a_service_password_on_deploy_and_on_request() {
     assert_eq!((status, rotated["versions"].as_array().map(Vec::len)), (200, Some(2)), "{rotated}");
     assert!(rotated["deploymentId"].is_string(), "{rotated}");
 }
+
+#[tokio::test]
+async fn refuses_a_password_that_a_service_cannot_use() {
+    let world = TestApi::new();
+    world.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
+    let mut db = app_with_secret("/pay/db", "pay/db-password");
+    db["labels"] = json!({ "EKIDEN_BACKING_SERVICE": "mysql:8.4" });
+    let secrets = json!([{ "path": "/pay/db-password", "value": "a\n" }]);
+    let apply = json!({ "directory": "pay", "apps": [db], "secrets": secrets });
+    let refused = world.call("POST /v3/apply", apply).await;
+    assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("E0232")), "{}", refused.json());
+
+    assert_eq!(world.call("POST /v3/deploy", json!({ "apps": [db] })).await.status, 202);
+    world.fake.settle();
+    let texts = ["a\n", "a\r\n", "a\nb", "a\0b", &"a".repeat(257)].map(|value| json!({ "value": value }));
+    for body in texts.into_iter().chain([json!({ "base64": "/w==" })]) {
+        let (status, problem) = set(&world, "pay/db-password", body.clone()).await;
+        assert_eq!((status, &problem["code"]), (422, &json!("E0232")), "{body}");
+        assert!(set(&world, "pay/other-password", body).await.0 < 300, "other secrets take any value");
+    }
+    let (status, secret) = set(&world, "pay/db-password", json!({ "value": "a'\"\\ é\t" })).await;
+    assert_eq!((status, secret["versions"].as_array().map(Vec::len)), (200, Some(2)), "{secret}");
+}
