@@ -2,7 +2,7 @@
 
 use model::autoscale::Metric;
 use model::protocol::{HISTORY_DAYS, UsageSummary};
-use model::{App, Resources, TerminationKind, Timestamp};
+use model::{App, AppSpec, Resources, TerminationKind, Timestamp};
 
 /// The number of hours with samples that a recommendation needs, so that it covers the daily peak.
 pub const HOURS_MIN: u32 = 24;
@@ -24,6 +24,12 @@ const MEMORY_STEP_BYTES: u64 = 16 << 20;
 
 /// Leaves room for startup, which may be over before the first sample.
 const MEMORY_MIN_BYTES: u64 = 32 << 20;
+
+/// An idle database has not touched its 128 MiB of buffers. A restore fills them, and also runs a client.
+const DATABASE_MIN_BYTES: u64 = 256 << 20;
+
+/// MySQL needs about 400 MiB before it has read a row.
+const MYSQL_MIN_BYTES: u64 = 768 << 20;
 
 /// The recommended size of an app's instances.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +57,12 @@ pub enum Finding {
     OutOfMemory(u64),
     /// Memory shrinks less than the peak suggests, because of an earlier OOM kill.
     EarlierOutOfMemory,
+    /// Memory shrinks less than the peak suggests, because a cache may fill only a part of it.
+    CacheShare,
+    /// Memory shrinks less than the peak suggests, because a database needs this many bytes to set up and restore.
+    DatabaseMinimum(u64),
+    /// Memory does not shrink, because the service derives a setting from it in an unknown way.
+    DerivedSetting,
 }
 
 impl Sizing {
@@ -78,13 +90,21 @@ impl Sizing {
         } else if let Some(peak) = peak {
             // After a kill at an unknown limit, no smaller size is known to be safe.
             let floor = oom_limit.map_or(if usage.oom_kills > 0 { u64::MAX } else { 0 }, raised);
-            let wanted = needed(peak).max(floor.min(current.memory_bytes));
+            let mut wanted = needed(peak).max(floor.min(current.memory_bytes));
+            let mut reason = Finding::EarlierOutOfMemory;
+            // A cache fills any size, so this floor never raises the limit.
+            if let Some((floor, finding)) = service_floor(&app.current.spec, peak)
+                && floor.min(current.memory_bytes) > wanted
+            {
+                wanted = floor.min(current.memory_bytes);
+                reason = finding;
+            }
             if differs(current.memory_bytes, wanted) {
                 sizing.resources.memory_bytes = wanted;
                 sizing.findings.push(Finding::Memory(peak));
             }
             if wanted > needed(peak) {
-                sizing.findings.push(Finding::EarlierOutOfMemory);
+                sizing.findings.push(reason);
             }
         }
         sizing
@@ -106,6 +126,21 @@ impl Sizing {
             self.resources.cpu_milli = wanted;
             self.findings.push(Finding::Cpu(used_milli));
         }
+    }
+}
+
+/// Returns the least memory with which a backing service still holds what it held at its peak, and the reason. The
+/// shares are those of the built-in templates.
+fn service_floor(spec: &AppSpec, peak: u64) -> Option<(u64, Finding)> {
+    let cache = |limit| (plus_percent(limit, HEADROOM_PERCENT, MEMORY_STEP_BYTES), Finding::CacheShare);
+    let database = |bytes| (bytes, Finding::DatabaseMinimum(bytes));
+    let mut command = spec.run.cmd.iter().chain(&spec.run.args);
+    match spec.backing_service()?.split(':').next()? {
+        "redis" | "valkey" => Some(cache(peak.saturating_mul(3) / 2)),
+        "memcached" => Some(cache(peak.saturating_mul(4) / 3)),
+        "postgres" | "mariadb" => Some(database(DATABASE_MIN_BYTES)),
+        "mysql" => Some(database(MYSQL_MIN_BYTES)),
+        _ => command.any(|it| it.contains("MARATHON_APP_RESOURCE_MEM")).then_some((u64::MAX, Finding::DerivedSetting)),
     }
 }
 

@@ -78,5 +78,14 @@ fn reason(finding: Finding) -> String {
             format!("an instance ran out of memory at a limit of {} MiB", bytes.div_ceil(MIB))
         }
         Finding::EarlierOutOfMemory => "memory keeps extra headroom because of an earlier OOM kill".to_owned(),
+        Finding::CacheShare => {
+            "memory keeps extra headroom, because the service stores data in only a part of it".to_owned()
+        }
+        Finding::DatabaseMinimum(bytes) => {
+            format!("memory keeps extra headroom, because the database needs {} MiB to restore a backup", bytes / MIB)
+        }
+        Finding::DerivedSetting => {
+            "memory is unchanged, because the service's command derives a setting from it".to_owned()
+        }
     }
 }

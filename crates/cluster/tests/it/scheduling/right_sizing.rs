@@ -4,6 +4,7 @@ use crate::support::*;
 use cluster::autoscale::Metric;
 use cluster::cost::right_sizing::{Finding, Sizing};
 use cluster::protocol::{ObservedState, UsageSummary};
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::*;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -42,6 +43,30 @@ fn recommends_usage_plus_headroom() {
         let (cpu, memory, _) = size(running(current.0, current.1).app("/web"), &usage);
         assert_eq!((cpu, memory), expected, "{current:?} using {used:?}");
         assert_eq!(size(running(cpu, memory).app("/web"), &usage).2, [], "the recommendation is stable");
+    }
+}
+
+#[test]
+fn a_backing_service_keeps_the_memory_that_its_settings_need() {
+    for (kind, current, peak, expected) in [
+        ("redis:7", 1_024, 120, 208),
+        ("valkey:8", 1_024, 120, 208),
+        ("memcached:1.6", 1_024, 120, 192),
+        ("redis:7", 256, 180, 256),
+        ("redis:7", 256, 250, 288),
+        ("postgres:17", 512, 30, 256),
+        ("postgres:17", 128, 30, 128),
+        ("mariadb:11.4", 2_048, 800, 928),
+        ("mysql:8.4", 1_024, 400, 768),
+        ("own:1", 1_024, 120, 1_024),
+    ] {
+        let (mut cluster, mut spec) = (Cluster::with_nodes(1), app("/db", 1));
+        cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+        spec.run.resources.memory_bytes = current * MIB;
+        spec.run.cmd = Some("serve --cache $MARATHON_APP_RESOURCE_MEM".to_owned());
+        spec.policy.labels.insert(BACKING_SERVICE_LABEL.to_owned(), kind.to_owned());
+        cluster.put(spec).unwrap();
+        assert_eq!(size(cluster.app("/db"), &usage(24, 10, peak)).1, expected, "{kind} at {peak} of {current} MiB");
     }
 }
 

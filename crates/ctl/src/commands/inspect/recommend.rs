@@ -4,7 +4,7 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::manifest::appfile::{self, Patch};
-use crate::manifest::file;
+use crate::manifest::{file, service_templates};
 use crate::output::table::{Cell, Table, Tone};
 use crate::text;
 use clap::Args;
@@ -34,10 +34,17 @@ pub struct Recommend {
 const AFTER_HELP: &str = "\
 Recommends the 95th percentile of an instance's CPU usage and its peak memory, each plus 15%. That needs 24 hours of \
 data; an out-of-memory kill raises memory immediately. The command changes nothing. To edit the app file, run \
-`ekiden recommend --patch | git apply`.";
+`ekiden recommend --patch | git apply --allow-empty`.";
 
 const HEADING: [&str; 9] =
     ["APP", "STATUS", "CPUS", "MEM", "CPU P95", "MEM PEAK", "OOM KILLS", "HOURS", "SAVING/MONTH"];
+
+/// The file to patch, and how to read it.
+struct AppFile {
+    name: String,
+    text: String,
+    overrides: appfile::Overrides,
+}
 
 impl Recommend {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
@@ -51,11 +58,11 @@ impl Recommend {
         for notice in &list.notices {
             session.note_toned("warning: ", Tone::Busy, &notice.message);
         }
-        let mut patch = app_file.as_ref().map(|(_, text)| Patch::new(text, self.env.clone()));
+        let mut patch = app_file.as_ref().map(|file| Patch::new(&file.text, file.overrides.clone()));
         let resized = list.recommendations.iter().filter(|it| it.status == RecommendationStatus::Resize);
         let unpatched: Vec<_> =
             resized.filter(|it| !patch.as_mut().is_some_and(|patch| patch.set(&it.app, &changes(it)))).collect();
-        let diff = patch.zip(app_file.as_ref()).map(|(patch, (name, _))| patch.diff(name)).unwrap_or_default();
+        let diff = patch.zip(app_file.as_ref()).map(|(patch, file)| patch.diff(&file.name)).unwrap_or_default();
         if self.patch {
             for it in &unpatched {
                 let what = format!("the patch omits {}; set {} where it is defined", it.app, settings(it).join(", "));
@@ -74,24 +81,26 @@ impl Recommend {
         Ok(())
     }
 
-    /// Returns the name and text of the app file. It is optional unless an option refers to it.
-    fn app_file(&self, session: &Session<'_>) -> Result<Option<(String, String)>> {
+    /// Reads the app file. It is optional unless an option refers to it.
+    fn app_file(&self, session: &Session<'_>) -> Result<Option<AppFile>> {
         let read = || {
             let name = self.file.clone().map_or_else(|| file::default_app_file(session), Ok)?;
             let text = file::read_file(session, &name)?;
-            let overrides = appfile::Overrides { environment: self.env.clone(), ..appfile::Overrides::default() };
+            let path = session.path(&name);
+            let templates = service_templates::load(session, path.parent().unwrap_or(&path))?;
+            let overrides = appfile::Overrides { environment: self.env.clone(), images: Vec::new(), templates };
             let (_, mut faults) = appfile::read(&text, &overrides);
             faults.retain(|it| !it.is_ignorable);
             if !faults.is_empty() {
                 return Err(appfile::diagnostics_error(&name, &text, &faults));
             }
             // A patch must match the file's bytes, which may start with a byte order mark.
-            let bytes = std::fs::read(session.path(&name)).map_err(|err| file::unreadable(&name, &err))?;
+            let bytes = std::fs::read(&path).map_err(|err| file::unreadable(&name, &err))?;
             let text = String::from_utf8(bytes).map_err(|_| {
                 let error = Error::new(Kind::Invalid, format!("cannot write a patch for {name}: it is UTF-16"));
                 error.hint("save the file with the UTF-8 encoding")
             })?;
-            Ok((name, text))
+            Ok(AppFile { name, text, overrides })
         };
         if self.patch || self.file.is_some() || self.env.is_some() { read().map(Some) } else { Ok(read().ok()) }
     }

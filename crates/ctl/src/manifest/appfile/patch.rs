@@ -36,9 +36,8 @@ struct Edit {
 
 impl<'a> Patch<'a> {
     /// Starts a patch. With an environment, it edits only that environment's overrides.
-    pub(crate) fn new(text: &'a str, environment: Option<String>) -> Self {
+    pub(crate) fn new(text: &'a str, overrides: Overrides) -> Self {
         let root = tree::parse(text.trim_start_matches(BOM)).ok();
-        let overrides = Overrides { environment, ..Overrides::default() };
         Self { lines: text.split_inclusive('\n').collect(), root, overrides, edits: Vec::new() }
     }
 
@@ -50,6 +49,9 @@ impl<'a> Patch<'a> {
 
     /// Sets numeric keys of an app. Returns `false` and changes nothing if it cannot set all of them.
     pub(crate) fn set(&mut self, app: &str, keys: &[(&str, Value)]) -> bool {
+        if self.expand_service(app, keys).is_some() {
+            return true;
+        }
         let before = self.edits.len();
         let is_done = keys.iter().all(|(key, value)| self.set_key(app, key, value).is_some());
         if !is_done {
@@ -92,11 +94,41 @@ impl<'a> Patch<'a> {
     }
 
     fn set_key(&mut self, app: &str, key: &str, value: &Value) -> Option<()> {
+        let maps = self.maps_of(app).into_iter().chain(self.declarations_of(app));
+        let candidates = maps.flat_map(|it| self.candidates(it, key, value)).collect();
+        self.accept(app, &[(key, value.clone())], candidates)
+    }
+
+    /// Rewrites a service's `NAME: TYPE` as a map with the keys.
+    fn expand_service(&mut self, service: &str, keys: &[(&str, Value)]) -> Option<()> {
+        let expand = |declaration: &Node| {
+            let (line, range) = self.locate(declaration.at)?;
+            let kind = &self.lines[line][range.clone()];
+            let is_json = kind.starts_with('"');
+            let setting = |(key, value): &(&str, Value)| {
+                if is_json {
+                    format!(", \"{key}\": {value}")
+                } else {
+                    format!(", {key}: {}", Self::spelling(key, value))
+                }
+            };
+            let settings: String = keys.iter().map(setting).collect();
+            let text = format!("{{ {}: {kind}{settings} }}", if is_json { "\"type\"" } else { "type" });
+            Some(Edit { line, range, text })
+        };
+        let short = self.declarations_of(service).into_iter().filter(|it| it.as_text().is_some());
+        let candidates = short.filter_map(expand).collect();
+        self.accept(service, keys, candidates)
+    }
+
+    /// Keeps the first edit that sets the keys of an app and changes nothing else.
+    fn accept(&mut self, app: &str, keys: &[(&str, Value)], candidates: Vec<Edit>) -> Option<()> {
         let mut expected = self.read(&self.edits)?;
-        let previous = expected.get_mut(app)?.as_object_mut()?.insert(key.to_owned(), value.clone());
-        if previous.as_ref() == Some(value) {
+        let definition = expected.get_mut(app)?.as_object_mut()?;
+        if keys.iter().all(|(key, value)| definition.get(*key) == Some(value)) {
             return Some(());
         }
+        definition.extend(keys.iter().map(|(key, value)| ((*key).to_owned(), value.clone())));
         // A release job inherits the keys of its app.
         let inherits = |id: &String| id.strip_suffix("-release") == Some(app);
         expected.retain(|id, _| !inherits(id));
@@ -104,18 +136,32 @@ impl<'a> Patch<'a> {
             let edits: Vec<Edit> = self.edits.iter().chain([edit]).cloned().collect();
             self.read(&edits).is_some_and(|it| it.iter().filter(|(id, _)| !inherits(id)).eq(&expected))
         };
-        let edit = self.maps_of(app).into_iter().flat_map(|it| self.candidates(it, key, value)).find(is_correct)?;
+        let edit = candidates.into_iter().find(is_correct)?;
         self.edits.push(edit);
         Some(())
     }
 
-    /// Returns the maps that may define an app.
-    fn maps_of(&self, app: &str) -> Vec<&Node> {
-        let scope = self.root.as_ref().and_then(|root| match &self.overrides.environment {
+    /// Returns the part of the file to edit.
+    fn scope(&self) -> Option<&Node> {
+        let root = self.root.as_ref()?;
+        match &self.overrides.environment {
             Some(name) => root.get("environments")?.get(name),
             None => Some(root),
-        });
-        let Some(scope) = scope else { return Vec::new() };
+        }
+    }
+
+    /// Returns the entries of `use` that may define a service.
+    fn declarations_of(&self, service: &str) -> Vec<&Node> {
+        let Some(scope) = self.scope() else { return Vec::new() };
+        let name = service.rsplit('/').next().unwrap_or_default();
+        let apps = scope.get("apps").and_then(Node::fields).unwrap_or_default().iter().map(|app| &app.node);
+        let users = scope.get("defaults").into_iter().chain([scope]).chain(apps);
+        users.filter_map(|user| user.get("use")?.get(name)).collect()
+    }
+
+    /// Returns the maps that may define an app.
+    fn maps_of(&self, app: &str) -> Vec<&Node> {
+        let Some(scope) = self.scope() else { return Vec::new() };
         let Some(apps) = scope.get("apps").and_then(Node::fields) else { return vec![scope] };
         let named =
             apps.iter().filter(|it| app.ends_with(it.name.trim_end_matches('/')) || it.node.get("id").is_some());
@@ -169,7 +215,16 @@ impl<'a> Patch<'a> {
         let root = tree::parse(self.edited_lines(edits).concat().trim_start_matches(BOM)).ok()?;
         let mut faults = Vec::new();
         let apps = document::apps(root, &self.overrides, &mut faults);
-        let apps = apps.into_iter().map(|it| (it.id, it.definition.to_json()));
+        let apps = apps.into_iter().map(|app| {
+            let mut definition = app.definition.to_json();
+            // A service's template derives parameters from `mem`.
+            if let Some(docker) =
+                definition.pointer_mut("/container/docker/parameters").filter(|_| app.service.is_some())
+            {
+                docker.take();
+            }
+            (app.id, definition)
+        });
         faults.iter().all(|it| it.is_ignorable).then(|| apps.collect())
     }
 }
@@ -190,7 +245,8 @@ mod tests {
 
     /// Resizes apps and returns the file after `git apply`, or `None` if an app cannot be edited.
     fn patched(text: &str, environment: Option<&str>, apps: &[&str]) -> Option<String> {
-        let mut patch = Patch::new(text, environment.map(str::to_owned));
+        let mut patch =
+            Patch::new(text, Overrides { environment: environment.map(str::to_owned), ..Overrides::default() });
         if !apps.iter().all(|app| patch.set(app, &[("cpus", json!(0.12)), ("mem", json!(96))])) {
             assert_eq!(patch.diff("app.yaml"), "", "a failed edit changes nothing");
             return None;
@@ -250,6 +306,25 @@ mod tests {
         };
         assert_eq!(patched(&file("cpus: 4"), Some("prod"), &["/web"]), Some(file("mem: 96MiB, cpus: 0.12")));
         assert_eq!(patched(&file("cpus: 4"), Some("prod"), &["/db"]), None);
+    }
+
+    #[test]
+    fn edits_the_declaration_of_a_service() {
+        let file = |first: &str, second: &str| {
+            format!(
+                "apps:\n  a:\n    image: a\n    use:\n      db: {first}\n  b: {{ image: b, use: {{ db: {second} }} }}\n"
+            )
+        };
+        for (before, after) in [
+            (file("postgres:17", "postgres"), file("{ type: postgres:17, cpus: 0.12, mem: 96MiB }", "postgres")),
+            (file("redis", "{ type: redis, mem: 1GiB }"), file("redis", "{ type: redis, cpus: 0.12, mem: 96MiB }")),
+            (file("\"redis\"", "redis"), file(r#"{ "type": "redis", "cpus": 0.12, "mem": 96 }"#, "redis")),
+        ] {
+            assert_eq!(patched(&before, None, &["/db"]), Some(after));
+        }
+        let defaults = |db: &str| format!("defaults: {{ use: {{ db: {db} }} }}\napps: {{ a: {{ image: a }} }}\n");
+        let after = defaults("{ type: mysql, cpus: 0.12, mem: 96MiB }");
+        assert_eq!(patched(&defaults("mysql"), None, &["/db"]), Some(after));
     }
 
     #[test]
