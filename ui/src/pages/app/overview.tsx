@@ -81,7 +81,7 @@ export function Overview({ app, why, how }: Part) {
         <Card title="Definition">
           <dl class="kv">
             <dt>Image</dt><dd><code>{app.container?.docker?.image ?? "–"}</code>{how.digest && <div class="hint" title={`All instances use ${how.digest}, even if the tag has moved.`}><code>{how.digest.slice(0, 19)}…</code></div>}</dd>
-            {command && <><dt>Command</dt><dd><code class="verbatim">{command}</code></dd></>}
+            {command && <><dt>Command</dt><dd><Command line={command} /></dd></>}
             <dt>Resources</dt><dd>{figure(app.cpus)} CPU, {mib(app.mem)} per instance</dd>
             <dt>Version</dt><dd><a href={appHref(app.id, "versions")}>{clock(app.version)}</a> <span class="muted">{ago(app.version)}</span></dd>
             {!how.job && <><dt>Health check</dt><dd>{(app.healthChecks ?? []).map((it) => `${it.command ? "A command" : it.protocol.replace("MESOS_", "")} ${it.path ?? ""} every ${it.intervalSeconds} s`).join("; ") || "none"}</dd></>}
@@ -97,6 +97,13 @@ export function Overview({ app, why, how }: Part) {
 
 /** Whether a label is the user's own, and not a setting. */
 const isOwn = ([name]: [string, string]): boolean => !name.startsWith("EKIDEN_");
+
+/** Collapses a long script, such as that of a backing service. */
+function Command({ line }: { line: string }) {
+  const code = <code class="verbatim">{line}</code>;
+  const count = line.split("\n").length;
+  return count > 10 ? <details><summary>A script of {count} lines</summary>{code}</details> : code;
+}
 
 const Labels = ({ of }: { of: [string, string][] }) => <ul class="labels">{of.map(([name, it]) => <li key={name}><code class="verbatim">{name}={it}</code></li>)}</ul>;
 

@@ -75,13 +75,13 @@ fn card(session: &Session<'_>, info: &AppInfo, summary: &AppSummary, versions: &
     let mut field = |name, value: String| card.field(name, value);
     field("image", list::image(info).to_owned());
     if let Some(cmd) = &app.cmd {
-        field("cmd", cmd.clone());
+        field("cmd", first_line(cmd));
     }
     let memory = text::mebibytes(app.mem.0);
     field("resources", format!("{} cpus, {memory} memory per instance", text::number(app.cpus.0)));
     field("version", format!("{} ({} ago)", app.version, text::age(now_ms, &app.version)));
     if !app.labels.is_empty() {
-        let labels: Vec<_> = app.labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let labels: Vec<_> = app.labels.iter().map(|(name, value)| format!("{name}={}", first_line(value))).collect();
         field("labels", labels.join(" "));
     }
     for deployment in &info.deployments {
@@ -120,5 +120,14 @@ impl Session<'_> {
     pub(crate) fn format_time(&self, version: &str) -> String {
         let short = version.get(5..19).filter(|_| !self.is_wide() && wire::time::parse(version).is_some());
         short.map_or_else(|| version.to_owned(), |it| it.replace('T', " "))
+    }
+}
+
+/// Shortens a script, such as a backing service's, to its first line. `-o json` has all of it.
+fn first_line(script: &str) -> String {
+    let mut lines = script.lines();
+    match (lines.next(), lines.count()) {
+        (Some(first), more @ 2..) => format!("{first} … ({more} more lines)"),
+        _ => script.to_owned(),
     }
 }
