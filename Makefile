@@ -69,7 +69,7 @@ services: ## Test every type of backing service with a real server; `make test` 
 	scripts/ui --if-possible
 	cargo build --workspace --locked
 	cargo test --workspace --locked --no-run
-	EKIDEN_E2E=require scripts/with-docker cargo test --workspace --locked --test e2e -- --ignored databases::services
+	EKIDEN_E2E=require scripts/with-docker cargo test --workspace --locked --test e2e -- --ignored databases::services databases::restores
 
 gateway: ## Test the gateway on three lab hosts with real clients; AUTOBAHN=all adds the slow WebSocket cases
 	scripts/setup build lab docker curl openssl pebble wrk h2load traefik grpcurl autobahn echo

@@ -10,7 +10,8 @@ app:
   cpus: 0.1
   mem: 128MiB
   ports: { memcached: { port: 11211, host: false } }
-  # A quarter of the memory is left for connections and the hash table.
+  user: memcache
+  # A quarter of the memory is left for connections and the hash table. `recommend` relies on this share.
   run: exec memcached --memory-limit="$((${MARATHON_APP_RESOURCE_MEM%.*} * 3 / 4))"
   drainTimeout: 2s
   health: { tcp: true, interval: 10s, timeout: 10s, delay: 1s, max_failures: 30 }

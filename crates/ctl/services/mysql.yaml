@@ -15,15 +15,10 @@ app:
     MYSQL_PASSWORD: { secret: password }
     MYSQL_ROOT_PASSWORD: { secret: password }
     MYSQL_ROOT_HOST: localhost
-  # The image reads the password only on an empty volume, so every later start sets it with an init file.
-  run: |
-    set -e
-    if [ -d /var/lib/mysql/mysql ]; then
-      quoted=$(printf %s "$MYSQL_PASSWORD" | sed "s/['\\\\]/&&/g")
-      printf "ALTER USER IF EXISTS %s IDENTIFIED BY '%s';\n" "'app'@'%'" "$quoted" root@localhost "$quoted" >/tmp/password.sql
-      exec docker-entrypoint.sh mysqld --skip-log-bin --init-file=/tmp/password.sql
-    fi
-    exec docker-entrypoint.sh mysqld --skip-log-bin
+  user: mysql
+  # Any user can create the socket here.
+  container: { docker: { parameters: [{ key: tmpfs, value: "/run/mysqld:mode=1777" }] } }
+  run: . ./mysql-run.sh
   drainTimeout: 2s
   taskKillGracePeriodSeconds: 60
   health:
@@ -34,9 +29,4 @@ app:
     delay: 1s
     grace: 30m
     max_failures: 30
-  data:
-    dump: MYSQL_PWD="$MYSQL_PASSWORD" mysqldump --user root --single-transaction --routines --events app
-    restore: >-
-      export MYSQL_PWD="$MYSQL_PASSWORD";
-      until mysql --host 127.0.0.1 --user app --execute 'DO 1' </dev/null 2>/dev/null; do sleep 0.2; done;
-      mysql --user root app
+  data: { dump: . ./mysql-dump.sh, restore: . ./mysql-restore.sh }

@@ -17,21 +17,22 @@ app:
     POSTGRES_PASSWORD: { secret: password }
     PGUSER: app
     PGDATABASE: app
+  user: postgres
+  container:
+    docker:
+      parameters:
+        # Parallel queries and index builds work in /dev/shm. What they use counts toward `mem`.
+        - { key: shm-size, value: "{mem}" }
+        # Any user can create the socket here.
+        - { key: tmpfs, value: "/var/run/postgresql:mode=1777" }
+  run: . ./postgres-run.sh
   drainTimeout: 2s
   taskKillGracePeriodSeconds: 60
   health:
-    # The image reads the password only on an empty volume, so the first check of each container sets it, through the
-    # trusted Unix socket. `\password` sends only a hash. The image's setup server does not listen on 127.0.0.1.
-    command: >-
-      pg_isready -q -h 127.0.0.1 && { [ -e /tmp/password-set ] ||
-      { printf '%s\n' "$POSTGRES_PASSWORD" "$POSTGRES_PASSWORD" | psql -X -c '\password' && touch /tmp/password-set; }; }
+    command: . ./postgres-health.sh
     interval: 10s
     timeout: 10s
     delay: 1s
     grace: 30m
     max_failures: 30
-  data:
-    dump: pg_dump --format custom
-    restore: >-
-      until pg_isready -q -h 127.0.0.1; do sleep 0.2; done;
-      pg_restore --no-owner --no-privileges --clean --if-exists --single-transaction --dbname app
+  data: { dump: . ./postgres-dump.sh, restore: . ./postgres-restore.sh }

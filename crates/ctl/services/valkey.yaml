@@ -12,12 +12,10 @@ app:
   volumes: { data: { path: /data, size: 1GiB } }
   env:
     REDISCLI_AUTH: { secret: password }
-  # A file keeps the password out of the process list. A third of the memory is left for rewriting the log.
+  user: "999"
   run: |
-    set -e
-    printf 'requirepass "%s"\n' "$(printf %s "$REDISCLI_AUTH" | sed 's/["\\]/\\&/g')" >/tmp/password.conf
-    exec docker-entrypoint.sh valkey-server /tmp/password.conf --dir /data --appendonly yes \
-      --maxmemory "$((${MARATHON_APP_RESOURCE_MEM%.*} * 2 / 3))mb" --maxmemory-policy "${MAXMEMORY_POLICY:-noeviction}"
+    server=valkey-server
+    . ./redis-run.sh
   drainTimeout: 2s
   taskKillGracePeriodSeconds: 60
   health: { command: valkey-cli ping | grep -q PONG, interval: 10s, timeout: 10s, delay: 1s, grace: 30m, max_failures: 30 }

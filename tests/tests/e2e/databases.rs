@@ -5,6 +5,7 @@ mod backups;
 mod documented;
 mod interrupted;
 pub(crate) mod project;
+mod restores;
 mod services;
 mod tutorials;
 mod verification;

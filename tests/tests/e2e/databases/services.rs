@@ -54,6 +54,7 @@ apps:
   client:
     image: '{image}'
     cpus: 0.05
+    user: nobody
     run: [sleep, infinity]
     taskKillGracePeriodSeconds: 0
     use: {{ {service} }}"
@@ -80,6 +81,7 @@ fn next_backup(project: &Project) -> String {
 
 fn keeps_its_data(client: &Client) {
     let Some(mut project) = Project::start() else { return };
+    project.run("auth policy set / --no-root --parameter none");
     project.deploy(0, &file_with(client.kind, "backup: { schedule: '*/2 * * * * *', keep: 1000 }"));
     project.shell(CLIENT, &client.write);
     let backup = next_backup(&project);
@@ -149,6 +151,7 @@ fn valkey_template_works_with_redis() {
 #[ignore = "slow: make services"]
 fn memcached_serves_its_app_within_its_memory_limit() {
     let Some(project) = Project::start() else { return };
+    project.run("auth policy set / --no-root --parameter none");
     project.deploy(0, &file_with("memcached", "mem: 64MiB"));
     let line = r#"bash -c 'exec 3<>/dev/tcp/${URL/://}; printf "set n 0 0 2\r\n42\r\nget n\r\nstats\r\nquit\r\n" >&3; cat <&3'"#;
     let output = project.shell(CLIENT, line);
@@ -189,6 +192,9 @@ fn a_preview_gets_anonymized_rows_and_its_own_password() {
     assert_eq!(apps.map(|it| project.shell(it, &client.read)), ["42", "", "0"]);
     let [base, empty, copy] = apps.map(|it| project.shell(it, "echo $URL"));
     assert!(base != empty && base != copy && empty != copy);
+    for (app, url) in apps.into_iter().zip([base, empty, copy]) {
+        assert_eq!(project.shell(app, "echo postgresql://$URL_USER:$URL_PASSWORD@$URL_HOST:$URL_PORT/$URL_NAME"), url);
+    }
 }
 
 #[test]

@@ -58,6 +58,7 @@ pub(super) const SERVICE: &[KeyDoc] = &[
     ("cpus", "The service's CPU share."),
     ("mem", "The service's memory limit: `1GiB`."),
     ("size", "The size of the service's volume: `10GiB`."),
+    ("user", "The user that the service runs as, instead of the image's database user."),
     ("place", "The service's placement constraints."),
     ("env", "More environment variables for the service's container."),
     ("data", "The data snapshot that a new volume starts from."),

@@ -1,7 +1,9 @@
 //! Expands `use`: connects each app to its backing services, and creates one app for each service.
 
 mod declaration;
+mod scripts;
 mod templates;
+mod variables;
 
 pub(crate) use declaration::Declaration;
 pub(crate) use templates::Templates;
@@ -60,6 +62,7 @@ impl<'a> Services<'a> {
         }
         let is_in_project = id.strip_prefix(project).is_some_and(|it| it.starts_with('/'));
         let group = if is_in_project { project } else { id.rsplit_once('/').map_or("", |it| it.0) };
+        let mut parts = Vec::new();
         for entry in used.fields().unwrap_or_default().iter().filter(|it| !it.node.is_null()) {
             let service = format!("{group}/{}", entry.name);
             let connected = check_name(entry).and_then(|()| {
@@ -67,9 +70,14 @@ impl<'a> Services<'a> {
                 self.declared.entry(service.clone()).or_default().push((declaration, template));
                 // The host network has no short names.
                 let host = full_service_name(&service).filter(|_| is_on_host).unwrap_or_else(|| entry.name.clone());
-                bind(fields, entry, &service, &host, template)
+                parts.extend(bind(fields, entry, &service, &host, template)?);
+                Ok(())
             });
             faults.extend(connected.err());
+        }
+        // The app's own variables and the URLs take precedence.
+        for (name, value) in parts {
+            insert_at(fields, value.at, &["env", &name], value);
         }
     }
 
@@ -100,8 +108,14 @@ fn check_name(entry: &Field) -> Result<(), Diagnostic> {
     if is_valid { Ok(()) } else { Err(Diagnostic::new(entry.at, format!("invalid service name `{name}`")).hint(hint)) }
 }
 
-/// Gives an app the address and password of a service, and a dependency on it.
-fn bind(app: &mut Vec<Field>, entry: &Field, service: &str, host: &str, template: &Template) -> Result<(), Diagnostic> {
+/// Gives an app the URL and password of a service, and a dependency on it. Returns the parts of the URL as variables.
+fn bind(
+    app: &mut Vec<Field>,
+    entry: &Field,
+    service: &str,
+    host: &str,
+    template: &Template,
+) -> Result<Vec<(String, Node)>, Diagnostic> {
     let (at, secret) = (entry.at, format!("{}{PASSWORD_SUFFIX}", entry.name));
     let variable = match entry.node.get("variable") {
         None => template.variable.as_str(),
@@ -123,7 +137,7 @@ fn bind(app: &mut Vec<Field>, entry: &Field, service: &str, host: &str, template
     if let Some(Data::List(all)) = app.iter_mut().find(|it| it.name == "dependencies").map(|it| &mut it.node.data) {
         all.push(Node::text(at, service));
     }
-    Ok(())
+    Ok(variables::of(variable, &template.url, host, &secret, at))
 }
 
 #[cfg(test)]

@@ -5,8 +5,12 @@ use crate::manifest::appfile::diagnostic::{Diagnostic, Position};
 use crate::manifest::appfile::expand::{insert_at, unknown_field};
 use crate::manifest::appfile::names;
 use crate::manifest::appfile::tree::{Data, Field, Node};
+use crate::manifest::appfile::units;
 use serde_json::Value;
 use wire::definition::{BACKING_SERVICE_LABEL, CONNECT_LABEL, PASSWORD_SUFFIX, nearest};
+
+/// What `{mem}` stands for if a service has no valid `mem`.
+const DEFAULT_MEM_MIB: f64 = 128.0;
 
 /// A service as one app declares it.
 #[derive(Clone, Debug)]
@@ -33,7 +37,7 @@ impl Declaration {
         faults.extend(unknown.iter().map(|it| unknown_field(it, &known)));
         settings.retain(|it| it.name != "variable" && !it.node.is_null());
         for it in &mut settings {
-            let is_text = matches!(it.name.as_str(), "type" | "version" | "image" | "data");
+            let is_text = matches!(it.name.as_str(), "type" | "version" | "image" | "data" | "user");
             match it.node.as_written() {
                 // `17` and `"17"` are the same version.
                 Some(text) if is_text => it.node = Node::text(it.node.at, text),
@@ -110,7 +114,11 @@ impl Declaration {
         }
         let mut app = template.app.clone();
         move_to(&mut app, at);
-        Ok(app.merged(Node::new(at, Data::Map(over))))
+        let mut app = app.merged(Node::new(at, Data::Map(over)));
+        // An invalid size is reported once, for `mem` itself.
+        let mebibytes = app.get("mem").and_then(|mem| units::mebibytes(mem).ok()?.as_f64()).filter(|mem| *mem >= 1.0);
+        replace_text(&mut app, "{mem}", &format!("{}m", mebibytes.unwrap_or(DEFAULT_MEM_MIB).ceil()));
+        Ok(app)
     }
 
     /// Returns where a setting goes in the app, or `None` if it has been used already.
@@ -143,6 +151,16 @@ impl Declaration {
             }
             name => vec![name],
         }))
+    }
+}
+
+/// Replaces each string that equals `from`.
+fn replace_text(node: &mut Node, from: &str, to: &str) {
+    match &mut node.data {
+        Data::Text(text) if text == from => to.clone_into(text),
+        Data::List(items) => items.iter_mut().for_each(|item| replace_text(item, from, to)),
+        Data::Map(fields) => fields.iter_mut().for_each(|field| replace_text(&mut field.node, from, to)),
+        _ => {}
     }
 }
 

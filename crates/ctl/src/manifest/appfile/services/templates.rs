@@ -1,8 +1,9 @@
 //! The types of backing services. Each is a template file, built in or supplied by an operator.
 
+use super::scripts;
 use crate::manifest::appfile::diagnostic::Diagnostic;
 use crate::manifest::appfile::expand::unknown_field;
-use crate::manifest::appfile::tree::{self, Node};
+use crate::manifest::appfile::tree::{self, Data, Node};
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
@@ -40,6 +41,8 @@ pub(super) struct Template {
     pub(super) app: Node,
     /// The whole file, which a later one may override.
     file: Node,
+    /// Whether no operator's file has set `user`.
+    is_built_in_user: bool,
 }
 
 impl Default for Templates {
@@ -47,7 +50,9 @@ impl Default for Templates {
         static PARSED: LazyLock<Templates> = LazyLock::new(|| {
             let mut templates = Templates(Arc::default());
             for (name, text) in BUILT_IN {
-                templates.add(name, text).expect("the built-in templates are valid");
+                let mut file = tree::parse(text).expect("the built-in templates are YAML");
+                scripts::embed(&mut file);
+                templates.add_parsed(name, file).expect("the built-in templates are valid");
             }
             templates
         });
@@ -58,18 +63,26 @@ impl Default for Templates {
 impl Templates {
     /// Adds a type, or merges `text` into an existing one.
     pub(crate) fn add(&mut self, name: &str, text: &str) -> Result<(), Diagnostic> {
-        let file = tree::parse(text)?;
+        self.add_parsed(name, tree::parse(text)?)
+    }
+
+    fn add_parsed(&mut self, name: &str, file: Node) -> Result<(), Diagnostic> {
         let Some(fields) = file.fields() else {
             return Err(Diagnostic::new(file.at, format!("a service template must be a map of {}", KEYS.join(", "))));
         };
         if let Some(field) = fields.iter().find(|it| !KEYS.contains(&it.name.as_str())) {
             return Err(unknown_field(field, &KEYS));
         }
+        let sets_user = file.get("app").is_some_and(|app| app.get("user").is_some());
+        let is_built_in_user = match self.0.get(name) {
+            Some(earlier) => earlier.is_built_in_user && !sets_user,
+            None => BUILT_IN.iter().any(|(built_in, _)| *built_in == name),
+        };
         let file = match self.0.get(name) {
-            Some(earlier) => earlier.file.clone().merged(file),
+            Some(earlier) => earlier.inherited_by(&file).merged(file),
             None => file,
         };
-        let template = Template::parse(file)?;
+        let template = Template::parse(file, is_built_in_user)?;
         Arc::make_mut(&mut self.0).insert(name.to_owned(), template);
         Ok(())
     }
@@ -84,7 +97,7 @@ impl Templates {
 }
 
 impl Template {
-    fn parse(file: Node) -> Result<Self, Diagnostic> {
+    fn parse(file: Node, is_built_in_user: bool) -> Result<Self, Diagnostic> {
         let required =
             |key: &str| file.get(key).ok_or_else(|| Diagnostic::new(file.at, format!("the template needs `{key}`")));
         let text = |key: &str| {
@@ -109,7 +122,19 @@ impl Template {
             connect: file.get("connect").map(|_| text("connect")).transpose()?,
             app,
             file,
+            is_built_in_user,
         })
+    }
+
+    /// Returns what a later file builds on. Only a built-in `run` prepares the volume for the built-in `user`, so a
+    /// file that replaces it starts as the image's user.
+    fn inherited_by(&self, later: &Node) -> Node {
+        let has_run = later.get("app").is_some_and(|app| app.get("run").is_some());
+        if !has_run || !self.is_built_in_user {
+            return self.file.clone();
+        }
+        let app = Node::map(later.at, [("user", Node::new(later.at, Data::Null))]);
+        self.file.clone().merged(Node::map(later.at, [("app", app)]))
     }
 
     pub(super) fn has_password(&self) -> bool {

@@ -33,6 +33,8 @@ fn every_built_in_type_is_a_valid_app_without_a_published_port() {
         assert_eq!(service["container"]["portMappings"][0]["labels"]["EKIDEN_PUBLISH"], "false", "{kind}");
         assert_eq!(service["healthChecks"].as_array().unwrap().len(), 1, "{kind}");
         assert_eq!(service["secrets"]["password"]["source"] == "/shop/store-password", kind != "memcached");
+        assert!(service["user"].as_str().is_some_and(|user| user != "root"), "{kind}");
+        assert!(!service.to_string().contains(". ./"), "{kind} refers to a script file");
     }
 }
 
@@ -49,15 +51,54 @@ apps:
     assert_eq!(ids, ["/shop/cache", "/shop/db", "/shop/jobs/report", "/shop/web", "/shop/web-release"]);
     let url = "postgresql://app:${secret.db-password|url}@db:5432/app";
     for id in ["/shop/web", "/shop/web-release"] {
-        assert_eq!(apps[id]["env"], json!({ "DATABASE_URL": url, "MEMCACHED_SERVERS": "cache:11211" }));
+        let variables = json!({
+            "DATABASE_URL": url, "DATABASE_HOST": "db", "DATABASE_PORT": "5432", "DATABASE_USER": "app",
+            "DATABASE_PASSWORD": { "secret": "db-password" }, "DATABASE_NAME": "app",
+            "MEMCACHED_SERVERS": "cache:11211", "MEMCACHED_HOST": "cache", "MEMCACHED_PORT": "11211",
+        });
+        assert_eq!(apps[id]["env"], variables);
         assert_eq!(apps[id]["secrets"], json!({ "db-password": { "source": "/shop/db-password" } }));
         assert!(apps[id]["dependencies"].as_array().unwrap().contains(&json!("/shop/db")));
     }
-    assert_eq!(apps["/shop/jobs/report"]["env"], json!({ "REPORT_DB": url }));
+    let report = &apps["/shop/jobs/report"]["env"];
+    assert_eq!((&report["REPORT_DB"], &report["REPORT_DB_HOST"]), (&json!(url), &json!("db")));
+    assert!(report["DATABASE_URL"].is_null() && report["DATABASE_HOST"].is_null(), "{report}");
     let db = &apps["/shop/db"];
     assert_eq!(db["container"]["docker"]["image"], "postgres:16.4-alpine");
     assert_eq!(db["labels"]["EKIDEN_BACKING_SERVICE"], "postgres:16");
     assert_eq!(db["mem"], 512, "`defaults` does not apply to services");
+}
+
+#[test]
+fn separate_variables_replace_no_other_variable() {
+    let file = web("{ cache: redis, db: { type: mysql, variable: REDIS_PORT } }") + "    env: { REDIS_HOST: own }";
+    let env = &apps(&file)["/shop/web"]["env"];
+    assert_eq!((&env["REDIS_HOST"], &env["REDIS_USER"]), (&json!("own"), &json!("default")));
+    assert!(env["REDIS_PORT"].as_str().unwrap().starts_with("mysql://") && env["REDIS_NAME"].is_null(), "{env}");
+}
+
+#[test]
+fn shared_memory_follows_mem() {
+    for (setting, size) in [("", "512m"), ("mem: 1.5GiB", "1536m"), ("mem: 300.5", "301m")] {
+        let db = &apps(&web(&format!("{{ db: {{ type: postgres, {setting} }} }}")))["/shop/db"];
+        assert_eq!(db["container"]["docker"]["parameters"][0], json!({ "key": "shm-size", "value": size }));
+    }
+}
+
+#[test]
+fn a_template_with_its_own_command_does_not_inherit_the_user() {
+    let user = |files: &[&str], used: &str| {
+        let mut templates = Templates::default();
+        for file in files {
+            templates.add("postgres", file).unwrap();
+        }
+        apps_with(&web(used), &Overrides { templates, ..Overrides::default() })["/shop/db"]["user"].clone()
+    };
+    let (run, used) = ("app: { run: [postgres, -N, '500'] }", "{ db: postgres }");
+    assert_eq!(user(&["image: mirror", run], used), Value::Null);
+    assert_eq!(user(&["app: { user: '70' }", run], used), "70");
+    assert_eq!(user(&["image: mirror"], used), "postgres");
+    assert_eq!(user(&[], "{ db: { type: postgres, user: 1000 } }"), "1000");
 }
 
 #[test]
@@ -88,6 +129,7 @@ fn a_service_is_next_to_an_app_without_a_project() {
     let apps = apps("id: /shop/web\nimage: web\nnetwork: host\nuse: { queue: redis }");
     assert!(apps.contains_key("/shop/queue"));
     assert!(apps["/shop/web"]["env"]["REDIS_URL"].as_str().unwrap().ends_with("@queue.shop.ekiden.internal:6379"));
+    assert_eq!(apps["/shop/web"]["env"]["REDIS_HOST"], "queue.shop.ekiden.internal");
 }
 
 #[test]

@@ -1,0 +1,44 @@
+# shellcheck shell=sh
+# Functions that start a SQL server. The caller sets `stop_signal`.
+: "${stop_signal:?}"
+
+# Images that extend an official one may have moved or renamed its entrypoint.
+for entrypoint in /usr/local/bin/docker-entrypoint.sh /docker-entrypoint.sh /usr/local/bin/*entrypoint*; do
+    [ ! -x "$entrypoint" ] || break
+done
+
+# set_up PROBE ARGUMENT...: lets the entrypoint fill a new data directory, and stops the server that it then starts.
+# That server must listen only on 127.0.0.2, so that nothing writes to it or takes it for the real one.
+set_up() {
+    probe=$1
+    shift
+    trap 'exit 1' INT TERM
+    "$entrypoint" "$@" &
+    server=$!
+    until "$probe" >/dev/null 2>&1; do
+        if ! kill -0 "$server" 2>/dev/null; then
+            wait "$server"
+            exit 1
+        fi
+        sleep 0.2
+    done
+    kill -s "$stop_signal" "$server"
+    wait "$server"
+}
+
+# Runs the server until it exits. SIGUSR1 restarts it within the container, which applies the settings of a restore.
+supervise() {
+    trap 'request=stop; kill -s "$stop_signal" "$server" || :' INT TERM
+    trap 'request=${request:-restart}; kill -s "$stop_signal" "$server" || :' USR1
+    request=restart
+    while [ "$request" = restart ]; do
+        request=
+        "$entrypoint" "$@" &
+        server=$!
+        echo $$ >/tmp/supervisor.pid
+        status=0
+        wait "$server" || status=$?
+        [ -n "$request" ] || exit "$status"
+        until wait; do :; done
+    done
+}
