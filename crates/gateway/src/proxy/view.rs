@@ -57,6 +57,21 @@ impl View {
         self.apps.get(app)?.first()
     }
 
+    /// Returns the target that has taken over a route, if it can serve a request that was prepared for the former one.
+    pub(crate) fn successor(&self, former: &Target) -> Option<&Arc<Target>> {
+        let route = former.route.as_ref()?;
+        let current = match route {
+            Route::Http(route) => self.router.find(&route.host, &route.path).ok()?,
+            Route::Tcp(route) => self.ports.get(&route.listen)?,
+        };
+        let is_alike = match (route, current.route.as_ref()?) {
+            (Route::Http(old), Route::Http(new)) => old.strip_path == new.strip_path && old.redirect == new.redirect,
+            (Route::Tcp(old), Route::Tcp(new)) => old.http == new.http,
+            _ => false,
+        };
+        (is_alike && current.name == former.name && current.app.id != former.app.id).then_some(current)
+    }
+
     /// Returns whether a certificate with this agent ID and admission index belongs to a node and is not revoked.
     pub(crate) fn trusts(&self, agent: u64, since: u64) -> bool {
         self.agents.get(&agent).is_some_and(|revoked_before| since >= *revoked_before)

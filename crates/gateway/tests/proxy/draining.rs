@@ -82,6 +82,22 @@ async fn a_drain_waits_for_requests_and_is_final() {
 }
 
 #[tokio::test]
+async fn a_waiting_request_follows_its_route_to_another_app() {
+    for node in [EDGE, FAR] {
+        let (mut cluster, new) = (Cluster::with(|it| it.limits.endpoint_wait = NEVER), App::start("new").await);
+        let old = cluster.web("a", node, App::start("old").await.address);
+        cluster.define("b", AppProtocol::Http, Vec::new());
+        cluster.run("b", node, new.address);
+        within(cluster.nodes[node].proxy.drain(old, NEVER)).await;
+        let mut waiting = pin!(get(cluster.http, "a.test/"));
+        assert!(tokio::time::timeout(Duration::from_millis(100), &mut waiting).await.is_err());
+        cluster.service("b").routes = std::mem::take(&mut cluster.service("a").routes);
+        cluster.publish();
+        assert_eq!(waiting.await.seen()["app"], "new");
+    }
+}
+
+#[tokio::test]
 async fn a_drain_closes_websockets_and_leaves_tcp_alone() {
     for node in [EDGE, FAR] {
         let mut cluster = Cluster::start();

@@ -207,7 +207,7 @@ async fn serve_tcp(
     let mut record = Record::new(worker);
     record.set_target(target);
     record.entry = client.filter(|_| worker.shared.logger.is_some()).map(|it| Entry::new(it, "TCP", None));
-    let opened = Box::pin(exchange::open(worker, &target.app, call)).await;
+    let opened = Box::pin(exchange::open(worker, target, call)).await;
     record.count_connection(opened.as_ref().ok().map(|it| it.2));
     match opened {
         Ok((mut app, _lease, _)) => record.log_bytes(relay(&mut io, &mut app, None::<std::future::Pending<()>>).await),

@@ -43,7 +43,7 @@ pub(super) fn handle(
             Ok(mut plan) => {
                 let upgrade = plan.upgrade.take();
                 let outgoing = Outgoing { head: &head, upload: &upload, is_upgrade: upgrade.is_some() };
-                let mut send = pin!(exchange::send(&client.worker, &plan.target.app, &plan.call, &outgoing));
+                let mut send = pin!(exchange::send(&client.worker, &plan.target, &plan.call, &outgoing));
                 // An HTTP/1 request needs no timer, since its connection has one and polls it when that expires.
                 let idle_timeout = client.worker.shared.config.limits.idle_timeout;
                 let mut stalled =
@@ -150,7 +150,7 @@ async fn open_tunnel(mut plan: Plan, active: Active) -> Response<ResponseBody> {
     let Some(upgrade) = plan.upgrade.take() else {
         return respond(LocalResponse::Fail(Failure::Unreachable), false, active);
     };
-    let (app, lease, served) = match exchange::open(&active.client.worker, &plan.target.app, &plan.call).await {
+    let (app, lease, served) = match exchange::open(&active.client.worker, &plan.target, &plan.call).await {
         Ok(opened) => opened,
         Err(failure) => return respond(LocalResponse::Fail(failure), false, active),
     };

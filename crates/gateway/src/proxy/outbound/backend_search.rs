@@ -1,10 +1,12 @@
 //! Finds the instances to try for one call, one after another, and waits briefly when there is none.
 
 use crate::proxy::balance::{App, Backend, Choice};
-use crate::proxy::call::{Call, Failure, Hop};
+use crate::proxy::call::{Call, Failure, Hop, Port};
 use crate::proxy::load::Lease;
 use crate::proxy::shared::Shared;
 use crate::proxy::signal::{instant, now_ms};
+use crate::proxy::view::{Target, View};
+use model::gateway::Route;
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -20,7 +22,8 @@ const RECONNECTS_MAX: u32 = 4;
 /// The progress of one call.
 pub(super) struct Search<'a> {
     shared: &'a Shared,
-    call: &'a Call,
+    target: &'a Target,
+    pub(super) call: Cow<'a, Call>,
     pub(super) app: Cow<'a, Arc<App>>,
     tried: Vec<u64>,
     sent: u32,
@@ -31,9 +34,9 @@ pub(super) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub(super) const fn new(shared: &'a Shared, app: &'a Arc<App>, call: &'a Call) -> Self {
-        let (app, failure) = (Cow::Borrowed(app), Failure::NoInstance);
-        Self { shared, call, app, tried: Vec::new(), sent: 0, reconnects: 0, since_ms: None, failure }
+    pub(super) fn new(shared: &'a Shared, target: &'a Target, call: &'a Call) -> Self {
+        let (app, call, failure) = (Cow::Borrowed(&target.app), Cow::Borrowed(call), Failure::NoInstance);
+        Self { shared, target, call, app, tried: Vec::new(), sent: 0, reconnects: 0, since_ms: None, failure }
     }
 
     /// Returns the next instance to try, or the failure to report.
@@ -83,11 +86,24 @@ impl<'a> Search<'a> {
     fn lease(&self) -> Option<(Choice, Lease)> {
         loop {
             // A lease fails only if the instance has just drained, and then it is not chosen again.
-            let choice = self.app.choose(self.call, &self.tried)?;
+            let choice = self.app.choose(&self.call, &self.tried)?;
             if let Some(lease) = self.backend(choice).load.lease() {
                 return Some((choice, lease));
             }
         }
+    }
+
+    /// Takes the app from the current view, following a route that has moved to another app. Returns whether it exists.
+    fn refresh(&mut self, view: &View) -> bool {
+        let successor = view.successor(self.target);
+        let Some(target) = successor.or_else(|| view.service(self.app.id.as_str())) else { return false };
+        match &target.route {
+            Some(Route::Http(route)) => self.call.to_mut().port = Port::Declared(route.port),
+            Some(Route::Tcp(route)) => self.call.to_mut().port = Port::Declared(route.port),
+            None => {}
+        }
+        self.app = Cow::Owned(Arc::clone(&target.app));
+        true
     }
 
     async fn look_again(&mut self) -> Result<(Choice, Lease), Failure> {
@@ -97,10 +113,9 @@ impl<'a> Search<'a> {
         let wait_until = since_ms + shared.config.limits.endpoint_wait.as_millis() as u64;
         while now_ms() < wait_until + RETRY_MS {
             let changed = shared.view_changed.notified();
-            let Some(app) = shared.view.load().service(self.app.id.as_str()).map(|it| Arc::clone(&it.app)) else {
+            if !self.refresh(&shared.view.load()) {
                 break;
-            };
-            self.app = Cow::Owned(app);
+            }
             if let Some(found) = self.lease() {
                 shared.metrics.retries.inc_by(is_retry.into());
                 return Ok(found);

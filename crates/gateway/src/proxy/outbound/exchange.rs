@@ -8,6 +8,7 @@ use crate::proxy::call::{Call, Failure, Report};
 use crate::proxy::headers::{self, INTERNAL};
 use crate::proxy::load::Lease;
 use crate::proxy::socket::{Io, batch_write};
+use crate::proxy::view::Target;
 use crate::proxy::worker::Worker;
 use futures::FutureExt as _;
 use http::header::{HOST, TRANSFER_ENCODING};
@@ -19,7 +20,6 @@ use model::gateway::AppProtocol;
 use model::{InstanceId, Version};
 use std::future::poll_fn;
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -68,18 +68,18 @@ type Sent = Result<(Response<Incoming>, Link), Failure>;
 
 pub(crate) async fn send(
     worker: &Worker,
-    app: &Arc<App>,
+    target: &Target,
     call: &Call,
     request: &Outgoing<'_>,
 ) -> Result<Reply, Failure> {
-    let mut search = Search::new(&worker.shared, app, call);
+    let mut search = Search::new(&worker.shared, target, call);
     loop {
         let (choice, lease) = search.next().await?;
-        let attempt = Attempt::new(worker, &search, choice, call)?;
+        let attempt = Attempt::new(worker, &search, choice)?;
         let sent = attempt.send(request).await;
         match sent.and_then(|(mut response, link)| Ok((attempt.served(&mut response)?, response, link))) {
             Ok((served, response, link)) => {
-                lease.load.record_success(call.port);
+                lease.load.record_success(search.call.port);
                 request.upload.commit();
                 return Ok(Reply { response, link, lease, served });
             }
@@ -95,15 +95,15 @@ pub(crate) async fn send(
 /// Opens a plain TCP stream.
 pub(crate) async fn open(
     worker: &Worker,
-    app: &Arc<App>,
+    target: &Target,
     call: &Call,
 ) -> Result<(Box<dyn Io>, Lease, Served), Failure> {
-    let mut search = Search::new(&worker.shared, app, call);
+    let mut search = Search::new(&worker.shared, target, call);
     loop {
         let (choice, lease) = search.next().await?;
-        match Attempt::new(worker, &search, choice, call)?.open().await {
+        match Attempt::new(worker, &search, choice)?.open().await {
             Ok((io, served)) => {
-                lease.load.record_success(call.port);
+                lease.load.record_success(search.call.port);
                 return Ok((io, lease.into_stream(), served));
             }
             // None of the client's bytes were sent yet.
@@ -125,8 +125,8 @@ pub(crate) async fn upgraded(response: &mut Response<Incoming>, link: Link) -> R
 }
 
 impl<'a> Attempt<'a> {
-    fn new(worker: &'a Worker, search: &'a Search<'_>, choice: Choice, call: &'a Call) -> Result<Self, Failure> {
-        let backend = search.backend(choice);
+    fn new(worker: &'a Worker, search: &'a Search<'_>, choice: Choice) -> Result<Self, Failure> {
+        let (backend, call) = (search.backend(choice), &*search.call);
         let address = backend.address(call.port).ok_or(Failure::NoInstance)?;
         if let Address::Gateway(node, port) = address {
             node.keep_watching(port);
