@@ -72,7 +72,8 @@ impl State {
         self.moment = self.moment.max(entry.moment).max(ClusterTime(1));
         let applied = Applied { index: entry.index, ..Applied::default() };
         let touched = BTreeSet::new();
-        let mut change = Applier { state: self, applied, ordinal: 0, touched, principal: entry.principal };
+        let mut change =
+            Applier { state: self, applied, ordinal: 0, touched, pruned: BTreeSet::new(), principal: entry.principal };
         change.state.check_access(&change.principal, &entry.command)?;
         change.dispatch(entry.command)?;
         change.record_drift_authors();
@@ -90,6 +91,8 @@ struct Applier<'a> {
     ordinal: u32,
     /// The apps affected so far.
     touched: BTreeSet<AppId>,
+    /// The apps that a directory prunes in this entry. Their removal is not drift.
+    pruned: BTreeSet<AppId>,
     /// The caller.
     principal: Principal,
 }
@@ -552,6 +555,7 @@ impl Applier<'_> {
         self.state.active.remove(&id);
         deployment.outcome = Some(outcome);
         deployment.ended_at = Some(self.time());
+        self.forget_pruned_apps(&deployment);
         let deployment = Arc::new(deployment);
         self.state.deployments.insert(id, Arc::clone(&deployment));
         self.state.lookups.ended.insert(id);

@@ -1,7 +1,7 @@
 //! The errors with which the state machine rejects commands.
 
 use model::{
-    AppId, DeploymentId, ENVIRONMENTS_MAX, InstanceId, LOGINS_MAX, Lock, LockId, MEMBERS_MAX, NodeId, PathId,
+    AppId, DeploymentId, ENVIRONMENTS_MAX, InstanceId, LOGINS_MAX, Lock, LockId, MEMBERS_MAX, NodeId, ObjectId, PathId,
     RUN_POLICIES_MAX, Role, SECRETS_MAX, TOKENS_MAX, Timestamp, Version,
 };
 use std::fmt;
@@ -356,6 +356,31 @@ pub enum Rejected {
         /// The command that gives the secret a value again.
         fix: String,
     },
+    /// An apply would change an object that another environment has.
+    #[error("{0}")]
+    OtherEnvironment(Box<ForeignObject>),
+    /// An apply would replace an environment's secret with the shared value, because the environment's file is missing.
+    #[error(
+        "The secret '{path}' was applied from {file}, which is missing, so it would get the value that all environments \
+         share. Restore the file, or correct its name."
+    )]
+    SecretsFileMissing {
+        /// The secret.
+        path: PathId,
+        /// The file's path within the directory.
+        file: String,
+    },
+    /// An apply would change a backing service that another directory created and uses.
+    #[error(
+        "The service '{app}' belongs to the directory '{directory}'. Change its settings there, and declare only its type \
+         here."
+    )]
+    ForeignService {
+        /// The service.
+        app: AppId,
+        /// The name of the directory that owns it.
+        directory: String,
+    },
     /// A backing service would start on data that it may be unable to read.
     #[error(
         "App '{app}' cannot become {to} in place, because it has the data of {}. To move the data: 1. stop the apps \
@@ -568,6 +593,38 @@ impl UnresolvedService {
             String::new()
         };
         format!("{}{more}", reported.join("; "))
+    }
+}
+
+/// An object that an apply may not change, because another environment has it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForeignObject {
+    /// The object.
+    pub object: ObjectId,
+    /// The other environment, or empty if the object was applied without one.
+    pub owner: String,
+    /// The environment of the apply, or empty.
+    pub applied: String,
+}
+
+impl fmt::Display for ForeignObject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const SEPARATE: &str = "Give each environment its own `project`, and keep its secrets under that project";
+        let Self { object, owner, applied } = self;
+        write!(f, "The {} '{}' ", object.kind.name(), object.path)?;
+        match (owner.as_str(), applied.as_str()) {
+            (_, "") => write!(
+                f,
+                "belongs to the environment '{owner}', so an apply without an environment cannot change it. Pass \
+                 `--env {owner}`."
+            ),
+            ("", _) => write!(
+                f,
+                "was applied without an environment, so the environment '{applied}' cannot change it. {SEPARATE}. If \
+                 '{applied}' is meant to replace what was applied without an environment, pass `--adopt` once."
+            ),
+            _ => write!(f, "belongs to the environment '{owner}', so '{applied}' cannot change it. {SEPARATE}."),
+        }
     }
 }
 

@@ -129,6 +129,9 @@ pub struct State {
     /// What each directory last applied, by object.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) applied_records: directories::AppliedRecords,
+    /// The routes that a pruned app keeps until it is removed, although its replacement claims them.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub(crate) route_holders: OrdMap<String, AppId>,
     /// Groups that are removed as a unit, by path. They do not nest.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) environments: OrdMap<PathId, Arc<Environment>>,
@@ -204,6 +207,7 @@ impl PartialEq for State {
             && self.answered == other.answered
             && self.locks == other.locks
             && self.applied_records == other.applied_records
+            && self.route_holders == other.route_holders
             && self.certificates == other.certificates
             && self.costs == other.costs
             && (&self.restore, &self.changed_secrets) == (&other.restore, &other.changed_secrets)

@@ -1,7 +1,8 @@
 //! Deployments: changes that are being rolled out.
 
 use super::{
-    AppId, ClusterTime, DeploymentId, Failure, GroupSpec, Instance, PathId, Pause, Provenance, Timestamp, Version,
+    AppId, AppVersion, ClusterTime, DeploymentId, Failure, GroupSpec, Instance, PathId, Pause, Provenance, Timestamp,
+    Version,
 };
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
@@ -84,7 +85,7 @@ pub struct Change {
     /// When its step began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub began: Option<ClusterTime>,
-    /// Its step, starting at 1. Removals come first, then apps by dependency depth.
+    /// Its step, starting at 1. Removals come first, then apps by dependency depth, then pruned apps.
     pub step: u32,
     /// Whether this part is done.
     pub settled: bool,
@@ -93,6 +94,32 @@ pub struct Change {
     /// The phase timings, once it is done and if it started instances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pace: Option<PhaseTimings>,
+}
+
+impl Change {
+    /// Returns a change between two versions that has no step yet.
+    pub fn new(from: Option<Version>, to: Option<Version>, pod: bool, replaces: bool) -> Self {
+        Self {
+            from,
+            to,
+            pod,
+            replaces,
+            runs: false,
+            awaits_jobs: false,
+            carried: false,
+            before: None,
+            began: None,
+            step: 0,
+            settled: false,
+            closeness: ChangeProgress::default(),
+            pace: None,
+        }
+    }
+
+    /// Returns the removal of an app that has this version.
+    pub fn removal(current: &AppVersion) -> Self {
+        Self::new(Some(current.version), None, current.spec.run.pod.is_some(), false)
+    }
 }
 
 /// How long a change's new instances spent in each phase, in milliseconds. Each is the maximum over the instances.
@@ -196,7 +223,7 @@ impl Deployment {
         if self.observes_until.is_some() {
             return self.observes_until.filter(|_| self.is_active());
         }
-        let removes = || self.changes.values().any(|it| it.to.is_none() && !it.settled);
+        let removes = || self.changes.values().any(|it| it.to.is_none() && !it.settled && it.step <= self.step);
         let fails = self.deadline_ms > 0 && self.is_active() && self.paused.is_none() && !removes();
         fails.then(|| self.progress_at.plus_ms(self.deadline_ms).plus_ms(self.live_ms))
     }

@@ -34,6 +34,17 @@ pub enum ObjectKind {
     Policy,
 }
 
+impl ObjectKind {
+    /// Returns its name in messages and in the API.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::App => "app",
+            Self::Secret => "secret",
+            Self::Policy => "policy",
+        }
+    }
+}
+
 /// An app, secret or policy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ObjectId {

@@ -122,7 +122,9 @@ pub use perf_report::{PERF_REPORT_BYTES_MAX, PERF_REPORTS_KEPT, PERF_REPORTS_MAX
 pub use pod::{Mount, Pod, PodCommand, PodContainer, PodVolume};
 pub use provenance::{Build, Commit, Pause, Provenance, Requester, VersionFailure, VersionOrigin};
 pub use release::{RELEASE_BYTES_MAX, RELEASES_KEPT, RELEASES_MAX, Release};
-pub use release_command::{APP_ONLY_PARAMETERS, JobGate, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand};
+pub use release_command::{
+    APP_ONLY_PARAMETERS, BUILD_SOURCE_LABEL, JobGate, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand,
+};
 pub use resources::Resources;
 pub use revoked::REVOKED_FOR_MS;
 pub use revoked::RevocationList;

@@ -13,6 +13,9 @@ pub const RELEASE_COMMAND_LABEL: &str = "EKIDEN_RELEASE_COMMAND";
 /// The label with an app's release command as a program and its arguments, quoted as in a shell but run without one.
 pub const RELEASE_EXEC_LABEL: &str = "EKIDEN_RELEASE_EXEC";
 
+/// The label that apps share if their images are built from one source. They wait for each other's release commands.
+pub const BUILD_SOURCE_LABEL: &str = "EKIDEN_BUILD_SOURCE";
+
 /// The id of a release job is its app's id with this suffix.
 const JOB_SUFFIX: &str = "-release";
 
@@ -138,6 +141,11 @@ impl AppSpec {
     /// Returns the release command that the app's labels declare. Pods have none.
     pub fn release_command(&self) -> Option<ReleaseCommand> {
         ReleaseCommand::from_labels(&self.policy.labels).ok()?.filter(|_| self.run.pod.is_none())
+    }
+
+    /// Returns the name of the source from which the app's image is built, if it shares that with other apps.
+    pub fn build_source(&self) -> Option<&str> {
+        self.policy.labels.get(BUILD_SOURCE_LABEL).map(String::as_str).filter(|name| !name.is_empty())
     }
 
     /// Whether this is a job that runs when it is deployed.

@@ -508,6 +508,7 @@ fn applied_directory() -> Command {
         forget: vec![cluster::ObjectId::secret(&path())],
         adopt: true,
         destroy_data: true,
+        override_environments: Vec::new(),
     };
     Command::Apply { order: Box::new(order) }
 }

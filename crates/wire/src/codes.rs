@@ -179,6 +179,12 @@ codes! {
     GatewayRunning = "E0231",
     /// A backing service cannot use the value as its password.
     UnusablePassword = "E0232",
+    /// An apply would change an object of another environment.
+    OtherEnvironment = "E0240",
+    /// The secrets file of the environment is missing.
+    SecretsFileMissing = "E0241",
+    /// An apply would change a backing service of another directory.
+    ForeignService = "E0242",
     /// The verification of a snapshot cannot start.
     NotVerifiable = "E0255",
     /// A backing service would have several instances.

@@ -13,6 +13,7 @@ pub use cluster::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
 pub use cluster::SECRET_BYTES_MAX;
 pub use cluster::{BACKING_SERVICE_LABEL, CONNECT_LABEL, PASSWORD_SUFFIX};
+pub use cluster::{BUILD_SOURCE_LABEL, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL};
 
 /// Returns the name under which every app can call the app `id`, or `None` if the ID is invalid.
 pub fn full_service_name(id: &str) -> Option<String> {

@@ -266,6 +266,10 @@ fn apply(mut schema: Value, policy: &Value) -> Value {
         ("prune", field("boolean", "Remove the objects that the directory created and no longer defines.")),
         ("destroyData", field("boolean", "With `prune`, also remove apps that have volumes.")),
         ("adopt", field("boolean", "Take over existing objects, so that they can be pruned later.")),
+        (
+            "overrideEnvironments",
+            list(&json!({ "type": "string" }), "Other environments whose objects may be changed."),
+        ),
     ] {
         schema["properties"][name] = property;
     }

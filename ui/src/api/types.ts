@@ -2064,6 +2064,8 @@ export interface Drift {
   changes: DriftChange[];
   /** Apps in the directory's groups that no directory defines. */
   unmanaged: string[];
+  /** The scope of the caller's token, if it is limited. Objects outside it were not compared. */
+  scope?: string;
 }
 
 /** A change that was made after a directory was applied. */
@@ -4789,4 +4791,6 @@ export interface ApplyRequest {
   destroyData?: boolean;
   /** Take over existing objects, so that they can be pruned later. */
   adopt?: boolean;
+  /** Other environments whose objects may be changed. */
+  overrideEnvironments?: string[];
 }

@@ -17,7 +17,7 @@ use cluster::{
 use control::SubmitError;
 use serde_json::{Map, Value};
 use wire::parse::{self, DirectoryRequest, Warning};
-use wire::render;
+use wire::{render, v3};
 
 /// Attempts at applying a directory whose objects change concurrently.
 const ATTEMPTS: usize = 5;
@@ -89,6 +89,7 @@ pub(crate) async fn drift(api: &Api, request: &Request) -> Result<Response, Erro
     let environment = request.query.first("environment").unwrap_or_default();
     let directory = Directory { name: name.to_owned(), environment: environment.to_owned() };
     let state = api.state().await?;
+    let scope = Some(api.control.scope()).filter(|it| !it.is_root()).map(|it| it.to_string());
     let all = state.directories();
     if !all.contains(&directory) {
         let (same, other): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it.name == directory.name);
@@ -98,9 +99,11 @@ pub(crate) async fn drift(api: &Api, request: &Request) -> Result<Response, Erro
         } else {
             format!("; applied directories include {}", known.join(", "))
         };
-        return Err(Error::NotFound(Missing::Other, format!("the directory {directory} has not been applied{known}")));
+        let within = scope.map(|scope| format!(" within {scope}, the scope of your token")).unwrap_or_default();
+        let message = format!("the directory {directory} has not been applied{within}{known}");
+        return Err(Error::NotFound(Missing::Other, message));
     }
-    ok(&render::drift(&state, &directory))
+    ok(&v3::Drift { scope, ..render::drift(&state, &directory) })
 }
 
 /// A parsed apply or plan request.
@@ -123,7 +126,8 @@ impl ParsedApply {
     }
 
     async fn resolve(&self, api: &Api, request: &Request, state: &State) -> Result<Resolved, Error> {
-        let DirectoryRequest { directory, secrets, policies, files, prune, destroy_data, adopt } = &self.content;
+        let DirectoryRequest { directory, secrets, policies, files, prune, destroy_data, adopt, override_environments } =
+            &self.content;
         let (mut deploy, mut warnings) = self.deploy.resolve(api, state)?;
         self.deploy.resolve_images(api, request, &mut deploy).await;
         warnings.extend(request.unpinned.take_warnings());
@@ -145,6 +149,7 @@ impl ParsedApply {
             forget: Vec::new(),
             adopt: *adopt,
             destroy_data: *destroy_data,
+            override_environments: override_environments.clone(),
         };
         for ((path, value), _) in secrets.iter().zip(&order.secrets).filter(|(_, desired)| desired.sealed.is_some()) {
             passwords::check(state, order.deploy.apps.iter().map(|app| &app.0), path, value)?;

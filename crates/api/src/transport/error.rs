@@ -311,6 +311,9 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::Resident { .. }
         | Rejected::ServiceTaken(_)
         | Rejected::RouteTaken { .. }
+        | Rejected::OtherEnvironment(_)
+        | Rejected::SecretsFileMissing { .. }
+        | Rejected::ForeignService { .. }
         | Rejected::InvalidRoute { .. }
         | Rejected::KeyTaken { .. }
         | Rejected::ReleaseExists { .. }

@@ -8,6 +8,7 @@ mod directory;
 pub(crate) mod groups;
 pub(crate) mod handover;
 pub(crate) mod pause;
+mod removals;
 pub(crate) mod rollback;
 pub(crate) mod tree;
 pub(crate) mod versions;

@@ -72,6 +72,9 @@ impl Applier<'_> {
             let total =
                 |it: &BTreeMap<&AppId, QuotaUsage>| it.values().fold(QuotaUsage::default(), |sum, it| sum.plus(it));
             let before = total(&shares);
+            // Pruned apps stay if their deployment fails, so they make room only in a group that is within its quota.
+            let frees_share =
+                !targets.removes_last || policy.quota.exceeded(&QuotaUsage::default(), &before).is_empty();
             for (app, target) in covered {
                 match target {
                     Target::Spec(spec, _) => {
@@ -83,10 +86,10 @@ impl Applier<'_> {
                             shares.insert(app, QuotaUsage::of(spec.max_instances_at(*instances), &spec.run.resources));
                         }
                     }
-                    Target::Restart(_) => {}
-                    Target::Removed(_) => {
+                    Target::Removed(_) if frees_share => {
                         shares.remove(app);
                     }
+                    Target::Removed(_) | Target::Restart(_) => {}
                 }
             }
             let after = total(&shares);

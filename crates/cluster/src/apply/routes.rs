@@ -106,7 +106,9 @@ impl Applier<'_> {
         }
         for (name, claim, _) in declared.iter().filter(|it| it.1.source == RouteSource::Ingress) {
             let claims = || self.state.routes.claims(name);
-            if claims().next().is_some_and(|it| it.app == claim.app) {
+            // The replacement of a pruned app has a claim too, even if their deployment has failed.
+            let n_accepted = if self.state.route_holders.contains_key(name) { usize::MAX } else { 1 };
+            if claims().take(n_accepted).any(|it| it.app == claim.app) {
                 continue;
             }
             let unchanged = claims().map(|it| &it.app).filter(|it| !changed.contains(it));

@@ -52,6 +52,8 @@ pub(crate) struct Targets {
     pub(crate) is_rollback: bool,
     /// The apps come from a directory, of which a running deployment may cover only some.
     pub(crate) is_directory: bool,
+    /// Removed apps keep running until all other changes are done, where they can.
+    pub(crate) removes_last: bool,
     /// Apps that get new instances even if their definition is the same, because a secret has a new value.
     pub(crate) renewed: BTreeSet<AppId>,
     pub(crate) jobs: JobPlan,

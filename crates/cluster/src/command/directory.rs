@@ -25,6 +25,9 @@ pub struct ApplyCommand {
     pub adopt: bool,
     /// Allow the removal of apps that have volumes.
     pub destroy_data: bool,
+    /// The other environments whose objects the command may change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub override_environments: Vec<String>,
 }
 
 /// A secret that a directory defines.
@@ -62,6 +65,13 @@ impl ApplyCommand {
         let apps = self.deploy.apps.iter().map(|it| ObjectId::app(&it.0.id));
         let secrets = self.secrets.iter().map(|it| ObjectId::secret(&it.path));
         apps.chain(secrets).chain(self.policies.iter().map(|it| ObjectId::policy(&it.path)))
+    }
+
+    /// Returns whether the command may change the objects of an environment. The empty name stands for none.
+    pub(crate) fn may_change(&self, environment: &str) -> bool {
+        environment == self.directory.environment
+            || self.override_environments.iter().any(|it| it == environment)
+            || (self.adopt && environment.is_empty())
     }
 
     /// Returns the policies that the command sets, adopts or removes. Only these need an admin.

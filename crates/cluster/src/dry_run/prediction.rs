@@ -8,6 +8,7 @@ use crate::command::{Command, Principal, Rejected};
 use crate::dry_run::simulator::DryRun;
 use crate::scheduling::explain;
 use crate::state::State;
+use crate::state::format_version::SAFE_PRUNING;
 use model::{AppId, AppSpec, AppVersion, Change, ClusterTime, NodeId, PathId, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -65,6 +66,8 @@ pub enum Warning {
     NoHealthCheck,
     /// There is only one instance, so any exit causes downtime.
     OneInstance,
+    /// A pruned app stops before the new apps start, because one of them needs its path, host port or external volume.
+    RemovedFirst,
     /// A route would not be served, or not as declared.
     Route {
         /// The problem and the fix.
@@ -84,17 +87,25 @@ pub fn predict(
     now: ClusterTime,
 ) -> Result<DryRunResult, Rejected> {
     let mut dry_run = DryRun::of(state, now);
+    let is_apply = matches!(command, Command::Apply { .. });
     let applied = dry_run.submit(principal, command)?;
     let opened = applied.deployment.and_then(|it| dry_run.state.deployment(it)).map(Arc::clone);
     let Some(opened) = opened.filter(|it| !it.changes.is_empty()) else { return Ok(DryRunResult::default()) };
     let live = |it: &AppId| Some((it.clone(), Arc::clone(&dry_run.state.live_app(it)?.current)));
-    let wanted: BTreeMap<AppId, Arc<AppVersion>> = opened.changes.keys().filter_map(live).collect();
+    let staying = opened.changes.iter().filter(|(_, change)| change.to.is_some()).map(|(app, _)| app);
+    let wanted: BTreeMap<AppId, Arc<AppVersion>> = staying.filter_map(live).collect();
     let is_truncated = dry_run.run(PLANS_MAX);
     let then = dry_run.state.deployment(opened.id).filter(|it| it.is_active() && !is_truncated);
     let waiting = then.map_or_else(Vec::new, |it| explain::deployment(&dry_run.state, it, dry_run.now()));
     let seen = |(app, change): (&AppId, &Change)| predict_app(state, &dry_run, app, change, wanted.get(app));
     let mut apps: Vec<AppPrediction> = opened.changes.iter().map(seen).collect();
     apps.sort_by_key(|it| it.step);
+    if is_apply && state.level() >= SAFE_PRUNING {
+        let last_start = apps.iter().filter(|it| it.after.is_some()).map(|it| it.step).max().unwrap_or(0);
+        for app in apps.iter_mut().filter(|it| it.after.is_none() && it.stops > 0 && it.step < last_start) {
+            app.warnings.push(Warning::RemovedFirst);
+        }
+    }
     // The command may change the budgets too, so they come from the state after it.
     let reserved = |it: &AppVersion| crate::cost::steady_resources(&it.spec, it.spec.max_instances());
     let changed = apps.iter().map(|it| (&it.app, it.after.as_deref().map(reserved).unwrap_or_default()));

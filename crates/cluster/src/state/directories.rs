@@ -1,6 +1,7 @@
 //! Queries about applied directories: what they may prune, which apps their secrets restart, and what has drifted.
 
 mod drift;
+mod ownership;
 mod prune;
 
 pub use drift::{AppChange, Drift};
@@ -48,6 +49,11 @@ impl State {
             ObjectKind::Secret => self.secrets.contains_key(&object.path),
             ObjectKind::Policy => self.run_policies.contains_key(&object.path),
         }
+    }
+
+    /// Returns whether an app keeps running only until its deployment reaches the step that removes it.
+    pub fn awaits_removal(&self, app: &App) -> bool {
+        !app.removing && self.change_of(app).is_some_and(|change| change.to.is_none())
     }
 
     /// Returns the apps that need new instances to get the values of a directory's secrets: every user of a changed

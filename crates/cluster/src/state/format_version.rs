@@ -147,6 +147,15 @@ const DIRECTORIES: u32 = 11;
 /// Apps wait for missing volumes, a restored cluster adopts what its agents run, and a service has one instance.
 pub(crate) const MISSING_VOLUMES: u32 = 12;
 
+/// An apply cannot change the objects of another environment.
+pub(crate) const SEPARATE_ENVIRONMENTS: u32 = 12;
+
+/// An apply removes apps last, and keeps those whose file names another project.
+pub(crate) const SAFE_PRUNING: u32 = 12;
+
+/// Apps wait for the release commands of their build source, whatever their image.
+pub(crate) const BUILD_SOURCES: u32 = 12;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
@@ -182,6 +191,7 @@ impl Command {
             Self::ChangeVolumes { .. } => VOLUMES,
             Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
+            Self::Apply { order } if !order.override_environments.is_empty() => SEPARATE_ENVIRONMENTS,
             Self::Apply { .. } => DIRECTORIES,
             Self::RestoreApps { .. } => GROUP_ROLLBACKS,
             Self::PutEnvironment { order, .. } if order.apps.iter().any(|it| required_for_app(&it.0) >= JOB_GATES) => {

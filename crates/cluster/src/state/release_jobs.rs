@@ -1,6 +1,7 @@
 //! Queries about release commands, and about the jobs that apps wait for.
 
 use crate::state::State;
+use crate::state::format_version::BUILD_SOURCES;
 use model::{App, AppId, AppSpec, JobGate, ReleaseCommand, Version};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,6 +21,15 @@ impl State {
     /// Returns the app whose release command this job runs.
     pub fn release_owner(&self, job: &AppId) -> Option<&Arc<App>> {
         self.live_app(&job.release_owner()?).filter(|it| self.release_command(&it.current.spec).is_some())
+    }
+
+    /// Returns whether a release job has the image that was built together with `app`, which was deployed at `version`.
+    pub(crate) fn is_release_of_build(&self, job: &AppSpec, app: &AppSpec, version: Version) -> bool {
+        let source = app.build_source().filter(|_| self.level() >= BUILD_SOURCES);
+        let Some((source, owner)) = source.zip(self.release_owner(&job.id)) else { return false };
+        // Scaling a blocked app adds a later version with an earlier definition.
+        let owner_then = owner.versions.range(..=version).map(|(_, it)| it).max_by_key(|it| it.configured);
+        owner_then.is_some_and(|it| it.spec.build_source() == Some(source) && it.spec.run.image == job.run.image)
     }
 
     /// Blocks the apps whose release job was running or had failed when the cluster reached the format level with gates.

@@ -20,6 +20,8 @@ pub enum RouteSource {
 /// An app's claim to a route. The smallest claim wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Claim {
+    /// False for the app in [`State::route_holders`], which therefore wins.
+    is_ordinary: bool,
     pub(crate) source: RouteSource,
     /// As in marathon-lb, an app without instances yields, and then the newer app of a blue/green pair.
     is_suspended: bool,
@@ -191,7 +193,8 @@ impl State {
         let labels = own.errors.into_iter().chain(warnings.into_iter().filter(|_| applies));
         let mut problems: Vec<String> = labels.map(|it| format!("label {} {}", it.label, it.why)).collect();
         for (name, claim, _) in declared.iter().filter(|it| applies && it.2.is_some()) {
-            if let Some(winner) = self.routes.claims(name).next().filter(|it| *it != claim) {
+            let is_leaving = |other: &Claim| self.app(&other.app).is_some_and(|it| self.awaits_removal(it));
+            if let Some(winner) = self.routes.claims(name).next().filter(|it| *it != claim && !is_leaving(it)) {
                 problems.push(format!("route {name} is not served: app '{}' already uses it", winner.app));
             }
         }
@@ -210,10 +213,11 @@ impl State {
 
     /// Returns the claims of a definition, one per route name.
     pub(crate) fn declared_routes(&self, spec: &AppSpec) -> Vec<Declared> {
-        let claim = |source| {
+        let claim = |source, name: &str| {
             let yields = source == RouteSource::MarathonLb;
             let started_at = spec.policy.labels.get(STARTED_AT_LABEL).filter(|_| yields).cloned();
-            Claim { source, is_suspended: yields && spec.instances == 0, started_at, app: spec.id.clone() }
+            let is_ordinary = self.route_holders.get(name) != Some(&spec.id);
+            Claim { is_ordinary, source, is_suspended: yields && spec.instances == 0, started_at, app: spec.id.clone() }
         };
         let mut declared: Vec<Declared> = Vec::new();
         let own = ingress(spec).routes.into_iter().map(|it| (RouteSource::Ingress, it));
@@ -221,13 +225,16 @@ impl State {
         for (source, route) in own.chain(translated.into_iter().map(|it| (RouteSource::MarathonLb, it))) {
             let name = route.name();
             if declared.iter().all(|it| it.0 != name) {
-                declared.push((name, claim(source), Some(route)));
+                let claim = claim(source, &name);
+                declared.push((name, claim, Some(route)));
             }
         }
         let bound = spec.run.ports.iter().filter(|it| it.host_port == HostPortSpec::Fixed(it.service_port));
         for port in bound.filter(|it| it.protocol.has_tcp() && self.settings.service_ports.contains(it.service_port)) {
             if self.environment_of(&PathId::from(&spec.id)).is_some() {
-                declared.push((format!("tcp:{}", port.service_port), claim(RouteSource::HostPort), None));
+                let name = format!("tcp:{}", port.service_port);
+                let claim = claim(RouteSource::HostPort, &name);
+                declared.push((name, claim, None));
             }
         }
         declared
@@ -238,7 +245,19 @@ impl State {
         let is_same = |(a, b): (&AppSpec, &AppSpec)| a.shares_all(b) && (a.instances == 0) == (b.instances == 0);
         if let Some(spec) = after.or(before).filter(|_| !before.zip(after).is_some_and(is_same)) {
             let declared = after.map(|it| self.declared_routes(it)).unwrap_or_default();
+            for (name, claim, _) in self.routes.declared_by(&spec.id) {
+                if !claim.is_ordinary && declared.iter().all(|(kept, ..)| kept != name) {
+                    self.route_holders.remove(name);
+                }
+            }
             self.routes.replace(&spec.id, declared);
         }
+    }
+
+    /// Makes an app win a route for as long as it declares it.
+    pub(crate) fn hold_route(&mut self, name: String, app: &AppId) {
+        self.route_holders.insert(name, app.clone());
+        let declared = self.live_app(app).map(|it| self.declared_routes(&it.current.spec)).unwrap_or_default();
+        self.routes.replace(app, declared);
     }
 }

@@ -8,5 +8,6 @@ pub(crate) mod locks;
 pub(crate) mod min_healthy_time;
 pub(crate) mod ordering;
 pub(crate) mod pausing;
-pub(crate) mod rollbacks;
+pub(crate) mod pruning;
+mod rollbacks;
 pub(crate) mod versions;

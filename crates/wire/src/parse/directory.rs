@@ -24,9 +24,12 @@ pub struct DirectoryRequest {
     pub destroy_data: bool,
     /// Whether to take ownership of existing objects.
     pub adopt: bool,
+    /// The other environments whose objects may be changed.
+    pub override_environments: Vec<String>,
 }
 
-const KNOWN: &[&str] = &["directory", "secrets", "policies", "files", "prune", "destroyData", "adopt"];
+const KNOWN: &[&str] =
+    &["directory", "secrets", "policies", "files", "prune", "destroyData", "adopt", "overrideEnvironments"];
 
 /// Limit for the names of directories and files, which are stored with every object.
 const NAME_BYTES_MAX: usize = 512;
@@ -52,11 +55,17 @@ pub fn apply_request(body: &Map<String, Value>) -> Result<((DeployRequest, Direc
         prune: object.boolean(&mut problems, "prune").unwrap_or(false),
         destroy_data: object.boolean(&mut problems, "destroyData").unwrap_or(false),
         adopt: object.boolean(&mut problems, "adopt").unwrap_or(false),
+        override_environments: override_environments(&mut problems, &object),
     };
     if problems.is_empty() && deploy.apps.is_empty() && request.secrets.is_empty() && request.policies.is_empty() {
         problems.invalid("/", "must contain at least one app, secret or policy");
     }
     problems.into_result((deploy, request))
+}
+
+fn override_environments(problems: &mut Problems, object: &Object) -> Vec<String> {
+    let names = object.texts(problems, "overrideEnvironments").unwrap_or_default();
+    names.iter().map(|name| checked_name(problems, "/overrideEnvironments", Some(name))).collect()
 }
 
 fn secret_value(path: &PathId, mut fields: Map<String, Value>) -> Result<Plaintext, Problems> {

@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Adds a directory's secrets, policies and dropped objects to the plan of its deployment.
 pub fn apply_plan(state: &State, order: &ApplyCommand, dropped: &[DroppedObject], mut plan: v3::Plan) -> v3::ApplyPlan {
-    let planned = |kind, path: &PathId, exists: bool, is_change: bool, diff| v3::PlannedObject {
-        kind: kind_name(kind).to_owned(),
+    let planned = |kind: ObjectKind, path: &PathId, exists: bool, is_change: bool, diff| v3::PlannedObject {
+        kind: kind.name().to_owned(),
         path: path.to_string(),
         action: (if !exists {
             "create"
@@ -40,7 +40,7 @@ pub fn apply_plan(state: &State, order: &ApplyCommand, dropped: &[DroppedObject]
 
     let pruned: BTreeSet<&ObjectId> = order.prune.iter().collect();
     let dropped = dropped.iter().filter(|it| it.kept != Some(KeepReason::Gone)).map(|it| v3::DroppedObject {
-        kind: kind_name(it.object.kind).to_owned(),
+        kind: it.object.kind.name().to_owned(),
         path: it.object.path.to_string(),
         file: it.file.clone(),
         kept: (!pruned.contains(&it.object)).then(|| keep_reason(it)),
@@ -57,7 +57,7 @@ pub fn drift(state: &State, directory: &Directory) -> v3::Drift {
     let mut all = Vec::new();
     for (object, drift) in state.drift(directory) {
         let row = |action: &str, field, author: &ChangeAuthor| DriftChange {
-            kind: kind_name(object.kind).to_owned(),
+            kind: object.kind.name().to_owned(),
             path: object.path.to_string(),
             action: action.to_owned(),
             field,
@@ -83,7 +83,7 @@ pub fn drift(state: &State, directory: &Directory) -> v3::Drift {
         }
     }
     let unmanaged = state.unmanaged_apps(directory).into_iter().map(ToString::to_string).collect();
-    v3::Drift { objects: state.applied_from(directory).count() as u32, changes: all, unmanaged }
+    v3::Drift { objects: state.applied_from(directory).count() as u32, changes: all, unmanaged, scope: None }
 }
 
 /// Returns the fields that differ from the applied version, each with the last change that touched it.
@@ -149,18 +149,10 @@ fn keep_reason(DroppedObject { object, kept, .. }: &DroppedObject) -> String {
             "it belongs to a backing service with data; `ekiden service remove` removes it".to_owned()
         }
         Some(KeepReason::OtherProject(project)) => {
-            format!("the files of the project {project} now name another project; {remove}")
+            format!("the files of the project {project} now name another project, or none; {remove}")
         }
         Some(KeepReason::NoApps) => format!("the directory has no apps at all; {remove}"),
         Some(KeepReason::Data) => "it has volumes; --prune --destroy-data removes it".to_owned(),
         Some(KeepReason::InUse(app)) => format!("{app} uses it; --prune removes it once no app does"),
-    }
-}
-
-const fn kind_name(kind: ObjectKind) -> &'static str {
-    match kind {
-        ObjectKind::App => "app",
-        ObjectKind::Secret => "secret",
-        ObjectKind::Policy => "policy",
     }
 }

@@ -75,6 +75,10 @@ fn warning(it: &Warning) -> String {
             format!("the tag of image '{image}' may change; use a versioned tag")
         }
         Warning::NoHealthCheck => "no health check: a hung instance counts as healthy".to_owned(),
+        Warning::RemovedFirst => {
+            "it stops before the new apps start, because one of them needs its path, host port or external volume"
+                .to_owned()
+        }
         Warning::Route { message } => message.clone(),
         Warning::OneInstance => "only one instance: the app is unavailable while it is replaced".to_owned(),
     }

@@ -59,6 +59,9 @@ pub struct Drift {
     pub changes: Vec<DriftChange>,
     /// Apps in the directory's groups that no directory defines.
     pub unmanaged: Vec<String>,
+    /// The scope of the caller's token, if it is limited. Objects outside it were not compared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scope: Option<String>,
 }
 
 /// A change that was made after a directory was applied.

@@ -1,6 +1,7 @@
 //! Applying a directory: atomicity, secrets, retries and authorization.
 
 mod drift;
+mod environments;
 mod pruning;
 
 use crate::tests::harness::{TestApi, TestResponse, app};

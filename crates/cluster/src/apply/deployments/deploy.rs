@@ -178,9 +178,14 @@ impl Applier<'_> {
     }
 
     /// Returns a deployment's unfinished changes. Its successor must complete them, or an accepted change would stay
-    /// half done.
+    /// half done. A removal that has not begun is dropped, because the successor may not start the app's replacement.
     pub(crate) fn unfinished(&self, holder: &Deployment) -> Vec<(AppId, Change)> {
-        let held = |app: &AppId| self.state.apps.get(app).is_some_and(|app| app.deployment == Some(holder.id));
+        let held = |id: &AppId| {
+            self.state
+                .apps
+                .get(id)
+                .is_some_and(|app| app.deployment == Some(holder.id) && !self.state.awaits_removal(app))
+        };
         let open = holder.changes.iter().filter(|(app, it)| !it.settled && held(app));
         open.map(|(app, it)| (app.clone(), it.clone())).collect()
     }
@@ -273,6 +278,8 @@ impl Applier<'_> {
         let version = self.new_version();
         let predecessors = self.predecessors(&targets);
         let is_adoption = targets.is_adoption;
+        let deferred = self.deferred_removals(&targets);
+        self.hold_routes(&deferred, &targets.apps);
         let DeploymentOptions { deadline_ms, rolls_back, provenance } = targets.terms;
         let provenance = Arc::new(Provenance { by: self.principal.requester(), ..provenance });
         let arrival = VersionOrigin { deployment: id, provenance: Arc::clone(&provenance), failed: None };
@@ -284,6 +291,10 @@ impl Applier<'_> {
         let unmade: BTreeSet<PathId> = groups.iter().filter(|it| unmade(it)).map(|it| it.0.clone()).collect();
         let mut changes: BTreeMap<AppId, Change> = BTreeMap::new();
         for mut target in targets.apps {
+            if deferred.contains(target.app()) {
+                changes.extend(self.defer_removal(target.app(), id, &aims));
+                continue;
+            }
             if let Target::Spec(spec, run) = &mut target
                 && targets.renewed.contains(&spec.id)
             {
@@ -328,7 +339,7 @@ impl Applier<'_> {
             groups.retain(|(path, _)| !unmade.contains(path));
         }
         let groups = self.update_groups(groups, version);
-        number_steps(&mut changes, steps);
+        number_steps(&mut changes, steps, &deferred);
         let unchanged = changes.is_empty();
         // Environments are temporary, so they must not push other versions out of the group history.
         let is_apart = |it: &PathId| self.state.environment_of(it).is_some();
@@ -386,7 +397,10 @@ impl Applier<'_> {
             if let Some(change) = deployment.changes.get_mut(&app).filter(|_| self.state.level() >= PHASE_TIMINGS) {
                 change.began = Some(self.now());
             }
-            if let Some(held) = self.state.apps.get(&app).and_then(|it| it.held) {
+            let is_removal = deployment.changes.get(&app).is_some_and(|change| change.to.is_none());
+            if is_removal && self.state.live_app(&app).is_some() {
+                self.begin_removal(&app, deployment.id);
+            } else if let Some(held) = self.state.apps.get(&app).and_then(|it| it.held) {
                 if let Some(change) = deployment.changes.get_mut(&app) {
                     change.before = held.at;
                 }
@@ -438,9 +452,9 @@ impl Applier<'_> {
     }
 }
 
-/// Numbers the steps consecutively from 1.
-fn number_steps(changes: &mut BTreeMap<AppId, Change>, steps: &BTreeMap<AppId, u32>) {
-    let of = |app: &AppId| steps.get(app).copied().unwrap_or(1);
+/// Numbers the steps consecutively from 1, and puts the apps in `last` after all others.
+fn number_steps(changes: &mut BTreeMap<AppId, Change>, steps: &BTreeMap<AppId, u32>, last: &BTreeSet<AppId>) {
+    let of = |app: &AppId| if last.contains(app) { u32::MAX } else { steps.get(app).copied().unwrap_or(1) };
     let mut distinct: Vec<u32> = changes.keys().map(of).collect();
     distinct.sort_unstable();
     distinct.dedup();

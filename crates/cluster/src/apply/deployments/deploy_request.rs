@@ -62,7 +62,11 @@ impl Applier<'_> {
 
     /// Returns the deployment that is already rolling out all of these targets, if any.
     fn matching_deployment(&self, targets: &Targets) -> Option<DeploymentId> {
-        let unchanged = |it: &Target| self.state.live_app(it.app()).filter(|_| !self.is_change(it));
+        let unchanged = |target: &Target| {
+            let app = self.state.live_app(target.app())?;
+            let is_same_removal = matches!(target, Target::Removed(_)) && self.state.awaits_removal(app);
+            (is_same_removal || !self.is_change(target)).then_some(app)
+        };
         let is_done = |it: &App| targets.is_directory && it.deployment.is_none() && self.state.is_converged(it);
         let open = targets.apps.iter().map(unchanged).filter(|app| !app.is_some_and(|it| is_done(it)));
         let mut holders = open.map(|app| app?.deployment);

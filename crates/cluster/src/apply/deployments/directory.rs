@@ -4,9 +4,12 @@ use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::{ApplyCommand, Rejected};
 use crate::event::Event;
+use crate::state::State;
 use crate::state::directories::KeepReason;
+use crate::state::format_version::{SAFE_PRUNING, SEPARATE_ENVIRONMENTS};
 use model::{
-    AppId, AppliedContent, AppliedRecord, ChangeAuthor, Directory, ObjectId, ObjectKind, PathId, Secret, SourceFile,
+    AppId, AppliedContent, AppliedRecord, ChangeAuthor, Deployment, Directory, ObjectId, ObjectKind, PathId, Secret,
+    SourceFile, VersionFailure,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,7 +27,20 @@ impl Applier<'_> {
         }
         // Apps are checked against the new policies and secrets, so a rejection has to undo those.
         let before = self.state.clone();
-        self.apply_objects(order).inspect_err(|_| *self.state = before)
+        let result = self.apply_objects(order).and_then(|()| self.check_ownership(&before, order));
+        result.inspect_err(|_| *self.state = before)
+    }
+
+    /// Runs after the change, because only the deployment knows which definitions differ.
+    fn check_ownership(&self, before: &State, order: &ApplyCommand) -> Result<(), Rejected> {
+        if self.state.level() < SEPARATE_ENVIRONMENTS {
+            return Ok(());
+        }
+        let changed = self.applied.events.iter().filter_map(|event| match event {
+            Event::AppPut { version, .. } => Some(&version.spec.id),
+            _ => None,
+        });
+        before.check_ownership(order, &changed.collect())
     }
 
     fn apply_objects(&mut self, order: &ApplyCommand) -> Result<(), Rejected> {
@@ -48,7 +64,15 @@ impl Applier<'_> {
         }
         self.set_secrets(order.secrets.iter().filter_map(|it| Some((it.path.clone(), it.sealed.clone()?))))?;
         self.deploy_with(order.deploy.clone(), targets)?;
-        for object in order.prune.iter().chain(&order.forget) {
+        for object in &order.prune {
+            if object.kind == ObjectKind::App && self.state.level() >= SAFE_PRUNING {
+                // The app may stay or return, so its record lasts as long as the deployment.
+                self.pruned.insert(object.path.as_app());
+            } else {
+                self.forget_record(&order.directory, object);
+            }
+        }
+        for object in &order.forget {
             self.forget_record(&order.directory, object);
         }
         self.record_objects(order, &created);
@@ -84,7 +108,8 @@ impl Applier<'_> {
         let pruned = order.prune.iter().filter(|it| it.kind == ObjectKind::App);
         let pruned: BTreeSet<AppId> = pruned.map(|it| it.path.as_app()).collect();
         let defined: BTreeSet<&AppId> = order.deploy.apps.iter().map(|it| &it.0.id).collect();
-        let mut targets = Targets { is_directory: true, ..Targets::default() };
+        let removes_last = self.state.level() >= SAFE_PRUNING;
+        let mut targets = Targets { is_directory: true, removes_last, ..Targets::default() };
         let dropped = self.state.dropped_objects(order).into_iter().filter(|it| it.object.kind == ObjectKind::App);
         targets.dropped = dropped.map(|it| it.object.path.as_app()).collect();
         for app in self.state.renewed_by(order).into_iter().filter(|it| !pruned.contains(it)) {
@@ -110,14 +135,16 @@ impl Applier<'_> {
         for object in order.objects() {
             let Some(content) = self.content_of(&object) else { continue };
             let was_owned = self.state.applied_record(&order.directory, &object).is_some_and(|it| it.owned);
+            let is_foreign = || !self.state.foreign_records(order, &object).is_empty();
+            let adopts = order.adopt && !(self.state.level() >= SEPARATE_ENVIRONMENTS && is_foreign());
             let record = Arc::new(AppliedRecord {
                 directory: order.directory.clone(),
                 file: files.get(&object).copied().cloned().unwrap_or_default(),
-                owned: was_owned || order.adopt || created.contains(&object),
+                owned: was_owned || adopts || created.contains(&object),
                 content,
             });
             let records = self.state.applied_records.entry(object).or_default();
-            records.retain(|it| !order.adopt || it.directory == order.directory);
+            records.retain(|it| !adopts || it.directory == order.directory);
             match records.iter_mut().find(|it| it.directory == order.directory) {
                 Some(own) => *own = record,
                 None => records.push(record),
@@ -158,6 +185,20 @@ impl Applier<'_> {
         }
     }
 
+    /// Drops the records of the apps that an ended deployment has pruned for good.
+    pub(crate) fn forget_pruned_apps(&mut self, deployment: &Deployment) {
+        let is_undone = deployment.outcome.as_ref().and_then(VersionFailure::of) == Some(VersionFailure::RolledBack);
+        if self.state.level() < SAFE_PRUNING || is_undone {
+            return;
+        }
+        for (app, _) in deployment.changes.iter().filter(|(_, change)| change.to.is_none()) {
+            let object = ObjectId::app(app);
+            if self.state.is_pruned(&object) {
+                self.state.applied_records.remove(&object);
+            }
+        }
+    }
+
     fn expire_removals(&mut self) {
         let now = self.time();
         let is_expired = |it: &AppliedRecord| matches!(&it.content, AppliedContent::Removed(author) if author.at.plus_ms(REMOVAL_TTL_MS) <= now);
@@ -177,7 +218,8 @@ impl Applier<'_> {
         for event in &self.applied.events {
             match event {
                 Event::DeploymentStarted { deployment } => {
-                    let removed = deployment.changes.iter().filter(|it| it.1.to.is_none());
+                    let removed =
+                        deployment.changes.iter().filter(|it| it.1.to.is_none() && !self.pruned.contains(it.0));
                     objects.extend(removed.map(|it| ObjectId::app(it.0)));
                 }
                 Event::SecretRemoved { path } => objects.push(ObjectId::secret(path)),

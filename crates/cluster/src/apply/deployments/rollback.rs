@@ -4,7 +4,8 @@ use super::deploy::Inherited;
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
-use model::{App, Deployment, DeploymentId, Outcome, PathId};
+use crate::state::format_version::SAFE_PRUNING;
+use model::{App, Deployment, DeploymentId, ObjectId, Outcome, PathId};
 use std::sync::Arc;
 
 impl Applier<'_> {
@@ -50,6 +51,9 @@ impl Applier<'_> {
             })
         });
         let mut targets = Targets { undo: true, is_rollback: true, ..Targets::of(targets.collect()) };
+        // A pruned app returns before its replacement goes.
+        let mut restored = targets.apps.iter().filter_map(Target::spec).map(|spec| ObjectId::app(&spec.id));
+        targets.removes_last = self.state.level() >= SAFE_PRUNING && restored.any(|app| self.state.is_pruned(&app));
         let unchanged_since = |path: &PathId| {
             self.state
                 .groups

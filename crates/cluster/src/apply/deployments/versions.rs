@@ -8,8 +8,8 @@ use imbl::{OrdMap, OrdSet};
 use model::autoscale::Autoscaled;
 use model::pattern::Patterns;
 use model::{
-    App, AppId, AppSpec, AppVersion, AvoidedNodes, Backoff, Change, ChangeProgress, Held, JobGate, SCHEDULE_LABEL,
-    StatusHistory, Version, VersionFailure, VersionOrigin,
+    App, AppId, AppSpec, AppVersion, AvoidedNodes, Backoff, Change, Held, JobGate, SCHEDULE_LABEL, StatusHistory,
+    Version, VersionFailure, VersionOrigin,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ impl Applier<'_> {
         let Some(app) = self.state.live_app(target.app()) else { return true };
         let autoscaled = self.autoscaled_target(target);
         match target {
-            _ if autoscaled.is_some_and(|it| it.is_rescaled) => true,
+            _ if autoscaled.is_some_and(|it| it.is_rescaled) || self.state.awaits_removal(app) => true,
             Target::Spec(spec, run) => {
                 let run = run.or_else(|| self.matching_run_version(app, spec)).unwrap_or(self.time());
                 let instances = autoscaled.map_or(spec.instances, |it| it.defined);
@@ -47,34 +47,13 @@ impl Applier<'_> {
         let deployment = arrival.deployment;
         let before = self.state.apps.get(target.app()).map(Arc::clone);
         let from = before.as_ref().and_then(|it| it.desired().map(|_| it.current.version));
-        let change = |from, to, pod, replaces| Change {
-            from,
-            to,
-            pod,
-            replaces,
-            runs: false,
-            awaits_jobs: false,
-            carried: false,
-            before: None,
-            began: None,
-            step: 0,
-            settled: false,
-            closeness: ChangeProgress::default(),
-            pace: None,
-        };
         let autoscaled = self.autoscaled_target(&target);
         let is_restart = matches!(target, Target::Restart(_));
         let (mut spec, run) = match target {
             Target::Removed(id) => {
-                let app = before?;
-                let from = Some(app.current.version);
-                for instance in &app.instances {
-                    self.expedite_stop(*instance);
-                }
-                self.change_app(&id, |app| {
-                    (app.removing, app.held, app.deployment) = (true, None, Some(deployment));
-                });
-                return Some((id, change(from, None, app.current.spec.run.pod.is_some(), false)));
+                let change = Change::removal(&before?.current);
+                self.begin_removal(&id, deployment);
+                return Some((id, change));
             }
             Target::Restart(_) => (before.as_ref()?.current.spec.clone(), Some(version)),
             Target::Scaled(_, instances) => {
@@ -156,7 +135,7 @@ impl Applier<'_> {
         }
         let pod = next.spec.run.pod.is_some();
         self.event(Event::AppPut { version: next, created: from.is_none() });
-        Some((id, Change { runs, ..change(from, Some(version), pod, replaces) }))
+        Some((id, Change { runs, ..Change::new(from, Some(version), pod, replaces) }))
     }
 
     /// Rolls out an app's desired version again, after a failed or cancelled deployment or when instances are
@@ -175,21 +154,7 @@ impl Applier<'_> {
             app.reset_failures();
             app.take_over(arrival);
         });
-        let change = Change {
-            from: Some(from.unwrap_or(version)),
-            to: Some(version),
-            pod,
-            replaces,
-            runs,
-            awaits_jobs: false,
-            carried: false,
-            before: None,
-            began: None,
-            step: 0,
-            settled: false,
-            closeness: ChangeProgress::default(),
-            pace: None,
-        };
+        let change = Change { runs, ..Change::new(Some(from.unwrap_or(version)), Some(version), pod, replaces) };
         Some((id.clone(), change))
     }
 

@@ -36,7 +36,9 @@ impl Applier<'_> {
             let Some(app) = self.state.live_app(id).filter(|it| it.deployment == Some(deployment.id)) else { continue };
             // A later change may have given the job a different image from this app's.
             let spec = &app.current.spec;
-            let counts = spec.depends_on(&job.id) || spec.run.image == job.current.spec.run.image;
+            let counts = spec.depends_on(&job.id)
+                || spec.run.image == job.current.spec.run.image
+                || self.state.is_release_of_build(&job.current.spec, spec, app.current.version);
             let Some(mut jobs) = app.awaited_jobs().filter(|it| counts && it.contains(&job.id)).cloned() else {
                 continue;
             };

@@ -1,12 +1,12 @@
 //! Decides which jobs a deployment runs, and which apps must wait for them.
 //!
-//! An app waits for its own release job, for the release job of another app in the deployment with the same image, and for
-//! unscheduled jobs in the deployment that it depends on. `gates` enforces the result.
+//! An app waits for its own release job, for the release job of another app in the deployment with the same image or build
+//! source, and for unscheduled jobs in the deployment that it depends on. `gates` enforces the result.
 
 use crate::apply::Applier;
 use crate::apply::targets::{JobPlan, Target, Targets};
 use crate::command::Rejected;
-use crate::state::format_version::JOB_GATES;
+use crate::state::format_version::{BUILD_SOURCES, JOB_GATES};
 use crate::state::layers;
 use model::{App, AppId, AppSpec, PathId, ReleaseCommand};
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,7 +118,7 @@ impl Applier<'_> {
             for job in self.still_awaited(app, spec, targets.is_rollback) {
                 if retries {
                     let requested = targets.apps.iter().find(|it| *it.app() == job).and_then(Target::spec);
-                    let Some(to_run) = self.job_to_retry(spec, &job, requested)? else { continue };
+                    let Some(to_run) = self.job_to_retry(spec, &job, requested, targets)? else { continue };
                     added.push(Target::Spec(Box::new(to_run), None));
                     plan.runs.insert(job.clone(), true);
                 }
@@ -157,6 +157,7 @@ impl Applier<'_> {
         app: &AppSpec,
         id: &AppId,
         requested: Option<&AppSpec>,
+        targets: &Targets,
     ) -> Result<Option<AppSpec>, Rejected> {
         let is_own = id.release_owner().as_ref() == Some(&app.id);
         if is_own && let Some(job) = requested.cloned().or_else(|| self.state.release_command(app)?.job(app)) {
@@ -164,7 +165,14 @@ impl Applier<'_> {
         }
         let stored = self.state.live_app(id);
         let job = requested.or(stored.map(|it| &it.current.spec)).filter(|it| it.is_unscheduled_job());
-        if !app.depends_on(id) && job.is_none_or(|it| it.run.image != app.run.image) {
+        let is_same_build = |job: &AppSpec| {
+            let source = self.requested_build_source(id, targets).filter(|_| targets.is_deploy_request);
+            let configured = self.state.live_app(&app.id).map(|it| it.current.configured);
+            job.run.image == app.run.image
+                || source.is_some_and(|source| app.build_source() == Some(source))
+                || configured.is_some_and(|version| self.state.is_release_of_build(job, app, version))
+        };
+        if !app.depends_on(id) && !job.is_some_and(is_same_build) {
             let (image, owner) = (&app.run.image, id.release_owner().unwrap_or_else(|| id.clone()));
             let why = format!(
                 "the release command of '{owner}' has not succeeded for the image '{image}'; deploy both apps together, \
@@ -178,7 +186,13 @@ impl Applier<'_> {
         Ok(job.filter(|it| !has_succeeded(it)).map(|it| AppSpec { instances: 1, ..it.clone() }))
     }
 
-    /// Blocks the apps that depend on a job that runs, or that share the image of a release job that runs.
+    /// Returns the build source of the app whose release command a job runs, if the change defines that app.
+    fn requested_build_source<'a>(&self, job: &AppId, targets: &'a Targets) -> Option<&'a str> {
+        let owner = job.release_owner().filter(|_| self.state.level() >= BUILD_SOURCES)?;
+        targets.apps.iter().filter_map(Target::spec).find(|spec| spec.id == owner)?.build_source()
+    }
+
+    /// Blocks the apps that depend on a job that runs, or that share the image or source of a release job that runs.
     fn plan_waiting_apps(&self, targets: &Targets, releases: &BTreeSet<AppId>, plan: &mut JobPlan) {
         let starts_new_containers = |spec: &&AppSpec| {
             self.state.live_app(&spec.id).is_none_or(|it| it.current.spec.run != spec.run || it.is_blocked())
@@ -193,7 +207,11 @@ impl Applier<'_> {
         }
         // Indexed, because a directory may have a thousand apps with a release command each.
         let (mut by_image, mut by_dependency) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut by_source = BTreeMap::<_, Vec<_>>::new();
         for app in apps {
+            if let Some(source) = app.build_source() {
+                by_source.entry(source).or_default().push(app);
+            }
             by_image.entry(&app.run.image).or_default().push(app);
             app.policy.dependencies.iter().for_each(|it| by_dependency.entry(it).or_default().push(app));
         }
@@ -202,7 +220,11 @@ impl Applier<'_> {
         for job in jobs {
             let is_release = releases.contains(&job.id) || self.state.release_owner(&job.id).is_some();
             let same_image = by_image.get(&job.run.image).filter(|_| is_release && !job.run.image.is_empty());
-            let waiting = by_dependency.get(&PathId::from(&job.id)).into_iter().chain(same_image).flatten();
+            let has_sources = is_release && !by_source.is_empty();
+            let source = has_sources.then(|| self.requested_build_source(&job.id, targets)).flatten();
+            let same_source = source.and_then(|source| by_source.get(source));
+            let dependents = by_dependency.get(&PathId::from(&job.id));
+            let waiting = [dependents, same_image, same_source].into_iter().flatten().flatten();
             // The job starts after the apps that it depends on, so those cannot wait for it.
             let prerequisites = layers::prerequisites(self.state, &overlay, &job.id);
             for app in waiting.filter(|it| it.id != job.id && !prerequisites.contains(&it.id)) {

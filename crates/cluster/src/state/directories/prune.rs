@@ -2,6 +2,7 @@
 
 use crate::command::ApplyCommand;
 use crate::state::State;
+use crate::state::format_version::SAFE_PRUNING;
 use model::{AppId, AppliedContent, AppliedRecord, Directory, ObjectId, ObjectKind, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,7 +29,7 @@ pub enum KeepReason {
     Shared(Directory),
     /// It is a backing service with data, or the password of one.
     Service,
-    /// The files of its project now name another project. They may come from another branch, or have a typo.
+    /// The files of its project now name another project, or none. They may come from another branch, or have a typo.
     OtherProject(PathId),
     /// The directory defines no app at all, which more likely means that files are missing.
     NoApps,
@@ -49,18 +50,38 @@ impl State {
     /// Returns the objects that the command's directory applied earlier and no longer defines.
     pub fn dropped_objects(&self, order: &ApplyCommand) -> Vec<DroppedObject> {
         let defined: BTreeSet<ObjectId> = order.objects().collect();
-        let dropped: Vec<_> = self.applied_from(&order.directory).filter(|it| !defined.contains(it.0)).collect();
-        let replaced = replaced_projects(order, dropped.iter().map(|it| it.1));
+        let dropped = self.applied_from(&order.directory).filter(|it| !defined.contains(it.0));
+        let dropped: Vec<_> = dropped.filter(|it| !self.is_being_pruned(it.0)).collect();
+        let is_strict = self.level() >= SAFE_PRUNING;
+        let files = order.files.iter().map(|(file, _)| (file.name.as_str(), file.project.as_ref()));
+        let projects: Projects<'_> = files.filter(|(_, project)| is_strict || project.is_some()).collect();
+        let replaced = replaced_projects(&projects, dropped.iter().map(|it| it.1));
         let describe = |(object, record): (&ObjectId, &Arc<AppliedRecord>)| {
             let other_project = || {
                 let mut around = std::iter::once(object.path.clone()).chain(object.path.ancestors());
-                around.find(|it| replaced.contains(it)).map(KeepReason::OtherProject)
+                let left_by_file = record.file.project.clone().filter(|before| {
+                    is_strict && projects.get(record.file.name.as_str()).is_some_and(|now| *now != Some(before))
+                });
+                around.find(|it| replaced.contains(it)).or(left_by_file).map(KeepReason::OtherProject)
             };
             let kept = self.final_reason(object, record).or_else(other_project);
             let kept = kept.or_else(|| self.temporary_reason(object, order));
             DroppedObject { object: object.clone(), file: record.file.name.clone(), kept }
         };
         dropped.into_iter().map(describe).collect()
+    }
+
+    /// Returns whether a directory has pruned an app and still has its record. Other removals are marked in the record.
+    pub(crate) fn is_pruned(&self, object: &ObjectId) -> bool {
+        let mut records = self.applied_records.get(object).into_iter().flatten();
+        !self.has_object(object) && records.any(|it| matches!(it.content, AppliedContent::App(_)))
+    }
+
+    /// Returns whether a rollback could still bring a pruned app back.
+    fn is_being_pruned(&self, object: &ObjectId) -> bool {
+        self.level() >= SAFE_PRUNING
+            && self.is_pruned(object)
+            && self.active_deployments().any(|it| it.changes.contains_key(&object.path.as_app()))
     }
 
     fn final_reason(&self, object: &ObjectId, record: &AppliedRecord) -> Option<KeepReason> {
@@ -101,14 +122,15 @@ impl State {
     }
 }
 
-/// Returns the projects that no file has any more, although one of their files still exists with another project.
+/// The `project` of each file, by the file's name.
+type Projects<'a> = BTreeMap<&'a str, Option<&'a PathId>>;
+
+/// Returns the projects that no file has any more, although one of their files still exists.
 fn replaced_projects<'a>(
-    order: &ApplyCommand,
+    by_file: &Projects<'_>,
     dropped: impl Iterator<Item = &'a Arc<AppliedRecord>>,
 ) -> BTreeSet<&'a PathId> {
-    let files = order.files.iter().filter_map(|(file, _)| Some((file.name.as_str(), file.project.as_ref()?)));
-    let by_file: BTreeMap<&str, &PathId> = files.collect();
-    let projects: BTreeSet<&PathId> = by_file.values().copied().collect();
+    let projects: BTreeSet<&PathId> = by_file.values().copied().flatten().collect();
     let in_existing_files = dropped.filter(|it| by_file.contains_key(it.file.name.as_str()));
     in_existing_files.filter_map(|it| it.file.project.as_ref()).filter(|it| !projects.contains(it)).collect()
 }

@@ -133,6 +133,7 @@ fn a_rotation_does_not_lock_out_an_app_whose_release_command_failed() {
         forget: Vec::new(),
         adopt: false,
         destroy_data: false,
+        override_environments: Vec::new(),
     };
     let applied = cluster.submit(Command::Apply { order: Box::new(apply) });
     assert_eq!(applied, Err(Rejected::RotationBlocked { app: id(WEB) }));

@@ -88,6 +88,20 @@ async fn file_with_another_project_does_not_prune_the_former_one() {
 }
 
 #[tokio::test]
+async fn file_that_loses_or_misspells_its_project_prunes_nothing() {
+    for (project, id) in [(Value::Null, "/web"), (json!("/shpo"), "/shpo/web")] {
+        let world = cluster();
+        let files = |project: Value, id: &str| {
+            let worker = json!({ "name": "worker", "project": "/shop", "apps": ["/shop/worker"] });
+            let files = json!([{ "name": "web", "project": project, "apps": [id] }, worker]);
+            with(directory("shop", &[id, "/shop/worker"]), json!({ "files": files }))
+        };
+        apply(&world, &files(json!("/shop"), "/shop/web")).await;
+        assert!(kept(&plan(&world, &files(project, id)).await, "/shop/web").contains("another project, or none"));
+    }
+}
+
+#[tokio::test]
 async fn directory_without_apps_prunes_none() {
     let world = cluster();
     apply(&world, &shop("one")).await;
@@ -155,6 +169,9 @@ async fn scoped_token_neither_sees_nor_prunes_objects_outside_its_scope() {
     }
     world.fake.settle();
     assert_eq!(apps(&world), ["/pay/api", "/shop/web"]);
+    for (user, scope) in [("ci", json!("/shop")), ("root", Value::Null)] {
+        assert_eq!(call_as(&world, user, "GET /v3/drift?directory=all", &Value::Null).await.json()["scope"], scope);
+    }
     let plan = call_as(&world, "root", "POST /v3/apply/plan", &directory("all", &["/shop/web"])).await;
     assert_eq!(actions(&plan.json()), ["remove /pay/api"]);
 }
