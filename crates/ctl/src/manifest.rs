@@ -7,4 +7,5 @@ pub(crate) mod directory;
 pub(crate) mod encrypted_secrets;
 pub(crate) mod file;
 pub(crate) mod service_templates;
+mod shared_services;
 pub(crate) mod template;

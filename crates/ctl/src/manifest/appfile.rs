@@ -6,6 +6,7 @@
 //! | `document` | file layouts, defaults and environments |
 //! | `expand` | expands short forms |
 //! | `build` | parses `build` |
+//! | `sources` | labels the apps that share a build context |
 //! | `ports` | warns about unpublished ports |
 //! | `release` | generates the job for `release` |
 //! | `services` | expands `use` |
@@ -30,6 +31,7 @@ mod report;
 mod schema;
 mod services;
 mod shorten;
+mod sources;
 mod tree;
 mod units;
 
@@ -43,6 +45,7 @@ pub(crate) use report::{diagnostics_error, in_file_terms};
 pub(crate) use schema::schema;
 pub(crate) use services::{Declaration, Templates};
 pub(crate) use shorten::{in_order, shorten, size, time, to_yaml};
+pub(crate) use sources::BuildSources;
 pub(crate) use tree::{Data, Field, Node, Position, parse};
 pub(crate) use units::mebibytes;
 

@@ -66,6 +66,7 @@ impl DeployOptions {
     /// Builds the request for files that have been read.
     pub(crate) fn prepare(&self, session: &Session<'_>, mut sources: Vec<Source>) -> Result<PreparedDeploy> {
         file::share_services(&mut sources)?;
+        file::label_build_sources(session, &mut sources);
         let mut body = session.provenance();
         let given = [("comment", &self.comment), ("deadline", &self.deadline)];
         body.extend(given.into_iter().filter_map(|(name, it)| Some((name.to_owned(), it.clone()?.into()))));

@@ -3,18 +3,26 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | `scan` | finds the files, and tells them from unrelated ones |
+//! | `lookalikes` | tells files with a mistake from unrelated ones |
+//! | `environments` | finds misspelled environment names |
 //! | `name` | names the directory for the cluster |
 //! | `policies` | reads policy files |
 
+mod environments;
+mod lookalikes;
 mod name;
 mod policies;
 mod scan;
+
+pub(crate) use environments::is_similar;
+pub(crate) use scan::{app_environments, secrets_files};
 
 use super::deploy_request::{DeployOptions, PreparedDeploy};
 use super::encrypted_secrets;
 use super::file::{self, AppFileOptions, Source};
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::output::table::Tone;
 use crate::text;
 use clap::Args;
 use scan::{Content, Entry, Listing};
@@ -29,7 +37,7 @@ use wire::v3::DroppedObject;
 pub(crate) struct DirectoryName {
     /// The name under which the cluster tracks the directory [default: its Git remote and path, or its host and path]
     #[arg(id = "directory_name", long = "name", value_name = "NAME")]
-    given: Option<String>,
+    pub(crate) given: Option<String>,
 }
 
 /// The options that `apply` and `plan DIR` share.
@@ -46,6 +54,9 @@ pub(crate) struct DirectoryOptions {
     /// Take over the objects that already exist, so that --prune can remove them later
     #[arg(long)]
     adopt: bool,
+    /// Allow changes to the apps, secrets and policies of this other environment; repeatable
+    #[arg(long, value_name = "NAME")]
+    override_env: Vec<String>,
 }
 
 /// An apply request and the files that it came from. It has no `Debug`, because it holds secret values.
@@ -73,14 +84,19 @@ impl DirectoryName {
 impl DirectoryOptions {
     /// Returns whether any option is given.
     pub(crate) const fn is_set(&self) -> bool {
-        self.name.given.is_some() || self.prune || self.adopt
+        self.name.given.is_some() || self.prune || self.adopt || !self.override_env.is_empty()
     }
 
     /// Reads the directory and builds the request. Any error in any of its files fails the whole request.
     pub(crate) fn read(&self, session: &mut Session<'_>, dir: &str, options: &DeployOptions) -> Result<PreparedApply> {
         let name = self.name.of(session, dir)?;
         let env = options.reading.env.as_deref();
-        let Listing { entries, skipped } = scan::scan(session, dir, env)?;
+        let listing = scan::scan(session, dir, env)?;
+        let unused_values = environments::check(dir, &listing, env)?;
+        let Listing { entries, skipped, warnings, .. } = listing;
+        for warning in warnings.iter().chain(&unused_values) {
+            session.note_toned("warning: ", Tone::Busy, warning);
+        }
         check_not_empty(dir, &entries, env)?;
         let app_files: Vec<&Entry> = entries.iter().filter(|it| matches!(it.content, Content::Apps { .. })).collect();
         let sources = read_apps(
@@ -125,6 +141,9 @@ impl DirectoryOptions {
         for (field, is_set) in [("prune", self.prune), ("destroyData", self.destroy_data), ("adopt", self.adopt)] {
             deploy.body.insert(field.to_owned(), is_set.into());
         }
+        if !self.override_env.is_empty() {
+            deploy.body.insert("overrideEnvironments".to_owned(), json!(self.override_env));
+        }
         Ok(PreparedApply {
             deploy,
             files: entries.into_iter().map(|it| it.name).collect(),
@@ -160,10 +179,17 @@ impl PreparedApply {
         let is_skipped =
             |it: &&DroppedObject| self.skipped.iter().any(|skipped| Path::new(&it.file).starts_with(skipped));
         let Some(DroppedObject { kind, path, file, .. }) = dropped.iter().find(is_skipped) else { return Ok(()) };
+        let (now, hint) = if self.skipped.contains(file) {
+            ("is now empty, damaged or unreadable", "fix the file, or delete it if you no longer need what it defined")
+        } else {
+            (
+                "its directory is now a link or unreadable",
+                "restore the directory, or remove it if you no longer need it",
+            )
+        };
         let file = scan::shown_path(&self.dir, file);
-        let what =
-            format!("{file} defined the {kind} {path}, but is now empty, damaged or unreadable; nothing was changed");
-        Err(Error::new(Kind::Invalid, what).hint("fix the file, or delete it if you no longer need what it defined"))
+        let what = format!("{file} defined the {kind} {path}, but {now}; nothing was changed");
+        Err(Error::new(Kind::Invalid, what).hint(hint))
     }
 }
 

@@ -35,6 +35,11 @@ pub(crate) fn is_secrets_file(path: &Path) -> bool {
     name.starts_with("secrets.") && name.ends_with(".enc.yaml")
 }
 
+/// Returns the environment in the name of a secrets file.
+pub(crate) fn environment_of(path: &str) -> Option<&str> {
+    Path::new(path).file_name()?.to_str()?.strip_prefix("secrets.")?.strip_suffix(".enc.yaml")
+}
+
 /// Reads a secrets file and decrypts all of its values with the user's key.
 pub(crate) fn read(session: &Session<'_>, file: &str) -> Result<Values> {
     decrypt(session, &load(session, file)?)

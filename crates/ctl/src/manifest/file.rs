@@ -5,7 +5,7 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, App, Declaration, Diagnostic, Node, Overrides, Templates};
+use crate::manifest::appfile::{self, App, BuildSources, Declaration, Diagnostic, Node, Overrides, Templates};
 use crate::manifest::service_templates;
 use crate::output::table::Tone;
 use crate::text::input;
@@ -157,6 +157,17 @@ pub(crate) fn share_services(sources: &mut [Source]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Labels the apps that are built from the same directory, whichever files define them.
+pub(crate) fn label_build_sources(session: &Session<'_>, sources: &mut [Source]) {
+    let mut by_context = BuildSources::default();
+    for Source { file, content, .. } in sources {
+        let Content::Apps(apps) = content else { continue };
+        let dir = session.path(".").join(Path::new(file).parent().unwrap_or(Path::new("")));
+        by_context.add(apps, |context| dir.join(context).canonicalize().unwrap_or_else(|_| dir.join(context)));
+    }
+    by_context.label();
 }
 
 /// Reads a file that contains a single object, with or without an ID.

@@ -142,6 +142,36 @@ async fn only_current_recipients_can_decrypt() {
 }
 
 #[tokio::test]
+async fn removing_a_recipient_names_the_files_that_still_have_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let ((ops, _), (_, key)) = (user(dir.path(), "ops").await, user(dir.path(), "bob").await);
+    ops.run("", &format!("secret recipients --add bob={key}")).await;
+    ops.run("", &format!("secret recipients --env production --add robert={key}")).await;
+    let printed = ops.run("", "secret recipients --remove bob").await;
+    let hint = printed.split('`').nth(1).unwrap_or_else(|| panic!("{printed}"));
+    let printed = ops.run("", hint.strip_prefix("ekiden ").unwrap()).await;
+    assert!(printed.ends_with("-- exit 0\n") && !printed.contains("warning"), "{printed}");
+    assert!(!fs::read_to_string(dir.path().join("secrets.production.enc.yaml")).unwrap().contains(&key));
+}
+
+#[tokio::test]
+async fn creates_no_file_for_a_misspelled_environment() {
+    let dir = tempfile::tempdir().unwrap();
+    let ops = User { stdin: "x".to_owned(), ..user(dir.path(), "ops").await.0 };
+    let edit = async |options: &str| ops.run("", &format!("secret edit --set a {options}")).await;
+    assert!(edit("--env production").await.ends_with("-- exit 0\n"));
+    assert!(edit("--env prodution").await.contains("did you mean `production`?"));
+    fs::write(dir.path().join("ekiden.yaml"), "apps: {}\nenvironments: { staging: {} }").unwrap();
+    for options in ["--env stagin", "--env live", "secrets.live.enc.yaml"] {
+        assert!(edit(options).await.ends_with("-- exit 65\n"), "{options}");
+    }
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
+    for options in ["--env staging", "--env live --yes"] {
+        assert!(edit(options).await.ends_with("-- exit 0\n"), "{options}");
+    }
+}
+
+#[tokio::test]
 async fn reports_where_a_file_is_damaged() {
     let dir = tempfile::tempdir().unwrap();
     let (ops, _) = user(dir.path(), "ops").await;
@@ -158,6 +188,7 @@ async fn reports_where_a_file_is_damaged() {
         (good.replace(a, "  a: hunter2"), "the value of a is not a complete encrypted value"),
         (good.replace(a, &b.replace("  b: ", "  a: ")), "the value of a was encrypted for another secret"),
         (good.replace(a, &format!("<<<<<<< HEAD\n{a}")), "unresolved merge conflict\n  at: secrets.enc.yaml:5"),
+        (format!("{good}{a}\n"), "a is listed twice\n  at: secrets.enc.yaml:7"),
         (good.split("secrets:\n").next().unwrap().to_owned(), "`secrets` is missing"),
         (String::new(), "secrets.enc.yaml is damaged"),
     ] {

@@ -93,6 +93,9 @@ fn apps_with(content: &ReleaseContent, environment: Option<&str>, templates: Tem
     if !wrong.is_empty() {
         return Err(appfile::diagnostics_error("the release's app file", &content.file, &wrong));
     }
+    let mut by_context = appfile::BuildSources::default();
+    by_context.add(&mut apps, |context| std::path::Path::new(".").join(context));
+    by_context.label();
     let project = project(&content.file, environment);
     for app in &mut apps {
         if let Some(image) = content.images.get(name_in(&project, &app.id)) {

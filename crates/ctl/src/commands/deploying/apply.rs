@@ -49,6 +49,7 @@ impl Apply {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let dir = self.order.files.first().map_or(".", String::as_str);
         let mut wanted = self.directory.read(session, dir, &self.order)?;
+        wanted.deploy.keep_shared_services(session).await?;
         if self.force {
             wanted.deploy.body.insert("force".to_owned(), true.into());
         }
@@ -135,6 +136,7 @@ fn accepted(app: &PlannedApp, deployed: &DeployResponse) -> Accepted {
     let result = |version: &String| DeploymentResult { deployment_id: id.clone(), version: version.clone() };
     let did = match app.action.as_str() {
         "create" => "created",
+        "remove" if app.step > 1 => "to be removed",
         "remove" => "removed",
         "scale" => "scaled",
         "restart" => "restarted",

@@ -53,6 +53,7 @@ impl Deploy {
             Some(file) => PreparedDeploy::from_saved_plan(session, file)?,
             None => self.order.read(session)?,
         };
+        wanted.keep_shared_services(session).await?;
         if self.force {
             wanted.body.insert("force".to_owned(), true.into());
         }

@@ -4,7 +4,7 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::manifest::directory::DirectoryName;
-use crate::output::table::{Cell, Table};
+use crate::output::table::{Cell, Table, Tone};
 use crate::{diff, text};
 use clap::Args;
 use wire::v3::{self, DriftChange};
@@ -35,6 +35,7 @@ impl Drift {
         let request = self.env.iter().fold(request, |request, it| request.with("environment", it));
         let dir = text::shell_path(&self.dir);
         let options = self.env.iter().map(|it| format!(" --env {}", text::shell_word(it)));
+        let options = options.chain(self.name.given.iter().map(|name| format!(" --name {}", text::shell_word(name))));
         let apply = format!("ekiden apply {dir}{}", options.collect::<String>());
         let (drift, value) = session.request::<v3::Drift>(request).await.map_err(|err| match err.kind {
             Kind::NotFound => {
@@ -45,6 +46,10 @@ impl Drift {
         let printed = if session.is_json() { session.json(&value) } else { print(session, &drift) };
         if !drift.unmanaged.is_empty() {
             session.note(&format!("in the same groups, but in no directory: {}", drift.unmanaged.join(", ")));
+        }
+        if let Some(scope) = &drift.scope {
+            let warning = format!("your token is limited to {scope}, so objects outside it were not compared");
+            session.note_toned("warning: ", Tone::Busy, &warning);
         }
         if drift.changes.is_empty() {
             return printed;
@@ -62,7 +67,8 @@ fn print(session: &mut Session<'_>, drift: &v3::Drift) -> Result<()> {
         let when = Cell::from(session.age(&it.at)).in_csv(&it.at);
         table.row(vec![it.path.as_str().into(), it.kind.as_str().into(), describe(it).into(), by.into(), when]);
     }
-    session.table(&table, &format!("no drift in {}", text::count(drift.objects as usize, "object")))
+    let within = drift.scope.as_ref().map(|scope| format!(" within {scope}")).unwrap_or_default();
+    session.table(&table, &format!("no drift in {}{within}", text::count(drift.objects as usize, "object")))
 }
 
 fn describe(it: &DriftChange) -> String {

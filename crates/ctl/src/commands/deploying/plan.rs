@@ -53,10 +53,11 @@ impl Plan {
             return self.plan_directory(session, dir).await;
         }
         if self.directory.is_set() {
-            let err = Error::new(Kind::Usage, "--prune, --adopt and --name apply only to a directory");
+            let err = Error::new(Kind::Usage, "--prune, --adopt, --override-env and --name apply only to a directory");
             return Err(err.hint("pass one directory, as in `ekiden plan . --prune`"));
         }
         let mut wanted = self.order.read(session)?;
+        wanted.keep_shared_services(session).await?;
         let builds = self.set_images(session, &mut wanted).await?;
         let request = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
         let response = session.request::<PlanResponse>(self.order.reading.care.apply_to(request)).await;
@@ -87,6 +88,7 @@ impl Plan {
             );
         }
         let mut wanted = self.directory.read(session, dir, &self.order)?;
+        wanted.deploy.keep_shared_services(session).await?;
         let builds = self.set_images(session, &mut wanted.deploy).await?;
         let (plan, mut value) = directory::fetch(session, &wanted, &self.order.reading.care).await?;
         builds.add_to(&mut value);

@@ -10,6 +10,7 @@ use super::services::{self, Declaration, Services, Templates};
 use super::tree::{Data, Field, Node, Position};
 use crate::text;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use wire::definition::{READ_ONLY_FIELDS, nearest};
 
 /// An app from a file, as a Marathon definition.
@@ -23,6 +24,8 @@ pub(crate) struct App {
     pub(crate) warnings: Vec<Diagnostic>,
     /// How to build the image. If set, the definition's image is not final.
     pub(crate) build: Option<Build>,
+    /// The context directory of its `build`, even if an override has replaced the build with an image.
+    pub(super) source: Option<PathBuf>,
     /// The entry of `use` that created the app, if it is a backing service.
     pub(crate) service: Option<Declaration>,
 }
@@ -68,9 +71,12 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         let mut definition = expand(app, faults);
         set_id(&mut definition, &id);
         releases.extend(release.filter(|it| !it.node.is_null()).map(|it| (apps.len(), it)));
-        apps.push(App { id, definition, warnings, build, service: None });
+        apps.push(App { id, definition, warnings, build, source: None, service: None });
     }
     share_builds(&mut apps);
+    for app in &mut apps {
+        app.source = app.build.as_ref().map(|build| build.recipe.context.clone());
+    }
     for (service, app) in services.apps(faults) {
         let id = service.id.clone();
         if !ids.insert(id.clone()) {
@@ -80,7 +86,7 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         }
         let mut definition = expand(app, faults);
         set_id(&mut definition, &id);
-        apps.push(App { id, definition, warnings: Vec::new(), build: None, service: Some(service) });
+        apps.push(App { id, definition, warnings: Vec::new(), build: None, source: None, service: Some(service) });
     }
     for (app, image) in &requested.images {
         choose_image(&mut apps, app.as_deref(), image, faults);
@@ -94,7 +100,7 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         let mut definition = release(&mut apps[n].definition, &id, &field, faults);
         set_id(&mut definition, &id);
         let build = apps[n].build.clone().map(|it| Build { is_release_job: true, ..it });
-        apps.push(App { id, definition, warnings: Vec::new(), build, service: None });
+        apps.push(App { id, definition, warnings: Vec::new(), build, source: None, service: None });
     }
     apps
 }

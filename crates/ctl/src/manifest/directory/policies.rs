@@ -14,6 +14,13 @@ const EXAMPLE: &str = "write `policies: { shop: { noRoot: true, quota: { mem: 8G
 pub(super) fn read(file: &str, source: &str, root: &Node, env: Option<&str>) -> Result<Vec<(String, Value)>> {
     let mut faults = Vec::new();
     let environments = root.get("environments").and_then(Node::fields).unwrap_or_default();
+    if let Some(all) = root.get("environments").filter(|it| it.fields().is_none()) {
+        faults.push(Diagnostic::new(all.at, format!("`environments` must be a map, but is {}", all.kind())));
+    }
+    let lines: Vec<&str> = source.lines().collect();
+    for section in std::iter::once(root).chain(environments.iter().map(|it| &it.node)) {
+        check_values(section.get("policies"), &lines, &mut faults);
+    }
     // Most policies are the same everywhere, so a file need not list every environment.
     let overrides = environments.iter().find(|it| Some(it.name.as_str()) == env && !it.node.is_null());
     let root = overrides.map_or_else(|| root.clone(), |it| root.clone().merged(it.node.clone()));
@@ -29,6 +36,20 @@ pub(super) fn read(file: &str, source: &str, root: &Node, env: Option<&str>) -> 
     let defined = all.and_then(Node::fields).unwrap_or_default().iter().filter(|it| !it.node.is_null());
     let policies = defined.filter_map(|it| Some((text::app_id(&it.name), rules(it, &mut faults)?))).collect();
     if faults.is_empty() { Ok(policies) } else { Err(appfile::diagnostics_error(file, source, &faults)) }
+}
+
+/// Reports the keys that have no value. YAML reads them as `null`, which removes a limit.
+fn check_values(node: Option<&Node>, lines: &[&str], faults: &mut Vec<Diagnostic>) {
+    for field in node.and_then(Node::fields).unwrap_or_default() {
+        let line = lines.get(field.at.line.saturating_sub(1)).copied().unwrap_or_default();
+        let from_key: String = line.chars().skip(field.at.column.saturating_sub(1)).collect();
+        let written = from_key.split_once(':').unwrap_or_default().1.trim_start().to_lowercase();
+        if field.node.is_null() && !written.starts_with("null") && !written.starts_with('~') {
+            let fault = Diagnostic::new(field.at, format!("`{}` has no value", field.name));
+            faults.push(fault.hint("give it one, or write `null` to set no limit"));
+        }
+        check_values(Some(&field.node), lines, faults);
+    }
 }
 
 /// Returns a policy's rules with sizes in MiB, if they are valid.

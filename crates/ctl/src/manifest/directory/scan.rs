@@ -1,13 +1,17 @@
 //! Finds the app files, policy files and secrets in a directory and its subdirectories.
 //!
-//! A project has many other YAML and JSON files, so a file counts only if its name or its content says so.
+//! A project has many other YAML and JSON files, so a file counts only if its name or its content says so. One that
+//! comes close is reported.
 
+use super::lookalikes::{self, Lookalike};
 use super::policies;
 use crate::client::session::Session;
-use crate::error::Result;
+use crate::error::{Error, Kind, Result};
 use crate::manifest::appfile::{self, Data, Field, Node};
 use crate::manifest::{encrypted_secrets, file};
 use crate::text;
+use std::collections::BTreeSet;
+use std::io;
 use std::path::{Component, Path, PathBuf};
 
 /// The file that lists paths to leave out, one per line.
@@ -19,15 +23,19 @@ const IGNORED_DIRECTORIES: [&str; 5] = ["node_modules", "vendor", "target", "ven
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 
 /// An app has at least one of these keys.
-const APP_KEYS: [&str; 8] = ["image", "build", "container", "containers", "cmd", "args", "run", "use"];
+pub(super) const APP_KEYS: [&str; 8] = ["image", "build", "container", "containers", "cmd", "args", "run", "use"];
 
 /// The files of a directory.
 #[derive(Debug, Default)]
 pub(super) struct Listing {
     /// Ekiden's files, in a stable order.
     pub(super) entries: Vec<Entry>,
-    /// The YAML and JSON files that were not recognized, and the subdirectories that could not be read.
+    /// The YAML and JSON files that were not recognized, and the subdirectories that were not read.
     pub(super) skipped: Vec<String>,
+    /// The skipped paths that may have been meant for Ekiden, each as a sentence.
+    pub(super) warnings: Vec<String>,
+    /// The secrets files of other environments.
+    pub(super) other_secrets: Vec<String>,
 }
 
 /// One of Ekiden's files.
@@ -39,6 +47,8 @@ pub(super) struct Entry {
     pub(super) shown: String,
     /// Whether it differs between environments.
     pub(super) has_environments: bool,
+    /// The names in its `environments`.
+    pub(super) environments: Vec<String>,
     pub(super) content: Content,
 }
 
@@ -50,26 +60,109 @@ pub(super) enum Content {
     Secrets { is_override: bool },
 }
 
+/// The paths below a directory, sorted.
+#[derive(Default)]
+struct Paths {
+    /// YAML and JSON files.
+    files: Vec<String>,
+    /// Files that are hidden or have another extension, but are otherwise named like Ekiden's.
+    misnamed: Vec<String>,
+    /// Links that lead to a directory or to nothing.
+    links: Vec<String>,
+    unreadable: Vec<String>,
+}
+
 /// Lists the files of `dir` for an environment.
 pub(super) fn scan(session: &Session<'_>, dir: &str, env: Option<&str>) -> Result<Listing> {
+    let paths = paths_in(session, dir)?;
+    let mut listing = Listing::default();
+    for name in paths.files {
+        let shown = shown_path(dir, &name);
+        if encrypted_secrets::is_secrets_file(Path::new(&name)) {
+            match encrypted_secrets::environment_of(&name) {
+                Some(other) if Some(other) != env => listing.other_secrets.push(name),
+                own => {
+                    let is_override = own.is_some();
+                    let (content, environments) = (Content::Secrets { is_override }, Vec::new());
+                    listing.entries.push(Entry { name, shown, has_environments: is_override, environments, content });
+                }
+            }
+        } else if let Some(entry) = inspect(session, &name, &shown, env)? {
+            listing.entries.push(entry);
+        } else {
+            listing.warnings.extend(check_skipped(session, &shown)?);
+            listing.skipped.push(name);
+        }
+    }
+    let mut warn = |name: &str, why: &str| listing.warnings.push(format!("skipped {}: {why}", shown_path(dir, name)));
+    for name in &paths.misnamed {
+        warn(name, "only files that end in .yaml, .yml or .json and are not hidden are read");
+    }
+    for name in &paths.unreadable {
+        warn(name, "the directory cannot be read");
+    }
+    for name in paths.links.iter().filter(|name| has_own_files(session, &shown_path(dir, name))) {
+        warn(name, "links to directories are not followed");
+    }
+    listing.skipped.extend([paths.misnamed, paths.links, paths.unreadable].concat());
+    Ok(listing)
+}
+
+/// Returns the secrets files below `dir`, by their paths from the working directory.
+pub(crate) fn secrets_files(session: &Session<'_>, dir: &str) -> Vec<String> {
+    let files = paths_in(session, dir).unwrap_or_default().files.into_iter();
+    files
+        .filter(|name| encrypted_secrets::is_secrets_file(Path::new(name)))
+        .map(|name| shown_path(dir, &name))
+        .collect()
+}
+
+/// Returns the environments that the app files below `dir` define. Files with errors are left out.
+pub(crate) fn app_environments(session: &Session<'_>, dir: &str) -> BTreeSet<String> {
+    let files = paths_in(session, dir).unwrap_or_default().files.into_iter();
+    let entries = files.filter_map(|name| inspect(session, &name, &shown_path(dir, &name), None).ok().flatten());
+    entries.filter(|entry| matches!(entry.content, Content::Apps { .. })).flat_map(|entry| entry.environments).collect()
+}
+
+fn paths_in(session: &Session<'_>, dir: &str) -> Result<Paths> {
     let ignore_file = shown_path(dir, IGNORE_FILE);
     let ignored =
         if session.path(&ignore_file).exists() { file::read_file(session, &ignore_file)? } else { String::new() };
-    let mut listing = Listing::default();
-    for name in walk(&session.path(dir), &ignored, &mut listing.skipped).map_err(|err| file::unreadable(dir, &err))? {
-        let shown = shown_path(dir, &name);
-        let found = if encrypted_secrets::is_secrets_file(Path::new(&name)) {
-            let Some(found) = secrets(&name, env) else { continue };
-            Some(found)
-        } else {
-            inspect(session, &shown, env)?
-        };
-        match found {
-            Some((content, has_environments)) => listing.entries.push(Entry { name, shown, has_environments, content }),
-            None => listing.skipped.push(name),
+    walk(&session.path(dir), &ignored).map_err(|err| file::unreadable(dir, &err))
+}
+
+/// Fails if an unrecognized file is certainly Ekiden's, and returns a warning if it may be.
+fn check_skipped(session: &Session<'_>, shown: &str) -> Result<Option<String>> {
+    /// Larger files are data.
+    const BYTES_MAX: u64 = 256 << 10;
+    let ignore = format!("if Ekiden should not read this file, list it in {IGNORE_FILE}");
+    let text = match std::fs::metadata(session.path(shown)) {
+        Ok(metadata) if !metadata.is_file() || metadata.len() > BYTES_MAX => return Ok(None),
+        _ => file::read_file(session, shown),
+    };
+    match text.map(|text| lookalikes::classify(shown, &text)) {
+        Ok(None) => Ok(None),
+        Ok(Some(Lookalike::Certain { problem, fix })) => {
+            let err = Error::new(Kind::Invalid, format!("{shown} {problem}; nothing was changed"));
+            Err(err.hint(format!("{fix}; {ignore}")))
         }
+        Ok(Some(Lookalike::Possible(why))) => Ok(Some(format!("skipped {shown}: {why}; {ignore}"))),
+        Err(err) => Ok(Some(format!("skipped {shown}: {}", err.message))),
     }
-    Ok(listing)
+}
+
+/// Returns whether Ekiden would read any file directly in this directory.
+fn has_own_files(session: &Session<'_>, dir: &str) -> bool {
+    let entries = std::fs::read_dir(session.path(dir)).into_iter().flatten().flatten();
+    let mut names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
+    names.any(|name| {
+        let is_own = || !matches!(inspect(session, &name, &shown_path(dir, &name), None), Ok(None));
+        encrypted_secrets::is_secrets_file(Path::new(&name)) || (has_known_extension(Path::new(&name)) && is_own())
+    })
+}
+
+fn has_known_extension(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| EXTENSIONS.iter().any(|known| extension == *known))
 }
 
 /// Joins a directory and a path within it, without `./`.
@@ -78,32 +171,39 @@ pub(super) fn shown_path(dir: &str, name: &str) -> String {
     path.display().to_string()
 }
 
-/// Returns the sorted paths of the YAML and JSON files below `root`. Links to directories are not followed.
-fn walk(root: &Path, ignored: &str, unreadable: &mut Vec<String>) -> std::io::Result<Vec<String>> {
-    let (mut files, mut open) = (Vec::new(), vec![PathBuf::new()]);
+/// Lists the paths below `root`. Links to directories are not followed.
+fn walk(root: &Path, ignored: &str) -> io::Result<Paths> {
+    let (mut paths, mut open) = (Paths::default(), vec![PathBuf::new()]);
     while let Some(dir) = open.pop() {
-        let entries = match std::fs::read_dir(root.join(&dir)).and_then(Iterator::collect::<std::io::Result<Vec<_>>>) {
+        let entries = match std::fs::read_dir(root.join(&dir)).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
             Ok(entries) => entries,
             Err(err) if dir.as_os_str().is_empty() => return Err(err),
             Err(_) => {
-                unreadable.push(dir.display().to_string());
+                paths.unreadable.push(dir.display().to_string());
                 continue;
             }
         };
         for entry in entries {
             let (name, path) = (entry.file_name().to_string_lossy().into_owned(), dir.join(entry.file_name()));
-            if name.starts_with('.') || is_ignored(ignored, &path) {
+            if is_ignored(ignored, &path) {
                 continue;
             }
-            if entry.file_type()?.is_dir() {
-                open.extend((!IGNORED_DIRECTORIES.contains(&name.as_str())).then_some(path));
-            } else if path.extension().is_some_and(|it| EXTENSIONS.iter().any(|known| it == *known)) {
-                files.push(path.display().to_string());
+            let (file_type, is_hidden) = (entry.file_type()?, name.starts_with('.'));
+            if file_type.is_dir() {
+                open.extend((!is_hidden && !IGNORED_DIRECTORIES.contains(&name.as_str())).then_some(path));
+            } else if !is_hidden && has_known_extension(&path) {
+                paths.files.push(path.display().to_string());
+            } else if !is_hidden && file_type.is_symlink() && !entry.path().is_file() {
+                paths.links.push(path.display().to_string());
+            } else if lookalikes::is_misnamed(&name) {
+                paths.misnamed.push(path.display().to_string());
             }
         }
     }
-    files.sort();
-    Ok(files)
+    for list in [&mut paths.files, &mut paths.misnamed, &mut paths.links, &mut paths.unreadable] {
+        list.sort();
+    }
+    Ok(paths)
 }
 
 /// A line of the ignore file is a path within the directory, or a name that matches at any depth.
@@ -116,15 +216,15 @@ fn is_ignored(lines: &str, path: &Path) -> bool {
     })
 }
 
-/// Describes a secrets file, unless it belongs to another environment.
-fn secrets(name: &str, env: Option<&str>) -> Option<(Content, bool)> {
-    let is_for = |env| Path::new(name).ends_with(encrypted_secrets::file_name(env));
-    let is_override = !is_for(None);
-    (!is_override || is_for(env)).then_some((Content::Secrets { is_override }, is_override))
-}
-
-/// Returns what a file defines and whether it has environments, or `None` for an unrelated file.
-fn inspect(session: &Session<'_>, shown: &str, env: Option<&str>) -> Result<Option<(Content, bool)>> {
+/// Describes an app file or a policy file. Returns `None` for any other.
+fn inspect(session: &Session<'_>, name: &str, shown: &str, env: Option<&str>) -> Result<Option<Entry>> {
+    let entry = |content, has_environments, environments| Entry {
+        name: name.to_owned(),
+        shown: shown.to_owned(),
+        has_environments,
+        environments,
+        content,
+    };
     let stem = Path::new(shown).file_stem().unwrap_or_default().to_string_lossy();
     let is_named = stem == "ekiden" || stem.ends_with(".ekiden");
     // Opening a pipe would block.
@@ -139,7 +239,7 @@ fn inspect(session: &Session<'_>, shown: &str, env: Option<&str>) -> Result<Opti
     let root = match appfile::parse(&text) {
         Ok(root) => root,
         // Reading it as an app file gives the usual error.
-        Err(_) if is_named => return Ok(Some((Content::Apps { project: None }, true))),
+        Err(_) if is_named => return Ok(Some(entry(Content::Apps { project: None }, true, Vec::new()))),
         Err(fault) if has_own_top_level_key(&text) => {
             let hint = format!("if Ekiden should not read this file, list it in {IGNORE_FILE}");
             let err = appfile::diagnostics_error(shown, &text, &[fault]);
@@ -148,12 +248,14 @@ fn inspect(session: &Session<'_>, shown: &str, env: Option<&str>) -> Result<Opti
         Err(_) => return Ok(None),
     };
     let has_environments = root.get("environments").is_some();
+    let environments = root.get("environments").and_then(Node::fields).unwrap_or_default();
+    let environments = environments.iter().map(|field| field.name.clone()).collect();
     if is_policy_file(&root) {
-        return Ok(Some((Content::Policies { text, root }, has_environments)));
+        return Ok(Some(entry(Content::Policies { text, root }, has_environments, environments)));
     }
     let overridden = env.and_then(|env| root.get("environments")?.get(env)?.get("project"));
     let project = overridden.or_else(|| root.get("project")).and_then(Node::as_written).map(text::app_id);
-    Ok((is_named || is_app_file(&root)).then_some((Content::Apps { project }, has_environments)))
+    Ok((is_named || is_app_file(&root)).then(|| entry(Content::Apps { project }, has_environments, environments)))
 }
 
 /// A quick test that saves parsing most lock files and data files.

@@ -6,7 +6,7 @@
 use super::keys::{self, DecryptFailure};
 use super::{PrivateKeys, PublicKey, Values};
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, Field, Node};
+use crate::manifest::appfile::{self, Diagnostic, Field, Node};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;
@@ -42,8 +42,7 @@ impl Document {
             let err = Error::new(Kind::Invalid, format!("{file} has an unresolved merge conflict"));
             return Err(err.at(format!("{file}:{}", index + 1)).hint("keep one line for each secret"));
         }
-        // The parser's own message could quote a value that was pasted in unencrypted.
-        let root = appfile::parse(text).map_err(|it| damaged(file, it.at.line, "it is not valid YAML"))?;
+        let root = appfile::parse(text).map_err(|fault| syntax_error(file, &fault))?;
         if let Some(it) = root.fields().into_iter().flatten().find(|it| it.name != "recipients" && it.name != "secrets")
         {
             return Err(damaged(file, it.at.line, "the only keys at the top level are `recipients` and `secrets`"));
@@ -65,7 +64,7 @@ impl Document {
                 damaged(file, line, &format!("the value of {path} is not a complete encrypted value"))
             })?;
             if document.secrets.insert(path.clone(), Encrypted { ciphertext, line }).is_some() {
-                return Err(damaged(file, line, &format!("{path} is listed twice")));
+                return Err(listed_twice(file, line, &path));
             }
         }
         Ok(document)
@@ -154,6 +153,21 @@ fn section<'a>(file: &str, root: &'a Node, name: &str) -> Result<&'a [Field]> {
     let field = field.ok_or_else(|| damaged(file, 1, &format!("`{name}` is missing")))?;
     let entries = if field.node.is_null() { Some(&[][..]) } else { field.node.fields() };
     entries.ok_or_else(|| damaged(file, field.at.line, &format!("`{name}` must be a map")))
+}
+
+/// Leaves out the parser's own message, which could quote a value that was pasted in unencrypted.
+fn syntax_error(file: &str, fault: &Diagnostic) -> Error {
+    match fault.message.strip_prefix('`').and_then(|rest| rest.strip_suffix("` is defined twice")) {
+        Some(name) => {
+            listed_twice(file, fault.at.line, &definition::secret_path(name).unwrap_or_else(|_| "a name".into()))
+        }
+        None => damaged(file, fault.at.line, "it is not valid YAML"),
+    }
+}
+
+fn listed_twice(file: &str, line: usize, name: &str) -> Error {
+    damaged(file, line, &format!("{name} is listed twice"))
+        .hint("a merge may have kept both versions; delete the line that you do not want")
 }
 
 fn damaged(file: &str, line: usize, reason: &str) -> Error {

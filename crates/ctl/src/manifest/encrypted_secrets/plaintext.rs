@@ -29,16 +29,27 @@ pub(crate) fn parse(text: &str) -> Result<Values, String> {
     let root = appfile::parse(text)
         .map_err(|it| format!("line {} is not valid YAML, or repeats a path; put values in quotes", it.at.line))?;
     let fields = root.fields().ok_or("expected lines of the form `path: \"value\"`")?;
+    let lines: Vec<&str> = text.lines().collect();
     for field in fields {
         let on_line = |problem: String| format!("line {}: {problem}", field.at.line);
         let path = definition::secret_path(&field.name).map_err(on_line)?;
         let value = field.node.as_written().ok_or_else(|| on_line("expected a value in quotes".to_owned()))?;
         check_value(value).map_err(on_line)?;
+        if !is_as_typed(lines.get(field.at.line.saturating_sub(1)).unwrap_or(&""), value) {
+            return Err(on_line("YAML would drop or change a part of this value; put it in single quotes".to_owned()));
+        }
         if values.insert(path, value.to_owned()).is_some() {
             return Err(on_line("this path is listed twice".to_owned()));
         }
     }
     Ok(values)
+}
+
+/// Returns whether a line's value is quoted, a block, or exactly the text after its key. Elsewhere, YAML gives a meaning to
+/// characters that passwords contain, such as `#`, `!` and `&`.
+fn is_as_typed(line: &str, value: &str) -> bool {
+    let typed = line.split_once(':').unwrap_or_default().1.trim_matches([' ', '\t']);
+    typed == value || typed.starts_with(['"', '\'', '|', '>'])
 }
 
 /// Checks a value against the server's limits.
@@ -107,6 +118,12 @@ mod tests {
     }
 
     #[test]
+    fn keeps_special_characters_that_yaml_leaves_alone() {
+        let values = parse("a: x#y!z&\r\nb: 'x #y' # a comment\nc: http://x:1/\n").unwrap();
+        assert_eq!([&values["a"], &values["b"], &values["c"]], ["x#y!z&", "x #y", "http://x:1/"]);
+    }
+
+    #[test]
     fn errors_name_the_line_and_never_the_text() {
         let long = format!("a: x\nb: hunter2{}", "x".repeat(SECRET_BYTES_MAX));
         for text in [
@@ -117,6 +134,11 @@ mod tests {
             "a: x\na: hunter2",
             "a: x\n/a: hunter2",
             "a: hunter2\nb:",
+            "a: x\nb: hunter2 #def",
+            "a: x\nb: !Abc hunter2",
+            "a: x\nb: &abc hunter2",
+            "a: x\nb: &abc 'hunter2'",
+            "a: x\nb: hunter2\n  more",
             "a: hunter2\nb: ''",
             &long,
         ] {

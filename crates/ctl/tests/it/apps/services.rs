@@ -34,7 +34,8 @@ async fn files_share_a_service_unless_their_declarations_conflict() {
     fs::create_dir_all(dir.path().join(".ekiden/services")).unwrap();
     let template = dir.path().join(".ekiden/services/postgres.yaml");
     fs::write(&template, "\u{feff}image: mirror.example/pg:{version}\r\n").unwrap();
-    let (fake, user) = (FakeServer::new(), User { dir: dir.path().to_owned(), ..User::default() });
+    let fake = FakeServer::new().on("GET /v2/apps?id=/shop/", 200, json!({ "apps": [] }));
+    let user = User { dir: dir.path().to_owned(), ..User::default() };
 
     let conflict = fake.run_as(&user, "deploy b.yaml c.yaml").await;
     assert!(conflict.contains("the one at b.yaml:3 has `version: 16`") && conflict.contains("c.yaml:3:"), "{conflict}");

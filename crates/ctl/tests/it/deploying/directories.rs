@@ -62,6 +62,8 @@ async fn reads_its_own_files_for_the_environment_and_no_others() {
         "
 -- stdout
 no changes, 2 unchanged, from ekiden.yaml, jobs/report.yml, rules.yaml
+-- stderr
+warning: deploy/secrets.staging.enc.yaml has values for the environment `staging`, which no app file defines
 -- exit 0
 ",
     );
@@ -86,6 +88,7 @@ async fn files_share_a_service_and_the_directorys_templates() {
         (".ekiden/services/memcached.yaml", "image: registry.example/memcached:1"),
     ]);
     let fake = FakeServer::new().on(PLAN, 200, plan_with(json!({})));
+    let fake = fake.on("GET /v2/apps?id=/demo/", 200, json!({ "apps": [] }));
     let output = fake.run_as(&user, "plan .").await;
     assert!(output.contains("-- exit 0"), "{output}");
     let body = last_body(&fake);
@@ -125,6 +128,103 @@ async fn bad_directory_sends_nothing() {
 }
 
 #[tokio::test]
+async fn file_that_looks_like_ours_is_never_skipped_in_silence() {
+    const SECRETS: &str = "recipients:\n  ops: age1\nsecrets:\n";
+    let web = format!("{WEB}environments: {{ production: {{}} }}");
+    for (name, text, code) in [
+        ("policies.yaml", "policies:\ndemo:\n  quota: { instances: 2 }", 65),
+        ("policies.yaml", "Policies: { demo: { noRoot: true } }", 65),
+        ("rules.yaml", "policy: { demo: { noRoot: true } }", 65),
+        ("policies.yaml", "policies: [{ path: demo, noRoot: true }]", 65),
+        ("policies.yaml", "a: 1\nb: 2\npolicies: { demo: { noRoot: true } }", 65),
+        ("policies.yaml", "demo: { noRoot: true", 65),
+        ("policies.yaml", "policies:\n  demo:\n    quota:\n      mem:\n      cpus: 2", 65),
+        ("policies.yaml", "policies:\n  demo:\n    quota:\n    noRoot: true", 65),
+        (
+            "policies.yaml",
+            "policies: {}\nenvironments:\n  production:\n    policies:\n      demo:\n        budget:",
+            65,
+        ),
+        ("policies.yaml", "policies: {}\nenvironments: { prodution: { policies: {} } }", 65),
+        ("secrets.production.enc.yml", SECRETS, 65),
+        ("secrets-production.enc.yaml", SECRETS, 65),
+        ("secrets.prodution.enc.yaml", SECRETS, 65),
+        ("secrets.prod.enc.yaml", SECRETS, 65),
+        ("secrets.production.enc", SECRETS, 0),
+        ("policies.yaml", "policies: [{ name: tags, resource: ec2 }]", 0),
+        ("policies.yaml", "", 0),
+        ("policies.YAML", "policies: {}", 0),
+        ("api.yaml", "Project: demo\nApps: { api: { image: api } }", 0),
+        ("api.yaml", "project: demo\nservices: { api: { image: api } }", 0),
+        ("api.yaml", "services: { api: { image: api } }", 0),
+        ("api.yaml", "project: demo\napps:\napi:\nimage: api", 0),
+        ("api.yaml", "Id: /demo/api\nImage: api", 0),
+        ("api.yaml", "# to do\n", 0),
+        ("api/.ekiden.yaml", WEB, 0),
+    ] {
+        let (user, _dir) = user_with(&[("ekiden.yaml", &web), (name, text)]);
+        let fake = FakeServer::new().on(PLAN, 200, plan_with(json!({})));
+        let output = fake.run_as(&user, "plan . --env production").await;
+        let messages = output.split_once("-- stderr").unwrap_or_default().1;
+        assert!(messages.contains(name) && messages.contains(&format!("-- exit {code}")), "{text}: {output}");
+    }
+}
+
+#[tokio::test]
+async fn directory_that_became_a_link_is_named_and_not_pruned() {
+    let (user, dir) = user_with(&[("web.yaml", WEB), (".moved/ekiden.yaml", WEB)]);
+    std::os::unix::fs::symlink(".moved", dir.path().join("api")).unwrap();
+    let dropped = json!([{ "kind": "app", "path": "/demo/api", "file": "api/ekiden.yaml" }]);
+    let fake = FakeServer::new().on(PLAN, 200, plan_with(json!({ "dropped": dropped })));
+    let output = fake.run_as(&user, "apply --prune --yes").await;
+    assert!(output.contains("skipped api: links") && output.contains("its directory is now a link"), "{output}");
+}
+
+#[tokio::test]
+async fn apps_built_from_one_directory_share_a_label_across_files() {
+    let web = "project: demo\napps: { web: { build: ., release: migrate }, docs: { build: jobs } }";
+    let jobs = "project: demo\napps: { worker: { build: { context: .., target: worker } } }";
+    let (user, _dir) =
+        user_with(&[("ekiden.yaml", web), ("jobs/ekiden.yaml", jobs), ("Dockerfile", ""), ("jobs/Dockerfile", "")]);
+    for options in ["", "--image demo/web=web:2 --image worker=worker:2"] {
+        let fake = FakeServer::new().on(PLAN, 200, plan_with(json!({})));
+        fake.run_as(&user, &format!("apply {options}")).await;
+        let body = last_body(&fake);
+        let labelled =
+            body["apps"].as_array().unwrap().iter().filter(|it| it["labels"]["EKIDEN_BUILD_SOURCE"] == "/demo/web");
+        assert_eq!(labelled.map(|it| &it["id"]).collect::<Vec<_>>(), ["/demo/web", "/demo/worker"]);
+    }
+}
+
+#[tokio::test]
+async fn declaration_without_settings_leaves_a_shared_service_alone() {
+    for (declared, other_user, is_kept) in [
+        ("postgres:15", "/demo/web", true),
+        ("postgres:15", "/demo/worker", false),
+        ("postgres:15.9", "/demo/web", false),
+        ("{ type: 'postgres:15', mem: 1GiB }", "/demo/web", false),
+    ] {
+        let file = format!("project: demo\napps:\n  worker:\n    image: app\n    use:\n      db: {declared}");
+        let (user, _dir) = user_with(&[("ekiden.yaml", &file)]);
+        let db = json!({
+            "id": "/demo/db",
+            "labels": { wire::definition::BACKING_SERVICE_LABEL: "postgres:15" },
+            "container": { "docker": { "image": "postgres:15" } },
+        });
+        let deployed = json!({ "apps": [db, { "id": other_user, "dependencies": ["/demo/db"] }] });
+        let fake = FakeServer::new().on("GET /v2/apps?id=/demo/", 200, deployed);
+        for command in ["plan", "plan .", "apply"] {
+            let output = fake.run_as(&user, command).await;
+            assert_eq!(
+                last_body(&fake)["apps"][1] == json!({ "id": "/demo/db", "set": {} }),
+                is_kept,
+                "{declared}: {output}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
 async fn damaged_file_is_not_mistaken_for_a_deleted_one() {
     let (user, dir) = user_with(&[("web.yaml", WEB), ("api.yaml", "")]);
     let dropped = json!([{ "kind": "app", "path": "/demo/api", "file": "api.yaml" }]);
@@ -134,6 +234,7 @@ async fn damaged_file_is_not_mistaken_for_a_deleted_one() {
         &fake.run_as(&user, "apply --prune --yes").await,
         "
 -- stderr
+warning: skipped api.yaml: it is empty; if Ekiden should not read this file, list it in .ekidenignore
 error: api.yaml defined the app /demo/api, but is now empty, damaged or unreadable; nothing was changed
   hint: fix the file, or delete it if you no longer need what it defined
 -- exit 65
@@ -202,12 +303,13 @@ async fn drift_exits_with_2_and_hides_environment_values() {
         .on(
             "GET /v3/drift?directory=demo&environment=test",
             200,
-            json!({ "objects": 3, "changes": [], "unmanaged": [] }),
+            json!({ "objects": 3, "changes": [], "unmanaged": [], "scope": "/demo" }),
         );
     let output = fake.run_as(&user, "drift --name demo").await;
     let words = output.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(words.contains("/demo/web app ~ instances 2 → 5 ops") && words.contains("+ env.TOKEN ops"), "{output}");
+    assert!(output.contains("`ekiden apply . --name demo` restores"), "{output}");
     assert!(output.contains("-- exit 2") && !output.contains("hunter2"), "{output}");
     let output = fake.run_as(&user, "drift --name demo --env test").await;
-    assert!(output.contains("no drift in 3 objects") && output.contains("-- exit 0"), "{output}");
+    assert!(output.contains("no drift in 3 objects within /demo") && output.contains("-- exit 0"), "{output}");
 }

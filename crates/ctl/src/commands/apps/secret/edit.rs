@@ -7,6 +7,7 @@ use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::manifest::encrypted_secrets::{self, Document, Values, plaintext};
 use crate::output::table::Table;
+use crate::text;
 use clap::Args;
 use serde_json::json;
 use wire::definition;
@@ -36,6 +37,9 @@ type Change = (String, Option<String>);
 impl Edit {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let file = self.target.path(session)?;
+        if self.remove.is_none() {
+            secrets_file::check_environment(session, &file)?;
+        }
         let changes = match (&self.set, &self.remove) {
             (Some(path), _) => vec![(path.clone(), Some(value_from_stdin(session)?))],
             (None, Some(path)) => {
@@ -110,7 +114,8 @@ fn print(session: &mut Session<'_>, file: &str, results: &[(&str, &str)]) -> Res
     }
     session.table(&table, "No changes.")?;
     if !results.is_empty() {
-        session.note(&format!("saved {file}; run `ekiden apply` to update the cluster"));
+        let env = encrypted_secrets::environment_of(file).map(|env| format!(" --env {}", text::shell_word(env)));
+        session.note(&format!("saved {file}; run `ekiden apply{}` to update the cluster", env.unwrap_or_default()));
     }
     Ok(())
 }

@@ -3,8 +3,9 @@
 use super::secrets_file::{self, SecretsFile};
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::manifest::directory;
 use crate::manifest::encrypted_secrets::{self, Document, PrivateKeys, PublicKey};
-use crate::output::table::Table;
+use crate::output::table::{Table, Tone};
 use crate::text;
 use clap::Args;
 use serde_json::json;
@@ -41,6 +42,7 @@ impl Recipients {
         let document = if added.is_empty() {
             encrypted_secrets::load(session, &file)?
         } else {
+            secrets_file::check_environment(session, &file)?;
             secrets_file::load_or_new(session, &file)?
         };
         if added.is_empty() && self.remove.is_empty() {
@@ -58,6 +60,8 @@ impl Recipients {
                 return Err(err.hint("pass --yes to remove it"));
             }
         }
+        let mut removed = document.recipients().clone();
+        removed.retain(|_, key| !recipients.values().any(|kept| kept == key));
         let document = document.reencrypted(recipients, &values)?;
         secrets_file::save(session, &document)?;
         print(session, &document)?;
@@ -65,7 +69,26 @@ impl Recipients {
         if !self.remove.is_empty() && !values.is_empty() {
             session.note("a removed key still decrypts earlier versions of the file; change the values to revoke it");
         }
+        if !removed.is_empty() {
+            warn_about_other_files(session, &file, &removed);
+        }
         Ok(())
+    }
+}
+
+/// Names the secrets files beside and below `file` that a removed key still decrypts.
+fn warn_about_other_files(session: &mut Session<'_>, file: &str, removed: &BTreeMap<String, PublicKey>) {
+    for other in directory::secrets_files(session, &secrets_file::directory_of(file)) {
+        let Ok(document) = encrypted_secrets::load(session, &other) else { continue };
+        for (name, _) in document.recipients().iter().filter(|(_, key)| removed.values().any(|gone| gone == *key)) {
+            let command =
+                format!("ekiden secret recipients {} --remove {}", text::shell_path(&other), text::shell_word(name));
+            session.note_toned(
+                "warning: ",
+                Tone::Busy,
+                &format!("{name} is still a recipient of {other}; run `{command}`"),
+            );
+        }
     }
 }
 

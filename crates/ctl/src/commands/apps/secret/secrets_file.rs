@@ -2,7 +2,10 @@
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
+use crate::manifest::directory;
 use crate::manifest::encrypted_secrets::{self, Document, PrivateKeys};
+use crate::output::table::Tone;
+use crate::text;
 use clap::Args;
 use std::fs::{self, Permissions};
 use std::io::{self, Write as _};
@@ -37,6 +40,38 @@ impl SecretsFile {
         }
         Ok(path)
     }
+}
+
+/// Fails if the file would be created for an environment whose name is probably misspelled.
+pub(super) fn check_environment(session: &mut Session<'_>, file: &str) -> Result<()> {
+    let Some(env) = encrypted_secrets::environment_of(file).filter(|_| !session.path(file).exists()) else {
+        return Ok(());
+    };
+    let dir = directory_of(file);
+    let defined = directory::app_environments(session, &dir);
+    if defined.contains(env) {
+        return Ok(());
+    }
+    let files = directory::secrets_files(session, &dir);
+    let with_secrets = files.iter().filter_map(|file| encrypted_secrets::environment_of(file));
+    let known: Vec<&str> = defined.iter().map(String::as_str).chain(with_secrets).filter(|name| *name != env).collect();
+    let similar = known.iter().find(|name| directory::is_similar(env, name));
+    let problem = format!("no app file defines the environment `{env}`");
+    if session.assumes_yes() || (defined.is_empty() && similar.is_none()) {
+        let warning = format!("{problem}; only `ekiden apply --env {}` reads {file}", text::shell_word(env));
+        session.note_toned("warning: ", Tone::Busy, &warning);
+        return Ok(());
+    }
+    let fix = similar
+        .map_or_else(|| format!("the environments are {}.", known.join(", ")), |it| format!("did you mean `{it}`?"));
+    let err = Error::new(Kind::Invalid, format!("{file} was not created, because {problem}"));
+    Err(err.hint(format!("{fix} To create the file anyway, pass --yes")))
+}
+
+/// Returns the directory that contains a file.
+pub(super) fn directory_of(file: &str) -> String {
+    let parent = Path::new(file).parent().filter(|parent| !parent.as_os_str().is_empty());
+    parent.map_or_else(|| ".".to_owned(), |parent| parent.display().to_string())
 }
 
 /// Reads the file. If it does not exist, returns an empty one with the user as its only recipient.

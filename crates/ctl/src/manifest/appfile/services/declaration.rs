@@ -67,6 +67,16 @@ impl Declaration {
         self.settings.fields().unwrap_or_default().len()
     }
 
+    /// Returns whether it sets nothing but the type and its version.
+    pub(crate) fn has_only_type(&self) -> bool {
+        self.settings.fields().unwrap_or_default().iter().all(|field| field.name == "type" || field.name == "version")
+    }
+
+    /// Returns the declared version.
+    pub(crate) fn version(&self) -> Option<&str> {
+        self.text("version")
+    }
+
     /// Reports a setting that differs from `main`, the defining declaration, which is at `place`.
     pub(crate) fn conflict_with(&self, main: &Self, place: &str) -> Option<Diagnostic> {
         let theirs = |it: &Field| main.settings.get(&it.name).map(Node::to_json);
