@@ -6,9 +6,11 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `machine` | bugs in the replicated state machine and in planning |
+//! | `directories` | bugs in applying directories and in builds |
 //! | `edits` | helpers that corrupt a state |
 //! | `volumes` | bugs in the handling of persistent volumes |
 
+mod directories;
 mod edits;
 mod machine;
 mod volumes;
@@ -182,6 +184,12 @@ pub enum Mutant {
     WritesAhead,
     /// A version is blocked only while its deployment lasts, so a failed migration ships with the next crash or scale.
     ForgetsFailedReleases,
+    /// Apps wait for a release command only if they have its image.
+    IgnoresBuildSources,
+    /// An apply may change the objects of any environment.
+    IgnoresEnvironments,
+    /// A pruned app is removed before its replacement starts.
+    PrunesFirst,
     /// Setting a secret runs a scheduled job that uses it.
     RunsJobsForSecrets,
     /// A preview's copies keep the hostnames of their originals.
@@ -273,13 +281,24 @@ impl Mutant {
         (Self::RisesAlone, &["formats"], 1),
         (Self::WritesAhead, &["formats"], 1),
         (Self::ForgetsFailedReleases, &["migrations"], 2),
+        (Self::IgnoresBuildSources, &["migrations"], 1),
+        (Self::IgnoresEnvironments, &["environments"], 1),
+        (Self::PrunesFirst, &["pruning"], 1),
         (Self::RunsJobsForSecrets, &["triggers"], 1),
         (Self::SharesHostnames, &["hostnames"], 2),
     ];
 
     /// Whether this bug shows only with the workload of [`crate::sim::stack`].
     pub const fn needs_stack(self) -> bool {
-        matches!(self, Self::ForgetsFailedReleases | Self::RunsJobsForSecrets | Self::SharesHostnames)
+        matches!(
+            self,
+            Self::ForgetsFailedReleases | Self::RunsJobsForSecrets | Self::SharesHostnames | Self::IgnoresBuildSources
+        )
+    }
+
+    /// Whether this bug shows only with the workload of [`crate::sim::directories`].
+    pub const fn needs_directories(self) -> bool {
+        matches!(self, Self::IgnoresEnvironments | Self::PrunesFirst)
     }
 
     /// Parses a name as `Debug` prints it.

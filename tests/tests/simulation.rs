@@ -92,6 +92,16 @@ fn release_commands_jobs_and_previews_keep_their_invariants() {
 
 /// Each scheduled time has one run, and each run has one container, across leader changes.
 #[test]
+fn applied_directories_keep_their_invariants() {
+    let seeds: Vec<u64> = tests::sim::directories::SEEDS.take(12).collect();
+    let results = for_each(&seeds, |seed| simulate(*seed, None, false));
+    let failures = violations(&results);
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    let all: RunStats = results.iter().map(|it| it.stats).sum();
+    assert!(all.starts > 3 * seeds.len() as u64, "too few containers: {all}");
+}
+
+#[test]
 fn scheduled_job_runs_exactly_once_across_failovers() {
     let seeds: Vec<u64> = (1..=8).collect();
     for (seed, runs) in seeds.iter().zip(for_each(&seeds, |seed| jobs::simulate(*seed, 25))) {

@@ -1,5 +1,7 @@
 //! Migrations: no instance starts with an image before the release command has succeeded with that image. This holds for
-//! the app that has the command, and for apps that were deployed together with it and share the image.
+//! the app that has the command, and for apps that were deployed together with it and come from the same build.
+//!
+//! In the workload, the images of one build have the same name up to a dash.
 
 use super::{Check, SimEvent};
 use cluster::{AppSpec, Event, RELEASE_COMMAND_LABEL, RunOutcome};
@@ -32,7 +34,7 @@ impl Check for Migrations {
             let owner = put
                 .iter()
                 .filter(has_command)
-                .find(|it| it.run.image == spec.run.image && it.id.group() == spec.id.group());
+                .find(|it| it.run.image == build_of(&spec.run.image) && it.id.group() == spec.id.group());
             let key = (spec.id.to_string(), spec.run.image.clone());
             self.needed.entry(key).or_insert_with(|| owner.map(|it| format!("{}-release", it.id)));
         }
@@ -48,7 +50,7 @@ impl Check for Migrations {
                     let Some(spec) = taken.after.spec_of(instance) else { continue };
                     let (app, image) = (instance.app.to_string(), &spec.run.image);
                     if let Some(Some(job)) = self.needed.get(&(app.clone(), image.clone()))
-                        && !self.succeeded.contains(&(job.clone(), image.clone()))
+                        && !self.succeeded.contains(&(job.clone(), build_of(image).to_owned()))
                     {
                         return Err(format!("{app} was launched with {image}, for which {job} has not succeeded"));
                     }
@@ -58,4 +60,8 @@ impl Check for Migrations {
         }
         Ok(())
     }
+}
+
+fn build_of(image: &str) -> &str {
+    image.split('-').next().unwrap_or(image)
 }

@@ -14,6 +14,7 @@ mod cordons;
 mod dependencies;
 mod diagnostics;
 mod durability;
+mod environments;
 mod formats;
 mod freshness;
 mod hostnames;
@@ -28,6 +29,7 @@ mod monotonicity;
 mod pause;
 mod preconditions;
 mod progress;
+mod pruning;
 mod residents;
 mod triggers;
 mod uniqueness;
@@ -314,6 +316,17 @@ impl Checks {
             Box::<migrations::Migrations>::default(),
             Box::<triggers::Triggers>::default(),
             Box::<hostnames::Hostnames>::default(),
+        ];
+        Self { checks, violation: None }
+    }
+
+    /// The checkers for the workload of [`crate::sim::directories`].
+    pub(crate) fn for_directories() -> Self {
+        let checks: Vec<Box<dyn Check>> = vec![
+            Box::<agreement::Agreement>::default(),
+            Box::<capacity::Capacity>::default(),
+            Box::<environments::Environments>::default(),
+            Box::<pruning::Pruning>::default(),
         ];
         Self { checks, violation: None }
     }

@@ -16,6 +16,7 @@
 
 pub mod autoscale;
 pub mod client;
+pub mod directories;
 pub mod disk;
 pub mod docker;
 pub mod faults;

@@ -5,8 +5,8 @@
 use super::rng::Rng;
 use cluster::copies::{CopyOptions, ReleaseMode, copies};
 use cluster::{
-    AppId, AppSpec, Ciphertext, Command, DeployCommand, DeploymentOptions, EnvironmentOptions, Expect, JOB_LABEL,
-    Network, PathId, RELEASE_COMMAND_LABEL, SCHEDULE_LABEL, Scaling, State, testing,
+    AppId, AppSpec, BUILD_SOURCE_LABEL, Ciphertext, Command, DeployCommand, DeploymentOptions, EnvironmentOptions,
+    Expect, JOB_LABEL, Network, PathId, RELEASE_COMMAND_LABEL, SCHEDULE_LABEL, Scaling, State, testing,
 };
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -65,12 +65,18 @@ pub fn command(state: &State, rng: &mut Rng) -> Command {
 
 /// Returns the project with a new image, the web app first. Its release command fails half of the time.
 fn project(rng: &mut Rng) -> Vec<AppSpec> {
-    let image = format!("web:{}", rng.below(1_000_000));
+    let build = rng.below(1_000_000);
+    let image = format!("web:{build}");
+    // Half of the builds give the worker an image of its own.
+    let worker_image = if build.is_multiple_of(2) { image.clone() } else { format!("{image}-worker") };
     let app = |id: &str, image: &str, label: Option<(&str, &str)>| {
         let mut spec = testing::app(id, 0);
         image.clone_into(&mut spec.run.image);
         spec.run.network = Network::Container { name: "shop".to_owned(), labels: BTreeMap::new() };
         spec.run.secrets = [("key".to_owned(), path(SECRET))].into();
+        if image.starts_with(&format!("web:{build}")) {
+            spec.policy.labels.insert(BUILD_SOURCE_LABEL.to_owned(), WEB.to_owned());
+        }
         spec.policy.labels.extend(label.map(|(name, value)| (name.to_owned(), value.to_owned())));
         if !spec.policy.is_job() {
             spec.run.parameters = vec![("hostname".to_owned(), id.rsplit('/').next().unwrap_or_default().to_owned())];
@@ -81,7 +87,7 @@ fn project(rng: &mut Rng) -> Vec<AppSpec> {
     let release = if rng.chance(500) { "job:1" } else { "crash:1" };
     vec![
         app(WEB, &image, Some((RELEASE_COMMAND_LABEL, release))),
-        app("/shop/worker", &image, None),
+        app("/shop/worker", &worker_image, None),
         app("/shop/db", "web:db", None),
         app("/shop/seed", "job:1", Some((JOB_LABEL, "true"))),
         app(YEARLY, "job:1", Some((SCHEDULE_LABEL, "@yearly"))),

@@ -216,6 +216,9 @@ fn simulate_with(seed: u64, rng: Rng, options: Options, mutant: Option<Mutant>, 
     if stack::SEEDS.contains(&seed) || mutant.is_some_and(Mutant::needs_stack) {
         (world.workload, world.checks) = (stack::command, Checks::for_stack());
     }
+    if super::directories::SEEDS.contains(&seed) || mutant.is_some_and(Mutant::needs_directories) {
+        (world.workload, world.checks) = (super::directories::command, Checks::for_directories());
+    }
     world.run();
     mutants::inject(None);
     RunResult {
