@@ -362,7 +362,7 @@ pub enum Rejected {
     /// An apply would replace an environment's secret with the shared value, because the environment's file is missing.
     #[error(
         "The secret '{path}' was applied from {file}, which is missing, so it would get the value that all environments \
-         share. Restore the file, or correct its name."
+         share"
     )]
     SecretsFileMissing {
         /// The secret.
@@ -371,10 +371,7 @@ pub enum Rejected {
         file: String,
     },
     /// An apply would change a backing service that another directory created and uses.
-    #[error(
-        "The service '{app}' belongs to the directory '{directory}'. Change its settings there, and declare only its type \
-         here."
-    )]
+    #[error("The service '{app}' belongs to the directory '{directory}', which gives it other settings")]
     ForeignService {
         /// The service.
         app: AppId,

@@ -98,10 +98,14 @@ pub fn deployment(state: &State, deployment: &Deployment, now: ClusterTime) -> V
         }
         sentences.extend(state.app(app.0).into_iter().flat_map(|it| self::sentences(state, it, now)));
     }
-    if !later.is_empty() {
-        let mut apps: Vec<String> = later.iter().take(NODES_LISTED).map(|(app, _)| app.to_string()).collect();
-        apps.extend(later.len().checked_sub(NODES_LISTED + 1).map(|it| format!("{} more", it + 1)));
-        sentences.push(format!("waiting for their dependencies: {}", apps.join(", ")));
+    let (pruned, dependent): (Vec<_>, Vec<_>) = later.into_iter().partition(|(_, change)| change.to.is_none());
+    for (reason, held) in [("waiting for their dependencies", dependent), ("kept until the others are healthy", pruned)]
+    {
+        if !held.is_empty() {
+            let mut apps: Vec<String> = held.iter().take(NODES_LISTED).map(|(app, _)| app.to_string()).collect();
+            apps.extend(held.len().checked_sub(NODES_LISTED + 1).map(|it| format!("{} more", it + 1)));
+            sentences.push(format!("{reason}: {}", apps.join(", ")));
+        }
     }
     sentences
 }
