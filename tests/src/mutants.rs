@@ -282,7 +282,7 @@ impl Mutant {
         (Self::WritesAhead, &["formats"], 1),
         (Self::ForgetsFailedReleases, &["migrations"], 2),
         (Self::IgnoresBuildSources, &["migrations"], 1),
-        (Self::IgnoresEnvironments, &["environments"], 1),
+        (Self::IgnoresEnvironments, &["environments"], 2),
         (Self::PrunesFirst, &["pruning"], 1),
         (Self::RunsJobsForSecrets, &["triggers"], 1),
         (Self::SharesHostnames, &["hostnames"], 2),

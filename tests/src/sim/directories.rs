@@ -1,6 +1,7 @@
 //! The workload of one directory that is applied for two environments, with renamed apps and mistaken options.
 
 use super::rng::Rng;
+use cluster::state::format_version::FORMAT_VERSION;
 use cluster::{
     AppSpec, ApplyCommand, Ciphertext, Command, DeployCommand, DeploymentOptions, DesiredSecret, Directory, Expect,
     PathId, State, testing,
@@ -15,6 +16,10 @@ pub const ENVIRONMENTS: [&str; 2] = ["production", "staging"];
 
 /// Returns a user's next command.
 pub fn command(state: &State, rng: &mut Rng) -> Command {
+    // Earlier format versions lack the rules that the checkers expect, so change nothing until then.
+    if state.level() < FORMAT_VERSION {
+        return Command::ResetBackoff { app: testing::app("/none", 0).id };
+    }
     let force = rng.chance(300);
     let apps: Vec<_> = state.apps().filter(|app| !app.removing).collect();
     let app = (!apps.is_empty()).then(|| *rng.pick(&apps));

@@ -61,7 +61,7 @@ impl State {
 
     /// Returns another environment that has applied the object.
     ///
-    /// All environments apply the shared files, so one does not count if the object concerns only this one's apps.
+    /// All environments apply the shared files, so one does not count if all its apps are out of the object's reach.
     fn other_environment_with(&self, order: &ApplyCommand, object: &ObjectId) -> Option<&str> {
         let concerns = |app: &AppId| match object.kind {
             ObjectKind::App => false,
@@ -69,7 +69,9 @@ impl State {
             ObjectKind::Policy => object.path.covers(app.as_str()),
         };
         let is_bystander = |other: &Directory| {
-            order.deploy.apps.iter().any(|it| concerns(&it.0.id)) && !self.apps_from(other).any(|app| concerns(&app))
+            let its_apps: Vec<AppId> = self.apps_from(other).collect();
+            let has_other_apps_only = !its_apps.is_empty() && !its_apps.iter().any(concerns);
+            has_other_apps_only && order.deploy.apps.iter().any(|it| concerns(&it.0.id))
         };
         let mut directories = self.foreign_records(order, object).into_iter().map(|record| &record.directory);
         directories.find(|it| !is_bystander(it)).map(|it| it.environment.as_str())

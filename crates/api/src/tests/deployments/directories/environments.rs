@@ -80,6 +80,13 @@ async fn each_environment_changes_its_own_part_of_the_shared_files() {
 }
 
 #[tokio::test]
+async fn environment_without_apps_keeps_its_secrets() {
+    let world = cluster();
+    apply(&world, &in_environment("production", with(shop("live"), json!({ "apps": [] })))).await;
+    assert_rejected(&world, &shop("test"), "E0240").await;
+}
+
+#[tokio::test]
 async fn objects_move_to_another_environment_on_request() {
     let world = cluster();
     apply(&world, &shop("one")).await;
