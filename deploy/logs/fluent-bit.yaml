@@ -1,5 +1,5 @@
 # Ships Ekiden's container logs to Loki with Fluent Bit.
-# Run it on each node as a user that can read the agent's data directory.
+# Run it on each node as root, because only root can read the log directories and Docker's files.
 parsers:
   - name: ekiden
     format: json
@@ -22,6 +22,15 @@ pipeline:
       key_name: file
       parser: ekiden-path
       reserve_data: on
+    # Turns the directory name shop_web into the app's ID, /shop/web.
+    - name: lua
+      match: '*'
+      call: app_id
+      code: |
+        function app_id(tag, timestamp, record)
+          record.app = "/" .. record.app:gsub("_", "/")
+          return 2, timestamp, record
+        end
   outputs:
     - name: loki
       match: '*'

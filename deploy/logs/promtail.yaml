@@ -1,5 +1,5 @@
 # Ships Ekiden's container logs to Loki with Promtail.
-# Run it on each node as a user that can read the agent's data directory.
+# Run it on each node as root, because only root can read the log directories and Docker's files.
 server: { http_listen_port: 9080 }
 positions: { filename: /var/lib/promtail/positions.yaml }
 clients:

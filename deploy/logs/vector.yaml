@@ -1,5 +1,5 @@
 # Ships Ekiden's container logs to Loki with Vector.
-# Run it on each node as a user that can read the agent's data directory.
+# Run it on each node as root, because only root can read the log directories and Docker's files.
 sources:
   ekiden:
     type: file
