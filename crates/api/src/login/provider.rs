@@ -271,10 +271,15 @@ impl Provider {
     }
 
     fn device_client_rejected(&self, rejection: Option<String>) -> LoginError {
-        let fix = if self.login.device_client.is_some() {
+        let is_encoded = |it: char| !it.is_ascii_alphanumeric() && !"*-._".contains(it);
+        let fix = if self.device_credentials().secret.is_some_and(|secret| secret.contains(is_encoded)) {
+            "the client secret has characters that HTTP Basic authentication URL-encodes, and some providers do not decode \
+             them: set a secret of only letters and digits, and check that the client may use the device flow"
+        } else if self.login.device_client.is_some() {
             "check `device_client_id` and `device_client_secret_file`, and that the client may use the device flow"
         } else {
-            "many providers need a separate client for the device flow: create one and set `device_client_id`"
+            "check the client secret, and that the client may use the device flow; if the provider needs a separate client \
+             for that, create one and set `device_client_id`"
         };
         let (id, rejection) = (self.device_credentials().id, rejection.unwrap_or_default());
         self.misconfigured(&format!("it rejected the device flow for the client '{id}' ({rejection}); {fix}"))

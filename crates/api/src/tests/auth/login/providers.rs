@@ -163,6 +163,14 @@ async fn suggests_a_device_client_and_keeps_the_web_secret_out_of_the_body() {
 }
 
 #[tokio::test]
+async fn suspects_a_secret_that_is_url_encoded() {
+    let (issuer, _) = Mock::default().start().await;
+    let config = OidcConfig { client_secret: Some("a+b/c=".to_owned()), ..login(issuer, None) };
+    let error = log_in(config).await.unwrap_err().to_string();
+    assert!(error.contains("only letters and digits") && !error.contains("device_client_id"), "{error}");
+}
+
+#[tokio::test]
 async fn understands_the_polling_errors_of_google_and_entra_id() {
     let poll = |error| Mock { error: Some(error), ..Mock::default() }.log_in();
     assert_eq!(poll("authorization_pending").await, Ok(None));
