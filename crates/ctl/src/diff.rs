@@ -12,6 +12,9 @@ const VALUE_MAX: usize = 40;
 /// Further changes are only counted.
 const LINES_MAX: usize = 12;
 
+/// The path under which a plan lists the digest of each image.
+const DIGESTS: &str = "/digests/";
+
 /// Diffs two apps as the API returns them, ignoring status fields.
 pub(crate) fn between(before: &Value, after: &Value) -> Vec<String> {
     lines(&wire::diff::changes(&definition(before), &definition(after)))
@@ -20,7 +23,11 @@ pub(crate) fn between(before: &Value, after: &Value) -> Vec<String> {
 /// Formats changes as `~ cpus 0.5 → 0.75`, `+ env.FOO` or `- healthChecks(0).path /ok`. Environment values are omitted,
 /// because CI logs are widely readable.
 pub(crate) fn lines(changes: &[FieldChange]) -> Vec<String> {
-    let mut lines: Vec<String> = changes.iter().map(line).collect();
+    let (digests, fields): (Vec<_>, Vec<_>) = changes.iter().partition(|change| change.path.starts_with(DIGESTS));
+    // A digest that comes or goes with its image needs no line of its own.
+    let is_news = |change: &&FieldChange| fields.is_empty() || (change.before.is_some() && change.after.is_some());
+    let digests = digests.into_iter().filter(is_news).map(digest_line);
+    let mut lines: Vec<String> = fields.iter().copied().map(line).chain(digests).collect();
     if lines.len() > LINES_MAX {
         let more = lines.len() - LINES_MAX;
         lines.truncate(LINES_MAX);
@@ -40,6 +47,16 @@ fn line(change: &FieldChange) -> String {
         (Some(old), None) => format!("- {path}{}", value(old)),
         (None, Some(new)) => format!("+ {path}{}", value(new)),
     }
+}
+
+/// Formats a change in the digest that an image's tag resolves to.
+fn digest_line(change: &FieldChange) -> String {
+    let short = |digest: &Option<Value>| match digest {
+        Some(digest) => plain(digest).trim_start_matches("sha256:").chars().take(12).collect(),
+        None => "none".to_owned(),
+    };
+    let image = &change.path[DIGESTS.len()..];
+    format!("~ image {image} (digests differ: {} → {})", short(&change.before), short(&change.after))
 }
 
 fn plain(value: &Value) -> String {
@@ -75,6 +92,19 @@ mod tests {
         let expect =
             ["~ cpus 0.5 → 0.75", "~ env.A", "- healthChecks(0).path /ok", "+ env.B", "~ cmd", "+ ingress.host a.b"];
         assert_eq!(lines(&changes), expect);
+    }
+
+    #[test]
+    fn shows_a_digest_only_if_the_image_name_stays() {
+        let (one, two) = (json!(format!("sha256:{}", "1".repeat(64))), json!(format!("sha256:{}", "2".repeat(64))));
+        let renamed = [
+            change("/container/docker/image", json!("r:5000/web:1"), json!("r:5000/web:2")),
+            change("/digests/r:5000/web:1", one.clone(), Value::Null),
+            change("/digests/r:5000/web:2", Value::Null, two.clone()),
+        ];
+        assert_eq!(lines(&renamed), ["~ container.docker.image r:5000/web:1 → r:5000/web:2"]);
+        let moved = [change("/digests/r:5000/web:1", one, two)];
+        assert_eq!(lines(&moved), ["~ image r:5000/web:1 (digests differ: 111111111111 → 222222222222)"]);
     }
 
     #[test]

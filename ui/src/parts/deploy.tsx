@@ -44,6 +44,12 @@ export function useReview(body: DeployBody | undefined, strict: boolean): Review
 /** Writes `/healthChecks(0)/path` as `healthChecks[0].path`. */
 const dotted = (path: string): string => path.replace(/^\//, "").replaceAll("/", ".").replace(/\((\d+)\)/g, "[$1]");
 
+/** A digest that comes or goes with its image needs no line of its own. */
+const isNews = (it: { path: string; before?: unknown; after?: unknown }, _: number, all: { path: string }[]): boolean =>
+  !isDigest(it) || Boolean(it.before && it.after) || all.every(isDigest);
+
+const isDigest = (it: { path: string }): boolean => it.path.startsWith("/digests/");
+
 export function PlanSummary({ of: { plan, error } }: { of: Review }) {
   if (!plan) return <Loading error={error} />;
   const warnings = [...plan.apps.flatMap((app) => app.warnings?.map((it) => `${app.id}: ${it}`) ?? []), ...(plan.warnings ?? []).map((it) => `${it.path}: ${it.message}`)];
@@ -53,7 +59,7 @@ export function PlanSummary({ of: { plan, error } }: { of: Review }) {
         {plan.apps.map((app) => (
           <li key={app.id}>
             <div class="row"><strong>{app.id}</strong><Chip tone={app.action === "create" ? "ok" : "info"}>{app.action}</Chip></div>
-            {app.action !== "create" && app.diff && <Differences of={app.diff.map((it) => ({ ...it, path: dotted(it.path) }) as Difference)} />}
+            {app.action !== "create" && app.diff && <Differences of={app.diff.filter(isNews).map((it) => ({ ...it, path: dotted(it.path) }) as Difference)} />}
             <p class="muted">{instances(app)}</p>
           </li>
         ))}

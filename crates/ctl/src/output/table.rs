@@ -40,6 +40,8 @@ impl Tone {
 #[derive(Clone, Debug)]
 pub(crate) struct Cell {
     text: String,
+    /// The text with its line breaks, if it has any. Only a card shows them.
+    block: Option<String>,
     /// The value in CSV, if it differs from `text`.
     csv: Option<String>,
     tone: Tone,
@@ -49,7 +51,9 @@ pub(crate) struct Cell {
 impl Cell {
     /// Creates a colored cell.
     pub(crate) fn toned(text: impl AsRef<str>, tone: Tone) -> Self {
-        Self { text: text::line(text.as_ref()).into_owned(), csv: None, tone, right: false }
+        let text = text.as_ref();
+        let block = text.contains('\n').then(|| text::block(&text.trim_end().replace('\t', "    ")).into_owned());
+        Self { text: text::line(text).into_owned(), block, csv: None, tone, right: false }
     }
 
     /// Creates a right-aligned cell.
@@ -158,7 +162,12 @@ impl Card {
         let head: Vec<String> =
             self.head.iter().filter(|it| !it.text.is_empty()).map(|it| it.tone.paint(&it.text, color)).collect();
         let width = self.fields.iter().map(|it| width(shown(it.0))).max().unwrap_or(0).max(NAME_MIN) + 1;
-        let fields = self.fields.iter().map(|(name, value)| format!("  {:<width$}{}\n", shown(name), value.text));
+        // Further lines of a value are indented, so that they cannot pass for fields.
+        let line_break = format!("\n  {:width$}", "");
+        let fields = self.fields.iter().map(|(name, value)| {
+            let value = value.block.as_ref().unwrap_or(&value.text).replace('\n', &line_break);
+            format!("  {:<width$}{value}\n", shown(name))
+        });
         format!("{}\n{}", head.join("  "), fields.collect::<String>())
     }
 
@@ -207,6 +216,13 @@ fn width(text: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_card_indents_the_lines_of_a_value() {
+        let mut card = Card::new("/db", Vec::new());
+        card.field("cmd", "set -e\n\texec \x1bdb\n");
+        assert_eq!(card.render(false), "/db\n  cmd          set -e\n                   exec \\u{1b}db\n");
+    }
 
     fn table() -> Table {
         let mut table = Table::new(&["ID", "N", "STATE", "NOTE"]);

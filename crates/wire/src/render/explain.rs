@@ -63,7 +63,11 @@ pub fn explanation(state: &State, app: &App, now: ClusterTime) -> v3::Explanatio
             lacks: it.failed_filters.iter().map(cluster::scheduling::place::PlacementFilter::shortfall).collect(),
         }),
         suggestions: suggestions.iter().map(|it| suggestion(app, it)).collect(),
-        evidence: app.last_failure.as_ref().map(|it| failure_diagnostics(&app.id, it)),
+        evidence: app
+            .last_failure
+            .as_ref()
+            .filter(|it| state.node(&it.node).is_some())
+            .map(|it| failure_diagnostics(&app.id, it)),
         certificates: Vec::new(),
         autoscaling: None,
         recovery: Vec::new(),

@@ -235,7 +235,8 @@ fn deployment_diagnostics(state: &State, it: &Deployment) -> Vec<v3::FailureDiag
     let open = it.changes.iter().filter(|(_, it)| !it.settled);
     let last = open.filter_map(|(app, change)| {
         let failure = state.app(app)?.last_failure.as_ref()?;
-        (Some(failure.version) == change.to).then(|| failure_diagnostics(app, failure))
+        // A repeated deploy keeps the version, whose last failure may be long past.
+        (Some(failure.version) == change.to && failure.at >= it.version).then(|| failure_diagnostics(app, failure))
     });
     last.take(FAILURES_KEPT).collect()
 }

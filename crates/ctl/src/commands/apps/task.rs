@@ -13,7 +13,14 @@ use crate::output::table::{Cell, Table, Tone};
 use crate::text;
 use clap::Subcommand;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use wire::v2;
+
+/// The state of a task on a lost node. Its health check results are from before the loss.
+pub(crate) const UNREACHABLE: &str = "TASK_UNREACHABLE";
+
+/// Further causes of failing health checks are omitted.
+const CAUSES_MAX: usize = 3;
 
 /// The subcommands of `ekiden task`.
 #[derive(Clone, Debug, Subcommand)]
@@ -94,10 +101,19 @@ pub(crate) fn state(state: &str) -> String {
 fn health(task: &v2::Task) -> (&'static str, Tone) {
     match task.health_check_results.as_deref() {
         None | Some([]) => ("-", Tone::Muted),
+        Some(_) if task.state == UNREACHABLE => ("unknown", Tone::Muted),
         Some(results) if results.iter().all(|it| it.alive) => ("healthy", Tone::Good),
         Some(results) if results.iter().any(is_unhealthy) => ("unhealthy", Tone::Bad),
         Some(_) => ("unknown", Tone::Muted),
     }
+}
+
+/// Returns the distinct reasons why the health checks of reachable tasks fail.
+pub(crate) fn failing_checks(tasks: &[v2::Task]) -> impl Iterator<Item = &str> {
+    let reachable = tasks.iter().filter(|task| task.state != UNREACHABLE);
+    let failing = reachable.flat_map(|task| task.health_check_results.iter().flatten()).filter(|result| !result.alive);
+    let causes: BTreeSet<&str> = failing.filter_map(|result| result.last_failure_cause.as_deref()).collect();
+    causes.into_iter().take(CAUSES_MAX)
 }
 
 /// Returns whether a health check is failing. Failures in the grace period do not count.

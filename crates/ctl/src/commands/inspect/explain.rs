@@ -11,7 +11,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 use wire::codes::Code;
-use wire::v3::{Autoscaling, Explanation, FailureDiagnostics, StatusExplanation};
+use wire::v3::{AppStatus, Autoscaling, Explanation, FailureDiagnostics, StatusExplanation};
 
 /// The number of nodes to list. The others are rejected for the same reasons.
 const NODES_MAX: usize = 10;
@@ -130,7 +130,16 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
     if let Some(closest) = &it.closest {
         page.line(&format!("closest: {} lacks {}", closest.node, closest.lacks.join(", ")));
     }
-    page.evidence(it.evidence.as_ref());
+    match &it.evidence {
+        Some(failure) if !causes_status(failure, &it.how) => {
+            let FailureDiagnostics { at, node, message, task, .. } = failure;
+            page.line(&format!("earlier failure, {} ago on {node}: {message}", text::age(session.now_ms(), at)));
+            if !failure.lines.is_empty() {
+                page.line(&format!("  see its last log lines with `ekiden explain {task}`"));
+            }
+        }
+        current => page.evidence(current.as_ref()),
+    }
     for (n, it) in it.suggestions.iter().enumerate() {
         page.line(&format!("{}: {}", if n == 0 { "it would be placed with" } else { "or with" }, it.what));
         if let Some(command) = &it.command {
@@ -141,6 +150,11 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
         page.autoscaling(autoscaling, session.now_ms());
     }
     page.0
+}
+
+/// Returns whether a failure is part of the app's present status, and not one that it has recovered from.
+fn causes_status(failure: &FailureDiagnostics, status: &AppStatus) -> bool {
+    matches!(status.status.as_str(), "crash-looping" | "delayed" | "failed") || failure.at >= status.since
 }
 
 /// Formats the explanation of a deployment, instance or node.
@@ -168,7 +182,8 @@ struct Page(String);
 
 impl Page {
     fn line(&mut self, line: &str) {
-        writeln!(self.0, "  {}", text::line(line)).expect("writing to a String cannot fail");
+        writeln!(self.0, "  {}", text::block(line.trim_end()).replace('\n', "\n      "))
+            .expect("writing to a String cannot fail");
     }
 
     fn autoscaling(&mut self, it: &Autoscaling, now_ms: u64) {

@@ -90,6 +90,9 @@ fn card(session: &Session<'_>, info: &AppInfo, summary: &AppSummary, versions: &
     if let Some(restarts) = status::restarts(session, &summary.how) {
         field("restarts", restarts);
     }
+    for cause in task::failing_checks(info.tasks.as_deref().unwrap_or_default()) {
+        field("failing check", cause.to_owned());
+    }
     if let Some(failure) = &info.last_task_failure {
         let age = text::age(now_ms, &failure.timestamp);
         let node = failure.slave_id.as_ref().unwrap_or(&failure.host);

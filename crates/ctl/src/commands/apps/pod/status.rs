@@ -49,6 +49,7 @@ fn ports(it: &ContainerStatus) -> String {
 
 fn health(it: &ContainerStatus) -> (&'static str, Tone) {
     match it.conditions.iter().find(|it| it.name == "healthy").map(|it| it.value.as_str()) {
+        Some(_) if it.status == task::UNREACHABLE => ("unknown", Tone::Muted),
         Some("true") => ("healthy", Tone::Good),
         Some(_) => ("unhealthy", Tone::Bad),
         None => ("-", Tone::Muted),

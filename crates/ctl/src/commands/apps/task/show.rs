@@ -41,7 +41,7 @@ impl Show {
                 field(name, &age(moment));
             }
         }
-        for it in task.health_check_results.iter().flatten() {
+        for it in task.health_check_results.iter().flatten().filter(|_| task.state != super::UNREACHABLE) {
             let cause = it.last_failure_cause.as_deref().filter(|_| !it.alive);
             let n = text::number(it.consecutive_failures.0);
             let [shown, csv] = match it.alive {
