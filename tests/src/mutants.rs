@@ -154,6 +154,8 @@ pub enum Mutant {
     ListsWhatIsGone,
     /// Agents report a volume destroyed but keep it.
     KeepsVolumes,
+    /// An instance stops for its replacement before a node has the new image.
+    StopsBeforePull,
     /// A timed cordon never expires.
     NeverOpensAgain,
     /// Plans use cordoned nodes, and apply does not recheck cordons.
@@ -266,6 +268,7 @@ impl Mutant {
         (Self::OldWishesWin, &["identity"], 3),
         (Self::ListsWhatIsGone, &["progress"], 1),
         (Self::KeepsVolumes, &["residents"], 1),
+        (Self::StopsBeforePull, &["images"], 1),
         (Self::NeverOpensAgain, &["cordons"], 2),
         (Self::PlacesOnClosedNodes, &["cordons"], 1),
         (Self::IgnoresConstraints, &["constraints"], 2),

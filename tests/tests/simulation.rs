@@ -188,6 +188,7 @@ fn every_checker_has_an_injected_bug() {
         "migrations",
         "triggers",
         "hostnames",
+        "images",
     ];
     for checker in checkers {
         assert!(Mutant::ALL.iter().any(|it| it.1.first() == Some(&checker)), "{checker} has no injected bug");

@@ -9,7 +9,7 @@
 //! | `machine`, `effect` | The state machine, and its inputs and outputs |
 //! | `plan` | [`next`], the decision table for one container |
 //! | `tracked_instance`, `pod` | The state of an instance and of its containers |
-//! | `health`, `readiness` | Scheduling and evaluating checks |
+//! | `health`, `readiness`, `port_wait` | Scheduling and evaluating checks |
 //! | `assembler`, `reporter` | Receiving assignments and building reports |
 //! | `drain` | The wait before a stop signal |
 //! | `dial` | Choosing the server to connect to |
@@ -26,6 +26,7 @@ pub mod images;
 mod machine;
 mod plan;
 mod pod;
+mod port_wait;
 mod readiness;
 mod reporter;
 mod tracked_instance;

@@ -17,7 +17,7 @@ use super::tracked_instance::TrackedInstance;
 use super::{ContainerAction, HealthChecker, Input, Output, SavedInstance, SavedState};
 use model::catalog::{DesiredServices, GoneWriters, Writer};
 use model::protocol::{AdoptableOrphan, Assignment, VolumeUse};
-use model::{AppId, ClusterId, Gap, InstanceId, NodeId, Timestamp, UnassignedContainer};
+use model::{AppId, ClusterId, Gap, InstanceId, NodeId, Plaintext, Timestamp, UnassignedContainer};
 use std::collections::{BTreeMap, BTreeSet};
 use volume_deletes::PendingVolumeDelete;
 
@@ -246,7 +246,8 @@ impl Agent {
             });
             let question = it.readiness_probe.as_ref().map(ReadinessProber::wake_at);
             let trial = it.trial_wakes_at().filter(|_| it.assignment.spec.is_some());
-            probe.into_iter().chain(question).chain(trial).chain(step).min()
+            let ports = it.port_wait.as_ref().filter(|_| it.assignment.spec.is_some()).and_then(HealthChecker::wake_at);
+            probe.into_iter().chain(ports).chain(question).chain(trial).chain(step).min()
         });
         let doomed = self.pending_deletes.values().filter(|it| self.daemon.listed && !it.busy).map(|it| it.retry_at);
         instances
@@ -261,6 +262,12 @@ impl Agent {
     /// Returns all tracked instances.
     pub fn instances(&self) -> impl Iterator<Item = InstanceId> {
         self.instances.keys().copied()
+    }
+
+    /// Returns the values of an instance's secrets, or `None` if this process has not received them.
+    pub fn secrets_of(&self, instance: InstanceId) -> Option<Vec<&Plaintext>> {
+        let assignment = &self.instances.get(&instance)?.assignment;
+        assignment.spec.as_ref()?.run.secrets.keys().map(|name| assignment.secrets.get(name)).collect()
     }
 
     /// Returns the saved assignments of running orphans.

@@ -60,7 +60,7 @@ impl ReadinessProber {
         self.pause_ms = self.pause_ms.saturating_mul(2);
         let ready = before.ready || answer.as_ref().is_ok_and(|it| self.spec.codes.contains(&it.status));
         let response = answer.ok().map(Box::new).or_else(|| before.response.clone());
-        Readiness { ready, response: response.filter(|_| self.spec.keep_response) }
+        Readiness { ready, response: response.filter(|_| self.spec.keep_response), ..before.clone() }
     }
 }
 
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn requires_accepted_code_and_keeps_response_if_configured() {
-        let before = Readiness { ready: false, response: Some(Box::new(response(503))) };
+        let before = Readiness { ready: false, response: Some(Box::new(response(503))), closed_port: None };
         let away = || Err("refused".to_owned());
         for (keep, answer, ready, kept) in [
             (true, Ok(response(200)), true, Some(response(200))),
@@ -101,9 +101,13 @@ mod tests {
             (false, away(), false, None),
         ] {
             let found = ReadinessProber::new(&check(keep), START).record(answer.clone(), &before, START);
-            assert_eq!(found, Readiness { ready, response: kept.map(Box::new) }, "{keep} {answer:?}");
+            assert_eq!(
+                found,
+                Readiness { ready, response: kept.map(Box::new), closed_port: None },
+                "{keep} {answer:?}"
+            );
         }
-        let ready = Readiness { ready: true, response: None };
+        let ready = Readiness { ready: true, response: None, closed_port: None };
         assert!(
             ReadinessProber::new(&check(false), START).record(away(), &ready, START).ready,
             "once ready, always ready"

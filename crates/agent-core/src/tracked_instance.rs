@@ -64,6 +64,8 @@ pub(super) struct TrackedInstance {
     pub(super) readiness: Readiness,
     /// The readiness check, while the instance is running and not ready.
     pub(super) readiness_probe: Option<ReadinessProber>,
+    /// The probes of its routed ports, until they accept connections.
+    pub(super) port_wait: Option<HealthChecker>,
     /// Results from before an agent restart.
     pub(super) restored: Vec<CheckResult>,
     /// It was already running when this process first observed it.
@@ -160,6 +162,7 @@ impl TrackedInstance {
             checks: None,
             readiness: Readiness::default(),
             readiness_probe: None,
+            port_wait: None,
             restored: Vec::new(),
             adopted: false,
             ran: false,
@@ -289,7 +292,7 @@ impl TrackedInstance {
 
     /// Returns whether it may receive traffic.
     pub(super) fn is_serving(&self) -> bool {
-        self.is_running() && self.is_discoverable() && self.passes_checks()
+        self.is_running() && self.is_discoverable() && self.port_wait.is_none() && self.passes_checks()
     }
 
     /// Returns whether its health checks, if any, allow it to receive traffic.
@@ -362,8 +365,9 @@ impl TrackedInstance {
         spec.policy.readiness_checks.first()
     }
 
-    /// Starts, keeps or stops the readiness check to match the assignment.
+    /// Starts, keeps or stops the readiness check and the wait for ports to match the assignment.
     pub(super) fn update_readiness_probe(&mut self, now: Timestamp) {
+        self.update_port_wait(now);
         let same = |it: &ReadinessProber| self.readiness_spec() == Some(it.spec());
         if !self.readiness_probe.as_ref().is_some_and(same) {
             self.readiness_probe = self.readiness_spec().map(|it| ReadinessProber::new(it, now));

@@ -249,6 +249,7 @@ impl Connector {
                 | ToAgent::Open { .. }
                 | ToAgent::Keep { .. }
                 | ToAgent::Reported { .. }
+                | ToAgent::Pull(_)
                 | ToAgent::Gone { .. }
                 | ToAgent::Alive => {}
             }
@@ -279,6 +280,10 @@ impl Connector {
                 }
                 ToAgent::Open { ticket } => {
                     tokio::spawn(self.query_handler.clone().handle(call.server.clone(), ticket));
+                    continue;
+                }
+                ToAgent::Pull(request) => {
+                    let _ = self.events.send(Event::Pull(request));
                     continue;
                 }
                 ToAgent::Keep { members: servers, authorities: ca_fingerprints } => {

@@ -5,6 +5,7 @@ mod api_version;
 mod attach;
 mod auth;
 mod bind_mounts;
+mod check_output;
 mod convert;
 mod error;
 mod events;
@@ -40,6 +41,7 @@ pub use spec::{
 pub use volumes::VolumeError;
 
 pub(crate) use bind_mounts::StagingDir;
+pub(crate) use check_output::redactor_for;
 pub(crate) use error::Error;
 pub(crate) use log_files::LogFile;
 pub(crate) use post_mortem::{ContainerPostMortem, PostMortem};
@@ -63,7 +65,7 @@ use futures::{Stream, StreamExt};
 use images::Images;
 use log_limit::LogLimit;
 use model::LOGIN_NAME;
-use model::protocol::Assignment;
+use model::protocol::{Assignment, RequiredImage};
 use model::{ClusterId, Grants, InstanceId, Network, NodeId, Plaintext};
 use names::Names;
 use spec::{ContainerRequest, HostContext};
@@ -465,6 +467,28 @@ impl Docker {
             return self.make_pause_image().await;
         }
         (listener.progress)(format!("pulling image {image}"));
+        self.pull_image(image, login).await
+    }
+
+    /// Pulls the images that the node lacks, or that a start would pull anyway. Returns why one is unavailable.
+    pub(crate) async fn ensure_images(
+        &self,
+        images: &[RequiredImage],
+        login: Option<&Plaintext>,
+    ) -> Result<(), String> {
+        for RequiredImage { name, force_pull } in images {
+            if !force_pull && self.call("inspect-image", READ_DEADLINE, |it| it.inspect_image(name)).await.is_ok() {
+                continue;
+            }
+            self.pull_image(name, login).await.map_err(|error| match error {
+                Error::Refused { status, message } => explain_docker_error(status, message, name),
+                Error::Unavailable(message) => format!("cannot pull image {name}: Docker is unavailable: {message}"),
+            })?;
+        }
+        Ok(())
+    }
+
+    async fn pull_image(&self, image: &str, login: Option<&Plaintext>) -> Result<(), Error> {
         let client = self.client()?.clone();
         let begun = Instant::now();
         let result = self.inner.images.pull(client, image, login).await;

@@ -6,16 +6,16 @@ use crate::consul::SyncRequest;
 use crate::data::Data;
 use crate::diagnostics::{DiagnosticsStore, ExitedInstance};
 use crate::dirs::Dirs;
-use crate::docker::{Docker, Error as DockerError, StartListener};
+use crate::docker::{Docker, Error as DockerError, StartListener, redactor_for};
 use crate::gateway::Publisher;
 use crate::metrics::Metrics;
 use crate::probe::Prober;
 use crate::state::{Error as StateError, StateWriter};
 use crate::stats::{Meter, Running};
-use agent_core::{Agent, Container, Input, ListedContainer, Note, OperationResult, Output, ProbeOutcome};
+use agent_core::{Agent, Container, Input, ListedContainer, Note, OperationResult, Output, Probe, ProbeOutcome};
 use futures::{StreamExt, TryFutureExt};
 use model::catalog::Owner;
-use model::protocol::{AdoptableOrphan, FromAgent};
+use model::protocol::{AdoptableOrphan, FromAgent, PullRequest, PullResult};
 use model::{ClusterId, InstanceId, NodeId};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -63,6 +63,8 @@ pub(crate) enum Event {
         /// The instances that had containers before the scan.
         containers: BTreeSet<InstanceId>,
     },
+    /// The leader asks for images ahead of a start.
+    Pull(PullRequest),
     /// A query for the details of orphaned containers.
     OrphanQuery(oneshot::Sender<Vec<AdoptableOrphan>>),
 }
@@ -198,6 +200,7 @@ impl Driver {
                 return log_save_result(kept);
             }
             Event::Sandboxes { found, containers } => return self.sweep(found, &containers),
+            Event::Pull(request) => return self.pull_ahead(request),
             // The caller may have disconnected.
             Event::OrphanQuery(response) => return drop(response.send(self.agent.adoptable_orphans())),
         };
@@ -213,6 +216,19 @@ impl Driver {
             _ => {}
         }
         self.agent.handle(input, self.clock.now());
+    }
+
+    /// Pulls images and responds on the current connection. The leader asks again if that is gone by then.
+    fn pull_ahead(&self, request: PullRequest) {
+        let Some(outbox) = self.outbox.as_ref().map(mpsc::UnboundedSender::downgrade) else { return };
+        let docker = self.docker.clone();
+        tokio::spawn(async move {
+            let PullRequest { app, run, images, login } = request;
+            let error = docker.ensure_images(&images, login.as_ref()).await.err();
+            if let Some(outbox) = outbox.upgrade() {
+                let _ = outbox.send(FromAgent::Pulled(PullResult { app, run, error }));
+            }
+        });
     }
 
     /// Starts a scan for sandboxes.
@@ -359,10 +375,12 @@ impl Driver {
             Output::Probe { instance, check, probe, timeout_ms } => {
                 let (turns, metrics, caller) = (Arc::clone(&self.probes), self.metrics.clone(), self.prober.clone());
                 let deadline = Duration::from_millis(timeout_ms);
+                let secrets = self.agent.secrets_of(instance).filter(|_| matches!(probe, Probe::Command { .. }));
+                let redactor = secrets.as_deref().map(redactor_for);
                 self.spawn(async move {
                     let begun = Instant::now();
                     let outcome = match turns.acquire().await {
-                        Ok(_turn) => caller.probe(&docker, instance, &probe, deadline).await,
+                        Ok(_turn) => caller.probe(&docker, instance, &probe, deadline, redactor.as_ref()).await,
                         Err(_) => ProbeOutcome::Ignored,
                     };
                     let outcome =

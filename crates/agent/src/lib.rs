@@ -176,7 +176,10 @@ pub async fn run(
         capacity: config.capacity,
         ports: config.ports,
         attributes: config.attributes.clone(),
-        versions: BTreeMap::from([("agent".to_owned(), env!("CARGO_PKG_VERSION").to_owned())]),
+        versions: BTreeMap::from([
+            ("agent".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
+            (model::PROTOCOL_REVISION_KEY.to_owned(), model::PROTOCOL_REVISION.to_string()),
+        ]),
         grants: config.grants.clone(),
     };
     if let Some(reason) = description.validation_error() {

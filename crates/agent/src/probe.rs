@@ -12,7 +12,7 @@ use agent_core::{FailedResponse as Failed, HttpGet, Probe, ProbeOutcome};
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, StatusCode};
 use link::causes::with_causes;
-use model::{InstanceId, ReadinessResponse};
+use model::{InstanceId, ReadinessResponse, Redactor};
 use std::time::Duration;
 use tcp::TcpCheck;
 use tokio::net::{TcpStream, lookup_host};
@@ -66,13 +66,15 @@ impl Prober {
         Self { tls: Tls::insecure() }
     }
 
-    /// Runs a health check. Returns within `deadline`, or slightly later if it must call Docker.
+    /// Runs a health check. Returns within `deadline`, or slightly later if it must call Docker. A command's output is
+    /// shown only with a `redactor`.
     pub(crate) async fn probe(
         &self,
         docker: &Docker,
         instance: InstanceId,
         probe: &Probe,
         deadline: Duration,
+        redactor: Option<&Redactor>,
     ) -> ProbeOutcome {
         match probe {
             Probe::Http { get, ignore_1xx, host_network } => {
@@ -100,7 +102,7 @@ impl Prober {
                 }
             }
             Probe::Command { container, command } => {
-                docker.run_check_command(instance, container, command, deadline).await
+                docker.run_check_command(instance, container, command, deadline, redactor).await
             }
         }
     }

@@ -12,6 +12,7 @@ pub(crate) mod deployments;
 mod environments;
 mod execute;
 mod history;
+mod image_pulls;
 pub(crate) mod job_runs;
 mod locks;
 pub(crate) mod membership;
@@ -178,6 +179,7 @@ impl Applier<'_> {
             Command::RemoveOrphans { instances } => self.remove_orphans(&instances),
             Command::AdoptOrphans { app, adoptions } => self.adopt(&app, adoptions, AdoptedBy::User),
             Command::Report { node, observations, destroyed } => self.report(&node, observations, &destroyed),
+            Command::ReportPull { node, result } => self.report_pull(&node, result),
             Command::Execute { steps } => self.execute(steps),
         }
     }
@@ -543,7 +545,7 @@ impl Applier<'_> {
             }
             self.change_app(app, |app| {
                 if holds {
-                    (app.deployment, app.held) = (None, None);
+                    (app.deployment, app.held, app.image_pulls) = (None, None, None);
                 }
                 if let Some((failing, to)) = failed
                     && let Some(arrival) = app.arrivals.get_mut(&to)

@@ -512,6 +512,13 @@ pub enum Command {
         /// Reservations whose volumes it destroyed as requested.
         destroyed: Vec<InstanceId>,
     },
+    /// Reports the result of a [`Step::Pull`].
+    ReportPull {
+        /// The agent's node.
+        node: NodeId,
+        /// The result.
+        result: model::protocol::PullResult,
+    },
     /// Executes steps of the leader's plan. Each is rechecked and skipped if no longer valid.
     Execute {
         /// The steps, in order.
@@ -585,6 +592,7 @@ impl Command {
             | Self::FindStrangers { .. }
             | Self::ReportInventory { .. }
             | Self::Report { .. }
+            | Self::ReportPull { .. }
             | Self::Execute { .. } => false,
         }
     }
@@ -716,6 +724,15 @@ pub enum Step {
         /// The reason.
         reason: StopReason,
     },
+    /// Have a node pull the images of the app's desired version, so that an instance may stop for its replacement.
+    Pull {
+        /// The app.
+        app: AppId,
+        /// The desired version at planning time. The step is skipped if it has changed.
+        version: Version,
+        /// The node.
+        node: NodeId,
+    },
     /// Switch a running instance to the desired version's health checks.
     Follow {
         /// The instance.
@@ -808,6 +825,7 @@ impl Step {
                 app.as_str().len() + node.as_str().len() + ports.len() * Self::PORT_BYTES
             }
             Self::Settle { app, .. } | Self::Progress { app, .. } | Self::Tick { app, .. } => app.as_str().len(),
+            Self::Pull { app, node, .. } => app.as_str().len() + node.as_str().len(),
             Self::Expire { reason, .. } => reason.len(),
             Self::Decline { app, reason, .. } => app.as_str().len() + reason.len(),
             Self::Stop { .. } | Self::FinishRestore => return Self::STOP_BYTES,

@@ -128,6 +128,18 @@ pub enum Event {
         /// The app.
         app: AppId,
     },
+    /// A node was asked for the images of an app's next instances.
+    PullRequested {
+        /// The app.
+        app: AppId,
+        /// The node.
+        node: NodeId,
+    },
+    /// A requested pull succeeded or failed.
+    PullEnded {
+        /// The app.
+        app: AppId,
+    },
     /// A job run started, finished or was skipped.
     RunChanged {
         /// The job.

@@ -5,6 +5,7 @@ pub mod launch_hold;
 pub mod move_benefit;
 pub mod place;
 pub mod plan;
+pub mod pull_first;
 pub mod replacement_throttle;
 pub mod rollout;
 pub mod status;

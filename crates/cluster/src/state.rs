@@ -1,6 +1,7 @@
 //! The replicated cluster state and its queries.
 
 pub(crate) mod access;
+mod awaited_ports;
 pub mod capacity;
 pub mod certificates;
 pub mod directories;
@@ -8,6 +9,7 @@ pub mod divergence;
 pub(crate) mod environments;
 pub(crate) mod external_volumes;
 pub mod format_version;
+mod image_pulls;
 pub(crate) mod instance_index;
 pub mod layers;
 mod lookups;

@@ -4,11 +4,9 @@
 //! |---|---|
 //! | `plan` | decides what to build and how to name it |
 //! | `docker` | runs the Docker CLI |
-//! | `redact` | hides build secrets in Docker's output |
 
 mod docker;
 mod plan;
-mod redact;
 
 use crate::client::remote::Request;
 use crate::client::session::Session;

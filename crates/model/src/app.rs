@@ -7,7 +7,7 @@ use super::{
 use super::{
     AvoidedNodes, ClusterTime, NodeId, PathId, Pod, ReadinessCheck, Resources, Runs, Shared, StatusHistory, Timestamp,
 };
-use super::{Import, JobGate, Version, Volume, is_job};
+use super::{ImagePulls, Import, JobGate, Version, Volume, is_job};
 use crate::autoscale::Autoscaled;
 use crate::pattern::Patterns;
 use imbl::{OrdMap, OrdSet};
@@ -50,6 +50,9 @@ pub struct App {
     /// The nodes on which it recently failed to start.
     #[serde(default)]
     pub shunned: AvoidedNodes,
+    /// The image pulls that its running instances wait for before they are replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image_pulls: Option<Arc<ImagePulls>>,
     /// Its recent history, used only for its status.
     #[serde(default)]
     pub standing: StatusHistory,

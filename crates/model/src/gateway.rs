@@ -41,7 +41,7 @@ pub use traffic::{LATENCY_BOUNDS_MS, Traffic};
 
 use crate::PathId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How an agent connects an instance to its node's gateway. Part of the instance's assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,4 +65,7 @@ pub struct Attachment {
     pub drain_timeout_ms: u64,
     /// How long to wait before the stop signal so that other proxies notice, in milliseconds.
     pub stop_delay_ms: u64,
+    /// The indexes of the ports that must accept a connection before the instance receives traffic.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub awaited_ports: BTreeSet<usize>,
 }

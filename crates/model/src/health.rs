@@ -55,6 +55,9 @@ pub struct Readiness {
     pub ready: bool,
     /// The last response, if it is kept.
     pub response: Option<Box<ReadinessResponse>>,
+    /// Why a port in [`crate::gateway::Attachment::awaited_ports`] accepts no connections yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub closed_port: Option<String>,
 }
 
 /// The response to a readiness check.

@@ -74,7 +74,7 @@ pub struct Instance {
 /// The cluster times since which each state has held without interruption. `None` if it does not hold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Since {
-    /// Its container has been running.
+    /// Its container has been running, not counting the wait for its ports.
     pub running: Option<ClusterTime>,
     /// All its health checks have succeeded.
     pub healthy: Option<ClusterTime>,
@@ -183,7 +183,7 @@ impl Instance {
     /// Returns since when it has been running, healthy (if `checked`) and ready (if `asked`), or `None` if it is not.
     pub fn good_since(&self, checked: bool, asked: bool) -> Option<ClusterTime> {
         let Since { running, healthy, ready } = self.since;
-        let mut since = running.filter(|_| self.is_running())?;
+        let mut since = running.filter(|_| self.is_running() && !self.awaits_port())?;
         if checked {
             since = since.max(healthy?);
         }
@@ -195,7 +195,13 @@ impl Instance {
 
     /// Returns whether it is running and, if the app has health checks, healthy or below the failure threshold.
     pub fn is_serving(&self, has_checks: bool) -> bool {
-        self.is_running() && (!has_checks || self.health == Health::Healthy || self.is_below_threshold())
+        let passes_checks = !has_checks || self.health == Health::Healthy || self.is_below_threshold();
+        self.is_running() && !self.awaits_port() && passes_checks
+    }
+
+    /// Returns whether it runs, but the port of one of its routes has not accepted a connection yet.
+    pub const fn awaits_port(&self) -> bool {
+        self.readiness.closed_port.is_some()
     }
 
     /// Returns whether it is unhealthy but below the failure threshold.

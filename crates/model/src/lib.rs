@@ -36,6 +36,7 @@ mod health;
 mod id;
 mod idempotency;
 mod image;
+mod image_pull;
 mod import;
 mod instance;
 mod job;
@@ -52,6 +53,7 @@ mod pod;
 pub mod price;
 pub mod protocol;
 mod provenance;
+mod redact;
 mod release;
 mod release_command;
 mod resources;
@@ -100,6 +102,7 @@ pub use health::{
 pub use id::{AppId, ClusterId, DeploymentId, IdError, InstanceId, LockId, NodeId, PathId};
 pub use idempotency::{CompletedRequest, Hash128, IDEMPOTENCY_KEYS_MAX, IDEMPOTENCY_TTL_MS, IdempotencyKey};
 pub use image::{DOCKER_HUB, ImageReference, registry_of};
+pub use image_pull::{ImagePull, ImagePulls, PROTOCOL_REVISION, PROTOCOL_REVISION_KEY, PullStatus};
 pub use import::{Baseline, Import, ImportOptions, ImportOutcome, ImportSource};
 pub use instance::{Condition, Goal, Instance, Since, StopReason, Termination, TerminationKind};
 pub use job::LATE_MS_MAX;
@@ -121,6 +124,7 @@ pub use orphan::{Footprint, Orphan, OrphanReason, UnassignedContainer};
 pub use perf_report::{PERF_REPORT_BYTES_MAX, PERF_REPORTS_KEPT, PERF_REPORTS_MAX, PerfReport};
 pub use pod::{Mount, Pod, PodCommand, PodContainer, PodVolume};
 pub use provenance::{Build, Commit, Pause, Provenance, Requester, VersionFailure, VersionOrigin};
+pub use redact::Redactor;
 pub use release::{RELEASE_BYTES_MAX, RELEASES_KEPT, RELEASES_MAX, Release};
 pub use release_command::{
     APP_ONLY_PARAMETERS, BUILD_SOURCE_LABEL, JobGate, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand,

@@ -6,6 +6,7 @@ mod limits;
 mod marathon_ids;
 mod messages;
 mod needed_images;
+mod pull;
 mod query;
 mod secrets;
 mod timing;
@@ -18,6 +19,7 @@ pub use inventory::{AdoptionHints, Inventory, VolumeUse};
 pub use limits::{estimated_size, limit_diagnostics, limit_observation, limit_observations, limit_text};
 pub use marathon_ids::task_id;
 pub use messages::{Assignment, FromAgent, Observation, ObservedState, PROTOCOL, ToAgent};
+pub use pull::{PullRequest, PullResult, RequiredImage};
 pub use query::{
     AdoptableOrphan, AgentQuery, AppLogSource, DataQuery, DataResponse, DataState, ExecQuery, FromExec, ImageQuery,
     ImageResponse, InstanceUsage, LogLines, LogPosition, LogQuery, LogResponse, LogSkipped, LogSource, LoggedLine,

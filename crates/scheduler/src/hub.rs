@@ -410,8 +410,13 @@ impl AgentWriter<'_> {
         let mut sent = SentAssignments::default();
         loop {
             match self.hub.next_action(self.link).await {
-                LinkAction::Send(message) => {
+                LinkAction::Send(mut message) => {
                     self.observe(&message);
+                    if let ToAgent::Pull(request) = &mut message {
+                        let state = self.hub.state();
+                        let target = state.app(&request.app).and_then(|app| app.target_version());
+                        request.login = target.and_then(|it| self.hub.vault().registry_credentials(&it.spec, &state));
+                    }
                     send(sender, &message).await?;
                 }
                 LinkAction::Update { node, news } => {

@@ -31,9 +31,9 @@ use timers::AlarmOwner;
 use cluster::liveness::Heartbeat;
 use cluster::liveness::claims::IdentityClaims;
 use cluster::liveness::deadlines::DeadlineQueue;
-use cluster::{Command, InstanceId, NodeDescription, NodeId, State, Timestamp, UnassignedContainer};
+use cluster::{AppId, Command, InstanceId, NodeDescription, NodeId, State, Timestamp, UnassignedContainer};
 use model::catalog::GoneWriters;
-use model::protocol::{FromAgent, HeartbeatTiming, Inventory, Observation, ToAgent};
+use model::protocol::{FromAgent, HeartbeatTiming, Inventory, Observation, PullRequest, ToAgent};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A connection ID, assigned by the owner.
@@ -174,6 +174,8 @@ struct Session {
     needs_cluster_info: bool,
     /// Tickets of queries not yet sent to the agent, in order.
     tickets: VecDeque<u64>,
+    /// Pull requests not yet sent to the agent.
+    pulls: BTreeMap<AppId, PullRequest>,
     news: PendingChanges,
     relay: Option<(u64, FromAgent)>,
     final_message: Option<ToAgent>,
@@ -273,6 +275,10 @@ enum LogRequest {
         node: NodeId,
     },
     Orphans {
+        link: LinkId,
+    },
+    /// The result of a pull. It is not retried, because the planner repeats its request.
+    Pulled {
         link: LinkId,
     },
 }
@@ -388,6 +394,7 @@ impl Sessions {
             supports_queries: false,
             needs_cluster_info: false,
             tickets: VecDeque::new(),
+            pulls: BTreeMap::new(),
             news: PendingChanges::default(),
             relay: None,
             final_message: None,
@@ -459,6 +466,9 @@ impl Sessions {
                 if let Some(ticket) = session.tickets.pop_front() {
                     return say(ToAgent::Open { ticket });
                 }
+                if let Some((_, request)) = session.pulls.pop_first() {
+                    return say(ToAgent::Pull(request));
+                }
                 let news = std::mem::take(&mut session.news);
                 if !news.is_empty() {
                     return Some(LinkAction::Update { node: node.clone(), news });
@@ -523,6 +533,7 @@ impl Sessions {
             LogRequest::Registered { link } => self.on_join_result(*link, question, response, true, state, clock),
             LogRequest::Reported { link, node } => self.on_report_result(*link, node, question, &response, clock),
             LogRequest::Orphans { link } => self.on_orphans_result(*link, question, &response, clock),
+            LogRequest::Pulled { .. } => {}
             LogRequest::Degraded { node } => self.on_condition_result(node, question, &response, state, clock),
         }
         self.update_alarm(asked.owner());
@@ -568,9 +579,11 @@ impl LogRequest {
     /// Returns the session or node that the request belongs to.
     fn owner(self) -> AlarmOwner {
         match self {
-            Self::Known { link } | Self::Registered { link } | Self::Reported { link, .. } | Self::Orphans { link } => {
-                AlarmOwner::Session(link)
-            }
+            Self::Known { link }
+            | Self::Registered { link }
+            | Self::Reported { link, .. }
+            | Self::Orphans { link }
+            | Self::Pulled { link } => AlarmOwner::Session(link),
             Self::Degraded { node } => AlarmOwner::Node(node),
         }
     }

@@ -205,6 +205,8 @@ fn weight(event: &Event) -> usize {
             | Event::ReservationChanged { .. }
             | Event::OrphansChanged { .. }
             | Event::BackoffReset { .. }
+            | Event::PullRequested { .. }
+            | Event::PullEnded { .. }
             | Event::AppAutoscaled { .. }
             | Event::MemberAdded { .. }
             | Event::MemberRemoved { .. }

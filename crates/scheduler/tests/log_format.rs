@@ -415,7 +415,23 @@ fn commands() -> Vec<(&'static str, Command)> {
         .chain(volume_changes())
         .chain(certificate_changes())
         .chain(cost_changes())
+        .chain(rollout_changes())
         .collect()
+}
+
+/// An image pull with its result, and an instance that waits for its port.
+fn rollout_changes() -> [(&'static str, Command); 3] {
+    let (app, node) = (AppId::parse("/pay/api").unwrap(), NodeId::new("n1"));
+    let pull = Step::Pull { app: app.clone(), version: Timestamp(5), node: node.clone() };
+    let result = model::protocol::PullResult { app, run: Timestamp(4), error: Some("no such layer".to_owned()) };
+    let readiness = Readiness { closed_port: Some("refused".to_owned()), ..Readiness::default() };
+    let seen = ObservedState::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness };
+    let waiting = Observation { instance: instance(1), judged_by: Timestamp(5), trial: None, seen, evidence: None };
+    [
+        ("execute_pull", Command::Execute { steps: vec![pull] }),
+        ("report_pull", Command::ReportPull { node: node.clone(), result }),
+        ("report_closed_port", Command::Report { node, observations: vec![waiting], destroyed: Vec::new() }),
+    ]
 }
 
 /// A cost report, a budget and the setting that splits prices.
@@ -659,6 +675,7 @@ fn name(command: &Command) -> &'static str {
         Command::RemoveOrphans { .. } => "remove_orphans",
         Command::AdoptOrphans { .. } => "adopt_orphans",
         Command::Report { .. } => "report",
+        Command::ReportPull { .. } => "report_pull",
         Command::Execute { .. } => "execute",
     }
 }

@@ -26,5 +26,7 @@ pub mod work;
 
 pub mod user;
 
+pub use model::Redactor;
+
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;

@@ -1,10 +1,11 @@
 //! Checks that only its owner changes a locked path, that a pinned app keeps its definition, and that a released or
 //! expired lock blocks nothing.
 
-use super::{Check, SimEvent};
+use super::{Check, SimEvent, failed_to_pull};
 use crate::sim::machine::AppliedEntry;
 use cluster::{
-    AppId, Applied, Command, Event, LOCK_MS, LOCK_MS_MAX, LockId, LockOptions, PathId, Principal, Rejected, State,
+    App, AppId, Applied, Command, Event, LOCK_MS, LOCK_MS_MAX, LockEnd, LockId, LockOptions, PathId, Principal,
+    Rejected, State,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,6 +45,13 @@ impl Check for Locks {
             let gone = |it: &Event| if let Event::AppRemoved { app } = it { Some(PathId::from(app)) } else { None };
             let gone: Vec<PathId> = applied.events.iter().filter_map(gone).collect();
             self.held.retain(|_, it| !it.pins || !gone.contains(&it.path));
+            // So does a change to an app whose pinned version cannot get its image.
+            for event in &applied.events {
+                let Event::LockEnded { lock, how: LockEnd::Gone } = event else { continue };
+                if taken.before.app(&lock.path.as_app()).is_some_and(|app| lacks_image(&taken.before, app)) {
+                    self.held.remove(&lock.id);
+                }
+            }
         }
         let Principal::User { name, .. } = &taken.entry.principal else { return Ok(()) };
         match &taken.result {
@@ -111,6 +119,13 @@ impl Locks {
         self.held.insert(id, ActiveLock { path, owner: who.to_owned(), until, pins });
         Ok(())
     }
+}
+
+/// Returns whether an app, or one that was deployed with it, failed to pull its image.
+fn lacks_image(state: &State, app: &App) -> bool {
+    let deployment = app.arrivals.get(&app.current.version).and_then(|origin| state.deployment(origin.deployment));
+    let mut siblings = deployment.into_iter().flat_map(|it| it.changes.keys()).filter_map(|id| state.app(id));
+    failed_to_pull(app) || siblings.any(|it| failed_to_pull(it))
 }
 
 /// Returns the expiry time, if any.

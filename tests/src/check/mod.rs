@@ -20,6 +20,7 @@ mod freshness;
 mod hostnames;
 mod idempotency;
 mod identity;
+mod images;
 mod lifecycle;
 mod linearizability;
 mod locks;
@@ -186,6 +187,13 @@ pub enum SimEvent<'a> {
         /// The daemon's state afterwards.
         engine: &'a SimDocker,
     },
+    /// A Docker daemon pulled an image.
+    ImagePulled {
+        /// The daemon's node.
+        node: &'a NodeId,
+        /// The image.
+        image: &'a str,
+    },
     /// Faults and requests have stopped. Emitted repeatedly until the cluster converges or time runs out.
     Quiescent {
         /// Time since they stopped.
@@ -301,6 +309,7 @@ impl Checks {
             Box::<residents::Residents>::default(),
             Box::<volumes::Volumes>::default(),
             Box::<missing_data::MissingData>::default(),
+            Box::<images::Images>::default(),
             Box::<diagnostics::Diagnostics>::default(),
             Box::<progress::Progress>::default(),
             Box::<app_status::AppStatus>::default(),
@@ -389,6 +398,11 @@ fn target_version(app: &App) -> Option<&AppVersion> {
 /// Returns the desired instance count, or the count at the time its deployment was paused.
 fn n_desired(app: &App) -> u32 {
     app.held.and_then(|it| it.keeps).unwrap_or_else(|| target_version(app).map_or(0, |it| app.instance_count_of(it)))
+}
+
+/// Returns whether the app's last failure was an unavailable image.
+fn failed_to_pull(app: &App) -> bool {
+    app.last_failure.as_ref().is_some_and(|failure| failure.message.starts_with("cannot pull image "))
 }
 
 /// Returns whether the app has persistent volumes.

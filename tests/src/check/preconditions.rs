@@ -1,7 +1,7 @@
 //! Checks that a change applies only if its preconditions hold: the expected version matches and no deployment locks
 //! the app. Also checks that a kill stops only the instances it names.
 
-use super::{Check, SimEvent};
+use super::{Check, SimEvent, failed_to_pull};
 use crate::sim::machine::AppliedEntry;
 use cluster::{AppId, Command, Event, Expect};
 
@@ -63,7 +63,8 @@ fn check_precondition(taken: &AppliedEntry, app: &AppId, expect: Expect, force: 
     // One stuck app is enough for its whole deployment to be superseded.
     let has_stuck_sibling =
         taken.before.apps().any(|it| it.id != *app && it.deployment == before && it.standing.declined);
-    if !force && before.is_some() && after != before && !may_hand_over && !has_stuck_sibling {
+    let lacks_image = taken.before.apps().any(|it| it.deployment == before && failed_to_pull(it));
+    if !force && before.is_some() && after != before && !may_hand_over && !has_stuck_sibling && !lacks_image {
         return Err(format!("{app} moved from deployment {before:?} to {after:?} without force"));
     }
     Ok(())

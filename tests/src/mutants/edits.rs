@@ -32,6 +32,21 @@ pub(super) fn without_readiness_checks(state: &State) -> State {
     })
 }
 
+/// Makes every agent look too old to pull images ahead of a start.
+pub(super) fn without_agent_versions(state: &State) -> State {
+    edit(state, |json| values(&mut json["nodes"]).for_each(|it| it["description"]["versions"] = serde_json::json!({})))
+}
+
+/// Restores the agents' versions from `before`.
+pub(super) fn with_agent_versions(state: &State, before: &State) -> State {
+    let before = serde_json::to_value(before).expect("a state can be encoded");
+    edit(state, |json| {
+        for (id, node) in json["nodes"].as_object_mut().into_iter().flatten() {
+            node["description"] = before["nodes"][id]["description"].clone();
+        }
+    })
+}
+
 /// Lets every app proceed without waiting for its deployment step.
 pub(super) fn without_steps(state: &State) -> State {
     edit(state, |json| {

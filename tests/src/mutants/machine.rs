@@ -1,9 +1,9 @@
 //! Injected bugs in the replicated state machine and in the state that leaders plan from.
 
 use super::edits::{
-    edit, keys_of, values, with_cordons, with_double_capacity, with_inflated_counts, with_original_specs, with_pauses,
-    with_steps, without_constraints, without_cordons, without_min_health, without_min_healthy_time, without_pauses,
-    without_readiness_checks, without_steps,
+    edit, keys_of, values, with_agent_versions, with_cordons, with_double_capacity, with_inflated_counts,
+    with_original_specs, with_pauses, with_steps, without_agent_versions, without_constraints, without_cordons,
+    without_min_health, without_min_healthy_time, without_pauses, without_readiness_checks, without_steps,
 };
 use super::{BROKEN_SERVER, MEMBER, Mutant, PLANTED, volumes};
 use crate::sim::EPOCH;
@@ -204,6 +204,13 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             *state = with_cordons(state, &before);
             res
         }
+        Some(Mutant::StopsBeforePull) if matches!(entry.command, Command::Execute { .. }) => {
+            let before = state.clone();
+            *state = without_agent_versions(state);
+            let res = state.apply(entry);
+            *state = with_agent_versions(state, &before);
+            res
+        }
         Some(Mutant::IgnoresConstraints) if matches!(entry.command, Command::Execute { .. }) => {
             *state = without_constraints(state);
             let res = state.apply(entry);
@@ -320,6 +327,7 @@ pub fn view(state: &State) -> Option<State> {
         Some(Mutant::IgnoresPauses) => Some(without_pauses(state)),
         Some(Mutant::CountsAtOnce) => Some(without_min_healthy_time(state)),
         Some(Mutant::PlacesOnClosedNodes) => Some(without_cordons(state)),
+        Some(Mutant::StopsBeforePull) => Some(without_agent_versions(state)),
         Some(Mutant::IgnoresConstraints) => Some(without_constraints(state)),
         _ => None,
     }

@@ -13,7 +13,7 @@ use agent_core::{
     ProbeOutcome, SaveDiagnosticsResult,
 };
 use cluster::{Diagnostics, HealthCheckFailure, InstanceId, LogLine, ReadinessResponse, Stream};
-use model::protocol::Assignment;
+use model::protocol::{Assignment, FromAgent, PullRequest, PullResult};
 use std::sync::Arc;
 
 /// An in-flight request to Docker or to an instance.
@@ -28,6 +28,11 @@ pub(super) enum AgentIo {
     },
     Pull {
         order: Box<Assignment>,
+    },
+    /// A pull that the leader requested over `link`, ahead of a start.
+    PullAhead {
+        link: u64,
+        request: PullRequest,
     },
     Create {
         order: Box<Assignment>,
@@ -100,6 +105,10 @@ impl World {
             _ => return,
         };
         self.start_io(n, errand);
+    }
+
+    pub(super) fn pull_ahead(&mut self, n: usize, link: u64, request: PullRequest) {
+        self.start_io(n, AgentIo::PullAhead { link, request });
     }
 
     fn start_io(&mut self, n: usize, errand: AgentIo) {
@@ -194,6 +203,13 @@ impl World {
                         Input::Completed { instance, result: OperationResult::Rejected { message, container } }
                     }
                 }
+            }
+            AgentIo::PullAhead { link, request } => {
+                let error = response.err().map(|_| format!("cannot pull image {}: {message}", request.images[0].name));
+                if self.nodes[n].link == Some(link) {
+                    self.agent_sends(n, FromAgent::Pulled(PullResult { app: request.app, run: request.run, error }));
+                }
+                return;
             }
             AgentIo::Create { order, name } => match response {
                 Ok(_) if mutants::is_injected(Mutant::StartsTwins) => {
@@ -374,6 +390,9 @@ impl World {
         before: Option<&Container>,
         response: &super::docker::DockerResponse,
     ) {
+        if let (Request::Pull(image), Ok(_)) = (request, response) {
+            self.observe(&SimEvent::ImagePulled { node: &self.nodes[n].id(), image });
+        }
         let Some(name) = subject(request) else { return };
         let engine = &self.nodes[n].engine;
         let after = engine.containers.get(name).cloned();
@@ -497,6 +516,7 @@ impl World {
             | AgentIo::SaveDiagnostics { .. }
             | AgentIo::Destroy { .. } => Request::List,
             AgentIo::Pull { order } => Request::Pull(image_of(order)),
+            AgentIo::PullAhead { request, .. } => Request::Pull(request.images[0].name.clone()),
             AgentIo::Create { order, name } => {
                 Request::Create(name.clone(), Box::new(container_of(order, self.nodes[n].maker(order))))
             }

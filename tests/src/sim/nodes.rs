@@ -13,6 +13,7 @@ use agent_core::{
 use cluster::{InstanceId, NodeDescription, NodeId, PortRange, Resources, Timestamp};
 use model::catalog::DesiredServices;
 use model::protocol::{Assignment, FromAgent, HeartbeatTiming, ObservedState, PROTOCOL, ToAgent};
+use model::{PROTOCOL_REVISION, PROTOCOL_REVISION_KEY};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A simulated host.
@@ -145,7 +146,11 @@ impl World {
                 capacity,
                 ports: PortRange { first: 31_000, last: 31_000 + self.rng.range(5, 40) as u16 },
                 attributes: BTreeMap::from([("rack".to_owned(), rack.to_owned())]),
-                versions: BTreeMap::new(),
+                // Every fourth agent is of a release that cannot pull images ahead of a start.
+                versions: (n % 4 != 3)
+                    .then(|| (PROTOCOL_REVISION_KEY.to_owned(), PROTOCOL_REVISION.to_string()))
+                    .into_iter()
+                    .collect(),
                 grants: cluster::Grants::default(),
             };
             let live_restore = self.rng.chance(700);
@@ -360,7 +365,7 @@ impl World {
         }
     }
 
-    fn agent_sends(&mut self, n: usize, mut message: FromAgent) {
+    pub(super) fn agent_sends(&mut self, n: usize, mut message: FromAgent) {
         self.nodes[n].sent_at = self.now;
         if mutants::is_injected(Mutant::ClaimsRemoved)
             && let FromAgent::Report { observations, .. } = &mut message
@@ -421,6 +426,7 @@ impl World {
                 self.agent_handle(n, Input::Connected { cluster });
             }
             ToAgent::Reported { sequence } => self.agent_handle(n, Input::Reported { sequence }),
+            ToAgent::Pull(request) => self.pull_ahead(n, link, request),
             ToAgent::Gone { gone } => self.agent_handle(n, Input::WritersGone { gone }),
             ToAgent::Alive | ToAgent::Open { .. } | ToAgent::Keep { .. } => {}
             ToAgent::Assign { generation, assignments, forget, destroy, more, .. } => {

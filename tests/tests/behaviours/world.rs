@@ -244,7 +244,7 @@ impl World {
 
     /// Reports an instance as running and ready.
     pub(crate) fn ready(&self, id: InstanceId, health: Health) {
-        self.report_running(id, health, Readiness { ready: true, response: None });
+        self.report_running(id, health, Readiness { ready: true, response: None, closed_port: None });
     }
 
     fn report_running(&self, id: InstanceId, health: Health, readiness: Readiness) {

@@ -45,6 +45,7 @@ mod perf;
 mod pipeline;
 mod previews;
 mod releases;
+mod replacing;
 mod residents;
 mod restart;
 mod rolling;

@@ -240,7 +240,7 @@ impl Agent {
         }
         let leave_after = known.assignment.leave_after;
         let trial = known.trial.as_mut().map(|it| &mut it.checks);
-        for checks in known.checks.iter_mut().chain(trial) {
+        for checks in known.checks.iter_mut().chain(trial).chain(&mut known.port_wait) {
             for check in checks.due(now) {
                 let Some(definition) = checks.spec(check) else { continue };
                 let timeout_ms = definition.timeout_ms;

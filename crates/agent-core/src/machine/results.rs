@@ -1,6 +1,7 @@
 //! Handles results from Docker, probes and Consul.
 
 use super::Agent;
+use crate::port_wait;
 use crate::tracked_instance::TrackedInstance;
 use crate::{
     Container, ContainerAction, ContainerOrigin, Exit, ListedContainer, ListedState, Note, OperationResult, Output,
@@ -263,6 +264,14 @@ impl Agent {
     pub(super) fn on_probe(&mut self, instance: InstanceId, check: u32, outcome: ProbeOutcome, now: Timestamp) {
         let Some(known) = self.instances.get_mut(&instance) else { return };
         self.dirty.insert(instance);
+        if port_wait::is_port_check(check) {
+            if known.record_port_probe(check, outcome, now) {
+                self.reporter.changed(instance);
+                self.registrations_stale = true;
+                self.outputs.push(Output::Save);
+            }
+            return;
+        }
         let leave_after = known.assignment.leave_after;
         if let Some(trial) = known.trial.as_mut().filter(|it| it.checks.spec(check).is_some()) {
             // The trial is evaluated with the next probes.

@@ -42,7 +42,7 @@ fn seen_with_readiness(ready: bool, status: u16) -> ObservedState {
         ip,
         health,
         checks,
-        readiness: Readiness { ready, response: Some(Box::new(response(status))) },
+        readiness: Readiness { ready, response: Some(Box::new(response(status))), closed_port: None },
     }
 }
 

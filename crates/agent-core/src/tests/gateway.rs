@@ -162,3 +162,34 @@ fn a_repeated_stop_request_ends_the_wait() {
         assert!(stops(&it.assign(hurried)));
     }
 }
+
+#[test]
+fn serves_only_once_the_awaited_port_accepts_connections() {
+    let attachment = Attachment { awaited_ports: [0].into(), ..Attachment::default() };
+    let mut it = Harness::new(false);
+    it.assign_all(vec![Assignment { gateway: Some(Box::new(attachment)), ..assignment(1) }]);
+    let mut outputs = it.done(1, OperationResult::Succeeded(running()));
+    let awaits_port = |it: &Harness| it.agent.saved().instances[0].readiness.closed_port.is_some();
+    let probe = |outputs: &[Output]| {
+        outputs.iter().find_map(|output| match output {
+            // Docker's proxy accepts every connection, so the probe must look at the container's port too.
+            Output::Probe { check, probe: Probe::Tcp { forwarded_to: Some(8080), .. }, .. } => Some(*check),
+            _ => None,
+        })
+    };
+    let mut list = Vec::new();
+    for _ in 0..100 {
+        let (check, outcome) = (probe(&outputs).unwrap(), ProbeOutcome::Refused("nothing listens".into()));
+        it.feed(Input::Probed { instance: instance(1), check, outcome });
+        assert!(awaits_port(&it) && state(&it, &mut list) == InstanceState::Unavailable);
+        it.acknowledge();
+        it.acknowledge();
+        outputs = it.advance(1_000);
+    }
+    it.feed(Input::Probed { instance: instance(1), check: probe(&outputs).unwrap(), outcome: ProbeOutcome::Success });
+    assert!(!awaits_port(&it) && state(&it, &mut list) == InstanceState::Serving);
+
+    let mut restarted = Harness::from_saved(false, it.agent.saved());
+    let outputs = restarted.list(&[(1, ListedState::Running { ip: Some("172.17.0.2".into()), ipv6: None })]);
+    assert_eq!((probe(&outputs), state(&restarted, &mut Vec::new())), (None, InstanceState::Serving));
+}

@@ -1,19 +1,17 @@
 //! Runs commands such as COMMAND health checks in containers, and ensures that none of their processes are left behind.
 
+use super::check_output::CheckOutput;
 use super::names::member_name;
 use super::{Docker, Error, READ_DEADLINE};
 use crate::processes;
 use agent_core::ProbeOutcome;
 use bollard::exec::{CreateExecOptions, StartExecResults};
 use futures::StreamExt;
-use model::InstanceId;
+use model::{InstanceId, Redactor};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
-
-/// Bytes of a command's output to keep. Docker's own errors arrive there too.
-const MAX_OUTPUT: usize = 500;
 
 /// Maximum zombie processes per instance, which accumulate if the container's PID 1 does not reap children. They count
 /// toward its process limit, so no more commands run beyond this.
@@ -108,6 +106,7 @@ impl Docker {
         container: &str,
         command: &str,
         deadline: Duration,
+        redactor: Option<&Redactor>,
     ) -> ProbeOutcome {
         let key = (instance, container.to_owned(), command.to_owned());
         let left = self.inner.inside.lock().unkillable.get(&key).cloned();
@@ -133,7 +132,7 @@ impl Docker {
             ..CreateExecOptions::default()
         };
         let Ok(exec) = self.create_exec_in(instance, container, config).await else { return ProbeOutcome::Ignored };
-        let mut output = Vec::new();
+        let mut output = CheckOutput::default();
         let ended = timeout(deadline, self.run_exec(&exec, &mut output)).await;
         let seen = self.call("exec", READ_DEADLINE, |it| it.inspect_exec(&exec)).await.ok();
         let pid = seen.as_ref().and_then(|it| i32::try_from(it.pid?).ok()).filter(|it| *it > 0);
@@ -143,7 +142,7 @@ impl Docker {
         let outcome = match ended {
             Ok(Ok(())) => match seen.and_then(|it| it.exit_code) {
                 Some(0) => ProbeOutcome::Success,
-                Some(code) => ProbeOutcome::Failure(describe_exit(code, &output)),
+                Some(code) => ProbeOutcome::Failure(output.describe_exit(code, redactor)),
                 None => ProbeOutcome::Ignored,
             },
             Ok(Err(Error::Refused { message, .. })) => ProbeOutcome::Failure(message),
@@ -153,6 +152,7 @@ impl Docker {
                     self.inner.inside.lock().unkillable.insert(key, exec);
                 }
                 let message = format!("the command timed out after {} ms", deadline.as_millis());
+                let message = output.append_to(message, redactor);
                 ProbeOutcome::Failure(if is_clean { message } else { format!("{message}; {ZOMBIE_HINT}") })
             }
         };
@@ -203,13 +203,12 @@ impl Docker {
         is_clean
     }
 
-    /// Starts an exec and waits for it to exit, keeping the start of its output.
-    async fn run_exec(&self, exec: &str, kept: &mut Vec<u8>) -> Result<(), Error> {
+    /// Starts an exec and waits for it to exit, keeping its output.
+    async fn run_exec(&self, exec: &str, kept: &mut CheckOutput) -> Result<(), Error> {
         if let StartExecResults::Attached { mut output, .. } = self.client()?.start_exec(exec, None).await? {
             while let Some(some) = output.next().await {
                 let bytes = some.map(bollard::container::LogOutput::into_bytes).unwrap_or_default();
-                let room = MAX_OUTPUT.saturating_sub(kept.len());
-                kept.extend(bytes.iter().take(room));
+                kept.push(&bytes);
             }
         }
         Ok(())
@@ -240,18 +239,6 @@ impl Docker {
     }
 }
 
-/// Describes a command's exit code, with a hint if the image has no shell.
-fn describe_exit(code: i64, output: &[u8]) -> String {
-    let text = String::from_utf8_lossy(output);
-    let missing = text.contains("/bin/sh") && text.contains("no such file or directory");
-    match code {
-        126 | 127 if missing => {
-            "its image has no /bin/sh, which a COMMAND check needs: use an HTTP or a TCP check".to_owned()
-        }
-        _ => format!("the command exited with code {code}"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -263,15 +250,5 @@ mod tests {
         assert!(first.tag.starts_with("0000000000000007-") && first.tag != second.tag);
         drop(first);
         assert_eq!(inside.lock().active_tags.iter().collect::<Vec<_>>(), [&second.tag]);
-    }
-
-    #[test]
-    fn reports_image_without_shell() {
-        let oci = "OCI runtime exec failed: exec failed: unable to start container process: exec: \"/bin/sh\": stat \
-                   /bin/sh: no such file or directory: unknown\r\n";
-        assert!(describe_exit(126, oci.as_bytes()).contains("has no /bin/sh"));
-        assert!(describe_exit(127, oci.as_bytes()).contains("has no /bin/sh"));
-        assert_eq!(describe_exit(127, b"sh: nginx: not found"), "the command exited with code 127");
-        assert_eq!(describe_exit(1, oci.as_bytes()), "the command exited with code 1");
     }
 }

@@ -8,7 +8,7 @@ const OPEN: &str = "${secret.";
 const URL: &str = "|url";
 
 /// Everything but the unreserved characters of RFC 3986.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+pub(super) const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Replaces each reference for which `value_of` has a value. Other references are the app's own syntax, and stay.
 pub(super) fn expand<'a, E>(text: &str, value_of: impl Fn(&str) -> Result<Option<&'a str>, E>) -> Result<String, E> {

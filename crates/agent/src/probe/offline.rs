@@ -1,7 +1,7 @@
 //! Health checks of a container without a network. The agent connects from inside the container's network namespace.
 
 use super::{Prober, is_failure, listeners, timeout_message};
-use crate::docker::Docker;
+use crate::docker::{Docker, redactor_for};
 use crate::http_get::{self, GetRequest};
 use agent_core::ProbeOutcome;
 use link::causes::with_causes;
@@ -38,7 +38,8 @@ impl Prober {
         let deadline = Duration::from_millis(check.timeout_ms);
         let port = match &check.kind {
             HealthKind::Command { value } => {
-                return match docker.run_check_command(assignment.instance, "", value, deadline).await {
+                let redactor = redactor_for(&assignment.secrets.values().collect::<Vec<_>>());
+                return match docker.run_check_command(assignment.instance, "", value, deadline, Some(&redactor)).await {
                     ProbeOutcome::Success => OfflineProbe::Passed,
                     ProbeOutcome::Failure(cause) => OfflineProbe::Failed(cause),
                     _ => OfflineProbe::Failed("the command could not be run".to_owned()),

@@ -293,7 +293,7 @@ async fn serve(
                         continue;
                     }
                     Ok(FromAgent::Alive | FromAgent::Obeys { .. }) => ToAgent::Alive,
-                    Ok(FromAgent::Hello { .. } | FromAgent::Writers { .. }) => continue,
+                    Ok(FromAgent::Hello { .. } | FromAgent::Writers { .. } | FromAgent::Pulled(_)) => continue,
                     Err(_) => break,
                 },
             };

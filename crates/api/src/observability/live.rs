@@ -94,6 +94,8 @@ impl PendingChanges {
             | Event::PlacementFailed { app, .. }
             | Event::RunChanged { app, .. }
             | Event::AppAutoscaled { app, .. }
+            | Event::PullRequested { app, .. }
+            | Event::PullEnded { app }
             | Event::BackoffReset { app } => {
                 self.apps.insert(app.clone());
             }

@@ -7,6 +7,7 @@ use super::Applier;
 use super::stored_text::StoredText;
 use crate::command::{Rejected, Step};
 use crate::event::Event;
+use crate::scheduling::pull_first;
 use crate::scheduling::rollout::{self, HealthGate, MigrationLimits};
 use crate::state::capacity;
 use model::{
@@ -24,6 +25,8 @@ struct Counts {
     serving: u32,
     /// Healthy instances, including those not verified yet.
     up: u32,
+    /// Desired instances that run on reachable nodes, healthy or not.
+    running: u32,
     /// Desired instances on the target version, or all desired instances if no update is in progress.
     new: u32,
     /// Instances that may have a running container.
@@ -47,6 +50,7 @@ impl Applier<'_> {
                     self.launch(&app, version, place, &mut counts)
                 }
                 Step::Stop { instance, reason } => self.stop_if_still_valid(instance, reason, &mut counts),
+                Step::Pull { app, version, node } => self.request_pull(&app, version, &node),
                 Step::Follow { instance, version } => self.switch_health_checks(instance, version, &mut counts),
                 Step::Settle { deployment, app } => self.settle(deployment, &app),
                 Step::Progress { deployment, app, closeness } => self.progress(deployment, &app, closeness),
@@ -243,9 +247,11 @@ impl Applier<'_> {
                 StopReason::Overdue => app.overdue_at(&instance).is_some_and(|it| it <= self.now()),
                 StopReason::Killed => false,
             };
-            if !right {
+            let is_replaced = matches!(reason, StopReason::Replaced | StopReason::Drained);
+            if !right || (is_replaced && !self.can_start_replacement(&app, &instance, counts)) {
                 return false;
             }
+            counts.running -= u32::from(self.is_running(&instance));
             counts.serving -= u32::from(serves);
             counts.up -= u32::from(is_up);
             if instance.is_desired() {
@@ -264,12 +270,13 @@ impl Applier<'_> {
 
     fn counts(&self, app: &App) -> Counts {
         let proof = HealthGate::of(self.state, app, self.now());
-        let mut counts = Counts { proof, serving: 0, up: 0, new: 0, existing: 0, old: 0, moving: 0 };
+        let mut counts = Counts { proof, serving: 0, up: 0, running: 0, new: 0, existing: 0, old: 0, moving: 0 };
         for (_, members, one) in self.state.kinds(&app.id).filter(|(.., one)| !one.has_ended()) {
             let n = members.ids().len() as u32;
             let (wanted, out_of_date) = (one.is_desired(), !app.is_current(one));
             counts.serving += if wanted { proof.healthy_count(self.state, app, members, one) as u32 } else { 0 };
             counts.up += if self.is_up(app, one) { n } else { 0 };
+            counts.running += if self.is_running(one) { n } else { 0 };
             counts.new += if wanted && (!app.is_rolling_out() || !out_of_date) { n } else { 0 };
             counts.moving += if wanted && self.state.must_move(one) { n } else { 0 };
             if self.may_run(app, one) {
@@ -282,6 +289,22 @@ impl Applier<'_> {
 
     fn is_verified(&self, app: &App, instance: &Instance, proof: &HealthGate) -> bool {
         instance.is_desired() && proof.counts(self.state, app, instance)
+    }
+
+    fn is_running(&self, instance: &Instance) -> bool {
+        instance.is_desired() && instance.is_running() && !self.state.is_unreachable(instance)
+    }
+
+    /// Returns whether an instance's replacement runs already, or a node that may run it has its image.
+    fn can_start_replacement(&self, app: &App, instance: &Instance, counts: &Counts) -> bool {
+        if !self.state.waits_for_image(instance) || counts.running > app.desired_count() {
+            return true;
+        }
+        let now = self.now();
+        if pull_first::returns_to_volume(self.state, app, instance) {
+            return app.has_image_on(&instance.node, now);
+        }
+        app.target_pulls().is_some_and(|pulls| pulls.values().any(|pull| pull.is_ready(now)))
     }
 
     fn is_up(&self, app: &App, instance: &Instance) -> bool {

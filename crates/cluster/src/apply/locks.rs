@@ -128,7 +128,12 @@ impl Applier<'_> {
         for target in &targets.apps {
             let path = PathId::from(target.app());
             let stands_in_the_way = |it: &&Arc<Lock>| match it.pinned {
-                Some(_) => self.is_user_command() && !targets.repins && self.redefines(target),
+                Some(_) => {
+                    self.is_user_command()
+                        && !targets.repins
+                        && self.redefines(target)
+                        && !self.is_pin_void(target.app())
+                }
                 None => self.blocks_caller(it) && self.is_change(target),
             };
             if let Some(lock) = self.state.locks_over(&path).find(stands_in_the_way) {
@@ -148,7 +153,7 @@ impl Applier<'_> {
     }
 
     /// Returns whether the target does more than scale or restart.
-    fn redefines(&self, target: &Target) -> bool {
+    pub(super) fn redefines(&self, target: &Target) -> bool {
         match target {
             Target::Spec(spec, _) => self.state.live_app(&spec.id).is_none_or(|app| {
                 let now = &app.current.spec;

@@ -80,11 +80,15 @@ impl Applier<'_> {
     fn observe_running(&mut self, before: &Instance, mut after: Instance) {
         // Readiness is permanent, even if the agent forgot it and probes again.
         after.readiness.ready |= before.readiness.ready;
+        if before.is_running() && !before.awaits_port() {
+            after.readiness.closed_port = None;
+        }
+        let port_opened = before.awaits_port() && !after.awaits_port();
         // Track since when each state has held without interruption.
         let now = self.now();
         let since = |is_so: bool, before: Option<ClusterTime>| is_so.then(|| before.unwrap_or(now));
         after.since = Since {
-            running: since(true, before.since.running),
+            running: since(true, before.since.running.filter(|_| !port_opened)),
             healthy: since(after.health == Health::Healthy, before.since.healthy),
             ready: since(after.readiness.ready, before.since.ready),
         };
@@ -102,7 +106,7 @@ impl Applier<'_> {
             self.record_start(&instance);
             self.event(Event::InstanceChanged { instance: Arc::clone(&instance) });
         }
-        if became_ready || passed_others {
+        if became_ready || passed_others || port_opened {
             self.event(Event::InstanceReady { instance: Arc::clone(&instance) });
         }
         if before.health != instance.health {
@@ -249,6 +253,7 @@ fn changes_state(instance: &Instance, Observation { judged_by: by, trial: failin
             let is_ready = reported.ready || readiness.ready;
             (ip, health, checks, judged_by, trial) != (at, now, results, by, failing)
                 || (is_ready, &reported.response) != (readiness.ready, &readiness.response)
+                || (instance.awaits_port() && reported.closed_port != readiness.closed_port)
                 || since.running.is_none()
                 || since.healthy.is_some() != (*health == Health::Healthy)
                 || since.ready.is_some() != readiness.ready

@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::scheduling::plan::{WorkQueue, plan};
 use crate::state::State;
 use imbl::OrdMap;
-use model::protocol::{Observation, ObservedState};
+use model::protocol::{Observation, ObservedState, PullResult};
 use model::{
     AppId, ClusterTime, Goal, Health, Instance, InstanceId, NodeId, Readiness, StopReason, Termination, TerminationKind,
 };
@@ -101,6 +101,11 @@ impl DryRun {
         self.queue.on_events(&self.state, &applied.events);
         // Future expiries and suspensions are not part of the change.
         self.queue.forget_expiries();
+        for event in &applied.events {
+            if let Event::PullRequested { app, node } = event {
+                self.complete_pull(app, node);
+            }
+        }
         Ok(applied)
     }
 
@@ -141,6 +146,13 @@ impl DryRun {
         self.report(gone.into_iter().map(|it| (it, ObservedState::Removed)).collect());
     }
 
+    fn complete_pull(&mut self, app: &AppId, node: &NodeId) {
+        let Some(request) = self.state.pull_request(app) else { return };
+        let result = PullResult { app: request.app, run: request.run, error: None };
+        // A result that changes nothing is rejected.
+        let _ = self.submit(Principal::Agent(node.clone()), Command::ReportPull { node: node.clone(), result });
+    }
+
     /// Simulates the agents. Returns whether anything changed.
     fn simulate_agents(&mut self) -> bool {
         let apps = self.apps.keys().filter_map(|it| self.state.app(it));
@@ -173,7 +185,7 @@ impl DryRun {
             return None;
         }
         let health = if followed.spec.policy.health_checks.is_empty() { Health::Unknown } else { Health::Healthy };
-        let readiness = Readiness { ready: true, response: None };
+        let readiness = Readiness { ready: true, response: None, closed_port: None };
         Some(ObservedState::Running { ip: None, health, checks: Vec::new(), readiness })
     }
 

@@ -6,7 +6,7 @@
 use crate::command::{Command, Expect, Principal};
 use crate::dry_run::simulator::DryRun;
 use crate::scheduling::place::{self, PlacementFilter, PlacementRules, PlannedCapacity};
-use crate::scheduling::rollout;
+use crate::scheduling::{pull_first, rollout};
 use crate::state::State;
 use model::pattern::Patterns;
 use model::{
@@ -71,6 +71,8 @@ pub struct ClosestNode {
 /// Returns the node that fails the fewest filters, by the smallest margin, for one more instance of `app`. Returns
 /// `None` if there are no nodes or one fits.
 pub fn closest(state: &State, app: &App, now: ClusterTime) -> Option<ClosestNode> {
+    let after_stops = pull_first::after_held_stops(state, app, now);
+    let state = after_stops.as_ref().unwrap_or(state);
     let rules = PlacementRules::of(state, app, now);
     let wanted = app.target_version().unwrap_or(&app.current).spec.run.resources;
     let all = state.nodes().map(|it| (it, rules.failed_filters(it)));
@@ -82,6 +84,8 @@ pub fn closest(state: &State, app: &App, now: ClusterTime) -> Option<ClosestNode
 /// Returns the changes that would place all of an app's missing instances, smallest first. Empty if none are missing or
 /// no definition change would help.
 pub fn of(state: &State, app: &App, now: ClusterTime) -> Vec<Suggestion> {
+    let after_stops = pull_first::after_held_stops(state, app, now);
+    let state = after_stops.as_ref().unwrap_or(state);
     let missing = rollout::missing(state, app, now);
     if missing == 0 { Vec::new() } else { for_missing(state, app, missing, now) }
 }

@@ -2,6 +2,7 @@
 
 use crate::scheduling::launch_hold::{LaunchHold, describe_missing};
 use crate::scheduling::place::{PlacementRules, Reason};
+use crate::scheduling::pull_first;
 use crate::scheduling::replacement_throttle;
 use crate::scheduling::rollout;
 use crate::scheduling::status;
@@ -53,9 +54,11 @@ pub fn app(state: &State, app: &App, now: ClusterTime) -> Option<Waiting> {
 
 /// Explains why nodes would reject `count` more instances of an app.
 pub fn rejections(state: &State, app: &App, count: u32, now: ClusterTime) -> Waiting {
-    let rules = PlacementRules::of(state, app, now);
+    let after_stops = pull_first::after_held_stops(state, app, now);
+    let planned = after_stops.as_ref().unwrap_or(state);
+    let rules = PlacementRules::of(planned, app, now);
     let (mut nodes, mut declined) = (Vec::new(), BTreeMap::<Reason, u32>::new());
-    for node in state.nodes() {
+    for node in planned.nodes() {
         let Some(reason) = rules.rejection(node) else { continue };
         let n = declined.entry(reason).or_default();
         *n += 1;
@@ -146,9 +149,10 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
              deploy again or run `ekiden rollback {id}`"
         ));
     }
-    if let Some(waiting) = self::app(state, app, now) {
+    if let Some(waiting) = self::app(state, app, now).filter(|_| !pull_first::awaits_pull(state, app, now)) {
         sentences.push(sentence(state, app, &waiting, now));
     }
+    sentences.extend(pull_first::sentences(state, app, now));
     let mut groups: BTreeMap<String, (u32, &Instance)> = BTreeMap::new();
     for instance in state.instances_of(app) {
         if let Some(wait) = self::instance(state, app, instance, now) {
@@ -163,6 +167,7 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
     sentences.extend(n_groups.checked_sub(SENTENCES + 1).map(|n| format!("{id}: and {} other reasons", n + 1)));
     if let Some(failure) = &app.last_failure
         && failure.at.max(failure.version) >= app.current.version
+        && state.node(&failure.node).is_some()
     {
         sentences.push(format!("{id}: last failure on {}: {}", failure.node, truncate_quote(&failure.message)));
     }
@@ -244,6 +249,9 @@ fn instance_wait(state: &State, app: &App, instance: &Instance, now: ClusterTime
     if !instance.is_running() {
         let colon = if instance.message.is_empty() { "" } else { ": " };
         return Some(format!("{are} starting on {}{colon}{}", instance.node, truncate_quote(&instance.message)));
+    }
+    if let Some(cause) = &instance.readiness.closed_port {
+        return Some(format!("{are} not ready: {}", truncate_quote(cause)));
     }
     if app.is_instance_healthy(instance) {
         return if app.is_rolling_out() { healthy_instance_wait(state, app, instance, now, grammar) } else { None };

@@ -107,6 +107,7 @@ pub fn place(state: &State, room: &mut PlannedCapacity, app: &App, n: u32, now: 
     }
     room.flush();
     let mut search = Search::new(room, &rules, n - placed.len());
+    search.add_pulling_nodes(room, &rules);
     // Candidates whose group was not the smallest. They are retried after each placement.
     let mut parked = Vec::new();
     loop {

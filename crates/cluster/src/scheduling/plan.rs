@@ -10,6 +10,7 @@ use crate::event::Event;
 use crate::scheduling::explain;
 use crate::scheduling::move_benefit;
 use crate::scheduling::place::{self, Placement, PlannedCapacity};
+use crate::scheduling::pull_first::Hold;
 use crate::scheduling::replacement_throttle::{HealthTallies, PAUSE_MS, ReplacementThrottle};
 use crate::scheduling::rollout::{self, Decision};
 use crate::state::State;
@@ -207,6 +208,8 @@ impl WorkQueue {
                     self.due.append(&mut self.waiting);
                 }
                 Event::BackoffReset { app }
+                | Event::PullRequested { app, .. }
+                | Event::PullEnded { app }
                 | Event::AppAutoscaled { app, .. }
                 | Event::RunChanged { app, .. }
                 | Event::DeploymentSettled { app, .. } => {
@@ -356,6 +359,19 @@ impl WorkQueue {
         }
     }
 
+    /// Removes the stops whose replacements cannot start yet from a decision, and revisits the app when they may.
+    fn hold_stops(&mut self, state: &State, app: &App, decision: &mut Decision, now: ClusterTime) -> Hold {
+        let hold = Hold::of(state, app, decision, now);
+        if !hold.instances.is_empty() {
+            hold.apply_to(decision);
+            self.waiting.insert(app.id.clone());
+            for at in hold.wake_at(app, now).into_iter().chain(state.next_cooldown_end(now)) {
+                self.requeue_at(app.id.clone(), at);
+            }
+        }
+        hold
+    }
+
     fn set_deadline(&mut self, deployment: &Deployment) {
         if let Some(due) = deployment.due() {
             self.deadlines.set(due, deployment.id);
@@ -442,8 +458,14 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
                 agenda.requeue_at(id.clone(), now.plus_ms(PAUSE_MS));
             }
         }
+        let hold = agenda.hold_stops(state, app, &mut decision, now);
         let Decision { launch, settle, closeness, wake_at, .. } = decision;
         let (n_steps, version) = (steps.all.len(), app.target_version().unwrap_or(&app.current).version);
+        for request in hold.requests(app, now) {
+            if steps.has_capacity() {
+                steps.push(request);
+            }
+        }
         let mut stops =
             decision.stop.iter().map(|(instance, reason)| Step::Stop { instance: *instance, reason: *reason });
         while steps.has_capacity()

@@ -4,7 +4,7 @@
 
 use crate::scheduling::launch_hold::LaunchHold;
 use crate::scheduling::place::{PlacementRules, Reason};
-use crate::scheduling::rollout;
+use crate::scheduling::{pull_first, rollout};
 use crate::state::{State, Tally};
 use model::{App, ClusterTime, Failure, Instance, StartFailureCause, Streak, TerminationKind, Timestamp};
 use std::collections::BTreeMap;
@@ -99,7 +99,9 @@ pub const RULES: [Rule; 10] = [
     Rule {
         word: StatusKind::Delayed,
         description: "its instances cannot start, or the next launch is delayed after a failure",
-        matches: |it| it.delayed_until.is_some() || it.failing.is_some_and(|it| !it.ran),
+        matches: |it| {
+            it.delayed_until.is_some() || it.failing.is_some_and(|it| !it.ran) || it.app.has_failed_pull(it.now)
+        },
     },
     Rule {
         word: StatusKind::Waiting,
@@ -219,6 +221,8 @@ impl<'a> Facts<'a> {
     /// Counts the nodes' reasons for rejecting a due launch. Returns `None` if no launch is due or a node fits.
     fn declined(&self) -> Option<BTreeMap<Reason, u32>> {
         let Self { state, app, now, .. } = *self;
+        let after_stops = pull_first::after_held_stops(state, app, now);
+        let state = after_stops.as_ref().unwrap_or(state);
         if rollout::missing(state, app, now) == 0 || rollout::decide(state, app, now).launch == 0 {
             return None;
         }

@@ -238,6 +238,7 @@ impl State {
             | Command::FindStrangers { .. }
             | Command::ReportInventory { .. }
             | Command::Report { .. }
+            | Command::ReportPull { .. }
             | Command::Execute { .. } => vec![PathId::root()],
         }
     }
@@ -276,6 +277,8 @@ impl Event {
             Self::AppRemoved { app }
             | Self::PlacementFailed { app, .. }
             | Self::BackoffReset { app }
+            | Self::PullRequested { app, .. }
+            | Self::PullEnded { app }
             | Self::AppAutoscaled { app, .. }
             | Self::RunChanged { app, .. } => of_app(app),
             Self::DeploymentStarted { deployment } => {
@@ -396,6 +399,7 @@ impl Command {
             | Self::FindStrangers { .. }
             | Self::ReportInventory { .. }
             | Self::Report { .. }
+            | Self::ReportPull { .. }
             | Self::Execute { .. } => Role::Admin,
         }
     }

@@ -156,6 +156,12 @@ pub(crate) const SAFE_PRUNING: u32 = 12;
 /// Apps wait for the release commands of their build source, whatever their image.
 pub(crate) const BUILD_SOURCES: u32 = 12;
 
+/// Nodes pull an image before an instance stops for its replacement. Locks and pins yield if the image is unavailable.
+pub(crate) const IMAGE_PULLS: u32 = 12;
+
+/// An instance with a route and no checks serves only once its port accepts connections.
+pub(crate) const PORT_READINESS: u32 = 12;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
@@ -168,6 +174,8 @@ impl Command {
             | Self::AddMembers { .. }
             | Self::RemoveMember { .. } => MEMBERS,
             Self::Degrade { clock: Some(_), .. } => CLOCKS,
+            Self::ReportPull { .. } => IMAGE_PULLS,
+            Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::Pull { .. })) => IMAGE_PULLS,
             Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
             Self::Autoscale { .. } => AUTOSCALING,
             Self::Hold { .. } => BREAKER_STATE,

@@ -35,6 +35,7 @@ pub(crate) struct Kind {
     replaced: bool,
     health: Health,
     below_failure_threshold: bool,
+    awaits_port: bool,
     /// Whether it has timestamps for running, healthy and ready.
     has_timestamps: [bool; 3],
 }
@@ -67,6 +68,7 @@ impl Kind {
             replaced: instance.goal == Goal::Stop(StopReason::Lost),
             health: instance.health,
             below_failure_threshold: instance.is_below_threshold(),
+            awaits_port: instance.awaits_port(),
             has_timestamps: [since.running, since.healthy, since.ready].map(|it| it.is_some()),
         }
     }

@@ -74,6 +74,7 @@ impl State {
         // A repeated stop request skips all waiting.
         let policy = (!instance.hurried).then_some(&*app.current.spec.policy);
         let mut attachment = Attachment { stop_delay_ms: policy.map_or(0, stop_delay_ms), ..Attachment::default() };
+        attachment.awaited_ports = self.awaited_ports(app, instance);
         if let Some(gateway) = self.nodes.get(&instance.node).and_then(|it| self.gateways.get(&it.description.agent)) {
             attachment.names = gateway.names;
             attachment.drain_timeout_ms = policy.map_or(0, drain_timeout_ms);

@@ -1,7 +1,6 @@
 //! Runs the Docker CLI. Arguments never pass through a shell, and its output goes to stderr.
 
 use super::plan::Daemon;
-use super::redact::Redactor;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::manifest::appfile::{BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe};
@@ -13,6 +12,7 @@ use std::io;
 use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
+use wire::Redactor;
 
 /// How many lines of output an error includes if `--quiet` hid them.
 const TAIL_LINES: usize = 20;

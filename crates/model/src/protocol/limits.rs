@@ -71,6 +71,9 @@ pub fn limit_observation(observation: &mut Observation) {
                     limit_in_place(cause, TEXT_BYTES_MAX);
                 }
             }
+            if let Some(cause) = &mut readiness.closed_port {
+                limit_in_place(cause, TEXT_BYTES_MAX);
+            }
             if let Readiness { response: Some(response), .. } = readiness {
                 limit_in_place(&mut response.content_type, FIELD_BYTES_MAX);
                 limit_in_place(&mut response.body, TEXT_BYTES_MAX);
@@ -112,7 +115,7 @@ pub fn estimated_size(observation: &Observation) -> usize {
         ObservedState::Running { checks, readiness, .. } => {
             let check = |it: &CheckResult| OVERHEAD + it.last_failure_cause.as_ref().map_or(0, String::len);
             let response = readiness.response.as_ref().map_or(0, |it| it.body.len() + it.content_type.len());
-            checks.iter().map(check).sum::<usize>() + response
+            checks.iter().map(check).sum::<usize>() + response + readiness.closed_port.as_ref().map_or(0, String::len)
         }
         ObservedState::Removed => 0,
     };
@@ -168,7 +171,7 @@ mod tests {
             ip: Some(bad.clone()),
             health: Health::Healthy,
             checks: vec![check; 1_000],
-            readiness: Readiness { ready: false, response: Some(Box::new(response)) },
+            readiness: Readiness { ready: false, response: Some(Box::new(response)), closed_port: Some(bad.clone()) },
         };
         let end = Termination { kind: TerminationKind::Finished, exit_code: None, message: bad.clone() };
         for seen in [ObservedState::Staging { message: bad }, ObservedState::Ended(end), running] {

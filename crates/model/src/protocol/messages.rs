@@ -1,7 +1,7 @@
 //! Messages between the scheduler and agents: MessagePack with named fields, in length-prefixed frames.
 
 use super::secrets::{Secrets, plaintext};
-use super::{AdoptionHints, HeartbeatTiming, Inventory};
+use super::{AdoptionHints, HeartbeatTiming, Inventory, PullRequest, PullResult};
 use crate::catalog::{GoneWriters, Writer};
 use crate::gateway::Attachment;
 use crate::{
@@ -152,6 +152,8 @@ pub enum FromAgent {
         /// Reservations whose volumes were destroyed as requested.
         destroyed: Vec<InstanceId>,
     },
+    /// The response to [`ToAgent::Pull`].
+    Pulled(PullResult),
     /// The full list of the cluster's unassigned containers on this node. Sent when it changes.
     Strangers {
         /// The containers.
@@ -237,6 +239,9 @@ pub enum ToAgent {
         #[serde(default, skip_serializing_if = "Vec::is_empty", with = "plaintext")]
         secrets: Vec<(InstanceId, Secrets)>,
     },
+    /// Asks for images ahead of a start. Repeated until [`FromAgent::Pulled`] is committed, and sent only if
+    /// [`NodeDescription::pulls_ahead`].
+    Pull(PullRequest),
     /// Asks the agent to open a separate connection to this server and present the ticket. Long responses use it so
     /// that they, and slow readers, never delay assignments or heartbeats.
     Open {

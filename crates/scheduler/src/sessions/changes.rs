@@ -49,6 +49,7 @@ impl Sessions {
             Event::ReservationChanged { reservation } => {
                 self.notify(&reservation.node, |news| news.reservations = true);
             }
+            Event::PullRequested { app, node } => self.request_pull(state, app, node),
             Event::OrphansChanged { node } => self.notify(node, |news| news.orphans = true),
             Event::NodeChanged { node } if node.is_lost() => self.drop_node(node.id()),
             Event::NodeRemoved { node } => self.drop_node(node),
@@ -79,6 +80,16 @@ impl Sessions {
             | Event::HealthChanged { instance, .. } => mark(&instance.app),
             Event::NodeChanged { node } if node.is_lost() => state.instances_on(node).for_each(|it| mark(&it.app)),
             _ => {}
+        }
+    }
+
+    fn request_pull(&mut self, state: &State, app: &AppId, node: &NodeId) {
+        // The agent may have been replaced by one that would not understand the message.
+        let can_pull = state.node(node).is_some_and(|it| it.description.pulls_ahead());
+        let Some(link) = self.nodes.get(node).and_then(|it| it.link).filter(|_| can_pull) else { return };
+        if let Some((session, request)) = self.links.get_mut(&link).zip(state.pull_request(app)) {
+            session.pulls.insert(app.clone(), request);
+            self.effects.push(Effect::Wake(link));
         }
     }
 

@@ -5,7 +5,7 @@ use super::{
     Report, Sessions,
 };
 use cluster::state::format_version::{CLOCKS, FOOTPRINTS};
-use cluster::{Command, NodeId, NodeStatus, State, Timestamp};
+use cluster::{Command, NodeId, NodeStatus, PullStatus, State, Timestamp};
 use model::catalog::MAX_WRITERS;
 use model::protocol::{FromAgent, ToAgent, limit_observations, limit_text};
 
@@ -64,6 +64,13 @@ impl Sessions {
                 let attempt = Attempt::RetryAt(clock);
                 session.report = Some(Report { sequence, observations, destroyed, attempt });
                 self.submit_report(link, node);
+            }
+            FromAgent::Pulled(mut result) => {
+                let pull = state.app(&result.app).and_then(|app| app.target_pulls()?.get(&node));
+                if pull.is_some_and(|it| it.status != PullStatus::Ready) {
+                    result.error = result.error.map(limit_text);
+                    self.submit(LogRequest::Pulled { link }, node.clone(), Command::ReportPull { node, result });
+                }
             }
             FromAgent::Strangers { strangers: containers, .. } if containers.len() > MAX_REPORTED_ORPHANS => {
                 self.close_session(link, None);

@@ -303,7 +303,7 @@ fn blocked_report_does_not_delay_heartbeats() {
 }
 
 fn observation(instance: InstanceId, health: Health) -> Observation {
-    let readiness = Readiness { ready: true, response: None };
+    let readiness = Readiness { ready: true, response: None, closed_port: None };
     let seen = ObservedState::Running { ip: Some("172.17.0.2".to_owned()), health, checks: vec![], readiness };
     Observation { instance, judged_by: Timestamp(0), trial: None, seen, evidence: None }
 }

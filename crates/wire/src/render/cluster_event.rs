@@ -220,6 +220,8 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
         | Event::InstanceReady { .. }
         | Event::InstanceReassigned { .. }
         | Event::BackoffReset { .. }
+        | Event::PullRequested { .. }
+        | Event::PullEnded { .. }
         | Event::NodeTrustChanged { .. } => return None,
     };
     Some(reported)
@@ -235,6 +237,8 @@ pub fn is_about(event: &Event, path: &PathId) -> bool {
         | Event::DeploymentSettled { app, .. }
         | Event::RunChanged { app, .. }
         | Event::AppAutoscaled { app, .. }
+        | Event::PullRequested { app, .. }
+        | Event::PullEnded { app }
         | Event::BackoffReset { app } => is_in(app),
         Event::DeploymentStarted { deployment }
         | Event::DeploymentStepped { deployment }

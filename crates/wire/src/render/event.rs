@@ -46,6 +46,8 @@ pub fn events(state: &State, principal: &Principal, event: &Event, light: bool) 
         | Event::InstanceReassigned { .. }
         | Event::InstanceExec { .. }
         | Event::BackoffReset { .. }
+        | Event::PullRequested { .. }
+        | Event::PullEnded { .. }
         | Event::AppAutoscaled { .. }
         | Event::PlacementFailed { .. }
         | Event::LockTaken { .. }

@@ -281,7 +281,7 @@ fn observe(assignment: &Assignment, time: Timestamp) -> Observation {
                 ip: Some("172.17.0.2".to_owned()),
                 health: if n_checks == 0 { Health::Unknown } else { Health::Healthy },
                 checks: vec![success; n_checks],
-                readiness: Readiness { ready: true, response: None },
+                readiness: Readiness { ready: true, response: None, closed_port: None },
             }
         }
         _ => model::protocol::ObservedState::Removed,

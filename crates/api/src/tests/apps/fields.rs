@@ -309,7 +309,7 @@ async fn reports_readiness_results_by_task_id() {
     world.fake.plan();
     let instance = world.fake.state().instances().next().unwrap().clone();
     let response = ReadinessResponse { status: 503, content_type: "text/plain".into(), body: "not yet".into() };
-    let readiness = Readiness { ready: false, response: Some(Box::new(response)) };
+    let readiness = Readiness { ready: false, response: Some(Box::new(response)), closed_port: None };
     world
         .fake
         .report(&instance, ObservedState::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness });
@@ -325,7 +325,7 @@ async fn reports_readiness_results_by_task_id() {
     let deployments = world.call("GET /v2/deployments", Value::Null).await.json();
     assert_eq!(deployments[0]["currentActions"][0]["readinessCheckResults"], expect);
 
-    let readiness = Readiness { ready: true, response: None };
+    let readiness = Readiness { ready: true, response: None, closed_port: None };
     world
         .fake
         .report(&instance, ObservedState::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness });

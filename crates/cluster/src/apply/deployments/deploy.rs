@@ -9,7 +9,7 @@ use crate::state::format_version::{GROUP_ROLLBACKS, PHASE_TIMINGS};
 use crate::state::layers::{self, CHAIN_MAX, Overlay};
 use model::{
     AppId, AppSpec, Change, ChangeProgress, Deployment, DeploymentId, GroupSpec, Instance, Outcome, PathId, Policy,
-    Provenance, Version, VersionOrigin,
+    Provenance, Version, VersionFailure, VersionOrigin,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,7 +116,10 @@ impl Applier<'_> {
         let observers: BTreeMap<DeploymentId, _> =
             holders.iter().filter(|_| !force).filter_map(|it| Some((*it, self.min_live_ends(*it)?))).collect();
         let yields = |it: DeploymentId| {
-            observers.contains_key(&it) || self.only_suspends(it) || self.fixes_port_conflict(it, &targets)
+            observers.contains_key(&it)
+                || self.only_suspends(it)
+                || self.fixes_port_conflict(it, &targets)
+                || self.fixes_missing_image(it, &targets)
         };
         if !force && !holders.iter().copied().all(yields) {
             return Err(Rejected::Locked { deployments: holders.into_iter().collect() });
@@ -131,13 +134,14 @@ impl Applier<'_> {
             inherited.target_versions.extend(self.target_versions_of(holder));
         }
         let steps = self.steps(&targets, &inherited.changes)?;
+        self.end_void_pins(&targets);
         self.postpone_suspension(&targets.apps.iter().map(|it| it.app().clone()).collect());
         self.record_copied_data(environments);
         let id = self.next_deployment();
         for holder in holders {
             match observers.get(&holder) {
                 Some(until) => self.hand_over(holder, *until),
-                None => self.end_deployment(holder, Outcome::Superseded { by: id }),
+                None => self.supersede(holder, id),
             }
         }
         for (app, instances) in scaled_while_blocked.iter().filter(|it| !targets.jobs.unblocks(&it.0)) {
@@ -148,6 +152,23 @@ impl Applier<'_> {
         self.deploy_as(id, targets, inherited, &steps);
         self.note_route_problems(&defined);
         Ok(())
+    }
+
+    /// Ends a deployment that another takes over. A version that never got its image counts as failed, so that no
+    /// rollback chooses it.
+    fn supersede(&mut self, holder: DeploymentId, by: DeploymentId) {
+        let changed = self.state.deployment(holder).into_iter().flat_map(|it| it.changes.keys());
+        let held = changed.filter_map(|id| self.state.live_app(id)).filter(|app| app.deployment == Some(holder));
+        let failed: Vec<AppId> =
+            held.filter(|app| self.state.lacks_image(app, self.now())).map(|app| app.id.clone()).collect();
+        self.end_deployment(holder, Outcome::Superseded { by });
+        for id in failed {
+            self.change_app(&id, |app| {
+                if let Some(origin) = app.arrivals.get_mut(&app.current.version) {
+                    origin.failed = Some(VersionFailure::Failed);
+                }
+            });
+        }
     }
 
     /// Returns whether a deployment only suspends apps. Later changes may supersede it without waiting.

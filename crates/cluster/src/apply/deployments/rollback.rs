@@ -13,6 +13,7 @@ impl Applier<'_> {
         let deployment = self.active(id)?;
         let targets = self.rollback_targets(&deployment)?;
         self.check_locks(&targets)?;
+        self.end_void_pins(&targets);
         let by = self.next_deployment();
         self.revert(&deployment, targets, by, Outcome::RolledBack { by });
         Ok(())

@@ -129,6 +129,7 @@ impl Applier<'_> {
                 shunned: AvoidedNodes::default(),
                 standing: StatusHistory::default(),
                 runs: None,
+                image_pulls: None,
                 gate: JobGate::default(),
                 autoscaled: autoscaled.map(|it| Arc::new(Autoscaled { count: it.count, history: Vec::new() })),
             });

@@ -7,13 +7,16 @@ use crate::state::State;
 use crate::state::capacity::{self, Load, NodesByLoad};
 use imbl::OrdMap;
 use model::{
-    App, AvoidedNodes, ClusterTime, Constraint, HostPortSpec, InstanceId, Node, NodeId, NodeStatus, Operator, Protocol,
-    RequiredGrant, Resources, Trust, attribute,
+    App, AvoidedNodes, ClusterTime, Constraint, HostPortSpec, ImagePull, InstanceId, Node, NodeId, NodeStatus,
+    Operator, Protocol, RequiredGrant, Resources, Trust, attribute,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The attribute that names a node's role.
 const ROLE: &str = "role";
+
+/// [`Rank::pull`] of a node that was not asked for the images.
+const NOT_PULLED: u8 = 2;
 
 /// An app's placement requirements and the locations of its instances.
 pub struct PlacementRules<'a> {
@@ -43,6 +46,8 @@ pub struct PlacementRules<'a> {
     /// The time at which `shunned` is evaluated. It excludes the backoff delay, or an app with a long backoff would
     /// keep returning to the same node.
     avoided_as_of: ClusterTime,
+    /// The pulls of the images, by node.
+    pub(super) pulls: Option<&'a OrdMap<NodeId, ImagePull>>,
     now: ClusterTime,
 }
 
@@ -55,6 +60,8 @@ pub(super) struct Rank {
     group: u32,
     /// The app's instances on the node.
     pub(super) on_node: u32,
+    /// 0 if the node has pulled the images for this launch, 1 if it was asked to, and otherwise [`NOT_PULLED`].
+    pull: u8,
     /// Recent start failures of any app on the node.
     pub(super) failures: u32,
     /// The node's load.
@@ -102,6 +109,7 @@ impl<'a> PlacementRules<'a> {
             name_in_use: BTreeSet::new(),
             avoided: &app.shunned,
             avoided_as_of: ClusterTime(now.0.saturating_sub(app.backoff.delay_ms)),
+            pulls: app.target_pulls(),
             now,
         };
         for (kind, members, one) in state.kinds(&app.id) {
@@ -294,11 +302,16 @@ impl<'a> PlacementRules<'a> {
             (it.constraint.operator == Operator::GroupBy).then(|| it.counts.get(value).copied().unwrap_or(0))
         };
         let group = self.constraints.iter().filter_map(group).max().unwrap_or(0);
+        let pull = self.pulls.and_then(|pulls| pulls.get(node.id()));
+        let failed_pulls = pull.map_or(0, |it| it.failures);
         Rank {
             // Prefer nodes that can register the instance in Consul, but do not require it.
-            app_failures: self.avoided.failures_on(node.id(), self.avoided_as_of) + u32::from(node.mute.is_some()),
+            app_failures: self.avoided.failures_on(node.id(), self.avoided_as_of)
+                + u32::from(node.mute.is_some())
+                + failed_pulls,
             group,
             on_node: self.on_node(node.id()),
+            pull: pull.map_or(NOT_PULLED, |it| u8::from(!it.is_ready(self.now))),
             failures: node.trouble.as_ref().map_or(0, |it| it.decayed_total(self.now)),
             load: capacity::load(node),
         }
@@ -335,7 +348,7 @@ impl<'a> PlacementRules<'a> {
             let value = attribute(attributes, &rule.constraint.field)?;
             group = rule.counts.get(value).copied().unwrap_or(0).max(group);
         }
-        Some(Rank { app_failures: 0, group, on_node: 0, failures: 0, load: *load })
+        Some(Rank { app_failures: 0, group, on_node: 0, pull: NOT_PULLED, failures: 0, load: *load })
     }
 
     /// Returns whether every class must be searched, because a constraint counts instances by attribute.

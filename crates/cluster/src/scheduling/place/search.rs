@@ -63,6 +63,19 @@ impl Search {
         Self { heap: BinaryHeap::new(), sources, unopened, seen: BTreeSet::new(), quota, single }
     }
 
+    /// Adds the nodes that were asked for the images, which a search by load may not reach.
+    pub(super) fn add_pulling_nodes(&mut self, room: &PlannedCapacity, rules: &PlacementRules<'_>) {
+        let Some(pulls) = rules.pulls else { return };
+        // They compete with the usual candidates, which an occupied heap would keep from being gathered.
+        self.open(room, rules);
+        if self.heap.is_empty() {
+            self.gather(room, rules);
+        }
+        for node in pulls.keys().filter_map(|id| room.nodes.get(id)) {
+            self.heap.push(Reverse((rules.rank(node), node.id().clone())));
+        }
+    }
+
     /// Visits each source that may contain a better candidate than those found.
     pub(super) fn open(&mut self, room: &PlannedCapacity, rules: &PlacementRules<'_>) {
         while let Some(Reverse((best, _))) = self.unopened.peek()

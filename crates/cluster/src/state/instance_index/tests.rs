@@ -138,7 +138,7 @@ fn node(n: usize) -> NodeDescription {
 }
 
 fn running() -> ObservedState {
-    let readiness = Readiness { ready: true, response: None };
+    let readiness = Readiness { ready: true, response: None, closed_port: None };
     ObservedState::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness }
 }
 

@@ -281,7 +281,7 @@ fn a_new_instance_takes_over_only_when_it_is_ready() {
     assert!(cluster.wanted("/web").contains(&old), "healthy, but not ready");
     let running = |ready, status| {
         let response = ReadinessResponse { status, content_type: String::new(), body: String::new() };
-        let readiness = Readiness { ready, response: Some(Box::new(response)) };
+        let readiness = Readiness { ready, response: Some(Box::new(response)), closed_port: None };
         ObservedState::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness }
     };
     cluster.report(new, running(false, 503));
@@ -416,7 +416,7 @@ fn scaling_down_during_update_keeps_ready_instances() {
     cluster.put(spec.clone()).unwrap();
     cluster.run_agents(Health::Healthy);
     let first = cluster.wanted("/web")[0];
-    let readiness = Readiness { ready: true, response: None };
+    let readiness = Readiness { ready: true, response: None, closed_port: None };
     cluster.report(first, ObservedState::Running { ip: None, health: Health::Healthy, checks: Vec::new(), readiness });
     spec.policy.kill_selection = KillSelection::OldestFirst;
     spec.instances = 1;

@@ -1,15 +1,15 @@
-//! Makes Docker's output safe to print: removes color codes and the values of build secrets.
+//! Makes a program's output safe to print: removes color codes and the values of secrets.
 
 /// Shorter parts of a secret, such as a brace on a line of its own, would match unrelated text.
 const PART_LENGTH_MIN: usize = 6;
 
 /// The texts to hide.
 #[derive(Default)]
-pub(super) struct Redactor(Vec<String>);
+pub struct Redactor(Vec<String>);
 
 impl Redactor {
     /// Hides a secret. Output is printed line by line, so this also hides each line and the value in `name=value`.
-    pub(super) fn add(&mut self, secret: &str) {
+    pub fn add(&mut self, secret: &str) {
         let values = secret.lines().filter_map(|it| Some(it.split_once('=')?.1));
         let parts = secret.lines().chain(values).map(str::trim).filter(|it| it.len() >= PART_LENGTH_MIN);
         self.0.extend(parts.chain([secret.trim()]).filter(|it| !it.is_empty()).map(str::to_owned));
@@ -17,7 +17,8 @@ impl Redactor {
         self.0.sort_by_key(|it| std::cmp::Reverse(it.len()));
     }
 
-    pub(super) fn clean(&self, line: &str) -> String {
+    /// Returns the text without color codes and secrets.
+    pub fn clean(&self, line: &str) -> String {
         self.0.iter().fold(without_colors(line), |line, it| line.replace(it, "***")).replace('\t', "    ")
     }
 }
