@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo test chaos failover gateway services engine upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo test chaos disaster failover gateway services engine upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -56,6 +56,14 @@ chaos: ## Inject faults into a lab cluster and check that it recovers: make chao
 	cargo build --workspace --locked
 	cargo test --workspace --locked --no-run
 	MINUTES=$(MINUTES) SEED=$(SEED) FAULTS=$(FAULTS) QUIET=$(QUIET) STACK=$(STACK) scripts/with-docker scripts/lab chaos
+
+disaster: ## Lose hosts and all servers under three databases, and recover with the printed commands
+	scripts/setup build lab docker rclone
+	scripts/ui --if-possible
+	cargo build --workspace --locked
+	cargo test --workspace --locked --no-run
+	scripts/with-docker scripts/stack-images
+	EKIDEN_E2E=require scripts/with-docker scripts/lab disaster
 
 failover: ## Measure node and leader failover times against Docker Swarm: make failover ROUNDS=10
 	scripts/setup build lab docker consul faketime

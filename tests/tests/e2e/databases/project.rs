@@ -14,7 +14,7 @@ pub(super) fn repository(path: &str) -> PathBuf {
 }
 
 /// The ID of a local image. Unlike a tag, an ID is not looked up in a registry when it is deployed.
-pub(super) fn image_id(tag: &str) -> String {
+pub(crate) fn image_id(tag: &str) -> String {
     stdout_of("docker", &["image", "inspect", "--format", "{{.Id}}", tag]).trim().to_owned()
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn build_images() -> bool {
 }
 
 /// Makes the service templates of the app files in `dir` use the test images.
-pub(super) fn write_templates(dir: &Path) {
+pub(crate) fn write_templates(dir: &Path) {
     let dir = dir.join(".ekiden/services");
     fs::create_dir_all(&dir).expect("create a directory");
     let own = ["postgres", "mariadb", "redis", "memcached"].map(|it| (it, it));

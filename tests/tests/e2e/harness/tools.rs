@@ -42,6 +42,8 @@ pub(crate) enum Tool {
     H2load,
     Traefik,
     Grpcurl,
+    /// Serves a directory as an S3 bucket.
+    Rclone,
     /// `wstest` from the Autobahn WebSocket test suite.
     Autobahn,
     /// The Python libraries of `tests/lab/echo`.
@@ -95,6 +97,7 @@ impl Tool {
             Self::H2load => "h2load",
             Self::Traefik => "traefik",
             Self::Grpcurl => "grpcurl",
+            Self::Rclone => "rclone",
             Self::Autobahn => "wstest",
             Self::Echo => return Some(cache().join("echo")).filter(|it| it.exists()),
             Self::Rsyslog => return Some(cache().join("rsyslog/usr/sbin/rsyslogd")).filter(|it| it.exists()),

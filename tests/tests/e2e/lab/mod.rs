@@ -7,12 +7,14 @@
 //! | [`chaos`] | convergence after random faults: `make chaos` |
 //! | [`stack`] | gateways, a database and an autoscaled app: `make chaos STACK=1` |
 //! | [`witness`] | checks that no container stopped without a reason |
+//! | [`disaster`] | recovery of databases with the printed commands: `make disaster` |
 //! | [`failover`] | failover time: `make failover` |
 //! | [`lost`] | replacing a permanently lost host: `make failover` |
 //! | [`steady`] | faults that must not cause node loss: `make failover` |
 //! | [`gateway`] | gateways and service addresses, without Consul: `make gateway` |
 
 mod chaos;
+mod disaster;
 mod failover;
 mod faults;
 mod gateway;
