@@ -32,8 +32,9 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let (path, requested) = (path_of(request)?, parse::environment(&request.object()?)?);
     let state = api.state().await?;
-    let (apps, has_isolation) = (copy(api, &state, &path, &requested)?, state.level() >= GATEWAYS);
+    let (mut apps, has_isolation) = (copy(api, &state, &path, &requested)?, state.level() >= GATEWAYS);
     crate::storage::data::check_initial_data(api, &state, &apps).await?;
+    preview_data::pin_snapshots(api, &mut apps).await?;
     let EnvironmentRequest { mut options, force, .. } = requested;
     // Until every server supports isolation, all apps share one network anyway.
     options.network_of = options.network_of.filter(|_| has_isolation);

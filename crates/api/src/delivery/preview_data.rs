@@ -1,9 +1,30 @@
 //! Checks and pins the data of a preview's copies, with what the state machine cannot see: secrets and snapshots.
 
 use crate::context::Api;
+use crate::storage::data;
 use crate::transport::error::Error;
 use cluster::copies::fixed_addresses::{self, has_data};
-use cluster::{AppSpec, PathId, Rejected, State};
+use cluster::{AppSpec, DATA_LABEL, PathId, Rejected, SnapshotName, State};
+use model::protocol::DataQuery;
+
+/// Replaces each snapshot name with the snapshot that it selects now, so that a backup that finishes while the preview
+/// starts does not give its apps data from different times.
+pub(super) async fn pin_snapshots(api: &Api, copies: &mut [AppSpec]) -> Result<(), Error> {
+    let labels = copies.iter_mut().filter_map(|copy| copy.policy.labels.get_mut(DATA_LABEL));
+    let names = labels.filter_map(|label| Some((label.parse::<SnapshotName>().ok()?, label)));
+    let unpinned: Vec<_> = names.filter(|(name, _)| name.taken.is_none()).collect();
+    if unpinned.is_empty() {
+        return Ok(());
+    }
+    let stores = data::query_all_agents(api, &DataQuery::List).await;
+    for (name, label) in unpinned {
+        // The agent reports a snapshot that is still missing when the instance starts.
+        if let Some(snapshot) = data::select(&name, &stores)? {
+            *label = snapshot.id().to_string();
+        }
+    }
+    Ok(())
+}
 
 /// Rejects a preview in which a secret has a fixed address of data that the preview has its own copy of.
 pub(super) fn check_secrets(

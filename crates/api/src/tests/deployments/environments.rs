@@ -70,6 +70,24 @@ async fn add_database(world: &TestApi) {
 }
 
 #[tokio::test]
+async fn pins_the_snapshot_that_is_newest_at_the_request() {
+    let world = staging().await;
+    world.fake.set_logs("n1", Vec::new());
+    world.fake.set_logs("n2", Vec::new());
+    add_database(&world).await;
+    for _ in 0..2 {
+        world.fake.advance_ms(1000);
+        let snapshot = world.call("POST /v3/data", json!({ "app": "/staging/db" })).await.json();
+        let body = json!({ "base": "/staging", "apps": { "db": { "data": "/staging/db" } } });
+        let response = world.call("PUT /v3/environments/pr", body).await;
+        assert_eq!(response.status, 202, "{}", response.text);
+        world.fake.settle();
+        let copy = world.call("GET /v2/apps/pr/db", Value::Null).await.json();
+        assert_eq!(copy["app"]["labels"]["EKIDEN_DATA"], snapshot["id"]);
+    }
+}
+
+#[tokio::test]
 async fn rejects_a_secret_with_a_fixed_address_of_copied_data() {
     let world = staging().await;
     add_database(&world).await;
