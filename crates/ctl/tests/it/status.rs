@@ -70,6 +70,10 @@ Nothing needs attention.
 -- exit 0
 ",
     );
+    let servers = json!({ "members": [{ "address": "10.0.0.3:8080", "id": 3, "status": "unreachable" }] });
+    let healthy = healthy.on("GET /v3/members", 200, servers);
+    let seen = healthy.run("status").await;
+    assert!(seen.contains("10.0.0.3:8080  server unreachable") && !seen.contains("Nothing needs"), "{seen}");
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use wire::v2::LeaderInfo;
-use wire::v3::{AppBackup, AppStatus, AppSummary, AppSummaryList, Node, NodeList, RecoveryStep};
+use wire::v3::{AppBackup, AppStatus, AppSummary, AppSummaryList, Member, MemberList, Node, NodeList, RecoveryStep};
 
 /// Further problems are only counted, unless the output is wide.
 const LISTED_MAX: usize = 30;
@@ -87,6 +87,17 @@ impl<'a> AttentionItem<'a> {
         })
     }
 
+    fn of_server(server: &'a Member) -> Option<Self> {
+        server.state.is_none().then(|| Self {
+            id: &server.address,
+            status: "server-unreachable",
+            status_text: "server unreachable".to_owned(),
+            since: None,
+            restarts: 0,
+            next: Some("ekiden cluster doctor"),
+        })
+    }
+
     fn of_backup(it: &'a AppBackup) -> Option<Self> {
         let backups::Problem { status, message, next, .. } = backups::problem(it)?;
         Some(Self { id: &it.app, status, status_text: message, since: None, restarts: 0, next: Some(next) })
@@ -114,6 +125,9 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     let mut troubles: Vec<_> = nodes_troubled.chain(apps.apps.iter().filter_map(AttentionItem::of_app)).collect();
     let steps = recovery::fetch(session, group).await?;
     troubles.extend(steps.iter().map(AttentionItem::of_recovery));
+    // The first release does not list its servers.
+    let servers = session.request::<MemberList>(Request::get("/v3/members")).await.ok();
+    troubles.extend(servers.iter().flat_map(|(list, _)| &list.members).filter_map(AttentionItem::of_server));
     let backups = backups::fetch(session, group).await;
     troubles.extend(backups.iter().filter_map(AttentionItem::of_backup));
     if session.is_json() {

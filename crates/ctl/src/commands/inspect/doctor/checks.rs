@@ -226,11 +226,12 @@ fn members(members: &[v3::Member]) -> Vec<Finding> {
     for it in members.iter().filter(|it| it.state.is_none()) {
         let why = it.reason.as_deref().unwrap_or("no response");
         let status = if has_quorum { Severity::Odd } else { Severity::Wrong };
-        check.add(
-            status,
-            format!("{} is unreachable: {why}", it.address),
-            "check that `ekiden server` is running there",
-        );
+        // Without a quorum, no server can be removed.
+        let removal = it.id.filter(|_| has_quorum).map(|id| {
+            format!("; if its host or disk is gone permanently, run `ekiden server remove {id}` and add a new server")
+        });
+        let remedy = format!("check that `ekiden server` is running there{}", removal.unwrap_or_default());
+        check.add(status, format!("{} is unreachable: {why}", it.address), remedy);
     }
     if !has_quorum {
         let what =
