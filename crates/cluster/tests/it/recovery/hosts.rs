@@ -3,7 +3,7 @@
 use crate::support::{Cluster, id, node};
 use agent_core::{
     Agent, Container, ContainerOrigin, Exit, Input, ListedContainer, ListedState, OperationResult, Output,
-    SaveDiagnosticsResult, SavedState, Settings,
+    ProbeOutcome, SaveDiagnosticsResult, SavedState, Settings,
 };
 use cluster::restored::first_entry;
 use cluster::state::format_version::FORMAT_VERSION;
@@ -273,6 +273,9 @@ impl World {
             Output::Remove { instance } => {
                 host.containers.remove(&instance);
                 done(instance, Container::Absent)
+            }
+            Output::Probe { instance, check, .. } => {
+                Some(Input::Probed { instance, check, outcome: ProbeOutcome::Success })
             }
             Output::Destroy { reservation } => {
                 host.disk.remove(&reservation);
