@@ -707,6 +707,16 @@ fn golden_commands_decode_unchanged() {
 }
 
 #[test]
+fn every_command_passes_the_check_for_unknown_fields() {
+    for (name, command) in commands() {
+        let written = rmp_serde::to_vec_named(&command).unwrap();
+        let mut decoder = rmp_serde::Deserializer::from_read_ref(&written);
+        let read: Result<Command, _> = serde_ignored::deserialize(&mut decoder, |path| panic!("{name}: {path}"));
+        assert_eq!(read.unwrap_or_else(|error| panic!("{name}: {error}")), command);
+    }
+}
+
+#[test]
 fn port_in_older_snapshot_reserves_both_protocols() {
     let old = rmp_serde::to_vec_named(&BTreeMap::from([(8080_u16, instance(1))])).unwrap();
     let read: BTreeMap<u16, PortHolders> = rmp_serde::from_slice(&old).unwrap();

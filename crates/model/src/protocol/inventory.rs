@@ -14,6 +14,7 @@ pub struct Inventory {
     /// The instances that are newer than the backup, have run, and were never told to stop.
     pub survivors: Vec<AdoptableOrphan>,
     /// The persistent volumes on which an instance has run.
+    #[serde(with = "as_pairs")]
     pub volumes: BTreeMap<InstanceId, VolumeUse>,
 }
 
@@ -43,4 +44,23 @@ pub struct AdoptionHints {
     /// The environment that the app is in.
     #[serde(skip_serializing_if = "is_default")]
     pub environment: Option<PathId>,
+}
+
+/// Encodes the volumes as a list. An instance ID is encoded as a tuple, and the log's decoder, which looks for unknown
+/// fields, rejects a map with such keys.
+mod as_pairs {
+    use super::VolumeUse;
+    use crate::InstanceId;
+    use serde::{Deserialize, Deserializer, Serializer};
+    use std::collections::BTreeMap;
+
+    type Volumes = BTreeMap<InstanceId, VolumeUse>;
+
+    pub(super) fn serialize<S: Serializer>(volumes: &Volumes, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(volumes)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Volumes, D::Error> {
+        Ok(Vec::<(InstanceId, VolumeUse)>::deserialize(deserializer)?.into_iter().collect())
+    }
 }
