@@ -163,9 +163,10 @@ async fn orphan_adopt_previews_its_effect() {
         &fake.run("orphan adopt --all").await,
         "
 -- stderr
-/a  is recreated with 1 orphan of web:2, 1 desired
+/a  would be recreated with 1 orphan of web:2, 1 desired
 ! /b  1 orphan cannot be adopted: App '/b' uses the secret '/word', which does not exist
 ! /c  12345678-9abc-8000-8000-00000c000003 stays an orphan: it has exited
+/a  is recreated with 1 orphan of web:2, 1 desired
 ✓ 1 orphan adopted
 error: 2 orphans not adopted
   hint: they keep running unchanged

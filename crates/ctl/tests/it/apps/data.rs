@@ -123,7 +123,7 @@ async fn every_destructive_command_warns_before_it_asks() {
     ] {
         assert_has(
             &fake.run_as(&user, command).await,
-            &["destroys volume 00000c000001", "[y/N]", "error: ", "nothing was"],
+            &["warning: ", "volume 00000c000001", "[y/N]", "error: ", "nothing was"],
         );
     }
     assert_has(&fake.run("volume remove 00000c000001").await, &["`--yes`", "-- exit 64"]);
