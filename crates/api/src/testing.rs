@@ -177,6 +177,11 @@ impl FakeControlPlane {
         self.inner().logs.insert(NodeId::new(node), responses);
     }
 
+    /// Makes the store list its newest snapshot as broken.
+    pub fn truncate_last_snapshot(&self) {
+        self.inner().data.last_mut().expect("the store has a snapshot").kept_bytes = 0;
+    }
+
     /// Returns the log queries sent to agents.
     pub fn log_queries(&self) -> Vec<LogQuery> {
         self.inner().queries.clone()
@@ -456,7 +461,13 @@ impl ControlPlane for FakeControlPlane {
     fn data(&self, _: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
         let kept = &mut self.inner().data;
         let responses = match query {
-            DataQuery::List => kept.iter().map(|it| DataResponse::Snapshot(it.clone(), DataState::Kept)).collect(),
+            DataQuery::List => {
+                let state = |it: &DataSnapshot| match it.kept_bytes {
+                    0 => DataState::Broken("it is truncated".to_owned()),
+                    _ => DataState::Kept,
+                };
+                kept.iter().map(|it| DataResponse::Snapshot(it.clone(), state(it))).collect()
+            }
             DataQuery::Take(it) if it.dump.as_deref() == Some("false") => {
                 vec![DataResponse::Failed { reason: "its dump command ended with exit code 1".to_owned() }]
             }

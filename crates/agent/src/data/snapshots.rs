@@ -297,7 +297,8 @@ impl Store {
 fn defect(snapshot: &DataSnapshot, size: u64) -> Option<String> {
     let (id, kept) = (snapshot.id(), snapshot.kept_bytes);
     if size != kept {
-        return Some(format!("{id} is truncated: it has {size} of {kept} bytes"));
+        let damage = if size < kept { "is truncated" } else { "has grown" };
+        return Some(format!("{id} {damage}: it has {size} of {kept} bytes"));
     }
     // Earlier releases stored empty dumps.
     (snapshot.volumes.is_empty() && snapshot.bytes == 0).then(|| format!("{id} is an empty dump"))

@@ -2,6 +2,7 @@
 
 use cluster::backups::{self, Observation, REFRESH_MS, Report};
 use cluster::{App, AppId, DataSnapshot, NodeId, PathId, State, Timestamp, Version};
+use model::protocol::DataState;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -60,13 +61,16 @@ impl DataBackups {
     }
 
     /// Takes over what another listing shows of a backup, so that the status agrees with what a user has just seen.
-    pub(crate) fn record_verification(&self, node: &NodeId, listed: &DataSnapshot) {
+    pub(crate) fn record_listed(&self, node: &NodeId, listed: &DataSnapshot, state: &DataState) {
         let mut all = self.lock();
         let Some(tracked) = all.get_mut(&listed.app) else { return };
         let mut known = tracked.seen.stores.get_mut(node).into_iter().flat_map(|store| &mut store.snapshots);
-        if let Some((known, _)) = known.find(|(known, _)| known.id() == listed.id())
-            && known.latest_verification() != listed.latest_verification()
-        {
+        let Some((known, known_state)) = known.find(|(known, _)| known.id() == listed.id()) else { return };
+        if matches!(state, DataState::Broken(_)) && known_state != state {
+            *known_state = state.clone();
+            tracked.check_at = Timestamp(0);
+        }
+        if known.latest_verification() != listed.latest_verification() {
             known.verification.clone_from(&listed.verification);
             known.verification_attempt.clone_from(&listed.verification_attempt);
             tracked.check_at = Timestamp(0);

@@ -41,7 +41,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
         });
         for (it, state) in snapshots.into_iter().filter(|it| name.as_ref().is_none_or(|name| it.0.name == name.name)) {
             let key = (it.taken, it.name.clone());
-            api.data_backups.record_verification(&node, &it);
+            api.data_backups.record_listed(&node, &it, &state);
             match all.get_mut(&key) {
                 Some(known) if precedence(&known.1) == precedence(&state) => {
                     known.2.push(node.to_string());

@@ -21,6 +21,7 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
     let (mut nodes, mut damage) = (Vec::new(), None);
     for (node, list) in &stores {
         let Some((copy, state)) = list.iter().flatten().find(|(it, _)| it.id() == id) else { continue };
+        api.data_backups.record_listed(node, copy, state);
         if let Some(running) = copy.verification_attempt.as_ref().filter(|_| copy.is_being_verified()) {
             return Ok(json(StatusCode::ACCEPTED, &render::verification(&id, running)));
         }

@@ -32,7 +32,7 @@ async fn snapshot_lifecycle() {
     let requested = json!({ "base": "/staging", "apps": { "db": { "data": "db" } } });
     assert_eq!(world.call("PUT /v3/environments/previews/pr-1", requested).await.status, 202);
     let copy = world.call("GET /v2/apps/previews/pr-1/db", Value::Null).await.json();
-    assert_eq!(copy["app"]["labels"]["EKIDEN_DATA"], "/db@latest");
+    assert_eq!(copy["app"]["labels"]["EKIDEN_DATA"], made["id"]);
 
     let taken = made["taken"].as_str().unwrap();
     assert_eq!(world.call(&format!("DELETE /v3/data/db?taken={taken}"), Value::Null).await.status, 204);
@@ -152,4 +152,28 @@ async fn verifies_on_request_and_on_schedule_and_names_apps_without_backups() {
     let metrics = world.call("GET /metrics/prometheus", Value::Null).await.text;
     assert!(metrics.contains(r#"backup_verification_status{app="/shop/db",status="passed"} 1"#), "{metrics}");
     assert!(metrics.contains(r#"backup_verification_duration_seconds{app="/shop/db"} 1.5"#), "{metrics}");
+}
+
+#[tokio::test]
+async fn backup_status_fails_as_soon_as_a_user_has_seen_the_damage() {
+    for (route, body) in [("GET /v3/data", Value::Null), ("POST /v3/verifications", json!({ "snapshot": "/db" }))] {
+        let mut world = TestApi::new();
+        world.fake.set_logs("n1", Vec::new());
+        world.fake.set_logs("n2", Vec::new());
+        let mut db = database("/db");
+        db["labels"] = json!({ "EKIDEN_BACKUP_SCHEDULE": "@hourly", "EKIDEN_BACKUP_VERIFY": "off" });
+        world.run(db).await;
+        world.fake.advance_ms(60 * 60 * 1000);
+        for _step in ["back up", "read the result"] {
+            let metrics = crate::shared::metrics::HttpMetrics::register(&prometheus::Registry::new()).unwrap();
+            let leader = crate::Api::new(world.fake.clone(), crate::Config::default(), metrics, world.shutdown.clone());
+            leader.check_data_backups().await;
+            world.router = leader.router();
+        }
+        let status = async || world.call("GET /v3/backups", Value::Null).await.json()["backups"][0]["status"].clone();
+        assert_eq!(status().await, "ok");
+        world.fake.truncate_last_snapshot();
+        world.call(route, body).await;
+        assert_eq!(status().await, "failed", "{route}");
+    }
 }

@@ -271,7 +271,7 @@ pub(crate) fn failure(end: &WatchResult, wait: &Wait) -> Error {
             Error::new(Kind::TimedOut, format!("{app} is not done after {waited}; the deployment continues"))
         }
         WatchOutcome::CannotPlace => {
-            let what = format!("{app}: no node can run the instances; the deployment continues and waits for capacity");
+            let what = format!("{app}: no node can run the instances; the deployment continues and waits");
             Error::new(Kind::CannotPlace, what)
         }
         WatchOutcome::InstanceFailed => {

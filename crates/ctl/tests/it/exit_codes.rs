@@ -381,7 +381,7 @@ async fn exit_8_when_no_node_fits() {
         check(&fake.run(&format!("deployment watch {ID} {options}")).await, "
 -- stderr
 05:24:52Z  1/3 healthy
-error: /demo/web: no node can run the instances; the deployment continues and waits for capacity
+error: /demo/web: no node can run the instances; the deployment continues and waits
   last seen: /demo/web 1/3 healthy
   why: 2 to launch; no eligible node: InsufficientMemory on 2
   hint: follow it with `ekiden deployment watch 12345678-9abc-8000-8000-000010000000`, or roll it back with `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000`

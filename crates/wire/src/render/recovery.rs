@@ -3,7 +3,7 @@
 use crate::v3::RecoveryStep;
 use cluster::recovery::{self, Loss, Remedy};
 use cluster::scheduling::launch_hold::describe_missing;
-use cluster::{App, DataSnapshot, MissingCause, PathId, State};
+use cluster::{App, DataSnapshot, ImportOutcome, MissingCause, PathId, State};
 
 /// Returns the steps for the apps at or under `path`. `usable` has the snapshots that can be imported.
 pub fn recovery_steps(state: &State, path: &PathId, usable: &[DataSnapshot]) -> Vec<RecoveryStep> {
@@ -132,5 +132,13 @@ fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&str>)
         return (None, first + &none);
     };
     let (command, advice) = run(format!("ekiden data import {id} {backup}{flags}"), "restore the last good backup");
+    let has_failed = app.import.as_ref().is_some_and(|import| {
+        let is_same = import.source.as_ref().is_some_and(|source| source.snapshot().to_string() == backup);
+        is_same && matches!(import.outcome, Some(ImportOutcome::Failed(_)))
+    });
+    if has_failed {
+        let verify = format!("if `ekiden data verify {backup}` finds it damaged, an older backup is advised instead");
+        return (command, format!("{first}{advice}; its last import failed, and {verify}"));
+    }
     (command, first + &advice)
 }

@@ -23,6 +23,7 @@ pub enum Data {
     /// Test a snapshot by restoring it into a temporary instance
     Verify(verify::Verify),
     /// Replace an app's data with a snapshot
+    #[command(alias = "restore")]
     Import(import::Import),
     /// Replace an app's data with the snapshot that it started from
     Reset(import::Reset),

@@ -175,7 +175,11 @@ impl ImportOptions {
 fn failure(import: &v3::Import, is_healthy: bool) -> Error {
     let app = &import.app;
     let error = match &import.error {
-        Some(error) => Error::new(Kind::Failed, format!("the import into {app} failed: {error}")),
+        Some(error) => {
+            let failed = Error::new(Kind::Failed, format!("the import into {app} failed: {error}"));
+            let advice = |id| format!("run `ekiden data verify {id}`, which marks the snapshot if it is damaged");
+            import.snapshot.iter().map(advice).fold(failed, Error::detail)
+        }
         None => Error::new(Kind::Superseded, format!("the import into {app} was cancelled")),
     };
     match (import.previous_volumes.is_empty(), is_healthy) {

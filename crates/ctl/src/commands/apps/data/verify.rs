@@ -29,7 +29,8 @@ pub struct Verify {
 
 const AFTER_HELP: &str = "\
 The instance has the app's definition, but no network. It must pass the app's health checks, or `backup.check`, on the \
-restored data. The app itself is not affected. The exit code is 3 if the snapshot cannot be restored.";
+restored data. The app itself is not affected. The exit code is 3 if the verification fails, or 65 if `data list` \
+already shows the snapshot as broken.";
 
 impl Verify {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
