@@ -612,7 +612,7 @@ impl fmt::Display for ForeignObject {
         match (owner.as_str(), applied.as_str()) {
             (_, "") => write!(
                 f,
-                "belongs to the environment '{owner}', so an apply without an environment cannot change it. Pass \
+                "belongs to the environment '{owner}', so an apply without an environment cannot change or use it. Pass \
                  `--env {owner}`."
             ),
             ("", _) => write!(

@@ -32,6 +32,12 @@ impl State {
                 return reject(object, owner);
             }
         }
+        let new = order.deploy.apps.iter().map(|it| &it.0).filter(|spec| self.live_app(&spec.id).is_none());
+        for secret in new.flat_map(|spec| spec.run.secrets.values()) {
+            if let Some(owner) = self.forgotten_environment(order, secret) {
+                return reject(ObjectId::secret(secret), owner);
+            }
+        }
         for app in defined.intersection(changed).filter_map(|id| self.live_app(id)) {
             let object = ObjectId::app(&app.id);
             let deployed_for = self.deployed_environment(app).filter(|name| !order.may_change(name));
@@ -98,6 +104,15 @@ impl State {
             let deployed_for = deployed_for.filter(|name| !own.environment.is_empty() && !order.may_change(name));
             applied_by.map(|it| it.environment.as_str()).or(deployed_for)
         })
+    }
+
+    /// Returns the environment of the same directory that provides a secret, if the command has neither.
+    fn forgotten_environment(&self, order: &ApplyCommand, secret: &PathId) -> Option<&str> {
+        if !order.directory.environment.is_empty() || order.secrets.iter().any(|it| it.path == *secret) {
+            return None;
+        }
+        let records = self.foreign_records(order, &ObjectId::secret(secret)).into_iter();
+        records.map(|it| &it.directory).find(|it| it.name == order.directory.name).map(|it| it.environment.as_str())
     }
 
     /// Returns the environment for which an app that no directory defines was last deployed.

@@ -49,6 +49,14 @@ async fn harmless_apply_without_the_environment_takes_nothing_from_it() {
 }
 
 #[tokio::test]
+async fn apply_without_the_environment_gives_its_secrets_to_no_new_app() {
+    let world = cluster();
+    apply(&world, &in_environment("production", shop("live"))).await;
+    let renamed = with(shop("live"), json!({ "apps": [with_key("/shop/new")], "secrets": [] }));
+    assert_rejected(&world, &renamed, "E0240").await;
+}
+
+#[tokio::test]
 async fn secret_that_another_environment_only_uses_is_protected() {
     for line in ["POST /v3/apply", "POST /v3/deploy"] {
         let world = cluster();
