@@ -27,6 +27,8 @@ pub enum Input {
     },
     /// The connection closed. Containers are not affected.
     Disconnected,
+    /// A server refused the agent because its node was removed. The cluster has replaced its instances.
+    Revoked,
     /// [`model::protocol::ToAgent::Assign`].
     Assigned {
         /// The log index at which the assignments were read.

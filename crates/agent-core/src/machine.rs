@@ -81,6 +81,8 @@ pub struct Agent {
     cluster: Option<ClusterId>,
     generation: u64,
     connected: bool,
+    /// A server has said that the node was removed, and none has accepted the agent since.
+    is_revoked: bool,
     /// When the agent lost contact with the scheduler. `None` while connected.
     disconnected_since: Option<Timestamp>,
     /// History that the cluster lost in a restore.
@@ -132,6 +134,7 @@ impl Agent {
             cluster: saved.cluster,
             generation: saved.generation,
             connected: false,
+            is_revoked: false,
             disconnected_since: None,
             gaps: Vec::new(),
             epoch: 0,
@@ -186,6 +189,7 @@ impl Agent {
         match input {
             Input::Restored { gaps } => self.gaps = gaps,
             Input::Connected { cluster } => self.connect(cluster),
+            Input::Revoked => self.is_revoked = true,
             Input::Disconnected => {
                 self.connected = false;
                 self.complete = false;

@@ -11,7 +11,7 @@ use agent_core::{
 use futures::future::OptionFuture;
 use identity::{Identity, Stream};
 use link::{Greeting, Link, Receiver, Sender};
-use model::protocol::{FromAgent, HeartbeatTiming, PROTOCOL, ToAgent, attach_secrets};
+use model::protocol::{FromAgent, HeartbeatTiming, NODE_REMOVED, PROTOCOL, ToAgent, attach_secrets};
 use model::{ClusterId, NodeDescription};
 use std::pin::pin;
 use std::time::{Duration, SystemTime};
@@ -99,6 +99,9 @@ impl Connector {
                 && words != last_words
             {
                 tracing::error!(server = call.server, reason, "refused");
+            }
+            if matches!(&ended, Disconnect::Refused(reason) if reason.contains(NODE_REMOVED)) {
+                let _ = self.events.send(Event::Input(Input::Revoked));
             }
             let how = match ended {
                 Disconnect::Closed if served => How::Abandoned,

@@ -47,7 +47,7 @@ pub(crate) enum Error {
     /// A volume that existed is missing.
     #[error(
         "persistent volume '{volume}' of reservation {reservation} has disappeared from this node: {} is missing. \
-         Restore it or remount its disk, or discard the data by killing the instance with wipe=true",
+         Restore it or remount its disk, or run `ekiden status` for the backup to import",
         path.display()
     )]
     Lost {
@@ -264,7 +264,7 @@ mod tests {
         fs::remove_dir_all(temp.path().join("volumes")).unwrap();
         let lost = dirs.make_volumes(id(1), &["data", "/var/lib/db"]).unwrap_err();
         assert!(matches!(lost, Error::Lost { .. }), "{lost}");
-        assert!(lost.to_string().contains("'data'") && lost.to_string().contains("wipe=true"), "{lost}");
+        assert!(lost.to_string().contains("'data'") && lost.to_string().contains("remount"), "{lost}");
         assert!(!dirs.volume(id(1), "data").exists(), "no empty volume was created");
 
         dirs.destroy_volumes(id(1)).unwrap();

@@ -52,12 +52,21 @@ pub enum RetentionReason {
     ImportFailed,
     /// The cluster was restored from a backup, and cannot tell whether the app still needs it. It does not expire.
     ClusterRestore,
+    /// Its node was removed, and joined again after the app had been given other data. It does not expire.
+    NodeRejoined,
+}
+
+impl RetentionReason {
+    /// Whether the volume is destroyed after the retention time. It is not if no user chose to give it up.
+    pub const fn expires(self) -> bool {
+        !matches!(self, Self::ClusterRestore | Self::NodeRejoined)
+    }
 }
 
 impl Retention {
     /// When the volume is destroyed, unless only a user can destroy it.
     pub fn expiry(&self) -> Option<ClusterTime> {
-        (self.reason != RetentionReason::ClusterRestore).then_some(self.until)
+        self.reason.expires().then_some(self.until)
     }
 }
 

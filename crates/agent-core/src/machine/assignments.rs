@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 impl Agent {
     pub(super) fn connect(&mut self, cluster: ClusterId) {
-        self.connected = true;
+        (self.connected, self.is_revoked) = (true, false);
         (self.complete, self.orphans_reported, self.writers_reported) = (false, None, None);
         if self.cluster != Some(cluster) {
             self.cluster = Some(cluster);

@@ -15,7 +15,7 @@ const DISCONNECTED_MS: u64 = 15_000;
 impl Agent {
     /// Restarts exited instances whose exit the cluster has not acknowledged.
     pub(super) fn restart_while_disconnected(&mut self, now: Timestamp) {
-        if self.connected || self.cluster.is_none() {
+        if self.connected || self.is_revoked || self.cluster.is_none() {
             self.disconnected_since = None;
             return;
         }

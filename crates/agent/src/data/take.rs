@@ -108,7 +108,7 @@ impl Data {
     /// Archives an app's volumes while its container is paused.
     async fn archive(&self, docker: &Docker, request: &TakeSnapshotRequest, file: PathBuf) -> Result<Sizes, String> {
         let dir = request.reservation.map(|it| self.inner.dirs.reservation_dir(it)).filter(|it| it.is_dir());
-        let dir = dir.ok_or("the app has no persistent volume on this node, and no dump command")?;
+        let dir = dir.ok_or("the app has no dump command, and no volume on the disk of this node")?;
         let paused = match request.instance {
             Some(instance) => Some(docker.freeze(instance).await.map_err(|it| it.to_string())?),
             None => None,

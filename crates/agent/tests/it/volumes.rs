@@ -178,7 +178,7 @@ async fn refuses_to_start_on_lost_volume() {
     scheduler.assign(std::slice::from_ref(&second));
     let end = scheduler.ended(second.instance).await;
     assert_eq!(end.kind, TerminationKind::NotStarted);
-    assert!(end.message.contains("has disappeared from this node") && end.message.contains("wipe=true"), "{end:?}");
+    assert!(end.message.contains("has disappeared from this node") && end.message.contains("remount"), "{end:?}");
     scheduler.destroy(first.instance);
     stop_and_remove(&scheduler, &second).await;
     wait_for("the volume to be destroyed", || scheduler.reports.lock().unwrap().destroyed.contains(&first.instance))

@@ -75,8 +75,18 @@ impl State {
     /// Returns whether a node's inventory is worth a log entry. `None` stands for an agent that sends none.
     pub fn needs_inventory(&self, node: &Node, inventory: Option<&Inventory>) -> bool {
         let mut volumes = inventory.iter().flat_map(|it| &it.volumes);
-        self.level() >= MISSING_VOLUMES
-            && (self.expects_inventory(node) || volumes.any(|(id, it)| self.regainable_volume(&it.app, *id).is_some()))
+        let is_news = |(id, used): (&InstanceId, &VolumeUse)| {
+            self.regainable_volume(&used.app, *id).is_some() || self.is_left_behind(node, &used.app, *id)
+        };
+        self.level() >= MISSING_VOLUMES && (self.expects_inventory(node) || volumes.any(is_news))
+    }
+
+    /// Returns whether an app's volume is on record no more because its node was removed, and has joined again.
+    pub(crate) fn is_left_behind(&self, node: &Node, app: &AppId, volume: InstanceId) -> bool {
+        self.revoked.is_revoked(node.description.agent, volume.index())
+            && !self.reservations.contains_key(&volume)
+            && !self.expects_inventory(node)
+            && self.live_app(app).is_some_and(|app| app.volume_definition().is_some())
     }
 
     /// Returns the app's definition if it waits for this volume of a removed node.

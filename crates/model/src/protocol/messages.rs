@@ -15,6 +15,9 @@ use std::sync::Arc;
 /// The protocol version. The scheduler rejects agents with a different one.
 pub const PROTOCOL: u32 = 1;
 
+/// Part of the reason with which every release refuses the agent of a removed node.
+pub const NODE_REMOVED: &str = "was revoked because its node was removed";
+
 /// An instruction to run or stop one instance.
 ///
 /// The agent must not touch an instance that has no assignment. Only `stop` stops one.

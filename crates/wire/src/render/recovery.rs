@@ -119,7 +119,9 @@ fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&str>)
     }
     let first = match loss {
         Loss::Missing(missing) if missing.cause == MissingCause::NodeRemoved => {
-            format!("if the disk of {node} survives, join that host again to keep all data; otherwise ")
+            format!(
+                "if the disk of {node} survives, start its agent and re-enroll it as its log says, to keep all data; otherwise "
+            )
         }
         Loss::Disappeared(_) => format!("if a disk of {node} is not mounted, mount it; otherwise "),
         _ if state.node(node).is_some_and(|it| it.is_lost()) => {

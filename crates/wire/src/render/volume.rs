@@ -24,6 +24,7 @@ pub fn volume(state: &State, it: &Reservation, now: (Timestamp, ClusterTime)) ->
         RetentionReason::Replaced => "replaced",
         RetentionReason::ImportFailed => "import-failed",
         RetentionReason::ClusterRestore => "cluster-restore",
+        RetentionReason::NodeRejoined => "node-rejoined",
     });
     v3::StoredVolume {
         id: it.id.to_string(),

@@ -36,7 +36,7 @@ pub struct StoredVolume {
     /// Whether that instance is running and passes its health checks.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub healthy: bool,
-    /// Why it is retained: `app-removed`, `replaced`, `import-failed` or `cluster-restore`.
+    /// Why it is retained: `app-removed`, `replaced`, `import-failed`, `cluster-restore` or `node-rejoined`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// When it was retained.

@@ -8,7 +8,7 @@ use crate::event::Event;
 use crate::state::restore::Restore;
 use model::gateway::INGRESS_PREFIX;
 use model::protocol::{AdoptableOrphan, Inventory, Observation, ObservedState};
-use model::{AppId, Instance, NodeId, UnassignedContainer, Version};
+use model::{AppId, Instance, NodeId, RetentionReason, UnassignedContainer, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -27,6 +27,10 @@ impl Applier<'_> {
         }
         for (volume, used) in inventory.iter().flat_map(|it| &it.volumes) {
             self.regain_volume(&used.app, *volume, id);
+            if self.state.is_left_behind(&node, &used.app, *volume) {
+                self.record_volume(&used.app, *volume, id);
+                self.retain_volume(*volume, RetentionReason::NodeRejoined);
+            }
         }
         if !self.state.expects_inventory(&node) {
             return Ok(());

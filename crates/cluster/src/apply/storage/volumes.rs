@@ -114,7 +114,7 @@ impl Applier<'_> {
         self.reserve_disk(id, 0);
         let retention_ms = self.state.volume_retention_ms();
         let is_empty = volume.unused && volume.holder.is_none();
-        if (retention_ms == 0 || is_empty) && reason != RetentionReason::ClusterRestore {
+        if (retention_ms == 0 || is_empty) && reason.expires() {
             self.mark_reservation_for_deletion(id);
             return;
         }

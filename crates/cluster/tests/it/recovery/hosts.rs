@@ -125,6 +125,11 @@ impl World {
         }
     }
 
+    /// Tells a host's agent that its node was removed.
+    pub(super) fn revoke(&mut self, n: usize) {
+        self.feed(n, Input::Revoked);
+    }
+
     pub(super) fn remove_node(&mut self, n: usize) -> Result<Applied, Rejected> {
         let removed = self.cluster.submit(Command::RemoveNode { node: self.hosts[n].name.clone() });
         if self.bug == Some(Bug::ForgetsLostVolumes) {

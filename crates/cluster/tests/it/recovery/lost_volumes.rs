@@ -100,6 +100,26 @@ fn removed_node_brings_its_volume_back() {
 }
 
 #[test]
+fn node_that_returns_after_an_import_offers_its_newer_volume() {
+    let (mut world, snapshot) = with_rows();
+    let (host, volume) = world.served_volume("/db").unwrap();
+    world.cut_off(host);
+    world.revoke(host);
+    world.crash_containers(host);
+    world.remove_node(host).unwrap();
+    world.import("/db", Some(&snapshot), false).unwrap();
+    world.settle();
+    world.hosts[host].is_reachable = true;
+    world.settle();
+    assert_eq!((world.read("/db"), world.running().len()), (Some(vec![1]), 1));
+    let retention = world.cluster.state.reservation(volume).unwrap().retention().unwrap();
+    assert_eq!((retention.reason, retention.expiry()), (RetentionReason::NodeRejoined, None));
+    world.restore_volume(volume, "/db").unwrap();
+    world.settle();
+    assert_eq!(world.read("/db"), Some(vec![1, 2]));
+}
+
+#[test]
 fn emptied_disk_is_not_an_empty_database() {
     let (mut world, snapshot) = with_rows();
     let (host, _) = world.served_volume("/db").unwrap();
