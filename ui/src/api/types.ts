@@ -3279,7 +3279,7 @@ export interface StoredVolume {
   instance?: string;
   /** Whether that instance is running and passes its health checks. */
   healthy?: boolean;
-  /** Why it is retained: `app-removed`, `replaced`, `import-failed` or `cluster-restore`. */
+  /** Why it is retained: `app-removed`, `replaced`, `import-failed`, `cluster-restore` or `node-rejoined`. */
   reason?: string;
   /** When it was retained. */
   retainedAt?: string;
@@ -4791,6 +4791,6 @@ export interface ApplyRequest {
   destroyData?: boolean;
   /** Take over existing objects, so that they can be pruned later. */
   adopt?: boolean;
-  /** Other environments whose objects may be changed. */
+  /** Other environments whose objects may be changed. At most 64 items. */
   overrideEnvironments?: string[];
 }
