@@ -50,7 +50,8 @@ pub(crate) async fn agent(data_dir: &Path, servers: &[String]) -> anyhow::Result
     let node = agent::node_id_of(data_dir);
     let named = node.map(|it| format!(" --node-id {it:016x}")).unwrap_or_default();
     let hint = format!(
-        "To use a join token, run this on a server, then run its output here: ekiden server join-token agent{named}"
+        "If this host was a node before, first check that the disk with its data directory is mounted. To use a join \
+         token, run this on a server, then run its output here: ekiden server join-token agent{named}"
     );
     let (request, mut progress) = (SigningRequest::new()?, Progress::default());
     loop {

@@ -61,7 +61,8 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
          - Remove `id` and the list of servers from server.toml, if present, then run `ekiden server --config FILE`\n\
          - Running containers are not touched. Once the agents have reported, the cluster adopts those that are newer \
          than the snapshot.\n\
-         - Then run `ekiden cluster doctor`, which names the secrets and volumes that have changed since\n\
+         - Then run `ekiden cluster doctor`, which names the volumes that have changed since, and the \
+         changed secrets that running instances use\n\
          - If the snapshot has none of your tokens, run `ekiden server admin-token` here once the server is running\n\
          - Deployments that were in progress are paused: `ekiden deployment list`\n",
         content.head.time,

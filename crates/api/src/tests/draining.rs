@@ -17,7 +17,7 @@ async fn plans_and_performs_drain() {
     assert_eq!((&stay["app"], &stay["instances"]), (&json!("/pinned"), &json!(1)), "{plan}");
     let why = "no other node can run it (n2: constraint hostname:LIKE:n1 is not met: the node's value is \"n2\")";
     assert_eq!(stay["why"], why, "{plan}");
-    assert_eq!(stay["suggestions"][0]["command"], "ekiden app update /pinned constraints=null", "{plan}");
+    assert_eq!(stay["suggestions"][0]["command"], "ekiden app update /pinned 'constraints=[]'", "{plan}");
 
     let body = json!({ "drain": true, "reason": "kernel update", "for": "2h" });
     let node = world.call("PUT /v3/nodes/n1/cordon", body).await.json();

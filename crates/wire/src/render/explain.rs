@@ -143,8 +143,14 @@ fn collect_assignments(before: &Value, after: &Value, place: &str, assigned: &mu
     match (before, after) {
         _ if before == after => {}
         (Value::Object(old), Value::Object(new)) => {
-            for name in old.keys().filter(|it| !new.contains_key(*it)) {
-                assigned.push(format!("{}=null", at(name)));
+            for (name, value) in old.iter().filter(|(name, _)| !new.contains_key(*name)) {
+                // The API ignores a top-level field that is null.
+                let empty = match value {
+                    Value::Array(_) if place.is_empty() => "[]",
+                    Value::Object(_) if place.is_empty() => "{}",
+                    _ => "null",
+                };
+                assigned.push(shell_quote(&format!("{}={empty}", at(name))));
             }
             for (name, it) in new {
                 collect_assignments(old.get(name).unwrap_or(&Value::Null), it, &at(name), assigned);

@@ -3,7 +3,8 @@
 use crate::v3::RecoveryStep;
 use cluster::recovery::{self, Loss, Remedy};
 use cluster::scheduling::launch_hold::describe_missing;
-use cluster::{App, DataSnapshot, ImportOutcome, MissingCause, PathId, State};
+use cluster::{App, DataSnapshot, ImportOutcome, MissingCause, PathId, Reservation, RetentionReason, State};
+use std::sync::Arc;
 
 /// Returns the steps for the apps at or under `path`. `usable` has the snapshots that can be imported.
 pub fn recovery_steps(state: &State, path: &PathId, usable: &[DataSnapshot]) -> Vec<RecoveryStep> {
@@ -110,6 +111,18 @@ fn run(command: String, purpose: &str) -> (Option<String>, String) {
 /// Advises to import the last good backup, unless the volume itself can come back.
 fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&str>) -> (Option<String>, String) {
     let (id, node) = (&app.id, loss.node());
+    let is_successor = |it: &&Arc<Reservation>| {
+        it.app == *id
+            && it.id > loss.volume()
+            && it.retention().is_some_and(|it| it.reason == RetentionReason::Replaced)
+    };
+    // A user has restored a volume that no longer exists, in place of a newer one.
+    if matches!(loss, Loss::Disappeared(_))
+        && app.instance_count() <= 1
+        && let Some(newer) = state.reservations().filter(is_successor).max_by_key(|it| it.id)
+    {
+        return run(format!("ekiden volume restore {}", newer.id), "return to the volume that it used before");
+    }
     let mut flags = String::new();
     if state.active_volumes(app).count() + app.missing.len() > 1 {
         flags = format!(" --volume {}", loss.volume());

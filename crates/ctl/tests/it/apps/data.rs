@@ -59,6 +59,20 @@ async fn import_waits_through_a_leader_change() {
 }
 
 #[tokio::test]
+async fn import_promises_no_previous_data_to_an_app_that_has_lost_it() {
+    let step = json!({ "kind": "data-missing", "id": "/demo/db", "apps": [], "message": "", "advice": "" });
+    for (result, text) in [("succeeded", "✓ /demo/db runs on"), ("cancelled", "still waits for its data")] {
+        let fake = FakeServer::new()
+            .on(LIST, 200, list(&[volume(OLD, "in-use")]))
+            .on(&LIST.replace("volumes", "recovery"), 200, json!({ "steps": [step] }))
+            .on("POST /v3/imports/demo/db", 202, import("running"))
+            .on("GET /v3/imports/demo/db", 200, import(result));
+        let output = fake.run("data import demo/db /db").await;
+        assert!(output.contains(text) && !output.contains("previous data"), "{output}");
+    }
+}
+
+#[tokio::test]
 async fn import_that_does_not_succeed_exits_with_an_error() {
     let mut failed = import("failed");
     failed["error"] = json!("restore command exited with code 1");

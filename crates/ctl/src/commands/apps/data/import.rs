@@ -112,6 +112,9 @@ impl ImportOptions {
             listed.map_or_else(|| typed.clone(), |it| it.id.clone())
         };
         let request = ImportRequest { volume: self.volume.as_ref().map(full_id), force: self.force, ..request };
+        // The app has no data to return to if its volume is lost. The import does not depend on that answer.
+        let losses = super::recovery::fetch(session, &app).await.unwrap_or_default();
+        let loss = losses.iter().find(|step| step.id == app).map(|step| step.kind.as_str());
         if list.volumes.iter().any(|it| it.app == app && matches!(it.status.as_str(), "in-use" | "unused")) {
             volume::notice::replaced(session, &app, list.retention_seconds);
             if !self.yes {
@@ -131,12 +134,16 @@ impl ImportOptions {
             return change::done(session, "started");
         }
         let import = self.follow(session, import).await?;
+        if import.status != "succeeded" && loss.is_some() {
+            let error = outcome_error(&import).detail(format!("{app} still waits for its data"));
+            return Err(error.hint(format!("run `ekiden status {app}`")));
+        }
         let is_healthy = volume::wait_until_healthy(session, &app, SETTLE_TIMEOUT.min(self.timeout)).await;
         if import.status != "succeeded" {
             return Err(failure(&import, is_healthy.unwrap_or(false)));
         }
         session.note_toned("✓ ", Tone::Good, &format!("{app} runs on {data}  {}", text::duration(started.elapsed())));
-        if list.retention_seconds > 0 && !import.previous_volumes.is_empty() {
+        if list.retention_seconds > 0 && !import.previous_volumes.is_empty() && loss != Some("data-missing") {
             let ids: Vec<&str> = import.previous_volumes.iter().map(|it| volume::short(it)).collect();
             let condition = if self.force { ", once its node is back" } else { "" };
             session.note(&format!("`ekiden volume restore {}` restores the previous data{condition}", ids.join(" ")));
@@ -171,17 +178,22 @@ impl ImportOptions {
     }
 }
 
-/// Returns the error for an import that failed or was cancelled. `is_healthy` is the app's state afterwards.
-fn failure(import: &v3::Import, is_healthy: bool) -> Error {
+/// Returns the error for an import that failed or was cancelled.
+fn outcome_error(import: &v3::Import) -> Error {
     let app = &import.app;
-    let error = match &import.error {
+    match &import.error {
         Some(error) => {
             let failed = Error::new(Kind::Failed, format!("the import into {app} failed: {error}"));
             let advice = |id| format!("run `ekiden data verify {id}`, which marks the snapshot if it is damaged");
             import.snapshot.iter().map(advice).fold(failed, Error::detail)
         }
         None => Error::new(Kind::Superseded, format!("the import into {app} was cancelled")),
-    };
+    }
+}
+
+/// Adds the state of the app, which has returned to its previous data.
+fn failure(import: &v3::Import, is_healthy: bool) -> Error {
+    let (app, error) = (&import.app, outcome_error(import));
     match (import.previous_volumes.is_empty(), is_healthy) {
         (true, _) => error.hint(format!("run `ekiden explain {app}`")),
         (false, true) => error.detail(format!("{app} is back on its previous data")),
