@@ -75,16 +75,18 @@ async fn pins_the_snapshot_that_is_newest_at_the_request() {
     world.fake.set_logs("n1", Vec::new());
     world.fake.set_logs("n2", Vec::new());
     add_database(&world).await;
+    let mut taken = Vec::new();
     for _ in 0..2 {
         world.fake.advance_ms(1000);
-        let snapshot = world.call("POST /v3/data", json!({ "app": "/staging/db" })).await.json();
+        taken.push(world.call("POST /v3/data", json!({ "app": "/staging/db" })).await.json()["id"].clone());
         let body = json!({ "base": "/staging", "apps": { "db": { "data": "/staging/db" } } });
         let response = world.call("PUT /v3/environments/pr", body).await;
         assert_eq!(response.status, 202, "{}", response.text);
         world.fake.settle();
         let copy = world.call("GET /v2/apps/pr/db", Value::Null).await.json();
-        assert_eq!(copy["app"]["labels"]["EKIDEN_DATA"], snapshot["id"]);
+        assert_eq!(copy["app"]["labels"]["EKIDEN_DATA"], taken[0], "an existing copy is not restarted");
     }
+    assert_eq!(world.call("POST /v3/imports/pr/db", json!({ "reset": true })).await.json()["snapshot"], taken[1]);
 }
 
 #[tokio::test]
