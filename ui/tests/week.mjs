@@ -125,7 +125,7 @@ const steps = {
     await menu("Apps");
     await follow(page, "New app");
     await field(page, "ID").waitFor();
-    await fill({ ID: "/shop/web", Image: IMAGE, Command: `echo "key=$API_KEY"; ${IDLE}`, CPUs: "0.01", "Memory, MiB": "16", "Public host": "shop.localhost", Labels: `${FAST}\nEKIDEN_STOP_DELAY=0` });
+    await fill({ ID: "/shop/web", Image: IMAGE, Command: `echo "key=$API_KEY"; /demo-app & ${IDLE}`, CPUs: "0.01", "Memory, MiB": "16", "Public host": "shop.localhost", Labels: `${FAST}\nEKIDEN_STOP_DELAY=0` });
     await click(page, "Create /shop/web");
     await notice("Create /shop/web: succeeded");
     await page.getByRole("region", { name: "URLs" }).getByRole("link", { name: "shop.localhost" }).waitFor();

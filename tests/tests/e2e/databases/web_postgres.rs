@@ -163,7 +163,7 @@ impl Stack {
 
         let template = self.project.dev.scratch.path(".ekiden/services/postgres.yaml");
         let working = fs::read_to_string(&template).expect("the project has a template");
-        let restore = "until pg_isready -q -h 127.0.0.1; do sleep 0.2; done; pg_restore --dbname mistyped";
+        let restore = "until pg_isready -q -h 127.0.0.1; do sleep 0.2; done; psql --dbname mistyped";
         fs::write(&template, format!("{working}app: {{ data: {{ restore: '{restore}' }} }}"))
             .expect("write the template");
         self.project.deploy(0, &Self::file(2));
