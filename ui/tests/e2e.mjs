@@ -650,7 +650,7 @@ await test("follow, search, pause and download logs, and reach a crash's logs in
   await api("POST", "/v2/apps", web("/lines/crash", { args: ["--exit-after-ms", "200"], healthChecks: [] }));
   await eventually("the app fails", async () => (await api("GET", "/v2/apps/lines/crash")).json.app.lastTaskFailure);
   await page.goto(`${BASE}/ui/apps?view=flat`);
-  await page.getByRole("link", { name: "crash" }).filter({ visible: true }).last().click();
+  await page.getByRole("link", { name: "crash" }).and(page.locator('[href*="/lines/crash"]')).filter({ visible: true }).last().click();
   await page.getByRole("group", { name: "Last log lines" }).getByText("exiting after").first().waitFor();
   await page.getByRole("link", { name: "Show logs" }).click();
   await logLine("exiting after").first().waitFor();
