@@ -32,6 +32,23 @@ pub(super) fn without_readiness_checks(state: &State) -> State {
     })
 }
 
+/// Gives every app with a hostname the last segment of its ID as that name, so that copies share their originals'.
+pub(super) fn with_shared_hostnames(state: &State) -> State {
+    fn rename(json: &mut serde_json::Value, name: &str) {
+        match json {
+            serde_json::Value::Array(pair) if pair.len() == 2 && pair[0] == "hostname" => pair[1] = name.into(),
+            serde_json::Value::Array(items) => items.iter_mut().for_each(|item| rename(item, name)),
+            serde_json::Value::Object(fields) => fields.values_mut().for_each(|field| rename(field, name)),
+            _ => {}
+        }
+    }
+    edit(state, |json| {
+        for (id, app) in json["apps"].as_object_mut().into_iter().flatten() {
+            rename(app, id.rsplit('/').next().unwrap_or_default());
+        }
+    })
+}
+
 /// Makes every agent look too old to pull images ahead of a start.
 pub(super) fn without_agent_versions(state: &State) -> State {
     edit(state, |json| values(&mut json["nodes"]).for_each(|it| it["description"]["versions"] = serde_json::json!({})))

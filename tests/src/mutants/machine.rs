@@ -102,6 +102,11 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             });
             res
         }
+        Some(Mutant::SharesHostnames) if matches!(entry.command, Command::PutEnvironment { .. }) => {
+            let result = state.apply(entry);
+            *state = super::edits::with_shared_hostnames(state);
+            result
+        }
         Some(Mutant::TakesSpareVolume) => volumes::prefer_spare_volumes(state, entry),
         Some(Mutant::SkipsRetention) => volumes::skip_retention(state, entry),
         Some(Mutant::ForgetsLostVolumes) => volumes::forget_lost_volumes(state, entry),
@@ -300,12 +305,6 @@ fn alter_command(command: &mut Command, state: &State) {
         }
         (Some(Mutant::RunsJobsForSecrets), command @ Command::SetSecret { restart: true, .. }) => {
             *command = Command::RestartApp { app: cluster::AppId::parse(YEARLY).expect("a valid id"), force: true };
-        }
-        (Some(Mutant::SharesHostnames), Command::PutEnvironment { order, .. }) => {
-            for (spec, _) in &mut order.apps {
-                let name = spec.id.segments().next_back().unwrap_or_default().to_owned();
-                spec.run.parameters = vec![("hostname".to_owned(), name)];
-            }
         }
         (Some(Mutant::HalfAnOrder), Command::PutApps { apps, .. }) => apps.truncate(1),
         _ => {}
