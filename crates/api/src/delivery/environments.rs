@@ -34,7 +34,7 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
     let state = api.state().await?;
     let (mut apps, has_isolation) = (copy(api, &state, &path, &requested)?, state.level() >= GATEWAYS);
     crate::storage::data::check_initial_data(api, &state, &apps).await?;
-    preview_data::pin_snapshots(api, &state, &mut apps).await?;
+    crate::storage::pinned_snapshots::pin_snapshots(api, &state, &mut apps).await?;
     let EnvironmentRequest { mut options, force, .. } = requested;
     // Until every server supports isolation, all apps share one network anyway.
     options.network_of = options.network_of.filter(|_| has_isolation);

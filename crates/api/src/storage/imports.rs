@@ -29,7 +29,7 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
     }
     let name = match requested {
         ImportRequest::Snapshot(name) => Some(name),
-        ImportRequest::Reset => crate::delivery::preview_data::reset_snapshot(app),
+        ImportRequest::Reset => super::pinned_snapshots::reset_snapshot(app),
         ImportRequest::Empty => None,
     };
     let replaced = state.active_volumes(app).filter(|it| options.volume.is_none_or(|chosen| chosen == it.id));
