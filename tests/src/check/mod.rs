@@ -400,9 +400,11 @@ fn n_desired(app: &App) -> u32 {
     app.held.and_then(|it| it.keeps).unwrap_or_else(|| target_version(app).map_or(0, |it| app.instance_count_of(it)))
 }
 
-/// Returns whether the app's last failure was an unavailable image.
+/// Returns whether a node could not pull the app's image ahead, or its last failure was an unavailable image.
 fn failed_to_pull(app: &App) -> bool {
-    app.last_failure.as_ref().is_some_and(|failure| failure.message.starts_with("cannot pull image "))
+    let mut pulls = app.image_pulls.iter().flat_map(|it| it.nodes.values());
+    pulls.any(|pull| matches!(pull.status, cluster::PullStatus::Failed(_)))
+        || app.last_failure.as_ref().is_some_and(|failure| failure.message.starts_with("cannot pull image "))
 }
 
 /// Returns whether the app has persistent volumes.

@@ -225,6 +225,11 @@ impl Residents {
             let Some((_, engine)) = engine.filter(|it| is_ready(&it.0)) else { continue };
             let on_disk = engine.volumes.contains(id);
             let in_books = state.reservation(*id).is_some();
+            // A volume of a node that has joined again is kept until a user removes it.
+            let retention = state.reservation(*id).and_then(|it| it.retention());
+            if on_disk && retention.is_some_and(|it| it.expiry().is_none()) {
+                continue;
+            }
             if !it.released && it.retained_at.is_some() {
                 return Err(format!("{}: volume {id} is retained and has not expired", it.node));
             }

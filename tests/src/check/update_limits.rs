@@ -142,7 +142,10 @@ impl UpdateLimits {
             state.instances().filter(|it| is_own(state, it) && which(state, it)).count() as u64
         };
         let serving = of_app(&taken.after, &|state, it| counts(proven, state, app, it));
-        if spared > 0 && serving < floor {
+        // An import that fails stops all instances on its volumes.
+        let is_importing = |state: &State| state.app(&app.id).is_some_and(|it| it.running_import().is_some());
+        let has_import_ended = is_importing(&taken.before) && !is_importing(&taken.after);
+        if spared > 0 && serving < floor && !has_import_ended {
             return Err(format!(
                 "{}: {spared} healthy instances were stopped voluntarily, leaving {serving}; the minimum is {floor}",
                 app.id
