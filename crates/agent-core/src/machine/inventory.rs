@@ -1,4 +1,4 @@
-//! Tells the control plane what it may not know about this node, such as after a restore from a backup.
+//! Reports the containers and volumes of this node, which a restored cluster may have no record of.
 
 use super::Agent;
 use crate::Container;

@@ -1,4 +1,4 @@
-//! Words what is missing after a failure, and the commands that get it back.
+//! Renders the recovery steps: the missing data or secret, and the command that restores it.
 
 use crate::v3::RecoveryStep;
 use cluster::recovery::{self, Loss, Remedy};

@@ -112,7 +112,7 @@ impl ImportOptions {
             listed.map_or_else(|| typed.clone(), |it| it.id.clone())
         };
         let request = ImportRequest { volume: self.volume.as_ref().map(full_id), force: self.force, ..request };
-        // The app has no data to return to if its volume is lost. The import does not depend on that answer.
+        // An app whose volume is lost has no previous data. This only affects messages, so an error is ignored.
         let losses = super::recovery::fetch(session, &app).await.unwrap_or_default();
         let loss = losses.iter().find(|step| step.id == app).map(|step| step.kind.as_str());
         if list.volumes.iter().any(|it| it.app == app && matches!(it.status.as_str(), "in-use" | "unused")) {
