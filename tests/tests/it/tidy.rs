@@ -3,7 +3,6 @@
 //! Each rule is a function from its input to a list of violations, so that it can be tested with a bad example. The
 //! examples are built with `concat!` so that this file passes the rules.
 
-#[path = "tidy/links.rs"]
 mod links;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,12 +1,15 @@
-//! Tests of a real server process, without Docker.
+//! Tests of the binary and its package, without Docker.
 
 mod admin_token;
 mod bootstrap;
 mod browser;
+mod command_line;
 mod connection_limits;
 mod dev;
 mod enrollment;
+mod folders;
 mod gateway;
+mod package;
 mod released;
 mod shell;
 

@@ -124,7 +124,7 @@ fn scheduled_job_runs_exactly_once_across_failovers() {
 
 #[test]
 fn regression_seeds_pass() {
-    let text = include_str!("../seeds/regress.txt");
+    let text = include_str!("../../seeds/regress.txt");
     let first = |line: &str| line.split_whitespace().next().and_then(|it| it.parse().ok());
     let seeds: Vec<u64> = text.lines().filter(|it| !it.starts_with('#')).filter_map(first).collect();
     let failures = violations(&for_each(&seeds, |seed| simulate(*seed, None, false)));
