@@ -1,0 +1,36 @@
+//! Apps: their definitions, settings and checks, and the groups that contain them.
+
+mod address;
+mod app;
+mod app_queries;
+pub mod autoscale;
+mod constraint;
+mod group;
+mod health;
+mod image;
+mod job;
+pub mod pattern;
+mod pod;
+mod release_command;
+mod resources;
+
+pub use app::{
+    ANY_ROLE, App, AppSpec, AppVersion, Backoff, CheckTarget, Failure, Held, HostPortSpec, KillSelection, Network,
+    Policy, PortSpec, Protocol, Residency, RunSpec, Unreachable, UpgradeStrategy,
+};
+pub use constraint::{Constraint, Operator};
+pub use group::{Group, GroupSpec, GroupUpdate, Tombstone};
+pub use health::{
+    CheckPort, CheckResult, Health, HealthCheck, HealthKind, Readiness, ReadinessCheck, ReadinessResponse,
+};
+pub use image::{DOCKER_HUB, ImageReference, registry_of};
+pub use job::LATE_MS_MAX;
+pub use job::{
+    ATTEMPTS_LABEL, JOB_LABEL, JobOptions, RUNS_KEPT, Run, RunCause, RunEnd, RunOutcome, Runs, SCHEDULE_LABEL,
+    Schedule, TIME_ZONE_LABEL, TIMEOUT_LABEL, TIMEOUT_S, is_job,
+};
+pub use pod::{Mount, Pod, PodCommand, PodContainer, PodVolume};
+pub use release_command::{
+    APP_ONLY_PARAMETERS, BUILD_SOURCE_LABEL, JobGate, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand,
+};
+pub use resources::Resources;

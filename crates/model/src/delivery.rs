@@ -1,0 +1,22 @@
+//! Deployments, and the records of how changes reach the cluster.
+
+mod deployment;
+mod directory;
+mod environment;
+mod idempotency;
+mod lock;
+mod perf_report;
+mod provenance;
+mod release;
+
+pub use deployment::{Change, ChangeProgress, Deployment, FAILURES_KEPT, Outcome, PhaseTimings};
+pub use directory::{AppliedContent, AppliedRecord, ChangeAuthor, Directory, ObjectId, ObjectKind, SourceFile};
+pub use environment::{
+    ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions,
+    PREVIEW_HOST_VARIABLE, Suspension,
+};
+pub use idempotency::{CompletedRequest, Hash128, IDEMPOTENCY_KEYS_MAX, IDEMPOTENCY_TTL_MS, IdempotencyKey};
+pub use lock::{LOCK_MS, LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LOCKS_MAX, Lock, LockEnd, LockOptions};
+pub use perf_report::{PERF_REPORT_BYTES_MAX, PERF_REPORTS_KEPT, PERF_REPORTS_MAX, PerfReport};
+pub use provenance::{Build, Commit, Pause, Provenance, Requester, VersionFailure, VersionOrigin};
+pub use release::{RELEASE_BYTES_MAX, RELEASES_KEPT, RELEASES_MAX, Release};

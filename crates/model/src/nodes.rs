@@ -1,0 +1,14 @@
+//! Nodes, their conditions and their cordons.
+
+mod cordon;
+mod node;
+mod node_condition;
+mod node_trust;
+
+pub use cordon::{Cordon, CordonOptions};
+pub use node::attribute;
+pub use node::{Node, NodeDescription, NodeStatus, PortHolders, PortRange};
+pub use node_condition::NodeCondition;
+pub use node_trust::{
+    AvoidedNode, AvoidedNodes, FailureCount, MIN_FAILED_APPS, StartFailureCause, StartFailures, Trust,
+};

@@ -1,0 +1,12 @@
+//! The servers of the control plane, and the settings that they share.
+
+mod comparison;
+mod gap;
+mod member;
+mod settings;
+
+pub use comparison::Comparison;
+pub use gap::Gap;
+pub use member::is_default;
+pub use member::{MEMBERS_MAX, Member};
+pub use settings::Settings;
