@@ -14,11 +14,9 @@ use std::process::Stdio;
 
 pub(crate) const TITLE: &str = "Server memory and app list latency";
 
-const METHOD: &str = "*Memory* is measured in a separate process that holds a leader's state and work queue for 10,000 nodes. It \
-         is the growth in resident memory from zero instances to the given number of running instances, including \
-         their apps (100 instances each).\n*List latency* is a linearizable `GET /v2/apps` against the leader of \
-         three servers, over keep-alive connections. Each app has environment variables, labels, a port and a health \
-         check.";
+const METHOD: &str = "\
+Memory per instance is the growth in resident size of a process that holds a leader's state for 10,000 nodes.
+Lists are linearizable reads from the leader of three servers, and each app has variables, labels, a port and a health check.";
 
 /// The flag with which the benchmark runs itself, to measure memory in a fresh process.
 pub(crate) const CHILD_FLAG: &str = "--memory-of";
@@ -42,12 +40,12 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         let bytes: f64 =
             String::from_utf8(child.stdout)?.trim().parse().context("child process did not print a number")?;
         let per = bytes / f64::from(n_instances) * 100_000.0 / f64::from(1 << 20);
-        table.push(Row::plain(format!("memory per 100,000 instances, at {n_instances}"), per, "MiB"));
+        table.push(Row::plain(format!("memory per 100,000 instances, at {n_instances}"), per, "MiB").published());
     }
 
     table.progress(&format!("a cluster with {} apps", scale.n_apps));
     let members = BenchCluster::start(scratch).await?;
-    table.push(Row::plain("memory of an empty server", members.rss_mib()?, "MiB"));
+    table.push(Row::plain("memory of an empty server", members.rss_mib()?, "MiB").published());
     for n in 0..scale.n_apps {
         let (status, response) =
             http::send_request(members.leader, "POST", "/v2/apps", &definition(n).to_string()).await?;
@@ -66,7 +64,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         }
         let seen = drive(clients, scale.load).await?;
         let what = format!("`GET /v2/apps`, {} apps, {n_clients} clients", scale.n_apps);
-        table.push(Row::plain(format!("{what}, p50"), seen.p50_ms, "ms"));
+        table.push(Row::plain(format!("{what}, p50"), seen.p50_ms, "ms").published());
         table.push(Row::plain(format!("{what}, p99"), seen.p99_ms, "ms"));
         lines.push(vec![n_clients.to_string(), figure(seen.rate), figure(seen.p50_ms), figure(seen.p99_ms)]);
     }

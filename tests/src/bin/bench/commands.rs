@@ -13,14 +13,10 @@ use std::time::Duration;
 
 pub(crate) const TITLE: &str = "Writes: three servers on one host, compared with etcd";
 
-const METHOD: &str = "Each system runs three servers on loopback, with default settings and data on the same disk. Both stay up \
-         and are measured alternately. Each client has one connection to the leader and one request in \
-         flight.\n*Ekiden*: acknowledged `PATCH /v2/apps/{id}?force=true` over HTTP/1.1. Each client alternates its \
-         own app between 1 and 2 `instances`, so every request creates a version and a deployment that supersedes \
-         the previous one. There are no nodes, so nothing launches, but the leader still attempts \
-         placement.\n*etcd*: acknowledged `Put` of 256 bytes over gRPC, one key per client.\nBoth clients are \
-         minimal implementations that share one thread; the table includes their CPU time. Each ratio is the median \
-         of the per-round ratios.";
+const METHOD: &str = "\
+Each system runs three servers with default settings on one disk, and each client has one request in flight to the leader.
+Ekiden's write scales an app with `PATCH /v2/apps/{id}?force=true`, which stores a version and a deployment but launches nothing.
+etcd's is a `Put` of 256 bytes over gRPC.";
 
 const CLIENTS: [usize; 4] = [1, 16, 64, 256];
 const N_ROUNDS: usize = 3;
@@ -93,12 +89,16 @@ fn report_results(table: &mut Table, seen: &[[Vec<Sample>; 2]]) {
         median(ours.iter().zip(theirs).map(|(ours, theirs)| of(ours) / of(theirs)))
     };
     let latency = ratio(0, |it| it.stats.p50_ms);
-    table.push(Row::at_most("median write latency at 1 client, Ekiden / etcd", latency, 0.9, "×").headline());
+    table.push(Row::at_most("median write latency at 1 client, Ekiden / etcd", latency, 0.9, "×").published());
     for (n, n_clients) in CLIENTS.into_iter().enumerate() {
         let what = format!("write throughput at {n_clients} clients, Ekiden / etcd");
         let rate = ratio(n, |it| it.stats.rate);
         let row = if n_clients >= 64 { Row::at_least(what, rate, 2.0, "×") } else { Row::plain(what, rate, "×") };
-        table.push(row.headline_if(n_clients == 256));
+        table.push(row.published_if(n_clients == 256));
+        let [_, ours] = &seen[n];
+        let rate = median(ours.iter().map(|sample| sample.stats.rate));
+        let row = Row::plain(format!("write throughput at {n_clients} clients, Ekiden"), rate, "/s");
+        table.push(row.published_if(n_clients == 256));
     }
     let mut lines = Vec::new();
     for (n_clients, both) in CLIENTS.into_iter().zip(seen) {

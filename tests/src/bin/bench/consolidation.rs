@@ -16,10 +16,9 @@ use std::time::{Duration, Instant};
 
 pub(crate) const TITLE: &str = "Consolidation of a large cluster";
 
-const METHOD: &str = "Three servers and simulated agents on loopback. Each node runs about 10 instances that reserve half \
-         of its CPU. Apps have 20 instances and come in five sizes, and a quarter each have a `UNIQUE` or `MAX_PER` \
-         constraint on the host name.\nOne client updates a secret, one write at a time with a 5 ms \
-         pause, first on the idle cluster and then while the leader computes `GET /v3/consolidation`.";
+const METHOD: &str = "\
+The leader of three servers computes `GET /v3/consolidation` for simulated nodes whose CPU is half reserved, while one client writes.
+Apps have 20 instances, and half have a `UNIQUE` or `MAX_PER` constraint.";
 
 const PER_NODE: usize = 10;
 const PER_APP: usize = 20;
@@ -60,14 +59,14 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     agents.check().await?;
 
     let what = format!("{n_nodes} nodes, {} instances: time to plan", n_nodes * PER_NODE);
-    table.push(Row::at_most(what, took.as_secs_f64(), 10.0, "s"));
+    table.push(Row::at_most(what, took.as_secs_f64(), 10.0, "s").published());
     table.push(Row::plain("nodes freed", (n_nodes - kept().count()) as f64, ""));
     let slowest = |times: &[f64]| times.iter().copied().fold(0.0, f64::max);
     table.push(Row::plain("slowest write, idle", slowest(&idle), "ms"));
     table.push(Row::plain("slowest write, while planning", slowest(&busy), "ms"));
     let (idle, busy) = (median(idle), median(busy));
     table.push(Row::plain("median write, idle", idle, "ms"));
-    table.push(Row::at_most("median write while planning, relative to idle", busy / idle, 1.5, "×"));
+    table.push(Row::at_most("median write while planning, relative to idle", busy / idle, 1.5, "×").published());
     Ok(())
 }
 

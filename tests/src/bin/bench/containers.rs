@@ -22,19 +22,11 @@ use tokio::sync::mpsc;
 
 pub(crate) const TITLE: &str = "Container start and replacement time";
 
-const METHOD: &str = "The benchmark runs a private Docker daemon in its own network namespace, so other containers on the host do \
-         not affect it. All containers use a bridge network, one published port, 32 MiB of memory and the same \
-         small, preloaded static image.\n*Bare* is a Docker API client that only creates and starts containers, with \
-         the same limits and a fixed concurrency. Its fastest concurrency is the baseline.\n*Ekiden* is `ekiden \
-         dev`, timed from `POST /v2/apps` until `tasksRunning` in `GET /v2/apps/{id}` reaches the target, polled \
-         every 50 ms.\n*Swarm* is the daemon's swarm mode, timed from creating the service until all tasks run, \
-         polled every 50 ms. It publishes ports in `host` mode to match bridge containers; its default routing mesh \
-         is slower.\nThe systems run alternately, and all containers are removed between runs. Each ratio is the \
-         median of the per-round ratios.\nReplacement time runs from the kill request to Docker's start event for \
-         the replacement. Killed instances are older than their app's backoff, so no launch delay applies.\n*Bare, \
-         killed* is a client that creates and starts a container as soon as it receives Docker's \
-         exit event, while Docker is still cleaning up. The latency of the exit event is listed separately for each \
-         system.";
+const METHOD: &str = "\
+Containers have a small preloaded image and one published port, on a private Docker daemon.
+*Bare* is a Docker API client that only creates and starts them, at its fastest concurrency; Swarm publishes ports in its faster `host` mode.
+A start is timed from the request until all containers run, and a replacement from the kill until Docker's start event, without backoff.
+Replacement ratios are relative to one bare create and start.";
 
 /// How many containers the bare client starts concurrently.
 const CONCURRENCY: [usize; 3] = [4, 8, 12];
@@ -81,10 +73,12 @@ impl Bench<'_> {
         let best =
             best.iter().min_by(|a, b| median_of(&seen, a).total_cmp(&median_of(&seen, b))).context("no baseline")?;
         let ratio = |name: &str| median(seen[name].iter().zip(&seen[best]).map(|(it, bare)| it / bare));
+        let seconds = median_of(&seen, "Ekiden");
+        table.push(Row::plain(format!("starting {n} containers, Ekiden"), seconds, "s").published());
         table.push(
-            Row::at_most(format!("starting {n} containers, Ekiden / {best}"), ratio("Ekiden"), 1.05, "×").headline(),
+            Row::at_most(format!("starting {n} containers, Ekiden / {best}"), ratio("Ekiden"), 1.05, "×").published(),
         );
-        table.push(Row::plain(format!("starting {n} containers, Swarm / {best}"), ratio("Swarm"), "×"));
+        table.push(Row::plain(format!("starting {n} containers, Swarm / {best}"), ratio("Swarm"), "×").published());
         let lines: Vec<_> = seen
             .iter()
             .map(|(name, times)| {
@@ -142,15 +136,18 @@ impl Bench<'_> {
         }
 
         let ratio = |name: &str| median_of(&seen, name) / median_of(&seen, BARE);
+        table.push(Row::plain("kill to replacement, Ekiden", median_of(&seen, "Ekiden") * 1e3, "ms").published());
         table.push(
-            Row::at_most("kill to replacement, Ekiden / bare create and start", ratio("Ekiden"), 1.2, "×").headline(),
+            Row::at_most("kill to replacement, Ekiden / bare create and start", ratio("Ekiden"), 1.2, "×").published(),
         );
         table.push(Row::plain(
             "kill to replacement, bare client reacting to the exit event",
             ratio("bare, killed"),
             "×",
         ));
-        table.push(Row::plain("kill to replacement, Swarm with restart delay 0", ratio("Swarm, delay 0"), "×"));
+        table.push(
+            Row::plain("kill to replacement, Swarm with restart delay 0", ratio("Swarm, delay 0"), "×").published(),
+        );
         table.push(Row::plain("kill to replacement, Swarm with default delay", ratio("Swarm, default delay"), "×"));
         let lines: Vec<_> = seen
             .iter()

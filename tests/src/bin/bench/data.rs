@@ -14,11 +14,9 @@ use std::time::{Duration, Instant};
 
 pub(crate) const TITLE: &str = "Volume import from a snapshot";
 
-const METHOD: &str = "The app's persistent volume holds half random bytes and half text. `ekiden dev` stores the snapshot in a \
-         directory on the same disk.\n*Import* is the time from requesting a copy of the app in a new environment, \
-         with its volume initialized from the snapshot, until it runs, minus the same time without data.\n*Copy* is \
-         `cp -a` of the volume followed by `sync`. The volume and the snapshot are both in the page cache.\nThe two \
-         run alternately. The ratio is the median of the per-round ratios.";
+const METHOD: &str = "\
+The volume holds half random bytes and half text, and is in the page cache; the store is a directory on the same disk.
+*Import* is the time that the snapshot adds to an app's start, and *copy* is `cp -a` and `sync`.";
 
 /// Timeout for each step.
 const STEP_TIMEOUT: Duration = Duration::from_mins(5);
@@ -53,7 +51,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
             _ => bail!("snapshot failed: {list}"),
         }
     };
-    table.push(Row::plain(format!("time to snapshot {mib} MiB"), begun.elapsed().as_secs_f64(), "s"));
+    table.push(Row::plain(format!("time to snapshot {mib} MiB"), begun.elapsed().as_secs_f64(), "s").published());
     table.push(Row::plain("stored snapshot size", kept, "MiB"));
 
     let (mut ratios, mut lines) = (Vec::new(), Vec::new());
@@ -69,7 +67,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         ratios.push((full - empty) / copied);
         lines.push(vec![(round + 1).to_string(), figure(copied), figure(empty), figure(full)]);
     }
-    table.push(Row::at_most("import / copy", median(ratios), 1.3, "×"));
+    table.push(Row::at_most("import / copy", median(ratios), 1.3, "×").published());
     table.raw("Seconds", &["round", "copy", "app start without data", "app start with data"], &lines);
     drop(server);
     engine.remove_all().await

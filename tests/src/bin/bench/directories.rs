@@ -15,11 +15,9 @@ use wait4::Wait4 as _;
 
 pub(crate) const TITLE: &str = "Planning a directory of 100 and 1,000 apps";
 
-const METHOD: &str = "Each size has its own three servers and 50 simulated agents. The directory has one file and one quota per ten \
-         apps; each app has two instances, a port, a health check and variables, and depends on the first app of its \
-         file.\n*New* runs `ekiden plan DIR` on the empty cluster, with a release command in every file. *Unchanged* \
-         runs it without those commands, after `ekiden apply`.\nTimes are medians of three runs. Memory is the peak \
-         resident memory of the CLI plus the growth of the leader's, each beyond what a plan of one app needs.";
+const METHOD: &str = "\
+`ekiden plan DIR` runs three times against three servers and 50 simulated agents, with one file and one quota per ten apps.
+*New* plans on the empty cluster, with a release command in every file, and *unchanged* plans after `ekiden apply`.";
 
 const SIZES: [usize; 2] = [100, 1_000];
 const APPS_PER_FILE: usize = 10;
@@ -52,13 +50,12 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     let mut lines = Vec::new();
     for (n, case) in ["new", "unchanged"].into_iter().enumerate() {
         let (small, large) = (costs[0][n], costs[1][n]);
+        table.push(Row::plain(format!("time, {case}, 1,000 apps"), large.seconds, "s").published());
         let mut compare = |what: &str, of: fn(Cost) -> f64| {
-            table.push(Row::at_most(
-                format!("{what}, {case}, 1,000 apps / 100 apps"),
-                of(large) / of(small),
-                RATIO_MAX,
-                "×",
-            ));
+            table.push(
+                Row::at_most(format!("{what}, {case}, 1,000 apps / 100 apps"), of(large) / of(small), RATIO_MAX, "×")
+                    .published_if(what == "time"),
+            );
         };
         compare("time", |it| it.seconds);
         compare("CPU time", |it| it.cpu_seconds);

@@ -19,12 +19,9 @@ use tokio::runtime::Runtime;
 
 pub(crate) const TITLE: &str = "Event fan-out to 1,000 subscribers";
 
-const METHOD: &str = "Three servers and 50 simulated agents whose instances run as soon as they are assigned. An app is deployed \
-         and removed, alternately with and without subscribers. Deployment time runs from `POST /v2/apps` until `GET \
-         /v2/deployments` is empty, polled every 10 ms.\nEach subscriber opens its own `GET /v2/events` connection \
-         to the leader beforehand. Delivery is complete when no subscriber has received anything for one second, and \
-         all must then have the same event count.\nThe subscribers only count events. They run on one thread and \
-         share the two cores with the three servers.\nMemory is the leader's peak since the request.";
+const METHOD: &str = "\
+Three servers deploy an app to 50 simulated agents, while each subscriber reads `GET /v2/events` from the leader.
+The time runs from the request to the end of the deployment, and includes the minimum healthy time of 5 s.";
 
 const N_NODES: usize = 50;
 /// Delivery counts as complete after this long without an event.
@@ -118,8 +115,10 @@ fn report_results(table: &mut Table, scale: &Scale, [alone, read]: &[Vec<Round>;
     let n_events = read.iter().filter_map(|it| it.events.iter().min()).min().copied().unwrap_or(0);
     let n_wrong = read.iter().map(Round::n_incomplete).max().unwrap_or(0);
     let what = format!("deployment of {} instances", scale.n_instances);
-    table.push(Row::plain(format!("{what}, no subscribers"), of(alone, |it| it.deployed), "s"));
-    table.push(Row::plain(format!("{what}, {} subscribers", scale.n_readers), of(read, |it| it.deployed), "s"));
+    table.push(Row::plain(format!("{what}, no subscribers"), of(alone, |it| it.deployed), "s").published());
+    table.push(
+        Row::plain(format!("{what}, {} subscribers", scale.n_readers), of(read, |it| it.deployed), "s").published(),
+    );
     table.push(Row::plain("time until the last event was delivered", of(read, |it| it.delivered), "s"));
     let least = 4.0 * scale.n_instances as f64;
     table.push(Row::at_least("minimum events per subscriber", n_events as f64, least, ""));
@@ -127,7 +126,7 @@ fn report_results(table: &mut Table, scale: &Scale, [alone, read]: &[Vec<Round>;
     table.push(Row::plain("leader CPU time, no subscribers", of(alone, |it| it.leader), "s"));
     table.push(Row::plain(format!("leader CPU time, {} subscribers", scale.n_readers), of(read, |it| it.leader), "s"));
     let per = of(read, |it| it.leader * 1e6 / it.events.iter().sum::<u64>() as f64);
-    table.push(Row::plain("leader CPU time per event sent", per, "µs"));
+    table.push(Row::plain("leader CPU time per event sent", per, "µs").published());
     table.push(Row::plain("leader memory, no subscribers", of(read, |it| it.memory[0] as f64) / mib, "MiB"));
     table.push(Row::plain("leader memory, all subscribers connected", of(read, |it| it.memory[1] as f64) / mib, "MiB"));
     table.push(Row::plain("leader peak memory during the deployment", of(read, |it| it.memory[2] as f64) / mib, "MiB"));

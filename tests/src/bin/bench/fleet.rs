@@ -16,15 +16,11 @@ use std::time::{Duration, Instant};
 
 pub(crate) const TITLE: &str = "Thousands of agents: idle, reconnect storm and node loss";
 
-const METHOD: &str = "Three servers and simulated agents on loopback, each with 50 instances that are healthy as soon as they are \
-         assigned. The heartbeat timeout is 10 s instead of the default 4 s, because the host cannot run both \
-         ends of 6,000 heartbeats per second and a reconnect storm. A node whose heartbeats were regular is marked lost \
-         after half of it.\n*Idle*: each node has a gateway, which follows the routing table and reports every 2 s. The \
-         figure adds one round of usage sampling, divided by its interval of five minutes. Afterwards, one client \
-         repeatedly lists all apps.\n*Reconnect storm*: all servers are killed and restarted, and all agents connect to the new \
-         leader at the same time. It ends when every agent has its assignments and its report is committed.\n*10% \
-         node loss*: a minute later, a tenth of the agents disconnect at the same time. It ends when the remaining nodes run the \
-         original number of instances, so it includes the heartbeat timeout.\nCPU time is the leader's unless noted.";
+const METHOD: &str = "\
+Three servers manage simulated agents with 50 instances each.
+The heartbeat timeout is 10 s, because the host cannot run both ends at the default of 4 s, which costs the leader about twice as much.
+The idle figure includes a gateway per node and usage sampling.
+A reconnect storm follows a restart of all servers, and the time after a node loss includes its detection.";
 
 const PER_NODE: usize = 50;
 const PER_APP: usize = 100;
@@ -57,7 +53,7 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     until(&mut agents, |it| it.n_running() == n_instances).await?;
     let took = begun.elapsed().as_secs_f64();
     let what = format!("{n_nodes} agents, {n_instances} instances");
-    table.push(Row::plain(format!("{what}: time to create and assign all"), took, "s"));
+    table.push(Row::plain(format!("{what}: time to create and assign all"), took, "s").published());
 
     events::wait_for_deployments(&members).await?;
     measure_idle(table, &members, &agents, scale).await?;
@@ -76,7 +72,10 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     let (begun, before) = (Instant::now(), leader.cpu_seconds());
     let mut agents = Agents::start_concurrently(&members, n_nodes)?;
     until(&mut agents, |it| it.n_settled() == n_nodes as u64).await?;
-    table.push(Row::plain("reconnect storm: time until all agents are in sync", begun.elapsed().as_secs_f64(), "s"));
+    table.push(
+        Row::plain("reconnect storm: time until all agents are in sync", begun.elapsed().as_secs_f64(), "s")
+            .published(),
+    );
     table.push(Row::plain("reconnect storm: leader CPU time", leader.cpu_seconds() - before, "s"));
     table.push(Row::at_most("reconnect storm: nodes marked lost", members.count_in_logs("node lost")? as f64, 0.0, ""));
 
@@ -87,7 +86,9 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
     agents.disconnect(n_nodes / 10);
     until(&mut agents, |it| it.n_running() < n_instances).await?;
     until(&mut agents, |it| it.n_running() == n_instances).await?;
-    table.push(Row::plain("10% node loss: time until all instances run again", begun.elapsed().as_secs_f64(), "s"));
+    table.push(
+        Row::plain("10% node loss: time until all instances run again", begun.elapsed().as_secs_f64(), "s").published(),
+    );
     table.push(Row::plain("10% node loss: leader CPU time", leader.cpu_seconds() - before, "s"));
     Ok(())
 }
@@ -97,7 +98,10 @@ async fn measure_idle(table: &mut Table, members: &BenchCluster, agents: &Agents
     table.progress("connecting gateways");
     let begun = Instant::now();
     let mut gateways = Gateways::start(members, scale.n_nodes).await?;
-    table.push(Row::plain("time to send the routing table to a gateway per node", begun.elapsed().as_secs_f64(), "s"));
+    table.push(
+        Row::plain("time to send the routing table to a gateway per node", begun.elapsed().as_secs_f64(), "s")
+            .published(),
+    );
 
     table.progress("idle");
     // The last registrations are still being sent to the other gateways.
@@ -118,7 +122,7 @@ async fn measure_idle(table: &mut Table, members: &BenchCluster, agents: &Agents
 
     let total = (leader + sampling / USAGE_INTERVAL.as_secs_f64()) * 1e3;
     let what = format!("idle leader with {} agents: CPU time per second", scale.n_nodes);
-    table.push(Row::at_most(what, total, 50.0, "ms").headline());
+    table.push(Row::at_most(what, total, 50.0, "ms").published());
     table.push(Row::plain("leader CPU time for one round of usage sampling", sampling, "s"));
     table.push(Row::at_most("idle: CPU time per second of both followers", followers * 1e3, 20.0, "ms"));
     table.push(Row::at_most("idle: Raft log entries per second", entries, 0.2, ""));

@@ -13,15 +13,10 @@ use proxies::Testbed;
 pub(crate) const TITLE: &str = "Gateway: one hop, compared with nginx, HAProxy and Traefik";
 
 const METHOD: &str = "\
-Each proxy has one worker thread, no access log and the same ECDSA P-256 certificate.
-It sets `X-Forwarded-For` and forwards over keep-alive connections to one nginx, which responds with 100 bytes.
-`wrk` sends HTTP/1.1 requests on 64 keep-alive connections, and CPU time is that of the proxy's process, including kernel time.
-Each round opens new connections, so the TLS figures include 64 handshakes, which dominate every proxy's p99.
-Ekiden's figures come from a release build of `crates/gateway/examples/bench_proxy.rs`, which runs the proxy code of `ekiden gateway` without a cluster.
-A route change is therefore timed from the gateway's receipt of it to the first successful request, and the service address is one hop within a node, without the firewall redirect.
-Memory is the growth in resident size after each connection has carried one request.
-`pgbench` uses 8 clients at scale 10, and also runs through HAProxy in TCP mode.
-`make bench ONLY=gateway` does not optimize the driver, which generates no timed load itself.";
+Each proxy has one worker thread, no access log and a P-256 certificate, and forwards to an nginx that responds with 100 bytes.
+`wrk` sends HTTP/1.1 on 64 keep-alive connections for 15 rounds of one second, and CPU time includes the kernel's.
+Ekiden's proxy runs without a cluster, so a service address is one hop within a node, without the firewall redirect.
+`pgbench` uses 8 clients at scale 10.";
 
 /// `quick` runs one short round.
 pub(crate) fn run(table: &mut Table, scratch: &Scratch, quick: bool) -> Result<()> {

@@ -14,17 +14,9 @@ use std::time::{Duration, Instant};
 
 pub(crate) const TITLE: &str = "Groups with thousands of apps";
 
-const METHOD: &str = "Three servers and 50 simulated agents whose instances are healthy as soon as they are assigned. The apps \
-         are those of the app list benchmark, with two instances each, ten apps per group and ten groups per parent \
-         group.\nEach `PUT` submits a tenth of the largest list's apps as one request and one deployment. It is \
-         timed from its first byte to the response, and repeated unchanged after the deployment finishes.\nEach \
-         `GET` is linearizable, comes from one client over a keep-alive connection, and is timed to the last byte. \
-         *groups* is `GET /v2/groups` with `embed` set to `group.groups`, `group.apps`, `group.apps.deployments`, \
-         `group.apps.counts` and `group.apps.readiness`. *tasks* is `GET /v2/apps?embed=apps.tasks`.\nThe worst case \
-         includes the first request, which serializes all definitions; later requests use the cached result.\nMemory \
-         is the growth of the leader's peak resident memory during a row's requests, divided by the size of one \
-         response. All servers are killed and restarted before the large lists, so the leader has no cached output \
-         and no freed memory to reuse.";
+const METHOD: &str = "\
+Three servers and 50 simulated agents run apps of two instances, ten per group.
+One client times each request to the last byte: *tasks* is `GET /v2/apps?embed=apps.tasks`, and *groups* is `GET /v2/groups` with all apps embedded.";
 
 const N_NODES: usize = 50;
 const N_PUTS: usize = 10;
@@ -82,7 +74,7 @@ struct Put {
 
 fn report_put(table: &mut Table, n_apps: usize, n_bytes: usize, put: &Put) {
     let what = format!("`PUT /v2/groups`, {n_apps} apps, {} KiB", n_bytes / 1024);
-    table.push(Row::plain(format!("{what}: response time"), put.took.as_secs_f64() * 1e3, "ms"));
+    table.push(Row::plain(format!("{what}: response time"), put.took.as_secs_f64() * 1e3, "ms").published());
     table.push(Row::plain("time until all instances are healthy", put.deployed.as_secs_f64() * 1e3, "ms"));
     table.push(Row::plain("unchanged `PUT`: response time", put.again.as_secs_f64() * 1e3, "ms"));
     table.push(Row::at_most("unchanged `PUT`: deployment steps", put.n_steps_again as f64, 0.0, ""));
@@ -149,7 +141,7 @@ async fn n_deployments(members: &BenchCluster) -> Result<usize> {
     }
 }
 
-/// Measures both lists. Targets apply only if `bounded`, which is set for the large lists.
+/// Measures both lists. `bounded` is set for the large lists, which alone have targets and are published.
 async fn list(
     table: &mut Table,
     members: &BenchCluster,
@@ -175,7 +167,7 @@ async fn list(
             if bounded { Row::at_most(what, value, bound, unit) } else { Row::plain(what, value, unit) }
         };
         table.push(Row::plain(format!("{what}, p50"), seen.p50_ms, "ms"));
-        table.push(row(format!("{what}, p99"), seen.p99_ms, 1_000.0, "ms"));
+        table.push(row(format!("{what}, p99"), seen.p99_ms, 1_000.0, "ms").published_if(bounded));
         table.push(row(format!("{what}, worst"), worst_ms, 1_000.0, "ms"));
         table.push(row(format!("{what}, memory growth / response size"), grown as f64 / n_bytes as f64, 2.0, "×"));
         let kib = |bytes: f64| format!("{:.0}", bytes / 1024.0);

@@ -16,11 +16,15 @@ pub(crate) fn hardware(disk: &Path) -> String {
     text
 }
 
-/// Returns the date and the load average, since other work on the host affects the results.
-pub(crate) fn now() -> Option<String> {
-    let date = first_output_line(&["date", "-u", "+%Y-%m-%d %H:%M UTC"])?;
+/// Returns today's date in UTC.
+pub(crate) fn date() -> Option<String> {
+    first_output_line(&["date", "-u", "+%Y-%m-%d"])
+}
+
+/// Returns the load average, since other work on the host affects the results.
+pub(crate) fn load_average() -> Option<String> {
     let load = std::fs::read_to_string("/proc/loadavg").ok()?;
-    Some(format!("{date}, with a load average of {} at the start", load.split(' ').next()?))
+    load.split(' ').next().map(str::to_owned)
 }
 
 fn describe(disk: &Path) -> Vec<(&'static str, String)> {

@@ -15,11 +15,9 @@ use tokio::net::TcpStream;
 
 pub(crate) const TITLE: &str = "Log streaming";
 
-const METHOD: &str = "Three servers and one agent on a private Docker daemon. A container writes 66-byte lines, and one client \
-         reads `GET /v3/logs?follow=true` from a follower.\n*Maximum rate*: the container writes 200,000 lines per \
-         second. Lines that the client cannot keep up with are dropped and reported.\nCPU time is that of the agent \
-         and of the three servers combined, per line read. It excludes Docker's cost of writing the lines.\n*No \
-         reader*: the agent's CPU time while a container writes 1,000 lines per second.";
+const METHOD: &str = "\
+A container writes 200,000 lines of 66 bytes per second, and one client reads `GET /v3/logs?follow=true` from a follower.
+CPU time excludes Docker's cost of writing the lines.";
 
 const APP: &str = "/bench/writer";
 
@@ -47,8 +45,9 @@ pub(crate) async fn run(table: &mut Table, scratch: &Scratch, scale: &Scale) -> 
         let before = (agent.cpu_seconds(), all());
         let (lines, took) = read_logs(members.follower(), scale.load).await?;
         let per_line = |used: f64| used * 1e6 / lines as f64;
-        table.push(Row::plain(format!("{what}: read"), lines as f64 / took, "lines/s"));
-        table.push(Row::plain(format!("{what}: agent CPU"), per_line(agent.cpu_seconds() - before.0), "µs/line"));
+        let (agent_us, is_maximum) = (per_line(agent.cpu_seconds() - before.0), what == "maximum rate");
+        table.push(Row::plain(format!("{what}: read"), lines as f64 / took, "lines/s").published_if(is_maximum));
+        table.push(Row::plain(format!("{what}: agent CPU"), agent_us, "µs/line").published_if(is_maximum));
         table.push(Row::plain(format!("{what}: server CPU"), per_line(all() - before.1), "µs/line"));
     }
     drop((agent, members));

@@ -1,4 +1,4 @@
-//! `make bench`: runs the benchmarks, prints the results and writes them to `docs/reference/benchmarks.md`.
+//! `make bench`: runs the benchmarks, prints all results and writes the main ones to `docs/reference/benchmarks.md`.
 //!
 //! ```text
 //! bench [--quick] [SECTION...]
@@ -61,10 +61,10 @@ const SECTIONS: [(&str, &str); 13] = [
 ];
 
 const PLAN_TITLE: &str = "Scheduler throughput on one core";
-const PLAN_METHOD: &str = "Planning, placement and apply run on one thread, without disk, network or Raft. *Cold* places all instances \
-         of apps submitted to an empty cluster. *One more instance* scales an app up by one in a settled \
-         cluster.\nNodes come in four sizes across 50 racks. Apps have 100 instances each and come in 16 \
-         sizes.\n*Mixed* means a quarter each of no constraint, `GROUP_BY`, `UNIQUE` and `LIKE`.";
+const PLAN_METHOD: &str = "\
+Planning, placement and apply run on one thread, without disk, network or Raft, for nodes of four sizes in 50 racks and apps of 100 instances.
+*Cold* fills an empty cluster, and *one more instance* scales an app in a settled one.
+*Mixed* is a quarter each of no constraint, `GROUP_BY`, `UNIQUE` and `LIKE`.";
 
 /// Workload sizes.
 struct Scale {
@@ -159,7 +159,8 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
         if !wanted.is_empty() && !wanted.iter().any(|it| it == name) {
             continue;
         }
-        let when = host::now().context("cannot read the date or the load average")?;
+        let date = host::date().context("cannot read the date")?;
+        eprintln!("load average: {}", host::load_average().context("cannot read the load average")?);
         let mut table = Table::default();
         match name {
             "plan" => {
@@ -186,7 +187,7 @@ async fn run(wanted: &[String], quick: bool) -> Result<()> {
         }
         summary.push_str(&table.summary());
         if !quick {
-            table.write(&document, hardware.as_deref(), &when, &titles)?;
+            table.write(&document, hardware.as_deref(), &date, &titles)?;
         }
     }
     println!("{summary}");

@@ -176,12 +176,10 @@ pub(crate) fn run(table: &mut Table) {
     {
         table.progress(&format!("placing 100,000 instances on 10,000 nodes, {name}"));
         let (_, rate) = cold(10_000, 100_000, mix);
-        table.push(Row::at_least(
-            format!("placements, cold, {name}, 10,000 nodes, 100,000 instances"),
-            rate,
-            50_000.0,
-            "/s",
-        ));
+        table.push(
+            Row::at_least(format!("placements, cold, {name}, 10,000 nodes, 100,000 instances"), rate, 50_000.0, "/s")
+                .published(),
+        );
     }
     for (n_nodes, n_instances) in [(1_000, 10_000), (10_000, 100_000), (10_000, 1_000_000)] {
         table.progress(&format!("one more instance on {n_nodes} nodes with {n_instances} instances"));
@@ -190,6 +188,6 @@ pub(crate) fn run(table: &mut Table) {
         world.settle();
         let took = one_more(&mut world, Mix::Mixed);
         let what = format!("one more instance: {n_nodes} nodes, {n_instances} instances (median)");
-        table.push(Row::at_most(what, took.as_secs_f64() * 1e3, 0.05, "ms").headline_if(n_instances == 1_000_000));
+        table.push(Row::at_most(what, took.as_secs_f64() * 1e3, 0.05, "ms").published_if(n_instances == 1_000_000));
     }
 }

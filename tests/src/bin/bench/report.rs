@@ -5,25 +5,20 @@ use std::path::Path;
 
 const INTRODUCTION: &str = "# Benchmarks
 
-`make bench` runs all benchmarks and writes this page; `make bench ONLY=\"plan commands\"` reruns only the named sections.
+`make bench` writes this page, and `make bench ONLY=\"plan commands\"` reruns only the named sections.
+Its output has more measurements and every round.
 Compared systems take turns on one host whose cores also run the load generator, so ratios matter more than absolute figures.
-The [design notes](../explanation/design/raft-and-storage.md#where-the-time-goes) have profiles, and [Guarantees](../explanation/guarantees.md#failover-times) has the failover times.
-
-## Headline figures
-
-Each figure links to its method.
-
+A ratio is the median over the rounds, and simulated agents report their instances healthy immediately.
+[Guarantees](../explanation/guarantees.md#failover-times) has the failover times.
 ";
 
-const COLUMNS: &str = "| Metric | Result | Target | |\n|---|---|---|---|\n";
-
-/// A measurement and its optional target.
+/// A measurement and its optional target. Targets appear only in the output.
 pub(crate) struct Row {
     what: String,
     value: f64,
     unit: &'static str,
     bound: Option<(Bound, f64)>,
-    is_headline: bool,
+    is_published: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -43,17 +38,21 @@ impl Row {
 
     /// A measurement without a target.
     pub(crate) fn plain(what: impl Into<String>, value: f64, unit: &'static str) -> Self {
-        Self { what: what.into(), value, unit, bound: None, is_headline: false }
+        Self { what: what.into(), value, unit, bound: None, is_published: false }
     }
 
-    /// Moves the row from its section to the top of the page, if `is_headline` is set.
-    pub(crate) fn headline_if(self, is_headline: bool) -> Self {
-        Self { is_headline, ..self }
+    /// Puts the row on the page, if `is_published` is set.
+    pub(crate) fn published_if(self, is_published: bool) -> Self {
+        Self { is_published, ..self }
     }
 
-    /// Moves the row from its section to the top of the page.
-    pub(crate) fn headline(self) -> Self {
-        self.headline_if(true)
+    /// Puts the row on the page. Other rows appear only in the output.
+    pub(crate) fn published(self) -> Self {
+        self.published_if(true)
+    }
+
+    fn result(&self) -> String {
+        format!("{} {}", figure(self.value), self.unit).trim_end().to_owned()
     }
 
     fn cells(&self) -> [String; 4] {
@@ -66,7 +65,7 @@ impl Row {
                 (format!("≤ {}", figure(it)), if self.value <= it { "met" } else { "**missed**" })
             }
         };
-        [self.what.clone(), format!("{} {}", figure(self.value), self.unit), bound, verdict.to_owned()]
+        [self.what.clone(), self.result(), bound, verdict.to_owned()]
     }
 }
 
@@ -123,7 +122,7 @@ impl Table {
         }
     }
 
-    /// Adds a table of raw measurements to the current section.
+    /// Adds a table of raw measurements to the current section's output.
     pub(crate) fn raw(&mut self, caption: &str, heads: &[&str], lines: &[Vec<String>]) {
         let Some(section) = self.sections.last_mut() else { return };
         let _ = writeln!(section.raw, "\n{caption}:\n\n| {} |\n|{}", heads.join(" | "), "---|".repeat(heads.len()));
@@ -132,33 +131,29 @@ impl Table {
         }
     }
 
-    /// Returns only the result tables, for stdout.
+    /// Returns every result with its target, and the raw measurements, for stdout.
     pub(crate) fn summary(&self) -> String {
         let mut text = String::new();
-        for it in &self.sections {
-            let _ = writeln!(text, "## {}\n\n{}", it.title, figures(it.rows.iter()));
+        for section in &self.sections {
+            let _ = writeln!(text, "## {}\n\n| Metric | Result | Target | |\n|---|---|---|---|", section.title);
+            for row in &section.rows {
+                let _ = writeln!(text, "| {} |", row.cells().join(" | "));
+            }
+            let _ = writeln!(text, "{}", section.raw);
         }
         text
     }
 
-    /// Writes the page with its sections in `order`. `when` is the time of measurement. Sections that were not run, and
+    /// Writes the page with its sections in `order`. `date` is the day of measurement. Sections that were not run, and
     /// the hardware section if it is `None`, are copied from the existing page.
-    pub(crate) fn write(&self, path: &Path, hardware: Option<&str>, when: &str, order: &[&str]) -> std::io::Result<()> {
+    pub(crate) fn write(&self, path: &Path, hardware: Option<&str>, date: &str, order: &[&str]) -> std::io::Result<()> {
         let before = std::fs::read_to_string(path).unwrap_or_default();
-        let mut text = format!("{INTRODUCTION}{COLUMNS}");
         let mut sections = vec![hardware.map(str::to_owned).or_else(|| existing_section(&before, "Hardware"))];
         for &title in order {
-            let link = format!("](#{})", anchor(title));
-            if let Some(section) = self.sections.iter().find(|it| it.title == title) {
-                for [what, rest @ ..] in section.rows.iter().filter(|it| it.is_headline).map(Row::cells) {
-                    let _ = writeln!(text, "| [{what}{link} | {} |", rest.join(" | "));
-                }
-                sections.push(Some(section.markdown(when)));
-            } else {
-                text.extend(before.split_inclusive('\n').filter(|it| it.starts_with("| [") && it.contains(&link)));
-                sections.push(existing_section(&before, title));
-            }
+            let measured = self.sections.iter().find(|section| section.title == title);
+            sections.push(measured.map(|section| section.markdown(date)).or_else(|| existing_section(&before, title)));
         }
+        let mut text = INTRODUCTION.to_owned();
         for section in sections.into_iter().flatten() {
             let _ = writeln!(text, "\n{}", section.trim_end());
         }
@@ -167,23 +162,14 @@ impl Table {
 }
 
 impl Section {
-    fn markdown(&self, when: &str) -> String {
-        let figures = figures(self.rows.iter().filter(|it| !it.is_headline));
-        format!("## {}\n\n{}Measured {when}.\n\n{figures}{}", self.title, self.method, self.raw)
+    fn markdown(&self, date: &str) -> String {
+        let mut text =
+            format!("## {}\n\n{}Measured on {date}.\n\n| Metric | Result |\n|---|---|\n", self.title, self.method);
+        for row in self.rows.iter().filter(|row| row.is_published) {
+            let _ = writeln!(text, "| {} | {} |", row.what, row.result());
+        }
+        text
     }
-}
-
-fn figures<'a>(rows: impl Iterator<Item = &'a Row>) -> String {
-    let mut text = COLUMNS.to_owned();
-    for row in rows {
-        let _ = writeln!(text, "| {} |", row.cells().join(" | "));
-    }
-    text
-}
-
-/// Returns the fragment that links to a heading.
-fn anchor(title: &str) -> String {
-    title.to_lowercase().replace(|it: char| !it.is_alphanumeric() && !matches!(it, ' ' | '-'), "").replace(' ', "-")
 }
 
 /// Returns the section with this title from an existing document, including its heading.

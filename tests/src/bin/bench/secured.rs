@@ -14,12 +14,8 @@ use std::time::{Duration, Instant};
 
 pub(crate) const TITLE: &str = "TLS and authentication overhead";
 
-const METHOD: &str = "Two three-server clusters on loopback are measured alternately. The *open* cluster serves plain HTTP \
-         without authentication. The *secured* cluster uses TLS 1.3, requires a token and writes an audit \
-         log.\n*Writes* are those of the write benchmark. The clients' TLS work runs on the same two cores.\n*POST \
-         to running* is the time from `POST /v2/apps` for one container until `tasksRunning` is 1, polled every 10 \
-         ms, with an agent on a private Docker daemon. Both clusters use TLS between servers and agents.\nEach ratio \
-         is the median of the per-round ratios; higher is better.";
+const METHOD: &str = "\
+The write benchmark runs against an *open* cluster with plain HTTP, and a *secured* one with TLS 1.3, tokens and an audit log.";
 
 const CLIENTS: [usize; 3] = [1, 16, 64];
 /// Containers started per cluster and round.
@@ -86,7 +82,7 @@ fn report_results(table: &mut Table, commands: &[[Vec<Sample>; 2]], starts: &[Ve
     for (n_clients, [open, secured]) in CLIENTS.into_iter().zip(commands) {
         let ratio = median(secured.iter().zip(open).map(|(ours, other)| ours.stats.rate / other.stats.rate));
         let what = format!("writes/s at {n_clients} clients, secured / open");
-        table.push(Row::at_least(what, ratio, 0.9, "×"));
+        table.push(Row::at_least(what, ratio, 0.9, "×").published());
         for (who, rounds) in [("open", open), ("secured", secured)] {
             let of = |of: fn(&Sample) -> f64| figure(median(rounds.iter().map(of)));
             let figures = [of(|it| it.stats.rate), of(|it| it.servers_us), of(|it| it.stats.client_us)];

@@ -21,9 +21,9 @@ pub(super) fn measure_idle_memory(table: &mut Table, testbed: &Testbed) -> Resul
         let kib = kib_per_connection(testbed, kind, |http, _| connect(http))?;
         let what = what(&format!("plain, {}", kind.name()));
         table.push(if kind == Kind::Ekiden {
-            Row::at_most(what, kib, 40.0, "KiB")
+            Row::at_most(what, kib, 40.0, "KiB").published()
         } else {
-            Row::plain(what, kib, "KiB")
+            Row::plain(what, kib, "KiB").published()
         });
     }
     let mut roots = RootCertStore::empty();

@@ -26,8 +26,8 @@ pub(super) fn run(table: &mut Table, testbed: &Testbed, rounds: usize, seconds: 
         }
         let ratio = |n: usize| median(rates[n].iter().zip(&rates[0]).map(|(proxied, direct)| proxied / direct));
         let what = |through: &str| format!("`pgbench` {workload} through {through}, relative to direct");
-        table.push(Row::at_least(what("a service address"), ratio(1), 0.8, "×"));
-        table.push(Row::plain(what("HAProxy"), ratio(2), "×"));
+        table.push(Row::at_least(what("a service address"), ratio(1), 0.8, "×").published());
+        table.push(Row::plain(what("HAProxy"), ratio(2), "×").published());
         lines.push([workload.to_owned()].into_iter().chain(rates.map(|it| figure(median(it)))).collect());
     }
     table.raw("Transactions per second", &["Workload", "Direct", "Service address", "HAProxy"], &lines);

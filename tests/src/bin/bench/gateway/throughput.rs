@@ -21,6 +21,8 @@ struct Round {
 pub(super) fn run(table: &mut Table, testbed: &Testbed, rounds: usize, seconds: u32) -> Result<()> {
     std::fs::write(testbed.file("wrk.lua"), SCRIPT)?;
     let proxies: Vec<Proxy> = Kind::ALL.iter().map(|it| testbed.proxy(*it, &[])).collect::<Result<_>>()?;
+    let others: Vec<_> = Kind::ALL.iter().filter(|kind| **kind != Kind::Ekiden).map(|kind| kind.describe()).collect();
+    table.describe_method(&format!("The other proxies are {}.", others.join(", ")));
     let mut lines = Vec::new();
     for (label, tls) in [("Plain", false), ("TLS", true)] {
         table.progress(&format!("{label}: {rounds} rounds of {seconds} s for each proxy"));
@@ -38,9 +40,11 @@ pub(super) fn run(table: &mut Table, testbed: &Testbed, rounds: usize, seconds: 
         let [ours, nginx, haproxy, traefik] = &results;
         let ratio = |other: &[Round]| median(ours.iter().zip(other).map(|(a, b)| a.per_cpu_second / b.per_cpu_second));
         let what = |other: &str| format!("{label}: requests per CPU-second relative to {other}");
-        table.push(Row::at_least(what("Traefik"), ratio(traefik), 3.0, "×").headline());
-        table.push(Row::at_least(what("HAProxy"), ratio(haproxy), 0.8, "×"));
-        table.push(Row::plain(what("nginx"), ratio(nginx), "×"));
+        let efficiency = median(ours.iter().map(|round| round.per_cpu_second));
+        table.push(Row::plain(format!("{label}: requests per CPU-second"), efficiency, "").published());
+        table.push(Row::at_least(what("Traefik"), ratio(traefik), 3.0, "×").published());
+        table.push(Row::at_least(what("HAProxy"), ratio(haproxy), 0.8, "×").published());
+        table.push(Row::plain(what("nginx"), ratio(nginx), "×").published());
         table.push(Row::plain(format!("{label}: p99 latency"), median(ours.iter().map(|it| it.p99_ms)), "ms"));
         for (kind, results) in Kind::ALL.iter().zip(&results) {
             let cell = |field: fn(&Round) -> f64| figure(median(results.iter().map(field)));
