@@ -49,7 +49,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The clock of server {{ $labels.instance }} is off by {{ $value | humanizeDuration }}.
-          description: Scheduling is not affected, but displayed times and version names are wrong.
+          description: Timeouts are not affected, but schedules, expiry dates and displayed times can be wrong.
           runbook: ekiden runbook EkidenClocksApart
 
       - alert: EkidenCertificateRunsOut

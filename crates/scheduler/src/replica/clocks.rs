@@ -48,7 +48,7 @@ impl Notice {
         match self {
             Self::Jumped(by_ms) => tracing::warn!(
                 by_ms,
-                "the system clock jumped; this affects displayed times, but not delays or deadlines"
+                "the system clock jumped; this affects schedules, expiry dates and displayed times, but not delays or deadlines"
             ),
             Self::Skewed(ahead_ms) => tracing::error!(
                 ahead_ms,
