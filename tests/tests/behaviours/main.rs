@@ -3,10 +3,7 @@
 //! Each inner module is a Marathon suite, and each test is one of its behaviours that applies without Mesos. The tests
 //! use HTTP against an in-process, in-memory control plane and drive its clock and agents manually. Where Ekiden
 //! differs on purpose, the test asserts Ekiden's behaviour and has a doc comment that starts with `Differs:`.
-//!
-//! `document` generates the list in `docs/development/behaviours.md` from these sources.
 
-mod document;
 mod tree;
 mod world;
 

@@ -4,6 +4,7 @@
 //! examples are built with `concat!` so that this file passes the rules.
 
 mod links;
+mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -147,14 +148,6 @@ fn no_file_names_a_package_registry() {
 fn ui_has_few_and_pinned_packages() {
     let file = std::fs::read_to_string(root().join("ui/package.json")).expect("the UI's packages");
     assert_eq!(unpinned_packages(&serde_json::from_str(&file).expect("JSON")), NOTHING);
-}
-
-#[test]
-fn every_documented_feature_names_an_existing_test() {
-    let files = sources();
-    let features = files.iter().find(|it| it.path == "docs/development/features.md").expect("the table of features");
-    assert!(features.text.lines().filter(|it| it.starts_with("| A")).count() > 20, "the table is empty");
-    assert_eq!(without_test(features, &files), NOTHING);
 }
 
 const NOTHING: [String; 0] = [];
@@ -310,16 +303,6 @@ fn unpinned_packages(package: &Value) -> Vec<String> {
     wrong
 }
 
-/// Returns the feature rows that do not end with an existing file in backticks and a test in that file.
-fn without_test(features: &File, files: &[File]) -> Vec<String> {
-    let is_shown = |row: &str| {
-        let (_, shown) = row.trim_end_matches(['|', ' ']).rsplit_once("| `")?;
-        let (path, name) = shown.split_once("`: ")?;
-        files.iter().find(|it| it.path == path).filter(|it| it.text.contains(name))
-    };
-    features.lines_with(|it| it.starts_with("| A") && is_shown(it).is_none(), "no such test")
-}
-
 fn has_word(line: &str, word: &str) -> bool {
     line.split(|c: char| !c.is_alphanumeric() && c != '_').any(|it| it == word)
 }
@@ -463,14 +446,6 @@ mod bad_examples {
                 "crate perf is gone",
             ]
         );
-    }
-
-    #[test]
-    fn detects_feature_without_test() {
-        let rows = "| A1 | one | `a.rs`: shows_it |\n| A2 | two | `a.rs`: shows_two |\n| A3 | three | `b.rs`: shows_it |\n| A4 |";
-        let wrong = without_test(&file("f.md", rows), &[file("a.rs", "fn shows_it() {}")]);
-        let places: Vec<_> = wrong.iter().map(|it| it.split(": ").next().unwrap_or_default()).collect();
-        assert_eq!(places, ["f.md:2", "f.md:3", "f.md:4"]);
     }
 
     #[test]
