@@ -17,8 +17,9 @@ fn documented_routes_match_served_routes() {
             Some((method.to_owned(), path.to_owned()))
         })
         .collect();
-    let served: BTreeSet<(String, String)> =
-        ROUTES.iter().map(|it| (it.method.to_owned(), it.path.to_owned())).collect();
+    // The `/v3` reference is generated.
+    let routes = ROUTES.iter().filter(|route| !route.path.starts_with("/v3/"));
+    let served: BTreeSet<(String, String)> = routes.map(|it| (it.method.to_owned(), it.path.to_owned())).collect();
     let missing: Vec<_> = served.difference(&documented).collect();
     let extra: Vec<_> = documented.difference(&served).collect();
     assert!(missing.is_empty() && extra.is_empty(), "not documented: {missing:?}; not served: {extra:?}");
