@@ -356,10 +356,10 @@ pub enum Output {
         /// Reservations whose volumes were destroyed as requested.
         destroyed: Vec<InstanceId>,
     },
-    /// Send [`model::protocol::FromAgent::Strangers`].
+    /// Send [`model::protocol::FromAgent::Unassigned`].
     Orphans {
         /// All of the cluster's containers on this node that have no assignment.
-        strangers: Vec<UnassignedContainer>,
+        unassigned: Vec<UnassignedContainer>,
         /// The node's inventory, once per connection.
         inventory: Option<Box<model::protocol::Inventory>>,
     },

@@ -105,7 +105,7 @@ impl HealthChecker {
                 spec: spec.clone(),
                 misses: result.consecutive_failures,
                 // Keep the registration state until the next probe.
-                refused: !result.alive && !result.forgiven,
+                refused: !result.alive && !result.below_threshold,
                 result,
                 has_result,
                 is_recheck: false,
@@ -241,7 +241,7 @@ impl HealthChecker {
 
     /// Returns whether the instance is unhealthy but still below the deregistration threshold.
     pub fn is_below_threshold(&self) -> bool {
-        self.health() == Health::Unhealthy && self.list.iter().all(|it| it.result.alive || it.result.forgiven)
+        self.health() == Health::Unhealthy && self.list.iter().all(|it| it.result.alive || it.result.below_threshold)
     }
 
     /// Returns whether every check passes, or has failed only once after passing.
@@ -277,7 +277,7 @@ impl Check {
         (self.misses, self.refused) = (0, false);
         if news {
             self.result.alive = true;
-            self.result.forgiven = false;
+            self.result.below_threshold = false;
             self.result.consecutive_failures = 0;
             self.result.first_success.get_or_insert(now);
             self.result.last_success = Some(now);
@@ -289,17 +289,17 @@ impl Check {
         self.has_result = true;
         self.misses = self.misses.saturating_add(1);
         let result = &mut self.result;
-        let served = result.alive || result.forgiven;
+        let served = result.alive || result.below_threshold;
         result.alive = false;
         if !is_second_look {
             result.consecutive_failures = result.consecutive_failures.saturating_add(1);
         }
         let given_up = self.spec.max_failures > 0 && result.consecutive_failures >= self.spec.max_failures;
-        result.forgiven = served && !self.refused && !given_up && self.misses < leave_after;
+        result.below_threshold = served && !self.refused && !given_up && self.misses < leave_after;
         result.last_failure = Some(now);
         result.last_failure_cause = Some(cause);
         let soon = now.plus_ms(RECHECK_MS);
-        if result.forgiven && soon < self.due {
+        if result.below_threshold && soon < self.due {
             self.due = soon;
             self.is_recheck = true;
         }

@@ -253,10 +253,10 @@ impl Agent {
             let ports = it.port_wait.as_ref().filter(|_| it.assignment.spec.is_some()).and_then(HealthChecker::wake_at);
             probe.into_iter().chain(ports).chain(question).chain(trial).chain(step).min()
         });
-        let doomed = self.pending_deletes.values().filter(|it| self.daemon.listed && !it.busy).map(|it| it.retry_at);
+        let pending_removal = self.pending_deletes.values().filter(|it| self.daemon.listed && !it.busy).map(|it| it.retry_at);
         instances
             .chain(kills)
-            .chain(doomed)
+            .chain(pending_removal)
             .chain(self.local_restart_at())
             .chain(self.daemon.wake_at())
             .chain(self.reporter.wake_at())

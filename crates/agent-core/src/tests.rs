@@ -153,7 +153,7 @@ impl Harness {
 
 fn report(sequence: u64, n: u32, seen: ObservedState) -> Output {
     let observation =
-        Observation { instance: instance(n), judged_by: Timestamp(1_000), trial: None, seen, evidence: None };
+        Observation { instance: instance(n), checks_version: Timestamp(1_000), trial: None, seen, evidence: None };
     Output::Report { sequence, observations: vec![observation], destroyed: vec![] }
 }
 
@@ -539,7 +539,7 @@ fn deregisters_from_consul_before_stopping() {
     assert_eq!(desk.advance(999), []);
     assert_eq!(desk.advance(1), stop, "an unresponsive Consul delays it by one second");
     let away = || Input::PublishFailed { reason: "connection refused".to_owned() };
-    let reported = |mute: Option<&str>| Output::Degraded { reason: None, discovery_error: mute.map(str::to_owned) };
+    let reported = |consul_error: Option<&str>| Output::Degraded { reason: None, discovery_error: consul_error.map(str::to_owned) };
     let [stop] = stop;
     let mut desk = deployed();
     assert_eq!(desk.feed(away()), [reported(Some("connection refused"))]);

@@ -213,8 +213,8 @@ impl TrackedInstance {
     }
 
     /// Applies an updated assignment. A shorter grace period also applies to a stop in progress.
-    pub(super) fn update_assignment(&mut self, order: Assignment) {
-        let before = std::mem::replace(&mut self.assignment, order);
+    pub(super) fn update_assignment(&mut self, assignment: Assignment) {
+        let before = std::mem::replace(&mut self.assignment, assignment);
         // An assignment that removes an orphan does not name its volumes.
         self.assignment.reservation = self.assignment.reservation.or(before.reservation);
         // Secrets are sent only once, and a restart while disconnected needs them.
@@ -297,8 +297,8 @@ impl TrackedInstance {
 
     /// Returns whether its health checks, if any, allow it to receive traffic.
     fn passes_checks(&self) -> bool {
-        let forgiven = || self.checks.as_ref().is_some_and(HealthChecker::is_below_threshold);
-        self.active_checks.is_empty() || self.health() == Health::Healthy || forgiven()
+        let below_threshold = || self.checks.as_ref().is_some_and(HealthChecker::is_below_threshold);
+        self.active_checks.is_empty() || self.health() == Health::Healthy || below_threshold()
     }
 
     /// Returns whether only a single failed probe keeps it from receiving traffic.
@@ -337,7 +337,7 @@ impl TrackedInstance {
     pub(super) fn to_observation(&self, seen: ObservedState) -> Observation {
         let trial = self.trial.as_ref().and_then(|it| it.checks.cause());
         let evidence = self.diagnostics.as_ref().and_then(|it| it.evidence.clone());
-        Observation { instance: self.id(), judged_by: self.checks_version, trial, seen, evidence }
+        Observation { instance: self.id(), checks_version: self.checks_version, trial, seen, evidence }
     }
 
     /// Returns the data needed to adopt it, if it is a running orphan.

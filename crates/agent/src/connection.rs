@@ -208,13 +208,13 @@ impl Connector {
         let mut link = Link::new(stream);
         let known = *self.cluster.borrow();
         link.send(&Greeting::<()>::Agent { protocol: PROTOCOL, passed_on: None }).await?;
-        let (relay, life, taken_in) = (call.relay_for.is_some(), life.id, life.accepted);
-        link.send(&FromAgent::Hello { protocol: PROTOCOL, cluster: known, node, life, taken_in, relay, opens: true })
+        let (relay, life, accepted) = (call.relay_for.is_some(), life.id, life.accepted);
+        link.send(&FromAgent::Hello { protocol: PROTOCOL, cluster: known, node, life, accepted, relay, opens: true })
             .await?;
         let mut alive = interval(Duration::from_millis(pace.alive_every_ms));
         // Skip the immediate first tick; the hello counts as a heartbeat.
         alive.tick().await;
-        let patience = sleep(Duration::from_millis(pace.patience_ms));
+        let patience = sleep(Duration::from_millis(pace.idle_timeout_ms));
         tokio::pin!(patience);
         loop {
             let answer = tokio::select! {
@@ -227,7 +227,7 @@ impl Connector {
                 }
                 () = &mut patience => return Err(Disconnect::TimedOut),
             };
-            patience.as_mut().reset(Instant::now() + Duration::from_millis(pace.patience_ms));
+            patience.as_mut().reset(Instant::now() + Duration::from_millis(pace.idle_timeout_ms));
             match answer {
                 ToAgent::Welcome { cluster, pace, gaps, direct, .. } => {
                     // An agent never changes clusters, because its containers belong to the first one.
@@ -267,7 +267,7 @@ impl Connector {
 
     /// Forwards the leader's messages to the event loop until the connection ends.
     async fn read(&self, mut receiver: Receiver<Stream>, call: &DialAttempt, pace: HeartbeatTiming) -> Disconnect {
-        let patience = Duration::from_millis(pace.patience_ms);
+        let patience = Duration::from_millis(pace.idle_timeout_ms);
         let mut parts = AssignmentAssembler::default();
         loop {
             let message = match timeout(patience, receiver.receive::<ToAgent>()).await {
@@ -329,7 +329,7 @@ async fn write(
                 given_up.cancel();
                 // Continue for one heartbeat timeout only: an agent that receives nothing must not appear alive
                 // forever.
-                over.set(Some(sleep(Duration::from_millis(4 * pace.patience_ms))));
+                over.set(Some(sleep(Duration::from_millis(4 * pace.idle_timeout_ms))));
                 continue;
             },
             Some(()) = OptionFuture::from(over.as_mut().as_pin_mut()) => return Disconnect::Closed,
@@ -338,7 +338,7 @@ async fn write(
                 let still = at.elapsed();
                 if (still > STALL_THRESHOLD) == stands_still {
                     // A server that sent no timings is an older version.
-                    if reported { FromAgent::Obeys { generation, time: Some(SystemTime::now().into()) } } else { FromAgent::Alive }
+                    if reported { FromAgent::Heartbeat { generation, time: Some(SystemTime::now().into()) } } else { FromAgent::Alive }
                 } else {
                     stands_still = !stands_still;
                     let reason = stands_still.then(|| {
@@ -348,8 +348,8 @@ async fn write(
                             still.as_secs()
                         )
                     });
-                    let [starts, mute] = own.clone();
-                    FromAgent::Degraded { reason: reason.or(starts), mute }
+                    let [starts, consul_error] = own.clone();
+                    FromAgent::Degraded { reason: reason.or(starts), consul_error }
                 }
             }
         };
@@ -357,13 +357,13 @@ async fn write(
         if !reported && matches!(letter, FromAgent::Writers { .. }) {
             continue;
         }
-        if let FromAgent::Degraded { reason, mute } = &letter
+        if let FromAgent::Degraded { reason, consul_error } = &letter
             && !stands_still
         {
-            own = [reason.clone(), mute.clone()];
+            own = [reason.clone(), consul_error.clone()];
         }
         // A blocked write counts as a timeout.
-        match timeout(Duration::from_millis(pace.patience_ms), sender.send(&letter)).await {
+        match timeout(Duration::from_millis(pace.idle_timeout_ms), sender.send(&letter)).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => return error.into(),
             Err(_) => return Disconnect::TimedOut,

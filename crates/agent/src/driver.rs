@@ -414,18 +414,18 @@ impl Driver {
                 self.metrics.report();
                 self.send(FromAgent::Report { sequence, observations, destroyed });
             }
-            Output::Orphans { strangers, mut inventory } => {
+            Output::Orphans { unassigned, mut inventory } => {
                 if let Some(inventory) = &mut inventory {
                     limit_survivors(inventory);
                 }
-                self.send(FromAgent::Strangers { strangers, inventory });
+                self.send(FromAgent::Unassigned { unassigned, inventory });
             }
             Output::Writers { writers } => self.send(FromAgent::Writers { writers }),
             Output::Degraded { reason, discovery_error } => {
                 if let Some(reason) = &reason {
                     tracing::warn!(reason, "this node is not accepting new instances");
                 }
-                self.send(FromAgent::Degraded { reason, mute: discovery_error });
+                self.send(FromAgent::Degraded { reason, consul_error: discovery_error });
             }
             Output::Publish { revision, generation, desired } => {
                 let owner = Owner { cluster, node: self.node.clone(), agent: self.identity };

@@ -120,7 +120,7 @@ impl QueryHandler {
 
     async fn send_stats(&self, query: &StatsQuery, mut link: Link<Stream>) -> Result<(), Error> {
         for some in self.meter.query(query) {
-            timeout(SEND_TIMEOUT, link.send(&StatsResponse::Used(some))).await.map_err(|_| Error::TooSlow)??;
+            timeout(SEND_TIMEOUT, link.send(&StatsResponse::Usage(some))).await.map_err(|_| Error::TooSlow)??;
         }
         timeout(SEND_TIMEOUT, link.send(&StatsResponse::End)).await.map_err(|_| Error::TooSlow)?
     }

@@ -58,8 +58,8 @@ impl ImageResolver {
         let mut specs = Vec::new();
         match command {
             Command::PutApps { apps, .. } => specs.extend(apps.iter_mut().map(|it| &mut it.0)),
-            Command::Deploy { order } | Command::PutEnvironment { order, .. } => {
-                specs.extend(order.apps.iter_mut().map(|it| &mut it.0));
+            Command::Deploy { request } | Command::PutEnvironment { request, .. } => {
+                specs.extend(request.apps.iter_mut().map(|it| &mut it.0));
             }
             Command::PutGroup { update, .. } => collect(update, &mut specs),
             _ => {}

@@ -232,7 +232,7 @@ impl OidcConfig {
             scope: grant.scope.clone(),
             for_ms: Some(u64::try_from(self.session_ttl.as_millis()).unwrap_or(u64::MAX)),
             replaces: false,
-            of_login: true,
+            is_oidc_session: true,
         })
     }
 }
@@ -267,9 +267,9 @@ mod tests {
 
     fn authorize(login: &OidcConfig, claims: &Value) -> Result<(String, Role, String), String> {
         let person = login.user_from_claims(claims.as_object().unwrap()).map_err(|it| it.to_string())?;
-        let terms = login.token_options(&person, Hash128(1, 2)).map_err(|it| it.to_string())?;
-        assert!(terms.of_login && terms.for_ms == Some(12 * 60 * 60 * 1000));
-        Ok((terms.name, terms.role, terms.scope.to_string()))
+        let options = login.token_options(&person, Hash128(1, 2)).map_err(|it| it.to_string())?;
+        assert!(options.is_oidc_session && options.for_ms == Some(12 * 60 * 60 * 1000));
+        Ok((options.name, options.role, options.scope.to_string()))
     }
 
     #[test]

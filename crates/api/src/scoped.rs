@@ -140,9 +140,9 @@ impl Scoped {
         let responses = self.inner.stats(node, query);
         let Some(part) = self.filter.clone() else { return responses };
         let seen = move |response| match response {
-            StatsResponse::Used(mut some) => {
+            StatsResponse::Usage(mut some) => {
                 some.retain(|it| part.scope.covers(it.app.as_str()));
-                StatsResponse::Used(some)
+                StatsResponse::Usage(some)
             }
             other => other,
         };

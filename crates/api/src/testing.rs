@@ -120,7 +120,7 @@ impl FakeControlPlane {
             held: None,
             gateways: control::GatewayActivity::default(),
         })));
-        let _ = fake.apply(Principal::Leader, Command::Found { cluster: ClusterId(0x00e1_de40_e1de) });
+        let _ = fake.apply(Principal::Leader, Command::Bootstrap { cluster: ClusterId(0x00e1_de40_e1de) });
         // Deployments pile up because agents act only on demand, and the clock does not advance, so no minimum healthy
         // time could pass.
         let settings = Settings { max_deployments: u32::MAX, min_live_ms: 0, ..Settings::default() };
@@ -327,7 +327,7 @@ impl FakeControlPlane {
     pub fn report(&self, instance: &Instance, seen: ObservedState) {
         let observations = vec![Observation {
             instance: instance.id,
-            judged_by: Timestamp::default(),
+            checks_version: Timestamp::default(),
             trial: None,
             seen,
             evidence: None,
@@ -342,7 +342,7 @@ impl FakeControlPlane {
         let check = CheckResult {
             alive: healthy,
             consecutive_failures: u32::from(!healthy),
-            forgiven: false,
+            below_threshold: false,
             first_success: at.filter(|_| healthy),
             last_success: at.filter(|_| healthy),
             last_failure: at.filter(|_| !healthy),

@@ -101,7 +101,7 @@ struct Applier<'a> {
 impl Applier<'_> {
     fn dispatch(&mut self, command: Command) -> Result<(), Rejected> {
         match command {
-            Command::Found { cluster } => self.bootstrap(cluster),
+            Command::Bootstrap { cluster } => self.bootstrap(cluster),
             Command::Configure { settings } => self.configure(settings),
             Command::PutApps { apps, force } => self.put_apps(apps, force),
             Command::ScaleApps { apps, force } => self.scale_apps(&apps, force),
@@ -118,20 +118,20 @@ impl Applier<'_> {
             Command::RemoveGroup { group, force } => self.remove_group(&group, force),
             Command::RollBack { deployment } => self.roll_back(deployment),
             Command::Cancel { deployment } => self.cancel(deployment),
-            Command::Deploy { order } => self.apply_deploy_request(*order, Vec::new()),
-            Command::Apply { order } => self.apply_directory(&order),
-            Command::PutEnvironment { path, terms, order } => self.put_environment(path, terms, *order),
+            Command::Deploy { request } => self.apply_deploy_request(*request, Vec::new()),
+            Command::Apply { request } => self.apply_directory(&request),
+            Command::PutEnvironment { path, options, request } => self.put_environment(path, options, *request),
             Command::EndEnvironment { path } => self.end_environment(&path),
             Command::Pause { deployment } => self.pause(deployment),
             Command::Continue { deployment } => self.resume(deployment),
             Command::Kill { instances, scale, force, wipe } => self.kill(&instances, scale, force, wipe),
             Command::ChangeVolumes { change } => self.change_volumes(change),
             Command::ResetBackoff { app } => self.reset_backoff(&app),
-            Command::Lock { path, terms } => self.lock(path, terms),
-            Command::Pin { app, terms } => self.pin(&app, terms),
+            Command::Lock { path, options } => self.lock(path, options),
+            Command::Pin { app, options } => self.pin(&app, options),
             Command::Unlock { lock, broken } => self.unlock(lock, broken),
-            Command::Enter { instance, command } => self.record_exec(instance, command),
-            Command::AddToken { terms } => self.add_token(terms),
+            Command::RecordExec { instance, command } => self.record_exec(instance, command),
+            Command::AddToken { options } => self.add_token(options),
             Command::RevokeToken { name } => self.revoke_token(&name),
             Command::LogOut { everywhere } => self.log_out(everywhere),
             Command::SetSecret { path, sealed, restart, force } => self.set_secret(path, sealed, restart, force),
@@ -153,8 +153,8 @@ impl Applier<'_> {
                 Ok(())
             }
             Command::Compared { member, index, sum } => self.record_checksum(member, index, sum),
-            Command::Announce { member, level } => self.record_format_support(member, level),
-            Command::Raise { level } => self.raise_format_version(level),
+            Command::Announce { member, format_version } => self.record_format_support(member, format_version),
+            Command::RaiseFormatVersion { format_version } => self.raise_format_version(format_version),
             Command::InviteMember { member } => self.reserve_member_id(member),
             Command::AddMembers { members } => self.add_members(members),
             Command::RemoveMember { member } => self.remove_member(member),
@@ -163,18 +163,18 @@ impl Applier<'_> {
                 Ok(())
             }
             Command::Register { node } => self.register(node),
-            Command::Lose { node } => self.mark_lost(&node),
-            Command::Hold { lost } => self.set_breaker_nodes(lost),
-            Command::Degrade { node, reason, mute, clock } => self.degrade(&node, reason, mute, clock),
-            Command::Cordon { node, terms } => self.cordon(&node, terms),
+            Command::MarkLost { node } => self.mark_lost(&node),
+            Command::SetBreakerNodes { lost } => self.set_breaker_nodes(lost),
+            Command::Degrade { node, reason, consul_error, clock } => self.degrade(&node, reason, consul_error, clock),
+            Command::Cordon { node, options } => self.cordon(&node, options),
             Command::Move { instances } => self.mark_to_move(&instances),
             Command::RemoveNode { node } => self.remove_node(&node),
             Command::RegisterGateway { agent, info } => self.register_gateway(agent, info),
             Command::ApproveEdge { agent, approved } => self.approve_edge(agent, approved),
             Command::RemoveGateway { node } => self.remove_gateway(&node),
-            Command::FindStrangers { node, strangers } => self.update_orphans(&node, &strangers),
-            Command::ReportInventory { node, strangers, inventory } => {
-                self.record_inventory(&node, &strangers, inventory.map(|it| *it))
+            Command::ReportUnassigned { node, unassigned } => self.update_orphans(&node, &unassigned),
+            Command::ReportInventory { node, unassigned, inventory } => {
+                self.record_inventory(&node, &unassigned, inventory.map(|it| *it))
             }
             Command::RemoveOrphans { instances } => self.remove_orphans(&instances),
             Command::AdoptOrphans { app, adoptions } => self.adopt(&app, adoptions, AdoptedBy::User),
@@ -202,8 +202,8 @@ impl Applier<'_> {
         Ok(())
     }
 
-    fn record_format_support(&mut self, member: u64, level: u32) -> Result<(), Rejected> {
-        if self.state.readers.insert(member, level) == Some(level) { Err(Rejected::NoChange) } else { Ok(()) }
+    fn record_format_support(&mut self, member: u64, format_version: u32) -> Result<(), Rejected> {
+        if self.state.supported_formats.insert(member, format_version) == Some(format_version) { Err(Rejected::NoChange) } else { Ok(()) }
     }
 
     fn compare(&mut self) {
@@ -219,11 +219,11 @@ impl Applier<'_> {
         Ok(())
     }
 
-    fn raise_format_version(&mut self, level: u32) -> Result<(), Rejected> {
-        if level <= self.state.level() {
+    fn raise_format_version(&mut self, format_version: u32) -> Result<(), Rejected> {
+        if format_version <= self.state.format_version() {
             return Err(Rejected::NoChange);
         }
-        if std::mem::replace(&mut self.state.level, level) < JOB_GATES && level >= JOB_GATES {
+        if std::mem::replace(&mut self.state.format_version, format_version) < JOB_GATES && format_version >= JOB_GATES {
             self.state.block_unreleased_apps();
         }
         self.touch_apps_with_volumes();
@@ -323,9 +323,9 @@ impl Applier<'_> {
         let now = (self.time(), self.now());
         for id in std::mem::take(&mut self.touched) {
             let Some(app) = self.state.apps.get(&id) else { continue };
-            let (whole, before) = (self.state.is_fully_healthy(app), app.standing);
+            let (whole, before) = (self.state.is_fully_healthy(app), app.status_history);
             if whole != before.whole || before.since == Timestamp(0) {
-                self.change_app(&id, |app| app.standing.set_healthy(whole, now));
+                self.change_app(&id, |app| app.status_history.set_healthy(whole, now));
             }
         }
     }
@@ -426,9 +426,9 @@ impl Applier<'_> {
 
     /// Cuts the grace period of a stopping instance to the minimum.
     fn expedite_stop(&mut self, id: InstanceId) {
-        let is_ending = |it: &&Arc<Instance>| it.goal != Goal::Run && !it.has_ended() && !it.hurried;
+        let is_ending = |it: &&Arc<Instance>| it.goal != Goal::Run && !it.has_ended() && !it.expedited;
         if let Some(instance) = self.state.instances.get(&id).filter(is_ending) {
-            let instance = self.put_instance(Instance { hurried: true, ..Instance::clone(instance) });
+            let instance = self.put_instance(Instance { expedited: true, ..Instance::clone(instance) });
             self.event(Event::InstanceReassigned { instance });
         }
     }
@@ -450,18 +450,18 @@ impl Applier<'_> {
         });
         app.last_failure = Some(Arc::clone(&failure));
         if app.is_current(instance) {
-            let (level, policy, launched) = (self.state.level(), &app.current.spec.policy, instance.launched);
+            let (format_version, policy, launched) = (self.state.format_version(), &app.current.spec.policy, instance.launched);
             // Count simultaneous failures once. Otherwise a Docker crash under fifty instances would cause minutes of
             // backoff.
-            let is_told = level >= SHARED_BACKOFF && app.backoff.is_same_incident(launched, now);
+            let is_counted = format_version >= SHARED_BACKOFF && app.backoff.is_same_incident(launched, now);
             // An instance that vanishes on every start still backs off.
-            let is_blameless = level >= NO_BACKOFF_ON_HOST_FAILURE
+            let is_blameless = format_version >= NO_BACKOFF_ON_HOST_FAILURE
                 && kind == TerminationKind::Vanished
                 && app.backoff.is_outlived(policy, launched, now);
-            if !is_told && !is_blameless {
+            if !is_counted && !is_blameless {
                 app.backoff = app.backoff.after_failure(policy, launched, now);
             }
-            app.standing
+            app.status_history
                 .record_failure(FailedInstance::of(instance, app.required_checks(instance).0, kind, now), (time, now));
         }
         self.put_app(app);
@@ -497,15 +497,15 @@ impl Applier<'_> {
         let Some(reservation) = self.state.reservations.get(&id).filter(|it| it.holder == Some(holder)) else { return };
         let reservation = Arc::new(Reservation { holder: None, ..Reservation::clone(reservation) });
         self.state.reservations.insert(id, Arc::clone(&reservation));
-        if reservation.doomed {
+        if reservation.pending_removal {
             self.event(Event::ReservationChanged { reservation });
         }
     }
 
     /// Detaches a reservation from its app and marks it for deletion.
     fn mark_reservation_for_deletion(&mut self, id: InstanceId) {
-        let Some(reservation) = self.state.reservations.get(&id).filter(|it| !it.doomed) else { return };
-        let reservation = Arc::new(Reservation { doomed: true, ..Reservation::clone(reservation) });
+        let Some(reservation) = self.state.reservations.get(&id).filter(|it| !it.pending_removal) else { return };
+        let reservation = Arc::new(Reservation { pending_removal: true, ..Reservation::clone(reservation) });
         if let Some(app) = self.state.apps.get(&reservation.app) {
             let mut app = App::clone(app);
             app.reservations.remove(&id);
@@ -536,7 +536,7 @@ impl Applier<'_> {
             let holds = record.deployment == Some(id);
             // Completed changes count as failed only if they are rolled back.
             let failed = failing.filter(|it| !change.settled || *it == VersionFailure::RolledBack).zip(change.to);
-            let failed = failed.filter(|(_, to)| record.arrivals.get(to).is_some_and(|it| it.deployment == id));
+            let failed = failed.filter(|(_, to)| record.origins.get(to).is_some_and(|it| it.deployment == id));
             if !holds && failed.is_none() {
                 continue;
             }
@@ -548,7 +548,7 @@ impl Applier<'_> {
                     (app.deployment, app.held, app.image_pulls) = (None, None, None);
                 }
                 if let Some((failing, to)) = failed
-                    && let Some(arrival) = app.arrivals.get_mut(&to)
+                    && let Some(arrival) = app.origins.get_mut(&to)
                 {
                     arrival.failed = Some(failing);
                 }

@@ -207,7 +207,7 @@ pub fn initial_data(app: &App, volume: InstanceId) -> Option<InitialData> {
 
 /// Returns the layout for new snapshots.
 pub fn store_layout(state: &State) -> StoreLayout {
-    if state.level() >= NESTED_SNAPSHOTS { StoreLayout::Nested } else { StoreLayout::Escaped }
+    if state.format_version() >= NESTED_SNAPSHOTS { StoreLayout::Nested } else { StoreLayout::Escaped }
 }
 
 /// Returns the time since which these labels have had their current values.

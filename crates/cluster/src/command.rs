@@ -103,7 +103,8 @@ impl Principal {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     /// Sets the cluster ID. This is the first leader's first entry, and is ignored once an ID is set.
-    Found {
+    #[serde(rename = "Found")]
+    Bootstrap {
         /// 48 random bits.
         cluster: ClusterId,
     },
@@ -218,21 +219,25 @@ pub enum Command {
     /// Creates or changes apps in one deployment whose outcome the client waits for.
     Deploy {
         /// The request.
-        order: Box<DeployCommand>,
+        #[serde(rename = "order")]
+        request: Box<DeployCommand>,
     },
     /// Applies the apps, secrets and policies of a directory, all or none of them.
     Apply {
         /// The request.
-        order: Box<ApplyCommand>,
+        #[serde(rename = "order")]
+        request: Box<ApplyCommand>,
     },
     /// Creates or extends an environment, and creates or changes apps in it in one deployment.
     PutEnvironment {
         /// The environment's group. It must not be an existing ordinary group.
         path: PathId,
         /// The environment's options.
-        terms: EnvironmentOptions,
+        #[serde(rename = "terms")]
+        options: EnvironmentOptions,
         /// The apps to deploy, if any.
-        order: Box<DeployCommand>,
+        #[serde(rename = "order")]
+        request: Box<DeployCommand>,
     },
     /// Stores a release of a project.
     AddRelease {
@@ -289,14 +294,16 @@ pub enum Command {
         /// The path to lock.
         path: PathId,
         /// The reason and TTL.
-        terms: LockOptions,
+        #[serde(rename = "terms")]
+        options: LockOptions,
     },
     /// Pins an app or pod to its current version, so that its definition cannot change.
     Pin {
         /// The app or pod.
         app: AppId,
         /// The reason and TTL.
-        terms: LockOptions,
+        #[serde(rename = "terms")]
+        options: LockOptions,
     },
     /// Releases a lock or pin.
     Unlock {
@@ -306,7 +313,8 @@ pub enum Command {
         broken: Option<String>,
     },
     /// Records that a user ran a command in a container. Only emits an event.
-    Enter {
+    #[serde(rename = "Enter")]
+    RecordExec {
         /// The instance.
         instance: InstanceId,
         /// The command line, possibly truncated.
@@ -315,7 +323,8 @@ pub enum Command {
     /// Creates or replaces a token. The first token must be a cluster-wide admin token.
     AddToken {
         /// The token's properties.
-        terms: TokenOptions,
+        #[serde(rename = "terms")]
+        options: TokenOptions,
     },
     /// Revokes all of a user's tokens, including login sessions.
     RevokeToken {
@@ -382,7 +391,8 @@ pub enum Command {
         /// The server.
         member: u64,
         /// The format version. Earlier ones are implied.
-        level: u32,
+        #[serde(rename = "level")]
+        format_version: u32,
     },
     /// Reserves an ID for a joining server.
     InviteMember {
@@ -405,9 +415,11 @@ pub enum Command {
         agent: u64,
     },
     /// Enables a format version that all servers can read.
-    Raise {
+    #[serde(rename = "Raise")]
+    RaiseFormatVersion {
         /// The format version.
-        level: u32,
+        #[serde(rename = "level")]
+        format_version: u32,
     },
     /// Registers a node, or returns a lost one to service.
     Register {
@@ -415,13 +427,15 @@ pub enum Command {
         node: NodeDescription,
     },
     /// Marks a node as lost after its heartbeat timed out.
-    Lose {
+    #[serde(rename = "Lose")]
+    MarkLost {
         /// The node.
         node: NodeId,
     },
     /// Records the lost nodes that the node-loss circuit breaker still counts as unresponsive, so that the next leader
     /// does too.
-    Hold {
+    #[serde(rename = "Hold")]
+    SetBreakerNodes {
         /// The nodes. Empty clears the record.
         lost: BTreeSet<NodeId>,
     },
@@ -431,9 +445,9 @@ pub enum Command {
         node: NodeId,
         /// Why they cannot start. `None` when the node has recovered.
         reason: Option<String>,
-        /// Why they cannot be registered. See [`crate::Node::mute`].
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        mute: Option<String>,
+        /// Why they cannot be registered. See [`crate::Node::consul_error`].
+        #[serde(rename = "mute", default, skip_serializing_if = "Option::is_none")]
+        consul_error: Option<String>,
         /// The node's clock skew. See [`crate::Node::clock`].
         #[serde(default, skip_serializing_if = "Option::is_none")]
         clock: Option<String>,
@@ -443,7 +457,8 @@ pub enum Command {
         /// The node.
         node: NodeId,
         /// The cordon's options. `None` uncordons the node.
-        terms: Option<CordonOptions>,
+        #[serde(rename = "terms")]
+        options: Option<CordonOptions>,
     },
     /// Moves instances to better nodes, starting their replacements first. This replaces any earlier request, so an
     /// empty list cancels all moves.
@@ -476,18 +491,21 @@ pub enum Command {
         node: NodeId,
     },
     /// Reports the full list of unassigned containers on a node.
-    FindStrangers {
+    #[serde(rename = "FindStrangers")]
+    ReportUnassigned {
         /// The agent's node.
         node: NodeId,
         /// The containers.
-        strangers: Vec<UnassignedContainer>,
+        #[serde(rename = "strangers")]
+        unassigned: Vec<UnassignedContainer>,
     },
     /// Reports a node's unassigned containers together with its inventory.
     ReportInventory {
         /// The agent's node.
         node: NodeId,
         /// The unassigned containers.
-        strangers: Vec<UnassignedContainer>,
+        #[serde(rename = "strangers")]
+        unassigned: Vec<UnassignedContainer>,
         /// The inventory. An agent of an earlier release has none.
         inventory: Option<Box<Inventory>>,
     },
@@ -554,7 +572,7 @@ impl Command {
             | Self::Lock { .. }
             | Self::Pin { .. }
             | Self::Unlock { .. }
-            | Self::Enter { .. }
+            | Self::RecordExec { .. }
             | Self::AddToken { .. }
             | Self::RevokeToken { .. }
             | Self::LogOut { .. }
@@ -572,7 +590,7 @@ impl Command {
             | Self::RemoveMember { .. }
             | Self::RemoveOrphans { .. }
             | Self::AdoptOrphans { .. } => true,
-            Self::Found { .. }
+            Self::Bootstrap { .. }
             | Self::Configure { .. }
             | Self::Announce { .. }
             | Self::Compare {}
@@ -580,16 +598,16 @@ impl Command {
             | Self::InviteMember { .. }
             | Self::AddMembers { .. }
             | Self::Revoke { .. }
-            | Self::Raise { .. }
+            | Self::RaiseFormatVersion { .. }
             | Self::Register { .. }
             | Self::RegisterGateway { .. }
-            | Self::Lose { .. }
+            | Self::MarkLost { .. }
             | Self::ChangeCertificates { .. }
             | Self::RecordCosts { .. }
-            | Self::Hold { .. }
+            | Self::SetBreakerNodes { .. }
             | Self::Autoscale { .. }
             | Self::Degrade { .. }
-            | Self::FindStrangers { .. }
+            | Self::ReportUnassigned { .. }
             | Self::ReportInventory { .. }
             | Self::Report { .. }
             | Self::ReportPull { .. }
@@ -619,7 +637,8 @@ pub struct DeployCommand {
     /// The idempotency key.
     pub once: Option<IdempotencyKey>,
     /// The deployment's options.
-    pub terms: DeploymentOptions,
+    #[serde(rename = "terms")]
+    pub options: DeploymentOptions,
     /// Generated passwords of backing services. Each is stored only if its secret does not exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passwords: Vec<(PathId, Ciphertext)>,
@@ -754,7 +773,8 @@ pub enum Step {
         /// The app that made progress.
         app: AppId,
         /// The app's progress.
-        closeness: ChangeProgress,
+        #[serde(rename = "closeness")]
+        progress: ChangeProgress,
     },
     /// Fail a deployment that exceeded its progress deadline.
     Expire {
@@ -793,7 +813,8 @@ pub enum Step {
         at: Timestamp,
     },
     /// Cancel an instance's move, because no node is significantly better.
-    Stay {
+    #[serde(rename = "Stay")]
+    CancelMove {
         /// The instance.
         instance: InstanceId,
     },
@@ -831,7 +852,7 @@ impl Step {
             Self::Stop { .. } | Self::FinishRestore => return Self::STOP_BYTES,
             Self::Uncordon { node } => node.as_str().len(),
             Self::EndEnvironment { path } => path.as_str().len(),
-            Self::Follow { .. } | Self::Unlock { .. } | Self::Stay { .. } | Self::ExpireVolume { .. } => 0,
+            Self::Follow { .. } | Self::Unlock { .. } | Self::CancelMove { .. } | Self::ExpireVolume { .. } => 0,
         };
         Self::FRAME_BYTES + texts
     }

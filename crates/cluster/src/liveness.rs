@@ -224,7 +224,7 @@ impl Liveness {
         } else {
             state.lost_together.iter().filter(counts).cloned().collect()
         };
-        (state.level() >= BREAKER_STATE && !state.lost_together.iter().eq(&lost)).then_some(Command::Hold { lost })
+        (state.format_version() >= BREAKER_STATE && !state.lost_together.iter().eq(&lost)).then_some(Command::SetBreakerNodes { lost })
     }
 
     /// Returns the nodes that have timed out, including those already marked lost.
@@ -269,8 +269,8 @@ impl Liveness {
                 }
                 true
             } else {
-                let (since, patience_ms) = self.base_timeout(node.id());
-                now >= since.plus_ms(patience_ms / 2)
+                let (since, timeout_ms) = self.base_timeout(node.id());
+                now >= since.plus_ms(timeout_ms / 2)
             };
             n_there += 1;
             n_silent += usize::from(is_silent);
@@ -305,7 +305,7 @@ impl Liveness {
 
     /// Returns when a node times out.
     fn deadline(&self, node: &NodeId) -> Timestamp {
-        let (since, patience_ms) = self.base_timeout(node);
+        let (since, timeout_ms) = self.base_timeout(node);
         let n_lapses = self.heartbeats.get(node).map_or(0, |it| it.late.count(since)).max(self.n_contact_losses);
         let lenience_ms = match n_lapses {
             // A single one is normal after a restart or election.
@@ -315,7 +315,7 @@ impl Liveness {
                 .saturating_mul(2_u64.saturating_pow(n - 1))
                 .min(MAX_EXTENDED_MS.max(self.loss_after_ms)),
         };
-        since.plus_ms(patience_ms.max(lenience_ms))
+        since.plus_ms(timeout_ms.max(lenience_ms))
     }
 
     /// Returns the start and length of a node's timeout, before any extension for late heartbeats.

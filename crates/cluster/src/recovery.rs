@@ -64,7 +64,7 @@ pub fn losses<'a>(state: &'a State, app: &'a App) -> Vec<Loss<'a>> {
             failure.message.contains(VOLUME_DISAPPEARED) && failure.message.contains(&volume.id.to_string())
         });
         let Some(node) = state.node(&volume.node) else { continue };
-        let mut orphans = node.orphans.iter().filter(|(_, it)| it.running && !it.doomed && it.app == app.id.as_str());
+        let mut orphans = node.orphans.iter().filter(|(_, it)| it.running && !it.pending_removal && it.app == app.id.as_str());
         if node.is_lost() {
             losses.push(Loss::Unreachable(volume));
         } else if let Some((orphan, _)) = orphans.next().filter(|_| !is_running) {
@@ -90,7 +90,7 @@ pub fn remedy(state: &State, app: &App, loss: Loss<'_>) -> Remedy {
         return Remedy::AdoptOrphan(orphan);
     }
     let is_reachable = |volume: &Reservation| state.node(&volume.node).is_some_and(|it| !it.is_lost());
-    let Some(volume) = state.reservation(missing.id).filter(|it| !it.doomed && is_reachable(it)) else {
+    let Some(volume) = state.reservation(missing.id).filter(|it| !it.pending_removal && is_reachable(it)) else {
         return Remedy::Import;
     };
     if state.volume_definition(volume).is_some_and(|stored| can_mount(&app.current.spec, stored)) {

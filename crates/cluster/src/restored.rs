@@ -41,12 +41,12 @@ impl State {
         let gap = Gap { after: self.index, until: entry };
         self.gaps.push(gap);
         self.index = entry;
-        if std::mem::replace(&mut self.level, FORMAT_VERSION) < JOB_GATES {
+        if std::mem::replace(&mut self.format_version, FORMAT_VERSION) < JOB_GATES {
             self.block_unreleased_apps();
         }
         self.former_members.extend(self.members.keys().copied());
         (self.members, self.last_member) = (OrdMap::unit(id, member), id);
-        (self.readers, self.comparison) = (OrdMap::new(), Comparison::default());
+        (self.supported_formats, self.comparison) = (OrdMap::new(), Comparison::default());
         self.restore = Some(Arc::new(Restore {
             gap,
             started: self.moment,

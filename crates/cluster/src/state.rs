@@ -85,7 +85,8 @@ pub struct State {
     /// The retained versions of the group tree, oldest first. Each deployment that changes the tree adds one.
     pub(crate) tree: OrdSet<Version>,
     /// Apps deleted since the oldest retained tree version, by ID and time of deletion.
-    pub(crate) graves: OrdMap<AppId, OrdMap<Version, Arc<Tombstone>>>,
+    #[serde(rename = "graves")]
+    pub(crate) tombstones: OrdMap<AppId, OrdMap<Version, Arc<Tombstone>>>,
     pub(crate) reservations: OrdMap<InstanceId, Arc<Reservation>>,
     pub(crate) settings: Settings,
     /// Reference counts of the service ports in desired versions.
@@ -96,14 +97,14 @@ pub struct State {
     #[serde(default)]
     pub(crate) removals: OrdMap<PathId, Version>,
     /// Results of idempotent requests, by log index.
-    #[serde(default)]
-    pub(crate) answered: OrdMap<u64, CompletedRequest>,
+    #[serde(rename = "answered", default)]
+    pub(crate) completed_requests: OrdMap<u64, CompletedRequest>,
     /// Locks and pins.
     #[serde(default)]
     pub(crate) locks: OrdMap<LockId, Arc<Lock>>,
-    /// The format version for writes; see [`State::level`]. Zero until a server reports what it supports.
-    #[serde(default, skip_serializing_if = "model::is_default")]
-    pub(crate) level: u32,
+    /// The format version for writes; see [`State::format_version`]. Zero until a server reports what it supports.
+    #[serde(rename = "level", default, skip_serializing_if = "model::is_default")]
+    pub(crate) format_version: u32,
     /// The control plane servers. Empty until the bootstrap servers have registered.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub(crate) members: OrdMap<u64, Member>,
@@ -114,8 +115,8 @@ pub struct State {
     #[serde(default, skip_serializing_if = "model::is_default")]
     pub(crate) last_member: u64,
     /// The format version that each server supports, by server ID.
-    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
-    pub(crate) readers: OrdMap<u64, u32>,
+    #[serde(rename = "readers", default, skip_serializing_if = "OrdMap::is_empty")]
+    pub(crate) supported_formats: OrdMap<u64, u32>,
     /// Agents whose certificates are revoked.
     #[serde(default, skip_serializing_if = "model::is_default")]
     pub(crate) revoked: RevocationList,
@@ -200,13 +201,13 @@ impl PartialEq for State {
             && (&self.nodes, &self.lost_together) == (&other.nodes, &other.lost_together)
             && self.deployments == other.deployments
             && self.active == other.active
-            && (&self.groups, &self.tree, &self.graves) == (&other.groups, &other.tree, &other.graves)
+            && (&self.groups, &self.tree, &self.tombstones) == (&other.groups, &other.tree, &other.tombstones)
             && self.reservations == other.reservations
             && self.settings == other.settings
             && self.service_ports == other.service_ports
             && self.next_service_port == other.next_service_port
             && self.removals == other.removals
-            && self.answered == other.answered
+            && self.completed_requests == other.completed_requests
             && self.locks == other.locks
             && self.applied_records == other.applied_records
             && self.route_holders == other.route_holders
@@ -218,7 +219,7 @@ impl PartialEq for State {
             && (&self.environments, &self.releases, &self.perf_reports)
                 == (&other.environments, &other.releases, &other.perf_reports)
             && (&self.revoked, &self.comparison, &self.gaps) == (&other.revoked, &other.comparison, &other.gaps)
-            && (self.level, &self.readers) == (other.level, &other.readers)
+            && (self.format_version, &self.supported_formats) == (other.format_version, &other.supported_formats)
             && (&self.members, &self.former_members, self.last_member)
                 == (&other.members, &other.former_members, other.last_member)
     }
@@ -363,8 +364,8 @@ impl State {
     /// Returns when the next node cooldown ends.
     pub(crate) fn next_cooldown_end(&self, now: ClusterTime) -> Option<ClusterTime> {
         let nodes = self.lookups.in_cooldown.iter().filter_map(|it| self.nodes.get(it));
-        let rests = |it: &Arc<Node>| if let Trust::Cooldown(until) = it.trust(now) { Some(until) } else { None };
-        nodes.filter_map(rests).min()
+        let cooldowns = |it: &Arc<Node>| if let Trust::Cooldown(until) = it.trust(now) { Some(until) } else { None };
+        nodes.filter_map(cooldowns).min()
     }
 
     /// Returns the retained releases by project, newest last.
@@ -459,8 +460,8 @@ impl State {
     pub fn had_group(&self, id: &PathId, version: Version) -> bool {
         let had_app = |it: &Arc<App>| self.existed_at(it, version) && it.versions.get_prev(&version).is_some();
         let buried = || {
-            let graves = self.graves.range(id.first_inside()..).take_while(|(app, _)| id.contains(app.as_str()));
-            graves.into_iter().any(|(_, it)| tombstone_at(it, version).is_some())
+            let tombstones = self.tombstones.range(id.first_inside()..).take_while(|(app, _)| id.contains(app.as_str()));
+            tombstones.into_iter().any(|(_, it)| tombstone_at(it, version).is_some())
         };
         self.tree.contains(&version)
             && (id.is_root()
@@ -472,9 +473,9 @@ impl State {
     /// Returns a group's apps as of a tree version.
     pub fn apps_at(&self, group: &PathId, version: Version) -> Vec<Arc<AppVersion>> {
         let mut then: BTreeMap<AppId, Arc<AppVersion>> = BTreeMap::new();
-        let graves = self.graves.range(group.first_inside()..);
-        for (app, graves) in graves.take_while(|(app, _)| group.contains(app.as_str())) {
-            if let Some(it) = tombstone_at(graves, version) {
+        let tombstones = self.tombstones.range(group.first_inside()..);
+        for (app, tombstones) in tombstones.take_while(|(app, _)| group.contains(app.as_str())) {
+            if let Some(it) = tombstone_at(tombstones, version) {
                 then.insert(app.clone(), Arc::clone(it));
             }
         }
@@ -499,9 +500,9 @@ impl State {
     /// Returns the retained removals inside a group, each with its tree version.
     pub fn removals_in(&self, group: &PathId) -> impl Iterator<Item = (PathId, Version)> {
         let inside = group.clone();
-        let graves =
-            self.graves.range(group.first_inside()..).take_while(move |(app, _)| inside.contains(app.as_str()));
-        let buried = graves.filter_map(|(app, it)| Some((PathId::from(app), it.get_max()?.0)));
+        let tombstones =
+            self.tombstones.range(group.first_inside()..).take_while(move |(app, _)| inside.contains(app.as_str()));
+        let buried = tombstones.filter_map(|(app, it)| Some((PathId::from(app), it.get_max()?.0)));
         let going = self.apps_in(group).filter_map(|it| Some((PathId::from(&it.id), self.removed_in(it)?)));
         let groups = self.groups_in(group).filter(|it| it.current().is_none());
         let groups = groups.filter_map(|it| Some((it.id.clone(), it.versions.get_max()?.0)));
@@ -531,8 +532,8 @@ impl State {
 
     /// Returns the reservations on a node whose volumes must be deleted now.
     pub fn pending_volume_deletes<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = InstanceId> + 'a {
-        let doomed = |it: &&Arc<Reservation>| it.doomed && it.holder.is_none();
-        node.reservations.iter().filter_map(|it| self.reservations.get(it)).filter(doomed).map(|it| it.id)
+        let pending_removal = |it: &&Arc<Reservation>| it.pending_removal && it.holder.is_none();
+        node.reservations.iter().filter_map(|it| self.reservations.get(it)).filter(pending_removal).map(|it| it.id)
     }
 
     /// Returns all active locks and pins, oldest first.
@@ -587,7 +588,7 @@ impl State {
             !self.lookups.consul_unavailable.is_empty() && self.lookups.consul_unavailable.contains(&instance.node);
         let is_to_be_found = || !service_names(&app.target_version().unwrap_or(&app.current).spec).is_empty();
         let hides = self.settings.wait_for_consul && is_mute && is_to_be_found();
-        self.nodes.get(&instance.node).filter(|_| hides)?.mute.as_deref()
+        self.nodes.get(&instance.node).filter(|_| hides)?.consul_error.as_deref()
     }
 
     /// Returns an instance's definition: the version it was launched with, plus the newest policy that applies. Returns
@@ -645,7 +646,7 @@ impl State {
     pub fn kill_grace_ms(&self, instance: &Instance) -> u64 {
         let given = self.apps.get(&instance.app).and_then(|it| it.current.spec.policy.kill_grace_ms);
         let grace_ms = given.unwrap_or(KILL_GRACE_MS);
-        if instance.hurried { grace_ms.min(KILL_GRACE_MS) } else { grace_ms }
+        if instance.expedited { grace_ms.min(KILL_GRACE_MS) } else { grace_ms }
     }
 
     /// Returns whether an instance must stop now. A healthy instance that was replaced while its node was lost keeps
@@ -702,7 +703,7 @@ impl State {
 }
 
 /// Returns a deleted app's definition at a tree version, if it existed then.
-fn tombstone_at(graves: &OrdMap<Version, Arc<Tombstone>>, version: Version) -> Option<&Arc<AppVersion>> {
-    let (_, grave) = graves.iter().find(|(removed, _)| **removed > version)?;
-    grave.versions.get_prev(&version).map(|(_, it)| it)
+fn tombstone_at(tombstones: &OrdMap<Version, Arc<Tombstone>>, version: Version) -> Option<&Arc<AppVersion>> {
+    let (_, tombstone) = tombstones.iter().find(|(removed, _)| **removed > version)?;
+    tombstone.versions.get_prev(&version).map(|(_, it)| it)
 }

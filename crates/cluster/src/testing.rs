@@ -15,7 +15,7 @@ use model::{ClusterId, ClusterTime, Timestamp};
 /// # Panics
 /// Panics if a command is rejected.
 pub fn cluster_of(n: u64) -> State {
-    let found = Command::Found { cluster: ClusterId(1) };
+    let found = Command::Bootstrap { cluster: ClusterId(1) };
     let register = (0..n).map(|it| Command::Register { node: node(it) });
     let mut state = State::new();
     for (index, command) in (1..).zip(std::iter::once(found).chain(register)) {

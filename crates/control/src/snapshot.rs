@@ -46,7 +46,8 @@ pub struct SnapshotHeader {
     /// The cluster ID that agents know.
     pub id: String,
     /// The state's format version.
-    pub level: u32,
+    #[serde(rename = "level")]
+    pub format_version: u32,
     /// The last log index included.
     pub index: u64,
     /// The creation time, by the clock of the server that wrote it.
@@ -89,12 +90,12 @@ pub enum SnapshotError {
     Corrupt,
     /// The state's format version is too new.
     #[error(
-        "the snapshot has format version {level}, but this binary supports up to {FORMAT_VERSION}; use Ekiden {version} or \
+        "the snapshot has format version {format_version}, but this binary supports up to {FORMAT_VERSION}; use Ekiden {version} or \
          later"
     )]
     FormatVersion {
         /// The state's format version.
-        level: u32,
+        format_version: u32,
         /// The version that wrote it.
         version: String,
     },
@@ -131,7 +132,7 @@ pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Ve
     let mut text = format!(
         "{MAGIC}{FORMAT}\ncluster: {cluster}\nid: {}\nlevel: {}\nindex: {}\ntime: {}\nversion: {version}\nbytes: {}\n",
         state.cluster(),
-        state.level(),
+        state.format_version(),
         state.index(),
         time,
         body.len(),
@@ -180,17 +181,17 @@ pub fn read(bytes: &[u8]) -> Result<Snapshot, SnapshotError> {
     if output != checksum(text, body) {
         return Err(SnapshotError::Corrupt);
     }
-    let level = field("level")?.parse().map_err(|_| SnapshotError::Corrupt)?;
+    let format_version = field("level")?.parse().map_err(|_| SnapshotError::Corrupt)?;
     let version = field("version")?;
-    if level > FORMAT_VERSION {
-        return Err(SnapshotError::FormatVersion { level, version });
+    if format_version > FORMAT_VERSION {
+        return Err(SnapshotError::FormatVersion { format_version, version });
     }
     let unreadable = |it: &dyn std::fmt::Display| SnapshotError::Unreadable(it.to_string());
     let mut encoded = Vec::new();
     GzDecoder::new(body).read_to_end(&mut encoded).map_err(|it| unreadable(&it))?;
     let state = decode_state(&encoded).map_err(|it| unreadable(&it))?;
     let (cluster, id, index, time) = (field("cluster")?, field("id")?, state.index(), field("time")?);
-    Ok(Snapshot { head: SnapshotHeader { cluster, id, level, index, time, version }, state: state.indexed() })
+    Ok(Snapshot { head: SnapshotHeader { cluster, id, format_version, index, time, version }, state: state.indexed() })
 }
 
 fn checksum(head: &str, body: &[u8]) -> String {

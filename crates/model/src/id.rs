@@ -427,9 +427,9 @@ mod tests {
     #[test]
     fn derived_ids_print_parse_and_sort_by_age() {
         let cluster = ClusterId(0x1234_5678_9abc);
-        let made_by = [(1, 0), (1, 1), (2, 0), (1 << 40, 3)];
-        let ids: Vec<_> = made_by.map(|(i, n)| InstanceId::derive(cluster, i, n)).to_vec();
-        assert_eq!(ids.iter().map(|it| it.index()).collect::<Vec<_>>(), made_by.map(|it| it.0));
+        let created_by = [(1, 0), (1, 1), (2, 0), (1 << 40, 3)];
+        let ids: Vec<_> = created_by.map(|(i, n)| InstanceId::derive(cluster, i, n)).to_vec();
+        assert_eq!(ids.iter().map(|it| it.index()).collect::<Vec<_>>(), created_by.map(|it| it.0));
         assert!(ids.is_sorted());
         for id in ids {
             let text = id.to_string();

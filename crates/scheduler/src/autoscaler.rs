@@ -118,7 +118,7 @@ async fn cpu_samples(control: &Control, state: &State, due: &[(&Arc<App>, Autosc
 
 async fn query_agent(control: &Control, node: NodeId, query: StatsQuery) -> Vec<(AppId, InstanceId, u64)> {
     let (mut responses, mut all) = (control.stats(&node, query), Vec::new());
-    while let Some(StatsResponse::Used(used)) = responses.next().await {
+    while let Some(StatsResponse::Usage(used)) = responses.next().await {
         all.extend(used.into_iter().filter_map(|it| Some((it.app, it.instance, (*it.used.cpu_micro.first()?)?))));
     }
     all

@@ -431,8 +431,8 @@ impl Control {
 #[async_trait]
 impl ControlPlane for Control {
     async fn submit(&self, principal: Principal, command: Command) -> Result<Applied, SubmitError> {
-        if command.level() > self.local().level() {
-            self.wait_for_format_version(command.level()).await?;
+        if command.format_version() > self.local().format_version() {
+            self.wait_for_format_version(command.format_version()).await?;
         }
         if matches!(principal, Principal::User { .. }) {
             self.wait_for_settings().await;
@@ -461,8 +461,8 @@ impl ControlPlane for Control {
             let (mut events, may_miss) = reading?;
             let items = event_items(events.next().await, may_miss)?;
             // End the stream so that a lagging subscriber reconnects instead of silently missing events.
-            let goes_on = !matches!(items[..], [EventItem::Lagged]);
-            Some((stream::iter(items), goes_on.then_some((events, false))))
+            let continues = !matches!(items[..], [EventItem::Lagged]);
+            Some((stream::iter(items), continues.then_some((events, false))))
         });
         let mut statuses = self.inner.replica.statuses();
         let stopped_leading = async move {

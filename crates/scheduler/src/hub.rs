@@ -368,7 +368,7 @@ async fn receive_loop(
         }
         let (state, clock) = (hub.state(), hub.clock());
         hub.sessions_from(Some(link), |it| {
-            if let FromAgent::Obeys { time: Some(theirs), .. } = &message {
+            if let FromAgent::Heartbeat { time: Some(theirs), .. } = &message {
                 let ours = Timestamp::from(SystemTime::now());
                 it.compare_clocks(link, theirs.0.cast_signed().saturating_sub(ours.0.cast_signed()), &state);
             }

@@ -61,7 +61,7 @@ impl LeaderProposal {
     pub fn command(&self) -> Command {
         match self {
             Self::Plan(command) | Self::Other(command) => command.clone(),
-            Self::MarkLost(node) => Command::Lose { node: node.clone() },
+            Self::MarkLost(node) => Command::MarkLost { node: node.clone() },
         }
     }
 }
@@ -160,9 +160,9 @@ impl Leader {
     /// time.
     pub fn tick(&mut self, state: &State, clock: Timestamp, now: ClusterTime) -> Vec<LeaderProposal> {
         let lost = self.liveness.lost(state, clock);
-        let settings = cluster::state::format_version::writable_settings(&self.settings, state.level());
+        let settings = cluster::state::format_version::writable_settings(&self.settings, state.format_version());
         let command = if state.cluster() == ClusterId::default() {
-            Command::Found { cluster: self.bootstrap.cluster }
+            Command::Bootstrap { cluster: self.bootstrap.cluster }
         } else if *state.settings() != settings {
             Command::Configure { settings }
         } else if let Some(rise) = state.format_upgrade(self.all_members(state)) {
@@ -208,7 +208,7 @@ impl Leader {
             }
             _ => return None,
         };
-        (state.level() >= cluster::state::format_version::MEMBERS && !news.is_empty()).then_some(news)
+        (state.format_version() >= cluster::state::format_version::MEMBERS && !news.is_empty()).then_some(news)
     }
 
     /// Returns whether [`plan`](Self::plan) has work to do at `now`.

@@ -132,7 +132,7 @@ impl Manager<'_> {
         }
         let next = now.plus_ms(if self.edges.is_complete() { EVALUATION_INTERVAL_MS } else { KEY_RETRY_MS });
         let issuers = self.issuing.issuers();
-        if state.level() < GATEWAYS {
+        if state.format_version() < GATEWAYS {
             return (next, Vec::new());
         }
         let change = |it| Command::ChangeCertificates { change: Box::new(it) };

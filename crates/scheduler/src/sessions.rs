@@ -506,7 +506,7 @@ impl Sessions {
                 self.awaiting_hello.remove(&link);
                 self.hello(link, hello, state, clock);
             }
-            (Phase::Joining { node, .. }, FromAgent::Alive | FromAgent::Obeys { .. }) => {
+            (Phase::Joining { node, .. }, FromAgent::Alive | FromAgent::Heartbeat { .. }) => {
                 let node = node.clone();
                 session.alive = true;
                 let sign = session.heartbeat(clock);

@@ -49,10 +49,10 @@ impl StateMachine for State {
 
     fn apply(&mut self, index: u64, stamp: Stamp, command: &[u8]) -> Result<Outcome<Self>, Unreadable> {
         let StoredCommand { principal, command } = read(command)?;
-        if let Command::Raise { level } = command
-            && level > FORMAT_VERSION
+        if let Command::RaiseFormatVersion { format_version } = command
+            && format_version > FORMAT_VERSION
         {
-            return Err(too_new(level));
+            return Err(too_new(format_version));
         }
         let Stamp { time, moment } = stamp;
         let entry = Entry { index, time, moment, principal: principal.clone(), command };
@@ -124,7 +124,7 @@ impl StateMachine for State {
         // Skip the unknown-field check, which is slow on large snapshots. Such fields imply a higher format version,
         // which is checked below.
         let state = snapshot::decode_state(data).map_err(|it| unreadable(&it))?;
-        if state.level() > FORMAT_VERSION { Err(too_new(state.level())) } else { Ok(state.indexed()) }
+        if state.format_version() > FORMAT_VERSION { Err(too_new(state.format_version())) } else { Ok(state.indexed()) }
     }
 }
 
@@ -143,8 +143,8 @@ fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Unreadable> {
     }
 }
 
-fn too_new(level: u32) -> Unreadable {
-    Unreadable { reason: format!("it uses format version {level}, but this binary supports up to {FORMAT_VERSION}") }
+fn too_new(format_version: u32) -> Unreadable {
+    Unreadable { reason: format!("it uses format version {format_version}, but this binary supports up to {FORMAT_VERSION}") }
 }
 
 fn not_forwarded() -> Unreadable {

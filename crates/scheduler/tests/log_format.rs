@@ -136,11 +136,11 @@ fn node() -> NodeDescription {
     }
 }
 
-fn observations(judged_by: Timestamp) -> Vec<Observation> {
+fn observations(checks_version: Timestamp) -> Vec<Observation> {
     let checks = vec![CheckResult {
         alive: true,
         consecutive_failures: 1,
-        forgiven: false,
+        below_threshold: false,
         first_success: Some(Timestamp(1)),
         last_success: Some(Timestamp(2)),
         last_failure: Some(Timestamp(3)),
@@ -163,7 +163,7 @@ fn observations(judged_by: Timestamp) -> Vec<Observation> {
     ]
     .into_iter()
     .zip(0..)
-    .map(|(seen, n)| Observation { instance: instance(n), judged_by, trial: None, seen, evidence: None })
+    .map(|(seen, n)| Observation { instance: instance(n), checks_version, trial: None, seen, evidence: None })
     .collect()
 }
 
@@ -181,7 +181,7 @@ fn group() -> GroupUpdate {
     GroupUpdate { id: path(), apps: Some(vec![spec()]), groups: Some(vec![inner]), dependencies: None }
 }
 
-fn terms() -> LockOptions {
+fn options() -> LockOptions {
     LockOptions { reason: "load test".to_owned(), link: "https://ci/8812".to_owned(), for_ms: Some(7_200_000) }
 }
 
@@ -200,7 +200,7 @@ fn inventory() -> model::protocol::Inventory {
 /// Returns an orphan report with a resource footprint.
 fn with_footprint() -> Command {
     let footprint = Some(Footprint { resources: spec().run.resources, ports: vec![(31_000, Protocol::Both)] });
-    Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![UnassignedContainer { footprint, ..orphan() }] }
+    Command::ReportUnassigned { node: NodeId::new("n1"), unassigned: vec![UnassignedContainer { footprint, ..orphan() }] }
 }
 
 fn steps() -> Vec<Step> {
@@ -215,7 +215,7 @@ fn steps() -> Vec<Step> {
         },
         Step::Stop { instance: instance(1), reason: StopReason::Replaced },
         Step::Settle { deployment: deployment(), app: app.clone() },
-        Step::Progress { deployment: deployment(), app, closeness: ChangeProgress { serving: 1, left: 2 } },
+        Step::Progress { deployment: deployment(), app, progress: ChangeProgress { serving: 1, left: 2 } },
         Step::Expire { deployment: deployment(), reason: "no room".to_owned() },
     ]
 }
@@ -227,7 +227,7 @@ fn on_trial() -> Command {
         it.trial = Some("answered 404".to_owned());
         if let ObservedState::Running { checks, .. } = &mut it.seen {
             for check in checks {
-                check.forgiven = true;
+                check.below_threshold = true;
             }
         }
     }
@@ -279,7 +279,7 @@ fn deploy_order() -> DeployCommand {
         apps: vec![(spec(), Expect::Version(Timestamp(5)))],
         force: true,
         once: Some(IdempotencyKey { key: Hash128(1, 2), body: Hash128(3, 4) }),
-        terms: DeploymentOptions { deadline_ms: Some(600_000), rolls_back: Some(true), provenance },
+        options: DeploymentOptions { deadline_ms: Some(600_000), rolls_back: Some(true), provenance },
         passwords: Vec::new(),
     }
 }
@@ -309,7 +309,7 @@ fn commands() -> Vec<(&'static str, Command)> {
     let app = AppId::parse("/pay/api").unwrap();
     let node_id = NodeId::new("n1");
     let all = vec![
-        Command::Found { cluster: ClusterId(42) },
+        Command::Bootstrap { cluster: ClusterId(42) },
         Command::PutApps { apps: vec![(spec(), Expect::Version(Timestamp(5)))], force: true },
         Command::ScaleApps {
             apps: vec![Scaling { app: app.clone(), instances: 4, expect: Expect::Version(Timestamp(5)) }],
@@ -317,8 +317,8 @@ fn commands() -> Vec<(&'static str, Command)> {
         },
         Command::RestartApp { app: app.clone(), force: true },
         Command::RemoveApp { app: app.clone(), force: false },
-        Command::RestoreApp { app: app.clone(), version: Timestamp(5), pin: Some(terms()), force: true },
-        Command::RestoreApps { apps: vec![(app.clone(), Timestamp(5))], pin: Some(terms()), force: true },
+        Command::RestoreApp { app: app.clone(), version: Timestamp(5), pin: Some(options()), force: true },
+        Command::RestoreApps { apps: vec![(app.clone(), Timestamp(5))], pin: Some(options()), force: true },
         Command::Configure { settings: Settings::default() },
         Command::PutGroup { update: group(), absent: true, force: false },
         Command::ScaleGroup { group: path(), factor_ppm: 1_500_000, force: false },
@@ -326,23 +326,23 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::RemoveGroup { group: path(), force: true },
         Command::RollBack { deployment: deployment() },
         Command::Cancel { deployment: deployment() },
-        Command::Deploy { order: Box::new(deploy_order()) },
+        Command::Deploy { request: Box::new(deploy_order()) },
         applied_directory(),
         Command::PutEnvironment {
             path: path(),
-            terms: EnvironmentOptions { link: "https://pr/7".to_owned(), for_ms: Some(60_000), ..environment() },
-            order: Box::new(deploy_order()),
+            options: EnvironmentOptions { link: "https://pr/7".to_owned(), for_ms: Some(60_000), ..environment() },
+            request: Box::new(deploy_order()),
         },
         Command::EndEnvironment { path: path() },
         Command::Pause { deployment: deployment() },
         Command::Continue { deployment: deployment() },
         Command::Kill { instances: vec![instance(1)], scale: true, force: false, wipe: false },
         Command::ResetBackoff { app: app.clone() },
-        Command::Lock { path: path(), terms: terms() },
-        Command::Pin { app, terms: LockOptions { for_ms: None, ..terms() } },
+        Command::Lock { path: path(), options: options() },
+        Command::Pin { app, options: LockOptions { for_ms: None, ..options() } },
         Command::Unlock { lock: LockId::derive(ClusterId(42), 11, 0), broken: Some("incident".to_owned()) },
-        Command::Enter { instance: instance(1), command: "sh -c 'ls /'".to_owned() },
-        Command::AddToken { terms: token() },
+        Command::RecordExec { instance: instance(1), command: "sh -c 'ls /'".to_owned() },
+        Command::AddToken { options: token() },
         Command::RevokeToken { name: "ci".to_owned() },
         Command::LogOut { everywhere: true },
         Command::SetSecret { path: path(), sealed: Ciphertext::new(vec![1, 2, 3]), restart: true, force: false },
@@ -352,29 +352,29 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::SetRunPolicy { path: path(), policy: Some(Box::new(run_policy())) },
         Command::AddRelease { project: path(), release: Box::new(release()) },
         Command::AddPerfReport { app: path(), report: Box::new(perf_report()) },
-        Command::Announce { member: 1, level: 2 },
+        Command::Announce { member: 1, format_version: 2 },
         autoscale(),
-        Command::Raise { level: 2 },
+        Command::RaiseFormatVersion { format_version: 2 },
         Command::InviteMember { member: 2 },
         Command::AddMembers { members: BTreeMap::from([(2, member())]) },
         Command::RemoveMember { member: 2 },
         Command::Revoke { agent: 5 },
         Command::Register { node: node() },
-        Command::Lose { node: node_id.clone() },
-        Command::Hold { lost: [node_id.clone()].into() },
-        Command::Degrade { node: node_id.clone(), reason: Some("disk full".to_owned()), mute: None, clock: None },
+        Command::MarkLost { node: node_id.clone() },
+        Command::SetBreakerNodes { lost: [node_id.clone()].into() },
+        Command::Degrade { node: node_id.clone(), reason: Some("disk full".to_owned()), consul_error: None, clock: None },
         Command::RemoveNode { node: node_id.clone() },
         Command::RegisterGateway { agent: 7, info: gateway() },
         Command::ApproveEdge { agent: 7, approved: true },
         Command::RemoveGateway { node: node_id.clone() },
         Command::Cordon {
             node: node_id.clone(),
-            terms: Some(CordonOptions { drains: true, reason: "kernel".to_owned(), for_ms: Some(3_600_000) }),
+            options: Some(CordonOptions { drains: true, reason: "kernel".to_owned(), for_ms: Some(3_600_000) }),
         },
-        Command::FindStrangers { node: node_id.clone(), strangers: vec![orphan()] },
+        Command::ReportUnassigned { node: node_id.clone(), unassigned: vec![orphan()] },
         Command::ReportInventory {
             node: node_id.clone(),
-            strangers: vec![orphan()],
+            unassigned: vec![orphan()],
             inventory: Some(Box::new(inventory())),
         },
         Command::RemoveOrphans { instances: vec![instance(1)] },
@@ -400,7 +400,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         ("execute_unlock", unlock),
         ("execute_decline", decline),
         ("execute_uncordon", uncordon),
-        ("execute_stay", Command::Execute { steps: vec![Step::Stay { instance: instance(1) }] }),
+        ("execute_stay", Command::Execute { steps: vec![Step::CancelMove { instance: instance(1) }] }),
         ("execute_tick", Command::Execute { steps: vec![tick] }),
         ("put_apps_secrets", with_secrets()),
         ("put_apps_addresses", with_addresses()),
@@ -426,7 +426,7 @@ fn rollout_changes() -> [(&'static str, Command); 3] {
     let result = model::protocol::PullResult { app, run: Timestamp(4), error: Some("no such layer".to_owned()) };
     let readiness = Readiness { closed_port: Some("refused".to_owned()), ..Readiness::default() };
     let seen = ObservedState::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness };
-    let waiting = Observation { instance: instance(1), judged_by: Timestamp(5), trial: None, seen, evidence: None };
+    let waiting = Observation { instance: instance(1), checks_version: Timestamp(5), trial: None, seen, evidence: None };
     [
         ("execute_pull", Command::Execute { steps: vec![pull] }),
         ("report_pull", Command::ReportPull { node: node.clone(), result }),
@@ -526,7 +526,7 @@ fn applied_directory() -> Command {
         destroy_data: true,
         override_environments: Vec::new(),
     };
-    Command::Apply { order: Box::new(order) }
+    Command::Apply { request: Box::new(order) }
 }
 
 /// Returns environment options with only a base.
@@ -536,8 +536,8 @@ fn environment() -> EnvironmentOptions {
 
 /// Returns a command that resumes an environment and sets it to suspend automatically.
 fn resumed_environment() -> Command {
-    let terms = EnvironmentOptions { sleep_after_ms: Some(60_000), asleep: Some(false), ..environment() };
-    Command::PutEnvironment { path: path(), terms, order: Box::new(deploy_order()) }
+    let options = EnvironmentOptions { sleep_after_ms: Some(60_000), suspended: Some(false), ..environment() };
+    Command::PutEnvironment { path: path(), options, request: Box::new(deploy_order()) }
 }
 
 /// Returns an app whose variables refer to a service.
@@ -586,7 +586,7 @@ fn token() -> TokenOptions {
         scope: PathId::parse("/pay").unwrap(),
         for_ms: Some(60_000),
         replaces: false,
-        of_login: true,
+        is_oidc_session: true,
     }
 }
 
@@ -604,7 +604,7 @@ fn run_policy() -> RunPolicy {
             cpu_milli: Some(2),
             memory_bytes: Some(3),
             disk_bytes: Some(4),
-            environments_each: None,
+            environments_per_user: None,
         },
         ..RunPolicy::default()
     }
@@ -613,7 +613,7 @@ fn run_policy() -> RunPolicy {
 /// Returns a command's file name. The match is exhaustive, so every new variant needs a golden file.
 fn name(command: &Command) -> &'static str {
     match command {
-        Command::Found { .. } => "found",
+        Command::Bootstrap { .. } => "found",
         Command::PutApps { .. } => "put_apps",
         Command::ScaleApps { .. } => "scale_apps",
         Command::RestartApp { .. } => "restart_app",
@@ -639,7 +639,7 @@ fn name(command: &Command) -> &'static str {
         Command::Lock { .. } => "lock",
         Command::Pin { .. } => "pin",
         Command::Unlock { .. } => "unlock",
-        Command::Enter { .. } => "enter",
+        Command::RecordExec { .. } => "enter",
         Command::AddToken { .. } => "add_token",
         Command::RevokeToken { .. } => "revoke_token",
         Command::LogOut { .. } => "log_out",
@@ -654,14 +654,14 @@ fn name(command: &Command) -> &'static str {
         Command::AddRelease { .. } => "add_release",
         Command::AddPerfReport { .. } => "add_perf_report",
         Command::Announce { .. } => "announce",
-        Command::Raise { .. } => "raise",
+        Command::RaiseFormatVersion { .. } => "raise",
         Command::InviteMember { .. } => "invite_member",
         Command::AddMembers { .. } => "add_members",
         Command::RemoveMember { .. } => "remove_member",
         Command::Revoke { .. } => "revoke",
         Command::Register { .. } => "register",
-        Command::Lose { .. } => "lose",
-        Command::Hold { .. } => "hold",
+        Command::MarkLost { .. } => "lose",
+        Command::SetBreakerNodes { .. } => "hold",
         Command::Degrade { .. } => "degrade",
         Command::RemoveNode { .. } => "remove_node",
         Command::Autoscale { .. } => "autoscale",
@@ -670,7 +670,7 @@ fn name(command: &Command) -> &'static str {
         Command::RemoveGateway { .. } => "remove_gateway",
         Command::Cordon { .. } => "cordon",
         Command::Move { .. } => "move",
-        Command::FindStrangers { .. } => "find_strangers",
+        Command::ReportUnassigned { .. } => "find_strangers",
         Command::ReportInventory { .. } => "report_inventory",
         Command::RemoveOrphans { .. } => "remove_orphans",
         Command::AdoptOrphans { .. } => "adopt_orphans",

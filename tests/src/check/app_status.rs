@@ -48,7 +48,7 @@ fn check_status(state: &State, app: &App, now: ClusterTime) -> Result<(), String
 
 fn is_healthy(state: &State, app: &App, it: &Instance) -> bool {
     let is_there = it.goal == Goal::Run && it.condition == Condition::Running;
-    let is_forgiven = !it.checks.is_empty() && it.checks.iter().all(|it| it.alive || it.forgiven);
-    let is_healthy = it.health == Health::Healthy || (it.health == Health::Unhealthy && is_forgiven);
+    let is_below_threshold = !it.checks.is_empty() && it.checks.iter().all(|it| it.alive || it.below_threshold);
+    let is_healthy = it.health == Health::Healthy || (it.health == Health::Unhealthy && is_below_threshold);
     is_there && !state.is_unreachable(it) && (!has_health_checks(app, it) || is_healthy)
 }

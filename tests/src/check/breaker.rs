@@ -24,7 +24,7 @@ impl Check for Breaker {
         if taken.entry.principal != Principal::Leader {
             return Ok(());
         }
-        let (Command::Lose { node }, Ok(_)) = (&taken.entry.command, &taken.result) else { return Ok(()) };
+        let (Command::MarkLost { node }, Ok(_)) = (&taken.entry.command, &taken.result) else { return Ok(()) };
         let now = taken.entry.moment.0;
         let is_lost = |it: &NodeId| taken.before.node(it).is_some_and(|it| it.is_lost());
         self.lost.retain(|it| now + MARGIN_MS < it.0 + WINDOW_MS && is_lost(&it.1));

@@ -70,7 +70,7 @@ impl Check for Durability {
                 }
                 let changed = match &taken.entry.command {
                     Command::PutApps { apps, .. } => apps.iter().map(|it| &it.0.id).collect(),
-                    Command::Deploy { order } => order.apps.iter().map(|it| &it.0.id).collect(),
+                    Command::Deploy { request } => request.apps.iter().map(|it| &it.0.id).collect(),
                     Command::ScaleApps { apps, .. } => apps.iter().map(|it| &it.app).collect(),
                     Command::RemoveApp { app, .. }
                     | Command::RestartApp { app, .. }
@@ -96,8 +96,8 @@ impl Check for Durability {
                 }
                 match (&taken.entry.command, &taken.result) {
                     (Command::PutApps { apps, .. }, Ok(_)) => check_stored(apps, &taken.after)?,
-                    (Command::Deploy { order }, Ok(applied)) if !applied.repeated => {
-                        check_stored(&order.apps, &taken.after)?;
+                    (Command::Deploy { request }, Ok(applied)) if !applied.repeated => {
+                        check_stored(&request.apps, &taken.after)?;
                     }
                     _ => {}
                 }

@@ -15,8 +15,8 @@ impl Check for Environments {
 
     fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
-        let (Command::Apply { order }, Ok(applied)) = (&taken.entry.command, &taken.result) else { return Ok(()) };
-        let own = format!("/{}/", order.directory.environment);
+        let (Command::Apply { request }, Ok(applied)) = (&taken.entry.command, &taken.result) else { return Ok(()) };
+        let own = format!("/{}/", request.directory.environment);
         for event in &applied.events {
             let changed = match event {
                 Event::AppPut { version, created: false } => version.spec.id.as_str(),
@@ -24,7 +24,7 @@ impl Check for Environments {
                 _ => continue,
             };
             if !changed.starts_with(&own) {
-                return Err(format!("the apply of {} changed {changed}", order.directory));
+                return Err(format!("the apply of {} changed {changed}", request.directory));
             }
         }
         Ok(())

@@ -17,13 +17,13 @@ impl Check for Formats {
 
     fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         match fact {
-            SimEvent::Started { member, level, state } => {
-                self.reads.insert(*member, *level);
-                self.check_readable(*member, state.level(), state)
+            SimEvent::Started { member, format_version, state } => {
+                self.reads.insert(*member, *format_version);
+                self.check_readable(*member, state.format_version(), state)
             }
-            SimEvent::SnapshotInstalled { member, state } => self.check_readable(*member, state.level(), state),
+            SimEvent::SnapshotInstalled { member, state } => self.check_readable(*member, state.format_version(), state),
             SimEvent::Applied { member, taken, .. } => {
-                self.check_readable(*member, taken.entry.command.level().max(taken.after.level()), &taken.after)
+                self.check_readable(*member, taken.entry.command.format_version().max(taken.after.format_version()), &taken.after)
             }
             _ => Ok(()),
         }
@@ -31,14 +31,14 @@ impl Check for Formats {
 }
 
 impl Formats {
-    fn check_readable(&self, member: u64, level: u32, state: &State) -> Result<(), String> {
+    fn check_readable(&self, member: u64, format_version: u32, state: &State) -> Result<(), String> {
         let reads = self.reads[&member];
         // Removed servers do not hold back the format version.
-        if level <= reads || state.is_former_member(member) {
+        if format_version <= reads || state.is_former_member(member) {
             return Ok(());
         }
         Err(format!(
-            "server {member} supports format version {reads}, but has version {level} at entry {}",
+            "server {member} supports format version {reads}, but has version {format_version} at entry {}",
             state.index()
         ))
     }

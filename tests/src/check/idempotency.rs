@@ -18,8 +18,8 @@ impl Check for Idempotency {
 
     fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
-        let Command::Deploy { order } = &taken.entry.command else { return Ok(()) };
-        let (Some(once), Ok(applied)) = (order.once, &taken.result) else { return Ok(()) };
+        let Command::Deploy { request } = &taken.entry.command else { return Ok(()) };
+        let (Some(once), Ok(applied)) = (request.once, &taken.result) else { return Ok(()) };
         let Some(deployment) = applied.deployment else { return Err("a deploy request has no deployment".to_owned()) };
         let first = *self.deployments.entry(once.key).or_insert(deployment);
         if first == deployment { Ok(()) } else { Err(format!("{deployment} repeats {first}")) }

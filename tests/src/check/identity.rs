@@ -158,12 +158,12 @@ impl Identity {
             let reason = if own { OrphanReason::Forgotten } else { OrphanReason::NodeGone };
             let runs = container.phase == Phase::Running;
             // The node may have been renamed since the container was created.
-            let made_by = [&orphan.made_by, &container.maker.node].map(|it| host_of(&NodeId::new(it)).to_owned());
-            if orphan.reason != reason || orphan.running != runs || made_by[0] != made_by[1] {
+            let created_by = [&orphan.created_by, &container.maker.node].map(|it| host_of(&NodeId::new(it)).to_owned());
+            if orphan.reason != reason || orphan.running != runs || created_by[0] != created_by[1] {
                 return Err(format!("{node}: container {name} is {container:?}, but is reported as {orphan:?}"));
             }
             let is_booked = container.ports.iter().all(|(port, _)| known.ports.contains_key(port));
-            if runs && !is_booked && state.level() >= cluster::state::format_version::FOOTPRINTS {
+            if runs && !is_booked && state.format_version() >= cluster::state::format_version::FOOTPRINTS {
                 return Err(format!(
                     "{node}: orphan {name} uses host ports {:?}, which are not reserved",
                     container.ports

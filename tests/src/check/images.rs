@@ -23,7 +23,7 @@ impl Check for Images {
             SimEvent::ImagePulled { node, image } => {
                 self.hosts.entry((*image).to_owned()).or_default().insert(host_of(node).to_owned());
             }
-            SimEvent::Applied { first: true, taken, .. } if taken.before.level() >= SINCE_LEVEL => {
+            SimEvent::Applied { first: true, taken, .. } if taken.before.format_version() >= SINCE_LEVEL => {
                 let mut gone = BTreeSet::new();
                 for event in taken.result.iter().flat_map(|applied| &applied.events) {
                     if let Event::InstanceStopping { instance } = event {

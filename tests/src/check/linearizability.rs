@@ -88,7 +88,7 @@ fn ops(command: &Command) -> Vec<(&AppId, Op)> {
     let put = |it: &cluster::AppSpec| Op::Put { mark: it.run.image.clone(), instances: Some(it.instances) };
     match command {
         Command::PutApps { apps, .. } => apps.iter().map(|(it, _)| (&it.id, put(it))).collect(),
-        Command::Deploy { order } => order.apps.iter().map(|(it, _)| (&it.id, put(it))).collect(),
+        Command::Deploy { request } => request.apps.iter().map(|(it, _)| (&it.id, put(it))).collect(),
         Command::ScaleApps { apps, .. } => {
             apps.iter().map(|it| (&it.app, Op::Scale { instances: it.instances })).collect()
         }

@@ -98,10 +98,10 @@ impl Locks {
 
     /// Updates the set of active locks.
     fn update_locks(&mut self, who: &str, command: &Command, applied: &Applied, now: u64) -> Result<(), String> {
-        let (path, terms, pins) = match command {
-            Command::Lock { path, terms } => (path.clone(), terms, false),
-            Command::Pin { app, terms } | Command::RestoreApp { app, pin: Some(terms), .. } => {
-                (PathId::from(app), terms, true)
+        let (path, options, pins) = match command {
+            Command::Lock { path, options } => (path.clone(), options, false),
+            Command::Pin { app, options } | Command::RestoreApp { app, pin: Some(options), .. } => {
+                (PathId::from(app), options, true)
             }
             Command::Unlock { lock, broken } => {
                 let was =
@@ -115,7 +115,7 @@ impl Locks {
         if pins {
             self.held.retain(|_, it| !it.pins || it.path != path);
         }
-        let until = until(terms, pins, now);
+        let until = until(options, pins, now);
         self.held.insert(id, ActiveLock { path, owner: who.to_owned(), until, pins });
         Ok(())
     }
@@ -123,13 +123,13 @@ impl Locks {
 
 /// Returns whether an app, or one that was deployed with it, failed to pull its image.
 fn lacks_image(state: &State, app: &App) -> bool {
-    let deployment = app.arrivals.get(&app.current.version).and_then(|origin| state.deployment(origin.deployment));
+    let deployment = app.origins.get(&app.current.version).and_then(|origin| state.deployment(origin.deployment));
     let mut siblings = deployment.into_iter().flat_map(|it| it.changes.keys()).filter_map(|id| state.app(id));
     failed_to_pull(app) || siblings.any(|it| failed_to_pull(it))
 }
 
 /// Returns the expiry time, if any.
-fn until(terms: &LockOptions, pins: bool, now: u64) -> Option<u64> {
-    let lasts = terms.for_ms.or((!pins).then_some(LOCK_MS));
+fn until(options: &LockOptions, pins: bool, now: u64) -> Option<u64> {
+    let lasts = options.for_ms.or((!pins).then_some(LOCK_MS));
     lasts.map(|it| now + it.min(LOCK_MS_MAX))
 }

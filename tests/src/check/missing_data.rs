@@ -23,7 +23,7 @@ impl Check for MissingData {
         let Ok(applied) = &taken.result else { return Ok(()) };
         let (before, after) = (&taken.before, &taken.after);
         match &taken.entry.command {
-            Command::RemoveNode { node } if before.level() >= LEVEL => {
+            Command::RemoveNode { node } if before.format_version() >= LEVEL => {
                 let is_settled = |app: &AppId| before.live_app(app).is_some_and(|it| it.running_import().is_none());
                 let used = before.reservations().filter(|it| it.node == *node && it.is_active() && !it.unused);
                 self.lost.extend(used.filter(|it| is_settled(&it.app)).map(|it| (it.id, it.app.clone())));

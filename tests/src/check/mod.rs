@@ -57,7 +57,7 @@ pub enum SimEvent<'a> {
         /// The server's id.
         member: u64,
         /// The highest format version that its binary supports.
-        level: u32,
+        format_version: u32,
         /// Its state, as of its last snapshot.
         state: &'a State,
     },
@@ -415,7 +415,7 @@ fn is_resident(spec: &AppSpec) -> bool {
 /// Returns whether an instance has health checks. Uses the version that its health is evaluated against, or else a
 /// version that it runs.
 fn has_health_checks(app: &App, instance: &Instance) -> bool {
-    if let Some(judge) = app.versions.get(&instance.judged_by).filter(|it| it.run == instance.run) {
+    if let Some(judge) = app.versions.get(&instance.checks_version).filter(|it| it.run == instance.run) {
         return !judge.spec.policy.health_checks.is_empty();
     }
     let of_its_content = app.versions.values().rev().find(|it| it.run == instance.run);

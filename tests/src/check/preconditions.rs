@@ -58,11 +58,11 @@ fn check_precondition(taken: &AppliedEntry, app: &AppId, expect: Expect, force: 
         let is_observing =
             before.and_then(|it| taken.after.deployment(it)).is_some_and(|it| it.observes_until.is_some());
         (is_observing && n_started >= it.desired_count() as usize)
-            || (it.standing.declined && own().any(|old| !it.is_current(old)))
+            || (it.status_history.declined && own().any(|old| !it.is_current(old)))
     });
     // One stuck app is enough for its whole deployment to be superseded.
     let has_stuck_sibling =
-        taken.before.apps().any(|it| it.id != *app && it.deployment == before && it.standing.declined);
+        taken.before.apps().any(|it| it.id != *app && it.deployment == before && it.status_history.declined);
     let lacks_image = taken.before.apps().any(|it| it.deployment == before && failed_to_pull(it));
     if !force && before.is_some() && after != before && !may_hand_over && !has_stuck_sibling && !lacks_image {
         return Err(format!("{app} moved from deployment {before:?} to {after:?} without force"));

@@ -24,9 +24,9 @@ impl Check for Pruning {
         let running = taken.after.instances().filter(|instance| instance.is_running());
         self.have_run.extend(running.map(|instance| (instance.app.clone(), instance.run)));
         let mut started = None;
-        if let (Command::Apply { order }, Some(deployment)) = (&taken.entry.command, applied.deployment) {
-            let defined: Vec<AppId> = order.deploy.apps.iter().map(|(spec, _)| spec.id.clone()).collect();
-            for pruned in order.prune.iter().filter(|object| object.kind == ObjectKind::App) {
+        if let (Command::Apply { request }, Some(deployment)) = (&taken.entry.command, applied.deployment) {
+            let defined: Vec<AppId> = request.deploy.apps.iter().map(|(spec, _)| spec.id.clone()).collect();
+            for pruned in request.prune.iter().filter(|object| object.kind == ObjectKind::App) {
                 self.replacements.insert((deployment, pruned.path.as_app()), defined.clone());
             }
             started = Some(deployment);

@@ -96,7 +96,7 @@ impl Residents {
                 it.unused |= !it.ran;
             }
             if let Event::AppRemoved { app } = event
-                && taken.before.level() < volumes::LEVEL
+                && taken.before.format_version() < volumes::LEVEL
             {
                 self.reservations.values_mut().filter(|it| it.app == *app).for_each(|it| it.released = true);
             }
@@ -121,7 +121,7 @@ impl Residents {
         // An import creates its volumes before it launches instances.
         let it = self.reservations.entry(now.id).or_insert_with(|| Reservation::new(&now.app, &now.node, None));
         let moment = state.moment().0;
-        if !now.doomed {
+        if !now.pending_removal {
             // A removed node that joins again brings the volume back.
             if std::mem::take(&mut it.node_removed) {
                 it.released = false;
@@ -154,7 +154,7 @@ impl Residents {
         };
         let own = self.reservations.values().filter(|it| it.app == instance.app && !it.released).count();
         // With spare and retained volumes, the `volumes` checker verifies which one an instance gets.
-        let counts_all = before.level() < volumes::LEVEL;
+        let counts_all = before.format_version() < volumes::LEVEL;
         match self.reservations.get_mut(&reservation) {
             None if counts_all && own >= wanted.instances as usize => {
                 return Err(format!("{id} got a new volume although {own} volumes of {} exist", instance.app));

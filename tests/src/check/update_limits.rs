@@ -196,7 +196,7 @@ fn check_health_check_rollout(taken: &AppliedEntry) -> Result<(), String> {
         let of_app = || taken.before.instances().filter(|it| app.instances.contains(&it.id) && is_new(app, it));
         // An instance has passed the checks if it is healthy and evaluated against them.
         let has_passed = |it: &Instance| {
-            health_checks_of(app, it.judged_by).is_some_and(|it| it == asks) && is_up(&taken.before, app, it)
+            health_checks_of(app, it.checks_version).is_some_and(|it| it == asks) && is_up(&taken.before, app, it)
         };
         let passed = of_app().any(|it| has_passed(it));
         if serving > 1 && !passed {
@@ -232,10 +232,10 @@ fn is_up(state: &State, app: &App, instance: &Instance) -> bool {
         && app.held.is_none()
         && is_new(app, instance)
         && target_version(app).is_some_and(|it| !it.spec.policy.readiness_checks.is_empty());
-    let forgiven = || instance.health == Health::Unhealthy && instance.checks.iter().all(|it| it.alive || it.forgiven);
+    let below_threshold = || instance.health == Health::Unhealthy && instance.checks.iter().all(|it| it.alive || it.below_threshold);
     instance.goal == Goal::Run
         && instance.condition == Condition::Running
-        && (!checked || instance.health == Health::Healthy || forgiven())
+        && (!checked || instance.health == Health::Healthy || below_threshold())
         && (!asked || instance.readiness.ready)
         && !is_lost(state, instance)
 }

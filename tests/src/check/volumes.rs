@@ -26,7 +26,7 @@ impl Check for Volumes {
     fn observe(&mut self, fact: &SimEvent<'_>) -> Result<(), String> {
         let SimEvent::Applied { first: true, taken, .. } = fact else { return Ok(()) };
         let Ok(applied) = &taken.result else { return Ok(()) };
-        if taken.before.level() < LEVEL {
+        if taken.before.format_version() < LEVEL {
             return Ok(());
         }
         self.check_imports(taken)?;
@@ -83,7 +83,7 @@ impl Volumes {
             old.retain(|it| taken.after.reservation(*it).is_some());
             let app = taken.after.app(id);
             let outcome = app.map_or(Some(&ImportOutcome::Cancelled), |it| it.import.as_ref()?.outcome.as_ref());
-            if let Some(lost) = old.iter().find(|it| taken.after.reservation(**it).is_some_and(|it| it.doomed))
+            if let Some(lost) = old.iter().find(|it| taken.after.reservation(**it).is_some_and(|it| it.pending_removal))
                 && taken.before.reservation(*lost).is_some_and(|it| !it.unused)
             {
                 return Err(format!("{id}: its import destroys the old volume {lost}"));

@@ -83,7 +83,7 @@ pub(super) fn changes(bytes: &[u8]) {
         }
     };
     let settings = Settings { min_live_ms: 2_000, launch_timeout_ms: 15_000, ..Settings::default() };
-    apply(&mut state, &mut agenda, now, Principal::Leader, Command::Found { cluster: ClusterId(1) });
+    apply(&mut state, &mut agenda, now, Principal::Leader, Command::Bootstrap { cluster: ClusterId(1) });
     apply(&mut state, &mut agenda, now, Principal::Leader, Command::Configure { settings });
     for change in bytes.as_chunks::<3>().0.iter().take(CHANGES_MAX) {
         now += [0, 100, 3_000, 100_000][usize::from(change[0] & 3)];
@@ -111,7 +111,7 @@ fn rare_command(state: &State, dice: &mut SeededRng) -> (Principal, Command) {
     let place = path(["/a", "/g", "/g/c", "/"][dice.roll(4)]);
     let node = NodeId::new(["n0", "n1", "n2"][dice.roll(3)]);
     let force = dice.roll(2) == 0;
-    let terms =
+    let options =
         LockOptions { reason: "x".to_owned(), link: String::new(), for_ms: (dice.roll(2) == 0).then_some(50_000) };
     let deployments: Vec<_> = state.deployments().map(|it| it.id).collect();
     let deployment = dice.pick(&deployments).copied();
@@ -120,16 +120,16 @@ fn rare_command(state: &State, dice: &mut SeededRng) -> (Principal, Command) {
     let fresh = |id: &AppId, n: usize| cluster::AppSpec { instances: n as u32, ..histories::fresh(id) };
     let n = dice.roll(4);
     let command = match dice.roll(26) {
-        0 => Command::Lock { path: place, terms },
-        1 => Command::Pin { app, terms },
+        0 => Command::Lock { path: place, options },
+        1 => Command::Pin { app, options },
         2 => match state.locks().next() {
             Some(lock) => Command::Unlock { lock: lock.id, broken: force.then(|| "x".to_owned()) },
-            None => Command::Lock { path: place, terms },
+            None => Command::Lock { path: place, options },
         },
         3 | 4 => {
             let versions: Vec<_> = state.app(&app).into_iter().flat_map(|it| it.versions.keys().copied()).collect();
             let version = dice.pick(&versions).copied().unwrap_or_default();
-            Command::RestoreApp { app, version, pin: (n == 0).then_some(terms), force }
+            Command::RestoreApp { app, version, pin: (n == 0).then_some(options), force }
         }
         5 => deployment.map_or(Command::Compare {}, |deployment| Command::Pause { deployment }),
         6 => deployment.map_or(Command::Compare {}, |deployment| Command::Continue { deployment }),
@@ -147,13 +147,13 @@ fn rare_command(state: &State, dice: &mut SeededRng) -> (Principal, Command) {
         11 | 12 => {
             let once =
                 (n > 0).then_some(IdempotencyKey { key: Hash128(1, n as u64), body: Hash128(2, dice.roll(2) as u64) });
-            let terms = DeploymentOptions {
+            let options = DeploymentOptions {
                 deadline_ms: Some(20_000),
                 rolls_back: Some(force),
                 ..DeploymentOptions::default()
             };
             let apps = vec![(fresh(&app, n), Expect::Any)];
-            Command::Deploy { order: Box::new(DeployCommand { apps, force, once, terms, passwords: Vec::new() }) }
+            Command::Deploy { request: Box::new(DeployCommand { apps, force, once, options, passwords: Vec::new() }) }
         }
         13 => Command::SetSecret { path: path("/g/s"), sealed: Ciphertext::new(vec![n as u8]), restart: force, force },
         14 => Command::RemoveSecret { path: path("/g/s") },
@@ -164,56 +164,56 @@ fn rare_command(state: &State, dice: &mut SeededRng) -> (Principal, Command) {
                 policy: force.then(|| Box::new(RunPolicy { quota, ..RunPolicy::default() })),
             }
         }
-        16 => instance.map_or(Command::Compare {}, |instance| Command::Enter { instance, command: "ls".to_owned() }),
+        16 => instance.map_or(Command::Compare {}, |instance| Command::RecordExec { instance, command: "ls".to_owned() }),
         17 => Command::ScaleApps { apps: vec![Scaling { app, instances: n as u32, expect: Expect::Any }], force },
-        18 => Command::Cordon { node, terms: force.then(CordonOptions::default) },
+        18 => Command::Cordon { node, options: force.then(CordonOptions::default) },
         19 => return (Principal::Agent(node.clone()), degraded(node, n)),
         20 => return (Principal::Agent(node.clone()), orphan_report(state, node, instance, n)),
         21 if force => {
             let lost = state.nodes().take(n).map(|it| it.id().clone()).collect();
-            return (Principal::Leader, Command::Hold { lost });
+            return (Principal::Leader, Command::SetBreakerNodes { lost });
         }
         21 => Command::RemoveOrphans { instances: instance.into_iter().collect() },
         22 => return (Principal::Leader, membership_change(state, n)),
         23 => {
             let base = force.then(|| path("/g"));
-            let terms = EnvironmentOptions {
+            let options = EnvironmentOptions {
                 base,
                 for_ms: (n > 1).then_some(50_000),
                 sleep_after_ms: n.is_multiple_of(3).then_some(10_000),
                 ..EnvironmentOptions::default()
             };
             let apps = vec![(fresh(&id("/e/c"), n), Expect::Any)];
-            let order = Box::new(DeployCommand {
+            let request = Box::new(DeployCommand {
                 apps,
                 force,
                 once: None,
-                terms: DeploymentOptions::default(),
+                options: DeploymentOptions::default(),
                 passwords: Vec::new(),
             });
-            Command::PutEnvironment { path: path("/e"), terms, order }
+            Command::PutEnvironment { path: path("/e"), options, request }
         }
         24 => Command::EndEnvironment { path: path("/e") },
-        _ => return (Principal::Member(1), Command::Announce { member: 1, level: 1 + n as u32 }),
+        _ => return (Principal::Member(1), Command::Announce { member: 1, format_version: 1 + n as u32 }),
     };
     (user, command)
 }
 
 fn degraded(node: NodeId, n: usize) -> Command {
     let why = |it: bool| it.then(|| "a reason".to_owned());
-    Command::Degrade { node, reason: why(n & 1 == 0), mute: why(n & 2 == 0), clock: None }
+    Command::Degrade { node, reason: why(n & 1 == 0), consul_error: why(n & 2 == 0), clock: None }
 }
 
 /// Generates a report of orphaned containers.
 fn orphan_report(state: &State, node: NodeId, instance: Option<cluster::InstanceId>, n: usize) -> Command {
-    let (app, made_by) = ("/a".to_owned(), node.to_string());
+    let (app, created_by) = ("/a".to_owned(), node.to_string());
     let unknown = cluster::InstanceId::derive(state.cluster(), 1_000_000, n as u32);
     let instance = instance.filter(|_| n == 0).unwrap_or(unknown);
     let resources = cluster::Resources { cpu_milli: 100 * n as u64, ..Default::default() };
     let footprint = Some(cluster::Footprint { resources, ports: vec![(31_000, cluster::Protocol::Tcp)] });
-    let strangers =
-        vec![UnassignedContainer { instance, app, node: made_by, agent: Some(0), running: n > 1, footprint }];
-    Command::FindStrangers { node, strangers }
+    let unassigned =
+        vec![UnassignedContainer { instance, app, node: created_by, agent: Some(0), running: n > 1, footprint }];
+    Command::ReportUnassigned { node, unassigned }
 }
 
 /// Generates a membership or format version change.
@@ -223,6 +223,6 @@ fn membership_change(state: &State, n: usize) -> Command {
         0 => Command::AddMembers { members: BTreeMap::from([(1, member(1)), (2, member(2))]) },
         1 => Command::InviteMember { member: state.next_member().unwrap_or(1) },
         2 => Command::RemoveMember { member: 2 },
-        _ => Command::Raise { level: (state.level() + 1).min(FORMAT_VERSION) },
+        _ => Command::RaiseFormatVersion { format_version: (state.format_version() + 1).min(FORMAT_VERSION) },
     }
 }

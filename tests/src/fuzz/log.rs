@@ -75,7 +75,7 @@ pub(super) static CLUSTER: LazyLock<State> = LazyLock::new(|| {
     };
     let app = cluster::AppSpec { instances: 4, ..histories::fresh(&AppId::parse("/a").expect("an id")) };
     for command in [
-        Command::Found { cluster: ClusterId(1) },
+        Command::Bootstrap { cluster: ClusterId(1) },
         Command::Register { node: node(1) },
         Command::Register { node: node(2) },
         Command::PutApps { apps: vec![(app, Expect::Any)], force: false },

@@ -164,11 +164,11 @@ pub(super) fn path(bytes: &[u8]) {
         ("root", cluster::Hash128(1, 1), Role::Admin, PathId::root()),
         ("team", control::truncated_sha256(TOKEN), Role::Admin, scope.clone()),
     ] {
-        let terms =
-            TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, of_login: false };
+        let options =
+            TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, is_oidc_session: false };
         let principal =
             Principal::User { address: String::new(), name: String::new(), token: Some(cluster::Hash128(1, 1)) };
-        server.fake.apply(principal, Command::AddToken { terms }).expect("a token");
+        server.fake.apply(principal, Command::AddToken { options }).expect("a token");
     }
     let before = outside(&server.fake.state(), &scope);
     let login = format!("Bearer {TOKEN}");

@@ -5,8 +5,8 @@ use cluster::{Applied, BUILD_SOURCE_LABEL, Command, Entry, Rejected, State};
 
 /// Applies a directory as if it could change every environment.
 pub(super) fn ignore_environments(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
-    if let Command::Apply { order } = &mut entry.command {
-        order.override_environments = ENVIRONMENTS.map(str::to_owned).into();
+    if let Command::Apply { request } = &mut entry.command {
+        request.override_environments = ENVIRONMENTS.map(str::to_owned).into();
     }
     state.apply(entry)
 }
@@ -22,8 +22,8 @@ pub(super) fn prune_first(state: &mut State, mut entry: Entry) -> Result<Applied
 
 /// Deploys apps as if they had no build source.
 pub(super) fn ignore_build_sources(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
-    if let Command::Deploy { order } = &mut entry.command {
-        for (spec, _) in &mut order.apps {
+    if let Command::Deploy { request } = &mut entry.command {
+        for (spec, _) in &mut request.apps {
             spec.policy.labels.remove(BUILD_SOURCE_LABEL);
         }
     }

@@ -158,7 +158,7 @@ pub fn apply(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
             let res = state.apply(entry);
             *state = edit(state, |json| {
                 for (id, app) in json["apps"].as_object_mut().into_iter().flatten() {
-                    let known = before.apps().find(|it| it.id.as_str() == id).map(|it| it.standing);
+                    let known = before.apps().find(|it| it.id.as_str() == id).map(|it| it.status_history);
                     if let Some(known) = known {
                         app["standing"]["whole"] = known.whole.into();
                         app["standing"]["moment"] = known.moment.0.into();
@@ -291,7 +291,7 @@ fn alter_command(command: &mut Command, state: &State) {
                 it.expect = Expect::Any;
             }
         }
-        (Some(Mutant::TakesOverUnasked), Command::Deploy { order }) => order.force = true,
+        (Some(Mutant::TakesOverUnasked), Command::Deploy { request }) => request.force = true,
         (
             Some(Mutant::TakesOverUnasked),
             Command::PutApps { force, .. }

@@ -7,7 +7,7 @@ use serde_json::json;
 /// Applies an entry, and then makes a newer spare volume active in place of one that waits for its next instance.
 pub(super) fn prefer_spare_volumes(state: &mut State, entry: Entry) -> Result<Applied, Rejected> {
     let result = state.apply(entry);
-    let is_spare = |it: &Reservation| !it.doomed && matches!(it.role, VolumeRole::Spare { .. });
+    let is_spare = |it: &Reservation| !it.pending_removal && matches!(it.role, VolumeRole::Spare { .. });
     let swap = state.reservations().filter(|it| it.is_active() && it.holder.is_none()).find_map(|free| {
         let spare = state.reservations().find(|it| it.app == free.app && it.id > free.id && is_spare(it))?;
         Some([(free.id, spare.role.clone()), (spare.id, VolumeRole::Active)])
@@ -40,7 +40,7 @@ pub(super) fn drop_fallback_volumes(state: &mut State, entry: Entry) -> Result<A
     let result = state.apply(entry);
     let failed = |app: &App| app.import.clone().filter(|it| matches!(it.outcome, Some(ImportOutcome::Failed(_))));
     let mut old: Vec<_> = state.apps().filter_map(|it| failed(it)).flat_map(|it| it.previous.clone()).collect();
-    old.retain(|id| state.reservation(*id).is_some_and(|it| !it.doomed));
+    old.retain(|id| state.reservation(*id).is_some_and(|it| !it.pending_removal));
     if !old.is_empty() {
         *state = edit(state, |json| {
             for id in old {

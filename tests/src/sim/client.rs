@@ -48,7 +48,7 @@ pub fn next_command(state: &State, rng: &mut Rng) -> Command {
         return put(apps, force, rng);
     }
     let app = *rng.pick(&apps);
-    if state.level() >= FORMAT_VERSION && app.current.spec.is_resident() && rng.chance(250) {
+    if state.format_version() >= FORMAT_VERSION && app.current.spec.is_resident() && rng.chance(250) {
         return Command::ChangeVolumes { change: volume_change(state, app, rng) };
     }
     let put = |spec: AppSpec, expect| Command::PutApps { apps: vec![(spec, expect)], force };
@@ -124,11 +124,11 @@ fn put(apps: Vec<(AppSpec, Expect)>, force: bool, rng: &mut Rng) -> Command {
     }
     let once = IdempotencyKey { key: Hash128(rng.below(u64::MAX), rng.below(u64::MAX)), body: Hash128(0, 0) };
     Command::Deploy {
-        order: Box::new(DeployCommand {
+        request: Box::new(DeployCommand {
             apps,
             force,
             once: Some(once),
-            terms: DeploymentOptions::default(),
+            options: DeploymentOptions::default(),
             passwords: Vec::new(),
         }),
     }
@@ -141,20 +141,20 @@ fn lock_command(state: &State, rng: &mut Rng) -> Command {
         let broken = rng.chance(400).then(|| "incident".to_owned());
         return Command::Unlock { lock: rng.pick(&locks).id, broken };
     }
-    let terms =
+    let options =
         LockOptions { reason: "load test".to_owned(), link: String::new(), for_ms: Some(rng.range(500, 15_000)) };
     let apps: Vec<_> = state.apps().filter(|it| !it.removing).collect();
     match rng.below(4) {
-        2 if !apps.is_empty() => Command::Pin { app: rng.pick(&apps).id.clone(), terms },
+        2 if !apps.is_empty() => Command::Pin { app: rng.pick(&apps).id.clone(), options },
         3 if !apps.is_empty() => {
             let app = *rng.pick(&apps);
             let versions: Vec<_> = app.versions.keys().copied().collect();
             let (version, force) = (*rng.pick(&versions), rng.chance(500));
-            Command::RestoreApp { app: app.id.clone(), version, pin: rng.chance(700).then_some(terms), force }
+            Command::RestoreApp { app: app.id.clone(), version, pin: rng.chance(700).then_some(options), force }
         }
         _ => {
             let path = *rng.pick(&["/", "/pay", "/pay/api", "/web", "/batch"]);
-            Command::Lock { path: PathId::parse(path).expect("a valid path"), terms }
+            Command::Lock { path: PathId::parse(path).expect("a valid path"), options }
         }
     }
 }

@@ -17,7 +17,7 @@ pub const ENVIRONMENTS: [&str; 2] = ["production", "staging"];
 /// Returns a user's next command.
 pub fn command(state: &State, rng: &mut Rng) -> Command {
     // Earlier format versions lack the rules that the checkers expect, so change nothing until then.
-    if state.level() < FORMAT_VERSION {
+    if state.format_version() < FORMAT_VERSION {
         return Command::ResetBackoff { app: testing::app("/none", 0).id };
     }
     let force = rng.chance(300);
@@ -27,7 +27,7 @@ pub fn command(state: &State, rng: &mut Rng) -> Command {
         (0, Some(app), _) => Command::RestartApp { app: app.id.clone(), force },
         (1, _, Some(deployment)) => Command::Cancel { deployment },
         (2, _, Some(deployment)) => Command::RollBack { deployment },
-        _ => Command::Apply { order: Box::new(apply(state, rng, force)) },
+        _ => Command::Apply { request: Box::new(apply(state, rng, force)) },
     }
 }
 
@@ -42,7 +42,7 @@ fn apply(state: &State, rng: &mut Rng, force: bool) -> ApplyCommand {
     let apps = vec![(web(project, &path, rng), Expect::Any)];
     let mut order = ApplyCommand {
         directory: Directory { name: "shop".to_owned(), environment: environment.to_owned() },
-        deploy: DeployCommand { apps, force, once: None, terms: DeploymentOptions::default(), passwords: Vec::new() },
+        deploy: DeployCommand { apps, force, once: None, options: DeploymentOptions::default(), passwords: Vec::new() },
         secrets: vec![DesiredSecret { path, before, sealed }],
         policies: Vec::new(),
         files: Vec::new(),

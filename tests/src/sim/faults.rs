@@ -97,7 +97,7 @@ pub struct Options {
     /// The agents' maximum frame size.
     pub frame_bytes: usize,
     /// The format version that the initial servers support. Each upgrades to the latest at its first restart.
-    pub first_level: u32,
+    pub first_format_version: u32,
     /// The time scale.
     pub time_scale: TimeScale,
 }
@@ -207,7 +207,7 @@ impl Options {
             node_removals,
             orphans: rng.chance(300),
             frame_bytes: *rng.pick(&[1 << 15, link::MAX_FRAME_BYTES]),
-            first_level: FORMAT_VERSION,
+            first_format_version: FORMAT_VERSION,
             time_scale: TimeScale::SHORT,
         }
     }
@@ -216,7 +216,7 @@ impl Options {
     /// another tenth. It draws no random numbers, so other seeds are unaffected.
     pub fn vary_by_seed(&mut self, seed: u64) {
         match seed % 10 {
-            6 => self.first_level = MEMBERS + (seed / 10) as u32 % (FORMAT_VERSION - MEMBERS),
+            6 => self.first_format_version = MEMBERS + (seed / 10) as u32 % (FORMAT_VERSION - MEMBERS),
             // Duplicate detection can only be checked if both agents can connect.
             3 => (self.expiry_ms, self.copy_ms) = (20_000 * self.time_scale.factor, 0),
             _ => {}
@@ -344,12 +344,12 @@ impl Options {
                 self.think_ms = 15_000;
                 self.start_fails = 500;
             }
-            Mutant::RisesAlone => (self.n_members, self.crash_ms, self.first_level) = (3, 8_000, FORMAT_VERSION - 1),
-            Mutant::WritesAhead => (self.operator_ms, self.first_level) = (4_000, MEMBERS),
+            Mutant::RisesAlone => (self.n_members, self.crash_ms, self.first_format_version) = (3, 8_000, FORMAT_VERSION - 1),
+            Mutant::WritesAhead => (self.operator_ms, self.first_format_version) = (4_000, MEMBERS),
             Mutant::TakesSpareVolume => (self.think_ms, self.container_ms) = (1_000, 2_000),
             Mutant::DropsFallbackVolumes => (self.think_ms, self.start_fails) = (500, 300),
             Mutant::ForgetsLostVolumes => {
-                (self.node_ms, self.node_removals, self.first_level) = (8_000, 1_000, FORMAT_VERSION);
+                (self.node_ms, self.node_removals, self.first_format_version) = (8_000, 1_000, FORMAT_VERSION);
             }
             Mutant::OldWishesWin => self.consul = true,
             Mutant::NeverFails => self.node_gone = false,

@@ -121,13 +121,13 @@ impl World {
         let Some((id, state)) = self.any_leader() else { return };
         let node = self.nodes[n].id();
         let Some(known) = state.node(&node) else { return };
-        let terms = known.cordon.is_none().then(|| CordonOptions {
+        let options = known.cordon.is_none().then(|| CordonOptions {
             drains: self.rng.chance(800),
             reason: String::new(),
             for_ms: Some(self.random_duration(1_000, 20_000)),
         });
-        self.log(format_args!("an operator sets the cordon of {node}: {terms:?}"));
-        self.submit_as_operator(id, &Command::Cordon { node, terms });
+        self.log(format_args!("an operator sets the cordon of {node}: {options:?}"));
+        self.submit_as_operator(id, &Command::Cordon { node, options });
     }
 
     /// Removes a lost node, as an operator would.

@@ -33,7 +33,7 @@ pub fn simulate(seed: u64, leaders: u32) -> Runs {
     // Disable the random workload.
     world.clients[0].pending = Some((String::new(), u64::MAX));
     for (member, at) in [(1, 20_000), (2, 25_000), (3, 30_000)] {
-        let command = Box::new(Command::Deploy { order: Box::new(deploy_request()) });
+        let command = Box::new(Command::Deploy { request: Box::new(deploy_request()) });
         world.at(at, Event::Command { member, client: 0, name: format!("operator#{member}"), command });
     }
     let mut runs = Runs::default();
@@ -67,7 +67,7 @@ fn deploy_request() -> DeployCommand {
         apps: vec![(spec, Expect::Any)],
         force: false,
         once,
-        terms: DeploymentOptions::default(),
+        options: DeploymentOptions::default(),
         passwords: Vec::new(),
     }
 }

@@ -63,7 +63,7 @@ impl World {
         let Some(seat) = self.servers.get_mut(&id) else { return };
         let moment = seat.moment(self.now).unwrap_or_default();
         let Some(life) = &mut seat.process else { return };
-        let announcement = status.leader.and_then(|_| announcement(&life.member.machine().0, id, life.level));
+        let announcement = status.leader.and_then(|_| announcement(&life.member.machine().0, id, life.format_version));
         if status.leading && life.leader.is_none() {
             life.state = life.member.machine().0.clone();
             let beginning = Bootstrap {
@@ -171,7 +171,7 @@ impl World {
         let Some(life) = &mut seat.process else { return };
         // In production, a layer that is not simulated rejects user commands in too new a format. Other senders must
         // check this themselves.
-        let is_too_new = command.level() > life.state.level().max(self.options.first_level);
+        let is_too_new = command.format_version() > life.state.format_version().max(self.options.first_format_version);
         if is_too_new && matches!(principal, Principal::User { .. }) && !mutants::is_injected(Mutant::WritesAhead) {
             return;
         }
@@ -298,7 +298,7 @@ impl World {
             return;
         }
         let at = self.network.arrival(from, to, self.now, &self.options, &mut self.rng);
-        self.at(at, Event::Response { client, name, told: Box::new(reported) });
+        self.at(at, Event::Response { client, name, outcome: Box::new(reported) });
     }
 
     /// Rejects a request because the disk is full.
@@ -315,7 +315,7 @@ impl World {
 
     /// Tells the checkers how long a node that was marked lost had been reachable.
     pub(super) fn report_node_loss(&mut self, command: &Command) {
-        let Command::Lose { node } = command else { return };
+        let Command::MarkLost { node } = command else { return };
         let machines = self.nodes.iter().take(self.options.n_agents);
         let it_is = |it: &&SimNode| host_of(&it.id()) == host_of(node) && it.agent.is_some();
         let Some(seat) = machines.into_iter().find(it_is) else { return };
@@ -332,7 +332,7 @@ impl World {
     }
 }
 
-/// Returns the announcement of a server whose binary supports format version `level`.
-fn announcement(state: &State, member: u64, level: u32) -> Option<Command> {
-    if level == FORMAT_VERSION { state.announcement(member, false) } else { Some(Command::Announce { member, level }) }
+/// Returns the announcement of a server whose binary supports `format_version`.
+fn announcement(state: &State, member: u64, format_version: u32) -> Option<Command> {
+    if format_version == FORMAT_VERSION { state.announcement(member, false) } else { Some(Command::Announce { member, format_version }) }
 }

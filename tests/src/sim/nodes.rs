@@ -217,7 +217,7 @@ impl World {
         let pace = self.pace(n);
         let looks = node.welcome && self.now > node.probed_at + RELAY_RECHECK_MS;
         let leader = node.call.as_ref().and_then(|it| it.relay_for.clone()).filter(|_| looks);
-        if node.link.is_some() && self.now > node.received_at + pace.patience_ms {
+        if node.link.is_some() && self.now > node.received_at + pace.idle_timeout_ms {
             self.disconnect_agent(n, DialOutcome::TimedOut);
         } else if let Some(leader) = leader {
             self.nodes[n].probed_at = self.now;
@@ -227,7 +227,7 @@ impl World {
         }
         let node = &self.nodes[n];
         if let Some((link, since)) = node.old_link {
-            if self.now > since + 4 * pace.patience_ms {
+            if self.now > since + 4 * pace.idle_timeout_ms {
                 self.nodes[n].old_link = None;
                 self.release_link(link);
             } else if self.now % pace.alive_every_ms < wake_ms {
@@ -239,7 +239,7 @@ impl World {
             self.dial(n);
         } else if node.link.is_some() && self.now + wake_ms > node.sent_at + pace.alive_every_ms {
             let generation = node.agent.as_ref().map_or(0, Agent::generation);
-            let sign = if node.welcome { FromAgent::Obeys { generation, time: None } } else { FromAgent::Alive };
+            let sign = if node.welcome { FromAgent::Heartbeat { generation, time: None } } else { FromAgent::Alive };
             self.agent_sends(n, sign);
         }
         let due = self.nodes[n].agent.as_ref().and_then(Agent::wake_at);
@@ -259,7 +259,7 @@ impl World {
     fn pace(&self, n: usize) -> HeartbeatTiming {
         let pace = self.nodes[n].dialer.timing();
         if mutants::is_injected(Mutant::WaitsAsLongAsEver) {
-            HeartbeatTiming { patience_ms: 5_000, ..pace }
+            HeartbeatTiming { idle_timeout_ms: 5_000, ..pace }
         } else {
             pace
         }
@@ -336,7 +336,7 @@ impl World {
         let description = node.description.clone();
         // The bug hides the process id.
         let life = if mutants::is_injected(Mutant::WelcomesCopies) { 0 } else { node.process.0 };
-        let taken_in = node.process.1;
+        let accepted = node.process.1;
         self.links.insert(link, Link { node: n, member, to: None, stuck: [false; 2], last: [0; 2] });
         if !self.accepts_connections(n, member) {
             let ms = if self.is_linked(n, member) { 20 } else { connect_ms };
@@ -344,7 +344,7 @@ impl World {
         }
         self.agent_sends(
             n,
-            FromAgent::Hello { protocol: PROTOCOL, cluster, node: description, life, taken_in, relay, opens: false },
+            FromAgent::Hello { protocol: PROTOCOL, cluster, node: description, life, accepted, relay, opens: false },
         );
     }
 
@@ -482,11 +482,11 @@ impl World {
             }
             Output::Writers { writers } => self.agent_sends(n, FromAgent::Writers { writers }),
             Output::Degraded { reason, discovery_error } => {
-                self.agent_sends(n, FromAgent::Degraded { reason, mute: discovery_error });
+                self.agent_sends(n, FromAgent::Degraded { reason, consul_error: discovery_error });
             }
             Output::Orphans { .. } if mutants::is_injected(Mutant::HidesOrphans) => {}
-            Output::Orphans { strangers, inventory } => {
-                self.agent_sends(n, FromAgent::Strangers { strangers, inventory });
+            Output::Orphans { unassigned, inventory } => {
+                self.agent_sends(n, FromAgent::Unassigned { unassigned, inventory });
             }
             Output::Reconnect { reason } => {
                 self.log(format_args!("n{n} reconnects: {reason}"));

@@ -9,11 +9,11 @@ impl World {
     pub(super) fn update_routes(&mut self, n: usize) {
         let now = self.now;
         let runs = |it: &u64| self.servers[it].process.is_some() && self.servers[it].paused_until <= now;
-        let terms = self.servers.iter().filter_map(|(id, it)| {
+        let options = self.servers.iter().filter_map(|(id, it)| {
             let life = it.process.as_ref().filter(|it| it.leader.is_some() && it.member.status().leading)?;
             Some((life.member.status().term, *id))
         });
-        let leader = terms.max().filter(|it| runs(&it.1));
+        let leader = options.max().filter(|it| runs(&it.1));
         let linked = |a: Host, b: Host| !self.network.is_cut(a, b) && !self.network.is_cut(b, a);
         let node = Host::Node(n);
         let is_taken = self.nodes[n].copied_until.max(self.nodes[n].expired_until) <= now;

@@ -54,7 +54,7 @@ pub(super) struct SimServer {
 pub(super) struct ServerProcess {
     pub(super) member: Member<Replica>,
     /// The highest format version that its binary supports.
-    pub(super) level: u32,
+    pub(super) format_version: u32,
     pub(super) log: Log,
     /// Pending disk writes, in order.
     pub(super) readies: VecDeque<Ready>,
@@ -154,7 +154,7 @@ impl World {
             }
             Err(error) => return self.checks.fail("recovery", format!("server {id} cannot start: {error}")),
         };
-        let level = if seat.incarnation == 1 && !voters.is_empty() { self.options.first_level } else { FORMAT_VERSION };
+        let format_version = if seat.incarnation == 1 && !voters.is_empty() { self.options.first_format_version } else { FORMAT_VERSION };
         let config = Config {
             incarnation: seat.incarnation,
             // Use fixed timeouts, so that only the seed decides the order of elections.
@@ -172,7 +172,7 @@ impl World {
         let state = member.machine().0.clone();
         seat.process = Some(ServerProcess {
             member,
-            level,
+            format_version,
             log,
             readies: VecDeque::new(),
             writing: false,
@@ -195,7 +195,7 @@ impl World {
             past: state.clone(),
         });
         self.log(format_args!("server {id} starts at index {}", state.index()));
-        self.observe(&SimEvent::Started { member: id, level, state: &state });
+        self.observe(&SimEvent::Started { member: id, format_version, state: &state });
         self.drain(id);
     }
 

@@ -49,7 +49,7 @@ impl World {
         let foreign = others.flat_map(|it| it.1.engine.containers.values()).map(|it| it.instance).next();
         let gone = |instance| Observation {
             instance,
-            judged_by: Timestamp::default(),
+            checks_version: Timestamp::default(),
             trial: None,
             seen: ObservedState::Removed,
             evidence: None,

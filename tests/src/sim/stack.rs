@@ -34,13 +34,13 @@ pub fn command(state: &State, rng: &mut Rng) -> Command {
         return set_secret(false);
     }
     if apps.is_empty() {
-        return Command::Deploy { order: order(project(rng), force) };
+        return Command::Deploy { request: order(project(rng), force) };
     }
     let app = *rng.pick(&apps);
     let (id, deployment) = (app.id.clone(), app.deployment);
     match (rng.below(16), deployment) {
         (0, _) => Command::PutApps { apps: vec![(project(rng).remove(0), Expect::Any)], force },
-        (1, _) => Command::Deploy { order: order(vec![app.current.spec.clone()], force) },
+        (1, _) => Command::Deploy { request: order(vec![app.current.spec.clone()], force) },
         (2 | 3, _) => {
             let instances = rng.below(if app.is_job() { 2 } else { 4 }) as u32;
             Command::ScaleApps { apps: vec![Scaling { app: id, instances, expect: Expect::Any }], force }
@@ -59,7 +59,7 @@ pub fn command(state: &State, rng: &mut Rng) -> Command {
         (10, _) if rng.chance(300) => Command::RemoveApp { app: id, force },
         (11, Some(deployment)) => Command::Cancel { deployment },
         (12, Some(deployment)) => Command::RollBack { deployment },
-        _ => Command::Deploy { order: order(project(rng), force) },
+        _ => Command::Deploy { request: order(project(rng), force) },
     }
 }
 
@@ -98,13 +98,13 @@ fn preview(state: &State, rng: &mut Rng, force: bool) -> Command {
     let name = AppId::parse(rng.pick::<&str>(&["web", "db"])).expect("a valid id");
     let requests = [(name, CopyOptions::default())].into();
     let apps = copies(state, &path(BASE), &path(PREVIEW), &requests, false, ReleaseMode::AllowBase).unwrap_or_default();
-    let terms = EnvironmentOptions { base: Some(path(BASE)), ..EnvironmentOptions::default() };
-    Command::PutEnvironment { path: path(PREVIEW), terms, order: order(apps, force) }
+    let options = EnvironmentOptions { base: Some(path(BASE)), ..EnvironmentOptions::default() };
+    Command::PutEnvironment { path: path(PREVIEW), options, request: order(apps, force) }
 }
 
 fn order(apps: Vec<AppSpec>, force: bool) -> Box<DeployCommand> {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    Box::new(DeployCommand { apps, force, once: None, terms: DeploymentOptions::default(), passwords: Vec::new() })
+    Box::new(DeployCommand { apps, force, once: None, options: DeploymentOptions::default(), passwords: Vec::new() })
 }
 
 fn path(text: &str) -> PathId {

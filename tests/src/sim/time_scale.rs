@@ -40,12 +40,12 @@ impl TimeScale {
     pub fn slow_down(&self, command: &mut Command) {
         match command {
             Command::PutApps { apps, .. } => apps.iter_mut().for_each(|it| self.slow_down_app(&mut it.0)),
-            Command::Deploy { order } => order.apps.iter_mut().for_each(|it| self.slow_down_app(&mut it.0)),
+            Command::Deploy { request } => request.apps.iter_mut().for_each(|it| self.slow_down_app(&mut it.0)),
             Command::PutGroup { update, .. } => {
                 update.apps.iter_mut().flatten().for_each(|it| self.slow_down_app(it));
             }
-            Command::Lock { terms, .. } | Command::Pin { terms, .. } | Command::RestoreApp { pin: Some(terms), .. } => {
-                self.slow_down_lock(terms);
+            Command::Lock { options, .. } | Command::Pin { options, .. } | Command::RestoreApp { pin: Some(options), .. } => {
+                self.slow_down_lock(options);
             }
             _ => {}
         }
@@ -67,8 +67,8 @@ impl TimeScale {
         }
     }
 
-    const fn slow_down_lock(&self, terms: &mut LockOptions) {
-        if let Some(for_ms) = &mut terms.for_ms {
+    const fn slow_down_lock(&self, options: &mut LockOptions) {
+        if let Some(for_ms) = &mut options.for_ms {
             *for_ms *= self.factor;
         }
     }

@@ -88,7 +88,7 @@ pub(super) enum Event {
     User(usize),
     Command { member: u64, client: usize, name: String, command: Box<Command> },
     Read { member: u64, reading: ReadRequest },
-    Response { client: usize, name: String, told: Box<ClientOutcome> },
+    Response { client: usize, name: String, outcome: Box<ClientOutcome> },
     Fault(Fault),
     Undo(Recovery),
 }
@@ -347,7 +347,7 @@ impl World {
             Event::User(client) => self.user_acts(client),
             Event::Command { member, client, name, command } => self.handle_command(member, client, name, *command),
             Event::Read { member, reading } => self.handle_read(member, reading),
-            Event::Response { client, name, told } => self.user_receives(client, &name, &told),
+            Event::Response { client, name, outcome } => self.user_receives(client, &name, &outcome),
             Event::Fault(fault) => self.fault(fault),
             Event::Undo(undo) => self.undo(undo),
         }

@@ -241,7 +241,7 @@ mod spec_instances_resource_test {
         let world = World::new();
         world.run_spec(crate::world::resident(crate::world::spec(&plain("/a", 2))));
         assert_eq!(world.request("DELETE /v2/apps/a/tasks?wipe=true", Value::Null).status, 200);
-        assert!(world.state().reservations().all(|it| it.doomed), "their volumes are destroyed too");
+        assert!(world.state().reservations().all(|it| it.pending_removal), "their volumes are destroyed too");
     }
 
     #[test]
@@ -267,7 +267,7 @@ mod spec_instances_resource_test {
         world.run_spec(crate::world::resident(crate::world::spec(&plain("/a", 2))));
         let line = format!("DELETE /v2/apps/a/tasks/{}?wipe=true", world.tasks("/a")[0]);
         assert_eq!(world.request(&line, Value::Null).status, 200);
-        assert_eq!(world.state().reservations().filter(|it| it.doomed).count(), 1, "only its volume is destroyed");
+        assert_eq!(world.state().reservations().filter(|it| it.pending_removal).count(), 1, "only its volume is destroyed");
     }
 
     #[test]
@@ -360,7 +360,7 @@ mod tasks_resource_test {
         world.run_spec(crate::world::resident(crate::world::spec(&plain("/a", 1))));
         let ids = json!({ "ids": world.tasks("/a") });
         assert_eq!(world.request("POST /v2/tasks/delete?wipe=true", ids).status, 200);
-        assert!(world.state().reservations().all(|it| it.doomed));
+        assert!(world.state().reservations().all(|it| it.pending_removal));
     }
 
     #[test]

@@ -95,7 +95,7 @@ impl World {
 
     /// Marks a node lost.
     pub(crate) fn lose(&self, node: &str) {
-        self.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new(node) }).unwrap();
+        self.fake.apply(Principal::Leader, Command::MarkLost { node: NodeId::new(node) }).unwrap();
         self.plan();
     }
 
@@ -255,7 +255,7 @@ impl World {
         let result = CheckResult {
             alive,
             consecutive_failures: u32::from(!alive),
-            forgiven: false,
+            below_threshold: false,
             first_success: at.filter(|_| alive),
             last_success: at.filter(|_| alive),
             last_failure: at.filter(|_| !alive),

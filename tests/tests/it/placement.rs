@@ -112,7 +112,7 @@ struct RandomCluster {
 impl RandomCluster {
     fn new(seed: u64) -> Self {
         let mut world = Self { state: State::new(), rng: Rng::new(seed) };
-        world.apply(Command::Found { cluster: ClusterId(1) });
+        world.apply(Command::Bootstrap { cluster: ClusterId(1) });
         for n in 0..world.rng.range(1, 4) {
             let rack = world.rng.pick(&["a", "b", "c"]).to_string();
             let mut attributes = BTreeMap::from([("rack".to_owned(), rack)]);
@@ -307,10 +307,10 @@ fn placement_matches_brute_force() {
         for name in ["/a", "/b"] {
             let id = world.put(name);
             let wanted = world.app(&id).current.spec.instances;
-            let at_once = check_batch(&world, &id, seed);
+            let max_concurrent = check_batch(&world, &id, seed);
             let one_by_one = check_one_by_one(&mut world, &id, seed);
             placed += one_by_one;
-            refused += u32::from(at_once < wanted as usize);
+            refused += u32::from(max_concurrent < wanted as usize);
         }
     }
     // The test is only meaningful if some instances fit and some do not.

@@ -211,7 +211,7 @@ fn old_state_derives_cluster_time_from_timestamp() {
         grants: cluster::Grants::default(),
     };
     let mut state = State::new();
-    for command in [Command::Register { node: node.clone() }, Command::Lose { node: node.id }] {
+    for command in [Command::Register { node: node.clone() }, Command::MarkLost { node: node.id }] {
         let (index, time) = (state.index() + 1, cluster::Timestamp(1_700_000_000_000));
         state.apply(Entry { index, time, moment: ClusterTime(5), principal: Principal::Leader, command }).unwrap();
     }

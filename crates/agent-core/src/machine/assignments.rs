@@ -51,8 +51,8 @@ impl Agent {
                 self.dirty.insert(known.id());
             }
         }
-        for order in orders {
-            self.apply_assignment(order, now);
+        for assignment in orders {
+            self.apply_assignment(assignment, now);
         }
         for instance in forget {
             self.forget(*instance);
@@ -71,14 +71,14 @@ impl Agent {
         }
     }
 
-    pub(super) fn apply_assignment(&mut self, order: Assignment, now: Timestamp) {
-        let instance = order.instance;
+    pub(super) fn apply_assignment(&mut self, assignment: Assignment, now: Timestamp) {
+        let instance = assignment.instance;
         self.dirty.insert(instance);
         self.reporter.changed(instance);
         let Some(known) = self.instances.get_mut(&instance) else {
             let strange = self.quarantined.remove(&instance).is_some();
             let absent = (self.daemon.listed && !strange).then_some(Container::Absent);
-            self.instances.insert(instance, TrackedInstance::new(order, absent));
+            self.instances.insert(instance, TrackedInstance::new(assignment, absent));
             if strange || self.daemon.listed {
                 self.confirm_absence(instance);
             }
@@ -87,12 +87,12 @@ impl Agent {
         known.orphan = false;
         known.confirmed = true;
         // A stop is final.
-        if order.stop || !known.assignment.stop {
-            if order.stop && !known.assignment.stop {
+        if assignment.stop || !known.assignment.stop {
+            if assignment.stop && !known.assignment.stop {
                 known.tries = 0;
                 known.retry_at = now;
             }
-            known.update_assignment(order);
+            known.update_assignment(assignment);
         }
         if !known.assignment.stop {
             known.redefine_checks(now);

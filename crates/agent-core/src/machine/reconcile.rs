@@ -136,15 +136,15 @@ impl Agent {
         let left = |it: &&TrackedInstance| {
             it.orphan && !it.assignment.stop && !matches!(it.container, None | Some(Container::Absent))
         };
-        let strangers: Vec<UnassignedContainer> =
+        let unassigned: Vec<UnassignedContainer> =
             self.quarantined.values().cloned().chain(self.instances.values().filter(left).map(orphan)).collect();
         let known = self.orphans_reported.as_ref().is_some_and(|(reported, at)| {
-            *reported == strangers && (reported.is_empty() || now.since_ms(*at) < REPORT_INTERVAL_MS)
+            *reported == unassigned && (reported.is_empty() || now.since_ms(*at) < REPORT_INTERVAL_MS)
         });
         if !known {
-            self.orphans_reported = Some((strangers.clone(), now));
+            self.orphans_reported = Some((unassigned.clone(), now));
             let inventory = is_first.then(|| Box::new(self.inventory()));
-            self.outputs.push(Output::Orphans { strangers, inventory });
+            self.outputs.push(Output::Orphans { unassigned, inventory });
         }
     }
 

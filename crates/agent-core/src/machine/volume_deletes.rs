@@ -62,22 +62,22 @@ impl Agent {
         if self.cluster.is_none() || !self.daemon.listed {
             return;
         }
-        for (reservation, doomed) in self.pending_deletes.iter_mut().filter(|it| !it.1.busy && it.1.retry_at <= now) {
+        for (reservation, pending_removal) in self.pending_deletes.iter_mut().filter(|it| !it.1.busy && it.1.retry_at <= now) {
             let has_it = |it: &TrackedInstance| {
                 it.assignment.reservation == Some(*reservation)
                     && (it.busy.is_some() || it.container != Some(Container::Absent))
             };
             if self.instances.values().any(has_it) {
-                doomed.back_off(now);
+                pending_removal.back_off(now);
             } else {
-                doomed.busy = true;
+                pending_removal.busy = true;
                 self.outputs.push(Output::Destroy { reservation: *reservation });
             }
         }
     }
 
     pub(super) fn on_volumes_destroyed(&mut self, reservation: InstanceId, result: Result<(), String>, now: Timestamp) {
-        let Some(doomed) = self.pending_deletes.get_mut(&reservation) else { return };
+        let Some(pending_removal) = self.pending_deletes.get_mut(&reservation) else { return };
         match result {
             Ok(()) => {
                 self.pending_deletes.remove(&reservation);
@@ -87,7 +87,7 @@ impl Agent {
                 self.reporter.destroyed(reservation);
             }
             Err(message) => {
-                doomed.back_off(now);
+                pending_removal.back_off(now);
                 self.outputs.push(Output::Note(Note::NotDestroyed { reservation, message }));
             }
         }

@@ -226,7 +226,7 @@ fn stays_registered_while_new_checks_are_on_trial() {
                 "the new check is only on trial"
             );
             let passes = report_of(&mut desk, probed(n, ProbeOutcome::Success));
-            assert_eq!(passes.map(|it| (it.judged_by, it.trial)), Some((POLICY, None)));
+            assert_eq!(passes.map(|it| (it.checks_version, it.trial)), Some((POLICY, None)));
         }
         let requested = tell(&mut desk, probed(n, ProbeOutcome::Refused("refused".into()))).unwrap();
         assert!(requested.services.is_empty() && requested.keep.is_empty(), "it is known to be unhealthy");
@@ -310,7 +310,7 @@ fn rechecks_soon_after_one_failure_and_deregisters_on_second() {
     let Some(ObservedState::Running { health, checks, .. }) = reported.map(|it| it.seen) else {
         panic!("expected a report")
     };
-    assert_eq!((health, checks[0].consecutive_failures, checks[0].forgiven), (Health::Unhealthy, 1, false));
+    assert_eq!((health, checks[0].consecutive_failures, checks[0].below_threshold), (Health::Unhealthy, 1, false));
     assert_eq!(desk.agent.counts().serving, 1);
     // The recheck does not count toward the kill threshold.
     for n in 2..=3 {
@@ -381,7 +381,7 @@ fn check_trial_lasts_min_healthy_time_and_survives_restart() {
     desk.assign(vec![edit()]);
     let asked = desk.advance(10_000);
     assert!(asked.iter().any(|it| matches!(it, Output::Probe { check: 1, .. })), "{asked:?}");
-    let judged = |it: Option<Observation>| it.map(|it| (it.judged_by == POLICY, it.trial));
+    let judged = |it: Option<Observation>| it.map(|it| (it.checks_version == POLICY, it.trial));
     let cause = Some("answered 503".to_owned());
     assert_eq!(judged(report_of(&mut desk, probe_result(1, 1, fail()))), Some((false, cause.clone())));
     for _ in 0..5 {

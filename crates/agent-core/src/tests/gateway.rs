@@ -156,10 +156,10 @@ fn waits_for_the_stop_delay_after_the_drain_or_its_timeout() {
 
 #[test]
 fn a_repeated_stop_request_ends_the_wait() {
-    for hurried in [drained_stop(0, 0), vec![stop(1)]] {
+    for expedited in [drained_stop(0, 0), vec![stop(1)]] {
         let (mut it, _) = serving();
         assert!(!stops(&it.assign(drained_stop(30_000, 10_000))));
-        assert!(stops(&it.assign(hurried)));
+        assert!(stops(&it.assign(expedited)));
     }
 }
 

@@ -29,8 +29,8 @@ fn list(desk: &mut Harness, containers: &[(u32, ContainerOrigin)]) -> Vec<Output
 
 fn reported_orphans(outputs: &[Output]) -> Option<Vec<(InstanceId, Option<u64>, bool)>> {
     outputs.iter().rev().find_map(|it| match it {
-        Output::Orphans { strangers, .. } => {
-            Some(strangers.iter().map(|it| (it.instance, it.agent, it.running)).collect())
+        Output::Orphans { unassigned, .. } => {
+            Some(unassigned.iter().map(|it| (it.instance, it.agent, it.running)).collect())
         }
         _ => None,
     })
@@ -144,7 +144,7 @@ fn orphan_is_described_by_its_labels() {
         footprint,
     };
     assert!(
-        outputs.iter().any(|it| matches!(it, Output::Orphans { strangers, .. } if *strangers == [expect.clone()])),
+        outputs.iter().any(|it| matches!(it, Output::Orphans { unassigned, .. } if *unassigned == [expect.clone()])),
         "{outputs:?}"
     );
 }

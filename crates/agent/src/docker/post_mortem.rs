@@ -112,8 +112,8 @@ impl Tail {
         let (at, text) = message.split_once(' ').unwrap_or(("", &message));
         let ends = text.ends_with('\n');
         let text = strip_escapes(text.trim_end_matches(['\n', '\r']));
-        let goes_on = self.open.contains(&stream);
-        if let Some(line) = self.lines.iter_mut().rev().find(|it| it.stream == stream).filter(|_| goes_on) {
+        let continues = self.open.contains(&stream);
+        if let Some(line) = self.lines.iter_mut().rev().find(|it| it.stream == stream).filter(|_| continues) {
             let room = LINE_BYTES_MAX.saturating_sub(line.text.len());
             let more = &text[..text.floor_char_boundary(room)];
             line.text.push_str(more);

@@ -74,11 +74,11 @@ const fn time_ns(capture: &Capture) -> u64 {
 }
 
 const fn is_end(place: &LogPosition) -> bool {
-    place.told > 0
+    place.delivered > 0
 }
 
 fn chunk(capture: &Capture, stream: Stream, bytes: Vec<u8>, offset: u64, last: bool) -> LoggedLine {
-    let place = LogPosition { born_ns: 0, inode: CAPTURE, offset, told: last.into() };
+    let place = LogPosition { first_entry_ns: 0, inode: CAPTURE, offset, delivered: last.into() };
     LoggedLine { from: 0, time_ns: time_ns(capture), stream, text: String::new(), place, data: Some(bytes), last }
 }
 

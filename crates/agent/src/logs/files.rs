@@ -109,12 +109,12 @@ impl Files {
     }
 
     /// Finds the file whose first entry has this time. The inode decides if there are several or the time is unknown.
-    pub(super) fn find(&mut self, born_ns: u64, inode: u64) -> Result<Option<u64>, Error> {
+    pub(super) fn find(&mut self, first_entry_ns: u64, inode: u64) -> Result<Option<u64>, Error> {
         let mut found = None;
         for number in self.first..self.end() {
             let (born, its_inode) = self.identity(number)?;
             let is_inode = its_inode == inode;
-            if born == born_ns && (is_inode || born_ns != 0) {
+            if born == first_entry_ns && (is_inode || first_entry_ns != 0) {
                 if is_inode {
                     return Ok(Some(number));
                 }
@@ -130,10 +130,10 @@ fn index_of(found: &mut VecDeque<LogFile>, file: &mut LogFile) -> io::Result<Opt
     if let Some(n) = found.iter().position(|it| it.inode == file.inode) {
         return Ok(Some(n));
     }
-    let born_ns = file.first_entry_ns()?;
-    if born_ns != 0 {
+    let first_entry_ns = file.first_entry_ns()?;
+    if first_entry_ns != 0 {
         for (n, it) in found.iter_mut().enumerate() {
-            if it.first_entry_ns()? == born_ns {
+            if it.first_entry_ns()? == first_entry_ns {
                 return Ok(Some(n));
             }
         }

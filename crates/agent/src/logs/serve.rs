@@ -251,13 +251,13 @@ impl LogStreamer<'_> {
 
 impl From<Cursor> for LogPosition {
     fn from(it: Cursor) -> Self {
-        Self { born_ns: it.first_entry_ns, inode: it.inode, offset: it.offset, told: it.delivered }
+        Self { first_entry_ns: it.first_entry_ns, inode: it.inode, offset: it.offset, delivered: it.delivered }
     }
 }
 
 impl From<LogPosition> for Cursor {
     fn from(it: LogPosition) -> Self {
-        Self { first_entry_ns: it.born_ns, inode: it.inode, offset: it.offset, delivered: it.told }
+        Self { first_entry_ns: it.first_entry_ns, inode: it.inode, offset: it.offset, delivered: it.delivered }
     }
 }
 

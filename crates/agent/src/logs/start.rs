@@ -19,8 +19,8 @@ const FIRST_WINDOW_LEN: u64 = 32 * 1024;
 pub(super) fn since(files: &mut Files, time_ns: u64) -> Result<FilePosition, Error> {
     let mut file = files.first();
     for number in files.first()..files.end() {
-        let born_ns = files.with(number, LogFile::first_entry_ns)?;
-        if born_ns != 0 && born_ns <= time_ns {
+        let first_entry_ns = files.with(number, LogFile::first_entry_ns)?;
+        if first_entry_ns != 0 && first_entry_ns <= time_ns {
             file = number;
         }
     }

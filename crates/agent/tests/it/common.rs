@@ -288,11 +288,11 @@ async fn serve(
                         book.lock().unwrap().degraded = reason;
                         continue;
                     }
-                    Ok(FromAgent::Strangers { strangers, .. }) => {
-                        book.lock().unwrap().orphans = strangers;
+                    Ok(FromAgent::Unassigned { unassigned, .. }) => {
+                        book.lock().unwrap().orphans = unassigned;
                         continue;
                     }
-                    Ok(FromAgent::Alive | FromAgent::Obeys { .. }) => ToAgent::Alive,
+                    Ok(FromAgent::Alive | FromAgent::Heartbeat { .. }) => ToAgent::Alive,
                     Ok(FromAgent::Hello { .. } | FromAgent::Writers { .. } | FromAgent::Pulled(_)) => continue,
                     Err(_) => break,
                 },

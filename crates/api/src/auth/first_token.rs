@@ -47,8 +47,8 @@ impl Api {
         drop(state);
         let token = read_or_create(file).map_err(|error| error.to_string())?;
         let (name, sum, role, scope) = (NAME.to_owned(), truncated_sha256(&token), Role::Admin, PathId::root());
-        let terms = TokenOptions { name, sum, role, scope, for_ms: None, replaces: false, of_login: false };
-        match self.control.submit(Principal::Leader, Command::AddToken { terms }).await {
+        let options = TokenOptions { name, sum, role, scope, for_ms: None, replaces: false, is_oidc_session: false };
+        match self.control.submit(Principal::Leader, Command::AddToken { options }).await {
             Ok(_) => {
                 tracing::warn!(
                     file = %file.display(),

@@ -37,14 +37,14 @@ impl Api {
         let leadership = self.control.leadership();
         let principal = if leadership.leading {
             Principal::Leader
-        } else if state.level() >= LOCAL_ADMIN_TOKENS {
+        } else if state.format_version() >= LOCAL_ADMIN_TOKENS {
             Principal::Member(self.control.member().await.id)
         } else {
             return Err(LocalTokenError::OnlyOnLeader);
         };
         let (role, scope) = (Role::Admin, PathId::root());
-        let terms = TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces, of_login: false };
-        let (status, result) = match self.control.submit(principal, Command::AddToken { terms }).await {
+        let options = TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces, is_oidc_session: false };
+        let (status, result) = match self.control.submit(principal, Command::AddToken { options }).await {
             Ok(_) => (StatusCode::CREATED, Ok(())),
             Err(SubmitError::Rejected(Rejected::NameHasToken { name })) => {
                 (StatusCode::CONFLICT, Err(LocalTokenError::NameTaken(name)))
@@ -61,7 +61,7 @@ impl Api {
                 path: "/v3/tokens".to_owned(),
                 status: status.as_u16(),
                 member: leadership.this_http,
-                left_out: None,
+                omitted: None,
             });
         }
         result

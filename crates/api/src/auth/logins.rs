@@ -55,7 +55,7 @@ pub(crate) async fn begin_device(api: &Api) -> Result<Response, Error> {
         url_with_code: begun.verification_uri_complete().map(|it| it.secret().clone()),
         device_code: begun.device_code().secret().clone(),
         interval_seconds: begun.interval().as_secs(),
-        lasts_seconds: begun.expires_in().as_secs(),
+        expires_in_seconds: begun.expires_in().as_secs(),
     })
 }
 
@@ -95,11 +95,11 @@ fn redirect_uri(request: &Request) -> String {
 /// Creates a token for an authenticated user. Returns the token's text and its stored record.
 async fn log_in(api: &Api, provider: &Provider, person: &OidcUser) -> Result<(String, Arc<Token>), Error> {
     let text = new_token().map_err(|_| Error::Busy { what: "requests" })?;
-    let terms = provider.login.token_options(person, truncated_sha256(&text))?;
-    api.control.submit(Principal::Leader, Command::AddToken { terms: terms.clone() }).await?;
+    let options = provider.login.token_options(person, truncated_sha256(&text))?;
+    api.control.submit(Principal::Leader, Command::AddToken { options: options.clone() }).await?;
     // The user's previous scope may differ from the new one.
-    let TokenOptions { name, sum, role, scope, for_ms, of_login, .. } = terms;
+    let TokenOptions { name, sum, role, scope, for_ms, is_oidc_session, .. } = options;
     let since = api.control.now();
     let (by, until) = (Principal::Leader.display_name().to_owned(), for_ms.map(|it| since.plus_ms(it)));
-    Ok((text, Arc::new(Token { name, sum, role, scope, since, by, until, of_login })))
+    Ok((text, Arc::new(Token { name, sum, role, scope, since, by, until, is_oidc_session })))
 }

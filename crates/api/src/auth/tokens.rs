@@ -26,10 +26,10 @@ pub(crate) async fn list(api: &Api) -> Result<Response, Error> {
 
 /// `POST /v3/tokens`
 pub(crate) async fn add(api: &Api, request: &Request) -> Result<Response, Error> {
-    let mut terms = parse::token(&request.object()?)?;
+    let mut options = parse::token(&request.object()?)?;
     let token = new_token().map_err(|_| Error::Busy { what: "requests" })?;
-    terms.sum = truncated_sha256(&token);
-    let applied = api.submit(request, Command::AddToken { terms }).await?;
+    options.sum = truncated_sha256(&token);
+    let applied = api.submit(request, Command::AddToken { options }).await?;
     let added =
         applied.events.iter().find_map(|it| if let Event::TokenAdded { token } = it { Some(token) } else { None });
     let made = v3::Token { token: Some(token), ..render(added.ok_or(Error::Panicked)?) };
@@ -112,7 +112,7 @@ fn describe(caller: &ApiCaller, needs_token: bool) -> v3::Session {
         },
         scope: token.map(|it| it.scope.to_string()),
         until: token.and_then(|it| it.until).map(time::print),
-        of_login: caller.is_oidc_session(),
+        is_oidc_session: caller.is_oidc_session(),
         provider: None,
     }
 }
@@ -125,7 +125,7 @@ pub(crate) fn render(it: &Token) -> v3::Token {
         since: time::print(it.since),
         by: it.by.clone(),
         until: it.until.map(time::print),
-        of_login: it.of_login,
+        is_oidc_session: it.is_oidc_session,
         token: None,
     }
 }

@@ -48,7 +48,7 @@ impl Api {
         }
         let state = self.local_state().await?;
         let is_wanted = state.cost_history().until.is_some() || state.nodes().any(|it| it.price_per_hour().is_some());
-        if !is_wanted || state.level() < COSTS {
+        if !is_wanted || state.format_version() < COSTS {
             return Ok(());
         }
         drop(state);
@@ -83,7 +83,7 @@ mod tests {
 
     fn control_plane() -> FakeControlPlane {
         let fake = FakeControlPlane::new();
-        fake.apply(Principal::Leader, Command::Raise { level: COSTS }).unwrap();
+        fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: COSTS }).unwrap();
         fake
     }
 

@@ -32,18 +32,18 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
 pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error> {
     let (path, requested) = (path_of(request)?, parse::environment(&request.object()?)?);
     let state = api.state().await?;
-    let (mut apps, has_isolation) = (copy(api, &state, &path, &requested)?, state.level() >= GATEWAYS);
+    let (mut apps, has_isolation) = (copy(api, &state, &path, &requested)?, state.format_version() >= GATEWAYS);
     crate::storage::data::check_initial_data(api, &state, &apps).await?;
     crate::storage::pinned_snapshots::pin_snapshots(api, &state, &mut apps).await?;
     let EnvironmentRequest { mut options, force, .. } = requested;
     // Until every server supports isolation, all apps share one network anyway.
     options.network_of = options.network_of.filter(|_| has_isolation);
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    let mut order =
-        Box::new(DeployCommand { apps, force, once: None, terms: DeploymentOptions::default(), passwords: Vec::new() });
-    passwords::generate(api, &state, &mut order)?;
+    let mut command =
+        Box::new(DeployCommand { apps, force, once: None, options: DeploymentOptions::default(), passwords: Vec::new() });
+    passwords::generate(api, &state, &mut command)?;
     drop(state);
-    let applied = api.submit(request, Command::PutEnvironment { path: path.clone(), terms: options, order }).await?;
+    let applied = api.submit(request, Command::PutEnvironment { path: path.clone(), options, request: command }).await?;
     change_response(api, request, path, &applied).await
 }
 

@@ -36,17 +36,17 @@ pub(crate) async fn apply(api: &Api, request: &Request) -> Result<Response, Erro
             wanted.check_repeats(api, &state, once, &before)?;
             return deploy_response(api, request, &state, &Deployed::replayed(before.deployment, &wanted.deploy.apps));
         }
-        let Resolved { mut order, warnings, .. } = wanted.resolve(api, request, &state).await?;
+        let Resolved { mut command, warnings, .. } = wanted.resolve(api, request, &state).await?;
         request.check_strict(&warnings)?;
-        if wanted.deploy.plan.as_ref().is_some_and(|it| *it != token(&state, &order)) {
+        if wanted.deploy.plan.as_ref().is_some_and(|it| *it != token(&state, &command)) {
             return Err(Error::StalePlan);
         }
         drop(state);
-        order.deploy.once = once;
+        command.deploy.once = once;
         if request.query.first("waitForLock").is_some() {
-            order.deploy.terms.provenance.waited_ms = request.received_at.elapsed().as_millis() as u64;
+            command.deploy.options.provenance.waited_ms = request.received_at.elapsed().as_millis() as u64;
         }
-        let applied = match api.submit(request, Command::Apply { order: Box::new(order) }).await {
+        let applied = match api.submit(request, Command::Apply { request: Box::new(command) }).await {
             Err(SubmitError::Rejected(Rejected::Changed { .. } | Rejected::Exists { .. } | Rejected::NoApp { .. })) => {
                 continue;
             }
@@ -67,17 +67,17 @@ pub(crate) async fn apply(api: &Api, request: &Request) -> Result<Response, Erro
 pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {
     let wanted = ParsedApply::read(&request.object()?)?;
     let state = api.state().await?;
-    let Resolved { order, dropped, warnings } = wanted.resolve(api, request, &state).await?;
+    let Resolved { command, dropped, warnings } = wanted.resolve(api, request, &state).await?;
     request.check_strict(&warnings)?;
-    let command = |deploy| Command::Apply { order: Box::new(ApplyCommand { deploy, ..order.clone() }) };
-    let mut plan = dry_run(api, request, &state, &order.deploy, &warnings, command)?;
-    plan.token = token(&state, &order);
-    let mut plan = render::apply_plan(&state, &order, &dropped, plan);
+    let to_command = |deploy| Command::Apply { request: Box::new(ApplyCommand { deploy, ..command.clone() }) };
+    let mut plan = dry_run(api, request, &state, &command.deploy, &warnings, to_command)?;
+    plan.token = token(&state, &command);
+    let mut plan = render::apply_plan(&state, &command, &dropped, plan);
     if plan.plan.changes == 0 {
         // The records change if the directory is new, or if a change by hand has been copied into its files.
         let mut after = DryRun::of(&state, api.control.moment());
-        let is_accepted = after.submit(request.principal(), command(order.deploy.clone())).is_ok();
-        plan.up_to_date = is_accepted && !order.adopt && after.state.has_same_records(&state, &order.directory);
+        let is_accepted = after.submit(request.principal(), to_command(command.deploy.clone())).is_ok();
+        plan.up_to_date = is_accepted && !command.adopt && after.state.has_same_records(&state, &command.directory);
     }
     ok(&plan)
 }
@@ -114,7 +114,7 @@ struct ParsedApply {
 
 /// A request as a command for the current state.
 struct Resolved {
-    order: ApplyCommand,
+    command: ApplyCommand,
     dropped: Vec<DroppedObject>,
     warnings: Vec<Warning>,
 }
@@ -136,7 +136,7 @@ impl ParsedApply {
             before: state.run_policy(path).map(|it| RunPolicy::clone(it)),
             rules: rules.clone(),
         };
-        let mut order = ApplyCommand {
+        let mut command = ApplyCommand {
             directory: directory.clone(),
             deploy,
             secrets: secrets
@@ -151,14 +151,14 @@ impl ParsedApply {
             destroy_data: *destroy_data,
             override_environments: override_environments.clone(),
         };
-        for ((path, value), _) in secrets.iter().zip(&order.secrets).filter(|(_, desired)| desired.sealed.is_some()) {
-            passwords::check(state, order.deploy.apps.iter().map(|app| &app.0), path, value)?;
+        for ((path, value), _) in secrets.iter().zip(&command.secrets).filter(|(_, desired)| desired.sealed.is_some()) {
+            passwords::check(state, command.deploy.apps.iter().map(|app| &app.0), path, value)?;
         }
-        let dropped = state.dropped_objects(&order);
-        order.prune = dropped.iter().filter(|it| *prune && it.kept.is_none()).map(|it| it.object.clone()).collect();
+        let dropped = state.dropped_objects(&command);
+        command.prune = dropped.iter().filter(|it| *prune && it.kept.is_none()).map(|it| it.object.clone()).collect();
         let forgotten = dropped.iter().filter(|it| it.kept.as_ref().is_some_and(KeepReason::is_final));
-        order.forget = forgotten.map(|it| it.object.clone()).collect();
-        Ok(Resolved { order, dropped, warnings })
+        command.forget = forgotten.map(|it| it.object.clone()).collect();
+        Ok(Resolved { command, dropped, warnings })
     }
 
     /// Rejects a request that reuses the idempotency key of a different one.
@@ -191,15 +191,15 @@ fn desired_secret(api: &Api, state: &State, path: &PathId, value: &Plaintext) ->
 
 /// Returns the plan token: a hash of the changes and of what they are based on. It is printed in CI logs, so no secret
 /// value goes into it.
-fn token(state: &State, order: &ApplyCommand) -> String {
-    let secrets: Vec<_> = order.secrets.iter().map(|it| (&it.path, it.before, it.sealed.is_some())).collect();
-    let pruned = order.prune.iter().map(|it| match it.kind {
+fn token(state: &State, command: &ApplyCommand) -> String {
+    let secrets: Vec<_> = command.secrets.iter().map(|it| (&it.path, it.before, it.sealed.is_some())).collect();
+    let pruned = command.prune.iter().map(|it| match it.kind {
         ObjectKind::App => state.app(&it.path.as_app()).map(|it| it.current.version),
         ObjectKind::Secret => state.secret(&it.path).map(|it| it.newest()),
         ObjectKind::Policy => None,
     });
-    let pruned: Vec<_> = order.prune.iter().zip(pruned).collect();
-    token_of(&(plan_id(&order.deploy), &order.directory, secrets, &order.policies, pruned, order.adopt))
+    let pruned: Vec<_> = command.prune.iter().zip(pruned).collect();
+    token_of(&(plan_id(&command.deploy), &command.directory, secrets, &command.policies, pruned, command.adopt))
 }
 
 /// Removes the secret values from a request. Its hash is stored unencrypted, and would let a reader of a backup test

@@ -48,19 +48,19 @@ pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Err
         if let (Some(expected), [one]) = (expected, apps) {
             check(&state, &one.id, expected)?;
         }
-        let (mut order, warnings) = wanted.resolve(api, &state)?;
+        let (mut command, warnings) = wanted.resolve(api, &state)?;
         drop(state);
-        wanted.resolve_images(api, request, &mut order).await;
+        wanted.resolve_images(api, request, &mut command).await;
         request.check_strict(&warnings)?;
-        if wanted.plan.as_ref().is_some_and(|it| *it != plan_id(&order)) {
+        if wanted.plan.as_ref().is_some_and(|it| *it != plan_id(&command)) {
             return Err(Error::StalePlan);
         }
         if request.query.first("waitForLock").is_some() {
-            order.terms.provenance.waited_ms = request.received_at.elapsed().as_millis() as u64;
+            command.options.provenance.waited_ms = request.received_at.elapsed().as_millis() as u64;
         }
-        let order = DeployCommand { once, ..order };
+        let command = DeployCommand { once, ..command };
         let applied =
-            match api.submit(request, Command::Deploy { order: Box::new(order) }).await {
+            match api.submit(request, Command::Deploy { request: Box::new(command) }).await {
                 // A concurrent change won, so apply the patch to the new definition.
                 Err(SubmitError::Rejected(
                     Rejected::Changed { .. } | Rejected::Exists { .. } | Rejected::NoApp { .. },
@@ -78,7 +78,7 @@ pub(crate) async fn deploy(api: &Api, request: &Request) -> Result<Response, Err
 pub(crate) struct ParsedDeploy {
     pub(super) apps: Vec<UpdateRequest>,
     force: bool,
-    terms: DeploymentOptions,
+    options: DeploymentOptions,
     /// Whether to resolve image names to digests again.
     refresh: bool,
     /// If set, the deploy must match the plan with this ID.
@@ -95,7 +95,7 @@ impl ParsedDeploy {
     pub(super) fn of(request: DeployRequest, warnings: Vec<Warning>) -> Self {
         let DeployRequest { apps, force, options, refresh, plan } = request;
         let asked = apps.into_iter().enumerate().map(|(n, (id, requested))| app_update(n, id, requested)).collect();
-        Self { apps: asked, force, terms: options, refresh, plan, warnings }
+        Self { apps: asked, force, options, refresh, plan, warnings }
     }
 
     /// Resolves the request against `state` and returns the command with its warnings.
@@ -104,24 +104,24 @@ impl ParsedDeploy {
         check_no_rescaling(&defined)?;
         let apps = defined.into_iter().map(|it| (it.spec, it.expect)).collect();
         let warnings = self.warnings.iter().cloned().chain(warned).collect();
-        let mut order =
-            DeployCommand { apps, force: self.force, once: None, terms: self.terms.clone(), passwords: Vec::new() };
-        passwords::generate(api, state, &mut order)?;
-        Ok((order, warnings))
+        let mut command =
+            DeployCommand { apps, force: self.force, once: None, options: self.options.clone(), passwords: Vec::new() };
+        passwords::generate(api, state, &mut command)?;
+        Ok((command, warnings))
     }
 }
 
 impl ParsedDeploy {
     /// Resolves the digests of new images, or of all with `refresh`. They are part of both the plan and the deploy.
-    pub(crate) async fn resolve_images(&self, api: &Api, request: &Request, order: &mut DeployCommand) {
-        let mut specs: Vec<_> = order.apps.iter_mut().map(|it| &mut it.0).collect();
+    pub(crate) async fn resolve_images(&self, api: &Api, request: &Request, command: &mut DeployCommand) {
+        let mut specs: Vec<_> = command.apps.iter_mut().map(|it| &mut it.0).collect();
         api.images.look_up(&api.control, &mut specs, self.refresh, &request.unpinned).await;
     }
 }
 
 /// Returns the plan ID: a hash of the resulting definitions and the versions they are based on.
-pub(crate) fn plan_id(order: &DeployCommand) -> String {
-    token_of(&order.apps)
+pub(crate) fn plan_id(command: &DeployCommand) -> String {
+    token_of(&command.apps)
 }
 
 /// Hashes the content of a plan.

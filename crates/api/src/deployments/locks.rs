@@ -51,9 +51,9 @@ pub(crate) async fn add(api: &Api, request: &Request) -> Result<Response, Error>
         let app = state.apps_in(&path.parent()).find(|it| !it.removing && PathId::from(&it.id) == path);
         let app =
             app.ok_or_else(|| Error::NotFound(Missing::Other, format!("There is no app or pod '{path}'")))?.id.clone();
-        Command::Pin { app, terms: options }
+        Command::Pin { app, options }
     } else {
-        Command::Lock { path, terms: options }
+        Command::Lock { path, options }
     };
     drop(state);
     let applied = api.submit(request, command).await?;

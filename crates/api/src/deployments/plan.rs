@@ -17,12 +17,12 @@ use wire::{render, v3};
 pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {
     let wanted = ParsedDeploy::read(&request.object()?)?;
     let state = api.state().await?;
-    let (mut order, mut warnings) = wanted.resolve(api, &state)?;
-    wanted.resolve_images(api, request, &mut order).await;
+    let (mut command, mut warnings) = wanted.resolve(api, &state)?;
+    wanted.resolve_images(api, request, &mut command).await;
     warnings.extend(request.unpinned.take_warnings());
     request.check_strict(&warnings)?;
-    let plan = dry_run(api, request, &state, &order, &warnings, |order| Command::Deploy { order: Box::new(order) })?;
-    ok(&v3::Plan { token: super::deploy::plan_id(&order), ..plan })
+    let plan = dry_run(api, request, &state, &command, &warnings, |command| Command::Deploy { request: Box::new(command) })?;
+    ok(&v3::Plan { token: super::deploy::plan_id(&command), ..plan })
 }
 
 /// Returns the plan of a deploy, without its token. `command` wraps the deploy in the command that would be submitted.
@@ -30,17 +30,17 @@ pub(super) fn dry_run(
     api: &Api,
     request: &Request,
     state: &State,
-    order: &DeployCommand,
+    command: &DeployCommand,
     warnings: &[Warning],
-    command: impl Fn(DeployCommand) -> Command,
+    to_command: impl Fn(DeployCommand) -> Command,
 ) -> Result<v3::Plan, Error> {
-    let asked: Vec<String> = order.apps.iter().map(|(spec, _)| spec.id.to_string()).collect();
+    let asked: Vec<String> = command.apps.iter().map(|(spec, _)| spec.id.to_string()).collect();
     let now = api.control.moment();
-    let ask = |principal, order| predict(state, principal, command(order), now);
-    let (seen, refused) = match ask(request.principal(), order.clone()) {
+    let ask = |principal, command| predict(state, principal, to_command(command), now);
+    let (seen, refused) = match ask(request.principal(), command.clone()) {
         // A dry run interferes with nothing, so plan as if unblocked and report the rejection.
         Err(why @ (Rejected::Locked { .. } | Rejected::LockConflict(_) | Rejected::TooManyDeployments { .. })) => (
-            ask(Principal::Leader, DeployCommand { force: true, ..order.clone() })?,
+            ask(Principal::Leader, DeployCommand { force: true, ..command.clone() })?,
             Some(problem::problem(&why.into())),
         ),
         seen => (seen?, None),

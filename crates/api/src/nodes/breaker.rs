@@ -27,7 +27,7 @@ pub(crate) async fn force(api: &Api, request: &Request) -> Result<Response, Erro
     let meant = if named.is_empty() { silent } else { named };
     let mut nodes = Vec::new();
     for node in meant {
-        match api.submit(request, Command::Lose { node: node.clone() }).await {
+        match api.submit(request, Command::MarkLost { node: node.clone() }).await {
             // The leader may already have marked it lost once the others were.
             Ok(_) | Err(SubmitError::Rejected(Rejected::NoChange)) => nodes.push(node.to_string()),
             // The node was removed.

@@ -12,9 +12,9 @@ use wire::{parse, render};
 
 /// `PUT /v3/nodes/{node}/cordon`
 pub(crate) async fn cordon(api: &Api, request: &Request) -> Result<Response, Error> {
-    let terms = parse::cordon(&request.object()?)?;
+    let options = parse::cordon(&request.object()?)?;
     let id = request.node()?;
-    api.submit(request, Command::Cordon { node: id.clone(), terms: Some(terms) }).await?;
+    api.submit(request, Command::Cordon { node: id.clone(), options: Some(options) }).await?;
     let state = api.state().await?;
     let node = state.node(&id).ok_or(Rejected::NoNode { node: id })?;
     ok(&render::node(&state, api.control.held().as_ref(), node, false))
@@ -26,7 +26,7 @@ pub(crate) async fn uncordon(api: &Api, request: &Request) -> Result<Response, E
     let state = api.state().await?;
     let node = state.node(&id).ok_or_else(|| Rejected::NoNode { node: id.clone() })?;
     if node.cordon.is_some() {
-        api.submit(request, Command::Cordon { node: id, terms: None }).await?;
+        api.submit(request, Command::Cordon { node: id, options: None }).await?;
     }
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -108,7 +108,7 @@ async fn plan_adoption(api: &Api, request: &Request) -> Result<(v3::Adoption, BT
     }
     let is_there = |id: &InstanceId, (node, _): &(NodeId, AdoptableOrphan)| {
         let orphan = state.node(node).and_then(|it| it.orphans.get(id));
-        is_meant(id) && orphan.is_some_and(|it| !it.doomed)
+        is_meant(id) && orphan.is_some_and(|it| !it.pending_removal)
     };
     known.retain(|id, it| is_there(id, it));
     let all = state.nodes().flat_map(|node| node.orphans.iter().map(move |(id, it)| (node, id, it)));
@@ -144,7 +144,7 @@ async fn query_agent(api: &Api, node: &NodeId) -> Result<Vec<AdoptableOrphan>, S
 
 fn skip_reason(node: &Node, orphan: &Orphan, silence: Option<&String>) -> String {
     match silence {
-        _ if orphan.doomed => "it is being removed".to_owned(),
+        _ if orphan.pending_removal => "it is being removed".to_owned(),
         _ if !orphan.running => "it has exited".to_owned(),
         _ if node.is_lost() => "its node is lost; adopt it when the node reconnects".to_owned(),
         Some(reason) => reason.clone(),

@@ -66,7 +66,7 @@ pub(crate) async fn run(api: &Api, request: &Request) -> Result<Response, Error>
     // Record the attempt in the log first, whatever its outcome.
     let words: Vec<_> = query.command.iter().map(|it| shell_quote(it)).collect();
     let command = limit_text(words.join(" "));
-    api.control.submit(principal(request)?, Command::Enter { instance: instance.id, command }).await?;
+    api.control.submit(principal(request)?, Command::RecordExec { instance: instance.id, command }).await?;
     let mut conversation = api.control.exec(node, query).await.map_err(Error::NotRun)?;
     let first = loop {
         match conversation.output.next().await {

@@ -287,7 +287,7 @@ async fn said(nodes: &mut BTreeMap<NodeId, NodeLogStream>) -> (NodeId, Option<Lo
 }
 
 /// Sorts the lines by time and keeps the last `n`, or fewer if they exceed the size limit.
-fn truncate_to_tail(lines: &mut Vec<Line>, n: usize, left_out: &mut Option<LogSkipped>) {
+fn truncate_to_tail(lines: &mut Vec<Line>, n: usize, omitted: &mut Option<LogSkipped>) {
     lines.sort_by_key(|it| it.entry.time_ns);
     lines.drain(..lines.len().saturating_sub(n));
     let mut bytes = 0;
@@ -297,7 +297,7 @@ fn truncate_to_tail(lines: &mut Vec<Line>, n: usize, left_out: &mut Option<LogSk
     });
     let n_over = lines.len() - fits.count();
     let Some(source) = lines.drain(..n_over).next().map(|it| it.from.source.clone()) else { return };
-    let before = left_out.take().and_then(|it| it.lines).unwrap_or(0);
+    let before = omitted.take().and_then(|it| it.lines).unwrap_or(0);
     let reason = format!("the requested lines exceed {} MiB in total", TAIL_BYTES_MAX >> 20);
-    *left_out = Some(LogSkipped { source, lines: Some(before + n_over as u64), reason });
+    *omitted = Some(LogSkipped { source, lines: Some(before + n_over as u64), reason });
 }

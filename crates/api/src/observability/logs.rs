@@ -256,16 +256,16 @@ impl LogStream {
                     None => std::future::pending().await,
                 }
             };
-            let told = tokio::select! {
+            let output = tokio::select! {
                 () = self.api.shutdown.cancelled() => return None,
                 () = gone => return None,
-                told = self.lines.next() => told?,
+                output = self.lines.next() => output?,
                 // An SSE comment keeps the connection alive.
                 () = tokio::time::sleep(HEARTBEAT), if self.negotiate_format == LogFormat::Events => {
                     return Some(Bytes::from_static(b": \r\n\r\n"));
                 }
             };
-            let text = self.render(&told);
+            let text = self.render(&output);
             if !text.is_empty() {
                 return Some(text.into());
             }

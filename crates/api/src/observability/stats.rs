@@ -156,7 +156,7 @@ fn render(gathered: GatheredUsage, asked: &StatsRequest) -> v3::Usage {
     let total = total.map(|(at, it)| v3::UsagePoint {
         instances: Some(it.instances),
         failures: Some(it.failures),
-        cpus_asked: Some(Number(it.cpu_milli as f64 / 1000.0)),
+        requested_cpus: Some(Number(it.cpu_milli as f64 / 1000.0)),
         memory_limit_bytes: it.memory_limit_bytes,
         ..render_sample(it.used, at, query)
     });
@@ -164,8 +164,8 @@ fn render(gathered: GatheredUsage, asked: &StatsRequest) -> v3::Usage {
     let mut used = gathered.used;
     // Running instances first, then the most recently terminated.
     used.sort_by_key(|(_, it)| Reverse((it.ended_ms.is_none(), it.ended_ms, it.instance)));
-    let n_told = if asked.is_unfiltered() { used.len() } else { used.len().min(INSTANCES_MAX) };
-    let left_out = (used.len() - n_told) as u32;
+    let n_shown = if asked.is_unfiltered() { used.len() } else { used.len().min(INSTANCES_MAX) };
+    let omitted = (used.len() - n_shown) as u32;
     let notices = gathered.failed.into_iter().map(|(node, reason)| v3::UsageNotice {
         message: format!("usage data from node {node} is missing: {reason}"),
         node: node.to_string(),
@@ -173,8 +173,8 @@ fn render(gathered: GatheredUsage, asked: &StatsRequest) -> v3::Usage {
     v3::Usage {
         step: u64::from(query.step) * SAMPLE_INTERVAL_MS / 1_000,
         total,
-        instances: used.into_iter().take(n_told).map(|(node, it)| instance(&node, it, query)).collect(),
-        left_out,
+        instances: used.into_iter().take(n_shown).map(|(node, it)| instance(&node, it, query)).collect(),
+        omitted,
         notices: notices.collect(),
     }
 }
@@ -188,7 +188,7 @@ fn instance(node: &NodeId, it: InstanceUsage, query: &StatsQuery) -> v3::Instanc
         app: it.app.to_string(),
         node: node.to_string(),
         slot: it.slot,
-        cpus_asked: Number(it.cpu_milli as f64 / 1000.0),
+        requested_cpus: Number(it.cpu_milli as f64 / 1000.0),
         memory_limit_bytes: it.memory_limit_bytes,
         ended_at: it.ended_ms.map(|it| time::print(Timestamp(it))),
         failed: it.failed,

@@ -274,7 +274,7 @@ impl Api {
             path: clip(uri.path(), PATH_BYTES_MAX),
             status: status.as_u16(),
             member: self.control.leadership().this_http,
-            left_out: None,
+            omitted: None,
         });
     }
 

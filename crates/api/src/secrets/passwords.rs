@@ -34,11 +34,11 @@ pub(crate) fn check<'a>(
     Err(Error::UnusablePassword { service: service.id.clone(), problem })
 }
 
-/// Adds a password for each service in `order` that has none yet.
-pub(crate) fn generate(api: &Api, state: &State, order: &mut DeployCommand) -> Result<(), Error> {
-    let paths = order.apps.iter().map(|it| &it.0).filter_map(AppSpec::service_password);
+/// Adds a password for each service in `command` that has none yet.
+pub(crate) fn generate(api: &Api, state: &State, command: &mut DeployCommand) -> Result<(), Error> {
+    let paths = command.apps.iter().map(|it| &it.0).filter_map(AppSpec::service_password);
     let missing = paths.filter(|it| state.secret(it).is_none());
-    order.passwords = missing.map(|it| Ok((it.clone(), random_value(api, it)?))).collect::<Result<_, Error>>()?;
+    command.passwords = missing.map(|it| Ok((it.clone(), random_value(api, it)?))).collect::<Result<_, Error>>()?;
     Ok(())
 }
 

@@ -65,8 +65,8 @@ impl Audit {
             return;
         }
         let n = self.dropped.swap(0, Ordering::Relaxed);
-        let left_out = (n > 0).then_some(n);
-        if self.entries.try_send(Queued::Entry(AuditEntry { left_out, ..entry })).is_err() {
+        let omitted = (n > 0).then_some(n);
+        if self.entries.try_send(Queued::Entry(AuditEntry { omitted, ..entry })).is_err() {
             self.dropped.fetch_add(n + 1, Ordering::Relaxed);
         }
     }
@@ -204,7 +204,7 @@ mod tests {
         audit.record(entry("/last"));
         let (all, broken) = audit.last(usize::MAX, |_| true);
         assert_eq!(broken, None);
-        assert_eq!((all.len(), all[all.len() - 1].left_out), (ANONYMOUS_PER_MINUTE as usize + 1, Some(7)));
+        assert_eq!((all.len(), all[all.len() - 1].omitted), (ANONYMOUS_PER_MINUTE as usize + 1, Some(7)));
         std::fs::remove_dir_all(dir).unwrap();
     }
 }

@@ -32,7 +32,7 @@ pub(crate) async fn gather(control: &Scoped, nodes: Vec<NodeId>, query: &StatsQu
         let reported = timeout(QUERY_TIMEOUT, async {
             while let Some(response) = responses.next().await {
                 match response {
-                    StatsResponse::Used(some) => used.extend(some),
+                    StatsResponse::Usage(some) => used.extend(some),
                     StatsResponse::End => return,
                     StatsResponse::Failed { reason } => failed = Some(reason),
                 }

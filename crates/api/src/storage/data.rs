@@ -90,7 +90,7 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
     if let Some(instance) = place.instance {
         // Record it in the log first, like a user's exec.
         let command = format!("{}{} --name {}", cluster::SNAPSHOT_COMMAND, requested.app, requested.name);
-        api.submit(request, Command::Enter { instance, command }).await?;
+        api.submit(request, Command::RecordExec { instance, command }).await?;
     }
     let volumes = app.current.spec.run.volumes.iter().filter_map(|it| match it {
         Volume::Persistent(it) => Some(it.container_path.clone()),

@@ -483,7 +483,7 @@ async fn handlers_release_state_before_submitting() {
 #[tokio::test]
 async fn job_scales_only_to_zero_or_one() {
     let world = TestApi::new();
-    let raise = cluster::Command::Raise { level: cluster::state::format_version::FORMAT_VERSION };
+    let raise = cluster::Command::RaiseFormatVersion { format_version: cluster::state::format_version::FORMAT_VERSION };
     world.fake.apply(cluster::Principal::Leader, raise).unwrap();
     let job = json!({
         "id": "/tidy", "cpus": 0.1, "mem": 32, "labels": { "EKIDEN_JOB": "true" },

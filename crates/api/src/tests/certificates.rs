@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 /// Returns a cluster in which `/shop`'s wildcard covers one of `/pay`'s hosts.
 async fn api() -> TestApi {
     let api = TestApi::new();
-    let _ = api.fake.apply(Principal::Leader, Command::Raise { level: GATEWAYS });
+    let _ = api.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: GATEWAYS });
     let issuers = Issuers { acme: Some("https://ca.test".to_owned()), dns: true, local: None };
     let change = Box::new(CertificateChange::Issuers(issuers));
     api.fake.apply(Principal::Leader, Command::ChangeCertificates { change }).unwrap();
@@ -28,9 +28,9 @@ async fn scoped_token_sees_and_renews_only_its_own() {
     let api = api().await;
     for (name, role, scope) in [("root", Role::Admin, "/"), ("pay", Role::Deployer, "/pay")] {
         let (sum, scope) = (control::truncated_sha256(name), PathId::parse(scope).unwrap());
-        let terms =
-            TokenOptions { sum, name: name.to_owned(), role, scope, for_ms: None, replaces: false, of_login: false };
-        api.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+        let options =
+            TokenOptions { sum, name: name.to_owned(), role, scope, for_ms: None, replaces: false, is_oidc_session: false };
+        api.fake.apply(Principal::Leader, Command::AddToken { options }).unwrap();
     }
     let headers = [("authorization", "Bearer pay"), ("content-type", "application/json")];
     let listed = api.send("GET /v3/certificates", &headers, "").await;

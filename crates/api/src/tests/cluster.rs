@@ -90,7 +90,7 @@ async fn lists_nodes_and_removes_lost_ones() {
     assert_eq!(one["tasks"][0]["slaveId"], "n1");
 
     assert_eq!(world.call("DELETE /v3/nodes/n1", Value::Null).await.status, 409, "the node is not lost");
-    let _ = world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n1") });
+    let _ = world.fake.apply(Principal::Leader, Command::MarkLost { node: NodeId::new("n1") });
     let lost = world.call("GET /v3/nodes/n1", Value::Null).await.json();
     assert_eq!(lost["status"], "lost");
     assert!(lost["lostSince"].is_string());
@@ -105,7 +105,7 @@ async fn lists_and_removes_orphans() {
     let world = TestApi::new();
     assert_eq!(world.call("GET /v3/orphans", Value::Null).await.json(), json!({ "orphans": [] }));
     let instance = cluster::InstanceId::derive(world.fake.state().cluster(), 900, 1);
-    let unassigned = cluster::UnassignedContainer {
+    let container = cluster::UnassignedContainer {
         instance,
         app: "/a".into(),
         node: "before".into(),
@@ -113,7 +113,7 @@ async fn lists_and_removes_orphans() {
         running: true,
         footprint: None,
     };
-    let found = Command::FindStrangers { node: NodeId::new("n1"), strangers: vec![unassigned] };
+    let found = Command::ReportUnassigned { node: NodeId::new("n1"), unassigned: vec![container] };
     world.fake.apply(Principal::Agent(NodeId::new("n1")), found).unwrap();
     let list = world.call("GET /v3/orphans", Value::Null).await.json();
     let mut orphan = list["orphans"][0].clone();
@@ -141,7 +141,7 @@ async fn adopts_orphans_that_agent_has_records_of() {
     let (node, cluster) = (NodeId::new("n1"), world.fake.state().cluster());
     let agent = world.fake.state().node(&node).unwrap().description.agent;
     let ids = [1, 2, 3].map(|it| cluster::InstanceId::derive(cluster, 900, it));
-    let unassigned = |instance, app: &str| cluster::UnassignedContainer {
+    let container = |instance, app: &str| cluster::UnassignedContainer {
         instance,
         app: app.to_owned(),
         node: "n1".to_owned(),
@@ -149,8 +149,8 @@ async fn adopts_orphans_that_agent_has_records_of() {
         running: true,
         footprint: None,
     };
-    let strangers = vec![unassigned(ids[0], "/a"), unassigned(ids[1], "/b"), unassigned(ids[2], "/c")];
-    let found = Command::FindStrangers { node: node.clone(), strangers };
+    let unassigned = vec![container(ids[0], "/a"), container(ids[1], "/b"), container(ids[2], "/c")];
+    let found = Command::ReportUnassigned { node: node.clone(), unassigned };
     world.fake.apply(Principal::Agent(node), found).unwrap();
     let remembered = |instance, app: &str, has_secret: bool| {
         let mut spec = cluster::testing::app(app, 0);
@@ -159,8 +159,8 @@ async fn adopts_orphans_that_agent_has_records_of() {
         }
         let readiness = cluster::Readiness::default();
         let seen = ObservedState::Running { ip: None, health: cluster::Health::Unknown, checks: Vec::new(), readiness };
-        let (judged_by, trial, evidence) = (cluster::Timestamp(1_000), None, None);
-        let seen = Observation { instance, judged_by, trial, seen, evidence };
+        let (checks_version, trial, evidence) = (cluster::Timestamp(1_000), None, None);
+        let seen = Observation { instance, checks_version, trial, seen, evidence };
         AdoptableOrphan { assignment: cluster::testing::assignment(instance, spec), seen }
     };
     world.fake.set_orphan_records("n1", vec![remembered(ids[0], "/a", false), remembered(ids[1], "/b", true)]);

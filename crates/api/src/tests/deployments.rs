@@ -218,7 +218,7 @@ async fn reports_failure_diagnostics() {
     };
     let observation = Observation {
         instance: instance.id,
-        judged_by: Timestamp::default(),
+        checks_version: Timestamp::default(),
         trial: None,
         seen: ObservedState::Ended(Termination { kind: TerminationKind::Failed, exit_code: Some(137), message }),
         evidence: Some(Arc::new(evidence)),

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 /// A cluster that runs `/shop/db`, which has a volume.
 async fn setup() -> TestApi {
     let world = TestApi::new();
-    world.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
+    world.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     for node in world.fake.state().nodes() {
         world.fake.set_logs(node.id().as_str(), Vec::new());
     }
@@ -109,7 +109,7 @@ async fn recovery_names_the_import_that_the_cluster_accepts() {
     assert_eq!(steps().await, json!([]));
 
     let node = world.fake.state().reservations().next().unwrap().node.clone();
-    world.fake.apply(Principal::Leader, Command::Lose { node: node.clone() }).unwrap();
+    world.fake.apply(Principal::Leader, Command::MarkLost { node: node.clone() }).unwrap();
     let step = steps().await[0].clone();
     assert_eq!((&step["kind"], &step["command"]), (&json!("data-unreachable"), &json!(format!("{import} --force"))));
     let body = json!({ "snapshot": taken["id"] });

@@ -51,7 +51,7 @@ impl ApiCaller {
 
     /// Returns whether the token belongs to an OIDC session.
     pub(crate) fn is_oidc_session(&self) -> bool {
-        self.token.as_ref().is_some_and(|it| it.of_login)
+        self.token.as_ref().is_some_and(|it| it.is_oidc_session)
     }
 }
 

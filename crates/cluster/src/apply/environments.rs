@@ -17,28 +17,28 @@ impl Applier<'_> {
     pub(super) fn put_environment(
         &mut self,
         path: PathId,
-        terms: EnvironmentOptions,
-        mut order: DeployCommand,
+        options: EnvironmentOptions,
+        mut request: DeployCommand,
     ) -> Result<(), Rejected> {
         self.check_lock(&path)?;
-        self.check_environment(&path, &terms)?;
-        if let Some((stray, _)) = order.apps.iter().find(|(it, _)| !path.contains(it.id.as_str())) {
+        self.check_environment(&path, &options)?;
+        if let Some((stray, _)) = request.apps.iter().find(|(it, _)| !path.contains(it.id.as_str())) {
             let why = format!("app '{}' is outside it", stray.id);
             return Err(Rejected::InvalidEnvironment { path, why });
         }
-        let next_port = self.choose_ports(&mut order)?;
+        let next_port = self.choose_ports(&mut request)?;
         let before = self.state.environments.clone();
-        let (asleep, force, is_alone) = (terms.asleep, order.force, order.apps.is_empty());
-        let environment = self.environment(&path, terms);
+        let (suspended, force, is_alone) = (options.suspended, request.force, request.apps.is_empty());
+        let environment = self.environment(&path, options);
         self.state.environments.insert(path.clone(), Arc::new(environment));
         let is_made = self.state.group(&path).is_some();
         let mut done = Ok(());
-        if !is_made || !order.apps.is_empty() {
+        if !is_made || !request.apps.is_empty() {
             let groups = if is_made { Vec::new() } else { vec![(path.clone(), Some(GroupSpec::default()))] };
-            done = self.apply_deploy_request(order, groups);
+            done = self.apply_deploy_request(request, groups);
         }
-        if let Some(asleep) = asleep.filter(|_| is_alone && done.is_ok()) {
-            done = if asleep { self.suspend_environment(&path, force) } else { self.resume_environment(&path, force) };
+        if let Some(suspended) = suspended.filter(|_| is_alone && done.is_ok()) {
+            done = if suspended { self.suspend_environment(&path, force) } else { self.resume_environment(&path, force) };
         }
         if done.is_err() || self.applied.repeated {
             self.state.environments = before;
@@ -67,9 +67,9 @@ impl Applier<'_> {
 
     /// Restores the instance counts of suspended apps, except those scaled or removed since.
     fn resume_environment(&mut self, path: &PathId, force: bool) -> Result<(), Rejected> {
-        let asleep = self.state.environment(path).map(|it| it.rest.awake.clone()).unwrap_or_default();
+        let suspended = self.state.environment(path).map(|it| it.rest.awake.clone()).unwrap_or_default();
         let sleeps = |app: &AppId| self.state.live_app(app).is_some_and(|it| it.current.spec.instances == 0);
-        let apps = asleep.into_iter().filter(|(app, _)| sleeps(app));
+        let apps = suspended.into_iter().filter(|(app, _)| sleeps(app));
         let apps: Vec<Target> = apps.map(|(app, instances)| Target::Scaled(app, instances)).collect();
         if !apps.is_empty() {
             self.deploy(Targets::of(apps), force)?;
@@ -99,16 +99,16 @@ impl Applier<'_> {
         }
     }
 
-    fn check_environment(&self, path: &PathId, terms: &EnvironmentOptions) -> Result<(), Rejected> {
+    fn check_environment(&self, path: &PathId, options: &EnvironmentOptions) -> Result<(), Rejected> {
         let no = |why: String| Err(Rejected::InvalidEnvironment { path: path.clone(), why });
-        if terms.asleep.is_some() && self.state.environment(path).is_none() {
+        if options.suspended.is_some() && self.state.environment(path).is_none() {
             return Err(Rejected::NoEnvironment { path: path.clone() });
         }
         if let Some(own) = self.state.environment(path) {
-            if let Some(app) = terms.network_of.as_ref().filter(|it| own.network_of.as_ref() != Some(it)) {
+            if let Some(app) = options.network_of.as_ref().filter(|it| own.network_of.as_ref() != Some(it)) {
                 return no(format!("it already exists without the network of '{app}'; choose another path"));
             }
-            return match (&own.base, &terms.base) {
+            return match (&own.base, &options.base) {
                 (now, Some(base)) if now.as_ref() != Some(base) => {
                     let now = now.as_ref().map_or("no base".to_owned(), |it| format!("the base '{it}'"));
                     no(format!("it already exists with {now}; remove it first or choose another path"))
@@ -130,15 +130,15 @@ impl Applier<'_> {
                 "it is an existing group, which would be deleted with the environment; choose another path".to_owned()
             );
         }
-        if let Some(base) = &terms.base {
+        if let Some(base) = &options.base {
             if !self.state.has_group(base) {
                 return Err(Rejected::NoGroup { group: base.clone() });
             }
-            if base.covers(path.as_str()) && (base.is_root() || self.state.level() < PROJECT_PREVIEWS) {
+            if base.covers(path.as_str()) && (base.is_root() || self.state.format_version() < PROJECT_PREVIEWS) {
                 return no(format!("it is inside its own base '{base}'"));
             }
         }
-        if let Some(app) = &terms.network_of {
+        if let Some(app) = &options.network_of {
             // The same group puts both under the same run policies, and in the scope of the same tokens.
             if self.state.live_app(app).is_none() || app.group() != path.parent() {
                 return no(format!(
@@ -146,13 +146,13 @@ impl Applier<'_> {
                     path.parent()
                 ));
             }
-            if terms.base.is_some() {
+            if options.base.is_some() {
                 return no(format!("it cannot both have a base and share the network of '{app}'"));
             }
         }
         let owner = self.principal.display_name();
         for group in path.ancestors() {
-            let Some(limit) = self.state.run_policy(&group).and_then(|it| it.quota.environments_each) else { continue };
+            let Some(limit) = self.state.run_policy(&group).and_then(|it| it.quota.environments_per_user) else { continue };
             let all = self.state.environments.values().filter(|it| it.owner == owner && group.covers(it.path.as_str()));
             let own: Vec<String> = all.map(|it| it.path.to_string()).collect();
             if own.len() as u64 >= limit {
@@ -170,8 +170,8 @@ impl Applier<'_> {
     }
 
     /// Returns the new or updated environment. An expired one starts afresh.
-    fn environment(&self, path: &PathId, terms: EnvironmentOptions) -> Environment {
-        let EnvironmentOptions { base, network_of, link, for_ms, sleep_after_ms, asleep: _ } = terms;
+    fn environment(&self, path: &PathId, options: EnvironmentOptions) -> Environment {
+        let EnvironmentOptions { base, network_of, link, for_ms, sleep_after_ms, suspended: _ } = options;
         let (now, link) = (self.now(), super::locks::truncate_text(link));
         let before = self.state.environment(path).filter(|it| it.is_live(now));
         let (until, notice) = match for_ms {
@@ -196,19 +196,19 @@ impl Applier<'_> {
     fn expiry_times(&self, for_ms: u64) -> (Option<ClusterTime>, Option<ClusterTime>) {
         let at = |ms| Some(self.now().plus_ms(ms));
         let notice =
-            for_ms.checked_sub(ENVIRONMENT_NOTICE_MS).filter(|it| *it > 0 && self.state.level() >= SUSPENSIONS);
+            for_ms.checked_sub(ENVIRONMENT_NOTICE_MS).filter(|it| *it > 0 && self.state.format_version() >= SUSPENSIONS);
         (at(for_ms), notice.and_then(at))
     }
 
     /// Assigns each copied app its previous ports or free ones. This runs first because other apps in the request may
     /// reference them. Returns where the next search starts, so that freed ports are not reused immediately.
-    fn choose_ports(&self, order: &mut DeployCommand) -> Result<u16, Rejected> {
+    fn choose_ports(&self, request: &mut DeployCommand) -> Result<u16, Rejected> {
         let PortRange { first, last } = self.state.settings.service_ports;
         let mut next = self.state.next_service_port;
-        let given = order.apps.iter().flat_map(|(it, _)| &it.run.ports).map(|it| it.service_port);
+        let given = request.apps.iter().flat_map(|(it, _)| &it.run.ports).map(|it| it.service_port);
         let mut taken: BTreeSet<u16> = given.filter(|it| *it != 0).collect();
         let is_open = |it: &PortSpec| it.service_port == 0 || it.host_port == HostPortSpec::AS_SERVICE;
-        for (spec, _) in order.apps.iter_mut().filter(|(it, _)| it.run.ports.iter().any(is_open)) {
+        for (spec, _) in request.apps.iter_mut().filter(|(it, _)| it.run.ports.iter().any(is_open)) {
             let before = self.state.apps.get(&spec.id).map(|it| it.current.spec.run.clone());
             // A pod's endpoint has a service port only if that is its host port.
             let is_pod = spec.run.pod.is_some();
@@ -224,7 +224,7 @@ impl Applier<'_> {
                 } else {
                     let start = next.clamp(first, last);
                     let is_free = |it: &u16| {
-                        let is_routed = self.state.level() >= GATEWAYS && self.state.routes.has_port(*it);
+                        let is_routed = self.state.format_version() >= GATEWAYS && self.state.routes.has_port(*it);
                         !self.state.service_ports.contains_key(it) && !taken.contains(it) && !is_routed
                     };
                     let free = (start..=last).chain(first..start).find(is_free).ok_or(Rejected::NoServicePort)?;
@@ -323,9 +323,9 @@ impl Applier<'_> {
         for group in inside(path, self.state.removals.keys()) {
             self.state.removals.remove(&group);
         }
-        let graves: Vec<AppId> = self.state.graves.keys().filter(|it| path.contains(it.as_str())).cloned().collect();
-        for app in graves {
-            self.state.graves.remove(&app);
+        let tombstones: Vec<AppId> = self.state.tombstones.keys().filter(|it| path.contains(it.as_str())).cloned().collect();
+        for app in tombstones {
+            self.state.tombstones.remove(&app);
         }
         self.state.lookups.forget(path);
         self.state.environments.remove(path);
@@ -337,7 +337,7 @@ impl Applier<'_> {
     /// change as a result.
     pub(super) fn resolve_addresses(&self, targets: &mut Targets) -> Result<(), Rejected> {
         let names = |it: &Target| matches!(it, Target::Spec(spec, _) if !spec.run.named_services().is_empty());
-        if self.state.level() < ADDRESSES || (self.state.environments.is_empty() && !targets.apps.iter().any(names)) {
+        if self.state.format_version() < ADDRESSES || (self.state.environments.is_empty() && !targets.apps.iter().any(names)) {
             return Ok(());
         }
         let changed = targets.apps.iter().filter_map(|it| match it {

@@ -53,14 +53,14 @@ impl Applier<'_> {
                 Step::Pull { app, version, node } => self.request_pull(&app, version, &node),
                 Step::Follow { instance, version } => self.switch_health_checks(instance, version, &mut counts),
                 Step::Settle { deployment, app } => self.settle(deployment, &app),
-                Step::Progress { deployment, app, closeness } => self.progress(deployment, &app, closeness),
+                Step::Progress { deployment, app, progress } => self.progress(deployment, &app, progress),
                 Step::Expire { deployment, reason } => self.expire(deployment, reason),
                 Step::Unlock { lock } => self.expire_lock(lock),
                 Step::ExpireVolume { volume } => self.expire_volume(volume),
                 Step::Uncordon { node } => self.expire_cordon(&node),
                 Step::EndEnvironment { path } => self.expire_environment(&path),
                 Step::Tick { app, at } => self.tick(&app, at),
-                Step::Stay { instance } => self.set_moves(instance, false),
+                Step::CancelMove { instance } => self.set_moves(instance, false),
                 Step::Decline { app, version, reason } => self.record_placement_failure(&app, version, reason),
             };
         }
@@ -94,7 +94,7 @@ impl Applier<'_> {
         counts.new += 1;
         counts.existing += 1;
         let (app_id, node, is_trial) =
-            (app.id.clone(), node.id().clone(), node.trouble.as_ref().is_some_and(|it| it.rests > 0));
+            (app.id.clone(), node.id().clone(), node.trouble.as_ref().is_some_and(|it| it.cooldowns > 0));
         // Otherwise the change would copy the app.
         drop(app);
         let ordinal = self.next_ordinal();
@@ -147,7 +147,7 @@ impl Applier<'_> {
                 node: node_id.clone(),
                 disk_bytes,
                 holder: Some(id),
-                doomed: false,
+                pending_removal: false,
                 unused,
                 has_data,
                 role: VolumeRole::Active,
@@ -171,12 +171,12 @@ impl Applier<'_> {
             resources,
             ports,
             goal: Goal::Run,
-            hurried: false,
+            expedited: false,
             moves: false,
             condition: Condition::Staging,
             health: Health::Unknown,
             checks: Vec::new(),
-            judged_by: Version::default(),
+            checks_version: Version::default(),
             follows: aim.configured,
             since: Since::default(),
             trial: None,
@@ -184,7 +184,7 @@ impl Applier<'_> {
             reservation,
             launched_at: self.time(),
             launched: self.now(),
-            news_at: self.now(),
+            last_update_at: self.now(),
             started_at: None,
             started: None,
             ip: None,
@@ -399,9 +399,9 @@ impl Applier<'_> {
         self.state.apps.remove(&app.id);
         self.state.lookups.instance_indexes.remove_app(&app.id);
         self.end_pin(&app.id);
-        let grave = Tombstone { removed, versions: app.versions };
+        let tombstone = Tombstone { removed, versions: app.versions };
         self.state.lookups.record_deleted_app(removed, app.id.clone());
-        self.state.graves.entry(app.id.clone()).or_default().insert(removed, Arc::new(grave));
+        self.state.tombstones.entry(app.id.clone()).or_default().insert(removed, Arc::new(tombstone));
         let path = PathId::from(&app.id);
         self.event(Event::AppRemoved { app: app.id });
         self.clear_environment(&path);
@@ -412,10 +412,10 @@ impl Applier<'_> {
         self.state.deployments.get(&id).filter(|it| it.is_active() && it.paused.is_none())
     }
 
-    fn progress(&mut self, id: DeploymentId, app: &AppId, closeness: ChangeProgress) -> bool {
+    fn progress(&mut self, id: DeploymentId, app: &AppId, progress: ChangeProgress) -> bool {
         let Some(deployment) = self.running_deployment(id) else { return false };
-        let Some(change) = deployment.changes.get(app).filter(|it| closeness.beats(it.closeness)) else { return false };
-        let change = Change { closeness: change.closeness.best_of(closeness), ..change.clone() };
+        let Some(change) = deployment.changes.get(app).filter(|it| progress.beats(it.progress)) else { return false };
+        let change = Change { progress: change.progress.best_of(progress), ..change.clone() };
         let mut deployment = Deployment::clone(deployment);
         deployment.changes.insert(app.clone(), change);
         deployment.progress_at = self.now();
@@ -426,11 +426,11 @@ impl Applier<'_> {
     /// Reports a placement failure once, until the app is fully healthy or changes.
     fn record_placement_failure(&mut self, id: &AppId, version: Version, reason: String) -> bool {
         let is_news =
-            |it: &Arc<App>| !it.standing.declined && it.target_version().is_some_and(|it| it.version == version);
+            |it: &Arc<App>| !it.status_history.declined && it.target_version().is_some_and(|it| it.version == version);
         if !self.state.live_app(id).is_some_and(is_news) {
             return false;
         }
-        self.change_app(id, |it| it.standing.declined = true);
+        self.change_app(id, |it| it.status_history.declined = true);
         self.event(Event::PlacementFailed { app: id.clone(), reason });
         true
     }

@@ -82,7 +82,7 @@ impl Applier<'_> {
     pub(super) fn is_pin_void(&self, id: &AppId) -> bool {
         let lacks_image =
             |id: &AppId| self.state.live_app(id).is_some_and(|app| self.state.lacks_image(app, self.now()));
-        let origin = self.state.live_app(id).and_then(|app| app.arrivals.get(&app.current.version));
+        let origin = self.state.live_app(id).and_then(|app| app.origins.get(&app.current.version));
         let deployment = origin.and_then(|origin| self.state.deployment(origin.deployment));
         let rollback = deployment.filter(|it| it.is_rollback && it.outcome != Some(Outcome::Succeeded));
         lacks_image(id) || rollback.is_some_and(|it| it.changes.keys().any(lacks_image))

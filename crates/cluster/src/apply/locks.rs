@@ -14,7 +14,7 @@ use model::{
 use std::sync::Arc;
 
 impl Applier<'_> {
-    pub(super) fn lock(&mut self, path: PathId, terms: LockOptions) -> Result<(), Rejected> {
+    pub(super) fn lock(&mut self, path: PathId, options: LockOptions) -> Result<(), Rejected> {
         if self.state.live_app(&path.as_app()).is_none() && !self.state.has_group(&path) {
             return Err(Rejected::NoPath { path });
         }
@@ -29,19 +29,19 @@ impl Applier<'_> {
         if own.is_none() && n_locks() >= LOCKS_MAX {
             return Err(Rejected::TooManyLocks { max: LOCKS_MAX });
         }
-        let terms = LockOptions { for_ms: terms.for_ms.or(Some(LOCK_MS)), ..terms };
+        let options = LockOptions { for_ms: options.for_ms.or(Some(LOCK_MS)), ..options };
         let lock = match own {
-            Some(own) => self.extended(&own, terms),
-            None => self.new_lock(path, None, terms),
+            Some(own) => self.extended(&own, options),
+            None => self.new_lock(path, None, options),
         };
         self.take_lock(lock);
         Ok(())
     }
 
-    pub(super) fn pin(&mut self, app: &AppId, terms: LockOptions) -> Result<(), Rejected> {
+    pub(super) fn pin(&mut self, app: &AppId, options: LockOptions) -> Result<(), Rejected> {
         let version = self.live_app(app)?.current.version;
         self.check_lock(&PathId::from(app))?;
-        self.pin_at(app, version, terms);
+        self.pin_at(app, version, options);
         Ok(())
     }
 
@@ -64,9 +64,9 @@ impl Applier<'_> {
             targets.apps.push(Target::Spec(Box::new(spec), None));
         }
         self.deploy(targets, force)?;
-        if let Some(terms) = pin {
+        if let Some(options) = pin {
             for (id, version) in apps {
-                self.pin_at(id, *version, terms.clone());
+                self.pin_at(id, *version, options.clone());
             }
         }
         Ok(())
@@ -185,29 +185,29 @@ impl Applier<'_> {
         Rejected::LockConflict(LockConflict { path: path.clone(), lock: Arc::clone(lock), until })
     }
 
-    fn pin_at(&mut self, app: &AppId, version: Version, terms: LockOptions) {
+    fn pin_at(&mut self, app: &AppId, version: Version, options: LockOptions) {
         self.end_pin(app);
-        let lock = self.new_lock(PathId::from(app), Some(version), terms);
+        let lock = self.new_lock(PathId::from(app), Some(version), options);
         self.take_lock(lock);
     }
 
-    fn new_lock(&mut self, path: PathId, pinned: Option<Version>, terms: LockOptions) -> Lock {
+    fn new_lock(&mut self, path: PathId, pinned: Option<Version>, options: LockOptions) -> Lock {
         let ordinal = self.next_ordinal();
         Lock {
             id: LockId::derive(self.state.cluster, self.state.index, ordinal),
             path,
             pinned,
             owner: self.principal.display_name().to_owned(),
-            reason: truncate_text(terms.reason),
-            link: truncate_text(terms.link),
+            reason: truncate_text(options.reason),
+            link: truncate_text(options.link),
             since: self.time(),
-            until: terms.for_ms.map(|it| self.now().plus_ms(it.min(LOCK_MS_MAX))),
+            until: options.for_ms.map(|it| self.now().plus_ms(it.min(LOCK_MS_MAX))),
         }
     }
 
     /// Returns the lock with a new expiry. Omitted fields keep their values.
-    fn extended(&mut self, lock: &Lock, terms: LockOptions) -> Lock {
-        let Lock { reason, link, until, .. } = self.new_lock(lock.path.clone(), lock.pinned, terms);
+    fn extended(&mut self, lock: &Lock, options: LockOptions) -> Lock {
+        let Lock { reason, link, until, .. } = self.new_lock(lock.path.clone(), lock.pinned, options);
         let or = |text: String, before: &String| if text.is_empty() { before.clone() } else { text };
         Lock { reason: or(reason, &lock.reason), link: or(link, &lock.link), until, ..lock.clone() }
     }

@@ -36,7 +36,7 @@ impl Applier<'_> {
             }
         }
         for id in destroyed {
-            let reported = |it: &&Arc<Reservation>| it.node == *node && it.doomed && it.holder.is_none();
+            let reported = |it: &&Arc<Reservation>| it.node == *node && it.pending_removal && it.holder.is_none();
             if self.state.reservations.get(id).as_ref().is_some_and(reported) {
                 self.forget_reservation(*id);
                 changed = true;
@@ -56,11 +56,11 @@ impl Applier<'_> {
     }
 
     fn apply_observation(&mut self, instance: &Arc<Instance>, observation: Observation) {
-        let Observation { judged_by, trial, seen, .. } = observation;
+        let Observation { checks_version, trial, seen, .. } = observation;
         match seen {
             ObservedState::Staging { message } => self.observe_staging(instance, message),
             ObservedState::Running { ip, health, checks, readiness } => {
-                let after = Instance { health, checks, judged_by, trial, readiness, ip, ..Instance::clone(instance) };
+                let after = Instance { health, checks, checks_version, trial, readiness, ip, ..Instance::clone(instance) };
                 self.observe_running(instance, after);
             }
             ObservedState::Ended(end) => drop(self.observe_end(instance, end)),
@@ -74,7 +74,7 @@ impl Applier<'_> {
     }
 
     fn observe_staging(&mut self, instance: &Instance, message: String) {
-        self.put_instance(Instance { message, news_at: self.now(), ..instance.clone() });
+        self.put_instance(Instance { message, last_update_at: self.now(), ..instance.clone() });
     }
 
     fn observe_running(&mut self, before: &Instance, mut after: Instance) {
@@ -93,7 +93,7 @@ impl Applier<'_> {
             ready: since(after.readiness.ready, before.since.ready),
         };
         let started = before.condition == Condition::Staging;
-        let passed_others = after.judged_by != before.judged_by && before.is_running();
+        let passed_others = after.checks_version != before.checks_version && before.is_running();
         let became_ready = after.readiness.ready && !before.readiness.ready;
         if started {
             after.condition = Condition::Running;
@@ -145,7 +145,7 @@ impl Applier<'_> {
             Goal::Run => {}
         }
         let app = self.state.apps.get(&instance.app);
-        let tried = app.and_then(|it| jobs::attempt_result(it, instance, &end, self.state.level()));
+        let tried = app.and_then(|it| jobs::attempt_result(it, instance, &end, self.state.format_version()));
         let message = end.message.clone();
         let ended = Instance { condition: Condition::Ended(end), message, ..instance.clone() };
         let ended = self.put_instance(ended);
@@ -242,16 +242,16 @@ impl State {
     }
 }
 
-fn changes_state(instance: &Instance, Observation { judged_by: by, trial: failing, seen, .. }: &Observation) -> bool {
+fn changes_state(instance: &Instance, Observation { checks_version: by, trial: failing, seen, .. }: &Observation) -> bool {
     let staging = instance.condition == Condition::Staging;
     match seen {
         ObservedState::Staging { message: reported } => staging && instance.message != *reported,
         ObservedState::Running { .. } if instance.has_ended() => false,
         ObservedState::Running { .. } if staging => true,
         ObservedState::Running { ip: at, health: now, checks: results, readiness: reported } => {
-            let Instance { ip, health, checks, judged_by, trial, readiness, since, .. } = instance;
+            let Instance { ip, health, checks, checks_version, trial, readiness, since, .. } = instance;
             let is_ready = reported.ready || readiness.ready;
-            (ip, health, checks, judged_by, trial) != (at, now, results, by, failing)
+            (ip, health, checks, checks_version, trial) != (at, now, results, by, failing)
                 || (is_ready, &reported.response) != (readiness.ready, &readiness.response)
                 || (instance.awaits_port() && reported.closed_port != readiness.closed_port)
                 || since.running.is_none()

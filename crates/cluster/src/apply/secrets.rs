@@ -110,7 +110,7 @@ impl Applier<'_> {
             return Err(Rejected::NoSecret { path });
         }
         self.check_lock(&path)?;
-        let has_routes = self.state.level() >= GATEWAYS;
+        let has_routes = self.state.format_version() >= GATEWAYS;
         let user = self.state.users_of(&path).first().map(|it| it.id.clone());
         if let Some(app) = user.or_else(|| self.state.certificate_users(&path).find(|_| has_routes).cloned()) {
             return Err(Rejected::SecretUsed { app, path });
@@ -159,7 +159,7 @@ impl Applier<'_> {
     pub(super) fn check_secrets(&self, targets: &Targets) -> Result<(), Rejected> {
         for target in &targets.apps {
             let Target::Spec(spec, _) = target else { continue };
-            let routes = if self.state.level() >= GATEWAYS { ingress(spec).routes } else { Vec::new() };
+            let routes = if self.state.format_version() >= GATEWAYS { ingress(spec).routes } else { Vec::new() };
             let certificates = routes.iter().filter_map(|route| match route {
                 Route::Http(model::gateway::HttpRoute { tls: Tls::Secret(path), .. }) => Some(path),
                 _ => None,
@@ -187,7 +187,7 @@ impl Applier<'_> {
         if Secret::is_for(secret, app) {
             return true;
         }
-        if self.state.level() < PROJECT_PREVIEWS {
+        if self.state.format_version() < PROJECT_PREVIEWS {
             return false;
         }
         // Such a job has been generated from its app, which is checked as well.

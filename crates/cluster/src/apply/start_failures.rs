@@ -18,7 +18,7 @@ impl Applier<'_> {
         let now = self.now();
         if let Some(app) = self.state.apps.get(&instance.app) {
             let mut app = App::clone(app);
-            app.shunned.record_failure(&instance.node, instance.run, now);
+            app.avoided_nodes.record_failure(&instance.node, instance.run, now);
             self.put_app(app);
         }
         self.update_node_trust(&instance.node, |trouble| {
@@ -38,10 +38,10 @@ impl Applier<'_> {
     /// Records a health check failure. If a check never passed, the node may be at fault, for example through broken
     /// container networking. Without this, every replacement would land on the capacity just freed there.
     pub(super) fn record_unhealthy(&mut self, instance: &Instance) {
-        if self.state.level() >= NEVER_HEALTHY && instance.checks.iter().any(|it| it.first_success.is_none()) {
+        if self.state.format_version() >= NEVER_HEALTHY && instance.checks.iter().any(|it| it.first_success.is_none()) {
             // The replacement may have to wait until this instance has stopped.
             let ended = self.now().plus_ms(self.state.kill_grace_ms(instance));
-            self.change_app(&instance.app, |app| app.shunned.record_never_healthy(&instance.node, instance.run, ended));
+            self.change_app(&instance.app, |app| app.avoided_nodes.record_never_healthy(&instance.node, instance.run, ended));
         }
     }
 
@@ -64,21 +64,21 @@ impl Applier<'_> {
         }
         self.mark_volume_used(instance);
         if let Some(volume) = instance.reservation.and_then(|it| self.state.reservations.get_mut(&it))
-            && self.state.level >= MISSING_VOLUMES
+            && self.state.format_version >= MISSING_VOLUMES
         {
             Arc::make_mut(volume).has_data = true;
         }
         let n_nodes = self.state.nodes.len();
-        let Some(app) = self.state.apps.get(&instance.app).filter(|it| !it.shunned.0.is_empty()) else { return };
+        let Some(app) = self.state.apps.get(&instance.app).filter(|it| !it.avoided_nodes.0.is_empty()) else { return };
         let mut app = App::clone(app);
-        let reported = app.shunned.record_start(&instance.node, instance.run, n_nodes);
+        let reported = app.avoided_nodes.record_start(&instance.node, instance.run, n_nodes);
         self.put_app(app);
         for node in reported {
             // If more than half of the nodes would be suspended, the fault lies elsewhere.
             let may_rest = (self.state.lookups.in_cooldown.len() + 1) * 2 <= n_nodes;
             self.update_node_trust(&node, |trouble| {
                 trouble.witnesses.insert(instance.app.clone());
-                if trouble.rests == 0 && trouble.witnesses.len() >= MIN_FAILED_APPS && may_rest {
+                if trouble.cooldowns == 0 && trouble.witnesses.len() >= MIN_FAILED_APPS && may_rest {
                     trouble.start_cooldown(now);
                 }
             });

@@ -45,7 +45,7 @@ pub(crate) struct Targets {
     pub(crate) undo: bool,
     /// The deployment succeeds only when all apps reach their desired state, including unchanged ones.
     pub(crate) is_deploy_request: bool,
-    pub(crate) terms: DeploymentOptions,
+    pub(crate) options: DeploymentOptions,
     /// The app is pinned again, so its existing pin does not block the change.
     pub(crate) repins: bool,
     /// This restores earlier definitions, so jobs that already succeeded for them do not run again.

@@ -55,8 +55,8 @@ pub fn preview_drain(state: &State, node: &NodeId, now: ClusterTime) -> Result<D
     for app in &apps {
         dry_run.track(app.clone());
     }
-    let terms = Some(CordonOptions { drains: true, ..CordonOptions::default() });
-    dry_run.submit(Principal::Leader, Command::Cordon { node: node.clone(), terms })?;
+    let options = Some(CordonOptions { drains: true, ..CordonOptions::default() });
+    dry_run.submit(Principal::Leader, Command::Cordon { node: node.clone(), options })?;
     dry_run.run(PLANS_MAX);
     let moves = apps.iter().map(|it| (it.clone(), dry_run.tally(it).launched)).filter(|(_, to)| !to.is_empty());
     let (then, now) = (&dry_run.state, dry_run.now());

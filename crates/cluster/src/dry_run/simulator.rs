@@ -181,7 +181,7 @@ impl DryRun {
             }));
         }
         let followed = app.policy_version(instance)?;
-        if instance.is_running() && instance.judged_by == followed.configured {
+        if instance.is_running() && instance.checks_version == followed.configured {
             return None;
         }
         let health = if followed.spec.policy.health_checks.is_empty() { Health::Unknown } else { Health::Healthy };
@@ -193,8 +193,8 @@ impl DryRun {
         let mut by_node: BTreeMap<NodeId, Vec<Observation>> = BTreeMap::new();
         for (id, seen) in seen {
             let Some(instance) = self.state.instance(id).filter(|it| !self.state.is_unreachable(it)) else { continue };
-            let judged_by = self.state.assignment(instance).policy;
-            let observation = Observation { instance: id, judged_by, trial: None, seen, evidence: None };
+            let checks_version = self.state.assignment(instance).policy;
+            let observation = Observation { instance: id, checks_version, trial: None, seen, evidence: None };
             by_node.entry(instance.node.clone()).or_default().push(observation);
         }
         let mut any = false;

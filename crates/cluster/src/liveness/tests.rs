@@ -103,7 +103,7 @@ fn relayed_node_gets_longer_timeout() {
 fn heartbeats_of_lost_node_do_not_count_for_breaker() {
     let mut state = testing::cluster_of(6);
     let nodes: Vec<NodeId> = state.nodes().map(|it| it.id().clone()).collect();
-    write(&mut state, Command::Lose { node: nodes[0].clone() }, 1);
+    write(&mut state, Command::MarkLost { node: nodes[0].clone() }, 1);
     let mut liveness = Liveness::new(&state, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
     for now in (100..=60_000).step_by(100) {
         for node in &nodes[..3] {
@@ -132,7 +132,7 @@ fn breaker_holds_when_losses_commit_late() {
 /// the breaker is open.
 fn lost_of(silent_from: &[u64], (until, office_ms): (u64, u64)) -> (Vec<u64>, bool) {
     let mut cluster = testing::cluster_of(silent_from.len() as u64);
-    write(&mut cluster, Command::Raise { level: BREAKER_STATE }, 1);
+    write(&mut cluster, Command::RaiseFormatVersion { format_version: BREAKER_STATE }, 1);
     let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
     let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
     let mut lost_at = Vec::new();
@@ -144,7 +144,7 @@ fn lost_of(silent_from: &[u64], (until, office_ms): (u64, u64)) -> (Vec<u64>, bo
             liveness.record_heartbeat(node.clone(), Timestamp(now));
         }
         for node in liveness.lost(&cluster, Timestamp(now)) {
-            write(&mut cluster, Command::Lose { node }, now);
+            write(&mut cluster, Command::MarkLost { node }, now);
             lost_at.push(now);
         }
         if let Some(legacy) = liveness.breaker_update(&cluster) {
@@ -174,9 +174,9 @@ fn breaker_holds_for_staggered_failures() {
 
 #[test]
 fn breaker_state_is_logged_once_and_cleared_once() {
-    let written = |level, paused: std::ops::Range<u64>| {
+    let written = |format_version, paused: std::ops::Range<u64>| {
         let mut cluster = testing::cluster_of(5);
-        write(&mut cluster, Command::Raise { level }, 1);
+        write(&mut cluster, Command::RaiseFormatVersion { format_version }, 1);
         let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
         let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(0));
         let mut written = Vec::new();
@@ -187,7 +187,7 @@ fn breaker_state_is_logged_once_and_cleared_once() {
                 liveness.record_heartbeat(node.clone(), Timestamp(now));
             }
             for node in liveness.lost(&cluster, Timestamp(now)) {
-                write(&mut cluster, Command::Lose { node }, now);
+                write(&mut cluster, Command::MarkLost { node }, now);
             }
             if let Some(legacy) = liveness.breaker_update(&cluster) {
                 write(&mut cluster, legacy, now);
@@ -217,7 +217,7 @@ fn breaker_still_holds_after_one_heartbeat() {
             liveness.record_heartbeat(node.clone(), Timestamp(now));
         }
         for node in liveness.lost(&cluster, Timestamp(now)) {
-            write(&mut cluster, Command::Lose { node }, now);
+            write(&mut cluster, Command::MarkLost { node }, now);
             n_lost += 1;
         }
     }
@@ -229,7 +229,7 @@ fn old_losses_do_not_open_breaker() {
     let mut cluster = testing::cluster_of(5);
     let nodes: Vec<NodeId> = cluster.nodes().map(|it| it.id().clone()).collect();
     for node in &nodes[..2] {
-        write(&mut cluster, Command::Lose { node: node.clone() }, 1);
+        write(&mut cluster, Command::MarkLost { node: node.clone() }, 1);
     }
     // No entries were written since.
     let mut liveness = Liveness::new(&cluster, LOSS_AFTER_MS, 0, Timestamp(0), ClusterTime(36_000_000));
@@ -306,7 +306,7 @@ fn losses(n_nodes: u64, suspect: Option<usize>, is_connected: impl Fn(u64, u64) 
         }
         for node in liveness.lost(&state, Timestamp(now)) {
             losses.push((nodes.iter().position(|it| *it == node).unwrap(), now));
-            write(&mut state, Command::Lose { node }, now);
+            write(&mut state, Command::MarkLost { node }, now);
         }
     }
     losses

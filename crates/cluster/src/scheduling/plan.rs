@@ -459,7 +459,7 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
             }
         }
         let hold = agenda.hold_stops(state, app, &mut decision, now);
-        let Decision { launch, settle, closeness, wake_at, .. } = decision;
+        let Decision { launch, settle, progress, wake_at, .. } = decision;
         let (n_steps, version) = (steps.all.len(), app.target_version().unwrap_or(&app.current).version);
         for request in hold.requests(app, now) {
             if steps.has_capacity() {
@@ -485,7 +485,7 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
             move_benefit::evaluate_moves(state, &room, app, &decision, now)
         };
         for instance in stay {
-            steps.push(Step::Stay { instance });
+            steps.push(Step::CancelMove { instance });
         }
         let placed = if launch > 0 { place::place(state, &mut room, app, launch.min(budget), now) } else { Vec::new() };
         let replaced = decision.replaced(placed.len() as u32);
@@ -507,7 +507,7 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
             if let Some(at) = state.next_cooldown_end(now) {
                 agenda.requeue_at(id.clone(), at);
             }
-            if placed.is_empty() && !app.standing.declined && state.level() >= PLACEMENT_FAILURES {
+            if placed.is_empty() && !app.status_history.declined && state.format_version() >= PLACEMENT_FAILURES {
                 // This plan's own placements may be the cause, so let the next plan explain it.
                 if has_placed || n_declined >= PLACEMENT_FAILURES_MAX {
                     apps.push(id.clone());
@@ -536,8 +536,8 @@ pub fn plan(state: &State, agenda: &mut WorkQueue, now: ClusterTime) -> Plan {
         // A paused deployment records no progress. It is reevaluated when it resumes.
         let deployment = app.deployment.and_then(|it| state.deployment(it)).filter(|it| it.paused.is_none());
         if let Some(deployment) = deployment {
-            if let Some(closeness) = closeness {
-                steps.push(Step::Progress { deployment: deployment.id, app: id.clone(), closeness });
+            if let Some(progress) = progress {
+                steps.push(Step::Progress { deployment: deployment.id, app: id.clone(), progress });
             }
             // An inherited change may finish before its step in this deployment begins.
             if settle && deployment.is_in_current_step(&id) {

@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn throttles_replacement_of_correlated_failures() {
         // Columns: checked, failing, apps, batch size.
-        for (checked, failing, apps, at_once) in [
+        for (checked, failing, apps, max_concurrent) in [
             // One or two broken apps, of any size.
             (100, 100, 1, None),
             (100, 100, 2, None),
@@ -141,7 +141,7 @@ mod tests {
             (60, 60, 20, Some(3)),
             (2_000, 1_500, 200, Some(100)),
         ] {
-            assert_eq!(HealthTally { checked, failing, apps }.batch_size(), at_once, "{checked} {failing} {apps}");
+            assert_eq!(HealthTally { checked, failing, apps }.batch_size(), max_concurrent, "{checked} {failing} {apps}");
         }
     }
 }

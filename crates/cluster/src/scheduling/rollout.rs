@@ -43,7 +43,7 @@ pub struct Decision {
     /// Whether the deployment has finished with this app.
     pub settle: bool,
     /// The deployment's progress, if it has improved.
-    pub closeness: Option<ChangeProgress>,
+    pub progress: Option<ChangeProgress>,
     /// When to decide again even if nothing happens: the end of a backoff, a node's grace period or an instance's
     /// minimum healthy time.
     pub wake_at: Option<ClusterTime>,
@@ -151,15 +151,15 @@ pub fn decide(state: &State, app: &App, now: ClusterTime) -> Decision {
         && app.held.is_none()
     {
         decision.settle = is_settled_with(state, app, &proof, &sets);
-        let closeness = closeness(state, app, &proof, &sets);
-        decision.closeness = (!decision.settle && closeness.beats(change.closeness)).then_some(closeness);
+        let progress = progress(state, app, &proof, &sets);
+        decision.progress = (!decision.settle && progress.beats(change.progress)).then_some(progress);
         let next = if decision.settle { None } else { proof.next(state, app, &sets.new) };
         decision.wake_at = decision.wake_at.into_iter().chain(next).min();
     }
     decision
 }
 
-fn closeness(state: &State, app: &App, proof: &HealthGate, sets: &InstanceSets<'_>) -> ChangeProgress {
+fn progress(state: &State, app: &App, proof: &HealthGate, sets: &InstanceSets<'_>) -> ChangeProgress {
     let wanted = if app.removing { 0 } else { app.desired_count() };
     let judged = sets.new.iter().filter(|it| app.has_target_health(it.sample));
     let serving = judged.map(|it| proof.healthy_count(state, app, it.members, it.sample)).sum::<usize>() as u32;
@@ -171,7 +171,7 @@ fn closeness(state: &State, app: &App, proof: &HealthGate, sets: &InstanceSets<'
 pub fn stuck_at(state: &State, instance: &Instance) -> Option<ClusterTime> {
     let limit = state.settings().launch_timeout_ms;
     let staging = instance.condition == Condition::Staging && instance.goal == Goal::Run;
-    (staging && limit > 0 && !state.is_unreachable(instance)).then(|| instance.news_at.plus_ms(limit))
+    (staging && limit > 0 && !state.is_unreachable(instance)).then(|| instance.last_update_at.plus_ms(limit))
 }
 
 /// Returns whether a deployment is done with the app: the desired number of instances have been healthy long enough,
@@ -185,7 +185,7 @@ pub fn is_settled(state: &State, app: &App) -> bool {
 pub(crate) fn min_healthy_time_ends(state: &State, app: &App) -> Option<ClusterTime> {
     let now = state.moment();
     let (proof, sets) = (HealthGate::of(state, app, now), classify(state, app, now));
-    let is_failing = app.is_blocked() || app.standing.failing(now).is_some();
+    let is_failing = app.is_blocked() || app.status_history.failing(now).is_some();
     if proof.min_healthy_ms == 0
         || is_failing
         || app.desired_count() == 0
@@ -242,7 +242,7 @@ fn classify<'a>(state: &'a State, app: &App, now: ClusterTime) -> InstanceSets<'
         let (mut stuck, mut stuck_at, mut overdue) = (BTreeSet::new(), None, false);
         if self::stuck_at(state, sample).is_some() {
             let mut by_news =
-                members.by_last_update().iter().map(|(news_at, id)| (news_at.plus_ms(limit_ms), *id)).peekable();
+                members.by_last_update().iter().map(|(last_update_at, id)| (last_update_at.plus_ms(limit_ms), *id)).peekable();
             while let Some((_, id)) = by_news.next_if(|(at, _)| *at <= now) {
                 stuck.insert(id);
             }

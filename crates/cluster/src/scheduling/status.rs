@@ -158,7 +158,7 @@ pub fn of(state: &State, app: &App, now: ClusterTime) -> Status {
     let word = RULES.iter().find(|it| (it.matches)(&facts)).map_or(StatusKind::Running, |it| it.word);
     let next_retry = facts.delayed_until.map(|it| to_wall_clock(state, it));
     let since = Some(facts.since(word)).filter(|it| *it > Timestamp(0)).unwrap_or(app.current.version);
-    Status { word, reason: facts.reason(word), since, next_retry, restarts: app.standing.restarts }
+    Status { word, reason: facts.reason(word), since, next_retry, restarts: app.status_history.restarts }
 }
 
 /// Converts a future cluster time to wall-clock time. Rounds up to whole seconds, so that small clock differences do
@@ -202,7 +202,7 @@ impl<'a> Facts<'a> {
             wanted,
             serving: new.serving + old.serving,
             n_lost: new.lost + old.lost,
-            failing: app.standing.failing(now).filter(|_| wanted > 0),
+            failing: app.status_history.failing(now).filter(|_| wanted > 0),
             delayed_until: is_delayed.then_some(app.backoff.until),
         }
     }
@@ -236,21 +236,21 @@ impl<'a> Facts<'a> {
 
     fn since(&self, word: StatusKind) -> Timestamp {
         let Self { state, app, .. } = self;
-        let standing = recorded_time(state, app.standing.since, app.standing.moment);
+        let status_history = recorded_time(state, app.status_history.since, app.status_history.moment);
         match word {
-            StatusKind::Lost => self.lost_nodes().first().map_or(standing, |it| it.0),
+            StatusKind::Lost => self.lost_nodes().first().map_or(status_history, |it| it.0),
             StatusKind::CrashLooping | StatusKind::Delayed => {
-                self.failing.map_or(standing, |it| recorded_time(state, it.since, it.moment))
+                self.failing.map_or(status_history, |it| recorded_time(state, it.since, it.moment))
             }
             StatusKind::Deploying => {
-                app.deployment.and_then(|it| state.deployment(it)).map_or(standing, |it| it.version)
+                app.deployment.and_then(|it| state.deployment(it)).map_or(status_history, |it| it.version)
             }
             StatusKind::Suspended => app.current.scaled,
             StatusKind::Failed | StatusKind::Idle => {
                 let end = app.runs.as_ref().and_then(|it| it.last()).and_then(|it| it.end.as_ref());
                 end.map_or(app.current.configured, |it| it.at)
             }
-            StatusKind::Waiting | StatusKind::Degraded | StatusKind::Running => standing,
+            StatusKind::Waiting | StatusKind::Degraded | StatusKind::Running => status_history,
         }
     }
 

@@ -49,8 +49,8 @@ impl State {
         let is_in = |it: &AppId| scope.covers(it.as_str());
         let seen = |it: &Arc<Deployment>| Some((it.id, deployment_in_scope(it, scope)?));
         let deployments: OrdMap<DeploymentId, Arc<Deployment>> = self.deployments.values().filter_map(seen).collect();
-        let answered = self.answered.iter().filter(|(_, it)| deployments.contains_key(&it.deployment));
-        let answered = answered.map(|(index, it)| (*index, *it)).collect();
+        let completed_requests = self.completed_requests.iter().filter(|(_, it)| deployments.contains_key(&it.deployment));
+        let completed_requests = completed_requests.map(|(index, it)| (*index, *it)).collect();
         let groups = self.groups.iter().filter(|(path, _)| scope.covers(path.as_str()));
         // A lock on an ancestor also applies to the scope.
         let holds = |it: &PathId| scope.covers(it.as_str()) || it.covers(scope.as_str());
@@ -59,7 +59,7 @@ impl State {
             active: self.active.iter().filter(|it| deployments.contains_key(*it)).copied().collect(),
             deployments,
             groups: groups.map(|(path, it)| (path.clone(), Arc::clone(it))).collect(),
-            graves: filter_by_scope(scope, &self.graves),
+            tombstones: filter_by_scope(scope, &self.tombstones),
             reservations: self
                 .reservations
                 .iter()
@@ -98,7 +98,7 @@ impl State {
                 .filter(|(object, _)| scope.covers(object.path.as_str()))
                 .map(|(object, it)| (object.clone(), it.clone()))
                 .collect(),
-            answered,
+            completed_requests,
             apps,
             ..self.clone()
         };
@@ -121,9 +121,9 @@ impl State {
             Err(Rejected::Forbidden(Box::new(AccessDenied { name, role, scope, needs, path })))
         };
         // Taking a snapshot is logged like a command in the container. The API admits only operators to real commands.
-        let is_snapshot = matches!(command, Command::Enter { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
+        let is_snapshot = matches!(command, Command::RecordExec { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
         let role =
-            if is_snapshot && self.level() >= PROJECT_PREVIEWS { Role::Deployer } else { command.required_role() };
+            if is_snapshot && self.format_version() >= PROJECT_PREVIEWS { Role::Deployer } else { command.required_role() };
         if token.role < role {
             return forbidden(role, None);
         }
@@ -143,14 +143,14 @@ impl State {
         };
         match command {
             Command::PutApps { apps, .. } => apps.iter().map(|(it, _)| PathId::from(&it.id)).collect(),
-            Command::Deploy { order } => order.apps.iter().map(|(it, _)| PathId::from(&it.id)).collect(),
+            Command::Deploy { request } => request.apps.iter().map(|(it, _)| PathId::from(&it.id)).collect(),
             // Copying apps, falling back to them or sharing their network requires access to them.
-            Command::PutEnvironment { path, terms, order } => {
-                let apps = order.apps.iter().map(|(it, _)| PathId::from(&it.id));
-                let shared = terms.network_of.as_ref().map(PathId::from);
-                std::iter::once(path.clone()).chain(terms.base.clone()).chain(shared).chain(apps).collect()
+            Command::PutEnvironment { path, options, request } => {
+                let apps = request.apps.iter().map(|(it, _)| PathId::from(&it.id));
+                let shared = options.network_of.as_ref().map(PathId::from);
+                std::iter::once(path.clone()).chain(options.base.clone()).chain(shared).chain(apps).collect()
             }
-            Command::Apply { order } => self.touched_by_apply(order),
+            Command::Apply { request } => self.touched_by_apply(request),
             Command::ScaleApps { apps, .. } => apps.iter().map(|it| PathId::from(&it.app)).collect(),
             Command::RestoreApps { apps, .. } => apps.iter().map(|(it, _)| PathId::from(it)).collect(),
             Command::RestartApp { app: id, .. }
@@ -180,7 +180,7 @@ impl State {
                     VolumeChange::Import { app: id, .. } | VolumeChange::CancelImport { app: id } => app(id),
                 }
             }
-            Command::Enter { instance, .. } => {
+            Command::RecordExec { instance, .. } => {
                 self.instances.get(instance).map(|it| PathId::from(&it.app)).into_iter().collect()
             }
             Command::AddRelease { project: path, .. } | Command::AddPerfReport { app: path, .. } => vec![path.clone()],
@@ -188,9 +188,9 @@ impl State {
                 vec![path.clone()]
             }
             Command::Unlock { lock, .. } => self.lock(*lock).map(|it| it.path.clone()).into_iter().collect(),
-            Command::AddToken { terms } => {
-                let replaced = self.tokens().filter(|it| it.name == terms.name).map(|it| it.scope.clone());
-                std::iter::once(terms.scope.clone()).chain(replaced).collect()
+            Command::AddToken { options } => {
+                let replaced = self.tokens().filter(|it| it.name == options.name).map(|it| it.scope.clone());
+                std::iter::once(options.scope.clone()).chain(replaced).collect()
             }
             Command::RevokeToken { name } => {
                 self.tokens().filter(|it| it.name == *name).map(|it| it.scope.clone()).collect()
@@ -220,7 +220,7 @@ impl State {
             | Command::RemoveMember { .. }
             | Command::RemoveOrphans { .. }
             | Command::AdoptOrphans { .. }
-            | Command::Found { .. }
+            | Command::Bootstrap { .. }
             | Command::Configure { .. }
             | Command::Announce { .. }
             | Command::Compare {}
@@ -228,14 +228,14 @@ impl State {
             | Command::InviteMember { .. }
             | Command::AddMembers { .. }
             | Command::Revoke { .. }
-            | Command::Raise { .. }
+            | Command::RaiseFormatVersion { .. }
             | Command::Register { .. }
-            | Command::Lose { .. }
+            | Command::MarkLost { .. }
             | Command::ChangeCertificates { .. }
             | Command::RecordCosts { .. }
-            | Command::Hold { .. }
+            | Command::SetBreakerNodes { .. }
             | Command::Degrade { .. }
-            | Command::FindStrangers { .. }
+            | Command::ReportUnassigned { .. }
             | Command::ReportInventory { .. }
             | Command::Report { .. }
             | Command::ReportPull { .. }
@@ -336,7 +336,7 @@ impl Command {
     /// Returns the role that a user needs to submit this command.
     fn required_role(&self) -> Role {
         match self {
-            Self::Apply { order } if order.written_policies().next().is_some() => Role::Admin,
+            Self::Apply { request } if request.written_policies().next().is_some() => Role::Admin,
             Self::LogOut { .. } => Role::Viewer,
             Self::PutApps { .. }
             | Self::ScaleApps { .. }
@@ -367,7 +367,7 @@ impl Command {
             | Self::RenewCertificate { .. }
             | Self::SetSecret { .. }
             | Self::RemoveSecret { .. } => Role::Deployer,
-            Self::Enter { .. }
+            Self::RecordExec { .. }
             | Self::Cordon { .. }
             | Self::Move { .. }
             | Self::RemoveNode { .. }
@@ -378,7 +378,7 @@ impl Command {
             Self::AddToken { .. }
             | Self::RevokeToken { .. }
             | Self::SetRunPolicy { .. }
-            | Self::Found { .. }
+            | Self::Bootstrap { .. }
             | Self::Configure { .. }
             | Self::Announce { .. }
             | Self::Compare {}
@@ -386,17 +386,17 @@ impl Command {
             | Self::InviteMember { .. }
             | Self::AddMembers { .. }
             | Self::Revoke { .. }
-            | Self::Raise { .. }
+            | Self::RaiseFormatVersion { .. }
             | Self::Register { .. }
             | Self::RegisterGateway { .. }
             | Self::ApproveEdge { .. }
-            | Self::Lose { .. }
+            | Self::MarkLost { .. }
             | Self::ChangeCertificates { .. }
             | Self::RecordCosts { .. }
-            | Self::Hold { .. }
+            | Self::SetBreakerNodes { .. }
             | Self::Autoscale { .. }
             | Self::Degrade { .. }
-            | Self::FindStrangers { .. }
+            | Self::ReportUnassigned { .. }
             | Self::ReportInventory { .. }
             | Self::Report { .. }
             | Self::ReportPull { .. }

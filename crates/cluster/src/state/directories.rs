@@ -58,14 +58,14 @@ impl State {
 
     /// Returns the apps that need new instances to get the values of a directory's secrets: every user of a changed
     /// secret, and the directory's own apps that still have an older value of an unchanged one.
-    pub(crate) fn renewed_by(&self, order: &ApplyCommand) -> BTreeSet<AppId> {
-        if order.secrets.is_empty() {
+    pub(crate) fn renewed_by(&self, request: &ApplyCommand) -> BTreeSet<AppId> {
+        if request.secrets.is_empty() {
             return BTreeSet::new();
         }
-        let all: BTreeSet<&PathId> = order.secrets.iter().map(|it| &it.path).collect();
+        let all: BTreeSet<&PathId> = request.secrets.iter().map(|it| &it.path).collect();
         let changed: BTreeSet<&PathId> =
-            order.secrets.iter().filter(|it| it.sealed.is_some()).map(|it| &it.path).collect();
-        let own: BTreeSet<&AppId> = order.deploy.apps.iter().map(|it| &it.0.id).collect();
+            request.secrets.iter().filter(|it| it.sealed.is_some()).map(|it| &it.path).collect();
+        let own: BTreeSet<&AppId> = request.deploy.apps.iter().map(|it| &it.0.id).collect();
         let needs = |app: &App, secret: &PathId| {
             // A preview that inherits the secret keeps its value, as it does when the secret is set by hand.
             let is_inherited = || !Secret::is_for(secret, &app.id) && self.base_ids(&app.id).next().is_some();
@@ -78,13 +78,13 @@ impl State {
     }
 
     /// Returns the paths that a caller's scope must cover to submit the command.
-    pub(crate) fn touched_by_apply(&self, order: &ApplyCommand) -> Vec<PathId> {
+    pub(crate) fn touched_by_apply(&self, request: &ApplyCommand) -> Vec<PathId> {
         // Unchanged secrets count too, so that only a caller who may set a value learns whether it matches.
-        let defined = order.objects().filter(|it| it.kind != ObjectKind::Policy).map(|it| it.path);
-        let dropped = order.prune.iter().chain(&order.forget).map(|it| it.path.clone());
-        let passwords = order.deploy.passwords.iter().map(|it| it.0.clone());
-        let restarted = self.renewed_by(order).into_iter().map(|it| PathId::from(&it));
-        let policies = order.written_policies().map(PathId::parent);
+        let defined = request.objects().filter(|it| it.kind != ObjectKind::Policy).map(|it| it.path);
+        let dropped = request.prune.iter().chain(&request.forget).map(|it| it.path.clone());
+        let passwords = request.deploy.passwords.iter().map(|it| it.0.clone());
+        let restarted = self.renewed_by(request).into_iter().map(|it| PathId::from(&it));
+        let policies = request.written_policies().map(PathId::parent);
         defined.chain(dropped).chain(passwords).chain(policies).chain(restarted).collect()
     }
 }

@@ -22,7 +22,7 @@ impl State {
     /// Returns whether the next comparison is due.
     pub fn is_comparison_due(&self, now: ClusterTime) -> bool {
         let last = &self.comparison;
-        self.level() >= crate::state::format_version::COMPARISONS
+        self.format_version() >= crate::state::format_version::COMPARISONS
             && self.members.len() > 1
             && self.index >= last.index + MIN_ENTRIES
             && (last.is_none() || now.since_ms(last.asked) >= MIN_INTERVAL_MS)
@@ -32,8 +32,8 @@ impl State {
     /// format version are ignored, because they may encode the state differently.
     pub fn has_diverged(&self, member: u64) -> bool {
         let Some(own) = self.comparison.sums.get(&member) else { return false };
-        let level = |it: &u64| self.readers.get(it);
-        let others = self.comparison.sums.iter().filter(|(it, _)| level(it) == level(&member));
+        let format_version = |it: &u64| self.supported_formats.get(it);
+        let others = self.comparison.sums.iter().filter(|(it, _)| format_version(it) == format_version(&member));
         let others: Vec<&Hash128> = others.map(|it| it.1).filter(|it| *it != own).collect();
         others.iter().any(|sum| others.iter().filter(|it| *it == sum).count() * 2 > self.members.len())
     }

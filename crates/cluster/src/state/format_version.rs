@@ -165,7 +165,7 @@ pub(crate) const PORT_READINESS: u32 = 12;
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
-    pub fn level(&self) -> u32 {
+    pub fn format_version(&self) -> u32 {
         match self {
             Self::AddToken { .. }
             | Self::RevokeToken { .. }
@@ -176,15 +176,15 @@ impl Command {
             Self::Degrade { clock: Some(_), .. } => CLOCKS,
             Self::ReportPull { .. } => IMAGE_PULLS,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::Pull { .. })) => IMAGE_PULLS,
-            Self::FindStrangers { strangers, .. } if strangers.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
+            Self::ReportUnassigned { unassigned, .. } if unassigned.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
             Self::Autoscale { .. } => AUTOSCALING,
-            Self::Hold { .. } => BREAKER_STATE,
+            Self::SetBreakerNodes { .. } => BREAKER_STATE,
             Self::RegisterGateway { .. }
             | Self::RemoveGateway { .. }
             | Self::ApproveEdge { .. }
             | Self::RenewCertificate { .. }
             | Self::ChangeCertificates { .. } => GATEWAYS,
-            Self::PutEnvironment { terms, .. } if terms.network_of.is_some() => GATEWAYS,
+            Self::PutEnvironment { options, .. } if options.network_of.is_some() => GATEWAYS,
             Self::ReportInventory { .. }
             | Self::ChangeVolumes { change: VolumeChange::Restore { force: true, .. } } => MISSING_VOLUMES,
             Self::ChangeVolumes { change: VolumeChange::Import { options, .. } } if !model::is_default(options) => {
@@ -199,10 +199,10 @@ impl Command {
             Self::ChangeVolumes { .. } => VOLUMES,
             Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
-            Self::Apply { order } if !order.override_environments.is_empty() => SEPARATE_ENVIRONMENTS,
+            Self::Apply { request } if !request.override_environments.is_empty() => SEPARATE_ENVIRONMENTS,
             Self::Apply { .. } => DIRECTORIES,
             Self::RestoreApps { .. } => GROUP_ROLLBACKS,
-            Self::PutEnvironment { order, .. } if order.apps.iter().any(|it| required_for_app(&it.0) >= JOB_GATES) => {
+            Self::PutEnvironment { request, .. } if request.apps.iter().any(|it| required_for_app(&it.0) >= JOB_GATES) => {
                 JOB_GATES
             }
             Self::Revoke { .. } => REVOCATIONS,
@@ -213,22 +213,22 @@ impl Command {
             Self::RecordCosts { .. } => COSTS,
             Self::SetRunPolicy { policy: Some(it), .. } if it.budget.is_some() => COSTS,
             Self::SetRunPolicy { policy: Some(it), .. } if it.isolated || it.domains.is_some() => GATEWAYS,
-            Self::SetRunPolicy { policy: Some(it), .. } if it.quota.environments_each.is_some() => ENVIRONMENT_LIMITS,
+            Self::SetRunPolicy { policy: Some(it), .. } if it.quota.environments_per_user.is_some() => ENVIRONMENT_LIMITS,
             Self::SetRunPolicy { .. } => RUN_POLICIES,
             Self::AddRelease { .. } => RELEASES,
             Self::AddPerfReport { .. } => PERF_REPORTS,
             Self::Compare {} | Self::Compared { .. } => COMPARISONS,
-            Self::PutEnvironment { terms, .. } if terms.sleep_after_ms.is_some() || terms.asleep.is_some() => {
+            Self::PutEnvironment { options, .. } if options.sleep_after_ms.is_some() || options.suspended.is_some() => {
                 SUSPENSIONS
             }
             Self::PutEnvironment { .. } | Self::EndEnvironment { .. } => ENVIRONMENTS,
             Self::PutApps { apps, .. } => apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1),
-            Self::Deploy { order } => order.apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1),
+            Self::Deploy { request } => request.apps.iter().map(|it| required_for_app(&it.0)).max().unwrap_or(1),
             Self::PutGroup { update, .. } => required_for_group(update),
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::EndEnvironment { .. })) => ENVIRONMENTS,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::Tick { .. })) => JOBS,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::Decline { .. })) => PLACEMENT_FAILURES,
-            Self::Found { .. }
+            Self::Bootstrap { .. }
             | Self::Configure { .. }
             | Self::ScaleApps { .. }
             | Self::RestartApp { .. }
@@ -246,14 +246,14 @@ impl Command {
             | Self::Lock { .. }
             | Self::Pin { .. }
             | Self::Unlock { .. }
-            | Self::Enter { .. }
+            | Self::RecordExec { .. }
             | Self::Announce { .. }
-            | Self::Raise { .. }
+            | Self::RaiseFormatVersion { .. }
             | Self::Register { .. }
-            | Self::Lose { .. }
+            | Self::MarkLost { .. }
             | Self::Degrade { .. }
             | Self::RemoveNode { .. }
-            | Self::FindStrangers { .. }
+            | Self::ReportUnassigned { .. }
             | Self::RemoveOrphans { .. }
             | Self::Report { .. }
             | Self::Execute { .. } => 1,
@@ -288,44 +288,44 @@ fn required_for_group(update: &GroupUpdate) -> u32 {
 
 impl State {
     /// Returns the newest format version that may be written.
-    pub fn level(&self) -> u32 {
-        self.level.max(1)
+    pub fn format_version(&self) -> u32 {
+        self.format_version.max(1)
     }
 
     /// Returns whether every server has announced its format version. False briefly after bootstrap.
     pub fn is_announced(&self) -> bool {
-        !self.members.is_empty() && self.members.keys().all(|it| self.readers.contains_key(it))
+        !self.members.is_empty() && self.members.keys().all(|it| self.supported_formats.contains_key(it))
     }
 
     /// Returns the announcement that a server still has to make, if any. With `holds`, it announces only the current
     /// version, which keeps a downgrade possible.
     pub fn announcement(&self, member: u64, holds: bool) -> Option<Command> {
         // A new cluster has no earlier version to downgrade to.
-        let level = if holds && self.level() > 1 { self.level().min(FORMAT_VERSION) } else { FORMAT_VERSION };
-        (self.readers.get(&member) != Some(&level)).then_some(Command::Announce { member, level })
+        let format_version = if holds && self.format_version() > 1 { self.format_version().min(FORMAT_VERSION) } else { FORMAT_VERSION };
+        (self.supported_formats.get(&member) != Some(&format_version)).then_some(Command::Announce { member, format_version })
     }
 
     /// Returns the command that raises the format version, if all `members` support a newer one.
     pub fn format_upgrade(&self, members: impl IntoIterator<Item = u64>) -> Option<Command> {
-        let levels = members.into_iter().map(|it| self.readers.get(&it).copied().unwrap_or(1));
-        let level = levels.min()?;
-        (level > self.level()).then_some(Command::Raise { level })
+        let format_versions = members.into_iter().map(|it| self.supported_formats.get(&it).copied().unwrap_or(1));
+        let format_version = format_versions.min()?;
+        (format_version > self.format_version()).then_some(Command::RaiseFormatVersion { format_version })
     }
 }
 
-/// Returns `settings` with defaults for those that cannot be written at `level`.
-pub fn writable_settings(settings: &Settings, level: u32) -> Settings {
+/// Returns `settings` with defaults for those that cannot be written at `format_version`.
+pub fn writable_settings(settings: &Settings, format_version: u32) -> Settings {
     let mut settings = settings.clone();
-    if level < GATEWAYS {
+    if format_version < GATEWAYS {
         settings.consul_references = false;
     }
-    if level < GATEWAYS {
+    if format_version < GATEWAYS {
         (settings.haproxy_groups, settings.preview_domain) = (Settings::default().haproxy_groups, None);
     }
-    if level < COSTS {
+    if format_version < COSTS {
         settings.cost_cpu_percent = Settings::default().cost_cpu_percent;
     }
-    if level < VOLUMES {
+    if format_version < VOLUMES {
         settings.volume_retention_ms = Settings::default().volume_retention_ms;
     }
     settings

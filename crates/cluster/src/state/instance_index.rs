@@ -19,7 +19,7 @@ mod tests;
 pub(crate) struct Kind {
     pub(crate) run: Version,
     pub(crate) follows: Version,
-    pub(crate) judged_by: Version,
+    pub(crate) checks_version: Version,
     /// When its node was lost, if it is.
     lost: Option<ClusterTime>,
     /// Its node cannot register new instances in Consul.
@@ -54,9 +54,9 @@ impl Kind {
         Self {
             run: instance.run,
             follows: instance.follows,
-            judged_by: instance.judged_by,
+            checks_version: instance.checks_version,
             lost: node.and_then(Node::lost_at),
-            consul_unavailable: node.is_some_and(|it| it.mute.is_some()),
+            consul_unavailable: node.is_some_and(|it| it.consul_error.is_some()),
             moves: instance.reservation.is_none() && (instance.moves || node.is_some_and(Node::drains)),
             marked_to_move: instance.moves,
             stage: match instance.condition {
@@ -389,7 +389,7 @@ fn subtract_one<K: Ord + Clone + Borrow<Q>, Q: Ord + ?Sized>(counts: &mut OrdMap
 /// Returns an instance's key in `waiting`, or `None` if no timer applies.
 fn waits_since(instance: &Instance, asked: (bool, bool)) -> Option<ClusterTime> {
     let since = match instance.condition {
-        Condition::Staging => Some(instance.news_at),
+        Condition::Staging => Some(instance.last_update_at),
         Condition::Running => instance.good_since(asked.0, asked.1),
         Condition::Ended(_) => None,
     };

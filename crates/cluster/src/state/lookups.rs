@@ -40,21 +40,21 @@ impl Lookups {
     /// Builds the indexes from scratch.
     pub(crate) fn of(state: &State) -> Self {
         let ended = state.deployments.iter().filter(|(_, it)| !it.is_active()).map(|(id, _)| *id);
-        let graves = state.graves.iter().flat_map(|(app, it)| it.keys().map(|removed| (*removed, app.clone())));
+        let tombstones = state.tombstones.iter().flat_map(|(app, it)| it.keys().map(|removed| (*removed, app.clone())));
         let gone = state.groups.values().filter(|it| it.current().is_none());
         let autoscaled = state.apps.values().filter_map(|it| it.desired()).filter(|it| it.autoscale().is_some());
         Self {
             autoscaled: autoscaled.map(|it| it.id.clone()).collect(),
             lost: state.nodes.values().filter(|it| it.is_lost()).map(|it| it.id().clone()).collect(),
-            consul_unavailable: state.nodes.values().filter(|it| it.mute.is_some()).map(|it| it.id().clone()).collect(),
+            consul_unavailable: state.nodes.values().filter(|it| it.consul_error.is_some()).map(|it| it.id().clone()).collect(),
             draining: state.nodes.values().filter(|it| it.drains()).map(|it| it.id().clone()).collect(),
             in_cooldown: state.nodes.values().filter(|it| has_cooldown(it)).map(|it| it.id().clone()).collect(),
             ended: ended.collect(),
-            deleted_apps: graves.collect(),
+            deleted_apps: tombstones.collect(),
             locked: state.locks.values().map(|it| (it.path.clone(), it.id)).collect(),
             gone: gone.filter_map(|it| Some((it.versions.get_max()?.0, it.id.clone()))).collect(),
             instance_indexes: InstanceIndexes::of(&state.apps, &state.instances, &state.nodes),
-            idempotency_keys: state.answered.iter().map(|(index, it)| (it.once.key, *index)).collect(),
+            idempotency_keys: state.completed_requests.iter().map(|(index, it)| (it.once.key, *index)).collect(),
         }
     }
 
@@ -71,7 +71,7 @@ impl Lookups {
     pub(crate) fn put_node(&mut self, node: &Node) {
         let sets = [
             (&mut self.lost, node.is_lost()),
-            (&mut self.consul_unavailable, node.mute.is_some()),
+            (&mut self.consul_unavailable, node.consul_error.is_some()),
             (&mut self.draining, node.drains()),
             (&mut self.in_cooldown, has_cooldown(node)),
         ];
@@ -127,9 +127,9 @@ impl Lookups {
 
     /// Drops the removal records of a group and everything in it.
     pub(crate) fn forget(&mut self, group: &PathId) {
-        let graves: Vec<_> = self.deleted_apps.iter().filter(|it| group.covers(it.1.as_str())).cloned().collect();
+        let tombstones: Vec<_> = self.deleted_apps.iter().filter(|it| group.covers(it.1.as_str())).cloned().collect();
         let gone: Vec<_> = self.gone.iter().filter(|it| group.covers(it.1.as_str())).cloned().collect();
-        for it in &graves {
+        for it in &tombstones {
             self.deleted_apps.remove(it);
         }
         for it in &gone {
@@ -178,7 +178,7 @@ impl State {
     /// Reindexes a node's instances if its attributes or its lost, draining or Consul state changed.
     pub(crate) fn reindex_node(&mut self, before: Option<&Node>, after: &Node) {
         let is_same = |it: &Node| {
-            (it.lost_at(), it.mute.is_some(), it.drains()) == (after.lost_at(), after.mute.is_some(), after.drains())
+            (it.lost_at(), it.consul_error.is_some(), it.drains()) == (after.lost_at(), after.consul_error.is_some(), after.drains())
                 && (Arc::ptr_eq(&it.description, &after.description)
                     || it.description.attributes == after.description.attributes)
         };
@@ -196,7 +196,7 @@ impl State {
 }
 
 fn has_cooldown(node: &Node) -> bool {
-    node.trouble.as_ref().is_some_and(|it| it.rests > 0)
+    node.trouble.as_ref().is_some_and(|it| it.cooldowns > 0)
 }
 
 fn take<T: Ord + Clone>(set: &mut OrdSet<(Version, T)>, oldest: Version) -> Vec<T> {

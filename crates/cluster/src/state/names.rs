@@ -59,7 +59,7 @@ impl State {
 
     /// Returns an app's additional short names, in lowercase. Entries that are not host names are ignored.
     pub fn service_aliases(&self, spec: &AppSpec) -> Vec<String> {
-        let label = spec.policy.labels.get(SERVICE_ALIASES_LABEL).filter(|_| self.level() >= GATEWAYS);
+        let label = spec.policy.labels.get(SERVICE_ALIASES_LABEL).filter(|_| self.format_version() >= GATEWAYS);
         let Some(label) = label else { return Vec::new() };
         let is_label = |it: &str| {
             (1..64).contains(&it.len()) && it.bytes().all(|it| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'_'))
@@ -72,7 +72,7 @@ impl State {
     pub fn attachment(&self, instance: &Instance) -> Option<Box<Attachment>> {
         let app = self.apps.get(&instance.app)?;
         // A repeated stop request skips all waiting.
-        let policy = (!instance.hurried).then_some(&*app.current.spec.policy);
+        let policy = (!instance.expedited).then_some(&*app.current.spec.policy);
         let mut attachment = Attachment { stop_delay_ms: policy.map_or(0, stop_delay_ms), ..Attachment::default() };
         attachment.awaited_ports = self.awaited_ports(app, instance);
         if let Some(gateway) = self.nodes.get(&instance.node).and_then(|it| self.gateways.get(&it.description.agent)) {

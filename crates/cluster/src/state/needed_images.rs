@@ -9,7 +9,7 @@ impl State {
     /// of removed apps that a rollback can bring back.
     pub fn needed_images(&self, repositories: &BTreeSet<String>) -> BTreeSet<String> {
         let live = self.apps.values().flat_map(|it| it.versions.values());
-        let removed = self.graves.values().flatten().flat_map(|(_, grave)| grave.versions.values());
+        let removed = self.tombstones.values().flatten().flat_map(|(_, tombstone)| tombstone.versions.values());
         let mut all = BTreeSet::from([self.settings.command_image.clone()]);
         for run in live.chain(removed).map(|it| &it.spec.run) {
             let containers = run.pod.iter().flat_map(|it| &it.containers).map(|it| &it.image);

@@ -52,7 +52,7 @@ impl State {
     /// caused the failure.
     pub fn has_recovered(&self, app: &App) -> bool {
         let is_failed =
-            app.arrivals.get(&app.current.version).is_some_and(|it| it.failed == Some(VersionFailure::Failed));
+            app.origins.get(&app.current.version).is_some_and(|it| it.failed == Some(VersionFailure::Failed));
         if !is_failed || app.deployment.is_some() || app.is_blocked() {
             return false;
         }
@@ -97,7 +97,7 @@ impl State {
     /// Whether a version never started, failed or was rolled back.
     fn has_failed(&self, app: &App, version: &AppVersion) -> bool {
         let gave_up = |it: &Deployment| matches!(it.outcome, Some(Outcome::Failed { .. } | Outcome::RolledBack { .. }));
-        let failed = |name: Version| match app.arrivals.get(&name) {
+        let failed = |name: Version| match app.origins.get(&name) {
             Some(arrival) => matches!(arrival.failed, Some(VersionFailure::Failed | VersionFailure::RolledBack)),
             None => self
                 .deployments()

@@ -54,7 +54,7 @@ impl State {
     /// Whether a secret is the password of a backing service.
     pub fn is_service_password(&self, secret: &PathId) -> bool {
         let service = secret.password_owner().and_then(|it| self.live_app(&it));
-        self.level() >= BACKING_SERVICES && service.is_some_and(|it| it.current.spec.service_password() == Some(secret))
+        self.format_version() >= BACKING_SERVICES && service.is_some_and(|it| it.current.spec.service_password() == Some(secret))
     }
 
     /// Returns when a service password that an app has was last set. Instances from before that cannot connect.
@@ -70,12 +70,12 @@ impl State {
     }
 
     /// Returns the secrets to send with an assignment. Empty if the instance has started or must stop.
-    pub fn secrets_to_deliver<'a>(&'a self, order: &'a Assignment) -> impl Iterator<Item = SecretDelivery<'a>> {
+    pub fn secrets_to_deliver<'a>(&'a self, assignment: &'a Assignment) -> impl Iterator<Item = SecretDelivery<'a>> {
         // The temporary instance of a verification is not in the state.
-        let run = self.instance(order.instance).map(|it| it.run);
-        let run = run.or_else(|| order.instance.is_verification().then_some(order.version));
-        let run = run.filter(|_| !order.stop && !order.started);
-        run.zip(order.spec.as_deref()).into_iter().flat_map(move |(run, spec)| {
+        let run = self.instance(assignment.instance).map(|it| it.run);
+        let run = run.or_else(|| assignment.instance.is_verification().then_some(assignment.version));
+        let run = run.filter(|_| !assignment.stop && !assignment.started);
+        run.zip(assignment.spec.as_deref()).into_iter().flat_map(move |(run, spec)| {
             spec.run
                 .secrets
                 .iter()

@@ -14,10 +14,10 @@ impl State {
 
     /// Initializes missing status histories, dating them from each app's current version.
     pub(crate) fn init_status_histories(&mut self) {
-        let untold = self.apps.values().filter(|it| it.standing.since == Timestamp(0));
+        let untold = self.apps.values().filter(|it| it.status_history.since == Timestamp(0));
         for app in untold.map(|it| App::clone(it)).collect::<Vec<_>>() {
             let (whole, mut app) = (self.is_fully_healthy(&app), app);
-            app.standing.set_healthy(whole, (app.current.version, ClusterTime(0)));
+            app.status_history.set_healthy(whole, (app.current.version, ClusterTime(0)));
             self.apps.insert(app.id.clone(), Arc::new(app));
         }
     }

@@ -33,7 +33,7 @@ pub fn next(state: &State, dice: &mut SeededRng) -> Command {
         6 => Command::RestartApp { app: name(dice), force: true },
         7 => Command::RemoveApp { app: name(dice), force: dice.roll(2) == 0 },
         8 => kill(state, dice),
-        9 | 10 => Command::Lose { node: node_name(dice) },
+        9 | 10 => Command::MarkLost { node: node_name(dice) },
         11..=13 => Command::Register { node: node(dice) },
         14 => Command::RemoveNode { node: node_name(dice) },
         15 => {
@@ -52,8 +52,8 @@ pub fn next(state: &State, dice: &mut SeededRng) -> Command {
             Command::ScaleGroup { group: PathId::root(), factor_ppm: [500_000, 2_000_000][dice.roll(2)], force: true }
         }
         18 => {
-            let terms = CordonOptions { drains: dice.roll(4) > 0, reason: String::new(), for_ms: None };
-            Command::Cordon { node: node_name(dice), terms: (dice.roll(2) == 0).then_some(terms) }
+            let options = CordonOptions { drains: dice.roll(4) > 0, reason: String::new(), for_ms: None };
+            Command::Cordon { node: node_name(dice), options: (dice.roll(2) == 0).then_some(options) }
         }
         19 => {
             let all: Vec<InstanceId> = state.instances().map(|it| it.id).collect();
@@ -186,7 +186,7 @@ fn report(state: &State, dice: &mut SeededRng) -> Command {
     let Some(one) = dice.pick(&all) else { return put(state, dice) };
     let observations = state.node(&one.node).map(|node| state.instances_on(node).collect::<Vec<_>>());
     let observations = observations.unwrap_or_default().into_iter().filter_map(|it| {
-        let judged_by = if dice.roll(6) == 0 { it.judged_by } else { state.assignment(it).policy };
+        let checks_version = if dice.roll(6) == 0 { it.checks_version } else { state.assignment(it).policy };
         let seen = match (it.goal, dice.roll(10)) {
             (_, 0 | 1) => return None,
             (Goal::Stop(_), 2..=5) => ObservedState::Removed,
@@ -199,7 +199,7 @@ fn report(state: &State, dice: &mut SeededRng) -> Command {
             (_, 4) if dice.roll(4) == 0 => ObservedState::Removed,
             _ => running(dice),
         };
-        Some(Observation { instance: it.id, judged_by, trial: None, seen, evidence: None })
+        Some(Observation { instance: it.id, checks_version, trial: None, seen, evidence: None })
     });
     Command::Report { node: one.node.clone(), observations: observations.collect(), destroyed: Vec::new() }
 }
@@ -212,7 +212,7 @@ fn running(dice: &mut SeededRng) -> ObservedState {
         _ => Health::Healthy,
     };
     let result =
-        CheckResult { alive: health == Health::Healthy, forgiven: dice.roll(2) == 0, ..CheckResult::default() };
+        CheckResult { alive: health == Health::Healthy, below_threshold: dice.roll(2) == 0, ..CheckResult::default() };
     let readiness = Readiness { ready: dice.roll(3) > 0, ..Readiness::default() };
     ObservedState::Running { ip: None, health, checks: vec![result], readiness }
 }

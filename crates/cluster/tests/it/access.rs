@@ -3,10 +3,10 @@
 use crate::support::{Cluster, app, id};
 use cluster::*;
 
-fn terms(name: &str, role: Role, scope: &str) -> TokenOptions {
+fn options(name: &str, role: Role, scope: &str) -> TokenOptions {
     let sum = Hash128(name.bytes().map(u64::from).sum(), name.len() as u64);
     let scope = PathId::parse(scope).unwrap();
-    TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, of_login: false }
+    TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, is_oidc_session: false }
 }
 
 /// Returns a cluster with two teams' apps and tokens of several roles and scopes.
@@ -17,20 +17,20 @@ fn cluster() -> Cluster {
     }
     cluster.settle();
     for it in [
-        terms("root", Role::Admin, "/"),
-        terms("see", Role::Viewer, "/pay"),
-        terms("ci", Role::Deployer, "/pay"),
-        terms("web", Role::Deployer, "/pay/web"),
-        terms("ops", Role::Operator, "/"),
-        terms("lead", Role::Admin, "/pay"),
+        options("root", Role::Admin, "/"),
+        options("see", Role::Viewer, "/pay"),
+        options("ci", Role::Deployer, "/pay"),
+        options("web", Role::Deployer, "/pay/web"),
+        options("ops", Role::Operator, "/"),
+        options("lead", Role::Admin, "/pay"),
     ] {
-        cluster.submit(Command::AddToken { terms: it }).unwrap();
+        cluster.submit(Command::AddToken { options: it }).unwrap();
     }
     cluster
 }
 
 fn user(name: &str) -> Principal {
-    let token = Some(terms(name, Role::Viewer, "/").sum);
+    let token = Some(options(name, Role::Viewer, "/").sum);
     Principal::User { address: "10.0.0.1".to_owned(), name: name.to_owned(), token }
 }
 
@@ -48,11 +48,11 @@ fn token_allows_its_role_within_its_scope() {
             apps: vec![],
             force: false,
             once: None,
-            terms: DeploymentOptions::default(),
+            options: DeploymentOptions::default(),
             passwords: Vec::new(),
         });
-        let terms = EnvironmentOptions { base: base.map(group), ..EnvironmentOptions::default() };
-        Command::PutEnvironment { path: group("/pay/preview"), terms, order }
+        let options = EnvironmentOptions { base: base.map(group), ..EnvironmentOptions::default() };
+        Command::PutEnvironment { path: group("/pay/preview"), options, request: order }
     };
     let all = [
         ("a preview in /pay", preview(None), "root ci ops lead"),
@@ -80,10 +80,10 @@ fn token_allows_its_role_within_its_scope() {
             Command::Kill { instances: vec![instance], scale: false, force: true, wipe: false },
             "root ci web ops lead",
         ),
-        ("enter /pay/web", Command::Enter { instance, command: "sh".to_owned() }, "root ops lead"),
+        ("enter /pay/web", Command::RecordExec { instance, command: "sh".to_owned() }, "root ops lead"),
         ("remove a node", Command::RemoveNode { node: NodeId::new("n1") }, "root ops"),
-        ("a token of /pay", Command::AddToken { terms: terms("new", Role::Admin, "/pay") }, "root lead"),
-        ("a token of /", Command::AddToken { terms: terms("new", Role::Viewer, "/") }, "root"),
+        ("a token of /pay", Command::AddToken { options: options("new", Role::Admin, "/pay") }, "root lead"),
+        ("a token of /", Command::AddToken { options: options("new", Role::Viewer, "/") }, "root"),
         ("revoke ci", Command::RevokeToken { name: "ci".to_owned() }, "root lead"),
         ("revoke ops", Command::RevokeToken { name: "ops".to_owned() }, "root"),
     ];
@@ -119,36 +119,36 @@ fn revoked_or_expired_token_is_rejected() {
     cluster.submit(Command::RevokeToken { name: "ci".to_owned() }).unwrap();
     assert_eq!(ask(&mut cluster, "ci").unwrap_err(), Rejected::NoToken);
 
-    let short = TokenOptions { for_ms: Some(1_000), ..terms("short", Role::Deployer, "/pay") };
-    cluster.submit(Command::AddToken { terms: short.clone() }).unwrap();
+    let short = TokenOptions { for_ms: Some(1_000), ..options("short", Role::Deployer, "/pay") };
+    cluster.submit(Command::AddToken { options: short.clone() }).unwrap();
     ask(&mut cluster, "short").unwrap();
     cluster.wait(1_000);
     assert_eq!(ask(&mut cluster, "short").unwrap_err(), Rejected::NoToken);
     // Its name can be reused.
-    cluster.submit(Command::AddToken { terms: short }).unwrap();
+    cluster.submit(Command::AddToken { options: short }).unwrap();
 }
 
 #[test]
 fn last_admin_token_cannot_be_removed() {
     let mut cluster = Cluster::with_nodes(1);
-    let add = |terms: TokenOptions| Command::AddToken { terms };
+    let add = |options: TokenOptions| Command::AddToken { options };
     for first in [
-        terms("ci", Role::Deployer, "/"),
-        terms("lead", Role::Admin, "/pay"),
-        TokenOptions { for_ms: Some(1_000), ..terms("root", Role::Admin, "/") },
+        options("ci", Role::Deployer, "/"),
+        options("lead", Role::Admin, "/pay"),
+        TokenOptions { for_ms: Some(1_000), ..options("root", Role::Admin, "/") },
     ] {
         assert_eq!(cluster.submit(add(first)).unwrap_err(), Rejected::NoRootAdmin);
     }
-    cluster.submit(add(terms("root", Role::Admin, "/"))).unwrap();
+    cluster.submit(add(options("root", Role::Admin, "/"))).unwrap();
     assert_eq!(cluster.submit(Command::RevokeToken { name: "root".to_owned() }).unwrap_err(), Rejected::NoRootAdmin);
-    let lesser = TokenOptions { sum: Hash128(7, 7), replaces: true, ..terms("root", Role::Viewer, "/") };
+    let lesser = TokenOptions { sum: Hash128(7, 7), replaces: true, ..options("root", Role::Viewer, "/") };
     assert_eq!(cluster.submit(add(lesser.clone())).unwrap_err(), Rejected::NoRootAdmin);
-    cluster.submit(add(terms("anna", Role::Admin, "/"))).unwrap();
+    cluster.submit(add(options("anna", Role::Admin, "/"))).unwrap();
     let taken = add(TokenOptions { replaces: false, ..lesser.clone() });
     assert_eq!(cluster.submit(taken).unwrap_err(), Rejected::NameHasToken { name: "root".to_owned() });
     cluster.submit(add(lesser)).unwrap();
     assert_eq!(cluster.state.tokens().count(), 2);
-    assert!(cluster.state.token(terms("root", Role::Admin, "/").sum).is_none(), "the replaced token is invalid");
+    assert!(cluster.state.token(options("root", Role::Admin, "/").sum).is_none(), "the replaced token is invalid");
 }
 
 #[test]
@@ -183,18 +183,18 @@ fn each_login_has_its_own_session_and_can_log_out() {
     let login = |n: u64| TokenOptions {
         sum: Hash128(99, n),
         for_ms: Some(60_000),
-        of_login: true,
-        ..terms("anna@pay.example", Role::Viewer, "/pay")
+        is_oidc_session: true,
+        ..options("anna@pay.example", Role::Viewer, "/pay")
     };
     let own = |cluster: &Cluster| -> Vec<u64> {
-        cluster.state.tokens().filter(|it| it.of_login).map(|it| it.sum.1).collect()
+        cluster.state.tokens().filter(|it| it.is_oidc_session).map(|it| it.sum.1).collect()
     };
     let log_out = |cluster: &mut Cluster, n: u64, everywhere: bool| {
         let principal = Principal::User { address: String::new(), name: String::new(), token: Some(Hash128(99, n)) };
         cluster.apply_as(principal, Command::LogOut { everywhere })
     };
     for n in 0..LOGINS_PER_USER_MAX as u64 + 2 {
-        cluster.submit(Command::AddToken { terms: login(n) }).unwrap();
+        cluster.submit(Command::AddToken { options: login(n) }).unwrap();
         cluster.wait(1_000);
     }
     assert_eq!(own(&cluster), (2..12).collect::<Vec<_>>(), "the oldest sessions were evicted");
@@ -207,26 +207,26 @@ fn each_login_has_its_own_session_and_can_log_out() {
 
     // Revoking a name ends all its sessions. Expired sessions are pruned at the next login.
     for n in 20..22 {
-        cluster.submit(Command::AddToken { terms: login(n) }).unwrap();
+        cluster.submit(Command::AddToken { options: login(n) }).unwrap();
     }
     cluster.submit(Command::RevokeToken { name: "anna@pay.example".to_owned() }).unwrap();
     assert_eq!(own(&cluster), [0; 0]);
-    cluster.submit(Command::AddToken { terms: login(30) }).unwrap();
+    cluster.submit(Command::AddToken { options: login(30) }).unwrap();
     cluster.wait(60_000);
-    cluster.submit(Command::AddToken { terms: login(31) }).unwrap();
+    cluster.submit(Command::AddToken { options: login(31) }).unwrap();
     assert_eq!(own(&cluster), [31]);
 }
 
 #[test]
 fn login_cannot_take_a_token_name() {
     let mut cluster = cluster();
-    let login = |name: &str| TokenOptions { sum: Hash128(99, 1), of_login: true, ..terms(name, Role::Viewer, "/") };
+    let login = |name: &str| TokenOptions { sum: Hash128(99, 1), is_oidc_session: true, ..options(name, Role::Viewer, "/") };
     let taken = |name: &str| Rejected::NameHasToken { name: name.to_owned() };
-    assert_eq!(cluster.submit(Command::AddToken { terms: login("ci") }).unwrap_err(), taken("ci"));
-    cluster.submit(Command::AddToken { terms: login("ben") }).unwrap();
-    let made = terms("ben", Role::Viewer, "/");
-    assert_eq!(cluster.submit(Command::AddToken { terms: made.clone() }).unwrap_err(), taken("ben"));
-    cluster.submit(Command::AddToken { terms: TokenOptions { replaces: true, ..made } }).unwrap();
+    assert_eq!(cluster.submit(Command::AddToken { options: login("ci") }).unwrap_err(), taken("ci"));
+    cluster.submit(Command::AddToken { options: login("ben") }).unwrap();
+    let made = options("ben", Role::Viewer, "/");
+    assert_eq!(cluster.submit(Command::AddToken { options: made.clone() }).unwrap_err(), taken("ben"));
+    cluster.submit(Command::AddToken { options: TokenOptions { replaces: true, ..made } }).unwrap();
     assert!(cluster.state.token(Hash128(99, 1)).is_none());
 
     // Logging out does not revoke a regular token.
@@ -235,15 +235,15 @@ fn login_cannot_take_a_token_name() {
 
 #[test]
 fn only_those_with_access_share_a_network_or_approve_an_edge() {
-    let terms_of_run = EnvironmentOptions { network_of: Some(id("/pay/api")), ..EnvironmentOptions::default() };
+    let run_options = EnvironmentOptions { network_of: Some(id("/pay/api")), ..EnvironmentOptions::default() };
     let order = crate::job_runs::release_commands::order(Vec::new());
-    let share = Command::PutEnvironment { path: PathId::parse("/pay/run").unwrap(), terms: terms_of_run, order };
+    let share = Command::PutEnvironment { path: PathId::parse("/pay/run").unwrap(), options: run_options, request: order };
     let approve = Command::ApproveEdge { agent: 1, approved: true };
     for (command, allowed) in [(share, "root ci ops lead"), (approve, "root")] {
         for name in ["root", "ci", "ops", "lead", "run"] {
             let mut cluster = cluster();
-            cluster.submit(Command::Raise { level: state::format_version::GATEWAYS }).unwrap();
-            cluster.submit(Command::AddToken { terms: terms("run", Role::Deployer, "/pay/run") }).unwrap();
+            cluster.submit(Command::RaiseFormatVersion { format_version: state::format_version::GATEWAYS }).unwrap();
+            cluster.submit(Command::AddToken { options: options("run", Role::Deployer, "/pay/run") }).unwrap();
             let result = cluster.apply_as(user(name), command.clone());
             assert_eq!(result.is_ok(), allowed.contains(name), "{name}: {result:?}");
         }

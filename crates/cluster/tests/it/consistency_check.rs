@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 fn three_servers() -> Cluster {
     let mut cluster = Cluster::with_nodes(1);
     for member in 1..=3 {
-        cluster.submit(Command::Announce { member, level: format_version::FORMAT_VERSION }).unwrap();
+        cluster.submit(Command::Announce { member, format_version: format_version::FORMAT_VERSION }).unwrap();
     }
-    cluster.submit(Command::Raise { level: format_version::FORMAT_VERSION }).ok();
+    cluster.submit(Command::RaiseFormatVersion { format_version: format_version::FORMAT_VERSION }).ok();
     let member = |id: u64| (id, Member { link: format!("10.0.0.{id}:4800"), http: String::new(), disk: id });
     cluster.submit(Command::AddMembers { members: BTreeMap::from([member(1), member(2), member(3)]) }).unwrap();
     cluster
@@ -37,7 +37,7 @@ fn detects_only_the_diverged_server() {
     report_checksum(&mut cluster, 3, 7).unwrap();
     assert_eq!(strayed(&cluster), [2]);
     // Another format version encodes the same state differently.
-    cluster.submit(Command::Announce { member: 2, level: format_version::FORMAT_VERSION + 1 }).unwrap();
+    cluster.submit(Command::Announce { member: 2, format_version: format_version::FORMAT_VERSION + 1 }).unwrap();
     assert_eq!(strayed(&cluster), [0; 0]);
     cluster.submit(Command::Compare {}).unwrap();
     let late = Command::Compared { member: 1, index: cluster.state.comparison().index - 1, sum: Hash128(1, 1) };

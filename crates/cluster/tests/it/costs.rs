@@ -45,14 +45,14 @@ fn deploy(cluster: &mut Cluster, spec: AppSpec) -> Result<(), String> {
 
 fn make_environment(cluster: &mut Cluster, group: &str, apps: Vec<AppSpec>) -> Result<Applied, Rejected> {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    let order = Box::new(DeployCommand {
+    let request = Box::new(DeployCommand {
         apps,
         force: false,
         once: None,
-        terms: DeploymentOptions::default(),
+        options: DeploymentOptions::default(),
         passwords: Vec::new(),
     });
-    cluster.submit(Command::PutEnvironment { path: path(group), terms: EnvironmentOptions::default(), order })
+    cluster.submit(Command::PutEnvironment { path: path(group), options: EnvironmentOptions::default(), request })
 }
 
 /// Returns a cluster with odd prices and sizes, previews, labels, an update in progress and lost nodes, and the sum of
@@ -84,7 +84,7 @@ fn random_cluster(dice: &mut SeededRng) -> (Cluster, u64) {
         let _ = match dice.roll(10) {
             0 => cluster.put(image(spec, "web:2")),
             1 => cluster.submit(Command::RemoveApp { app: spec.id, force: true }),
-            2 => cluster.submit(Command::Lose { node: NodeId::new(&format!("n{}", dice.roll(6))) }),
+            2 => cluster.submit(Command::MarkLost { node: NodeId::new(&format!("n{}", dice.roll(6))) }),
             _ => continue,
         };
     }
@@ -138,7 +138,7 @@ fn lost_node_is_idle_and_unpriced_node_is_unknown() {
     let mut cluster = priced(&["0.8"]);
     deploy(&mut cluster, eighth("/web", 2)).unwrap();
     cluster.register("plain", &[]).unwrap();
-    cluster.submit(Command::Lose { node: NodeId::new("n0") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n0") }).unwrap();
     cluster.settle();
     let allocation = Allocation::of(&cluster.state, &Measurements::new());
     assert_eq!((allocation.idle, &allocation.unpriced[..]), (money("584"), &[NodeId::new("plain")][..]));

@@ -27,8 +27,8 @@ fn report_diagnostics(
     output: &str,
 ) -> Result<Applied, Rejected> {
     let it = cluster.state.instance(instance).expect("a known instance");
-    let (node, judged_by) = (it.node.clone(), it.judged_by);
-    let observation = Observation { instance, judged_by, trial: None, seen, evidence: Some(evidence(output)) };
+    let (node, checks_version) = (it.node.clone(), it.checks_version);
+    let observation = Observation { instance, checks_version, trial: None, seen, evidence: Some(evidence(output)) };
     cluster.submit(Command::Report { node, observations: vec![observation], destroyed: Vec::new() })
 }
 

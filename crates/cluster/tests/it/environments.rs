@@ -25,7 +25,7 @@ fn fixed(name: &str, port: u16, env: &[(&str, &str)]) -> AppSpec {
 /// Returns a cluster whose `/staging` has an `api` and a `worker` that call each other.
 fn staging() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     let apps = vec![
         fixed("/staging/pay/api", 9001, &[("WORKER", "http://${service.worker}/run")]),
         fixed("/staging/pay/worker", 9002, &[("API", "${service.pay/api.host}")]),
@@ -46,16 +46,16 @@ fn up(cluster: &mut Cluster, to: &str, apps: &[(&str, &str)]) -> Result<Applied,
 
 fn put(cluster: &mut Cluster, to: &str, apps: Vec<AppSpec>) -> Result<Applied, Rejected> {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    let order = Box::new(DeployCommand {
+    let request = Box::new(DeployCommand {
         apps,
         force: false,
         once: None,
-        terms: DeploymentOptions::default(),
+        options: DeploymentOptions::default(),
         passwords: Vec::new(),
     });
     let base = Some(path("/staging"));
-    let terms = EnvironmentOptions { base, for_ms: Some(HOUR_MS), ..EnvironmentOptions::default() };
-    let applied = cluster.submit_as("ada", Command::PutEnvironment { path: path(to), terms, order });
+    let options = EnvironmentOptions { base, for_ms: Some(HOUR_MS), ..EnvironmentOptions::default() };
+    let applied = cluster.submit_as("ada", Command::PutEnvironment { path: path(to), options, request });
     cluster.settle();
     applied
 }
@@ -156,8 +156,8 @@ fn expired_environment_leaves_nothing_behind() {
     cluster.submit(Command::SetSecret { path: inside("s"), sealed, restart: false, force: false }).unwrap();
     let policy = Some(Box::new(RunPolicy { digests: true, ..RunPolicy::default() }));
     cluster.submit(Command::SetRunPolicy { path: inside("x"), policy }).unwrap();
-    cluster.submit_as("ada", Command::Lock { path: path("/previews/pr-1"), terms: LockOptions::default() }).unwrap();
-    cluster.submit(Command::Pin { app: id("/previews/pr-1/db"), terms: LockOptions::default() }).unwrap();
+    cluster.submit_as("ada", Command::Lock { path: path("/previews/pr-1"), options: LockOptions::default() }).unwrap();
+    cluster.submit(Command::Pin { app: id("/previews/pr-1/db"), options: LockOptions::default() }).unwrap();
     let update = GroupUpdate { id: inside("g"), apps: None, groups: None, dependencies: None };
     cluster.submit(Command::PutGroup { update, absent: true, force: false }).unwrap();
     let refused = cluster.submit_as("bob", Command::EndEnvironment { path: path("/previews/pr-1") }).unwrap_err();
@@ -189,31 +189,31 @@ fn idle_environment_suspends_and_resumes() {
     db.instances = 2;
     put(&mut cluster, "/previews/pr-1", vec![db, fixed("/previews/pr-1/api", 9004, &[])]).unwrap();
     let at = path("/previews/pr-1");
-    let say = |cluster: &mut Cluster, terms: EnvironmentOptions| {
-        let order = Box::new(DeployCommand {
+    let say = |cluster: &mut Cluster, options: EnvironmentOptions| {
+        let request = Box::new(DeployCommand {
             apps: vec![],
             force: false,
             once: None,
-            terms: DeploymentOptions::default(),
+            options: DeploymentOptions::default(),
             passwords: Vec::new(),
         });
-        let done = cluster.submit_as("ada", Command::PutEnvironment { path: at.clone(), terms, order });
+        let done = cluster.submit_as("ada", Command::PutEnvironment { path: at.clone(), options, request });
         cluster.settle();
         done.map(|it| it.deployment.is_some())
     };
     let run = |cluster: &Cluster| ["db", "api"].map(|it| cluster.wanted(&format!("/previews/pr-1/{it}")).len());
     let sleeps = |cluster: &Cluster| cluster.state.is_suspended(cluster.state.environment(&at).unwrap());
     let for_ms = Some(100 * HOUR_MS);
-    let terms = EnvironmentOptions { sleep_after_ms: Some(8 * HOUR_MS), for_ms, ..EnvironmentOptions::default() };
-    assert_eq!(say(&mut cluster, terms), Ok(false));
+    let options = EnvironmentOptions { sleep_after_ms: Some(8 * HOUR_MS), for_ms, ..EnvironmentOptions::default() };
+    assert_eq!(say(&mut cluster, options), Ok(false));
 
     // Each change postpones suspension, and so does a lock.
     cluster.wait(7 * HOUR_MS);
     cluster.submit(Command::RestartApp { app: id("/previews/pr-1/api"), force: false }).unwrap();
     cluster.settle();
     cluster.wait(7 * HOUR_MS);
-    let terms = LockOptions { for_ms: Some(2 * HOUR_MS), ..LockOptions::default() };
-    cluster.submit_as("ada", Command::Lock { path: path("/previews"), terms }).unwrap();
+    let options = LockOptions { for_ms: Some(2 * HOUR_MS), ..LockOptions::default() };
+    cluster.submit_as("ada", Command::Lock { path: path("/previews"), options }).unwrap();
     cluster.wait(HOUR_MS + 1_000);
     assert_eq!(run(&cluster), [2, 1]);
     cluster.wait(8 * HOUR_MS);
@@ -228,7 +228,7 @@ fn idle_environment_suspends_and_resumes() {
     cluster.settle();
     assert_eq!((run(&cluster), sleeps(&cluster)), ([0, 0], true));
 
-    let rest = |asleep| EnvironmentOptions { asleep: Some(asleep), ..EnvironmentOptions::default() };
+    let rest = |suspended| EnvironmentOptions { suspended: Some(suspended), ..EnvironmentOptions::default() };
     assert_eq!(say(&mut cluster, rest(true)), Ok(false), "already suspended");
     assert_eq!((say(&mut cluster, rest(false)), run(&cluster), sleeps(&cluster)), (Ok(true), [2, 1], false));
     assert_eq!(say(&mut cluster, rest(false)), Ok(false), "already running");
@@ -237,28 +237,28 @@ fn idle_environment_suspends_and_resumes() {
 
     // A deploy can interrupt a suspension, but must wait for a deployment that resumes the app.
     say(&mut cluster, rest(false)).unwrap();
-    let order = Box::new(DeployCommand {
+    let request = Box::new(DeployCommand {
         apps: vec![],
         force: false,
         once: None,
-        terms: DeploymentOptions::default(),
+        options: DeploymentOptions::default(),
         passwords: Vec::new(),
     });
-    cluster.submit_as("ada", Command::PutEnvironment { path: at.clone(), terms: rest(true), order }).unwrap();
+    cluster.submit_as("ada", Command::PutEnvironment { path: at.clone(), options: rest(true), request }).unwrap();
     let api = |tag: &str| image(fixed("/previews/pr-1/api", 9004, &[]), tag);
     cluster.put(api("api:3")).unwrap();
     assert!(matches!(cluster.put(api("api:4")), Err(Rejected::Locked { .. })));
     cluster.settle();
     assert_eq!((run(&cluster), sleeps(&cluster)), ([0, 1], false));
     say(&mut cluster, rest(true)).unwrap();
-    let order = Box::new(DeployCommand {
+    let request = Box::new(DeployCommand {
         apps: vec![],
         force: false,
         once: None,
-        terms: DeploymentOptions::default(),
+        options: DeploymentOptions::default(),
         passwords: Vec::new(),
     });
-    let nowhere = Command::PutEnvironment { path: path("/previews/pr-2"), terms: rest(true), order };
+    let nowhere = Command::PutEnvironment { path: path("/previews/pr-2"), options: rest(true), request };
     assert_eq!(cluster.submit(nowhere).unwrap_err(), Rejected::NoEnvironment { path: path("/previews/pr-2") });
 }
 
@@ -267,15 +267,15 @@ fn expiry_is_announced_once_an_hour_before() {
     let mut cluster = staging();
     let at = path("/previews/pr-1");
     let say = |cluster: &mut Cluster, hours: u64| {
-        let order = Box::new(DeployCommand {
+        let request = Box::new(DeployCommand {
             apps: vec![],
             force: false,
             once: None,
-            terms: DeploymentOptions::default(),
+            options: DeploymentOptions::default(),
             passwords: Vec::new(),
         });
-        let terms = EnvironmentOptions { for_ms: Some(hours * HOUR_MS), ..EnvironmentOptions::default() };
-        cluster.submit(Command::PutEnvironment { path: at.clone(), terms, order }).unwrap();
+        let options = EnvironmentOptions { for_ms: Some(hours * HOUR_MS), ..EnvironmentOptions::default() };
+        cluster.submit(Command::PutEnvironment { path: at.clone(), options, request }).unwrap();
     };
     let announced = |cluster: &mut Cluster| {
         let steps = vec![Step::EndEnvironment { path: at.clone() }];
@@ -323,7 +323,7 @@ fn group_updates_and_restores_skip_environments() {
 #[test]
 fn enforces_environments_per_user_quota() {
     let mut cluster = staging();
-    let quota = Quota { environments_each: Some(1), ..Quota::default() };
+    let quota = Quota { environments_per_user: Some(1), ..Quota::default() };
     let policy = Some(Box::new(RunPolicy { quota, ..RunPolicy::default() }));
     cluster.submit(Command::SetRunPolicy { path: path("/previews"), policy }).unwrap();
     up(&mut cluster, "/previews/pr-1", &[("pay/api", "api:1")]).unwrap();
@@ -409,7 +409,7 @@ fn service_references_are_literal_at_older_format_versions() {
     let mut cluster = Cluster::with_nodes(1);
     let spec = fixed("/a", 9001, &[("A", "${service.b}")]);
     let command = Command::PutApps { apps: vec![(spec, Expect::Any)], force: false };
-    assert_eq!(command.level(), 5);
+    assert_eq!(command.format_version(), 5);
     cluster.submit(command).unwrap();
     cluster.settle();
     assert_eq!(env_var(&cluster, "/a", "A"), "${service.b}", "older log entries must replay unchanged");

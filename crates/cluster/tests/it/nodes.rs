@@ -15,11 +15,11 @@ fn renamed_node(before: &str, now: &str) -> NodeDescription {
     NodeDescription { id: name(now), ..node(before, &[("rack", "a")]) }
 }
 
-fn unassigned_container(instance: InstanceId, made_by: &str, agent: Option<u64>) -> UnassignedContainer {
+fn unassigned_container(instance: InstanceId, created_by: &str, agent: Option<u64>) -> UnassignedContainer {
     UnassignedContainer {
         instance,
         app: "/web".to_owned(),
-        node: made_by.to_owned(),
+        node: created_by.to_owned(),
         agent,
         running: true,
         footprint: None,
@@ -27,12 +27,12 @@ fn unassigned_container(instance: InstanceId, made_by: &str, agent: Option<u64>)
 }
 
 fn report_unassigned(cluster: &mut Cluster, on: &str, unknown: &[UnassignedContainer]) -> Result<Applied, Rejected> {
-    cluster.submit(Command::FindStrangers { node: name(on), strangers: unknown.to_vec() })
+    cluster.submit(Command::ReportUnassigned { node: name(on), unassigned: unknown.to_vec() })
 }
 
 fn orphans(cluster: &Cluster, on: &str) -> Vec<(InstanceId, OrphanReason, bool)> {
     let node = cluster.state.node(&name(on)).expect("a known node");
-    node.orphans.iter().map(|(id, it)| (*id, it.reason, it.doomed)).collect()
+    node.orphans.iter().map(|(id, it)| (*id, it.reason, it.pending_removal)).collect()
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn renamed_node_keeps_its_instances_and_volumes() {
     for lost in [false, true] {
         let (from, to) = if lost { ("moved", "n1") } else { ("n1", "moved") };
         if lost {
-            cluster.submit(Command::Lose { node: name(from) }).unwrap();
+            cluster.submit(Command::MarkLost { node: name(from) }).unwrap();
         }
         let applied = cluster.submit(Command::Register { node: renamed_node("n1", to) }).unwrap();
         assert!(matches!(&applied.events[..],
@@ -75,15 +75,15 @@ fn renamed_node_keeps_its_instances_and_volumes() {
 
 #[test]
 fn removing_a_node_revokes_its_agent() {
-    for level in [1, cluster::state::format_version::FORMAT_VERSION] {
+    for format_version in [1, cluster::state::format_version::FORMAT_VERSION] {
         let mut cluster = Cluster::with_nodes(2);
-        let _ = cluster.submit(Command::Raise { level });
+        let _ = cluster.submit(Command::RaiseFormatVersion { format_version });
         let agent = node("n1", &[]).agent;
-        cluster.submit(Command::Lose { node: name("n1") }).unwrap();
+        cluster.submit(Command::MarkLost { node: name("n1") }).unwrap();
         assert!(!cluster.state.is_revoked(agent, 0), "a lost node may return");
         let entry = cluster.submit(Command::RemoveNode { node: name("n1") }).unwrap().index;
         let is_revoked = [0, entry - 1, entry].map(|since| cluster.state.is_revoked(agent, since));
-        assert_eq!(is_revoked, if level == 1 { [false; 3] } else { [true, true, false] }, "level {level}");
+        assert_eq!(is_revoked, if format_version == 1 { [false; 3] } else { [true, true, false] }, "level {format_version}");
         let anew = cluster.submit(Command::Revoke { agent }).unwrap().index;
         assert!(cluster.state.is_revoked(agent, entry) && !cluster.state.is_revoked(agent, anew));
     }
@@ -103,7 +103,7 @@ fn node_name_is_exclusive_and_new_agent_id_is_a_new_node() {
         Err(taken.clone()),
         "a known node cannot take it either"
     );
-    cluster.submit(Command::Lose { node: name("n1") }).unwrap();
+    cluster.submit(Command::MarkLost { node: name("n1") }).unwrap();
     cluster.submit(Command::Register { node: rebuilt }).unwrap();
     let new = cluster.state.node(&name("n1")).unwrap();
     assert_eq!((new.description.agent, new.is_lost()), (4_711, false));
@@ -150,7 +150,7 @@ fn unassigned_container_is_an_orphan_with_a_reason() {
     let since = cluster.state.node(&name("n1")).unwrap().orphans[&nobody(1)].since;
 
     // Another node on the same Docker daemon reports its own containers, unless it is lost or removed.
-    cluster.submit(Command::Lose { node: name("n2") }).unwrap();
+    cluster.submit(Command::MarkLost { node: name("n2") }).unwrap();
     report_unassigned(&mut cluster, "n1", &all).unwrap();
     assert!(orphans(&cluster, "n1").contains(&(nobody(2), NodeLost, false)));
     cluster.submit(Command::RemoveNode { node: name("n2") }).unwrap();
@@ -184,7 +184,7 @@ fn orphan_is_stopped_only_on_request() {
     assert_eq!(orders(&cluster), [(nobody(1), true, false)]);
     let removed = vec![Observation {
         instance: nobody(1),
-        judged_by: Timestamp(0),
+        checks_version: Timestamp(0),
         trial: None,
         seen: ObservedState::Removed,
         evidence: None,
@@ -211,7 +211,7 @@ fn limits_orphan_count_and_label_text() {
     let node = cluster.state.node(&name("n1")).unwrap();
     assert_eq!(node.orphans.len(), cluster::apply::MAX_ORPHANS);
     let orphan = node.orphans.values().next().unwrap();
-    assert!(orphan.app.len() <= 253 && !orphan.app.contains('\u{1b}') && orphan.made_by.len() <= 253);
+    assert!(orphan.app.len() <= 253 && !orphan.app.contains('\u{1b}') && orphan.created_by.len() <= 253);
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn lost_node_registrations_go_stale_once_instances_are_replaced() {
     let awaited = entry(&cluster.state, "n1", "/fixed");
     let is_left = cluster::liveness::stale_registrations::is_stale;
     assert!(!is_left(&cluster.state, &lost), "its agent can delete it");
-    cluster.submit(Command::Lose { node: name("n1") }).unwrap();
+    cluster.submit(Command::MarkLost { node: name("n1") }).unwrap();
     assert!(!cluster::liveness::stale_registrations::is_replaced(&cluster.state, &lost), "only one of two is healthy");
     let left = cluster::liveness::stale_registrations::lost_node_counts;
     let before = left(&cluster.state);
@@ -328,7 +328,7 @@ fn stopping_orphan_holds_its_port_until_removed() {
 
     let seen = Observation {
         instance,
-        judged_by: Version::default(),
+        checks_version: Version::default(),
         trial: None,
         seen: ObservedState::Removed,
         evidence: None,

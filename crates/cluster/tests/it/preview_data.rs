@@ -23,7 +23,7 @@ fn remove(cluster: &mut Cluster, app: &str) {
 }
 
 fn try_deploy(cluster: &mut Cluster, spec: AppSpec) -> Result<(), String> {
-    cluster.submit(Command::Deploy { order: order(vec![spec]) }).map(drop).map_err(|error| error.to_string())
+    cluster.submit(Command::Deploy { request: order(vec![spec]) }).map(drop).map_err(|error| error.to_string())
 }
 
 /// The job that `ekiden run` creates, without the labels of its app.
@@ -44,9 +44,9 @@ fn every_way_to_start_a_process_is_blocked_from_the_original() {
             put_environment(cluster, "/second", "/pr", vec![app("/second/web", 1)]).unwrap();
         }),
         ("/pr/web", |cluster| {
-            for asleep in [true, false] {
-                let terms = EnvironmentOptions { asleep: Some(asleep), ..EnvironmentOptions::default() };
-                cluster.submit(Command::PutEnvironment { path: path("/pr"), terms, order: order(vec![]) }).unwrap();
+            for suspended in [true, false] {
+                let options = EnvironmentOptions { suspended: Some(suspended), ..EnvironmentOptions::default() };
+                cluster.submit(Command::PutEnvironment { path: path("/pr"), options, request: order(vec![]) }).unwrap();
                 cluster.settle();
             }
         }),
@@ -175,8 +175,8 @@ fn perf_copies_cannot_leave_the_preview_of_their_app() {
     let mut cluster = shop(with_gateways(RESOLVER), "db");
     preview(&mut cluster, &["web", "db"], ReleaseMode::default()).unwrap();
     for at in ["/pr/perf-1", "/shop/perf-1"] {
-        let terms = EnvironmentOptions { network_of: Some(id("/pr/web")), ..EnvironmentOptions::default() };
-        let rejected = cluster.submit(Command::PutEnvironment { path: path(at), terms, order: order(vec![]) });
+        let options = EnvironmentOptions { network_of: Some(id("/pr/web")), ..EnvironmentOptions::default() };
+        let rejected = cluster.submit(Command::PutEnvironment { path: path(at), options, request: order(vec![]) });
         assert!(matches!(rejected, Err(Rejected::InvalidEnvironment { .. })), "{at}");
     }
 }

@@ -57,8 +57,8 @@ fn copy(cluster: &Cluster, to: &str, apps: &[&str], mode: ReleaseMode) -> Result
 }
 
 fn put(to: &str, apps: Vec<AppSpec>) -> Command {
-    let terms = EnvironmentOptions { base: Some(path("/shop")), ..EnvironmentOptions::default() };
-    Command::PutEnvironment { path: path(to), terms, order: order(apps) }
+    let options = EnvironmentOptions { base: Some(path("/shop")), ..EnvironmentOptions::default() };
+    Command::PutEnvironment { path: path(to), options, request: order(apps) }
 }
 
 fn parameters(cluster: &Cluster, app: &str) -> Vec<String> {
@@ -131,16 +131,16 @@ fn preview_uses_base_secrets_only_for_authorized_callers() {
     let mut cluster = usual_shop();
     let mut user = |name: &str, role, scope: &str| {
         let sum = Hash128(name.len() as u64, 0);
-        let terms = TokenOptions {
+        let options = TokenOptions {
             name: name.to_owned(),
             sum,
             role,
             scope: path(scope),
             for_ms: None,
             replaces: false,
-            of_login: false,
+            is_oidc_session: false,
         };
-        cluster.submit(Command::AddToken { terms }).unwrap();
+        cluster.submit(Command::AddToken { options }).unwrap();
         Principal::User { address: String::new(), name: name.to_owned(), token: Some(sum) }
     };
     let (admin, ci, guest) = (
@@ -164,9 +164,9 @@ fn preview_uses_base_secrets_only_for_authorized_callers() {
     assert!(!cluster.state.deployment(rotation).unwrap().changes.contains_key(&id("/previews/pr-7/web")));
 
     let thief = AppSpec { id: id("/previews/pr-7/thief"), ..cluster.app("/previews/pr-7/web").current.spec.clone() };
-    let rejected = cluster.apply_as(guest, Command::Deploy { order: order(vec![thief]) });
+    let rejected = cluster.apply_as(guest, Command::Deploy { request: order(vec![thief]) });
     assert!(matches!(rejected, Err(Rejected::SecretOutOfScope { .. })), "{rejected:?}");
 
     let instance = cluster.wanted("/shop/db")[0];
-    cluster.apply_as(ci, Command::Enter { instance, command: format!("{SNAPSHOT_COMMAND}/shop/db") }).unwrap();
+    cluster.apply_as(ci, Command::RecordExec { instance, command: format!("{SNAPSHOT_COMMAND}/shop/db") }).unwrap();
 }

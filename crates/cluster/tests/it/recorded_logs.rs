@@ -32,7 +32,7 @@ fn read(name: &str) -> Vec<(String, Entry)> {
 fn released_format_versions_reach_the_recorded_states() {
     let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/logs").read_dir().unwrap();
     let names = files.map(|file| file.unwrap().path().file_stem().unwrap().to_str().unwrap().to_owned());
-    let mut levels = BTreeSet::new();
+    let mut format_versions = BTreeSet::new();
     for name in names {
         let mut state = State::new();
         for (recorded, entry) in read(&name) {
@@ -46,20 +46,20 @@ fn released_format_versions_reach_the_recorded_states() {
                 "the state differs after {name}.log:{line} ({rejection:?}): {encoded}"
             );
         }
-        assert!(name.starts_with(&format!("v{}-", state.level())), "{name} ends at version {}", state.level());
-        levels.insert(state.level());
+        assert!(name.starts_with(&format!("v{}-", state.format_version())), "{name} ends at version {}", state.format_version());
+        format_versions.insert(state.format_version());
     }
-    assert_eq!(levels, [1, 10, 11].into());
+    assert_eq!(format_versions, [1, 10, 11].into());
 }
 
-/// Replays the scripted logs of version 10 at format version `level`, and returns all encoded states.
-fn states_at(level: u32) -> String {
+/// Replays the scripted logs of version 10 at `format_version`, and returns all encoded states.
+fn states_at(format_version: u32) -> String {
     let mut all = String::new();
     for name in ["v10-instances", "v10-rollbacks", "v10-jobs"] {
         let mut state = State::new();
         for (_, mut entry) in read(name) {
-            if matches!(entry.command, Command::Raise { .. }) {
-                entry.command = Command::Raise { level };
+            if matches!(entry.command, Command::RaiseFormatVersion { .. }) {
+                entry.command = Command::RaiseFormatVersion { format_version };
             }
             // A later version may skip a step that was planned for version 10.
             let _ = state.apply(entry);

@@ -26,7 +26,7 @@ fn names(cluster: &Cluster) -> Vec<&str> {
 #[test]
 fn keeps_limited_perf_reports_per_app() {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     let report = |n: u8| {
         Box::new(PerfReport { provenance: Provenance::default().into(), at: Timestamp::default(), content: vec![n] })
     };
@@ -41,7 +41,7 @@ fn keeps_limited_perf_reports_per_app() {
 #[test]
 fn release_names_and_commits_are_unique() {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     let first = cluster.submit_as("ada", release("1.0.0", "aaa", Timestamp(1))).unwrap();
     assert!(!first.repeated);
     assert_eq!(cluster.state.release(&path("/pay"), "1.0.0").unwrap().provenance.by.name, "ada");
@@ -59,14 +59,14 @@ fn release_names_and_commits_are_unique() {
 fn breaks_down_release_lead_time() {
     const SECOND: u64 = 1_000;
     let mut cluster = Cluster::with_nodes(1);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     let committed_at = Timestamp(cluster.now);
     cluster.wait(60 * SECOND);
     cluster.submit(release("1.0.0", "aaa", committed_at)).unwrap();
     cluster.wait(130 * SECOND);
 
     let order = |tag: &str, release: &str, waited_ms| {
-        let terms = DeploymentOptions {
+        let options = DeploymentOptions {
             provenance: Provenance {
                 release: release.to_owned(),
                 environment: "production".to_owned(),
@@ -77,7 +77,7 @@ fn breaks_down_release_lead_time() {
         };
         let apps = vec![(image(app("/pay/api", 1), tag), Expect::Any)];
         Command::Deploy {
-            order: Box::new(DeployCommand { apps, force: true, once: None, terms, passwords: Vec::new() }),
+            request: Box::new(DeployCommand { apps, force: true, once: None, options, passwords: Vec::new() }),
         }
     };
     cluster.submit(order("web:1", "/pay/1.0.0", 30 * SECOND)).unwrap();

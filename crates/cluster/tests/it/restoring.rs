@@ -23,7 +23,7 @@ struct Node {
     ended: BTreeSet<InstanceId>,
     /// Apps that are registered in Consul.
     registered: BTreeSet<AppId>,
-    strangers: Vec<UnassignedContainer>,
+    unassigned: Vec<UnassignedContainer>,
 }
 
 impl Node {
@@ -31,8 +31,8 @@ impl Node {
         let agent = node("n1", &[]).agent;
         let settings = Settings { node: NodeId::new("n1"), agent, address: "n1".to_owned(), consul: true, drain_ms: 0 };
         let agent = Agent::new(settings, SavedState::default());
-        let (running, ended, registered, strangers) = Default::default();
-        let mut node = Self { agent, running, ended, registered, strangers };
+        let (running, ended, registered, unassigned) = Default::default();
+        let mut node = Self { agent, running, ended, registered, unassigned };
         node.feed(Input::Connected { cluster: ClusterId(1) });
         node
     }
@@ -72,8 +72,8 @@ impl Node {
                         inputs.push(Input::Published { revision });
                         continue;
                     }
-                    Output::Orphans { strangers, .. } => {
-                        self.strangers = strangers;
+                    Output::Orphans { unassigned, .. } => {
+                        self.unassigned = unassigned;
                         continue;
                     }
                     Output::Start { assignment } => {
@@ -149,14 +149,14 @@ fn agent_follows_restored_cluster_and_keeps_unknown_containers() {
     node.connect(&restored);
     assert_eq!(node.agent.generation(), restored.index(), "it accepts the assignments");
     assert_eq!((&node.running, &node.ended), (&runs, &BTreeSet::new()), "it stops and starts nothing");
-    let reported: BTreeSet<InstanceId> = node.strangers.iter().map(|it| it.instance).collect();
+    let reported: BTreeSet<InstanceId> = node.unassigned.iter().map(|it| it.instance).collect();
     assert_eq!(reported, unsaved);
     assert_eq!(node.registered, BTreeSet::from(["/a", "/b", "/c"].map(id)), "all apps stay registered");
 
     // The cluster records why each container is an orphan.
     let mut cluster = Cluster::with_new_leader(restored);
-    let strangers = node.strangers.clone();
-    cluster.submit(Command::ReportInventory { node: NodeId::new("n1"), strangers, inventory: None }).unwrap();
+    let unassigned = node.unassigned.clone();
+    cluster.submit(Command::ReportInventory { node: NodeId::new("n1"), unassigned, inventory: None }).unwrap();
     let orphans = &cluster.state.node(&NodeId::new("n1")).unwrap().orphans;
     assert!(orphans.values().all(|it| it.reason == OrphanReason::Unsaved) && orphans.len() == 3, "{orphans:?}");
     // A missing instance is replaced once its orphan is gone, with an ID that was never used.
@@ -165,8 +165,8 @@ fn agent_follows_restored_cluster_and_keeps_unknown_containers() {
     cluster.wait(60_000);
     cluster.settle();
     assert_eq!(cluster.wanted("/a"), [], "no replacement starts beside the orphan");
-    let others = node.strangers.iter().filter(|it| it.app != "/a").cloned().collect();
-    cluster.submit(Command::FindStrangers { node: NodeId::new("n1"), strangers: others }).unwrap();
+    let others = node.unassigned.iter().filter(|it| it.app != "/a").cloned().collect();
+    cluster.submit(Command::ReportUnassigned { node: NodeId::new("n1"), unassigned: others }).unwrap();
     cluster.settle();
     let new = cluster.wanted("/a");
     assert!(new.len() == 1 && !runs.contains(&new[0]) && new[0] > *runs.last().unwrap(), "{new:?}");
@@ -243,8 +243,8 @@ impl RestoredCluster {
     }
 
     fn report_orphans(&mut self) {
-        let (node, strangers) = (NodeId::new("n1"), std::mem::take(&mut self.node.strangers));
-        self.cluster.submit(Command::ReportInventory { node, strangers, inventory: None }).unwrap();
+        let (node, unassigned) = (NodeId::new("n1"), std::mem::take(&mut self.node.unassigned));
+        self.cluster.submit(Command::ReportInventory { node, unassigned, inventory: None }).unwrap();
     }
 
     /// Runs a dry run, then adopts an app's orphans.
@@ -351,9 +351,9 @@ fn unadoptable_orphan_keeps_running_with_a_reason() {
     assert!(matches!(after.adopt("/secret"), Err(Rejected::SecretMissing { .. })));
     after.cluster.put(plain("/group", 1)).unwrap();
     assert!(matches!(after.adopt("/group/app"), Err(Rejected::Nested { .. })));
-    let doomed = *runs.first().unwrap();
-    after.cluster.submit(Command::RemoveOrphans { instances: vec![doomed] }).unwrap();
-    assert!(matches!(after.adopt("/secret"), Err(Rejected::Unadoptable { instance, .. }) if instance == doomed));
+    let pending_removal = *runs.first().unwrap();
+    after.cluster.submit(Command::RemoveOrphans { instances: vec![pending_removal] }).unwrap();
+    assert!(matches!(after.adopt("/secret"), Err(Rejected::Unadoptable { instance, .. }) if instance == pending_removal));
     assert_eq!(after.node.running, runs);
     assert!(after.cluster.state.live_app(&id("/secret")).is_none());
 }

@@ -13,7 +13,7 @@ const HOST: &str = "EKIDEN_INGRESS_0_HOST";
 
 fn cluster() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.submit(Command::Raise { level: GATEWAYS }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: GATEWAYS }).unwrap();
     let settings = Settings { preview_domain: Some("pr.example".to_owned()), ..settings() };
     cluster.submit(Command::Configure { settings }).unwrap();
     let agent = cluster.state.nodes().next().unwrap().description.agent;
@@ -123,8 +123,8 @@ fn domains_limit_new_hosts_of_both_kinds() {
 /// Copies all of `/pay` into a preview.
 fn preview(cluster: &mut Cluster, to: &str) {
     let apps = copies(&cluster.state, &path("/pay"), &path(to), &BTreeMap::new(), true, ReleaseMode::Skip).unwrap();
-    let terms = EnvironmentOptions { base: Some(path("/pay")), ..EnvironmentOptions::default() };
-    cluster.submit(Command::PutEnvironment { path: path(to), terms, order: order(apps) }).unwrap();
+    let options = EnvironmentOptions { base: Some(path("/pay")), ..EnvironmentOptions::default() };
+    cluster.submit(Command::PutEnvironment { path: path(to), options, request: order(apps) }).unwrap();
     cluster.settle();
 }
 
@@ -188,7 +188,7 @@ fn stopping_instance_is_an_endpoint_only_while_it_is_the_last() {
     cluster.submit(kill(all[1])).unwrap();
     assert_eq!(endpoints(&cluster), all);
     for node in ["n1", "n2"].map(NodeId::new) {
-        cluster.apply(Command::Lose { node }).unwrap();
+        cluster.apply(Command::MarkLost { node }).unwrap();
     }
     assert_eq!(endpoints(&cluster), []);
 }
@@ -204,7 +204,7 @@ fn lose_instance(cluster: &mut Cluster, unreachable: Unreachable, volumes: Vec<V
     put(cluster, vec![spec]).unwrap();
     let instance = cluster.wanted("/a")[0];
     let node = cluster.state.instance(instance).unwrap().node.clone();
-    cluster.submit(Command::Lose { node: node.clone() }).unwrap();
+    cluster.submit(Command::MarkLost { node: node.clone() }).unwrap();
     assert!(routing_table::derive(&cluster.state).nodes[&node].is_lost);
     cluster.wait(1_000);
     instance
@@ -240,7 +240,7 @@ fn removing_a_node_or_its_gateway_withdraws_the_approval() {
     for removal in [Command::RemoveGateway { node: node() }, Command::RemoveNode { node: node() }] {
         let mut cluster = cluster();
         let agent = cluster.state.edges().next().unwrap();
-        cluster.submit(Command::Lose { node: node() }).unwrap();
+        cluster.submit(Command::MarkLost { node: node() }).unwrap();
         cluster.submit(removal).unwrap();
         assert!(cluster.state.gateways().is_empty());
         cluster.submit(Command::RegisterGateway { agent, info: edge() }).unwrap();
@@ -264,8 +264,8 @@ fn random_command(state: &State, dice: &mut SeededRng) -> Command {
     let host = ["x", "y"][dice.roll(2)];
     let put = |spec| Command::PutApps { apps: vec![(spec, Expect::Any)], force: true };
     let environment = |name, base| {
-        let terms = EnvironmentOptions { base: Some(path(base)), ..EnvironmentOptions::default() };
-        Command::PutEnvironment { path: path(name), terms, order: order(Vec::new()) }
+        let options = EnvironmentOptions { base: Some(path(base)), ..EnvironmentOptions::default() };
+        Command::PutEnvironment { path: path(name), options, request: order(Vec::new()) }
     };
     match dice.roll(30) {
         0 => put(labeled(name, &[(HOST, host)])),
@@ -292,7 +292,7 @@ fn incremental_table_equals_a_full_derivation() {
     let (mut n_routes, mut n_endpoints) = (0, 0);
     for seed in 0..12 {
         let (mut cluster, mut dice) = (Cluster::with_nodes(0), SeededRng(seed));
-        cluster.submit(Command::Raise { level: GATEWAYS }).unwrap();
+        cluster.submit(Command::RaiseFormatVersion { format_version: GATEWAYS }).unwrap();
         let (mut table, mut old) = (Table::default(), State::new());
         for step in 0..200 {
             for _ in 0..=dice.roll(2) {

@@ -54,8 +54,8 @@ pub(crate) fn put_environment(
     base: &str,
     apps: Vec<AppSpec>,
 ) -> Result<Applied, Rejected> {
-    let terms = EnvironmentOptions { base: Some(path(base)), ..EnvironmentOptions::default() };
-    let applied = cluster.submit(Command::PutEnvironment { path: path(at), terms, order: order(apps) });
+    let options = EnvironmentOptions { base: Some(path(base)), ..EnvironmentOptions::default() };
+    let applied = cluster.submit(Command::PutEnvironment { path: path(at), options, request: order(apps) });
     cluster.settle();
     applied
 }
@@ -310,9 +310,9 @@ fn an_environment_reaches_what_an_app_reaches_only_if_it_shares_its_network() {
     isolate(&mut cluster, "/prod", &[]);
     isolate(&mut cluster, "/vault", &["/prod/web"]);
     let mut create = |at: &str, network_of: Option<&str>, base: Option<&str>| {
-        let terms = EnvironmentOptions { network_of: network_of.map(id), base: base.map(path), ..Default::default() };
+        let options = EnvironmentOptions { network_of: network_of.map(id), base: base.map(path), ..Default::default() };
         let order = order(vec![app(&format!("{at}/copy"), 1)]);
-        let applied = cluster.submit(Command::PutEnvironment { path: path(at), terms, order });
+        let applied = cluster.submit(Command::PutEnvironment { path: path(at), options, request: order });
         cluster.settle();
         applied.map(drop).map_err(|it| it.to_string())
     };

@@ -23,7 +23,7 @@ impl Cluster {
     pub(crate) fn with_nodes(n: usize) -> Self {
         let mut cluster =
             Self { state: State::new(), work_queue: WorkQueue::default(), now: 1_000, skew_ms: 0, index: 0 };
-        cluster.submit(Command::Found { cluster: ClusterId(1) }).unwrap();
+        cluster.submit(Command::Bootstrap { cluster: ClusterId(1) }).unwrap();
         cluster.submit(Command::Configure { settings: settings() }).unwrap();
         for n in 1..=n {
             let rack = if n % 2 == 1 { "a" } else { "b" };
@@ -143,14 +143,14 @@ impl Cluster {
 
     /// Reports an instance's state under its assigned health checks.
     pub(crate) fn report(&mut self, instance: InstanceId, seen: ObservedState) {
-        let judged_by = self.state.assignment(self.state.instance(instance).expect("a known instance")).policy;
-        self.report_with_checks(judged_by, instance, seen);
+        let checks_version = self.state.assignment(self.state.instance(instance).expect("a known instance")).policy;
+        self.report_with_checks(checks_version, instance, seen);
     }
 
     /// Reports an instance's state under the health checks of version `judged_by`.
-    pub(crate) fn report_with_checks(&mut self, judged_by: Version, instance: InstanceId, seen: ObservedState) {
+    pub(crate) fn report_with_checks(&mut self, checks_version: Version, instance: InstanceId, seen: ObservedState) {
         let node = self.state.instance(instance).expect("a known instance").node.clone();
-        let observations = vec![Observation { instance, judged_by, trial: None, seen, evidence: None }];
+        let observations = vec![Observation { instance, checks_version, trial: None, seen, evidence: None }];
         let _ = self.submit(Command::Report { node, observations, destroyed: Vec::new() });
     }
 

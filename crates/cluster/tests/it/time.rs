@@ -65,7 +65,7 @@ fn lost_instance_replacement_ignores_clock_jumps() {
         cluster.run_agents(Health::Unknown);
         let lost = cluster.wanted("/web")[0];
         let on = cluster.state.instance(lost).unwrap().node.clone();
-        cluster.submit(Command::Lose { node: on }).unwrap();
+        cluster.submit(Command::MarkLost { node: on }).unwrap();
         with_wrong_clock(&mut cluster, jump);
         cluster.wait(59_000);
         assert_eq!(cluster.wanted("/web"), [lost], "not before, jump {jump}");

@@ -63,8 +63,8 @@ pub struct Quota {
     /// Bytes of disk.
     pub disk_bytes: Option<u64>,
     /// Environments per user. Checked when one is created.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub environments_each: Option<u64>,
+    #[serde(rename = "environments_each", default, skip_serializing_if = "Option::is_none")]
+    pub environments_per_user: Option<u64>,
 }
 
 /// The total resources in app definitions.
@@ -104,7 +104,7 @@ impl QuotaUsage {
 impl Quota {
     /// Returns whether it sets no limits on apps.
     pub fn is_none(&self) -> bool {
-        Self { environments_each: None, ..*self } == Self::default()
+        Self { environments_per_user: None, ..*self } == Self::default()
     }
 
     /// Returns each limit's API name, value and accessor.

@@ -68,8 +68,8 @@ pub struct Token {
     /// When it expires, in wall-clock time, if ever.
     pub until: Option<Timestamp>,
     /// It is a login session from OIDC single sign-on.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub of_login: bool,
+    #[serde(rename = "of_login", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_oidc_session: bool,
 }
 
 impl Token {
@@ -99,7 +99,7 @@ pub struct TokenOptions {
     pub for_ms: Option<u64>,
     /// Replace the existing token with this name.
     pub replaces: bool,
-    /// See [`Token::of_login`]. The user's other sessions remain valid.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub of_login: bool,
+    /// See [`Token::is_oidc_session`]. The user's other sessions remain valid.
+    #[serde(rename = "of_login", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_oidc_session: bool,
 }

@@ -25,8 +25,8 @@ pub struct App {
     /// The retained versions, including [`App::current`]: the newest 50 and all that instances still run.
     pub versions: OrdMap<Version, Arc<AppVersion>>,
     /// The origin of each of [`App::versions`], if known.
-    #[serde(default)]
-    pub arrivals: OrdMap<Version, VersionOrigin>,
+    #[serde(rename = "arrivals", default)]
+    pub origins: OrdMap<Version, VersionOrigin>,
     /// Its instances, including exited ones whose container removal is not confirmed yet.
     pub instances: OrdSet<InstanceId>,
     /// The volume reservations of a resident app.
@@ -48,14 +48,14 @@ pub struct App {
     /// The last failure of an instance.
     pub last_failure: Option<Arc<Failure>>,
     /// The nodes on which it recently failed to start.
-    #[serde(default)]
-    pub shunned: AvoidedNodes,
+    #[serde(rename = "shunned", default)]
+    pub avoided_nodes: AvoidedNodes,
     /// The image pulls that its running instances wait for before they are replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image_pulls: Option<Arc<ImagePulls>>,
     /// Its recent history, used only for its status.
-    #[serde(default)]
-    pub standing: StatusHistory,
+    #[serde(rename = "standing", default)]
+    pub status_history: StatusHistory,
     /// Its runs, if it is a job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs: Option<Arc<Runs>>,
@@ -459,7 +459,7 @@ impl App {
     /// Clears the backoff and failure history.
     pub fn reset_failures(&mut self) {
         self.backoff = Backoff::default();
-        self.standing.reset_failures();
+        self.status_history.reset_failures();
     }
 
     /// Returns the desired definition, or `None` if the app is being removed.
@@ -469,7 +469,7 @@ impl App {
 
     /// Attributes the desired version to another deployment.
     pub fn take_over(&mut self, by: &VersionOrigin) {
-        if let Some(arrival) = self.arrivals.get_mut(&self.current.version) {
+        if let Some(arrival) = self.origins.get_mut(&self.current.version) {
             (arrival.deployment, arrival.failed) = (by.deployment, None);
         }
     }
@@ -477,7 +477,7 @@ impl App {
     /// Marks the desired version as good although its deployment failed.
     pub fn forget_failed_deployment(&mut self) {
         for version in [self.current.version, self.current.configured] {
-            if let Some(arrival) = self.arrivals.get_mut(&version) {
+            if let Some(arrival) = self.origins.get_mut(&version) {
                 arrival.failed = None;
             }
         }

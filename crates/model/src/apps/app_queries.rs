@@ -137,7 +137,7 @@ impl App {
 
     /// Returns whether health checks apply to an instance.
     fn is_checked(&self, instance: &Instance) -> bool {
-        let judge = self.versions.get(&instance.judged_by).filter(|it| it.run == instance.run);
+        let judge = self.versions.get(&instance.checks_version).filter(|it| it.run == instance.run);
         judge.or_else(|| self.policy_version(instance)).is_some_and(|it| !it.spec.policy.health_checks.is_empty())
     }
 
@@ -149,7 +149,7 @@ impl App {
     /// Returns whether an instance's reported health comes from the checks that now apply to it. True if the checks
     /// behind the report are no longer known.
     pub fn has_current_health(&self, instance: &Instance) -> bool {
-        let Some(asked) = self.versions.get(&instance.judged_by) else { return true };
+        let Some(asked) = self.versions.get(&instance.checks_version) else { return true };
         self.policy_version(instance).is_none_or(|it| it.has_same_checks(asked))
     }
 
@@ -189,7 +189,7 @@ impl App {
         let runs = self.runs.as_deref();
         let has_succeeded = runs.is_some_and(|it| it.past.iter().any(|it| self.succeeded_with_current_definition(it)));
         // The successful run may have dropped out of the history, so the deployment's outcome decides.
-        let deployed_well = || self.arrivals.get(&self.current.version).is_none_or(|it| it.failed.is_none());
+        let deployed_well = || self.origins.get(&self.current.version).is_none_or(|it| it.failed.is_none());
         let is_forgotten = runs.is_some_and(|it| it.count > RUNS_KEPT as u64) && deployed_well();
         self.current.spec.is_unscheduled_job() && !has_succeeded && !is_forgotten
     }

@@ -135,8 +135,8 @@ pub struct CheckResult {
     /// Consecutive failures.
     pub consecutive_failures: u32,
     /// It is failing, but below the threshold for deregistering a previously healthy instance.
-    #[serde(default)]
-    pub forgiven: bool,
+    #[serde(rename = "forgiven", default)]
+    pub below_threshold: bool,
     /// First success.
     pub first_success: Option<Timestamp>,
     /// The last success that changed the result. The agent does not report every success.

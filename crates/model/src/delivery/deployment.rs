@@ -90,7 +90,8 @@ pub struct Change {
     /// Whether this part is done.
     pub settled: bool,
     /// Its best progress so far.
-    pub closeness: ChangeProgress,
+    #[serde(rename = "closeness")]
+    pub progress: ChangeProgress,
     /// The phase timings, once it is done and if it started instances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pace: Option<PhaseTimings>,
@@ -111,7 +112,7 @@ impl Change {
             began: None,
             step: 0,
             settled: false,
-            closeness: ChangeProgress::default(),
+            progress: ChangeProgress::default(),
             pace: None,
         }
     }

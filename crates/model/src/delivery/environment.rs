@@ -74,8 +74,8 @@ pub struct EnvironmentOptions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sleep_after_ms: Option<u64>,
     /// Suspends or resumes it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub asleep: Option<bool>,
+    #[serde(rename = "asleep", default, skip_serializing_if = "Option::is_none")]
+    pub suspended: Option<bool>,
 }
 
 impl Suspension {

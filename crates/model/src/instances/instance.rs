@@ -26,8 +26,8 @@ pub struct Instance {
     /// Its desired state.
     pub goal: Goal,
     /// A repeated stop request has shortened its grace period.
-    #[serde(default)]
-    pub hurried: bool,
+    #[serde(rename = "hurried", default)]
+    pub expedited: bool,
     /// It is marked to move to a better node, if there is one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub moves: bool,
@@ -38,8 +38,8 @@ pub struct Instance {
     /// Each health check's results, in the app's order; empty before the first.
     pub checks: Vec<CheckResult>,
     /// The version of the health checks that produced these results.
-    #[serde(default)]
-    pub judged_by: Version,
+    #[serde(rename = "judged_by", default)]
+    pub checks_version: Version,
     /// The version of the health checks assigned to it. A rollout updates this instance by instance.
     #[serde(default)]
     pub follows: Version,
@@ -59,7 +59,8 @@ pub struct Instance {
     #[serde(default)]
     pub launched: ClusterTime,
     /// When its agent last reported startup progress. Initially the launch time.
-    pub news_at: ClusterTime,
+    #[serde(rename = "news_at")]
+    pub last_update_at: ClusterTime,
     /// When it was reported running, in wall-clock time.
     pub started_at: Option<Timestamp>,
     /// When it was reported running, in cluster time.
@@ -208,6 +209,6 @@ impl Instance {
     pub fn is_below_threshold(&self) -> bool {
         self.health == Health::Unhealthy
             && !self.checks.is_empty()
-            && self.checks.iter().all(|it| it.alive || it.forgiven)
+            && self.checks.iter().all(|it| it.alive || it.below_threshold)
     }
 }

@@ -36,7 +36,8 @@ pub struct Orphan {
     /// The app's path, from its label.
     pub app: String,
     /// The node that created it, from its label.
-    pub made_by: String,
+    #[serde(rename = "made_by")]
+    pub created_by: String,
     /// Whether it is running.
     pub running: bool,
     /// Why it has no assignment.
@@ -44,7 +45,8 @@ pub struct Orphan {
     /// When it was found.
     pub since: Timestamp,
     /// A user has requested its removal.
-    pub doomed: bool,
+    #[serde(rename = "doomed")]
+    pub pending_removal: bool,
     /// The resources and ports allocated to it, if it is running and they are known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub footprint: Option<Footprint>,

@@ -36,8 +36,8 @@ pub struct Node {
     #[serde(default)]
     pub orphans: OrdMap<InstanceId, Orphan>,
     /// Why its agent cannot update Consul, if it cannot. Existing registrations remain.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mute: Option<String>,
+    #[serde(rename = "mute", default, skip_serializing_if = "Option::is_none")]
+    pub consul_error: Option<String>,
     /// A description of its clock skew, if any. Informational only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<String>,
@@ -45,8 +45,8 @@ pub struct Node {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cordon: Option<Arc<Cordon>>,
     /// When each condition reported by its agent began.
-    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
-    pub wrong_since: OrdMap<NodeCondition, Timestamp>,
+    #[serde(rename = "wrong_since", default, skip_serializing_if = "OrdMap::is_empty")]
+    pub condition_since: OrdMap<NodeCondition, Timestamp>,
 }
 
 /// The holders of a host port, one per protocol.
@@ -273,7 +273,7 @@ impl Node {
             NodeStatus::Degraded { reason } => Some(reason.clone()),
             NodeStatus::Ready => {
                 let trouble = self.trouble.as_ref().and_then(|it| it.reason());
-                trouble.or_else(|| Some(format!("cannot register new instances in Consul: {}", self.mute.as_ref()?)))
+                trouble.or_else(|| Some(format!("cannot register new instances in Consul: {}", self.consul_error.as_ref()?)))
             }
             NodeStatus::Lost { .. } => None,
         }
@@ -286,10 +286,10 @@ impl Node {
             NodeStatus::Degraded { reason } => Some((NodeCondition::of_reason(reason), reason.clone())),
             NodeStatus::Ready => None,
         };
-        let trouble = self.trouble.as_ref().and_then(|it| Some((NodeCondition::StartsFail, it.reason()?)));
-        let mute = self.mute.as_ref().map(|it| (NodeCondition::ConsulAway, format!("cannot update Consul: {it}")));
-        let clock = self.clock.as_ref().map(|it| (NodeCondition::ClockWrong, it.clone()));
-        its_own.into_iter().chain(trouble).chain(mute).chain(clock).collect()
+        let trouble = self.trouble.as_ref().and_then(|it| Some((NodeCondition::StartsFailing, it.reason()?)));
+        let consul_error = self.consul_error.as_ref().map(|it| (NodeCondition::ConsulUnavailable, format!("cannot update Consul: {it}")));
+        let clock = self.clock.as_ref().map(|it| (NodeCondition::ClockSkew, it.clone()));
+        its_own.into_iter().chain(trouble).chain(consul_error).chain(clock).collect()
     }
 
     /// Returns the instance that holds this host port for this protocol, if any.

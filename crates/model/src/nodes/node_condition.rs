@@ -6,23 +6,27 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum NodeCondition {
     /// Docker is unresponsive. Nothing can start, and running containers cannot be observed.
-    DockerAway,
+    #[serde(rename = "DockerAway")]
+    DockerUnavailable,
     /// Docker's disk is full or nearly full. Nothing can start.
     DiskPressure,
     /// The agent is stuck. Nothing can start.
     AgentStuck,
     /// Several apps failed to start there, so placement is limited.
-    StartsFail,
+    #[serde(rename = "StartsFail")]
+    StartsFailing,
     /// Consul cannot be updated, so new instances are not discoverable.
-    ConsulAway,
+    #[serde(rename = "ConsulAway")]
+    ConsulUnavailable,
     /// The node's clock is wrong, and so are its timestamps.
-    ClockWrong,
+    #[serde(rename = "ClockWrong")]
+    ClockSkew,
 }
 
 impl NodeCondition {
     /// All conditions.
     pub const ALL: [Self; 6] =
-        [Self::DockerAway, Self::DiskPressure, Self::AgentStuck, Self::StartsFail, Self::ConsulAway, Self::ClockWrong];
+        [Self::DockerUnavailable, Self::DiskPressure, Self::AgentStuck, Self::StartsFailing, Self::ConsulUnavailable, Self::ClockSkew];
 
     /// The prefix of an agent's message that Docker is unresponsive.
     pub const DOCKER_AWAY: &'static str = "Docker does not answer";
@@ -33,7 +37,7 @@ impl NodeCondition {
     /// Classifies an agent's reason for being degraded. Agents of all versions use the same prefixes.
     pub fn of_reason(reason: &str) -> Self {
         if reason.starts_with(Self::DOCKER_AWAY) {
-            Self::DockerAway
+            Self::DockerUnavailable
         } else if reason.starts_with(Self::DISK_PRESSURE) {
             Self::DiskPressure
         } else {
@@ -44,12 +48,12 @@ impl NodeCondition {
     /// Returns the name used in the API and metrics.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::DockerAway => "docker-away",
+            Self::DockerUnavailable => "docker-away",
             Self::DiskPressure => "disk-pressure",
             Self::AgentStuck => "agent-stuck",
-            Self::StartsFail => "starts-fail",
-            Self::ConsulAway => "consul-away",
-            Self::ClockWrong => "clock-wrong",
+            Self::StartsFailing => "starts-fail",
+            Self::ConsulUnavailable => "consul-away",
+            Self::ClockSkew => "clock-wrong",
         }
     }
 }

@@ -109,9 +109,11 @@ pub struct StartFailures {
     /// The apps that failed here and started elsewhere since the last successful start here.
     pub witnesses: OrdSet<AppId>,
     /// The number of cooldowns since the last successful start. 0 means that the node is trusted.
-    pub rests: u32,
+    #[serde(rename = "rests")]
+    pub cooldowns: u32,
     /// The end of the last cooldown.
-    pub rests_until: ClusterTime,
+    #[serde(rename = "rests_until")]
+    pub cooldown_until: ClusterTime,
     /// The trial instance placed after the cooldown.
     pub trial: Option<InstanceId>,
 }
@@ -138,16 +140,16 @@ impl StartFailures {
 
     /// Returns whether the node accepts new instances.
     pub fn trust(&self, now: ClusterTime) -> Trust {
-        match self.rests {
+        match self.cooldowns {
             0 => Trust::Full,
-            _ if now < self.rests_until => Trust::Cooldown(self.rests_until),
+            _ if now < self.cooldown_until => Trust::Cooldown(self.cooldown_until),
             _ => Trust::Trial { taken: self.trial.is_some() },
         }
     }
 
     /// Returns why the node is not trusted, if it is not.
     pub fn reason(&self) -> Option<String> {
-        if self.rests == 0 {
+        if self.cooldowns == 0 {
             return None;
         }
         let last = self.failures.iter().max_by_key(|(_, it)| it.at);
@@ -175,8 +177,8 @@ impl StartFailures {
 
     /// Starts a cooldown, longer than the previous one.
     pub fn start_cooldown(&mut self, now: ClusterTime) {
-        self.rests += 1;
-        self.rests_until = now.plus_ms(cooldown_ms(self.rests));
+        self.cooldowns += 1;
+        self.cooldown_until = now.plus_ms(cooldown_ms(self.cooldowns));
         self.trial = None;
     }
 }
@@ -193,7 +195,8 @@ pub struct AvoidedNode {
     /// Other nodes are preferred until this time.
     pub until: ClusterTime,
     /// The failure has already been counted against the node, or should not be.
-    pub told: bool,
+    #[serde(rename = "told")]
+    pub reported: bool,
 }
 
 /// The nodes on which an app failed to start or never became healthy.
@@ -208,13 +211,13 @@ impl AvoidedNodes {
 
     /// Returns whether it currently avoids any other node.
     pub fn avoids_other_than(&self, node: &NodeId, now: ClusterTime) -> bool {
-        self.0.iter().any(|(it, shunned)| it != node && now < shunned.until)
+        self.0.iter().any(|(it, avoided_nodes)| it != node && now < avoided_nodes.until)
     }
 
     /// Follows a node rename.
     pub fn renamed(&mut self, from: &NodeId, to: &NodeId) {
-        if let Some(shunned) = self.0.remove(from) {
-            self.0.insert(to.clone(), shunned);
+        if let Some(avoided_nodes) = self.0.remove(from) {
+            self.0.insert(to.clone(), avoided_nodes);
         }
     }
 
@@ -225,7 +228,7 @@ impl AvoidedNodes {
         let before = self.0.get(node).filter(|it| it.run == run).map_or(0, |it| it.failures);
         let failures = before.saturating_add(1);
         let until = now.plus_ms(cooldown_ms(failures));
-        self.0.insert(node.clone(), AvoidedNode { run, failures, at: now, until, told: false });
+        self.0.insert(node.clone(), AvoidedNode { run, failures, at: now, until, reported: false });
         while self.0.len() > AVOIDED_NODES_MAX {
             let Some(oldest) = self.0.iter().min_by_key(|(_, it)| it.at).map(|(it, _)| it.clone()) else { return };
             self.0.remove(&oldest);
@@ -237,7 +240,7 @@ impl AvoidedNodes {
     pub fn record_never_healthy(&mut self, node: &NodeId, run: Version, at: ClusterTime) {
         self.record_failure(node, run, at);
         if let Some(it) = self.0.get_mut(node) {
-            it.told = true;
+            it.reported = true;
         }
     }
 
@@ -253,18 +256,18 @@ impl AvoidedNodes {
         if same.clone().count() * 2 > n_nodes {
             return Vec::new();
         }
-        let reported: Vec<NodeId> = same.filter(|(_, it)| !it.told).map(|(it, _)| it.clone()).collect();
+        let reported: Vec<NodeId> = same.filter(|(_, it)| !it.reported).map(|(it, _)| it.clone()).collect();
         for node in &reported {
             if let Some(it) = self.0.get_mut(node) {
-                it.told = true;
+                it.reported = true;
             }
         }
         reported
     }
 }
 
-fn owned((node, shunned): (&NodeId, &AvoidedNode)) -> (NodeId, AvoidedNode) {
-    (node.clone(), shunned.clone())
+fn owned((node, avoided_nodes): (&NodeId, &AvoidedNode)) -> (NodeId, AvoidedNode) {
+    (node.clone(), avoided_nodes.clone())
 }
 
 /// Returns the length of the `n`th cooldown.

@@ -151,7 +151,7 @@ mod tests {
         let instance = InstanceId::derive(ClusterId(1), 1, 1);
         let see = |seen| Observation {
             instance,
-            judged_by: Timestamp(1),
+            checks_version: Timestamp(1),
             trial: Some("\x1b[31m".repeat(1_000)),
             seen,
             evidence: None,
@@ -159,7 +159,7 @@ mod tests {
         let bad = "\x1b[31m".to_owned() + &"ä".repeat(1 << 20);
         let check = CheckResult {
             alive: false,
-            forgiven: false,
+            below_threshold: false,
             consecutive_failures: 1,
             first_success: None,
             last_success: None,

@@ -84,8 +84,8 @@ pub struct Observation {
     /// The instance.
     pub instance: InstanceId,
     /// The version of the health checks in effect.
-    #[serde(default)]
-    pub judged_by: Version,
+    #[serde(rename = "judged_by", default)]
+    pub checks_version: Version,
     /// Why the new health checks on trial are failing.
     #[serde(default)]
     pub trial: Option<String>,
@@ -137,8 +137,8 @@ pub enum FromAgent {
         #[serde(default)]
         life: u64,
         /// A leader has accepted this process before.
-        #[serde(default)]
-        taken_in: bool,
+        #[serde(rename = "taken_in", default)]
+        accepted: bool,
         /// The agent cannot reach the leader and asks a follower to relay the session.
         #[serde(default)]
         relay: bool,
@@ -158,9 +158,11 @@ pub enum FromAgent {
     /// The response to [`ToAgent::Pull`].
     Pulled(PullResult),
     /// The full list of the cluster's unassigned containers on this node. Sent when it changes.
-    Strangers {
+    #[serde(rename = "Strangers")]
+    Unassigned {
         /// The containers.
-        strangers: Vec<UnassignedContainer>,
+        #[serde(rename = "strangers")]
+        unassigned: Vec<UnassignedContainer>,
         /// The node's inventory, in the first such message on a connection. Earlier releases send none.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         inventory: Option<Box<Inventory>>,
@@ -176,13 +178,14 @@ pub enum FromAgent {
         /// Why they cannot start.
         reason: Option<String>,
         /// Why they cannot be registered in Consul.
-        #[serde(default)]
-        mute: Option<String>,
+        #[serde(rename = "mute", default)]
+        consul_error: Option<String>,
     },
     /// A heartbeat, sent at the interval in [`ToAgent::Welcome`].
     Alive,
     /// A heartbeat with the agent's progress. Replaces [`FromAgent::Alive`] if the leader sent its timing.
-    Obeys {
+    #[serde(rename = "Obeys")]
+    Heartbeat {
         /// The newest assignment generation accepted.
         generation: u64,
         /// The node's wall-clock time.

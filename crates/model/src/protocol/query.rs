@@ -347,13 +347,15 @@ pub struct LogSource {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LogPosition {
     /// The time of the file's first line, in nanoseconds since the Unix epoch.
-    pub born_ns: u64,
+    #[serde(rename = "born_ns")]
+    pub first_entry_ns: u64,
     /// The file's inode number.
     pub inode: u64,
     /// The byte offset in the file.
     pub offset: u64,
     /// Number of lines after the offset that were already sent.
-    pub told: u64,
+    #[serde(rename = "told")]
+    pub delivered: u64,
 }
 
 /// A response to [`AgentQuery::Logs`].
@@ -460,7 +462,8 @@ pub struct StatsQuery {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StatsResponse {
     /// Usage for a batch of instances.
-    Used(Vec<InstanceUsage>),
+    #[serde(rename = "Used")]
+    Usage(Vec<InstanceUsage>),
     /// End of the response.
     End,
     /// The query failed.

@@ -11,7 +11,8 @@ pub struct HeartbeatTiming {
     /// The heartbeat interval in milliseconds.
     pub alive_every_ms: u64,
     /// The agent drops a connection that is idle for this many milliseconds.
-    pub patience_ms: u64,
+    #[serde(rename = "patience_ms")]
+    pub idle_timeout_ms: u64,
     /// The connect timeout in milliseconds.
     pub connect_ms: u64,
     /// The maximum delay between connection attempts in milliseconds.
@@ -40,7 +41,7 @@ impl HeartbeatTiming {
             // Tolerates three lost heartbeats. More than ten per second would be too much load.
             alive_every_ms: clamp(100, loss_after_ms / 12, 1_000),
             // Virtual machines can pause for a second, so tolerate that if the timeout allows.
-            patience_ms: clamp(400, loss_after_ms / 4, 5_000),
+            idle_timeout_ms: clamp(400, loss_after_ms / 4, 5_000),
             // Intercontinental connections need at least 250 ms.
             connect_ms: clamp(250, loss_after_ms / 8, 2_000),
             pause_max_ms: clamp(100, loss_after_ms / 8, 2_000),
@@ -50,7 +51,7 @@ impl HeartbeatTiming {
     /// Returns the milliseconds that all agents need to find a new leader, if the old one keeps responding for at most
     /// `step_down_ms`.
     pub const fn find_leader_ms(&self, step_down_ms: u64) -> u64 {
-        let noticed = if self.patience_ms > step_down_ms { self.patience_ms } else { step_down_ms };
+        let noticed = if self.idle_timeout_ms > step_down_ms { self.idle_timeout_ms } else { step_down_ms };
         // One retry delay, one unavailable server and an unreachable leader.
         noticed + self.pause_max_ms + 2 * self.connect_ms + SLACK_MS
     }
@@ -82,10 +83,10 @@ mod tests {
         for loss_after_ms in (2_000..20_000).chain([60_000, 3_600_000, 86_400_000]) {
             let pace = HeartbeatTiming::of(loss_after_ms);
             // Worst case: the connection breaks just before a heartbeat, times out and is reestablished.
-            let back = pace.alive_every_ms + pace.patience_ms + pace.pause_max_ms + 2 * pace.connect_ms;
+            let back = pace.alive_every_ms + pace.idle_timeout_ms + pace.pause_max_ms + 2 * pace.connect_ms;
             assert!(back + 400 <= loss_after_ms, "{back} of {loss_after_ms}");
             assert!(
-                3 * pace.alive_every_ms <= pace.patience_ms,
+                3 * pace.alive_every_ms <= pace.idle_timeout_ms,
                 "one lost message must not drop the connection at {loss_after_ms}"
             );
         }
@@ -106,7 +107,7 @@ mod tests {
     #[test]
     fn new_leader_waits_for_agents_of_deposed_leader() {
         let pace = HeartbeatTiming::of(2_000);
-        assert!(pace.find_leader_ms(0) > pace.patience_ms);
+        assert!(pace.find_leader_ms(0) > pace.idle_timeout_ms);
         assert!(pace.find_leader_ms(28_000) > 28_000 + 2 * pace.connect_ms);
     }
 }

@@ -118,7 +118,8 @@ pub struct Reservation {
     /// The instance that holds it, until that instance's container is confirmed removed.
     pub holder: Option<InstanceId>,
     /// It and its data are destroyed once no instance holds it.
-    pub doomed: bool,
+    #[serde(rename = "doomed")]
+    pub pending_removal: bool,
     /// No container has run with it yet, so it has no data and can be dropped after a failed start.
     #[serde(default)]
     pub unused: bool,

@@ -117,18 +117,18 @@ impl VolumeRole {
 impl Reservation {
     /// Whether instances may be launched on it.
     pub const fn is_active(&self) -> bool {
-        !self.doomed && self.role.is_active()
+        !self.pending_removal && self.role.is_active()
     }
 
     /// Whether it belongs to an existing app: it is neither retained nor being destroyed.
     pub const fn is_attached(&self) -> bool {
-        !self.doomed && !matches!(self.role, VolumeRole::Retained(_))
+        !self.pending_removal && !matches!(self.role, VolumeRole::Retained(_))
     }
 
     /// Its retention, if it is retained and can still be restored.
     pub fn retention(&self) -> Option<&Retention> {
         match &self.role {
-            VolumeRole::Retained(retention) if !self.doomed => Some(retention),
+            VolumeRole::Retained(retention) if !self.pending_removal => Some(retention),
             _ => None,
         }
     }

@@ -201,7 +201,7 @@ async fn send_hello(mut link: Link<Stream>, relay: bool) -> Link<Stream> {
         cluster: None,
         node,
         life: 0,
-        taken_in: false,
+        accepted: false,
         relay,
         opens: true,
     })
@@ -262,7 +262,7 @@ async fn follower_relays_agent_to_leader() {
     assert!(matches!(next(&mut relayed).await, ToAgent::Welcome { direct: false, .. }));
     drop(direct);
     let ToAgent::Assign { generation, more: false, .. } = next(&mut relayed).await else { panic!("assignments") };
-    relayed.send(&FromAgent::Obeys { generation, time: None }).await.unwrap();
+    relayed.send(&FromAgent::Heartbeat { generation, time: None }).await.unwrap();
     assert_eq!(next_except_cluster_info(&mut relayed).await, ToAgent::Alive);
     assert_eq!(group.controls[&leader].hub().sessions(|it| it.len()), 1);
     assert!(follower.hub().sessions(|it| it.is_empty()));
@@ -312,7 +312,7 @@ async fn rejoining_revokes_previous_agent_certificate() {
     let leader = group.leader(None).await;
     let control = &group.controls[&leader];
     let mut watch = control.inner.replica.watch();
-    let rises = watch.wait_for(|it| it.view.level() == cluster::state::format_version::FORMAT_VERSION);
+    let rises = watch.wait_for(|it| it.view.format_version() == cluster::state::format_version::FORMAT_VERSION);
     tokio::time::timeout(TIMEOUT, rises).await.expect("in time").expect("the replica is running");
     let addresses: Vec<String> = (1..=3).map(|id| control.hub().rpc_address(id).unwrap()).collect();
     let mut before = Vec::new();

@@ -9,7 +9,7 @@ use model::protocol::{FromAgent, PROTOCOL, ToAgent};
 impl Sessions {
     /// Handles an agent's hello.
     pub(super) fn hello(&mut self, link: LinkId, hello: FromAgent, state: &State, clock: Timestamp) {
-        let FromAgent::Hello { protocol: spoken, cluster: served, node, life, taken_in, relay, opens } = hello else {
+        let FromAgent::Hello { protocol: spoken, cluster: served, node, life, accepted, relay, opens } = hello else {
             return;
         };
         let Some(session) = self.links.get_mut(&link) else { return };
@@ -26,7 +26,7 @@ impl Sessions {
                 // Clear `relay`, or two servers that each take the other for the leader would relay in a loop.
                 session.relay = Some((
                     to,
-                    FromAgent::Hello { protocol: spoken, cluster: served, node, life, taken_in, relay: false, opens },
+                    FromAgent::Hello { protocol: spoken, cluster: served, node, life, accepted, relay: false, opens },
                 ));
                 return self.effects.push(Effect::Wake(link));
             }
@@ -46,7 +46,7 @@ impl Sessions {
             return self.close_session(link, Some(ToAgent::Refused { reason }));
         }
         let life = AgentProcess { identity: node.agent, nonce: life };
-        if let Some(farewell) = self.check_identity(life, &node, taken_in, state, clock) {
+        if let Some(farewell) = self.check_identity(life, &node, accepted, state, clock) {
             return self.close_session(link, Some(farewell));
         }
         if let Some(session) = self.links.get_mut(&link) {
@@ -65,7 +65,7 @@ impl Sessions {
         &mut self,
         life: AgentProcess,
         node: &NodeDescription,
-        taken_in: bool,
+        accepted: bool,
         state: &State,
         clock: Timestamp,
     ) -> Option<ToAgent> {
@@ -74,7 +74,7 @@ impl Sessions {
         }
         // Include lost nodes: both processes are rejected for long enough that the node is marked lost.
         let is_it = |it: &Node| it.description.agent == node.agent;
-        let fresh = !taken_in && state.nodes().any(|it| is_it(it));
+        let fresh = !accepted && state.nodes().any(|it| is_it(it));
         let from = format!("{} ({})", node.id, node.address);
         match self.claims.claim(life.identity, life.nonce, &from, fresh, clock) {
             ClaimVerdict::Accept => None,

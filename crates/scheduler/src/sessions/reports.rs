@@ -27,13 +27,13 @@ impl Sessions {
                 session.alive = true;
                 self.effects.push(Effect::Wake(link));
             }
-            FromAgent::Obeys { generation, .. } => {
+            FromAgent::Heartbeat { generation, .. } => {
                 session.alive = true;
-                let goes_on = session.acked.is_none_or(|it| it < generation);
+                let continues = session.acked.is_none_or(|it| it < generation);
                 session.acked = Some(generation);
                 // Any progress restarts the timeout, since more assignments may have been sent in the meantime.
                 session.unacked = session.unacked.filter(|it| it.0 > generation);
-                if let Some(owes) = session.unacked.as_mut().filter(|_| goes_on) {
+                if let Some(owes) = session.unacked.as_mut().filter(|_| continues) {
                     owes.1 = clock;
                 }
                 if session.unacked.is_none() {
@@ -72,11 +72,11 @@ impl Sessions {
                     self.submit(LogRequest::Pulled { link }, node.clone(), Command::ReportPull { node, result });
                 }
             }
-            FromAgent::Strangers { strangers: containers, .. } if containers.len() > MAX_REPORTED_ORPHANS => {
+            FromAgent::Unassigned { unassigned: containers, .. } if containers.len() > MAX_REPORTED_ORPHANS => {
                 self.close_session(link, None);
             }
-            FromAgent::Strangers { strangers: mut containers, inventory } => {
-                if state.level() < FOOTPRINTS {
+            FromAgent::Unassigned { unassigned: mut containers, inventory } => {
+                if state.format_version() < FOOTPRINTS {
                     // Agents resend periodically, so footprints arrive once all servers support them.
                     for it in &mut containers {
                         it.footprint = None;
@@ -91,9 +91,9 @@ impl Sessions {
                 session.gone = Some(state.departed_writers(writers));
                 self.effects.push(Effect::Wake(link));
             }
-            FromAgent::Degraded { reason, mute } => {
+            FromAgent::Degraded { reason, consul_error } => {
                 if let Some(seat) = self.nodes.get_mut(&node) {
-                    (seat.degraded_reason, seat.consul_error) = (reason.map(limit_text), mute.map(limit_text));
+                    (seat.degraded_reason, seat.consul_error) = (reason.map(limit_text), consul_error.map(limit_text));
                     self.submit_condition(&node, state);
                 }
             }
@@ -144,13 +144,13 @@ impl Sessions {
     pub(super) fn submit_orphans(&mut self, link: LinkId, node: &NodeId, state: &State) {
         let Some(session) = self.links.get_mut(&link) else { return };
         let Some(found) = session.orphans.as_ref() else { return };
-        let strangers = found.containers.clone();
+        let unassigned = found.containers.clone();
         let command = match state.node(node) {
             Some(known) if state.needs_inventory(known, found.inventory.as_deref()) => {
-                Command::ReportInventory { node: node.clone(), strangers, inventory: found.inventory.clone() }
+                Command::ReportInventory { node: node.clone(), unassigned, inventory: found.inventory.clone() }
             }
-            Some(known) if state.orphans_among(known, &strangers) != known.orphans => {
-                Command::FindStrangers { node: node.clone(), strangers }
+            Some(known) if state.orphans_among(known, &unassigned) != known.orphans => {
+                Command::ReportUnassigned { node: node.clone(), unassigned }
             }
             _ => {
                 session.orphans = None;
@@ -217,14 +217,14 @@ impl Sessions {
         let reason = seat.degraded_reason.clone().or_else(|| seat.stalled.then(stalled_reason));
         let Some(there) = state.node(node) else { return };
         let clock = seat.clock.as_ref().map_or(there.clock.as_ref(), NodeClock::wrong);
-        let clock = clock.cloned().filter(|_| state.level() >= CLOCKS);
+        let clock = clock.cloned().filter(|_| state.format_version() >= CLOCKS);
         let logged = match &there.status {
             NodeStatus::Ready => None,
             NodeStatus::Degraded { reason } => Some(reason),
             NodeStatus::Lost { .. } => return,
         };
-        if (logged, &there.mute, &there.clock) != (reason.as_ref(), &seat.consul_error, &clock) {
-            let command = Command::Degrade { node: node.clone(), reason, mute: seat.consul_error.clone(), clock };
+        if (logged, &there.consul_error, &there.clock) != (reason.as_ref(), &seat.consul_error, &clock) {
+            let command = Command::Degrade { node: node.clone(), reason, consul_error: seat.consul_error.clone(), clock };
             let question = self.submit(LogRequest::Degraded { node: node.clone() }, node.clone(), command);
             if let Some(seat) = self.nodes.get_mut(node) {
                 seat.degrade = Some(Attempt::InFlight(question));

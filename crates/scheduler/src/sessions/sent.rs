@@ -121,7 +121,7 @@ impl SentAssignments {
             self.news.orphans = true;
             self.news.instances.extend(record.instances.iter().chain(self.instances.keys()));
         }
-        let is_doomed = |it: &InstanceId| record.orphans.get(it).is_some_and(|it| it.doomed);
+        let is_pending_removal = |it: &InstanceId| record.orphans.get(it).is_some_and(|it| it.pending_removal);
         let mut part = Part::new(self.part_bytes);
         let mut forget = Vec::new();
         while part.has_capacity()
@@ -132,13 +132,13 @@ impl SentAssignments {
                 if self.instances.insert(id, known) != Some(known) {
                     part.add(state, state.assignment(instance));
                 }
-            } else if !is_doomed(&id) && self.instances.remove(&id).is_some() {
+            } else if !is_pending_removal(&id) && self.instances.remove(&id).is_some() {
                 part.bytes += ID_BYTES;
                 forget.push(id);
             }
         }
         if std::mem::take(&mut self.news.orphans) {
-            let is_gone = |it: &&InstanceId| !record.instances.contains(*it) && !is_doomed(it);
+            let is_gone = |it: &&InstanceId| !record.instances.contains(*it) && !is_pending_removal(it);
             let gone: Vec<InstanceId> = self.instances.keys().filter(is_gone).copied().collect();
             for id in gone {
                 self.instances.remove(&id);
@@ -180,17 +180,17 @@ impl SentAssignments {
 
     /// Returns the reservations to destroy that have not been sent yet.
     fn reservations_to_destroy(&mut self, state: &State, node: &NodeId) -> Vec<InstanceId> {
-        let doomed: BTreeSet<InstanceId> =
+        let pending_removal: BTreeSet<InstanceId> =
             state.node(node).into_iter().flat_map(|it| state.pending_volume_deletes(it)).collect();
-        let news = doomed.difference(&self.destroy).copied().collect();
-        self.destroy = doomed;
+        let news = pending_removal.difference(&self.destroy).copied().collect();
+        self.destroy = pending_removal;
         news
     }
 }
 
 fn assignment_key(state: &State, instance: &cluster::Instance) -> AssignmentKey {
     let followed = state.app(&instance.app).and_then(|it| it.policy_version(instance));
-    let stop = state.must_stop(instance).then(|| (state.kill_grace_ms(instance), instance.hurried));
+    let stop = state.must_stop(instance).then(|| (state.kill_grace_ms(instance), instance.expedited));
     (stop, followed.map_or(Version::default(), |it| it.configured))
 }
 

@@ -71,7 +71,7 @@ impl Harness {
             next_link: 0,
         };
         desk.sessions.become_leader(Timestamp(1_000));
-        desk.apply(Command::Found { cluster: CLUSTER });
+        desk.apply(Command::Bootstrap { cluster: CLUSTER });
         desk.apply(Command::Register { node: node(1) });
         desk
     }
@@ -116,7 +116,7 @@ impl Harness {
         assert!(self.sessions.open(self.next_link, PROTOCOL, false, Timestamp(self.clock)));
         self.receive(
             self.next_link,
-            FromAgent::Hello { protocol: PROTOCOL, cluster: None, node, life: 0, taken_in: false, relay, opens: true },
+            FromAgent::Hello { protocol: PROTOCOL, cluster: None, node, life: 0, accepted: false, relay, opens: true },
         );
         self.next_link
     }
@@ -233,7 +233,7 @@ fn follower_relays_agent_on_request() {
         cluster: None,
         node: node(1),
         life: 0,
-        taken_in: false,
+        accepted: false,
         relay: false,
         opens: true,
     };
@@ -290,7 +290,7 @@ fn blocked_report_does_not_delay_heartbeats() {
     let instance = desk.state.instances().next().unwrap().id;
     let running = |instance| observation(instance, Health::Unknown);
     desk.receive(link, FromAgent::Report { sequence: 1, observations: vec![running(instance)], destroyed: vec![] });
-    desk.receive(link, FromAgent::Obeys { generation: desk.state.index(), time: None });
+    desk.receive(link, FromAgent::Heartbeat { generation: desk.state.index(), time: None });
     assert_eq!(desk.actions(link), [LinkAction::Send(ToAgent::Alive)], "its report is not in the log yet");
     assert_eq!(desk.heartbeats(), ["n1"]);
     desk.complete_requests(&LogResult::RetryLater);
@@ -305,7 +305,7 @@ fn blocked_report_does_not_delay_heartbeats() {
 fn observation(instance: InstanceId, health: Health) -> Observation {
     let readiness = Readiness { ready: true, response: None, closed_port: None };
     let seen = ObservedState::Running { ip: Some("172.17.0.2".to_owned()), health, checks: vec![], readiness };
-    Observation { instance, judged_by: Timestamp(0), trial: None, seen, evidence: None }
+    Observation { instance, checks_version: Timestamp(0), trial: None, seen, evidence: None }
 }
 
 #[test]
@@ -358,7 +358,7 @@ fn drops_unneeded_diagnostics() {
         |kind| ObservedState::Ended(Termination { kind, exit_code: Some(1), message: "exited with code 1".to_owned() });
     let observation = |instance, kind| Observation {
         instance,
-        judged_by: Timestamp(0),
+        checks_version: Timestamp(0),
         trial: None,
         seen: end(kind),
         evidence: Some(Arc::new(Diagnostics { exit_code: Some(1), ..Diagnostics::default() })),
@@ -383,8 +383,8 @@ fn new_session_replaces_old_once_admitted() {
     assert_eq!(desk.actions(first), [LinkAction::Close]);
     desk.sessions.closed(first, Timestamp(desk.clock));
     assert_eq!(desk.sessions.len(), 1);
-    desk.apply(Command::Degrade { node: NodeId::new("n1"), reason: Some("x".to_owned()), mute: None, clock: None });
-    desk.apply(Command::Lose { node: NodeId::new("n1") });
+    desk.apply(Command::Degrade { node: NodeId::new("n1"), reason: Some("x".to_owned()), consul_error: None, clock: None });
+    desk.apply(Command::MarkLost { node: NodeId::new("n1") });
     assert!(desk.actions(second).contains(&LinkAction::Close), "a lost node must register again");
     assert!(desk.sessions.is_empty());
 }
@@ -395,11 +395,11 @@ fn degrades_node_that_does_not_ack_assignments() {
     let link = desk.join(1);
     let generation = desk.state.index();
     let status = |desk: &Harness| desk.state.node(&NodeId::new("n1")).unwrap().status.clone();
-    desk.receive(link, FromAgent::Obeys { generation: generation - 1, time: None });
+    desk.receive(link, FromAgent::Heartbeat { generation: generation - 1, time: None });
     desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
     for _ in 0..9 {
         desk.advance(1_000);
-        desk.receive(link, FromAgent::Obeys { generation: generation - 1, time: None });
+        desk.receive(link, FromAgent::Heartbeat { generation: generation - 1, time: None });
     }
     assert_eq!(desk.pending, []);
     desk.advance(1_000);
@@ -410,11 +410,11 @@ fn degrades_node_that_does_not_ack_assignments() {
 
     // The agent's own healthy report does not clear the condition.
     let link = desk.join(1);
-    desk.receive(link, FromAgent::Degraded { reason: None, mute: None });
+    desk.receive(link, FromAgent::Degraded { reason: None, consul_error: None });
     desk.complete_requests(&LogResult::Done);
     assert!(matches!(status(&desk), NodeStatus::Degraded { .. }));
     desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
-    desk.receive(link, FromAgent::Obeys { generation, time: None });
+    desk.receive(link, FromAgent::Heartbeat { generation, time: None });
     desk.complete_requests(&LogResult::Done);
     assert_eq!(status(&desk), NodeStatus::Ready);
 }
@@ -422,7 +422,7 @@ fn degrades_node_that_does_not_ack_assignments() {
 #[test]
 fn records_clock_skew_and_recovery_once() {
     let mut desk = Harness::new();
-    desk.apply(Command::Raise { level: cluster::state::format_version::CLOCKS });
+    desk.apply(Command::RaiseFormatVersion { format_version: cluster::state::format_version::CLOCKS });
     let link = desk.join(1);
     let mut see = |ahead_ms| {
         for _ in 0..5 {
@@ -434,7 +434,7 @@ fn records_clock_skew_and_recovery_once() {
         (n_written, desk.state.node(&NodeId::new("n1")).unwrap().conditions())
     };
     assert_eq!(see(20), (0, Vec::new()));
-    let wrong = vec![(NodeCondition::ClockWrong, "its clock is 60 s behind the leader's".to_owned())];
+    let wrong = vec![(NodeCondition::ClockSkew, "its clock is 60 s behind the leader's".to_owned())];
     assert_eq!(see(-60_000), (1, wrong.clone()));
     assert_eq!(see(-60_400), (0, wrong));
     assert_eq!(see(-3), (1, Vec::new()));
@@ -448,12 +448,12 @@ fn records_orphan_footprints_once_format_allows() {
     let (instance, app, node) = (InstanceId::derive(CLUSTER, 900, 0), "/a".to_owned(), "n1".to_owned());
     let unknown =
         UnassignedContainer { instance, app, node, agent: Some(1), running: true, footprint: footprint.clone() };
-    for (level, expect) in [
+    for (format_version, expect) in [
         (cluster::state::format_version::FOOTPRINTS - 1, None),
         (cluster::state::format_version::FOOTPRINTS, footprint),
     ] {
-        desk.apply(Command::Raise { level });
-        desk.receive(link, FromAgent::Strangers { strangers: vec![unknown.clone()], inventory: None });
+        desk.apply(Command::RaiseFormatVersion { format_version });
+        desk.receive(link, FromAgent::Unassigned { unassigned: vec![unknown.clone()], inventory: None });
         desk.complete_requests(&LogResult::Done);
         assert_eq!(desk.state.node(&NodeId::new("n1")).unwrap().orphans[&instance].footprint, expect);
     }
@@ -463,7 +463,7 @@ fn records_orphan_footprints_once_format_allows() {
 fn records_node_condition_after_disk_recovers() {
     let mut desk = Harness::new();
     let link = desk.join(1);
-    let words = |it: &str| FromAgent::Degraded { reason: Some(it.to_owned()), mute: None };
+    let words = |it: &str| FromAgent::Degraded { reason: Some(it.to_owned()), consul_error: None };
     desk.receive(link, words("Docker does not answer"));
     desk.complete_requests(&LogResult::RetryLater);
     // A newer condition arrives before the retry and gets a later retry time.
@@ -487,7 +487,7 @@ fn agent_that_keeps_up_is_not_stalled() {
         desk.sessions.sending(link, generation, false, Timestamp(desk.clock));
         desk.advance(500);
         // Always one generation behind.
-        desk.receive(link, FromAgent::Obeys { generation: generation - 1, time: None });
+        desk.receive(link, FromAgent::Heartbeat { generation: generation - 1, time: None });
     }
     assert_eq!(desk.pending, []);
     assert!(!desk.actions(link).contains(&LinkAction::Close));
@@ -512,7 +512,7 @@ fn rejects_or_truncates_invalid_agent_input() {
     assert_eq!(desk.pending, []);
     let link = desk.join(1);
     let long = format!("\x1b[31m{}", "x".repeat(1 << 20));
-    desk.receive(link, FromAgent::Degraded { reason: Some(long), mute: None });
+    desk.receive(link, FromAgent::Degraded { reason: Some(long), consul_error: None });
     desk.complete_requests(&LogResult::Done);
     let NodeStatus::Degraded { reason } = desk.state.node(&NodeId::new("n1")).unwrap().status.clone() else {
         panic!("the node should be degraded")

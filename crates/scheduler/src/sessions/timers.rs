@@ -38,9 +38,9 @@ impl Sessions {
 
     /// Handles a session's expired deadlines and sets its next alarm.
     fn on_session_alarm(&mut self, link: LinkId, state: &State, clock: Timestamp) {
-        let patience_ms = self.idle_timeout_ms();
+        let idle_timeout_ms = self.idle_timeout_ms();
         let Some(session) = self.links.get(&link) else { return };
-        if session.idle_deadline(patience_ms).is_some_and(|it| it <= clock) {
+        if session.idle_deadline(idle_timeout_ms).is_some_and(|it| it <= clock) {
             return self.close_session(link, None);
         }
         match &session.phase {
@@ -68,9 +68,9 @@ impl Sessions {
 
     /// Updates an alarm whose deadline may have moved earlier.
     pub(super) fn update_alarm(&mut self, party: AlarmOwner) {
-        let patience_ms = self.idle_timeout_ms();
+        let idle_timeout_ms = self.idle_timeout_ms();
         let at = match &party {
-            AlarmOwner::Session(link) => self.links.get(link).and_then(|it| it.due_at(patience_ms)),
+            AlarmOwner::Session(link) => self.links.get(link).and_then(|it| it.due_at(idle_timeout_ms)),
             AlarmOwner::Node(node) => self.nodes.get(node).and_then(|it| it.degrade).and_then(Attempt::retry_at),
         };
         if let Some(at) = at {
@@ -86,22 +86,22 @@ impl Sessions {
 
 impl Session {
     /// Returns the session's next deadline.
-    fn due_at(&self, patience_ms: u64) -> Option<Timestamp> {
+    fn due_at(&self, idle_timeout_ms: u64) -> Option<Timestamp> {
         let joins = match &self.phase {
             Phase::Joining { attempt, .. } => Some(*attempt),
             _ => None,
         };
         let attempts = [joins, self.report.as_ref().map(|it| it.attempt), self.orphans.as_ref().map(|it| it.attempt)];
         let attempts = attempts.into_iter().flatten().filter_map(Attempt::retry_at);
-        let silent_until = self.idle_deadline(patience_ms)?;
+        let silent_until = self.idle_deadline(idle_timeout_ms)?;
         attempts.chain(self.ack_deadline()).chain([silent_until]).min()
     }
 
     /// Returns the idle deadline, if the phase has one.
-    fn idle_deadline(&self, patience_ms: u64) -> Option<Timestamp> {
+    fn idle_deadline(&self, idle_timeout_ms: u64) -> Option<Timestamp> {
         match self.phase {
             Phase::AwaitingHello => Some(self.last_message_at.plus_ms(HELLO_TIMEOUT_MS)),
-            Phase::Joining { .. } | Phase::Open { .. } => Some(self.last_message_at.plus_ms(patience_ms)),
+            Phase::Joining { .. } | Phase::Open { .. } => Some(self.last_message_at.plus_ms(idle_timeout_ms)),
             Phase::Relayed | Phase::Closed => None,
         }
     }

@@ -81,7 +81,7 @@ fn accepted_mutated_commands_never_panic() {
     };
     let stamp = Stamp::default();
     let mut first = State::new();
-    for (index, command) in [Command::Found { cluster: ClusterId(1) }, Command::Register { node: node() }]
+    for (index, command) in [Command::Bootstrap { cluster: ClusterId(1) }, Command::Register { node: node() }]
         .into_iter()
         .chain(commands())
         .enumerate()
@@ -187,13 +187,13 @@ fn step_size_estimate_is_upper_bound() {
         InstanceId::derive(cluster::ClusterId(u64::MAX), u64::MAX, u32::MAX),
         DeploymentId::derive(cluster::ClusterId(u64::MAX), u64::MAX, u32::MAX),
     );
-    let closeness = cluster::ChangeProgress { serving: u32::MAX, left: u32::MAX };
+    let progress = cluster::ChangeProgress { serving: u32::MAX, left: u32::MAX };
     let version = Timestamp(u64::MAX);
     for step in [
         Step::Launch { app: long.clone(), version, node, ports: vec![u16::MAX; 500], reservation: Some(instance) },
         Step::Stop { instance, reason: cluster::StopReason::Unhealthy },
         Step::Settle { deployment, app: long.clone() },
-        Step::Progress { deployment, app: long, closeness },
+        Step::Progress { deployment, app: long, progress },
         Step::Expire { deployment, reason: "r".repeat(5_000) },
         Step::Decline { app: AppId::parse("/a").unwrap(), version, reason: "r".repeat(5_000) },
     ] {
@@ -219,7 +219,7 @@ fn rejects_data_from_newer_version() {
     assert!(unknown.contains("newer version") && unknown.contains("'later'"), "{unknown}");
     assert!(State::check(&later).is_err(), "it is not accepted for forwarding either");
 
-    let rise = encoded(&Principal::Leader, &Command::Raise { level: FORMAT_VERSION + 1 });
+    let rise = encoded(&Principal::Leader, &Command::RaiseFormatVersion { format_version: FORMAT_VERSION + 1 });
     let unknown = reported(StateMachine::apply(&mut State::new(), 1, stamp, &rise));
     assert!(unknown.contains("run this server with the same version as the others"), "{unknown}");
 
@@ -232,16 +232,16 @@ fn rejects_data_from_newer_version() {
 fn snapshot_includes_tokens() {
     let mut state = State::new();
     let stamp = Stamp { time: Timestamp(1), moment: ClusterTime(1) };
-    let terms = cluster::TokenOptions {
+    let options = cluster::TokenOptions {
         name: "anna".to_owned(),
         sum: cluster::Hash128(1, 2),
         role: cluster::Role::Admin,
         scope: cluster::PathId::root(),
         for_ms: None,
         replaces: false,
-        of_login: false,
+        is_oidc_session: false,
     };
-    let add = encoded(&Principal::Leader, &Command::AddToken { terms });
+    let add = encoded(&Principal::Leader, &Command::AddToken { options });
     assert!(StateMachine::apply(&mut state, 1, stamp, &add).unwrap().reply.is_ok());
     assert_eq!(State::restore(&State::save(&state.view())).unwrap(), state);
 }

@@ -203,12 +203,12 @@ mod tests {
             json!({ "id": "/a", "set": { "image": "x:2" } }),
             json!({ "id": "/a", "image": "x:2" }),
         ] {
-            let order = read(json!({ "apps": [item] })).unwrap();
-            let [(_, RequestedApp::Patch(patch))] = &order.apps[..] else { panic!("{order:?}") };
+            let request = read(json!({ "apps": [item] })).unwrap();
+            let [(_, RequestedApp::Patch(patch))] = &request.apps[..] else { panic!("{request:?}") };
             assert_eq!(Value::Object(patch.clone()), long);
         }
-        let order = read(json!({ "apps": [{ "id": "/a", "cmd": "x" }] })).unwrap();
-        assert!(matches!(&order.apps[..], [(_, RequestedApp::Full(_))]));
+        let request = read(json!({ "apps": [{ "id": "/a", "cmd": "x" }] })).unwrap();
+        assert!(matches!(&request.apps[..], [(_, RequestedApp::Full(_))]));
     }
 
     #[test]
@@ -233,8 +233,8 @@ mod tests {
         let long = "x".repeat(5_000);
         let git = json!({ "sha": long, "branch": long, "subject": "one\ntwo", "pr": 7, "repo": long });
         let ci = json!({ "url": long, "build": long, "actor": long });
-        let order = read(json!({ "apps": [{ "id": "/a" }], "comment": long, "git": git, "ci": ci })).unwrap();
-        let Provenance { comment, git, ci, .. } = order.options.provenance;
+        let request = read(json!({ "apps": [{ "id": "/a" }], "comment": long, "git": git, "ci": ci })).unwrap();
+        let Provenance { comment, git, ci, .. } = request.options.provenance;
         assert_eq!((&*git.subject, &*git.pr), ("one", "7"));
         let all = [comment, git.sha, git.branch, git.repo, ci.url, ci.build, ci.actor];
         assert!(all.iter().map(String::len).sum::<usize>() < 4096);
@@ -249,8 +249,8 @@ mod tests {
             (json!("1d"), 86_400_000),
             (json!("5"), 5_000),
         ] {
-            let order = read(json!({ "apps": [{ "id": "/a" }], "deadline": given })).unwrap();
-            assert_eq!(order.options.deadline_ms, Some(ms), "{given}");
+            let request = read(json!({ "apps": [{ "id": "/a" }], "deadline": given })).unwrap();
+            assert_eq!(request.options.deadline_ms, Some(ms), "{given}");
         }
     }
 }

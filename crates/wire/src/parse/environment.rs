@@ -62,9 +62,9 @@ pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentRequest, Prob
     }
     let for_ms = duration_ms(&mut problems, &object, "ttl", 1);
     let sleep_after_ms = duration_ms(&mut problems, &object, "sleepAfter", 0);
-    let asleep = object.boolean(&mut problems, "asleep");
+    let suspended = object.boolean(&mut problems, "asleep");
     let (apps, full) = (apps(&mut problems, &object), object.boolean(&mut problems, "full").unwrap_or(false));
-    if asleep.is_some() && (full || !apps.is_empty()) {
+    if suspended.is_some() && (full || !apps.is_empty()) {
         problems
             .invalid("/asleep", "cannot be combined with 'apps' or 'full': changing an environment always resumes it");
     }
@@ -76,7 +76,7 @@ pub fn environment(body: &Map<String, Value>) -> Result<EnvironmentRequest, Prob
     };
     let requested = EnvironmentRequest {
         release,
-        options: EnvironmentOptions { base, network_of, link, for_ms, sleep_after_ms, asleep },
+        options: EnvironmentOptions { base, network_of, link, for_ms, sleep_after_ms, suspended },
         apps,
         full,
         force: object.boolean(&mut problems, "force").unwrap_or(false),

@@ -60,11 +60,11 @@ pub fn rollback_request(body: &Map<String, Value>) -> Result<RollbackRequest, Pr
         version
     });
     let pins = object.boolean(&mut problems, "pin").unwrap_or(true);
-    let terms = lock_options(&mut problems, &object);
-    if !pins && terms != LockOptions::default() {
+    let options = lock_options(&mut problems, &object);
+    if !pins && options != LockOptions::default() {
         problems.invalid("/pin", "must not be false when 'reason', 'link' or 'for' is set");
     }
-    strict_result(problems, RollbackRequest { to, pin: pins.then_some(terms) })
+    strict_result(problems, RollbackRequest { to, pin: pins.then_some(options) })
 }
 
 fn lock_options(problems: &mut Problems, object: &Object<'_>) -> LockOptions {

@@ -126,6 +126,6 @@ fn quota(problems: &mut Problems, object: &Object) -> Quota {
         cpu_milli: object.number(problems, "cpus", 0.0, f64::from(u32::MAX)).map(|it| (it * 1000.0).round() as u64),
         memory_bytes,
         disk_bytes,
-        environments_each: object.int(problems, "environmentsEach", 0, u64::from(u32::MAX)),
+        environments_per_user: object.int(problems, "environmentsEach", 0, u64::from(u32::MAX)),
     }
 }

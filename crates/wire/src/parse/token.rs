@@ -48,16 +48,16 @@ pub fn token(body: &Map<String, Value>) -> Result<TokenOptions, Problems> {
     });
     let replaces = object.boolean(&mut problems, "replace").unwrap_or(false);
     let role = role.unwrap_or(Role::Viewer);
-    let terms = TokenOptions {
+    let options = TokenOptions {
         name,
         sum: Hash128(0, 0),
         role,
         scope: scope.unwrap_or_else(PathId::root),
         for_ms,
         replaces,
-        of_login: false,
+        is_oidc_session: false,
     };
-    strict_result(problems, terms)
+    strict_result(problems, options)
 }
 
 /// Parses the token in the body of `POST /v3/session`.

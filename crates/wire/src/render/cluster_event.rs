@@ -146,12 +146,12 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
         }
         Event::MemberRemoved { id } => new_event("member-removed", format!("server {id} was removed from the cluster")),
         Event::TokenAdded { token } => {
-            let how = if token.of_login { " logged in and" } else { "" };
+            let how = if token.is_oidc_session { " logged in and" } else { "" };
             let message = format!("'{}'{how} has the role {} in '{}'", token.name, token.role, token.scope);
             v3::ClusterEvent { app: Some(token.scope.to_string()), ..new_event("token-added", message) }
         }
         Event::TokenRevoked { token } => {
-            let message = if token.of_login {
+            let message = if token.is_oidc_session {
                 format!("a session of '{}' ended", token.name)
             } else {
                 format!("the token of '{}' was revoked", token.name)

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Adds a directory's secrets, policies and dropped objects to the plan of its deployment.
-pub fn apply_plan(state: &State, order: &ApplyCommand, dropped: &[DroppedObject], mut plan: v3::Plan) -> v3::ApplyPlan {
+pub fn apply_plan(state: &State, request: &ApplyCommand, dropped: &[DroppedObject], mut plan: v3::Plan) -> v3::ApplyPlan {
     let planned = |kind: ObjectKind, path: &PathId, exists: bool, is_change: bool, diff| v3::PlannedObject {
         kind: kind.name().to_owned(),
         path: path.to_string(),
@@ -25,20 +25,20 @@ pub fn apply_plan(state: &State, order: &ApplyCommand, dropped: &[DroppedObject]
         .to_owned(),
         diff,
     };
-    let policies = order.policies.iter().map(|it| {
+    let policies = request.policies.iter().map(|it| {
         let before = it.before.as_ref().map(|before| rules(&it.path, before)).unwrap_or_default();
         let diff = diff::changes(&before, &rules(&it.path, &it.rules));
         planned(ObjectKind::Policy, &it.path, it.before.is_some(), it.is_change(), diff)
     });
-    let secrets = order.secrets.iter();
+    let secrets = request.secrets.iter();
     let secrets =
         secrets.map(|it| planned(ObjectKind::Secret, &it.path, it.before.is_some(), it.sealed.is_some(), Vec::new()));
     let objects: Vec<v3::PlannedObject> = policies.chain(secrets).collect();
-    let n_pruned = order.prune.iter().filter(|it| it.kind != ObjectKind::App).count();
+    let n_pruned = request.prune.iter().filter(|it| it.kind != ObjectKind::App).count();
     plan.changes += (objects.iter().filter(|it| it.action != "unchanged").count() + n_pruned) as u32;
     show_restarts(&mut plan);
 
-    let pruned: BTreeSet<&ObjectId> = order.prune.iter().collect();
+    let pruned: BTreeSet<&ObjectId> = request.prune.iter().collect();
     let dropped = dropped.iter().filter(|it| it.kept != Some(KeepReason::Gone)).map(|it| v3::DroppedObject {
         kind: it.object.kind.name().to_owned(),
         path: it.object.path.to_string(),
@@ -46,8 +46,8 @@ pub fn apply_plan(state: &State, order: &ApplyCommand, dropped: &[DroppedObject]
         kept: (!pruned.contains(&it.object)).then(|| keep_reason(it)),
     });
     let is_release_job = |it: &ObjectId| it.kind == ObjectKind::App && state.release_owner(&it.path.as_app()).is_some();
-    let existing = order.objects().filter(|it| !order.adopt && state.has_object(it) && !is_release_job(it));
-    let not_owned = existing.filter(|it| state.applied_record(&order.directory, it).is_none());
+    let existing = request.objects().filter(|it| !request.adopt && state.has_object(it) && !is_release_job(it));
+    let not_owned = existing.filter(|it| state.applied_record(&request.directory, it).is_none());
     let not_owned = not_owned.map(|it| it.path.to_string()).collect();
     v3::ApplyPlan { plan, objects, dropped: dropped.collect(), not_owned, up_to_date: false }
 }

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 /// Renders a dry run. The caller adds the request-specific fields.
 pub fn dry_run_plan(it: &DryRunResult) -> Plan {
     let apps: Vec<PlannedApp> = it.apps.iter().map(planned_app).collect();
-    Plan { changes: apps.len() as u32, apps, waiting: it.waiting.clone(), goes_on: it.is_truncated, ..Plan::default() }
+    Plan { changes: apps.len() as u32, apps, waiting: it.waiting.clone(), is_truncated: it.is_truncated, ..Plan::default() }
 }
 
 fn planned_app(it: &AppPrediction) -> PlannedApp {
@@ -39,7 +39,7 @@ fn planned_app(it: &AppPrediction) -> PlannedApp {
         version: it.before.as_ref().map(|it| time::print(it.version)),
         diff: diff.into_iter().chain(secrets).collect(),
         launches: it.starts.values().sum(),
-        at_once: it.max_concurrent,
+        max_concurrent: it.max_concurrent,
         ends: it.stops,
         stays: it.stays,
         nodes: it.starts.iter().map(|(node, n)| (node.to_string(), *n)).collect(),

@@ -55,7 +55,7 @@ pub fn node(state: &State, held: Option<&OpenBreaker>, it: &Node, with_tasks: bo
 }
 
 fn condition(node: &Node, kind: NodeCondition, message: String) -> v3::NodeCondition {
-    let since = node.wrong_since.get(&kind).copied().map(time::print);
+    let since = node.condition_since.get(&kind).copied().map(time::print);
     v3::NodeCondition { name: kind.name().to_owned(), since, message }
 }
 
@@ -89,11 +89,11 @@ pub fn orphans(node: &Node) -> impl Iterator<Item = v3::Orphan> + '_ {
         id: id.to_string(),
         node: node.id().to_string(),
         app: it.app.clone(),
-        made_by: it.made_by.clone(),
+        created_by: it.created_by.clone(),
         running: it.running,
         reason: it.reason.text().to_owned(),
         since: time::print(it.since),
-        removing: it.doomed,
+        removing: it.pending_removal,
     })
 }
 
@@ -197,7 +197,7 @@ fn non_empty(it: &str) -> Option<String> {
 
 /// Renders an app version with its origin and outcome.
 pub fn version_info(state: &State, app: &App, it: &AppVersion) -> v3::VersionInfo {
-    let arrival = app.arrivals.get(&it.version);
+    let arrival = app.origins.get(&it.version);
     let is_active = |id: DeploymentId| state.deployment(id).is_some_and(|it| it.is_active());
     let version = it.version;
     let has_recovered = version == app.current.version && state.has_recovered(app);

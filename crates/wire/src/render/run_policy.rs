@@ -14,7 +14,7 @@ pub fn run_policy(state: &State, path: &PathId, it: &RunPolicy) -> v3::RunPolicy
         cpu_milli: Some(share.resources.cpu_milli),
         memory_bytes: Some(share.resources.memory_bytes),
         disk_bytes: Some(share.resources.disk_bytes),
-        environments_each: None,
+        environments_per_user: None,
     };
     v3::RunPolicy {
         path: path.to_string(),
@@ -40,6 +40,6 @@ fn quota(it: &Quota) -> v3::Quota {
         cpus: it.cpu_milli.map(|it| v2::Number(it as f64 / 1000.0)),
         mem: it.memory_bytes.map(mib),
         disk: it.disk_bytes.map(mib),
-        environments_each: it.environments_each,
+        environments_per_user: it.environments_per_user,
     }
 }

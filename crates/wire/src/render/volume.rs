@@ -12,7 +12,7 @@ pub fn volume(state: &State, it: &Reservation, now: (Timestamp, ClusterTime)) ->
     let (definition, retention, app) = (state.volume_definition(it), it.retention(), state.app(&it.app));
     let is_importing = app.and_then(|app| app.running_import()).is_some_and(|import| import.loads(it.id));
     let status = match it.role {
-        _ if it.doomed => "destroying",
+        _ if it.pending_removal => "destroying",
         VolumeRole::Retained(_) => "retained",
         VolumeRole::Fallback => "fallback",
         _ if is_importing => "importing",

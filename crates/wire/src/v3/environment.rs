@@ -37,8 +37,8 @@ pub struct Environment {
     #[serde(default)]
     pub ending: bool,
     /// Whether all its apps are suspended. They run no instances but keep their data.
-    #[serde(default)]
-    pub asleep: bool,
+    #[serde(rename = "asleep", default)]
+    pub suspended: bool,
     /// When it will be suspended automatically unless it changes first. Absent means never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sleeps_at: Option<String>,
@@ -89,8 +89,8 @@ pub struct EnvironmentRequest {
     pub sleep_after: Option<String>,
     /// `true` suspends all apps, and `false` resumes them with their previous instance counts. Cannot be combined with
     /// `apps`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub asleep: Option<bool>,
+    #[serde(rename = "asleep", default, skip_serializing_if = "Option::is_none")]
+    pub suspended: Option<bool>,
     /// A related URL, such as a pull request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,

@@ -23,8 +23,8 @@ pub struct Session {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
     /// Whether this is a single sign-on session. Ending it revokes its token.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub of_login: bool,
+    #[serde(rename = "ofLogin", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_oidc_session: bool,
     /// The identity provider's display name. Absent if single sign-on is not configured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<String>,
@@ -70,7 +70,8 @@ pub struct DeviceLogin {
     /// The polling interval.
     pub interval_seconds: u64,
     /// Time until the codes expire.
-    pub lasts_seconds: u64,
+    #[serde(rename = "lastsSeconds")]
+    pub expires_in_seconds: u64,
 }
 
 /// Body of `POST /v3/login/device/look`.

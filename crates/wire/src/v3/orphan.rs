@@ -23,7 +23,8 @@ pub struct Orphan {
     /// The app's path, from the container's label.
     pub app: String,
     /// The node whose agent created it, from the container's label.
-    pub made_by: String,
+    #[serde(rename = "madeBy")]
+    pub created_by: String,
     /// Whether it is running.
     pub running: bool,
     /// Why it has no assignment.

@@ -23,8 +23,8 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<String>,
     /// Whether the dry run stopped before the deployment would have finished.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub goes_on: bool,
+    #[serde(rename = "goesOn", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_truncated: bool,
     /// The effect on the monthly cost. Absent if nothing would change or no node has a price.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cost: Option<super::PlanCost>,
@@ -55,7 +55,8 @@ pub struct PlannedApp {
     /// How many instances would be launched.
     pub launches: u32,
     /// Maximum number launched concurrently.
-    pub at_once: u32,
+    #[serde(rename = "atOnce")]
+    pub max_concurrent: u32,
     /// Number of running instances that would stop.
     pub ends: u32,
     /// Number of running instances that would remain.

@@ -77,5 +77,5 @@ pub struct Quota {
     pub disk: Option<Number>,
     /// Maximum environments per user. Not reported in usage.
     #[serde(default, rename = "environmentsEach", skip_serializing_if = "Option::is_none")]
-    pub environments_each: Option<u64>,
+    pub environments_per_user: Option<u64>,
 }

@@ -28,8 +28,8 @@ pub struct Token {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
     /// Whether it belongs to a single sign-on session. A user can have several and ends them by logging out.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub of_login: bool,
+    #[serde(rename = "ofLogin", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_oidc_session: bool,
     /// The secret token. Returned only once, when it is created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<String>,
@@ -92,6 +92,6 @@ pub struct AuditEntry {
     pub member: String,
     /// Number of preceding requests that were not recorded, because they were unauthenticated or the disk could not
     /// keep up.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub left_out: Option<u64>,
+    #[serde(rename = "leftOut", default, skip_serializing_if = "Option::is_none")]
+    pub omitted: Option<u64>,
 }

@@ -15,8 +15,8 @@ pub struct Usage {
     /// Running instances, then the most recently terminated. At most 50 for a time range.
     pub instances: Vec<InstanceUsage>,
     /// Number of omitted instances. They are included in `total`.
-    #[serde(default)]
-    pub left_out: u32,
+    #[serde(rename = "leftOut", default)]
+    pub omitted: u32,
     /// Notices about missing data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notices: Vec<UsageNotice>,
@@ -37,7 +37,8 @@ pub struct InstanceUsage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slot: Option<u32>,
     /// Requested CPU cores.
-    pub cpus_asked: Number,
+    #[serde(rename = "cpusAsked")]
+    pub requested_cpus: Number,
     /// The memory limit. Absent if unlimited or unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_limit_bytes: Option<u64>,
@@ -67,8 +68,8 @@ pub struct UsagePoint {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures: Option<u32>,
     /// In totals: the requested CPU cores.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cpus_asked: Option<Number>,
+    #[serde(rename = "cpusAsked", default, skip_serializing_if = "Option::is_none")]
+    pub requested_cpus: Option<Number>,
     /// In totals: the sum of the memory limits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_limit_bytes: Option<u64>,

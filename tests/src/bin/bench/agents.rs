@@ -139,7 +139,7 @@ async fn handshake(leader: &str, identity: &Identity, n: usize) -> Result<(Link<
         cluster: None,
         node: node(n),
         life: 0,
-        taken_in: false,
+        accepted: false,
         relay: false,
         opens: true,
     })
@@ -215,7 +215,7 @@ async fn send_usage(route: Route, ticket: u64, usage: Vec<InstanceUsage>, seen: 
     link.send(&Greeting::<()>::Stream { ticket, relay: true, passed_on: None }).await?;
     if let AgentQuery::Stats(_) = link.receive().await? {
         seen.sampled.fetch_add(usage.len() as u64, Ordering::Relaxed);
-        link.send(&StatsResponse::Used(usage)).await?;
+        link.send(&StatsResponse::Usage(usage)).await?;
         link.send(&StatsResponse::End).await?;
     }
     Ok(())
@@ -230,7 +230,7 @@ async fn serve(mut link: Link<Stream>, alive_every: Duration, route: Route, seen
         let message = tokio::select! {
             message = link.receive() => message?,
             _ = alive.tick() => {
-                link.send(&FromAgent::Obeys { generation: obeyed, time: Some(SystemTime::now().into()) }).await?;
+                link.send(&FromAgent::Heartbeat { generation: obeyed, time: Some(SystemTime::now().into()) }).await?;
                 continue;
             }
         };
@@ -271,7 +271,7 @@ fn observe(assignment: &Assignment, time: Timestamp) -> Observation {
             let success = CheckResult {
                 alive: true,
                 consecutive_failures: 0,
-                forgiven: false,
+                below_threshold: false,
                 first_success: Some(time),
                 last_success: Some(time),
                 last_failure: None,
@@ -286,5 +286,5 @@ fn observe(assignment: &Assignment, time: Timestamp) -> Observation {
         }
         _ => model::protocol::ObservedState::Removed,
     };
-    Observation { instance: assignment.instance, judged_by: assignment.policy, trial: None, seen, evidence: None }
+    Observation { instance: assignment.instance, checks_version: assignment.policy, trial: None, seen, evidence: None }
 }

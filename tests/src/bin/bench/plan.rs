@@ -35,7 +35,7 @@ impl BenchState {
     /// A cluster of nodes in 50 racks and 4 sizes.
     pub(crate) fn new(n_nodes: usize) -> Self {
         let mut world = Self { state: State::new(), work_queue: WorkQueue::default(), index: 0 };
-        world.apply(Command::Found { cluster: ClusterId(7) });
+        world.apply(Command::Bootstrap { cluster: ClusterId(7) });
         // All apps are submitted before any is planned.
         let settings = Settings { max_deployments: u32::MAX, min_live_ms: 0, ..Settings::default() };
         world.apply(Command::Configure { settings });
@@ -83,7 +83,7 @@ impl BenchState {
                 .instances_on(&record)
                 .map(|it| model::protocol::Observation {
                     instance: it.id,
-                    judged_by: cluster::Version::default(),
+                    checks_version: cluster::Version::default(),
                     trial: None,
                     seen: model::protocol::ObservedState::Running {
                         ip: None,

@@ -26,7 +26,7 @@ const DOCTOR: &str = "ekiden cluster doctor";
 /// How long `status` may stay green after a fault: an election and the heartbeat timeout, on a busy machine.
 const DETECTION_MS: u64 = 20_000;
 
-/// The value of [`Drill::wrong_since`] while nothing is wrong.
+/// The value of [`Drill::condition_since`] while nothing is wrong.
 const NEVER: u64 = u64::MAX;
 
 struct Drill<'a> {
@@ -36,7 +36,7 @@ struct Drill<'a> {
     mariadb: Store,
     sqlite: Store,
     /// The time from which `status` must report a problem.
-    wrong_since: AtomicU64,
+    condition_since: AtomicU64,
     /// The outputs of `status` that were green while something was wrong.
     false_greens: Mutex<Vec<String>>,
 }
@@ -54,7 +54,7 @@ fn printed_commands_recover_every_row() {
         postgres: Store::new("postgres", "/shop/postgres"),
         mariadb: Store::new("mariadb", "/shop/mariadb"),
         sqlite: Store::new("sqlite", "/shop/notes"),
-        wrong_since: AtomicU64::new(NEVER),
+        condition_since: AtomicU64::new(NEVER),
         false_greens: Mutex::default(),
     };
     drill.deploy(&scratch);
@@ -200,7 +200,7 @@ impl Drill<'_> {
         let n_errors = || self.stores().map(|store| store.ledger().n_errors);
         let (containers, errors_before) = (self.hosts.containers("/shop/"), n_errors());
         (1..=N).for_each(|n| self.hosts.destroy_server(n));
-        self.wrong_since.store(now_ms(), Ordering::Relaxed);
+        self.condition_since.store(now_ms(), Ordering::Relaxed);
         let restore = operator.advice("ekiden cluster snapshot save --help", "ekiden server restore");
         let restore = restore.replace("FILE", "cluster.snapshot");
         let refusal = operator.run_on(1, "server", &format!("mkdir {data_dir} && ! {restore}"));
@@ -234,18 +234,18 @@ impl Drill<'_> {
     /// Causes a fault, which `status` must report once it has had time to detect it.
     fn inject(&self, fault: impl FnOnce()) {
         fault();
-        self.wrong_since.store(now_ms() + DETECTION_MS, Ordering::Relaxed);
+        self.condition_since.store(now_ms() + DETECTION_MS, Ordering::Relaxed);
     }
 
     /// Runs the step that ends a fault.
     fn repair(&self, step: impl FnOnce()) {
-        self.wrong_since.store(NEVER, Ordering::Relaxed);
+        self.condition_since.store(NEVER, Ordering::Relaxed);
         step();
     }
 
     /// Keeps a fault going until `status` must report it, and asserts that it does.
     fn wait_for_detection(&self) {
-        let is_due = || now_ms() > self.wrong_since.load(Ordering::Relaxed);
+        let is_due = || now_ms() > self.condition_since.load(Ordering::Relaxed);
         eventually("the fault is due to be reported", seconds(60), || is_due().then_some(()).ok_or("not yet"));
         self.operator.is_green().expect_err("status reports the fault");
     }
@@ -257,7 +257,7 @@ impl Drill<'_> {
             if let Ok(status) = self.operator.is_green() {
                 let is_down = |store: &&Store| store.ledger().last_write + 2 * DETECTION_MS < asked;
                 let down = self.stores().into_iter().find(is_down).map(|store| store.name);
-                if down.is_some() || self.wrong_since.load(Ordering::Relaxed) < asked {
+                if down.is_some() || self.condition_since.load(Ordering::Relaxed) < asked {
                     let report = format!("at {asked}, with this app down: {down:?}\n{status}");
                     self.false_greens.lock().expect("lock is not poisoned").push(report);
                 }

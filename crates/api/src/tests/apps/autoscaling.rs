@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 async fn at_four() -> TestApi {
     let (api, mut web) = (TestApi::new(), app("/web", 1));
     web["labels"] = json!({ "EKIDEN_AUTOSCALE_MIN": "2", "EKIDEN_AUTOSCALE_MAX": "8", "EKIDEN_AUTOSCALE_RPS": "100" });
-    api.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
+    api.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     api.run(web).await;
     assert_eq!(get(&api).await["instances"], 2);
     autoscale(&api, 2, 4);

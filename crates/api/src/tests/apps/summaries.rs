@@ -166,7 +166,7 @@ async fn an_app_blocked_by_its_release_command_reports_the_previous_image() {
         .fake
         .apply(
             cluster::Principal::Leader,
-            cluster::Command::Raise { level: cluster::state::format_version::FORMAT_VERSION },
+            cluster::Command::RaiseFormatVersion { format_version: cluster::state::format_version::FORMAT_VERSION },
         )
         .unwrap();
     world.run(app("/web", 1)).await;

@@ -29,16 +29,16 @@ async fn setup() -> TestApi {
     for scope in ["/", "/pay"] {
         for role in Role::ALL.into_iter().rev() {
             let (name, scope) = (token(role, scope), PathId::parse(scope).unwrap());
-            let terms = TokenOptions {
+            let options = TokenOptions {
                 sum: truncated_sha256(&name),
                 name,
                 role,
                 scope,
                 for_ms: None,
                 replaces: false,
-                of_login: false,
+                is_oidc_session: false,
             };
-            world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+            world.fake.apply(Principal::Leader, Command::AddToken { options }).unwrap();
         }
     }
     world

@@ -13,16 +13,16 @@ async fn audit_log_records_changes_and_denials() {
     let _ = std::fs::remove_dir_all(&dir);
     let world = TestApi::with(FakeControlPlane::new(), Config { archive: Some(dir.clone()), ..Config::default() });
     for (name, role) in [("root", Role::Admin), ("ci", Role::Deployer)] {
-        let terms = TokenOptions {
+        let options = TokenOptions {
             name: name.to_owned(),
             sum: truncated_sha256(name),
             role,
             scope: PathId::root(),
             for_ms: None,
             replaces: false,
-            of_login: false,
+            is_oidc_session: false,
         };
-        world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+        world.fake.apply(Principal::Leader, Command::AddToken { options }).unwrap();
     }
     let ask = async |line: &str, token: &str, body: Value| {
         let headers = [("authorization", &*format!("Bearer {token}")), ("content-type", "application/json")];

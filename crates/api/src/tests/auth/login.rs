@@ -110,16 +110,16 @@ impl MockProvider {
         };
         let config = Config { login: Some(login), archive, ..Config::default() };
         let world = TestApi::with(FakeControlPlane::new(), config);
-        let terms = TokenOptions {
+        let options = TokenOptions {
             name: "root".to_owned(),
             sum: truncated_sha256("root"),
             role: Role::Admin,
             scope: PathId::root(),
             for_ms: None,
             replaces: false,
-            of_login: false,
+            is_oidc_session: false,
         };
-        world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+        world.fake.apply(Principal::Leader, Command::AddToken { options }).unwrap();
         world
     }
 }

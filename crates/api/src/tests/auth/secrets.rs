@@ -133,7 +133,7 @@ async fn app_can_use_only_existing_secrets_in_scope() {
 #[tokio::test]
 async fn generates_a_service_password_on_deploy_and_on_request() {
     let world = TestApi::new();
-    world.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
+    world.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     let mut db = app_with_secret("/pay/db", "pay/db-password");
     db["labels"] = json!({ "EKIDEN_BACKING_SERVICE": "postgres:17" });
     let body = json!({ "apps": [db] });
@@ -152,7 +152,7 @@ async fn generates_a_service_password_on_deploy_and_on_request() {
 #[tokio::test]
 async fn refuses_a_password_that_a_service_cannot_use() {
     let world = TestApi::new();
-    world.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
+    world.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     let mut db = app_with_secret("/pay/db", "pay/db-password");
     db["labels"] = json!({ "EKIDEN_BACKING_SERVICE": "mysql:8.4" });
     let secrets = json!([{ "path": "/pay/db-password", "value": "a\n" }]);

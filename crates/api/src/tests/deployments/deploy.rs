@@ -160,8 +160,8 @@ async fn pauses_resumes_cancels_and_rolls_back() {
     assert!(paused.json()["waiting"][0].as_str().unwrap().starts_with("paused by unknown"));
     world.fake.settle();
     assert_eq!(world.tasks("/a").await.len(), 0);
-    let goes_on = world.call(&format!("POST {path}/continue"), Value::Null).await.json();
-    assert_eq!(goes_on.get("paused"), None);
+    let resumed = world.call(&format!("POST {path}/continue"), Value::Null).await.json();
+    assert_eq!(resumed.get("paused"), None);
     world.fake.settle();
     assert_eq!(world.tasks("/a").await.len(), 1);
     for what in ["pause", "continue", "cancel", "rollback"] {
@@ -224,7 +224,7 @@ fn crash(world: &TestApi, with_evidence: bool) {
     let evidence = Diagnostics { exit_code: Some(3), lines: vec![line], ..Diagnostics::default() };
     let observation = Observation {
         instance: instance.id,
-        judged_by: Timestamp::default(),
+        checks_version: Timestamp::default(),
         trial: None,
         seen: ObservedState::Ended(end),
         evidence: with_evidence.then(|| Arc::new(evidence)),

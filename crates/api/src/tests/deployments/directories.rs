@@ -14,7 +14,7 @@ const JSON: (&str, &str) = ("content-type", "application/json");
 
 fn cluster() -> TestApi {
     let world = TestApi::new();
-    world.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
+    world.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     world
 }
 
@@ -85,9 +85,9 @@ fn key_of(world: &TestApi, app: &str) -> String {
 
 fn add_token(world: &TestApi, name: &str, role: Role, scope: &str) {
     let (sum, scope) = (truncated_sha256(name), PathId::parse(scope).unwrap());
-    let terms =
-        TokenOptions { sum, name: name.to_owned(), role, scope, for_ms: None, replaces: false, of_login: false };
-    world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+    let options =
+        TokenOptions { sum, name: name.to_owned(), role, scope, for_ms: None, replaces: false, is_oidc_session: false };
+    world.fake.apply(Principal::Leader, Command::AddToken { options }).unwrap();
 }
 
 #[tokio::test]

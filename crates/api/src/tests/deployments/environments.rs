@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 /// `/staging` with an `api` that calls a `worker`.
 async fn staging() -> TestApi {
     let world = TestApi::new();
-    world.fake.apply(Principal::Leader, Command::Raise { level: FORMAT_VERSION }).unwrap();
+    world.fake.apply(Principal::Leader, Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     let mut worker = app("/staging/pay/worker", 1);
     worker["container"]["portMappings"][0]["hostPort"] = json!(9002);
     world.run(worker).await;

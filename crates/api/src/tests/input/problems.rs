@@ -67,7 +67,7 @@ async fn problem_lists_violations() {
 #[tokio::test]
 async fn v2_errors_use_marathon_format() {
     let world = TestApi::new();
-    world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n2") }).unwrap();
+    world.fake.apply(Principal::Leader, Command::MarkLost { node: NodeId::new("n2") }).unwrap();
     for (line, body) in [
         ("GET /v2/apps/none", Value::Null),
         ("GET /v2/none", Value::Null),

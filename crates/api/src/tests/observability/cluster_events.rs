@@ -25,7 +25,7 @@ async fn filters_by_app_node_type_and_time() {
     let lock = json!({ "path": "/pay", "reason": "load test" });
     assert_eq!(world.call("POST /v3/locks", lock).await.status, 201);
     world.fake.advance_ms(60_000);
-    world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n1") }).unwrap();
+    world.fake.apply(Principal::Leader, Command::MarkLost { node: NodeId::new("n1") }).unwrap();
 
     let of_pay = get_events(&world, "?app=/pay").await;
     let expect = [

@@ -58,7 +58,7 @@ async fn report_uses_measurements_and_matches_the_metrics() {
         missing: Vec::new(),
         used: Usage { cpu_micro: vec![Some(2_000_000)], memory_bytes: vec![Some(256 << 20)], ..Usage::default() },
     };
-    world.fake.set_stats(web.node.as_str(), vec![StatsResponse::Used(vec![used]), StatsResponse::End]);
+    world.fake.set_stats(web.node.as_str(), vec![StatsResponse::Usage(vec![used]), StatsResponse::End]);
     world.call("PUT /v3/policies/pay", json!({ "budget": 20.5 })).await;
     let report = get(&world, "/v3/cost").await;
     assert_eq!(lines(&report), json!([["/shop/web", 182.5, 155.125], ["/pay/api", 146, null]]));
@@ -109,8 +109,8 @@ async fn scoped_token_sees_only_its_own_costs() {
     world.fake.advance_ms(10 * 3_600_000 - 2);
     for (name, role, scope) in [("ops", Role::Admin, "/"), ("secret", Role::Viewer, "/pay")] {
         let (sum, name, scope) = (truncated_sha256(name), name.to_owned(), PathId::parse(scope).unwrap());
-        let terms = TokenOptions { name, sum, role, scope, for_ms: None, replaces: false, of_login: false };
-        world.fake.apply(Principal::Leader, Command::AddToken { terms }).unwrap();
+        let options = TokenOptions { name, sum, role, scope, for_ms: None, replaces: false, is_oidc_session: false };
+        world.fake.apply(Principal::Leader, Command::AddToken { options }).unwrap();
     }
     let get = async |path: &str| world.send(&format!("GET {path}"), &[("authorization", "Bearer secret")], "").await;
     let report = get("/v3/cost?group=/&by=group").await.json();

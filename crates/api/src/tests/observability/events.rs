@@ -189,7 +189,7 @@ async fn emits_task_events_for_node_loss_and_return() {
     body["constraints"] = json!([["hostname", "UNIQUE"]]);
     world.run(body).await;
     let mut reader = EventReader::open(&world, "?event_type=status_update_event", None).await;
-    let _ = world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n1") });
+    let _ = world.fake.apply(Principal::Leader, Command::MarkLost { node: NodeId::new("n1") });
     let lost = reader.next().await.unwrap();
     assert_eq!((&lost.data["taskStatus"], &lost.data["slaveId"]), (&json!("TASK_UNREACHABLE"), &json!("n1")));
     world.fake.add_node("n1", 4, 4096);
@@ -224,7 +224,7 @@ async fn slow_subscriber_receives_identical_events() {
     world.run(body).await;
     let mut quick = EventReader::open(&world, "?event_type=status_update_event", None).await;
     let mut slow = EventReader::open(&world, "?event_type=status_update_event", None).await;
-    let _ = world.fake.apply(Principal::Leader, Command::Lose { node: NodeId::new("n1") });
+    let _ = world.fake.apply(Principal::Leader, Command::MarkLost { node: NodeId::new("n1") });
     let reported = quick.next().await.unwrap();
     assert_eq!(reported.data["host"], "n1.example");
     // The node's address is no longer in the state.

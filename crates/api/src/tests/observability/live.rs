@@ -61,7 +61,7 @@ async fn sends_snapshot_then_changes() {
 
     // An app whose summary is unchanged is reported as touched, so that clients reload its instances.
     let instance = world.fake.state().instances().find(|it| it.app.as_str() == "/a").unwrap().id;
-    let entered = Command::Enter { instance, command: "sh".to_owned() };
+    let entered = Command::RecordExec { instance, command: "sh".to_owned() };
     world.fake.apply(Principal::anonymous("10.0.0.1"), entered).unwrap();
     page.read().await;
     assert_eq!((page.last.touched_apps.as_slice(), page.last.apps.len()), (&["/a".to_owned()][..], 0));
@@ -75,7 +75,7 @@ async fn slow_subscriber_gets_new_snapshot() {
     // Overflow the subscriber's buffer and discard the missed events.
     let instance = world.fake.state().instances().next().unwrap().id;
     for _ in 0..3_000 {
-        let entered = Command::Enter { instance, command: "sh".to_owned() };
+        let entered = Command::RecordExec { instance, command: "sh".to_owned() };
         world.fake.apply(Principal::anonymous("10.0.0.1"), entered).unwrap();
     }
     world.fake.discard_events();

@@ -27,7 +27,7 @@ fn lines(n: u64, lines: &[(u64, &str)]) -> LogLines {
         time_ns: NOON_NS + after * SECOND_NS,
         stream: if text.starts_with("err") { Stream::Stderr } else { Stream::Stdout },
         text: (*text).to_owned(),
-        place: LogPosition { born_ns: NOON_NS, inode: n, offset: 100 * (at as u64 + 1), told: 0 },
+        place: LogPosition { first_entry_ns: NOON_NS, inode: n, offset: 100 * (at as u64 + 1), delivered: 0 },
         data: None,
         last: false,
     };
@@ -94,7 +94,7 @@ async fn resumes_from_last_event_id() {
     let ids: Vec<_> = reported.text.lines().filter_map(|it| it.strip_prefix("id: ")).collect();
     world.send("GET /v3/logs?app=/web&tail=1", &[accept, ("last-event-id", ids.last().unwrap())], "").await;
     let asked = world.fake.log_queries().pop().unwrap();
-    let place = |n, offset| (source(n), LogPosition { born_ns: NOON_NS, inode: n, offset, told: 0 });
+    let place = |n, offset| (source(n), LogPosition { first_entry_ns: NOON_NS, inode: n, offset, delivered: 0 });
     assert_eq!(asked.after, BTreeMap::from([place(1, 100), place(2, 300)]), "resumes after each container's last line");
 
     let wrong = world.send("GET /v3/logs?app=/web", &[accept, ("last-event-id", "42")], "").await;

@@ -37,10 +37,10 @@ async fn unfiltered_query_returns_current_usage() {
     let world = TestApi::new();
     world
         .fake
-        .set_stats("n1", vec![StatsResponse::Used(vec![used(1, "/web", &[Some((250, 10))])]), StatsResponse::End]);
+        .set_stats("n1", vec![StatsResponse::Usage(vec![used(1, "/web", &[Some((250, 10))])]), StatsResponse::End]);
     world
         .fake
-        .set_stats("n2", vec![StatsResponse::Used(vec![used(2, "/db", &[Some((1_500, 30))])]), StatsResponse::End]);
+        .set_stats("n2", vec![StatsResponse::Usage(vec![used(2, "/db", &[Some((1_500, 30))])]), StatsResponse::End]);
     let reported = world.call("GET /v3/stats", Value::Null).await;
     assert_eq!(reported.status, 200, "{}", reported.text);
     let reported = reported.json();
@@ -78,7 +78,7 @@ async fn app_query_returns_history() {
     let new = used(2, "/web", &[None, Some((200, 20))]);
     world
         .fake
-        .set_stats("n1", vec![StatsResponse::Used(vec![old]), StatsResponse::Used(vec![new]), StatsResponse::End]);
+        .set_stats("n1", vec![StatsResponse::Usage(vec![old]), StatsResponse::Usage(vec![new]), StatsResponse::End]);
     world.fake.set_stats("n2", vec![StatsResponse::End]);
     let reported = world.call("GET /v3/stats?app=/web&since=2m&step=1m", Value::Null).await.json();
     let asked = world.fake.stats_queries().remove(0);
@@ -109,7 +109,7 @@ async fn app_query_returns_history() {
 async fn total_includes_omitted_instances() {
     let world = TestApi::new();
     let all = (1..=60).map(|n| used(n, "/web", &[Some((100, 1))])).collect();
-    world.fake.set_stats("n1", vec![StatsResponse::Used(all), StatsResponse::End]);
+    world.fake.set_stats("n1", vec![StatsResponse::Usage(all), StatsResponse::End]);
     world.fake.set_stats("n2", vec![StatsResponse::End]);
     let reported = world.call("GET /v3/stats?node=n1", Value::Null).await.json();
     assert_eq!(reported["instances"].as_array().unwrap().len(), 50);
@@ -121,7 +121,7 @@ async fn total_includes_omitted_instances() {
 async fn reports_nodes_with_missing_data() {
     let world = TestApi::new();
     world.fake.add_node("n3", 4, 4096);
-    world.fake.set_stats("n1", vec![StatsResponse::Used(vec![used(1, "/web", &[Some((1, 1))])]), StatsResponse::End]);
+    world.fake.set_stats("n1", vec![StatsResponse::Usage(vec![used(1, "/web", &[Some((1, 1))])]), StatsResponse::End]);
     world.fake.set_stats("n2", vec![StatsResponse::Failed { reason: "it hung up".to_owned() }]);
     let reported = world.call("GET /v3/stats", Value::Null).await.json();
     let messages: Vec<_> =

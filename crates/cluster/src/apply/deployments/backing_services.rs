@@ -68,7 +68,7 @@ impl Applier<'_> {
 
     /// Rejects a second instance of a service. One that an earlier release scaled up may keep its instances.
     pub(crate) fn check_service_instances(&self, targets: &Targets) -> Result<(), Rejected> {
-        if self.state.level() < MISSING_VOLUMES {
+        if self.state.format_version() < MISSING_VOLUMES {
             return Ok(());
         }
         let most = |spec: &AppSpec, instances: u32| spec.autoscale().map_or(instances, |it| it.max.max(instances));
@@ -89,7 +89,7 @@ impl Applier<'_> {
 
     /// Rejects a service that would start on data that another type or major version has written.
     pub(crate) fn check_backing_services(&self, targets: &Targets) -> Result<(), Rejected> {
-        if self.state.level() < BACKING_SERVICES {
+        if self.state.format_version() < BACKING_SERVICES {
             return Ok(());
         }
         let has_data = |it: &&AppSpec| it.run.volumes.iter().any(|it| matches!(it, Volume::Persistent(_)));

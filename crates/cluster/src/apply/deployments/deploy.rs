@@ -164,7 +164,7 @@ impl Applier<'_> {
         self.end_deployment(holder, Outcome::Superseded { by });
         for id in failed {
             self.change_app(&id, |app| {
-                if let Some(origin) = app.arrivals.get_mut(&app.current.version) {
+                if let Some(origin) = app.origins.get_mut(&app.current.version) {
                     origin.failed = Some(VersionFailure::Failed);
                 }
             });
@@ -301,7 +301,7 @@ impl Applier<'_> {
         let is_adoption = targets.is_adoption;
         let deferred = self.deferred_removals(&targets);
         self.hold_routes(&deferred, &targets.apps);
-        let DeploymentOptions { deadline_ms, rolls_back, provenance } = targets.terms;
+        let DeploymentOptions { deadline_ms, rolls_back, provenance } = targets.options;
         let provenance = Arc::new(Provenance { by: self.principal.requester(), ..provenance });
         let arrival = VersionOrigin { deployment: id, provenance: Arc::clone(&provenance), failed: None };
         let aims = inherited.target_versions;
@@ -349,7 +349,7 @@ impl Applier<'_> {
                     (app.deployment, app.held) = (Some(id), held);
                     app.take_over(&arrival);
                 });
-                changes.insert(app, Change { carried: true, closeness: ChangeProgress::default(), ..change });
+                changes.insert(app, Change { carried: true, progress: ChangeProgress::default(), ..change });
             }
         }
         let differs = |(path, spec): &(PathId, Option<GroupSpec>)| {
@@ -388,7 +388,7 @@ impl Applier<'_> {
             failures: imbl::OrdMap::new(),
             provenance,
             paused: None,
-            is_rollback: targets.is_rollback && self.state.level() >= GROUP_ROLLBACKS,
+            is_rollback: targets.is_rollback && self.state.format_version() >= GROUP_ROLLBACKS,
             observes_until: None,
             predecessors: inherited.predecessors,
         };
@@ -415,7 +415,7 @@ impl Applier<'_> {
         let turn: Vec<(AppId, bool, bool)> = turn.map(|(app, it)| (app.clone(), it.replaces, it.runs)).collect();
         deployment.open = turn.len() as u32;
         for (app, replaces, runs) in turn {
-            if let Some(change) = deployment.changes.get_mut(&app).filter(|_| self.state.level() >= PHASE_TIMINGS) {
+            if let Some(change) = deployment.changes.get_mut(&app).filter(|_| self.state.format_version() >= PHASE_TIMINGS) {
                 change.began = Some(self.now());
             }
             let is_removal = deployment.changes.get(&app).is_some_and(|change| change.to.is_none());

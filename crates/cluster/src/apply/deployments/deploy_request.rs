@@ -16,20 +16,20 @@ use model::{
 impl Applier<'_> {
     pub(crate) fn apply_deploy_request(
         &mut self,
-        order: DeployCommand,
+        request: DeployCommand,
         groups: Vec<(PathId, Option<GroupSpec>)>,
     ) -> Result<(), Rejected> {
-        self.deploy_with(order, Targets { groups, ..Targets::default() })
+        self.deploy_with(request, Targets { groups, ..Targets::default() })
     }
 
     /// Deploys the requested apps together with other targets.
-    pub(super) fn deploy_with(&mut self, mut order: DeployCommand, others: Targets) -> Result<(), Rejected> {
-        let passwords = std::mem::take(&mut order.passwords);
-        self.with_passwords(passwords, |it| it.deploy_requested_apps(order, others))
+    pub(super) fn deploy_with(&mut self, mut request: DeployCommand, others: Targets) -> Result<(), Rejected> {
+        let passwords = std::mem::take(&mut request.passwords);
+        self.with_passwords(passwords, |it| it.deploy_requested_apps(request, others))
     }
 
-    fn deploy_requested_apps(&mut self, order: DeployCommand, others: Targets) -> Result<(), Rejected> {
-        let DeployCommand { apps, force, once, terms, passwords: _ } = order;
+    fn deploy_requested_apps(&mut self, request: DeployCommand, others: Targets) -> Result<(), Rejected> {
+        let DeployCommand { apps, force, once, options, passwords: _ } = request;
         if let Some(before) = once.and_then(|it| self.state.completed_request(it)) {
             if once.is_some_and(|it| it.body != before.once.body) {
                 return Err(Rejected::KeyTaken { deployment: before.deployment });
@@ -40,7 +40,7 @@ impl Applier<'_> {
         for (spec, expect) in &apps {
             self.check_expectation(&spec.id, *expect)?;
         }
-        let mut targets = Targets { terms, is_deploy_request: true, ..others };
+        let mut targets = Targets { options, is_deploy_request: true, ..others };
         targets.apps.extend(apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)));
         // Normalize first, or a repeated request would differ from the stored definitions.
         self.keep_service_ports(&mut targets);
@@ -76,12 +76,12 @@ impl Applier<'_> {
 
     fn record_idempotency_key(&mut self, once: IdempotencyKey, deployment: DeploymentId) {
         let (now, index, state) = (self.now(), self.state.index, &mut *self.state);
-        state.answered.insert(index, CompletedRequest { once, deployment, at: now });
+        state.completed_requests.insert(index, CompletedRequest { once, deployment, at: now });
         state.lookups.idempotency_keys.insert(once.key, index);
-        while let Some((index, oldest)) = state.answered.get_min().copied()
-            && (state.answered.len() > IDEMPOTENCY_KEYS_MAX || oldest.at.plus_ms(IDEMPOTENCY_TTL_MS) <= now)
+        while let Some((index, oldest)) = state.completed_requests.get_min().copied()
+            && (state.completed_requests.len() > IDEMPOTENCY_KEYS_MAX || oldest.at.plus_ms(IDEMPOTENCY_TTL_MS) <= now)
         {
-            state.answered.remove(&index);
+            state.completed_requests.remove(&index);
             // The key may have been reused since.
             if state.lookups.idempotency_keys.get(&oldest.once.key) == Some(&index) {
                 state.lookups.idempotency_keys.remove(&oldest.once.key);
@@ -93,8 +93,8 @@ impl Applier<'_> {
 impl State {
     /// Returns the result of the earlier request with this idempotency key, if it is still retained.
     pub fn completed_request(&self, once: IdempotencyKey) -> Option<CompletedRequest> {
-        let answered = self.answered.get(self.lookups.idempotency_keys.get(&once.key)?).copied();
-        answered.filter(|it| it.at.plus_ms(IDEMPOTENCY_TTL_MS) > self.moment)
+        let completed_requests = self.completed_requests.get(self.lookups.idempotency_keys.get(&once.key)?).copied();
+        completed_requests.filter(|it| it.at.plus_ms(IDEMPOTENCY_TTL_MS) > self.moment)
     }
 
     /// Returns whether an app runs exactly its desired instances on the desired version.

@@ -21,98 +21,98 @@ const RECORDS_PER_OBJECT_MAX: usize = 8;
 const REMOVAL_TTL_MS: u64 = 90 * 24 * 60 * 60 * 1000;
 
 impl Applier<'_> {
-    pub(crate) fn apply_directory(&mut self, order: &ApplyCommand) -> Result<(), Rejected> {
-        if order.deploy.once.is_some_and(|it| self.state.completed_request(it).is_some()) {
-            return self.apply_deploy_request(order.deploy.clone(), Vec::new());
+    pub(crate) fn apply_directory(&mut self, request: &ApplyCommand) -> Result<(), Rejected> {
+        if request.deploy.once.is_some_and(|it| self.state.completed_request(it).is_some()) {
+            return self.apply_deploy_request(request.deploy.clone(), Vec::new());
         }
         // Apps are checked against the new policies and secrets, so a rejection has to undo those.
         let before = self.state.clone();
-        let result = self.apply_objects(order).and_then(|()| self.check_ownership(&before, order));
+        let result = self.apply_objects(request).and_then(|()| self.check_ownership(&before, request));
         result.inspect_err(|_| *self.state = before)
     }
 
     /// Runs after the change, because only the deployment knows which definitions differ.
-    fn check_ownership(&self, before: &State, order: &ApplyCommand) -> Result<(), Rejected> {
-        if self.state.level() < SEPARATE_ENVIRONMENTS {
+    fn check_ownership(&self, before: &State, request: &ApplyCommand) -> Result<(), Rejected> {
+        if self.state.format_version() < SEPARATE_ENVIRONMENTS {
             return Ok(());
         }
         let changed = self.applied.events.iter().filter_map(|event| match event {
             Event::AppPut { version, .. } => Some(&version.spec.id),
             _ => None,
         });
-        before.check_ownership(order, &changed.collect())
+        before.check_ownership(request, &changed.collect())
     }
 
-    fn apply_objects(&mut self, order: &ApplyCommand) -> Result<(), Rejected> {
-        self.check_preconditions(order)?;
-        for secret in order.secrets.iter().filter(|it| it.sealed.is_some() && !order.deploy.force) {
+    fn apply_objects(&mut self, request: &ApplyCommand) -> Result<(), Rejected> {
+        self.check_preconditions(request)?;
+        for secret in request.secrets.iter().filter(|it| it.sealed.is_some() && !request.deploy.force) {
             if self.state.is_service_password(&secret.path) {
                 self.check_rotation(&secret.path)?;
             }
         }
-        let created: BTreeSet<ObjectId> = order.objects().filter(|it| !self.state.has_object(it)).collect();
-        let targets = self.additional_targets(order)?;
-        for ObjectId { kind, path } in &order.prune {
+        let created: BTreeSet<ObjectId> = request.objects().filter(|it| !self.state.has_object(it)).collect();
+        let targets = self.additional_targets(request)?;
+        for ObjectId { kind, path } in &request.prune {
             match kind {
                 ObjectKind::App => {}
                 ObjectKind::Secret => self.remove_secret(path.clone())?,
                 ObjectKind::Policy => self.set_run_policy(path.clone(), None)?,
             }
         }
-        for policy in &order.policies {
+        for policy in &request.policies {
             self.set_run_policy(policy.path.clone(), Some(Box::new(policy.rules.clone())))?;
         }
-        self.set_secrets(order.secrets.iter().filter_map(|it| Some((it.path.clone(), it.sealed.clone()?))))?;
-        self.deploy_with(order.deploy.clone(), targets)?;
-        for object in &order.prune {
-            if object.kind == ObjectKind::App && self.state.level() >= SAFE_PRUNING {
+        self.set_secrets(request.secrets.iter().filter_map(|it| Some((it.path.clone(), it.sealed.clone()?))))?;
+        self.deploy_with(request.deploy.clone(), targets)?;
+        for object in &request.prune {
+            if object.kind == ObjectKind::App && self.state.format_version() >= SAFE_PRUNING {
                 // The app may stay or return, so its record lasts as long as the deployment.
                 self.pruned.insert(object.path.as_app());
             } else {
-                self.forget_record(&order.directory, object);
+                self.forget_record(&request.directory, object);
             }
         }
-        for object in &order.forget {
-            self.forget_record(&order.directory, object);
+        for object in &request.forget {
+            self.forget_record(&request.directory, object);
         }
-        self.record_objects(order, &created);
+        self.record_objects(request, &created);
         self.expire_removals();
         Ok(())
     }
 
     /// Rejects a command that was prepared for another state.
-    fn check_preconditions(&self, order: &ApplyCommand) -> Result<(), Rejected> {
+    fn check_preconditions(&self, request: &ApplyCommand) -> Result<(), Rejected> {
         let changed = |path: &PathId| Err(Rejected::Changed { app: path.as_app() });
-        for secret in &order.secrets {
+        for secret in &request.secrets {
             if self.state.secret(&secret.path).map(|it| Secret::newest(it)) != secret.before {
                 return changed(&secret.path);
             }
         }
-        for policy in &order.policies {
+        for policy in &request.policies {
             if self.state.run_policy(&policy.path).map(AsRef::as_ref) != policy.before.as_ref() {
                 return changed(&policy.path);
             }
         }
-        if order.prune.is_empty() {
+        if request.prune.is_empty() {
             return Ok(());
         }
         let dropped: BTreeMap<_, _> =
-            self.state.dropped_objects(order).into_iter().map(|it| (it.object, it.kept)).collect();
+            self.state.dropped_objects(request).into_iter().map(|it| (it.object, it.kept)).collect();
         // Removing a secret that is in use fails with a more specific error.
         let is_kept = |it: &&ObjectId| !matches!(dropped.get(*it), Some(None | Some(KeepReason::InUse(_))));
-        order.prune.iter().find(is_kept).map_or(Ok(()), |it| changed(&it.path))
+        request.prune.iter().find(is_kept).map_or(Ok(()), |it| changed(&it.path))
     }
 
     /// Returns the removals and restarts that the deployment makes in addition to the directory's definitions.
-    fn additional_targets(&self, order: &ApplyCommand) -> Result<Targets, Rejected> {
-        let pruned = order.prune.iter().filter(|it| it.kind == ObjectKind::App);
+    fn additional_targets(&self, request: &ApplyCommand) -> Result<Targets, Rejected> {
+        let pruned = request.prune.iter().filter(|it| it.kind == ObjectKind::App);
         let pruned: BTreeSet<AppId> = pruned.map(|it| it.path.as_app()).collect();
-        let defined: BTreeSet<&AppId> = order.deploy.apps.iter().map(|it| &it.0.id).collect();
-        let removes_last = self.state.level() >= SAFE_PRUNING;
+        let defined: BTreeSet<&AppId> = request.deploy.apps.iter().map(|it| &it.0.id).collect();
+        let removes_last = self.state.format_version() >= SAFE_PRUNING;
         let mut targets = Targets { is_directory: true, removes_last, ..Targets::default() };
-        let dropped = self.state.dropped_objects(order).into_iter().filter(|it| it.object.kind == ObjectKind::App);
+        let dropped = self.state.dropped_objects(request).into_iter().filter(|it| it.object.kind == ObjectKind::App);
         targets.dropped = dropped.map(|it| it.object.path.as_app()).collect();
-        for app in self.state.renewed_by(order).into_iter().filter(|it| !pruned.contains(it)) {
+        for app in self.state.renewed_by(request).into_iter().filter(|it| !pruned.contains(it)) {
             self.check_lock(&PathId::from(&app))?;
             // A release job changes along with its app, which may drop it.
             let owner = self.state.release_owner(&app).map(|it| &it.id);
@@ -129,23 +129,23 @@ impl Applier<'_> {
         Ok(targets)
     }
 
-    fn record_objects(&mut self, order: &ApplyCommand, created: &BTreeSet<ObjectId>) {
-        let files = order.files.iter().flat_map(|(file, objects)| objects.iter().map(move |it| (it, file)));
+    fn record_objects(&mut self, request: &ApplyCommand, created: &BTreeSet<ObjectId>) {
+        let files = request.files.iter().flat_map(|(file, objects)| objects.iter().map(move |it| (it, file)));
         let files: BTreeMap<&ObjectId, &SourceFile> = files.collect();
-        for object in order.objects() {
+        for object in request.objects() {
             let Some(content) = self.content_of(&object) else { continue };
-            let was_owned = self.state.applied_record(&order.directory, &object).is_some_and(|it| it.owned);
-            let is_foreign = || !self.state.foreign_records(order, &object).is_empty();
-            let adopts = order.adopt && !(self.state.level() >= SEPARATE_ENVIRONMENTS && is_foreign());
+            let was_owned = self.state.applied_record(&request.directory, &object).is_some_and(|it| it.owned);
+            let is_foreign = || !self.state.foreign_records(request, &object).is_empty();
+            let adopts = request.adopt && !(self.state.format_version() >= SEPARATE_ENVIRONMENTS && is_foreign());
             let record = Arc::new(AppliedRecord {
-                directory: order.directory.clone(),
+                directory: request.directory.clone(),
                 file: files.get(&object).copied().cloned().unwrap_or_default(),
                 owned: was_owned || adopts || created.contains(&object),
                 content,
             });
             let records = self.state.applied_records.entry(object).or_default();
-            records.retain(|it| !adopts || it.directory == order.directory);
-            match records.iter_mut().find(|it| it.directory == order.directory) {
+            records.retain(|it| !adopts || it.directory == request.directory);
+            match records.iter_mut().find(|it| it.directory == request.directory) {
                 Some(own) => *own = record,
                 None => records.push(record),
             }
@@ -188,7 +188,7 @@ impl Applier<'_> {
     /// Drops the records of the apps that an ended deployment has pruned for good.
     pub(crate) fn forget_pruned_apps(&mut self, deployment: &Deployment) {
         let is_undone = deployment.outcome.as_ref().and_then(VersionFailure::of) == Some(VersionFailure::RolledBack);
-        if self.state.level() < SAFE_PRUNING || is_undone {
+        if self.state.format_version() < SAFE_PRUNING || is_undone {
             return;
         }
         for (app, _) in deployment.changes.iter().filter(|(_, change)| change.to.is_none()) {

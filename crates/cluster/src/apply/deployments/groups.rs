@@ -56,7 +56,7 @@ impl Applier<'_> {
         self.check_group(group)?;
         let scaled = |it: &AppSpec, instances: u32| {
             let product = (u128::from(instances) * u128::from(factor_ppm)).div_ceil(1_000_000);
-            let most = match self.state.level() {
+            let most = match self.state.format_version() {
                 SINGLE_INSTANCE_JOBS.. if it.policy.is_job() => 1,
                 MISSING_VOLUMES.. if it.backing_service().is_some() => instances,
                 _ => u32::MAX,

@@ -35,8 +35,8 @@ impl Applier<'_> {
             };
             let Some(record) = self.state.apps.get(app) else {
                 // The app was deleted and not recreated.
-                let grave = self.state.graves.get(app)?.get(&deployment.version)?;
-                let before = grave.versions.get(&change.from?)?;
+                let tombstone = self.state.tombstones.get(app)?.get(&deployment.version)?;
+                let before = tombstone.versions.get(&change.from?)?;
                 return Some(Target::Spec(Box::new(before.spec.clone()), None));
             };
             let record = Some(record).filter(still_ours)?;
@@ -54,7 +54,7 @@ impl Applier<'_> {
         let mut targets = Targets { undo: true, is_rollback: true, ..Targets::of(targets.collect()) };
         // A pruned app returns before its replacement goes.
         let mut restored = targets.apps.iter().filter_map(Target::spec).map(|spec| ObjectId::app(&spec.id));
-        targets.removes_last = self.state.level() >= SAFE_PRUNING && restored.any(|app| self.state.is_pruned(&app));
+        targets.removes_last = self.state.format_version() >= SAFE_PRUNING && restored.any(|app| self.state.is_pruned(&app));
         let unchanged_since = |path: &PathId| {
             self.state
                 .groups

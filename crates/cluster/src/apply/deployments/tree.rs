@@ -46,15 +46,15 @@ impl Applier<'_> {
         self.state.tree.remove_min();
         let Some(oldest) = self.state.tree.get_min().copied() else { return };
         for app in self.state.lookups.take_deleted_apps(oldest) {
-            let graves = self.state.graves.get(&app).and_then(|it| it.get_prev(&oldest)).map(|(removed, _)| *removed);
-            if let Some(removed) = graves {
+            let tombstones = self.state.tombstones.get(&app).and_then(|it| it.get_prev(&oldest)).map(|(removed, _)| *removed);
+            if let Some(removed) = tombstones {
                 self.record_removal(&PathId::from(&app), removed);
             }
-            let kept = self.state.graves.get(&app).map(|it| it.split(&oldest).1).unwrap_or_default();
+            let kept = self.state.tombstones.get(&app).map(|it| it.split(&oldest).1).unwrap_or_default();
             if kept.is_empty() {
-                self.state.graves.remove(&app);
+                self.state.tombstones.remove(&app);
             } else {
-                self.state.graves.insert(app, kept);
+                self.state.tombstones.insert(app, kept);
             }
         }
         for group in self.state.lookups.take_removed_groups(oldest) {

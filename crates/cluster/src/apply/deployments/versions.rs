@@ -86,10 +86,10 @@ impl Applier<'_> {
         let runs = runs && (is_restart || !has_schedule && (replaces || was_idle));
         self.count_service_ports(before.as_deref(), Some(&next.spec));
         let id = next.spec.id.clone();
-        let level = self.state.level();
-        let has_recovered = level >= GROUP_ROLLBACKS && before.as_ref().is_some_and(|it| self.state.has_recovered(it));
+        let format_version = self.state.format_version();
+        let has_recovered = format_version >= GROUP_ROLLBACKS && before.as_ref().is_some_and(|it| self.state.has_recovered(it));
         // Runs missed while a job was suspended are not made up.
-        let resumed_at = (level >= JOB_GATES && was_idle && has_schedule).then(|| self.time());
+        let resumed_at = (format_version >= JOB_GATES && was_idle && has_schedule).then(|| self.time());
         // Drop this reference first, or the change would copy the whole app.
         if before.map(drop).is_some() {
             self.change_app(&id, |app| {
@@ -106,7 +106,7 @@ impl Applier<'_> {
                     it.store(&mut app.autoscaled);
                 }
                 app.versions.insert(version, Arc::clone(&next));
-                app.arrivals.insert(version, arrival.clone());
+                app.origins.insert(version, arrival.clone());
                 (app.current, app.gate.fallback) = (Arc::clone(&next), None);
                 (app.deployment, app.held, app.removing) = (Some(deployment), Some(held), false);
             });
@@ -115,7 +115,7 @@ impl Applier<'_> {
             self.put_app(App {
                 id: id.clone(),
                 versions: OrdMap::unit(version, Arc::clone(&next)),
-                arrivals: OrdMap::unit(version, arrival.clone()),
+                origins: OrdMap::unit(version, arrival.clone()),
                 current: Arc::clone(&next),
                 instances: OrdSet::new(),
                 reservations: OrdSet::new(),
@@ -126,8 +126,8 @@ impl Applier<'_> {
                 removing: false,
                 backoff: Backoff::default(),
                 last_failure: None,
-                shunned: AvoidedNodes::default(),
-                standing: StatusHistory::default(),
+                avoided_nodes: AvoidedNodes::default(),
+                status_history: StatusHistory::default(),
                 runs: None,
                 image_pulls: None,
                 gate: JobGate::default(),
@@ -144,7 +144,7 @@ impl Applier<'_> {
     pub(crate) fn redeploy(&mut self, id: &AppId, arrival: &VersionOrigin) -> Option<(AppId, Change)> {
         let app = self.state.live_app(id).filter(|it| !self.state.is_converged(it))?;
         let (version, run) = (app.current.version, app.current.run);
-        let last = app.arrivals.get(&version).filter(|it| it.failed == Some(VersionFailure::Failed));
+        let last = app.origins.get(&version).filter(|it| it.failed == Some(VersionFailure::Failed));
         // If it fails again, roll back to the version before the original failure.
         let from = last.and_then(|it| self.state.deployments.get(&it.deployment)?.changes.get(id)?.from);
         let replaces = self.state.kinds(id).any(|(kind, _, one)| one.is_desired() && kind.run != run);
@@ -204,14 +204,14 @@ impl Applier<'_> {
         let mut old: Vec<Version> = app.versions.keys().take(surplus).filter(|it| !is_named(it)).copied().collect();
         if !old.is_empty() && !app.instances.is_empty() {
             let kinds = self.state.kinds(&app.id).map(|(kind, ..)| kind);
-            let used: BTreeSet<Version> = kinds.flat_map(|it| [it.run, it.follows, it.judged_by]).collect();
+            let used: BTreeSet<Version> = kinds.flat_map(|it| [it.run, it.follows, it.checks_version]).collect();
             old.retain(|it| !used.contains(it));
         }
         if !old.is_empty() {
             self.change_app(id, |app| {
                 for it in &old {
                     app.versions.remove(it);
-                    app.arrivals.remove(it);
+                    app.origins.remove(it);
                     app.gate.blocked.remove(it);
                 }
             });

@@ -15,7 +15,7 @@ impl Applier<'_> {
             let version = app.current.version;
             app.gate.blocked.insert(version, jobs.clone());
             app.gate.fallback = app.held.and_then(|it| it.at);
-            if !is_rolled_out && let Some(arrival) = app.arrivals.get_mut(&version) {
+            if !is_rolled_out && let Some(arrival) = app.origins.get_mut(&version) {
                 arrival.failed = Some(VersionFailure::Failed);
             }
         });
@@ -73,8 +73,8 @@ impl Applier<'_> {
         self.change_app(id, |app| {
             app.versions.insert(version, scaled);
             app.gate.fallback = Some(version);
-            if let Some(arrival) = app.arrivals.get(&before.version).cloned() {
-                app.arrivals.insert(version, arrival);
+            if let Some(arrival) = app.origins.get(&before.version).cloned() {
+                app.origins.insert(version, arrival);
             }
         });
     }

@@ -107,14 +107,14 @@ impl Applier<'_> {
         let Some(run) = app.run().filter(|it| it.instance == Some(instance.id)) else { return };
         let failures = run.failures + u32::from(tried.outcome == RunOutcome::Failed && tried.has_run);
         let attempts = JobOptions::of(&app.current.spec.policy.labels).attempts;
-        let goes_on = tried.outcome == RunOutcome::Failed && (!tried.has_run || failures < attempts);
+        let retries = tried.outcome == RunOutcome::Failed && (!tried.has_run || failures < attempts);
         let id = app.id.clone();
         self.change_app(&id, |app| {
             if let Some(run) = app.runs.as_mut().and_then(|it| Arc::make_mut(it).open.as_mut()) {
                 (run.failures, run.instance) = (failures, Some(instance.id));
             }
         });
-        if !goes_on {
+        if !retries {
             self.end_run(&id, tried);
         }
     }
@@ -147,8 +147,8 @@ impl Applier<'_> {
 }
 
 /// Returns the attempt result for a job instance that exited on its own.
-pub(crate) fn attempt_result(app: &App, instance: &Instance, end: &Termination, level: u32) -> Option<AttemptResult> {
-    if level >= JOB_GATES && end.kind == TerminationKind::NotStarted && can_never_start(&end.message) {
+pub(crate) fn attempt_result(app: &App, instance: &Instance, end: &Termination, format_version: u32) -> Option<AttemptResult> {
+    if format_version >= JOB_GATES && end.kind == TerminationKind::NotStarted && can_never_start(&end.message) {
         return (app.is_job() && instance.goal == Goal::Run).then(|| AttemptResult::failed(end.message.clone()));
     }
     let by_itself = app.is_job() && instance.goal == Goal::Run;

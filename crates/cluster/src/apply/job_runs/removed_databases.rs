@@ -18,7 +18,7 @@ const REMOVED_DATABASES_LABEL: &str = "EKIDEN_REMOVED_DATABASES";
 impl Applier<'_> {
     /// Labels the apps whose release commands may use a database that the change removes from their environment.
     pub(crate) fn mark_removed_databases(&self, targets: &mut Targets) {
-        if self.state.level() < GATEWAYS || self.state.environments.is_empty() {
+        if self.state.format_version() < GATEWAYS || self.state.environments.is_empty() {
             return;
         }
         let removed = targets.apps.iter().filter(|it| matches!(it, Target::Removed(_)));

@@ -35,15 +35,15 @@ impl Applier<'_> {
                 return Err(Rejected::Unadoptable { instance: it.seen.instance, why });
             }
         }
-        let tracks_volumes = self.state.level() >= MISSING_VOLUMES;
+        let tracks_volumes = self.state.format_version() >= MISSING_VOLUMES;
         let is_catching_up = by == AdoptedBy::Restore;
         // A paused deployment would keep the app at the count that it had in the backup.
         let takes_over = is_catching_up && self.state.live_app(id).is_some_and(|it| it.deployment.is_some());
         let target = Target::Spec(Box::new(self.adopted_definition(id, newest, &adoptions)), None);
         if self.is_change(&target) || takes_over {
             // A rollback would stop the adopted containers.
-            let terms = DeploymentOptions { rolls_back: Some(false), ..DeploymentOptions::default() };
-            let mut targets = Targets { terms, is_catching_up, ..Targets::of(vec![target]) };
+            let options = DeploymentOptions { rolls_back: Some(false), ..DeploymentOptions::default() };
+            let mut targets = Targets { options, is_catching_up, ..Targets::of(vec![target]) };
             (targets.is_adoption, targets.is_deploy_request) = (tracks_volumes, takes_over);
             // The containers are running, so their release command has already succeeded.
             targets.jobs.incidental.insert(id.clone());
@@ -89,7 +89,7 @@ impl Applier<'_> {
                 .filter(runs)
                 .map(|holder| format!("its port {port} is in use by {holder}"))
         });
-        let volume_obstacle = if self.state.level() >= MISSING_VOLUMES {
+        let volume_obstacle = if self.state.format_version() >= MISSING_VOLUMES {
             self.volume_obstacle(id, it, unknown_since)
         } else {
             let place = it.reservation.and_then(|it| self.state.reservations.get(&it));
@@ -101,7 +101,7 @@ impl Applier<'_> {
         };
         Ok(if node.is_lost() {
             Some(format!("node {} is lost", node.id()))
-        } else if orphan.doomed {
+        } else if orphan.pending_removal {
             Some("it is marked for removal".to_owned())
         } else if by == AdoptedBy::User && !matches!(it.seen.seen, ObservedState::Running { .. }) {
             Some("it is not running".to_owned())
@@ -119,7 +119,7 @@ impl Applier<'_> {
         let last = orphans().max_by_key(|it| it.seen.instance);
         // An instance that was replaced while its node was unreachable may still run beside its successor.
         let mut most = last.and_then(|it| it.hints.instances).unwrap_or(u32::MAX);
-        if newest.spec.backing_service().is_some() && self.state.level() >= MISSING_VOLUMES {
+        if newest.spec.backing_service().is_some() && self.state.format_version() >= MISSING_VOLUMES {
             most = 1;
         }
         let (n, last) = (orphans().count(), last.map(|it| it.seen.instance));
@@ -140,7 +140,7 @@ impl Applier<'_> {
         let mut policy = newest.spec.policy.clone();
         // An import puts its snapshot into the assignment, not into the definition.
         let own_data = app.current.spec.policy.labels.get(DATA_LABEL);
-        if self.state.level() >= MISSING_VOLUMES && policy.labels.get(DATA_LABEL) != own_data {
+        if self.state.format_version() >= MISSING_VOLUMES && policy.labels.get(DATA_LABEL) != own_data {
             policy.labels.remove(DATA_LABEL);
             policy.labels.extend(own_data.map(|it| (DATA_LABEL.to_owned(), it.clone())));
         }

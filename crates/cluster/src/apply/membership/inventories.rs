@@ -16,12 +16,12 @@ impl Applier<'_> {
     pub(crate) fn record_inventory(
         &mut self,
         id: &NodeId,
-        strangers: &[UnassignedContainer],
+        unassigned: &[UnassignedContainer],
         inventory: Option<Inventory>,
     ) -> Result<(), Rejected> {
         let node = self.node(id)?;
         let is_needed = self.state.needs_inventory(&node, inventory.as_ref());
-        match self.update_orphans(id, strangers) {
+        match self.update_orphans(id, unassigned) {
             Err(Rejected::NoChange) if is_needed => self.event(Event::OrphansChanged { node: id.clone() }),
             result => result?,
         }
@@ -97,10 +97,10 @@ impl Applier<'_> {
         let is_gone = |it: &&Arc<Instance>| self.state.predates_restore(it) && !inventory.containers.contains(&it.id);
         let gone: Vec<Arc<Instance>> = self.state.instances_on(node).filter(is_gone).map(Arc::clone).collect();
         for instance in gone {
-            let (judged_by, seen) = (Version::default(), ObservedState::Removed);
+            let (checks_version, seen) = (Version::default(), ObservedState::Removed);
             self.observe(
                 &instance,
-                Observation { instance: instance.id, judged_by, trial: None, seen, evidence: None },
+                Observation { instance: instance.id, checks_version, trial: None, seen, evidence: None },
             );
         }
     }
@@ -114,7 +114,7 @@ impl Applier<'_> {
     /// A job's container is left to finish, because the run that it belongs to is not on record.
     fn may_adopt_unasked(&self, node: &NodeId, survivor: &AdoptableOrphan) -> bool {
         let orphan = self.state.nodes.get(node).and_then(|it| it.orphans.get(&survivor.seen.instance));
-        let is_unsaved = orphan.is_some_and(|it| it.reason == model::OrphanReason::Unsaved && !it.doomed);
+        let is_unsaved = orphan.is_some_and(|it| it.reason == model::OrphanReason::Unsaved && !it.pending_removal);
         let is_job = survivor.assignment.spec.as_ref().is_none_or(|it| it.policy.is_job());
         is_unsaved && !is_job && self.is_in_known_place(survivor)
     }

@@ -54,7 +54,7 @@ impl Applier<'_> {
             return Err(Rejected::LastMember);
         }
         self.state.members.remove(&id);
-        self.state.readers.remove(&id);
+        self.state.supported_formats.remove(&id);
         self.state.former_members.insert(id);
         self.event(Event::MemberRemoved { id });
         Ok(())

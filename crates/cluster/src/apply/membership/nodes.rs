@@ -60,10 +60,10 @@ impl Applier<'_> {
                 reservations: OrdSet::new(),
                 orphans: OrdMap::new(),
                 trouble: None,
-                mute: None,
+                consul_error: None,
                 clock: None,
                 cordon: None,
-                wrong_since: OrdMap::new(),
+                condition_since: OrdMap::new(),
             },
         };
         self.put_node_with_event(node);
@@ -86,10 +86,10 @@ impl Applier<'_> {
             }
         }
         // Start failure records follow the node, not its name.
-        let shun = |it: &&Arc<App>| it.shunned.0.contains_key(from);
-        let apps: Vec<App> = self.state.apps.values().filter(shun).map(|it| App::clone(it)).collect();
+        let avoids = |it: &&Arc<App>| it.avoided_nodes.0.contains_key(from);
+        let apps: Vec<App> = self.state.apps.values().filter(avoids).map(|it| App::clone(it)).collect();
         for mut app in apps {
-            app.shunned.renamed(from, &to);
+            app.avoided_nodes.renamed(from, &to);
             self.put_app(app);
         }
         self.delete_node(from);
@@ -118,35 +118,35 @@ impl Applier<'_> {
         &mut self,
         id: &NodeId,
         reason: Option<String>,
-        mute: Option<String>,
+        consul_error: Option<String>,
         clock: Option<String>,
     ) -> Result<(), Rejected> {
         let node = self.node(id)?;
         let status = reason.map_or(NodeStatus::Ready, |reason| NodeStatus::Degraded { reason });
-        if node.is_lost() || (&node.status, &node.mute, &node.clock) == (&status, &mute, &clock) {
+        if node.is_lost() || (&node.status, &node.consul_error, &node.clock) == (&status, &consul_error, &clock) {
             return Err(Rejected::NoChange);
         }
-        let mut after = Node { status, mute, clock, ..Node::clone(&node) };
-        if self.state.level() >= CONDITIONS {
+        let mut after = Node { status, consul_error, clock, ..Node::clone(&node) };
+        if self.state.format_version() >= CONDITIONS {
             let (time, before) = (self.time(), node.conditions());
             let had = |it: &NodeCondition| before.iter().any(|(kind, _)| kind == it);
-            let since = |it| node.wrong_since.get(&it).copied().filter(|_| had(&it)).unwrap_or(time);
+            let since = |it| node.condition_since.get(&it).copied().filter(|_| had(&it)).unwrap_or(time);
             // Start failures have their own timestamps.
-            let reported = after.conditions().into_iter().map(|it| it.0).filter(|it| *it != NodeCondition::StartsFail);
-            after.wrong_since = reported.map(|it| (it, since(it))).collect();
+            let reported = after.conditions().into_iter().map(|it| it.0).filter(|it| *it != NodeCondition::StartsFailing);
+            after.condition_since = reported.map(|it| (it, since(it))).collect();
         }
         self.put_node_with_event(after);
         Ok(())
     }
 
     /// Cordons a node and optionally drains it. `None` uncordons it.
-    pub(crate) fn cordon(&mut self, id: &NodeId, terms: Option<CordonOptions>) -> Result<(), Rejected> {
+    pub(crate) fn cordon(&mut self, id: &NodeId, options: Option<CordonOptions>) -> Result<(), Rejected> {
         let node = self.node(id)?;
-        if terms.is_none() && node.cordon.is_none() {
+        if options.is_none() && node.cordon.is_none() {
             return Err(Rejected::NoChange);
         }
         let (by, since, now) = (self.principal.display_name().to_owned(), self.time(), self.now());
-        let cordon = terms.map(|CordonOptions { drains, reason, for_ms }| {
+        let cordon = options.map(|CordonOptions { drains, reason, for_ms }| {
             Arc::new(Cordon {
                 drains,
                 by,
@@ -185,7 +185,7 @@ impl Applier<'_> {
         self.delete_node(id);
         self.state.gateways.remove(&node.description.agent);
         self.state.approved_edges.remove(&node.description.agent);
-        if self.state.level() >= REVOCATIONS {
+        if self.state.format_version() >= REVOCATIONS {
             self.revoke(node.description.agent);
         }
         Ok(())

@@ -31,17 +31,17 @@ impl State {
             let known = node.orphans.get(&it.instance);
             let orphan = Orphan {
                 app: sanitize_label(&it.app),
-                made_by: sanitize_label(&it.node),
+                created_by: sanitize_label(&it.node),
                 running: it.running,
                 reason,
                 since: known.map_or(self.time, |it| it.since),
-                doomed: known.is_some_and(|it| it.doomed),
+                pending_removal: known.is_some_and(|it| it.pending_removal),
                 footprint: it.footprint.as_ref().filter(|_| it.running).map(|it| clamp_footprint(it, node)),
             };
             (it.instance, orphan)
         };
         // An agent no longer reports an orphan that it is stopping, but its ports stay in use until it is removed.
-        let ending = node.orphans.iter().filter(|(_, it)| it.doomed && it.footprint.is_some());
+        let ending = node.orphans.iter().filter(|(_, it)| it.pending_removal && it.footprint.is_some());
         let mut res: OrdMap<InstanceId, Orphan> = ending.map(|(id, it)| (*id, it.clone())).collect();
         for (id, orphan) in found.map(orphan) {
             if res.len() < MAX_ORPHANS || res.contains_key(&id) {
@@ -84,7 +84,7 @@ impl State {
 
     /// Returns stop assignments for a node's orphans that are marked for removal.
     pub fn orphan_removals<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = Assignment> + 'a {
-        node.orphans.iter().filter(|(_, it)| it.doomed).map(|(instance, it)| Assignment {
+        node.orphans.iter().filter(|(_, it)| it.pending_removal).map(|(instance, it)| Assignment {
             instance: *instance,
             app: AppId::parse(&it.app).unwrap_or_else(|_| unknown_app()),
             version: Version::default(),
@@ -147,7 +147,7 @@ impl Applier<'_> {
             let mut orphans = node.orphans.clone();
             for instance in instances {
                 if let Some(orphan) = orphans.get_mut(instance) {
-                    orphan.doomed = true;
+                    orphan.pending_removal = true;
                 }
             }
             if orphans != node.orphans {

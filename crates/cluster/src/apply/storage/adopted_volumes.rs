@@ -19,7 +19,7 @@ impl Applier<'_> {
         let is_taken = |known: &Arc<Reservation>| {
             let has_writer =
                 known.holder.and_then(|it| self.state.instances.get(&it)).is_some_and(|it| it.is_running());
-            known.doomed || known.node != orphan.node || has_writer
+            known.pending_removal || known.node != orphan.node || has_writer
         };
         if known.is_some_and(is_taken) {
             return Some("its volumes have been reassigned");

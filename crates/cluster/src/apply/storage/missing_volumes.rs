@@ -34,12 +34,12 @@ impl Applier<'_> {
     /// Records that a volume is about to be lost with its node.
     pub(crate) fn lose_volume(&mut self, id: InstanceId) {
         let Some(volume) = self.state.reservations.get(&id).map(Arc::clone) else { return };
-        let Some(app) = self.state.live_app(&volume.app).filter(|_| self.state.level() >= MISSING_VOLUMES) else {
+        let Some(app) = self.state.live_app(&volume.app).filter(|_| self.state.format_version() >= MISSING_VOLUMES) else {
             return;
         };
         // The import loads another volume instead.
         let is_loading = app.running_import().is_some_and(|import| import.loads(id));
-        let is_needed = matches!(volume.role, VolumeRole::Active | VolumeRole::Fallback) && !volume.doomed;
+        let is_needed = matches!(volume.role, VolumeRole::Active | VolumeRole::Fallback) && !volume.pending_removal;
         if is_needed && !volume.unused && !is_loading {
             self.await_volume(&volume.app, &volume, MissingCause::NodeRemoved);
         }
@@ -67,7 +67,7 @@ impl Applier<'_> {
             node: node.clone(),
             disk_bytes: 0,
             holder: None,
-            doomed: false,
+            pending_removal: false,
             unused: false,
             has_data: true,
             role: VolumeRole::Active,
@@ -89,7 +89,7 @@ impl Applier<'_> {
     /// Rejects the replacement of a volume whose instance may still be running, since both would accept writes.
     pub(crate) fn check_no_writer(&self, volumes: &[Arc<Reservation>]) -> Result<(), Rejected> {
         match volumes.iter().find(|it| self.state.unreachable_writer(it).is_some()) {
-            Some(volume) if self.state.level() >= MISSING_VOLUMES => {
+            Some(volume) if self.state.format_version() >= MISSING_VOLUMES => {
                 Err(Rejected::WriterMayRun { app: volume.app.clone(), node: volume.node.clone() })
             }
             _ => Ok(()),
@@ -98,7 +98,7 @@ impl Applier<'_> {
 
     /// Finds the new apps that take the place of an app with data. Call it before the targets are applied.
     pub(crate) fn predecessors(&self, targets: &Targets) -> Vec<Predecessor> {
-        if self.state.level() < MISSING_VOLUMES || targets.is_adoption || targets.undo {
+        if self.state.format_version() < MISSING_VOLUMES || targets.is_adoption || targets.undo {
             return Vec::new();
         }
         let is_new = |spec: &&AppSpec| {

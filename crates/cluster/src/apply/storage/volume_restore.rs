@@ -85,7 +85,7 @@ impl Applier<'_> {
             let bytes = app.current.spec.volume_bytes();
             if !volumes.is_empty() && self.check_disk(&volumes, &[], bytes).is_ok() {
                 self.attach(volumes, id, bytes);
-            } else if self.state.level() >= MISSING_VOLUMES {
+            } else if self.state.format_version() >= MISSING_VOLUMES {
                 // Without disk space they stay retained, and the app waits.
                 for (volume, _) in volumes.iter().filter(|it| it.1.is_active()) {
                     self.await_volume(id, volume, MissingCause::Redefined);
@@ -97,7 +97,7 @@ impl Applier<'_> {
     fn restorable(&self, id: InstanceId, to: &AppId) -> Result<Arc<Reservation>, Rejected> {
         let volume = self.state.reservations.get(&id).ok_or(Rejected::NoVolume { volume: id })?;
         let (app, node) = (&volume.app, &volume.node);
-        if volume.doomed {
+        if volume.pending_removal {
             return conflict(format!("volume {id} is being destroyed and cannot be restored"));
         }
         if let Some(owner) = self.state.apps.get(app).filter(|_| volume.is_attached()) {

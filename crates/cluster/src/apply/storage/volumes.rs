@@ -20,7 +20,7 @@ const AWAITED_RETENTION_MS: u64 = 24 * 60 * 60 * 1000;
 
 impl Applier<'_> {
     pub(crate) fn change_volumes(&mut self, change: VolumeChange) -> Result<(), Rejected> {
-        if self.state.level() < VOLUMES {
+        if self.state.format_version() < VOLUMES {
             return Err(Rejected::FormatNotEnabled);
         }
         if self.state.is_restoring() {
@@ -39,7 +39,7 @@ impl Applier<'_> {
 
     /// Updates the volume roles and imports of the apps that this entry changed.
     pub(crate) fn update_volumes(&mut self) {
-        if self.state.level() < VOLUMES {
+        if self.state.format_version() < VOLUMES {
             return;
         }
         let has_volumes = |id: &&AppId| {
@@ -54,7 +54,7 @@ impl Applier<'_> {
 
     /// Makes [`Self::update_volumes`] visit every app with a volume.
     pub(crate) fn touch_apps_with_volumes(&mut self) {
-        if self.state.level() >= VOLUMES {
+        if self.state.format_version() >= VOLUMES {
             self.touched.extend(self.state.reservations.values().map(|it| it.app.clone()));
         }
     }
@@ -93,7 +93,7 @@ impl Applier<'_> {
 
     /// Retains the volumes of an app that is removed.
     pub(crate) fn release_volumes(&mut self, app: &App) {
-        if self.state.level() < VOLUMES {
+        if self.state.format_version() < VOLUMES {
             for volume in &app.reservations {
                 self.mark_reservation_for_deletion(*volume);
             }

@@ -106,9 +106,9 @@ impl Trial {
 
 /// Marks a node and sets whether it drains. `None` uncordons it.
 fn set_cordon(dry_run: &mut DryRun, node: &NodeId, drains: Option<bool>) {
-    let terms = drains.map(|drains| CordonOptions { drains, reason: CORDON_REASON.to_owned(), for_ms: None });
+    let options = drains.map(|drains| CordonOptions { drains, reason: CORDON_REASON.to_owned(), for_ms: None });
     // The node comes from the state, so the command is accepted.
-    let _ = dry_run.submit(Principal::Leader, Command::Cordon { node: node.clone(), terms });
+    let _ = dry_run.submit(Principal::Leader, Command::Cordon { node: node.clone(), options });
 }
 
 /// Counts the instances on these nodes that could run elsewhere, by app.

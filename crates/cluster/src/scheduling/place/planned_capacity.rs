@@ -59,7 +59,7 @@ impl PlannedCapacity {
         let before = capacity::load(node);
         let node = Arc::make_mut(node);
         node.used = node.used.plus(&resources);
-        if let Some(trouble) = node.trouble.as_mut().filter(|it| it.rests > 0) {
+        if let Some(trouble) = node.trouble.as_mut().filter(|it| it.cooldowns > 0) {
             Arc::make_mut(trouble).trial = Some(placeholder_id());
         }
         let drawn = node.description.ports;

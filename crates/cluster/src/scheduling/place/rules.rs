@@ -107,7 +107,7 @@ impl<'a> PlacementRules<'a> {
             placed: BTreeMap::new(),
             name: spec.run.container_name(),
             name_in_use: BTreeSet::new(),
-            avoided: &app.shunned,
+            avoided: &app.avoided_nodes,
             avoided_as_of: ClusterTime(now.0.saturating_sub(app.backoff.delay_ms)),
             pulls: app.target_pulls(),
             now,
@@ -307,7 +307,7 @@ impl<'a> PlacementRules<'a> {
         Rank {
             // Prefer nodes that can register the instance in Consul, but do not require it.
             app_failures: self.avoided.failures_on(node.id(), self.avoided_as_of)
-                + u32::from(node.mute.is_some())
+                + u32::from(node.consul_error.is_some())
                 + failed_pulls,
             group,
             on_node: self.on_node(node.id()),

@@ -66,7 +66,7 @@ fn status_always_matches_naive_count() {
                 agenda.on_events(state, &applied.events);
             }
         };
-        apply(&mut state, &mut agenda, now, Command::Found { cluster: ClusterId(1) });
+        apply(&mut state, &mut agenda, now, Command::Bootstrap { cluster: ClusterId(1) });
         apply(&mut state, &mut agenda, now, Command::Configure { settings });
         for _ in 0..150 {
             now += [0, 0, dice.roll(4_000)][dice.roll(3)] as u64;
@@ -80,7 +80,7 @@ fn status_always_matches_naive_count() {
                 assert!(fits(status.word, &count(&state, app, ClusterTime(now))), "{place}");
                 assert!(status.since <= state.time().max(state.newest_version), "{place}");
                 assert!(status.next_retry.is_none_or(|it| it.0 >= now), "{place}");
-                assert_eq!(app.standing.whole, state.is_fully_healthy(app), "{place}");
+                assert_eq!(app.status_history.whole, state.is_fully_healthy(app), "{place}");
                 // A crash loop keeps its start time unless the app was changed.
                 let loops = |it: &&Status| it.word == StatusKind::CrashLooping && it.word == status.word;
                 if let Some(last) = before.get(&app.id).filter(loops) {

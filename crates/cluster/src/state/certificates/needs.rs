@@ -52,7 +52,7 @@ pub enum Obstacle {
 pub struct Inputs {
     /// Every change of a definition or a secret creates a version.
     newest_version: Version,
-    level: u32,
+    format_version: u32,
     preview_domain: Option<String>,
     certificates: Certificates,
 }
@@ -62,7 +62,7 @@ impl Inputs {
     pub fn of(state: &State) -> Self {
         Self {
             newest_version: state.newest_version,
-            level: state.level(),
+            format_version: state.format_version(),
             preview_domain: state.settings.preview_domain.clone(),
             certificates: state.certificates.clone(),
         }

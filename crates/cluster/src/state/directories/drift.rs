@@ -70,7 +70,7 @@ impl State {
                 let app = self.live_app(&applied.spec.id).filter(|it| it.current.spec != applied.spec)?;
                 let later = app.versions.range(applied.version.plus_ms(1)..).map(|(version, it)| AppChange {
                     version: Arc::clone(it),
-                    provenance: app.arrivals.get(version).map(|it| Arc::clone(&it.provenance)).unwrap_or_default(),
+                    provenance: app.origins.get(version).map(|it| Arc::clone(&it.provenance)).unwrap_or_default(),
                 });
                 Some(Drift::App { applied: Arc::clone(applied), changes: later.collect() })
             }

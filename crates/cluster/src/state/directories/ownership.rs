@@ -11,54 +11,54 @@ use std::collections::BTreeSet;
 
 impl State {
     /// Rejects an apply that changes objects of others. `changed` has the apps to which it gives a new version.
-    pub(crate) fn check_ownership(&self, order: &ApplyCommand, changed: &BTreeSet<&AppId>) -> Result<(), Rejected> {
-        let defined: BTreeSet<&AppId> = order.deploy.apps.iter().map(|it| &it.0.id).collect();
+    pub(crate) fn check_ownership(&self, request: &ApplyCommand, changed: &BTreeSet<&AppId>) -> Result<(), Rejected> {
+        let defined: BTreeSet<&AppId> = request.deploy.apps.iter().map(|it| &it.0.id).collect();
         let reject = |object: ObjectId, owner: &str| {
-            let (owner, applied) = (owner.to_owned(), order.directory.environment.clone());
+            let (owner, applied) = (owner.to_owned(), request.directory.environment.clone());
             Err(Rejected::OtherEnvironment(Box::new(ForeignObject { object, owner, applied })))
         };
-        let secrets = order.secrets.iter().filter(|it| it.sealed.is_some() && it.before.is_some());
+        let secrets = request.secrets.iter().filter(|it| it.sealed.is_some() && it.before.is_some());
         for secret in secrets {
             let object = ObjectId::secret(&secret.path);
-            let owner = self.other_environment_with(order, &object);
-            if let Some(owner) = owner.or_else(|| self.other_environment_using(order, &secret.path, &defined)) {
+            let owner = self.other_environment_with(request, &object);
+            if let Some(owner) = owner.or_else(|| self.other_environment_using(request, &secret.path, &defined)) {
                 return reject(object, owner);
             }
-            self.check_secrets_file(order, &object)?;
+            self.check_secrets_file(request, &object)?;
         }
-        for policy in order.policies.iter().filter(|it| it.is_change()) {
+        for policy in request.policies.iter().filter(|it| it.is_change()) {
             let object = ObjectId::policy(&policy.path);
-            if let Some(owner) = self.other_environment_with(order, &object) {
+            if let Some(owner) = self.other_environment_with(request, &object) {
                 return reject(object, owner);
             }
         }
-        let new = order.deploy.apps.iter().map(|it| &it.0).filter(|spec| self.live_app(&spec.id).is_none());
+        let new = request.deploy.apps.iter().map(|it| &it.0).filter(|spec| self.live_app(&spec.id).is_none());
         for secret in new.flat_map(|spec| spec.run.secrets.values()) {
-            if let Some(owner) = self.forgotten_environment(order, secret) {
+            if let Some(owner) = self.forgotten_environment(request, secret) {
                 return reject(ObjectId::secret(secret), owner);
             }
         }
         for app in defined.intersection(changed).filter_map(|id| self.live_app(id)) {
             let object = ObjectId::app(&app.id);
-            let deployed_for = self.deployed_environment(app).filter(|name| !order.may_change(name));
-            if let Some(owner) = self.other_environment_with(order, &object).or(deployed_for) {
+            let deployed_for = self.deployed_environment(app).filter(|name| !request.may_change(name));
+            if let Some(owner) = self.other_environment_with(request, &object).or(deployed_for) {
                 return reject(object, owner);
             }
-            self.check_service_owner(order, app, &defined)?;
+            self.check_service_owner(request, app, &defined)?;
         }
         Ok(())
     }
 
     /// Returns the records of an object in environments that the command may not change.
-    pub(crate) fn foreign_records(&self, order: &ApplyCommand, object: &ObjectId) -> Vec<&AppliedRecord> {
+    pub(crate) fn foreign_records(&self, request: &ApplyCommand, object: &ObjectId) -> Vec<&AppliedRecord> {
         let mut foreign = Vec::new();
         let mut is_after_own = false;
         for record in self.live_records(object) {
             let environment = &record.directory.environment;
-            is_after_own |= *environment == order.directory.environment;
+            is_after_own |= *environment == request.directory.environment;
             // An apply that forgot its environment and changed nothing must not lock out the one that came first.
             let is_stray = is_after_own && environment.is_empty();
-            if !order.may_change(environment) && !is_stray {
+            if !request.may_change(environment) && !is_stray {
                 foreign.push(record);
             }
         }
@@ -68,7 +68,7 @@ impl State {
     /// Returns another environment that has applied the object.
     ///
     /// All environments apply the shared files, so one does not count if all its apps are out of the object's reach.
-    fn other_environment_with(&self, order: &ApplyCommand, object: &ObjectId) -> Option<&str> {
+    fn other_environment_with(&self, request: &ApplyCommand, object: &ObjectId) -> Option<&str> {
         let concerns = |app: &AppId| match object.kind {
             ObjectKind::App => false,
             ObjectKind::Secret => Secret::is_for(&object.path, app),
@@ -77,9 +77,9 @@ impl State {
         let is_bystander = |other: &Directory| {
             let its_apps: Vec<AppId> = self.apps_from(other).collect();
             let has_other_apps_only = !its_apps.is_empty() && !its_apps.iter().any(concerns);
-            has_other_apps_only && order.deploy.apps.iter().any(|it| concerns(&it.0.id))
+            has_other_apps_only && request.deploy.apps.iter().any(|it| concerns(&it.0.id))
         };
-        let mut directories = self.foreign_records(order, object).into_iter().map(|record| &record.directory);
+        let mut directories = self.foreign_records(request, object).into_iter().map(|record| &record.directory);
         directories.find(|it| !is_bystander(it)).map(|it| it.environment.as_str())
     }
 
@@ -88,31 +88,31 @@ impl State {
     /// A directory without environments, such as one for shared credentials, may serve those of other directories.
     fn other_environment_using(
         &self,
-        order: &ApplyCommand,
+        request: &ApplyCommand,
         secret: &PathId,
         defined: &BTreeSet<&AppId>,
     ) -> Option<&str> {
-        let own = &order.directory;
+        let own = &request.directory;
         let is_peer = |other: &&Directory| {
             other.name == own.name || (!other.environment.is_empty() && !own.environment.is_empty())
         };
         let users = self.restarted_for(secret).into_iter();
         users.filter(|app| !app.removing && !defined.contains(&app.id)).find_map(|app| {
-            let records = self.foreign_records(order, &ObjectId::app(&app.id));
+            let records = self.foreign_records(request, &ObjectId::app(&app.id));
             let applied_by = records.into_iter().map(|record| &record.directory).find(is_peer);
             let deployed_for = self.deployed_environment(app);
-            let deployed_for = deployed_for.filter(|name| !own.environment.is_empty() && !order.may_change(name));
+            let deployed_for = deployed_for.filter(|name| !own.environment.is_empty() && !request.may_change(name));
             applied_by.map(|it| it.environment.as_str()).or(deployed_for)
         })
     }
 
     /// Returns the environment of the same directory that provides a secret, if the command has neither.
-    fn forgotten_environment(&self, order: &ApplyCommand, secret: &PathId) -> Option<&str> {
-        if !order.directory.environment.is_empty() || order.secrets.iter().any(|it| it.path == *secret) {
+    fn forgotten_environment(&self, request: &ApplyCommand, secret: &PathId) -> Option<&str> {
+        if !request.directory.environment.is_empty() || request.secrets.iter().any(|it| it.path == *secret) {
             return None;
         }
-        let records = self.foreign_records(order, &ObjectId::secret(secret)).into_iter();
-        records.map(|it| &it.directory).find(|it| it.name == order.directory.name).map(|it| it.environment.as_str())
+        let records = self.foreign_records(request, &ObjectId::secret(secret)).into_iter();
+        records.map(|it| &it.directory).find(|it| it.name == request.directory.name).map(|it| it.environment.as_str())
     }
 
     /// Returns the environment for which an app that no directory defines was last deployed.
@@ -120,16 +120,16 @@ impl State {
         if self.live_records(&ObjectId::app(&app.id)).next().is_some() || self.release_owner(&app.id).is_some() {
             return None;
         }
-        app.arrivals.values().rev().map(|it| it.provenance.environment.as_str()).find(|name| !name.is_empty())
+        app.origins.values().rev().map(|it| it.provenance.environment.as_str()).find(|name| !name.is_empty())
     }
 
     /// Rejects a new value from a shared file if the environment's own file, which had the secret, has disappeared.
-    fn check_secrets_file(&self, order: &ApplyCommand, secret: &ObjectId) -> Result<(), Rejected> {
-        let environment = &order.directory.environment;
+    fn check_secrets_file(&self, request: &ApplyCommand, secret: &ObjectId) -> Result<(), Rejected> {
+        let environment = &request.directory.environment;
         let own_name = format!("secrets.{environment}.enc.yaml");
         let is_own = |file: &SourceFile| file.name.ends_with(&own_name);
         let mut records = self.live_records(secret).filter(|it| it.directory.environment == *environment);
-        let record = match self.applied_record(&order.directory, secret) {
+        let record = match self.applied_record(&request.directory, secret) {
             Some(own) => Some(&**own),
             None => records.find(|it| is_own(&it.file)),
         };
@@ -137,7 +137,7 @@ impl State {
         let replaces_it = |(file, objects): &(SourceFile, Vec<ObjectId>)| {
             file.name == before.name || (is_own(file) && objects.contains(secret))
         };
-        if order.files.iter().any(replaces_it) {
+        if request.files.iter().any(replaces_it) {
             return Ok(());
         }
         Err(Rejected::SecretsFileMissing { path: secret.path.clone(), file: before.name.clone() })
@@ -145,13 +145,13 @@ impl State {
 
     /// Rejects new settings for a service if the directory that owns it has other apps that use it. A copy of that
     /// directory defines the same apps, and may change it.
-    fn check_service_owner(&self, order: &ApplyCommand, app: &App, defined: &BTreeSet<&AppId>) -> Result<(), Rejected> {
+    fn check_service_owner(&self, request: &ApplyCommand, app: &App, defined: &BTreeSet<&AppId>) -> Result<(), Rejected> {
         let service = &app.current.spec;
-        if order.adopt || service.backing_service().is_none() {
+        if request.adopt || service.backing_service().is_none() {
             return Ok(());
         }
         let owner = self.live_records(&ObjectId::app(&app.id)).find(|record| record.owned).map(|it| &it.directory);
-        let Some(owner) = owner.filter(|it| it.name != order.directory.name) else { return Ok(()) };
+        let Some(owner) = owner.filter(|it| it.name != request.directory.name) else { return Ok(()) };
         let uses_it = |id: &AppId| self.live_app(id).is_some_and(|user| user.current.spec.uses_service(service));
         let users: Vec<AppId> = self.apps_from(owner).filter(uses_it).collect();
         if users.is_empty() || users.iter().any(|user| defined.contains(user)) {

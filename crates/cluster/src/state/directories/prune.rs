@@ -48,12 +48,12 @@ impl KeepReason {
 
 impl State {
     /// Returns the objects that the command's directory applied earlier and no longer defines.
-    pub fn dropped_objects(&self, order: &ApplyCommand) -> Vec<DroppedObject> {
-        let defined: BTreeSet<ObjectId> = order.objects().collect();
-        let dropped = self.applied_from(&order.directory).filter(|it| !defined.contains(it.0));
+    pub fn dropped_objects(&self, request: &ApplyCommand) -> Vec<DroppedObject> {
+        let defined: BTreeSet<ObjectId> = request.objects().collect();
+        let dropped = self.applied_from(&request.directory).filter(|it| !defined.contains(it.0));
         let dropped: Vec<_> = dropped.filter(|it| !self.is_being_pruned(it.0)).collect();
-        let is_strict = self.level() >= SAFE_PRUNING;
-        let files = order.files.iter().map(|(file, _)| (file.name.as_str(), file.project.as_ref()));
+        let is_strict = self.format_version() >= SAFE_PRUNING;
+        let files = request.files.iter().map(|(file, _)| (file.name.as_str(), file.project.as_ref()));
         let projects: Projects<'_> = files.filter(|(_, project)| is_strict || project.is_some()).collect();
         let replaced = replaced_projects(&projects, dropped.iter().map(|it| it.1));
         let describe = |(object, record): (&ObjectId, &Arc<AppliedRecord>)| {
@@ -65,7 +65,7 @@ impl State {
                 around.find(|it| replaced.contains(it)).or(left_by_file).map(KeepReason::OtherProject)
             };
             let kept = self.final_reason(object, record).or_else(other_project);
-            let kept = kept.or_else(|| self.temporary_reason(object, order));
+            let kept = kept.or_else(|| self.temporary_reason(object, request));
             DroppedObject { object: object.clone(), file: record.file.name.clone(), kept }
         };
         dropped.into_iter().map(describe).collect()
@@ -79,7 +79,7 @@ impl State {
 
     /// Returns whether a rollback could still bring a pruned app back.
     fn is_being_pruned(&self, object: &ObjectId) -> bool {
-        self.level() >= SAFE_PRUNING
+        self.format_version() >= SAFE_PRUNING
             && self.is_pruned(object)
             && self.active_deployments().any(|it| it.changes.contains_key(&object.path.as_app()))
     }
@@ -105,13 +105,13 @@ impl State {
         is_service.then_some(KeepReason::Service)
     }
 
-    fn temporary_reason(&self, object: &ObjectId, order: &ApplyCommand) -> Option<KeepReason> {
+    fn temporary_reason(&self, object: &ObjectId, request: &ApplyCommand) -> Option<KeepReason> {
         match object.kind {
-            ObjectKind::App if order.deploy.apps.is_empty() => Some(KeepReason::NoApps),
+            ObjectKind::App if request.deploy.apps.is_empty() => Some(KeepReason::NoApps),
             ObjectKind::App => {
                 let app = self.app(&object.path.as_app())?;
                 let has_data = app.current.spec.is_resident() || !app.reservations.is_empty();
-                (has_data && !order.destroy_data).then_some(KeepReason::Data)
+                (has_data && !request.destroy_data).then_some(KeepReason::Data)
             }
             ObjectKind::Secret => {
                 let user = self.users_of(&object.path).first().map(|it| it.id.clone());

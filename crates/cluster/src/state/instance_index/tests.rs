@@ -20,7 +20,7 @@ struct Cluster {
 impl Cluster {
     fn new(settings: Settings) -> Self {
         let mut cluster = Self { state: State::new(), agenda: WorkQueue::default(), index: 0, now: 1_000 };
-        cluster.apply(Command::Found { cluster: ClusterId(1) });
+        cluster.apply(Command::Bootstrap { cluster: ClusterId(1) });
         cluster.apply(Command::Configure { settings });
         cluster
     }
@@ -48,8 +48,8 @@ impl Cluster {
     /// Reports an instance's state as its agent would.
     fn report(&mut self, instance: InstanceId, seen: ObservedState) {
         let record = self.state.instance(instance).expect("the instance exists").clone();
-        let judged_by = self.state.assignment(&record).policy;
-        let observations = vec![Observation { instance, judged_by, trial: None, seen, evidence: None }];
+        let checks_version = self.state.assignment(&record).policy;
+        let observations = vec![Observation { instance, checks_version, trial: None, seen, evidence: None }];
         self.apply(Command::Report { node: record.node.clone(), observations, destroyed: Vec::new() });
         self.settle();
     }

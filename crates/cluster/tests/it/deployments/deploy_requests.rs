@@ -5,11 +5,11 @@ use cluster::*;
 
 fn deploy_request(apps: Vec<AppSpec>, once: Option<IdempotencyKey>) -> DeployCommand {
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    DeployCommand { apps, force: false, once, terms: DeploymentOptions::default(), passwords: Vec::new() }
+    DeployCommand { apps, force: false, once, options: DeploymentOptions::default(), passwords: Vec::new() }
 }
 
 fn deploy(cluster: &mut Cluster, order: DeployCommand) -> Result<Applied, Rejected> {
-    cluster.submit(Command::Deploy { order: Box::new(order) })
+    cluster.submit(Command::Deploy { request: Box::new(order) })
 }
 
 const fn idempotency_key(key: u64, body: u64) -> IdempotencyKey {
@@ -56,7 +56,7 @@ fn limits_stored_idempotency_keys() {
     for key in 0..=IDEMPOTENCY_KEYS_MAX as u64 {
         cluster
             .apply(Command::Deploy {
-                order: Box::new(deploy_request(vec![app("/web", 0)], Some(idempotency_key(key, 1)))),
+                request: Box::new(deploy_request(vec![app("/web", 0)], Some(idempotency_key(key, 1)))),
             })
             .unwrap();
     }
@@ -99,14 +99,14 @@ fn redeploying_failed_version_retries_it() {
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
     let mut bad = deploy_request(vec![image(app("/web", 2), "web:2")], None);
-    bad.terms = DeploymentOptions { deadline_ms: Some(5_000), rolls_back: Some(false), ..DeploymentOptions::default() };
+    bad.options = DeploymentOptions { deadline_ms: Some(5_000), rolls_back: Some(false), ..DeploymentOptions::default() };
     let first = deploy(&mut cluster, bad.clone()).unwrap();
     cluster.run_agents(Health::Unhealthy);
     cluster.wait(6_000);
     assert!(matches!(outcome(&cluster, &first), Some(Outcome::Failed { rolled_back_by: None, .. })));
 
     // The CI job runs again. The version already being desired does not count as success.
-    bad.terms.rolls_back = Some(true);
+    bad.options.rolls_back = Some(true);
     let again = deploy(&mut cluster, bad).unwrap();
     assert_eq!(outcome(&cluster, &again), None, "{}", cluster.summary("/web"));
     cluster.run_agents(Health::Unhealthy);
@@ -124,12 +124,12 @@ fn versions_record_provenance_and_outcome() {
     let mut cluster = Cluster::with_nodes(2);
     let ordered = |image_name: &str, sha: &str| {
         let git = Commit { sha: sha.to_owned(), ..Commit::default() };
-        let terms = DeploymentOptions {
+        let options = DeploymentOptions {
             deadline_ms: Some(5_000),
             rolls_back: Some(sha == "bad"),
             provenance: Provenance { git, ..Provenance::default() },
         };
-        DeployCommand { terms, ..deploy_request(vec![image(app("/web", 1), image_name)], None) }
+        DeployCommand { options, ..deploy_request(vec![image(app("/web", 1), image_name)], None) }
     };
     deploy(&mut cluster, ordered("web:1", "good")).unwrap();
     cluster.settle();
@@ -138,9 +138,9 @@ fn versions_record_provenance_and_outcome() {
     cluster.wait(6_000);
     cluster.settle();
     let reported: Vec<_> =
-        cluster.app("/web").arrivals.values().map(|it| (it.provenance.git.sha.clone(), it.failed)).collect();
+        cluster.app("/web").origins.values().map(|it| (it.provenance.git.sha.clone(), it.failed)).collect();
     let expect = [("good", None), ("bad", Some(VersionFailure::RolledBack)), ("", None)];
     assert_eq!(reported, expect.map(|(sha, failed)| (sha.to_owned(), failed)));
     let app = cluster.app("/web");
-    assert!(app.arrivals.keys().eq(app.versions.keys()), "they are pruned together");
+    assert!(app.origins.keys().eq(app.versions.keys()), "they are pruned together");
 }

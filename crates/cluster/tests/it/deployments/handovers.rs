@@ -11,7 +11,7 @@ const MIN_LIVE_MS: u64 = 5_000;
 
 fn cluster(nodes: usize) -> Cluster {
     let mut cluster = Cluster::with_nodes(nodes);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     cluster
         .submit(Command::Configure { settings: Settings { min_live_ms: MIN_LIVE_MS, ..Settings::default() } })
         .unwrap();

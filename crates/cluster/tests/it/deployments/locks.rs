@@ -13,12 +13,12 @@ fn path(text: &str) -> PathId {
     PathId::parse(text).expect("a valid path")
 }
 
-fn terms(reason: &str, for_ms: Option<u64>) -> LockOptions {
+fn options(reason: &str, for_ms: Option<u64>) -> LockOptions {
     LockOptions { reason: reason.to_owned(), link: String::new(), for_ms }
 }
 
 fn lock(cluster: &mut Cluster, who: &str, at: &str, for_ms: Option<u64>) -> Result<Arc<Lock>, Rejected> {
-    let command = Command::Lock { path: path(at), terms: terms("load test", for_ms) };
+    let command = Command::Lock { path: path(at), options: options("load test", for_ms) };
     cluster.submit_as(who, command).map(|it| it.lock.expect("a lock"))
 }
 
@@ -77,15 +77,15 @@ fn lock_blocks_definition_changes_but_not_recovery() {
         Box::new(always(Command::RestoreGroup { group: pay(), version: tree, force: true })),
         Box::new(always(Command::RemoveGroup { group: pay(), force: true })),
         Box::new(kill(true)),
-        Box::new(always(Command::Pin { app: api(), terms: LockOptions::default() })),
-        Box::new(always(Command::Lock { path: path("/"), terms: LockOptions::default() })),
-        Box::new(always(Command::Lock { path: path("/pay/api"), terms: LockOptions::default() })),
+        Box::new(always(Command::Pin { app: api(), options: LockOptions::default() })),
+        Box::new(always(Command::Lock { path: path("/"), options: LockOptions::default() })),
+        Box::new(always(Command::Lock { path: path("/pay/api"), options: LockOptions::default() })),
     ];
     let taken: Vec<CommandFactory> = vec![
         Box::new(always(put(app("/pay/api", 2)))),
         Box::new(always(put(image(app("/web", 2), "web:2")))),
         Box::new(always(Command::ResetBackoff { app: api() })),
-        Box::new(always(Command::Lock { path: path("/web"), terms: LockOptions::default() })),
+        Box::new(always(Command::Lock { path: path("/web"), options: LockOptions::default() })),
         Box::new(kill(false)),
     ];
     for (commands, is_refused) in [(refused, true), (taken, false)] {
@@ -150,8 +150,8 @@ fn data_is_not_destroyed_under_a_lock() {
 fn rejection_names_owner_reason_and_fix() {
     let mut cluster = running();
     let link = "https://issues/1423".to_owned();
-    let terms = LockOptions { reason: "load test".to_owned(), link, for_ms: Some(HOUR_MS) };
-    cluster.submit_as("anna", Command::Lock { path: path("/pay"), terms }).unwrap();
+    let options = LockOptions { reason: "load test".to_owned(), link, for_ms: Some(HOUR_MS) };
+    cluster.submit_as("anna", Command::Lock { path: path("/pay"), options }).unwrap();
     let since = cluster.state.time();
     cluster.wait(HOUR_MS / 2);
     let refused = cluster.submit_as("ben", put(image(app("/pay/api", 2), "web:2"))).unwrap_err();
@@ -215,7 +215,7 @@ fn owner_can_extend_lock_up_to_a_week() {
     let first = lock(&mut cluster, "anna", "/pay", Some(HOUR_MS)).unwrap();
     cluster.wait(HOUR_MS / 2);
     let again =
-        Command::Lock { path: path("/pay"), terms: LockOptions { for_ms: Some(u64::MAX), ..LockOptions::default() } };
+        Command::Lock { path: path("/pay"), options: LockOptions { for_ms: Some(u64::MAX), ..LockOptions::default() } };
     let extended = cluster.submit_as("anna", again).unwrap().lock.unwrap();
     assert_eq!((extended.id, &extended.reason, extended.since), (first.id, &first.reason, first.since));
     assert_eq!(extended.until, Some(cluster.state.moment().plus_ms(LOCK_MS_MAX)));
@@ -239,9 +239,9 @@ fn limits_lock_count_and_text_length() {
     assert_eq!(lock(&mut cluster, "ben", "/web", None).unwrap_err(), Rejected::TooManyLocks { max: LOCKS_MAX });
     lock(&mut cluster, "anna", "/g0", Some(HOUR_MS)).unwrap();
     let long = LockOptions { reason: "é".repeat(LOCK_TEXT_BYTES_MAX), link: "x".repeat(1 << 20), for_ms: None };
-    let pin = cluster.submit_as("ben", Command::Pin { app: id("/web"), terms: long }).unwrap().lock.unwrap();
+    let pin = cluster.submit_as("ben", Command::Pin { app: id("/web"), options: long }).unwrap().lock.unwrap();
     assert_eq!((pin.reason.len(), pin.link.len()), (LOCK_TEXT_BYTES_MAX, LOCK_TEXT_BYTES_MAX));
-    let nowhere = Command::Lock { path: path("/nowhere"), terms: LockOptions::default() };
+    let nowhere = Command::Lock { path: path("/nowhere"), options: LockOptions::default() };
     assert_eq!(cluster.submit_as("ben", nowhere).unwrap_err(), Rejected::NoPath { path: path("/nowhere") });
 }
 
@@ -261,7 +261,7 @@ fn rollback_pins_and_blocks_next_deploy() {
         )
         .unwrap();
     cluster.settle();
-    let pin = Some(terms("answers 500", None));
+    let pin = Some(options("answers 500", None));
     cluster.submit_as("anna", Command::RestoreApp { app: id("/pay/api"), version: good, pin, force: false }).unwrap();
     cluster.settle();
     let now = &cluster.app("/pay/api").current.spec;
@@ -304,7 +304,7 @@ fn rollback_pins_and_blocks_next_deploy() {
 #[test]
 fn pin_is_removed_with_app_but_lock_stays() {
     let mut cluster = running();
-    cluster.submit_as("anna", Command::Pin { app: id("/web"), terms: LockOptions::default() }).unwrap();
+    cluster.submit_as("anna", Command::Pin { app: id("/web"), options: LockOptions::default() }).unwrap();
     lock(&mut cluster, "anna", "/web", None).unwrap();
     cluster.submit(Command::RemoveApp { app: id("/web"), force: false }).unwrap();
     cluster.settle();

@@ -204,7 +204,7 @@ fn scale_up_counts_immediately_but_waits_to_finish() {
     let mut cluster = deployed_cluster(&app("/web", 2));
     cluster.put(app("/web", 4)).unwrap();
     cluster.run_agents(Health::Healthy);
-    let serving = latest(&cluster).changes[&id("/web")].closeness.serving;
+    let serving = latest(&cluster).changes[&id("/web")].progress.serving;
     assert_eq!((serving, cluster.is_deploying()), (4, true));
     cluster.wait(MIN_LIVE_MS);
     assert!(!cluster.is_deploying());
@@ -285,12 +285,12 @@ fn wrong_health_check_stops_at_first_instance_with_reason() {
     let node = cluster.state.instance(first).unwrap().node.clone();
     let trial = Some("the command exited with code 1".to_owned());
     let seen =
-        Observation { instance: first, judged_by: before, trial, seen: running(Health::Healthy), evidence: None };
+        Observation { instance: first, checks_version: before, trial, seen: running(Health::Healthy), evidence: None };
     cluster.submit(Command::Report { node, observations: vec![seen], destroyed: Vec::new() }).unwrap();
     for _ in 0..29 {
         cluster.wait(1_000);
         assert_eq!((n_assigned_check(&cluster, "false"), cluster.summary("/web").as_str()), (1, "4 new healthy"));
-        let serving = latest(&cluster).changes[&id("/web")].closeness.serving;
+        let serving = latest(&cluster).changes[&id("/web")].progress.serving;
         assert_eq!(serving, 0, "none has passed the new checks");
     }
     let update = latest(&cluster).id;
@@ -326,18 +326,18 @@ fn unhealthy_instances_switch_checks_immediately_and_stale_steps_are_ignored() {
 
 #[test]
 fn instance_below_failure_threshold_counts_as_healthy() {
-    let missed = |forgiven| {
-        let check = CheckResult { forgiven, consecutive_failures: 1, ..CheckResult::default() };
+    let missed = |below_threshold| {
+        let check = CheckResult { below_threshold, consecutive_failures: 1, ..CheckResult::default() };
         let readiness = Readiness::default();
         ObservedState::Running { ip: None, health: Health::Unhealthy, checks: vec![check], readiness }
     };
-    for (forgiven, left) in [(true, 3), (false, 0)] {
+    for (below_threshold, left) in [(true, 3), (false, 0)] {
         let mut cluster = deployed_cluster(&app("/web", 3));
         for instance in cluster.wanted("/web") {
-            cluster.report(instance, missed(forgiven));
+            cluster.report(instance, missed(below_threshold));
         }
         cluster.put(image(app("/web", 3), "web:2")).unwrap();
-        assert_eq!(n_old(&cluster), left, "below the failure threshold: {forgiven}");
+        assert_eq!(n_old(&cluster), left, "below the failure threshold: {below_threshold}");
     }
 }
 
@@ -376,8 +376,8 @@ fn deleting_an_app_speeds_up_pending_stops() {
 /// Sets or clears the Consul error of these nodes.
 fn set_consul_error(cluster: &mut Cluster, nodes: &[&str], reason: Option<&str>) {
     for node in nodes {
-        let mute = reason.map(str::to_owned);
-        cluster.submit(Command::Degrade { node: NodeId::new(node), reason: None, mute, clock: None }).unwrap();
+        let consul_error = reason.map(str::to_owned);
+        cluster.submit(Command::Degrade { node: NodeId::new(node), reason: None, consul_error, clock: None }).unwrap();
     }
 }
 

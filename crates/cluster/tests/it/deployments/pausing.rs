@@ -166,9 +166,9 @@ fn ignores_steps_planned_before_pause() {
     for instance in cluster.state.instances().filter(|it| !it.is_desired()).map(|it| it.id).collect::<Vec<_>>() {
         let node = cluster.state.instance(instance).unwrap().node.clone();
         let seen = model::protocol::ObservedState::Removed;
-        let judged_by = Timestamp::default();
+        let checks_version = Timestamp::default();
         let observations =
-            vec![model::protocol::Observation { instance, judged_by, trial: None, seen, evidence: None }];
+            vec![model::protocol::Observation { instance, checks_version, trial: None, seen, evidence: None }];
         cluster.apply(Command::Report { node, observations, destroyed: Vec::new() }).unwrap();
     }
     let steps = plan(&cluster.state, &mut WorkQueue::everything(&cluster.state), ClusterTime(cluster.now)).steps;

@@ -12,9 +12,9 @@ fn routed() -> AppSpec {
     spec
 }
 
-fn cluster_at(level: u32) -> Cluster {
+fn cluster_at(format_version: u32) -> Cluster {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.submit(Command::Raise { level }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version }).unwrap();
     cluster
 }
 
@@ -37,10 +37,10 @@ fn endpoints(cluster: &Cluster) -> Vec<InstanceId> {
 fn only_new_instances_with_a_route_and_no_checks_wait() {
     let mut checked = routed();
     checked.policy.health_checks = app("/web", 1).policy.health_checks.clone();
-    for (level, spec, expect) in
+    for (format_version, spec, expect) in
         [(12, routed(), vec![1]), (11, routed(), vec![]), (12, checked, vec![]), (12, testing::app("/web", 1), vec![])]
     {
-        let mut cluster = cluster_at(level);
+        let mut cluster = cluster_at(format_version);
         cluster.put(spec).unwrap();
         assert_eq!(awaited(&cluster, cluster.wanted("/web")[0]), expect);
     }
@@ -52,7 +52,7 @@ fn an_instance_from_before_the_upgrade_keeps_its_route() {
     cluster.put(routed()).unwrap();
     let instance = cluster.wanted("/web")[0];
     report(&mut cluster, instance, None);
-    cluster.submit(Command::Raise { level: 12 }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: 12 }).unwrap();
     assert_eq!((awaited(&cluster, instance), endpoints(&cluster)), (vec![], vec![instance]));
 }
 

@@ -33,7 +33,7 @@ fn apply(cluster: &mut Cluster, apps: Vec<AppSpec>, force: bool) -> Result<Appli
     for dropped in cluster.state.dropped_objects(&order) {
         if dropped.kept.is_none() { &mut order.prune } else { &mut order.forget }.push(dropped.object);
     }
-    cluster.submit(Command::Apply { order: Box::new(order) })
+    cluster.submit(Command::Apply { request: Box::new(order) })
 }
 
 /// Returns a cluster in which `new` is about to replace [`OLD`], and that deployment.

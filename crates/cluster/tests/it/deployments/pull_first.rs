@@ -12,7 +12,7 @@ const NO_LAYER: &str = "cannot pull image web:2: a layer is missing";
 /// Returns a cluster whose agents can pull ahead, and on which `spec` runs.
 fn running(n_nodes: usize, spec: &AppSpec) -> Cluster {
     let mut cluster = Cluster::with_nodes(0);
-    cluster.submit(Command::Raise { level: 12 }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: 12 }).unwrap();
     for n in 1..=n_nodes {
         let mut node = node(&format!("n{n}"), &[]);
         node.grants.0.insert("name".to_owned());
@@ -235,8 +235,8 @@ fn a_drain_that_stops_first_waits_for_the_image() {
     let mut cluster = running(2, &fixed_port(1));
     let old = cluster.wanted("/web");
     let node = cluster.state.instance(old[0]).unwrap().node.clone();
-    let terms = Some(CordonOptions { drains: true, reason: String::new(), for_ms: None });
-    cluster.submit(Command::Cordon { node, terms }).unwrap();
+    let options = Some(CordonOptions { drains: true, reason: String::new(), for_ms: None });
+    cluster.submit(Command::Cordon { node, options }).unwrap();
     assert_eq!(cluster.wanted("/web"), old);
     finish(&mut cluster);
     assert_eq!(cluster.summary("/web"), "1 new healthy");

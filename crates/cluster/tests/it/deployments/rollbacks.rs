@@ -60,7 +60,7 @@ fn group_skips_failed_deployments_together() {
 fn healthy_app_of_a_failed_deployment_is_a_rollback_target() {
     let mut cluster = cluster();
     let apps = vec![image(app("/cart", 1), "cart:1"), job("/migrate", (JOB_LABEL, "true"))];
-    cluster.submit(Command::Deploy { order: crate::job_runs::release_commands::order(apps) }).unwrap();
+    cluster.submit(Command::Deploy { request: crate::job_runs::release_commands::order(apps) }).unwrap();
     cluster.crash(cluster.wanted("/migrate")[0]);
     cluster.settle();
     assert!(cluster.state.has_recovered(cluster.app("/cart")) && !cluster.state.has_recovered(cluster.app("/migrate")));

@@ -127,7 +127,7 @@ fn keeps_a_thousand_finished_deployments() {
 #[test]
 fn a_replayed_log_gives_the_same_state() {
     let entries: Vec<Command> = {
-        let mut commands = vec![Command::Found { cluster: ClusterId(3) }];
+        let mut commands = vec![Command::Bootstrap { cluster: ClusterId(3) }];
         commands.extend((1..4).map(|n| Command::Register { node: crate::support::node(&format!("n{n}"), &[]) }));
         commands.extend(
             (0..5).map(|n| Command::PutApps { apps: vec![(app(&format!("/a{n}"), 3), Expect::Any)], force: false }),

@@ -190,7 +190,7 @@ fn retries_up_to_limit_without_overlap() {
     // The node is lost during the last attempt, so its result is unknown.
     let node = cluster.state.instance(instance(&cluster, "/load")).unwrap().node.clone();
     cluster.run_agents(Health::Healthy);
-    cluster.submit(Command::Lose { node }).unwrap();
+    cluster.submit(Command::MarkLost { node }).unwrap();
     let Some(Outcome::Failed { reason, .. }) = outcome(&cluster, &applied) else {
         panic!("the deployment should have failed")
     };
@@ -290,8 +290,8 @@ fn drain_waits_for_job_to_finish() {
     let node = cluster.state.instance(one).unwrap().node.clone();
     let output = evacuation::preview_drain(&cluster.state, &node, ClusterTime(cluster.now)).unwrap();
     assert!(matches!(output.stays[0].why, evacuation::UnmovableReason::Job), "{output:?}");
-    let terms = CordonOptions { drains: true, ..CordonOptions::default() };
-    cluster.submit(Command::Cordon { node, terms: Some(terms) }).unwrap();
+    let options = CordonOptions { drains: true, ..CordonOptions::default() };
+    cluster.submit(Command::Cordon { node, options: Some(options) }).unwrap();
     cluster.wait(MINUTE_MS);
     assert_eq!(instance(&cluster, "/import"), one);
     end(&mut cluster, "/import", 0);
@@ -305,9 +305,9 @@ fn group_scaling_skips_jobs() {
     end(&mut cluster, "/pay/tidy", 0);
     let twice = || Command::ScaleGroup { group: PathId::parse("/pay").unwrap(), factor_ppm: 2_000_000, force: true };
     // Entries of older format versions keep their old meaning.
-    for (level, expect) in [(6, 2), (7, 1)] {
-        cluster.submit(Command::Raise { level }).unwrap();
+    for (format_version, expect) in [(6, 2), (7, 1)] {
+        cluster.submit(Command::RaiseFormatVersion { format_version }).unwrap();
         cluster.submit(twice()).unwrap();
-        assert_eq!(cluster.app("/pay/tidy").current.spec.instances, expect, "at level {level}");
+        assert_eq!(cluster.app("/pay/tidy").current.spec.instances, expect, "at level {format_version}");
     }
 }

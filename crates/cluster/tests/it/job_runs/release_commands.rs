@@ -10,7 +10,7 @@ pub(crate) const JOB: &str = "/shop/web-release";
 
 pub(crate) fn cluster() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     cluster
 }
 
@@ -36,14 +36,14 @@ pub(crate) fn order(apps: Vec<AppSpec>) -> Box<DeployCommand> {
         apps,
         force: false,
         once: None,
-        terms: DeploymentOptions::default(),
+        options: DeploymentOptions::default(),
         passwords: Vec::new(),
     })
 }
 
 /// Deploys as `ekiden deploy` does, and lets everything start that can.
 pub(crate) fn deploy(cluster: &mut Cluster, apps: Vec<AppSpec>) -> Applied {
-    let applied = cluster.submit(Command::Deploy { order: order(apps) }).unwrap();
+    let applied = cluster.submit(Command::Deploy { request: order(apps) }).unwrap();
     cluster.settle();
     applied
 }
@@ -134,7 +134,7 @@ fn previous_version_survives_crash_drain_scale_and_leader_change() {
     cluster.settle();
     let node = cluster.state.instance(cluster.wanted("/shop/web")[0]).unwrap().node.clone();
     cluster
-        .submit(Command::Cordon { node, terms: Some(CordonOptions { drains: true, ..CordonOptions::default() }) })
+        .submit(Command::Cordon { node, options: Some(CordonOptions { drains: true, ..CordonOptions::default() }) })
         .unwrap();
     cluster.settle();
     let encoded = serde_json::to_string(&cluster.state).unwrap();
@@ -152,7 +152,7 @@ fn previous_version_survives_crash_drain_scale_and_leader_change() {
 fn every_kind_of_retry_reruns_the_release_command() {
     let put = |spec| Command::PutApps { apps: vec![(spec, Expect::Any)], force: false };
     for (retry, app) in [
-        (Command::Deploy { order: order(vec![web("shop:2"), worker("shop:2")]) }, "/shop/worker"),
+        (Command::Deploy { request: order(vec![web("shop:2"), worker("shop:2")]) }, "/shop/worker"),
         (put(web("shop:2")), "/shop/web"),
         (put(worker("shop:2")), "/shop/worker"),
         (restart("/shop/web"), "/shop/web"),
@@ -175,7 +175,7 @@ fn release_command_runs_only_for_new_containers() {
     exit(&mut cluster, JOB, 0);
     let mut labelled = web("shop:1");
     labelled.policy.labels.insert("team".to_owned(), "shop".to_owned());
-    let redeploy = Command::Deploy { order: order(vec![labelled]) };
+    let redeploy = Command::Deploy { request: order(vec![labelled]) };
     for command in [redeploy, scale("/shop/web", 3), restart("/shop/web"), scale(JOB, 0), scale(JOB, 1)] {
         cluster.submit(command.clone()).unwrap();
         cluster.settle();
@@ -234,12 +234,12 @@ fn job_from_an_earlier_cli_is_recognized_across_the_upgrade() {
         vec![web, job]
     };
     let mut cluster = Cluster::with_nodes(2);
-    cluster.submit(Command::Raise { level: 10 }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: 10 }).unwrap();
     deploy(&mut cluster, pair("shop:1"));
     exit(&mut cluster, JOB, 0);
     deploy(&mut cluster, pair("shop:2"));
     exit(&mut cluster, JOB, 1);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     cluster.crash(cluster.wanted("/shop/web")[0]);
     cluster.wait(60_000);
     assert_eq!(images(&cluster, "/shop/web"), ["shop:1"; 2]);

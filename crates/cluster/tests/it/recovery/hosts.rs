@@ -65,7 +65,7 @@ impl World {
     /// Returns a cluster with the hosts `n1`, `n2`, ….
     pub(super) fn new(n_hosts: usize) -> Self {
         let mut cluster = Cluster::with_nodes(0);
-        cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+        cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
         let (hosts, snapshots, table) = Default::default();
         let mut world = Self { cluster, hosts, snapshots, table, bug: None, clock: Timestamp(1), n_restores: 0 };
         (0..n_hosts).for_each(|_| world.add_host());
@@ -223,7 +223,7 @@ impl World {
     fn synchronize(&mut self, n: usize) {
         let name = self.hosts[n].name.clone();
         if !self.hosts[n].is_reachable {
-            let _ = self.cluster.submit(Command::Lose { node: name });
+            let _ = self.cluster.submit(Command::MarkLost { node: name });
             return;
         }
         let complete = self.hosts[n].sent.is_none();
@@ -290,15 +290,15 @@ impl World {
                 let _ = self.cluster.submit(Command::Report { node: host.name.clone(), observations, destroyed });
                 Some(Input::Reported { sequence })
             }
-            Output::Orphans { strangers, inventory } => {
-                self.report_orphans(n, strangers, inventory);
+            Output::Orphans { unassigned, inventory } => {
+                self.report_orphans(n, unassigned, inventory);
                 None
             }
             _ => None,
         }
     }
 
-    fn report_orphans(&mut self, n: usize, strangers: Vec<UnassignedContainer>, mut inventory: Option<Box<Inventory>>) {
+    fn report_orphans(&mut self, n: usize, unassigned: Vec<UnassignedContainer>, mut inventory: Option<Box<Inventory>>) {
         match (self.bug, &mut inventory) {
             (Some(Bug::HidesSurvivors), Some(inventory)) => inventory.survivors.clear(),
             (Some(Bug::HidesVolumes), Some(inventory)) => inventory.volumes.clear(),
@@ -306,9 +306,9 @@ impl World {
         }
         let (state, node) = (&self.cluster.state, self.hosts[n].name.clone());
         let command = if state.needs_inventory(state.node(&node).unwrap(), inventory.as_deref()) {
-            Command::ReportInventory { node, strangers, inventory }
+            Command::ReportInventory { node, unassigned, inventory }
         } else {
-            Command::FindStrangers { node, strangers }
+            Command::ReportUnassigned { node, unassigned }
         };
         let _ = self.cluster.submit(command);
     }

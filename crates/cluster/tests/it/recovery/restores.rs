@@ -9,8 +9,8 @@ use cluster::*;
 /// Moves `/db` to another host by an import, and writes row 3 there. Returns its previous host.
 fn move_database(world: &mut World, snapshot: &DataSnapshot) -> usize {
     let (host, _) = world.served_volume("/db").unwrap();
-    let terms = Some(CordonOptions { drains: false, reason: String::new(), for_ms: None });
-    world.cluster.submit(Command::Cordon { node: world.hosts[host].name.clone(), terms }).unwrap();
+    let options = Some(CordonOptions { drains: false, reason: String::new(), for_ms: None });
+    world.cluster.submit(Command::Cordon { node: world.hosts[host].name.clone(), options }).unwrap();
     world.import("/db", Some(snapshot), false).unwrap();
     world.settle();
     world.write("/db", 3);
@@ -35,8 +35,8 @@ fn adopts_newer_instances_and_starts_none() {
         world.cluster.put(spec).unwrap();
     }
     world.settle();
-    let (path, terms) = (PathId::root(), LockOptions { reason: "freeze".into(), link: String::new(), for_ms: None });
-    let lock = world.cluster.submit_as("ann", Command::Lock { path, terms }).unwrap().lock.unwrap().id;
+    let (path, options) = (PathId::root(), LockOptions { reason: "freeze".into(), link: String::new(), for_ms: None });
+    let lock = world.cluster.submit_as("ann", Command::Lock { path, options }).unwrap().lock.unwrap().id;
     let backup = world.cluster.state.clone();
     world.cluster.submit_as("ann", Command::Unlock { lock, broken: None }).unwrap();
     world.add_host();

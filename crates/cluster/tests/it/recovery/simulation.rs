@@ -141,8 +141,8 @@ impl Run {
     fn import(&mut self, host: usize) -> Result<(), Violation> {
         let Some((snapshot, rows)) = self.world.snapshots.last().cloned() else { return Ok(()) };
         let node = self.world.hosts[host].name.clone();
-        let terms = Some(CordonOptions { drains: false, reason: String::new(), for_ms: None });
-        let _ = self.world.cluster.submit(Command::Cordon { node: node.clone(), terms });
+        let options = Some(CordonOptions { drains: false, reason: String::new(), for_ms: None });
+        let _ = self.world.cluster.submit(Command::Cordon { node: node.clone(), options });
         let state = &self.world.cluster.state;
         let mut writers =
             state.instances().filter(|it| it.app == id(DB) && it.is_desired() && state.is_unreachable(it));
@@ -155,7 +155,7 @@ impl Run {
             }
             self.requested.push(rows);
         }
-        let _ = self.world.cluster.submit(Command::Cordon { node, terms: None });
+        let _ = self.world.cluster.submit(Command::Cordon { node, options: None });
         Ok(())
     }
 

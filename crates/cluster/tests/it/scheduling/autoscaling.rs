@@ -18,7 +18,7 @@ fn autoscaled(min: u32, max: u32) -> AppSpec {
 /// Returns a cluster whose app has bounds of 2 and 8, and was autoscaled to 5 instances.
 fn at_five() -> Cluster {
     let mut cluster = Cluster::with_nodes(3);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     cluster.put(autoscaled(2, 8)).unwrap();
     cluster.settle();
     assert_eq!(autoscale(&mut cluster, 2, 5).unwrap().deployment, None);
@@ -128,7 +128,7 @@ fn outdated_decisions_are_rejected() {
 #[test]
 fn locks_block_users_but_not_the_autoscaler() {
     let mut cluster = at_five();
-    cluster.submit_as("ops", Command::Lock { path: group(), terms: LockOptions::default() }).unwrap();
+    cluster.submit_as("ops", Command::Lock { path: group(), options: LockOptions::default() }).unwrap();
     assert!(cluster.submit_as("ci", scale(3)).is_err());
     autoscale(&mut cluster, 5, 6).unwrap();
     assert_eq!(settled(&mut cluster), 6);
@@ -150,15 +150,15 @@ fn quotas_count_the_maximum() {
 #[test]
 fn suspended_environment_stays_stopped_and_resumes_at_the_minimum() {
     let mut cluster = Cluster::with_nodes(3);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
-    let put = |asleep| Command::PutEnvironment {
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
+    let put = |suspended| Command::PutEnvironment {
         path: group(),
-        terms: EnvironmentOptions { asleep, ..EnvironmentOptions::default() },
-        order: Box::new(DeployCommand {
+        options: EnvironmentOptions { suspended, ..EnvironmentOptions::default() },
+        request: Box::new(DeployCommand {
             apps: vec![],
             force: false,
             once: None,
-            terms: DeploymentOptions::default(),
+            options: DeploymentOptions::default(),
             passwords: Vec::new(),
         }),
     };

@@ -41,8 +41,8 @@ fn running(n_nodes: usize, apps: impl IntoIterator<Item = AppSpec>) -> Cluster {
 }
 
 fn cordon(cluster: &mut Cluster, node: &NodeId, drains: bool) {
-    let terms = Some(CordonOptions { drains, reason: CORDON_REASON.to_owned(), for_ms: None });
-    cluster.submit(Command::Cordon { node: node.clone(), terms }).unwrap();
+    let options = Some(CordonOptions { drains, reason: CORDON_REASON.to_owned(), for_ms: None });
+    cluster.submit(Command::Cordon { node: node.clone(), options }).unwrap();
 }
 
 fn is_waiting(cluster: &Cluster) -> bool {
@@ -64,7 +64,7 @@ fn can_free(cluster: &Cluster, nodes: &[NodeId]) -> bool {
     }
     copy.state.nodes().filter(|it| it.is_schedulable()).all(|node| {
         let mut after_loss = Cluster::with_new_leader(copy.state.clone());
-        after_loss.submit(Command::Lose { node: node.id().clone() }).unwrap();
+        after_loss.submit(Command::MarkLost { node: node.id().clone() }).unwrap();
         !is_waiting(&after_loss)
     })
 }
@@ -182,13 +182,13 @@ fn reports_what_keeps_each_node() {
     (db.run.volumes, files.run.volumes) = (vec![Volume::Persistent(volume)], vec![Volume::Host(host)]);
     let apps = [db, files, app("/locked", 1), upgrade(app("/single", 1), 0, 0), app("/pinned", 1)];
     let mut cluster = running(10, apps.into_iter().zip(1..).map(|(spec, n)| on_node(spec, &format!("n{n}"))));
-    let lock = Command::Lock { path: PathId::from(&id("/locked")), terms: LockOptions::default() };
+    let lock = Command::Lock { path: PathId::from(&id("/locked")), options: LockOptions::default() };
     cluster.submit_as("ops", lock).unwrap();
     let server = Member { link: "n6:4800".to_owned(), http: "n6:8080".to_owned(), disk: 0 };
     cluster.submit(Command::AddMembers { members: BTreeMap::from([(3, server)]) }).unwrap();
     let info = GatewayInfo { http_port: Some(80), ..GatewayInfo::default() };
     cluster.submit(Command::RegisterGateway { agent: node("n7", &[]).agent, info }).unwrap();
-    cluster.submit(Command::Cordon { node: NodeId::new("n8"), terms: Some(CordonOptions::default()) }).unwrap();
+    cluster.submit(Command::Cordon { node: NodeId::new("n8"), options: Some(CordonOptions::default()) }).unwrap();
 
     let plan = try_plan(&cluster, &Options { keep: BTreeSet::from([NodeId::new("n9")]), only_marked: false }).unwrap();
     assert_eq!(freed(&plan), [NodeId::new("n10")], "apps that can never fail over do not keep other nodes");
@@ -249,9 +249,9 @@ fn waits_until_demand_is_known() {
     cluster.put(constrained(app("/web", 3), &[("hostname", Operator::Unique, None)])).unwrap();
     assert!(matches!(try_plan(&cluster, &Options::default()), Err(Postponed::Deployment(_))));
     cluster.settle();
-    let terms = Some(CordonOptions { drains: true, ..CordonOptions::default() });
-    cluster.submit(Command::Cordon { node: NodeId::new("n1"), terms }).unwrap();
+    let options = Some(CordonOptions { drains: true, ..CordonOptions::default() });
+    cluster.submit(Command::Cordon { node: NodeId::new("n1"), options }).unwrap();
     assert_eq!(try_plan(&cluster, &Options::default()), Err(Postponed::Moving(NodeId::new("n1"))));
-    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
     assert_eq!(try_plan(&cluster, &Options::default()), Err(Postponed::Waiting(id("/web"))));
 }

@@ -9,12 +9,12 @@ use model::protocol::ObservedState;
 use std::collections::BTreeMap;
 
 fn cordon_node(cluster: &mut Cluster, node: &str, drains: bool, for_ms: Option<u64>) {
-    let terms = Some(CordonOptions { drains, reason: "kernel update".to_owned(), for_ms });
-    cluster.submit_as("anna", Command::Cordon { node: NodeId::new(node), terms }).unwrap();
+    let options = Some(CordonOptions { drains, reason: "kernel update".to_owned(), for_ms });
+    cluster.submit_as("anna", Command::Cordon { node: NodeId::new(node), options }).unwrap();
 }
 
 fn uncordon_node(cluster: &mut Cluster, node: &str) -> Result<Applied, Rejected> {
-    cluster.submit(Command::Cordon { node: NodeId::new(node), terms: None })
+    cluster.submit(Command::Cordon { node: NodeId::new(node), options: None })
 }
 
 fn drain_dry_run(cluster: &Cluster, node: &str) -> DrainPreview {
@@ -133,7 +133,7 @@ fn cordoned_node_keeps_instances_accepts_none_and_expires() {
     cluster.settle();
     assert_eq!(instances_per_node(&cluster, "/web"), BTreeMap::from([("n1".to_owned(), 1), ("n2".to_owned(), 5)]));
     // The cordon survives a reconnect.
-    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
     cluster.register("n1", &[("rack", "a")]).unwrap();
     cluster.put(app("/web", 7)).unwrap();
     cluster.settle();

@@ -30,14 +30,14 @@ fn identical_definition_is_unchanged() {
 
 #[test]
 fn dry_run_matches_real_update() {
-    for (min_health, max_over, at_once) in [(100, 50, 2), (50, 0, 2), (0, 0, 4), (100, 100, 4)] {
+    for (min_health, max_over, max_concurrent) in [(100, 50, 2), (50, 0, 2), (0, 0, 4), (100, 100, 4)] {
         let mut cluster = Cluster::with_nodes(4);
         cluster.put(upgrade(app("/web", 4), min_health, max_over)).unwrap();
         cluster.settle();
         let update = image(upgrade(app("/web", 4), min_health, max_over), "web:2");
         let seen = run_dry(&cluster, put(update.clone()));
         assert_eq!(seen.waiting, [""; 0]);
-        assert_eq!(figures(&seen.apps[0]), (4, 4, 0, at_once), "{min_health} {max_over}");
+        assert_eq!(figures(&seen.apps[0]), (4, 4, 0, max_concurrent), "{min_health} {max_over}");
         let images = |it: &Option<std::sync::Arc<AppVersion>>| it.as_ref().unwrap().spec.run.image.clone();
         assert_eq!(
             (images(&seen.apps[0].before), images(&seen.apps[0].after)),

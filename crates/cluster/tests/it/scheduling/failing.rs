@@ -53,19 +53,19 @@ fn crashing_app_backs_off() {
 
 #[test]
 fn simultaneous_exits_count_as_one_failure() {
-    for (level, failures) in [(3, 20), (format_version::FORMAT_VERSION, 1)] {
+    for (format_version, failures) in [(3, 20), (format_version::FORMAT_VERSION, 1)] {
         let mut cluster = Cluster::with_nodes(2);
-        let _ = cluster.submit(Command::Raise { level });
+        let _ = cluster.submit(Command::RaiseFormatVersion { format_version });
         cluster.put(app("/web", 20)).unwrap();
         cluster.settle();
         cluster.wait(20_000);
         // As when the Docker daemon stops.
         cluster.wanted("/web").into_iter().for_each(|it| cluster.crash(it));
-        assert_eq!(cluster.app("/web").backoff.failures, failures, "level {level}");
+        assert_eq!(cluster.app("/web").backoff.failures, failures, "level {format_version}");
     }
     // Instances that fail on every launch count individually, so that the backoff holds back many starts.
     let mut cluster = Cluster::with_nodes(2);
-    let _ = cluster.submit(Command::Raise { level: format_version::FORMAT_VERSION });
+    let _ = cluster.submit(Command::RaiseFormatVersion { format_version: format_version::FORMAT_VERSION });
     cluster.put(app("/web", 5)).unwrap();
     cluster.run_agents(Health::Unknown);
     cluster.wanted("/web").into_iter().for_each(|it| cluster.crash(it));
@@ -74,9 +74,9 @@ fn simultaneous_exits_count_as_one_failure() {
 
 #[test]
 fn repeated_power_cuts_cause_no_backoff() {
-    let after_cuts = |level, life_ms| {
+    let after_cuts = |format_version, life_ms| {
         let mut cluster = Cluster::with_nodes(2);
-        let _ = cluster.submit(Command::Raise { level });
+        let _ = cluster.submit(Command::RaiseFormatVersion { format_version });
         cluster.put(app("/web", 3)).unwrap();
         for _ in 0..5 {
             while cluster.wanted("/web").len() < 3 {
@@ -167,7 +167,7 @@ fn node_loss_replaces_only_its_instances() {
     };
     let before = cluster.wanted("/web");
     assert_eq!(on_n1(&cluster).len(), 2);
-    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
     cluster.settle();
     let after = cluster.wanted("/web");
     assert_eq!(after.len(), 6);
@@ -188,13 +188,13 @@ fn a_node_that_returns_in_time_keeps_its_instances() {
     cluster.put(spec).unwrap();
     cluster.settle();
     let before = cluster.wanted("/web");
-    cluster.submit(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n2") }).unwrap();
     cluster.wait(59_000);
     assert_eq!(cluster.wanted("/web"), before);
     cluster.register("n2", &[("rack", "b")]).unwrap();
     cluster.wait(60_000);
     assert_eq!(cluster.wanted("/web"), before);
-    cluster.submit(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n2") }).unwrap();
     cluster.wait(61_000);
     assert_ne!(cluster.wanted("/web"), before, "too long: replaced");
 }
@@ -204,7 +204,7 @@ fn an_app_can_be_deleted_while_its_node_is_lost() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.put(app("/web", 1)).unwrap();
     cluster.settle();
-    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
     cluster.submit(Command::RemoveApp { app: id("/web"), force: true }).unwrap();
     assert_eq!(cluster.summary("/web"), "gone");
     assert!(!cluster.is_deploying());
@@ -245,7 +245,7 @@ fn agent_can_report_only_its_own_instances() {
     let foreign = cluster.state.instances().find(|it| it.node == NodeId::new("n1")).unwrap().id;
     let observations = vec![Observation {
         instance: foreign,
-        judged_by: Version::default(),
+        checks_version: Version::default(),
         trial: None,
         seen: ObservedState::Removed,
         evidence: None,
@@ -258,7 +258,7 @@ fn agent_can_report_only_its_own_instances() {
 #[test]
 fn lost_node_must_register_before_reporting() {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
     let report = Command::Report { node: NodeId::new("n1"), observations: Vec::new(), destroyed: Vec::new() };
     assert_eq!(cluster.submit(report), Err(Rejected::NoNode { node: NodeId::new("n1") }));
 }
@@ -273,7 +273,7 @@ fn only_lost_nodes_can_be_removed() {
         cluster.submit(Command::RemoveNode { node: node.clone() }),
         Err(Rejected::NodeAlive { node: node.clone() })
     );
-    cluster.submit(Command::Lose { node: node.clone() }).unwrap();
+    cluster.submit(Command::MarkLost { node: node.clone() }).unwrap();
     cluster.submit(Command::RemoveNode { node: node.clone() }).unwrap();
     cluster.settle();
     assert!(cluster.state.node(&node).is_none());
@@ -285,7 +285,7 @@ fn nothing_is_placed_on_a_degraded_node() {
     let mut cluster = Cluster::with_nodes(1);
     let node = NodeId::new("n1");
     let reason = Some("Docker does not answer".to_owned());
-    cluster.submit(Command::Degrade { node: node.clone(), reason, mute: None, clock: None }).unwrap();
+    cluster.submit(Command::Degrade { node: node.clone(), reason, consul_error: None, clock: None }).unwrap();
     cluster.put(app("/web", 1)).unwrap();
     assert_eq!(cluster.summary("/web"), "");
     let deployment = cluster.state.deployments().next().unwrap().clone();
@@ -296,7 +296,7 @@ fn nothing_is_placed_on_a_degraded_node() {
             "/web: 1 to launch; no eligible node: AgentMaintenance on 1; n1: the node is degraded: Docker does not answer"
         ]
     );
-    cluster.submit(Command::Degrade { node, reason: None, mute: None, clock: None }).unwrap();
+    cluster.submit(Command::Degrade { node, reason: None, consul_error: None, clock: None }).unwrap();
     assert_eq!(cluster.summary("/web"), "1 new staging");
 }
 
@@ -389,7 +389,7 @@ fn unreplaced_instances_resume_when_their_node_returns() {
     cluster.put(spec.clone()).unwrap();
     cluster.settle();
     let before = cluster.wanted("/web");
-    cluster.submit(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n2") }).unwrap();
     cluster.wait(3_600_000);
     assert_eq!(cluster.wanted("/web"), before, "there is no capacity for replacements");
     let waiting =
@@ -422,9 +422,9 @@ fn lost_instance_does_not_block_its_replacement() {
         if !rack_a && operator != Operator::Cluster {
             // The other instance is in the rack with two nodes.
             let other = cluster.state.instance(cluster.wanted("/web")[1]).unwrap().node.clone();
-            cluster.submit(Command::Lose { node: other }).unwrap();
+            cluster.submit(Command::MarkLost { node: other }).unwrap();
         } else {
-            cluster.submit(Command::Lose { node }).unwrap();
+            cluster.submit(Command::MarkLost { node }).unwrap();
         }
         cluster.settle();
         assert!(cluster.summary("/web").contains(&format!("{n} new healthy")), "{operator:?}");
@@ -437,7 +437,7 @@ fn lost_instances_follow_current_unreachable_strategy() {
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
     let before = cluster.wanted("/web");
-    cluster.apply(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    cluster.apply(Command::MarkLost { node: NodeId::new("n2") }).unwrap();
     // A plan made before the strategy changed.
     let on_n2 = |it: &&InstanceId| cluster.state.instance(**it).unwrap().node == NodeId::new("n2");
     let late = Step::Stop { instance: *before.iter().find(on_n2).unwrap(), reason: StopReason::Lost };

@@ -80,7 +80,7 @@ fn counts_all_rejecting_nodes_and_names_some() {
 #[test]
 fn placement_failure_is_reported_once() {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.submit(Command::Raise { level: format_version::FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: format_version::FORMAT_VERSION }).unwrap();
     let large = |memory: u64| {
         let mut spec = app("/big", 1);
         spec.run.resources.memory_bytes = memory * MIB;

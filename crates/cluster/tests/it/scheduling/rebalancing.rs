@@ -35,7 +35,7 @@ fn instance_counts(cluster: &Cluster) -> BTreeMap<(String, String), i64> {
 }
 
 fn lose(cluster: &mut Cluster, node: &str) {
-    cluster.submit(Command::Lose { node: NodeId::new(node) }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new(node) }).unwrap();
     cluster.settle();
 }
 
@@ -110,8 +110,8 @@ fn unmovable_instances_stay_with_reason() {
     cluster.put(constrained(sized(app("/here", 1), 1_000), &[("hostname", Operator::Like, Some("n1"))])).unwrap();
     cluster.put(sized(app("/free", 1), 1_000)).unwrap();
     cluster.settle();
-    let terms = LockOptions { reason: "incident".to_owned(), link: String::new(), for_ms: None };
-    cluster.submit_as("anna", Command::Lock { path: PathId::from(&id("/held")), terms }).unwrap();
+    let options = LockOptions { reason: "incident".to_owned(), link: String::new(), for_ms: None };
+    cluster.submit_as("anna", Command::Lock { path: PathId::from(&id("/held")), options }).unwrap();
     cluster.register("n2", &[("rack", "b")]).unwrap();
 
     let seen = rebalance_dry_run(&cluster);

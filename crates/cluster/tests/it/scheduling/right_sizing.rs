@@ -61,7 +61,7 @@ fn a_backing_service_keeps_the_memory_that_its_settings_need() {
         ("own:1", 1_024, 120, 1_024),
     ] {
         let (mut cluster, mut spec) = (Cluster::with_nodes(1), app("/db", 1));
-        cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+        cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
         spec.run.resources.memory_bytes = current * MIB;
         spec.run.cmd = Some("serve --cache $MARATHON_APP_RESOURCE_MEM".to_owned());
         spec.policy.labels.insert(BACKING_SERVICE_LABEL.to_owned(), kind.to_owned());

@@ -65,11 +65,11 @@ fn app_avoids_failed_node_after_long_backoff() {
 #[test]
 fn never_healthy_instance_is_replaced_elsewhere_without_blaming_node() {
     let (never, once) = (None, Some(Timestamp(1)));
-    for (level, first_success, n_there) in
+    for (format_version, first_success, n_there) in
         [(format_version::FORMAT_VERSION, never, 0), (format_version::FORMAT_VERSION, once, 1), (7, never, 1)]
     {
         let mut cluster = Cluster::with_nodes(3);
-        cluster.submit(Command::Raise { level }).unwrap();
+        cluster.submit(Command::RaiseFormatVersion { format_version }).unwrap();
         for name in ["/a", "/b", "/c"] {
             cluster.put(app(name, 3)).unwrap();
             let ill = cluster.state.instances().find(|it| it.app == id(name) && it.node.as_str() == "n1").unwrap().id;
@@ -85,7 +85,7 @@ fn never_healthy_instance_is_replaced_elsewhere_without_blaming_node() {
             assert_eq!(
                 count_on_node(&cluster, name, "n1"),
                 n_there,
-                "{name} at level {level}, healthy at {first_success:?}"
+                "{name} at level {format_version}, healthy at {first_success:?}"
             );
         }
         assert_eq!(cluster.state.node(&NodeId::new("n1")).unwrap().trouble, None);
@@ -177,12 +177,12 @@ fn failure_history_follows_renamed_node() {
     run_rounds(&mut cluster, 1, &["n1"], &[]);
     let (old, new) = (NodeId::new("n1"), NodeId::new("moved"));
     let now = ClusterTime(cluster.now);
-    let failures = cluster.app("/web").shunned.failures_on(&old, now);
+    let failures = cluster.app("/web").avoided_nodes.failures_on(&old, now);
     assert!(failures > 0);
     let renamed = NodeDescription { id: new.clone(), ..(*cluster.state.node(&old).unwrap().description).clone() };
     cluster.submit(Command::Register { node: renamed }).unwrap();
-    let shunned = &cluster.app("/web").shunned;
-    assert_eq!((shunned.failures_on(&new, now), shunned.failures_on(&old, now)), (failures, 0));
+    let avoided_nodes = &cluster.app("/web").avoided_nodes;
+    assert_eq!((avoided_nodes.failures_on(&new, now), avoided_nodes.failures_on(&old, now)), (failures, 0));
 }
 
 #[test]

@@ -167,7 +167,7 @@ fn app_waiting_for_lost_node_is_lost() {
     cluster.put(spec).unwrap();
     cluster.put(app("/other", 2)).unwrap();
     cluster.settle();
-    cluster.submit(Command::Lose { node: NodeId::new("n2") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n2") }).unwrap();
     let lost = cluster.state.time();
     cluster.settle();
     cluster.wait(60_000);

@@ -136,7 +136,7 @@ fn suggests_nothing_when_no_change_helps() {
     assert_eq!(suggestions_for(&alone, "/web"), []);
     assert_eq!(suggestion::closest(&alone.state, alone.app("/web"), ClusterTime(2_000)), None);
     let mut lost = Cluster::with_nodes(1);
-    lost.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    lost.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
     lost.put(app("/web", 1)).unwrap();
     assert_eq!(suggestions_for(&lost, "/web"), []);
     let mut tiny = Cluster::with_nodes(1);

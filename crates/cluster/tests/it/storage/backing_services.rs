@@ -36,7 +36,7 @@ fn web(tag: &str) -> AppSpec {
 
 fn deploy(cluster: &mut Cluster, apps: Vec<AppSpec>, password: &str) -> Result<Applied, Rejected> {
     let order = DeployCommand { passwords: vec![(path(PASSWORD), sealed(password))], ..*order(apps) };
-    let applied = cluster.submit(Command::Deploy { order: Box::new(order) });
+    let applied = cluster.submit(Command::Deploy { request: Box::new(order) });
     cluster.settle();
     applied
 }
@@ -135,7 +135,7 @@ fn a_rotation_does_not_lock_out_an_app_whose_release_command_failed() {
         destroy_data: false,
         override_environments: Vec::new(),
     };
-    let applied = cluster.submit(Command::Apply { order: Box::new(apply) });
+    let applied = cluster.submit(Command::Apply { request: Box::new(apply) });
     assert_eq!(applied, Err(Rejected::RotationBlocked { app: id(WEB) }));
     assert_eq!(passwords(&cluster, DB), [sealed("first")]);
     cluster.submit(set(true)).unwrap();
@@ -192,8 +192,8 @@ fn a_preview_gets_its_own_empty_service_and_password() {
     assert!(!apps[0].policy.labels.contains_key(DATA_LABEL));
 
     let order = Box::new(DeployCommand { passwords: vec![(own, sealed("own"))], ..*order(apps) });
-    let terms = EnvironmentOptions { base: Some(path("/shop")), ..EnvironmentOptions::default() };
-    cluster.submit(Command::PutEnvironment { path: preview.clone(), terms, order }).unwrap();
+    let options = EnvironmentOptions { base: Some(path("/shop")), ..EnvironmentOptions::default() };
+    cluster.submit(Command::PutEnvironment { path: preview.clone(), options, request: order }).unwrap();
     cluster.settle();
     assert_eq!(passwords(&cluster, "/previews/pr-7/web"), [sealed("own")]);
     let update = copy(&cluster.state).unwrap();

@@ -34,7 +34,7 @@ struct World {
 impl World {
     fn new(spec: AppSpec) -> Self {
         let mut cluster = Cluster::with_nodes(1);
-        cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+        cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
         let mut world = Self { cluster, seen: Observation::default() };
         world.deploy(spec);
         world.store();
@@ -309,9 +309,9 @@ fn only_a_preview_is_anonymized_and_it_has_no_schedule() {
     let mut cluster = World::new(AppSpec { id: id("/shop/db"), ..spec }).cluster;
     let (base, path) = (PathId::parse("/shop").unwrap(), PathId::parse("/pr").unwrap());
     let apps = copies(&cluster.state, &base, &path, &BTreeMap::new(), true, ReleaseMode::Skip).unwrap();
-    let terms = EnvironmentOptions { base: Some(base), ..EnvironmentOptions::default() };
+    let options = EnvironmentOptions { base: Some(base), ..EnvironmentOptions::default() };
     let order = crate::job_runs::release_commands::order(apps);
-    cluster.submit(Command::PutEnvironment { path, terms, order }).unwrap();
+    cluster.submit(Command::PutEnvironment { path, options, request: order }).unwrap();
     cluster.settle();
     let assigned = |cluster: &Cluster, app| {
         let instance = cluster.state.instance(*cluster.wanted(app).last().unwrap()).unwrap();

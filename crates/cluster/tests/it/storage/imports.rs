@@ -125,7 +125,7 @@ fn import_leaves_a_lost_node() {
     let mut cluster = with_database(2, 1);
     let old = in_use(&cluster);
     let node = cluster.state.reservation(old[0]).unwrap().node.clone();
-    cluster.submit(Command::Lose { node }).unwrap();
+    cluster.submit(Command::MarkLost { node }).unwrap();
     start(&mut cluster).unwrap();
     cluster.settle();
     assert_eq!((outcome(&cluster), retained(&cluster)), (Some(ImportOutcome::Succeeded), old));
@@ -168,8 +168,8 @@ fn cancel_and_removal_keep_the_old_volume() {
 #[test]
 fn lock_of_another_user_blocks_volume_changes() {
     let mut cluster = with_database(1, 1);
-    let terms = LockOptions { reason: "audit".to_owned(), link: String::new(), for_ms: None };
-    cluster.submit_as("ada", Command::Lock { path: PathId::parse("/db").unwrap(), terms }).unwrap();
+    let options = LockOptions { reason: "audit".to_owned(), link: String::new(), for_ms: None };
+    cluster.submit_as("ada", Command::Lock { path: PathId::parse("/db").unwrap(), options }).unwrap();
     let volume = in_use(&cluster)[0];
     for change in [
         VolumeChange::Import { app: id("/db"), source: None, options: ImportOptions::default() },

@@ -86,13 +86,13 @@ fn resident_waits_for_its_node_with_a_reason() {
     cluster.put(resident(1)).unwrap();
     cluster.settle();
     let (_, home) = places(&cluster).remove(0);
-    cluster.submit(Command::Lose { node: home.clone() }).unwrap();
+    cluster.submit(Command::MarkLost { node: home.clone() }).unwrap();
     cluster.wait(3_600_000);
     assert_eq!(places(&cluster).len(), 1, "it counts until its node is back");
     cluster.submit(Command::Register { node: node(home.as_str(), &[("rack", "a")]) }).unwrap();
     let victim = cluster.wanted("/db")[0];
     cluster
-        .submit(Command::Degrade { node: home.clone(), reason: Some("full".to_owned()), mute: None, clock: None })
+        .submit(Command::Degrade { node: home.clone(), reason: Some("full".to_owned()), consul_error: None, clock: None })
         .unwrap();
     cluster.crash(victim);
     cluster.run_agents(Health::Healthy);
@@ -114,12 +114,12 @@ fn destroys_volumes_only_on_request_and_when_unused() {
     let victim = cluster.wanted("/db")[0];
     let wipe = Command::Kill { instances: vec![victim], scale: false, force: false, wipe: true };
     cluster.submit(wipe).unwrap();
-    let doomed = |cluster: &Cluster| {
+    let pending_removal = |cluster: &Cluster| {
         cluster.state.pending_volume_deletes(cluster.state.node(&home).unwrap()).collect::<Vec<_>>()
     };
-    assert!(doomed(&cluster).is_empty(), "an instance still holds it");
+    assert!(pending_removal(&cluster).is_empty(), "an instance still holds it");
     cluster.report(victim, ObservedState::Removed);
-    assert_eq!(doomed(&cluster), [reservation]);
+    assert_eq!(pending_removal(&cluster), [reservation]);
     let destroyed = |id| Command::Report { node: home.clone(), observations: vec![], destroyed: vec![id] };
     cluster.submit(destroyed(reservation)).unwrap();
     assert!(cluster.state.reservation(reservation).is_none());
@@ -129,7 +129,7 @@ fn destroys_volumes_only_on_request_and_when_unused() {
     assert_eq!(cluster.submit(destroyed(second)), Err(Rejected::NoChange), "its deletion was not requested");
     cluster.submit(Command::RemoveApp { app: id("/db"), force: false }).unwrap();
     cluster.settle();
-    assert!(cluster.state.reservation(second).unwrap().doomed, "removing the app deletes its data");
+    assert!(cluster.state.reservation(second).unwrap().pending_removal, "removing the app deletes its data");
 }
 
 #[test]

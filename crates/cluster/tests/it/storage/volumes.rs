@@ -18,7 +18,7 @@ pub(crate) fn database(n: u32) -> AppSpec {
 /// A cluster at the current format version that runs [`database`].
 pub(crate) fn with_database(nodes: usize, n: u32) -> Cluster {
     let mut cluster = Cluster::with_nodes(nodes);
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     scale(&mut cluster, n);
     cluster
 }
@@ -62,7 +62,7 @@ fn remove_app(cluster: &mut Cluster) {
 }
 
 fn is_destroyed(cluster: &Cluster, volume: InstanceId) -> bool {
-    cluster.state.reservation(volume).unwrap().doomed
+    cluster.state.reservation(volume).unwrap().pending_removal
 }
 
 fn assert_conflict(result: Result<Applied, Rejected>, text: &str) {
@@ -152,7 +152,7 @@ fn upgrade_marks_existing_surplus_volumes_as_spare() {
     let original = in_use(&cluster);
     assert!(cluster.state.reservations().all(|it| it.is_active()), "older servers do not know roles");
     assert_eq!(restore(&mut cluster, &original), Err(Rejected::FormatNotEnabled));
-    cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+    cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
     replace(&mut cluster, replacements()[4]);
     assert_eq!(in_use(&cluster), original);
 }
@@ -177,7 +177,7 @@ fn every_removal_retains_volumes_until_they_expire() {
     ];
     for removal in removals {
         let mut cluster = Cluster::with_nodes(1);
-        cluster.submit(Command::Raise { level: FORMAT_VERSION }).unwrap();
+        cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
         cluster.put(database(1)).unwrap();
         cluster.run_agents(Health::Unknown);
         let volumes = in_use(&cluster);
@@ -200,7 +200,7 @@ fn every_removal_retains_volumes_until_they_expire() {
 fn zero_retention_destroys_volumes_with_the_app() {
     let mut cluster = with_database(1, 1);
     let configure = Command::Configure { settings: Settings { volume_retention_ms: 0, ..settings() } };
-    assert_eq!((configure.level(), Command::Configure { settings: settings() }.level()), (11, 1));
+    assert_eq!((configure.format_version(), Command::Configure { settings: settings() }.format_version()), (11, 1));
     cluster.submit(configure).unwrap();
     let volume = in_use(&cluster)[0];
     remove_app(&mut cluster);
@@ -266,7 +266,7 @@ fn restore_rejects_what_would_not_work_and_changes_nothing() {
     .unwrap();
     cluster.settle();
     assert_eq!(in_use(&cluster), [old[0], new[1]]);
-    cluster.submit(Command::Lose { node: NodeId::new("n1") }).unwrap();
+    cluster.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
     assert_conflict(restore(&mut cluster, &new[..1]), "is lost");
 }
 
@@ -313,15 +313,15 @@ fn end_of_an_environment_destroys_its_volumes_only() {
     let earlier = retained(&cluster);
     let path = PathId::parse("/pr").unwrap();
     let apps = vec![(named("/pr/a"), Expect::Any), (named("/pr/b"), Expect::Any)];
-    let order = Box::new(DeployCommand {
+    let request = Box::new(DeployCommand {
         apps,
         force: false,
         once: None,
-        terms: DeploymentOptions::default(),
+        options: DeploymentOptions::default(),
         passwords: Vec::new(),
     });
     cluster
-        .submit(Command::PutEnvironment { path: path.clone(), terms: EnvironmentOptions::default(), order })
+        .submit(Command::PutEnvironment { path: path.clone(), options: EnvironmentOptions::default(), request })
         .unwrap();
     remove(&mut cluster, "/pr/a");
     assert_eq!(retained(&cluster).len(), 2);

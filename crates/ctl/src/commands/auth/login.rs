@@ -42,7 +42,7 @@ impl Login {
 async fn wait(session: &Session<'_>, begun: &v3::DeviceLogin) -> Result<v3::Token> {
     let began = Instant::now();
     let mut interval = begun.interval_seconds;
-    while began.elapsed() < Duration::from_secs(begun.lasts_seconds) {
+    while began.elapsed() < Duration::from_secs(begun.expires_in_seconds) {
         tokio::time::sleep(Duration::from_secs(interval)).await;
         let requested =
             v3::DeviceRequest { device_code: begun.device_code.clone(), interval_seconds: Some(interval.max(1)) };

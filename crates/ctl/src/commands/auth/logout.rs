@@ -20,7 +20,7 @@ impl Logout {
         let keeper = session.token_store()?;
         let (who, _) = session.request::<v3::Session>(Request::get("/v3/session")).await?;
         match who.name {
-            Some(name) if !who.of_login => {
+            Some(name) if !who.is_oidc_session => {
                 let err = Error::new(Kind::Usage, format!("{name} is using an API token, not a login session"));
                 let name = text::shell_word(&name);
                 return Err(err.hint(format!("an admin can revoke it with `ekiden auth token revoke {name}`")));

@@ -59,7 +59,7 @@ pub(crate) async fn list(session: &mut Session<'_>, inside: &str, nothing: &str)
             it.until.as_deref().unwrap_or("-").into()
         };
         let n = it.apps.len();
-        let apps = if it.asleep {
+        let apps = if it.suspended {
             Cell::from(format!("{n}, suspended")).in_csv(format!("{n}, asleep"))
         } else {
             n.to_string().into()

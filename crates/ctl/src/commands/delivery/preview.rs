@@ -166,7 +166,7 @@ fn image(typed: &str) -> Result<(String, String), String> {
 /// Suspends or resumes a preview.
 async fn set_suspended(session: &mut Session<'_>, path: &str, sleeps: bool, force: bool, wait: &Wait) -> Result<()> {
     let body =
-        EnvironmentRequest { asleep: Some(sleeps), force: force.then_some(true), ..EnvironmentRequest::default() };
+        EnvironmentRequest { suspended: Some(sleeps), force: force.then_some(true), ..EnvironmentRequest::default() };
     let accepted = env::put(session, path, &body).await?;
     if accepted.is_empty() {
         session.note(if sleeps { "the preview is already suspended" } else { "the preview is not suspended" });

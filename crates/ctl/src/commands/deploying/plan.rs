@@ -188,9 +188,9 @@ fn app(session: &Session<'_>, it: &PlannedApp) -> String {
 fn instances(it: &PlannedApp) -> String {
     let mut parts = Vec::new();
     if it.launches > 0 {
-        let at_once = if it.at_once < it.launches { format!(", {} at a time", it.at_once) } else { String::new() };
+        let max_concurrent = if it.max_concurrent < it.launches { format!(", {} at a time", it.max_concurrent) } else { String::new() };
         let nodes: Vec<String> = it.nodes.iter().map(|(node, n)| format!("{node} ×{n}")).collect();
-        parts.push(format!("{} launched{at_once}: {}", it.launches, nodes.join(", ")));
+        parts.push(format!("{} launched{max_concurrent}: {}", it.launches, nodes.join(", ")));
     }
     let output = [(it.ends, "stopped"), (it.stays, "kept")].into_iter().filter(|it| it.0 > 0);
     parts.extend(output.map(|(n, what)| format!("{n} {what}")));

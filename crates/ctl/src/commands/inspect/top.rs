@@ -193,7 +193,7 @@ fn row(it: &InstanceUsage, used: &UsagePoint, name: String) -> Row {
         node: it.node.clone(),
         n_instances: 1,
         cpus: used.cpus.map_or(0.0, |it| it.0),
-        cpus_requested: it.cpus_asked.0,
+        cpus_requested: it.requested_cpus.0,
         memory_bytes: bytes(used.memory_bytes),
         memory_limit: it.memory_limit_bytes.map(|it| it as f64),
         received: bytes(used.received_bytes_per_second),

@@ -5,11 +5,11 @@ use model::catalog::{GoneWriters, Writer};
 
 impl Harness {
     /// Connects as the agent process identified by `life`.
-    fn dial_as(&mut self, node: NodeDescription, life: u64, taken_in: bool) -> LinkId {
+    fn dial_as(&mut self, node: NodeDescription, life: u64, accepted: bool) -> LinkId {
         self.next_link += 1;
         assert!(self.sessions.open(self.next_link, PROTOCOL, false, Timestamp(self.clock)));
         let hello =
-            FromAgent::Hello { protocol: PROTOCOL, cluster: None, node, life, taken_in, relay: false, opens: false };
+            FromAgent::Hello { protocol: PROTOCOL, cluster: None, node, life, accepted, relay: false, opens: false };
         self.receive(self.next_link, hello);
         self.next_link
     }
@@ -51,7 +51,7 @@ fn detects_copied_identity_after_leader_change() {
     let copy = desk.dial_as(node(1), 11, false);
     desk.assert_rejected(copy);
     desk.assert_rejected(original);
-    desk.apply(Command::Lose { node: NodeId::new("n1") });
+    desk.apply(Command::MarkLost { node: NodeId::new("n1") });
     desk.sessions.become_follower(Some(2));
     desk.sessions.become_leader(Timestamp(desk.clock));
 

@@ -20,7 +20,7 @@ fn checks_idle_agent_once_per_timeout() {
     for round in 0..300 {
         if round % 8 == 0 {
             for link in &links {
-                desk.receive(*link, FromAgent::Obeys { generation: 1, time: None });
+                desk.receive(*link, FromAgent::Heartbeat { generation: 1, time: None });
             }
         }
         desk.advance(100);
@@ -61,9 +61,9 @@ fn replaced_instance_runs_until_replacement_is_healthy() {
     };
     let see = |desk: &mut Harness, instance: InstanceId| {
         let node = desk.state.instance(instance).expect("the instance exists").node.clone();
-        let judged_by = desk.state.assignment(desk.state.instance(instance).expect("the instance exists")).policy;
+        let checks_version = desk.state.assignment(desk.state.instance(instance).expect("the instance exists")).policy;
         let observations =
-            vec![Observation { instance, judged_by, trial: None, seen: running.clone(), evidence: None }];
+            vec![Observation { instance, checks_version, trial: None, seen: running.clone(), evidence: None }];
         desk.apply(Command::Report { node, observations, destroyed: Vec::new() });
     };
     let all: Vec<InstanceId> = desk.state.instances().map(|it| it.id).collect();
@@ -80,7 +80,7 @@ fn replaced_instance_runs_until_replacement_is_healthy() {
     assert_eq!(desk.state.active_deployments().count(), 0);
     let lost =
         desk.state.instances().find(|it| it.node == NodeId::new("n1")).expect("instances are spread across nodes").id;
-    desk.apply(Command::Lose { node: NodeId::new("n1") });
+    desk.apply(Command::MarkLost { node: NodeId::new("n1") });
     execute(&mut desk);
     let successor =
         desk.state.instances().map(|it| it.id).find(|it| !all.contains(it)).expect("the instance is replaced");

@@ -41,7 +41,7 @@ fn does_not_query_older_agent() {
         cluster: None,
         node: node(1),
         life: 0,
-        taken_in: false,
+        accepted: false,
         relay: false,
         opens: false,
     };

@@ -30,9 +30,9 @@ impl Inspect {
         let mut card = Card::new(&content.head.cluster, Vec::new());
         card.field("created|made", &content.head.time);
         card.field("entry", content.head.index.to_string());
-        let (version, level) = (&content.head.version, content.head.level);
-        let shown = Cell::from(format!("{version}, format version {level}"));
-        card.field("version", shown.in_csv(format!("{version}, formats of level {level}")));
+        let (version, format_version) = (&content.head.version, content.head.format_version);
+        let shown = Cell::from(format!("{version}, format version {format_version}"));
+        card.field("version", shown.in_csv(format!("{version}, formats of level {format_version}")));
         card.field("apps", content.apps.len().to_string());
         card.field("instances", content.n_instances.to_string());
         card.field("nodes", content.n_nodes.to_string());

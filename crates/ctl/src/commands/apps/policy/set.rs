@@ -103,7 +103,7 @@ impl Set {
                 cpus: self.cpus.map(Number),
                 mem: self.mem.map(Number),
                 disk: self.disk.map(Number),
-                environments_each: self.max_environments_per_user,
+                environments_per_user: self.max_environments_per_user,
             },
             ..v3::RunPolicy::default()
         };

@@ -27,7 +27,7 @@ fn row(session: &Session<'_>, token: &v3::Token) -> Vec<Cell> {
         (&token.role).into(),
         (&token.scope).into(),
         session.age(&token.since).into(),
-        if token.of_login { "login".into() } else { (&token.by).into() },
+        if token.is_oidc_session { "login".into() } else { (&token.by).into() },
         token.until.as_deref().unwrap_or("-").into(),
     ]
 }

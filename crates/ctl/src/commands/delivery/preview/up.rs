@@ -75,7 +75,7 @@ impl Up {
             base: Some(text::app_id(&self.base)),
             ttl: Some(self.ttl.clone()),
             sleep_after: self.sleep_after.clone(),
-            asleep: None,
+            suspended: None,
             link: self.link.clone(),
             full: self.full.then_some(true),
             force: self.force.then_some(true),
