@@ -51,7 +51,6 @@ pub(crate) enum Access {
 
 /// The name of an action. It is also the OpenAPI operation ID, so a released name must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the route table documents each variant")]
 pub enum Endpoint {
     AppCreate,
     AppDelete,

@@ -19,7 +19,6 @@ pub trait Logging: Debug + Send + Sync {
 
 /// A log level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the variants are self-explanatory")]
 pub enum Level {
     Off,
     Error,

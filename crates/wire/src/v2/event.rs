@@ -18,7 +18,6 @@ pub struct Event {
 /// The event types. Only Marathon's names are used.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(tag = "eventType", rename_all = "snake_case", rename_all_fields = "camelCase")]
-#[expect(missing_docs, reason = "the fields carry Marathon's names and meanings")]
 pub enum EventBody {
     /// The first event of every stream.
     EventStreamAttached { remote_address: String },
