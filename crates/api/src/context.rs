@@ -4,13 +4,9 @@ use crate::images::ImageResolver;
 use crate::login::{OidcConfig, Provider};
 use crate::scoped::Scoped;
 use crate::shared::audit::Audit;
-use crate::shared::backups::{Backups, Schedule};
 use crate::shared::callbacks::{Callbacks, Source};
 use crate::shared::converter::Converter;
-use crate::shared::cost_meter::CostMeter;
-use crate::shared::data_backups::DataBackups;
 use crate::shared::definition_cache::DefinitionCache;
-use crate::shared::deployment_archive::Archive;
 use crate::shared::event_cache::{EventCache, Frame, Position};
 use crate::shared::logging::Logging;
 use crate::shared::metrics::HttpMetrics;
@@ -23,6 +19,12 @@ use crate::transport::proxy::Proxy;
 use crate::transport::request::Request;
 use crate::transport::subscribers::{SubscriberLimits, Subscribers};
 use crate::transport::ui::Asset;
+use background::TaskResults;
+use background::archive::Archive;
+use background::autoscaler::AutoscaleDecisions;
+use background::cluster_backups::Backups;
+use background::cost::CostMeter;
+use background::data_backups::DataBackups;
 use cluster::{Applied, Command, PathId, State};
 use control::{ControlPlane, Freshness, SubmitError};
 use std::collections::BTreeMap;
@@ -38,17 +40,6 @@ pub(crate) const NOTICES_WAITING_MAX: usize = 1024;
 /// Threads for processing large bodies. A parsed body can take 30 times its size in memory, and servers have few cores,
 /// so there are few.
 const LONG_WORK_THREADS: usize = 2;
-
-/// Grafana connection settings.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Grafana {
-    /// The base URL, such as `http://grafana.example:3000`.
-    pub url: String,
-    /// The token of a service account that may write annotations.
-    pub token: Option<String>,
-    /// The CA file for `https`. Defaults to the system's trust store.
-    pub ca: Option<PathBuf>,
-}
 
 /// API configuration and limits.
 #[derive(Clone, Debug)]
@@ -81,14 +72,12 @@ pub struct Config {
     pub ui: &'static [Asset],
     /// The directory for the deployment archive and the audit log. Both are disabled if `None`.
     pub archive: Option<PathBuf>,
-    /// The Grafana instance that receives deployment annotations, if any.
-    pub grafana: Option<Grafana>,
     /// The file for the initial admin token. If `None`, no token is required until one is created.
     pub first_token: Option<PathBuf>,
     /// OIDC settings, if single sign-on is enabled.
     pub login: Option<OidcConfig>,
-    /// The backup schedule. If `None`, snapshots are only taken on request.
-    pub backup: Option<Schedule>,
+    /// The results of this server's background tasks.
+    pub tasks: TaskResults,
 }
 
 impl Default for Config {
@@ -108,10 +97,9 @@ impl Default for Config {
             converter: None,
             ui: &[],
             archive: None,
-            grafana: None,
             first_token: None,
             login: None,
-            backup: None,
+            tasks: TaskResults::default(),
         }
     }
 }
@@ -143,6 +131,8 @@ pub struct Api {
     pub(crate) costs: CostMeter,
     /// The scheduled backups of apps' data, while this server is the leader.
     pub(crate) data_backups: DataBackups,
+    /// The autoscaler's latest decisions, while this server is the leader.
+    pub(crate) autoscale: AutoscaleDecisions,
     /// Resolves image names to digests.
     pub(crate) images: ImageResolver,
     /// The OIDC identity provider.
@@ -156,7 +146,8 @@ pub struct Api {
 impl Api {
     /// Creates the API. `shutdown` ends the event streams.
     pub fn new(control: impl ControlPlane, config: Config, metrics: HttpMetrics, shutdown: CancellationToken) -> Self {
-        let control = Scoped::new(control);
+        let unscoped: Arc<dyn ControlPlane> = Arc::new(control);
+        let control = Scoped::new(Arc::clone(&unscoped));
         Self {
             bodies: BodyBudget::new(config.bodies_bytes_max, config.body_timeout),
             readers: Subscribers::new(config.readers_max),
@@ -164,9 +155,10 @@ impl Api {
             long_work: Arc::new(Semaphore::new(LONG_WORK_THREADS)),
             archive: config.archive.clone().map(Archive::new),
             audit: config.archive.clone().map(Audit::new),
-            backups: config.backup.clone().and_then(|it| metrics.register_backups(it, &config.cluster)),
-            costs: CostMeter::new(control.clone()),
-            data_backups: DataBackups::default(),
+            backups: config.tasks.cluster_backups.clone(),
+            costs: CostMeter::new(unscoped, config.tasks.measurements.clone()),
+            data_backups: config.tasks.data_backups.clone(),
+            autoscale: config.tasks.autoscale.clone(),
             images: ImageResolver::default(),
             provider: config.login.clone().map(Provider::new),
             proxy: Proxy::new(control.clone()),

@@ -1,5 +1,4 @@
-//! Costs and budgets: reports, and the task that records the history.
+//! Reports on costs and budgets.
 
-mod recorder;
 mod reports;
 pub(crate) mod routes;

@@ -2,7 +2,6 @@
 
 mod apply;
 pub(crate) mod deploy;
-pub(crate) mod history;
 pub(crate) mod locks;
 pub(crate) mod manage;
 pub(crate) mod plan;

@@ -1,7 +1,7 @@
 //! The HTTP API: the Marathon-compatible `/v2` and the native `/v3`.
 //!
 //! Handlers parse requests with [`wire`], submit commands through [`control::ControlPlane`], and make no scheduling
-//! decisions. Each feature module declares its routes in its own `routes.rs`.
+//! decisions. Each feature module declares its routes in its own `routes.rs`. Periodic work is in [`background`].
 //!
 //! | Feature | Routes |
 //! |---|---|
@@ -25,7 +25,7 @@
 //! | [`route`], [`router`] | Route declarations, dispatch and the OpenAPI document |
 //! | [`transport`] | Requests, responses, errors, forwarding to the leader and the web UI's files |
 //! | `context`, `scoped` | The handlers' state ([`Api`]), and the control plane restricted to a token's scope |
-//! | [`shared`] | Caches, metrics, scheduled backups and other long-lived services |
+//! | [`shared`] | Caches, metrics, the audit log and other long-lived services |
 //! | [`login`], `images` | The OIDC client, and resolving image tags to digests |
 
 mod apps;
@@ -58,4 +58,4 @@ pub mod testing;
 mod tests;
 
 pub use auth::local_token::LocalTokenError;
-pub use context::{Api, Config, Grafana};
+pub use context::{Api, Config};

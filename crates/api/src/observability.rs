@@ -1,6 +1,5 @@
 //! Events, logs, resource usage and exec sessions.
 
-pub(crate) mod annotations;
 pub(crate) mod event_feed;
 pub(crate) mod events;
 pub(crate) mod exec;

@@ -3,6 +3,7 @@
 //! Every handler reaches the control plane through this wrapper, so new routes cannot leak data from outside the
 //! caller's scope.
 
+use background::agents::Agents;
 use cluster::{
     AppSpec, Applied, Ciphertext, ClusterTime, Command, NodeId, PathId, Plaintext, Principal, State, Timestamp,
 };
@@ -80,8 +81,8 @@ impl ScopeFilter {
 
 impl Scoped {
     /// Creates an unrestricted view.
-    pub(crate) fn new(all: impl ControlPlane) -> Self {
-        Self { inner: Arc::new(all), filter: None }
+    pub(crate) fn new(all: Arc<dyn ControlPlane>) -> Self {
+        Self { inner: all, filter: None }
     }
 
     /// Returns a view restricted to `scope`.
@@ -230,13 +231,6 @@ impl Scoped {
         activity
     }
 
-    /// Returns the autoscaler's latest decision about an app, if it is in the scope.
-    pub(crate) fn autoscale_decision(&self, app: &cluster::AppId) -> Option<cluster::autoscale::Decision> {
-        self.inner
-            .autoscale_decision(app)
-            .filter(|_| self.filter.as_ref().is_none_or(|it| it.scope.covers(app.as_str())))
-    }
-
     pub(crate) fn leadership(&self) -> Leadership {
         self.inner.leadership()
     }
@@ -263,6 +257,16 @@ impl Scoped {
 
     pub(crate) fn moment(&self) -> ClusterTime {
         self.inner.moment()
+    }
+}
+
+impl Agents for Scoped {
+    fn query_stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsResponse> {
+        self.stats(node, query)
+    }
+
+    fn query_data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
+        self.data(node, query)
     }
 }
 

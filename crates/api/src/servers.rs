@@ -1,6 +1,5 @@
 //! The control plane servers: membership, leadership, backups and log levels.
 
-pub(crate) mod backup_task;
 pub(crate) mod info;
 pub(crate) mod logging;
 pub(crate) mod members;

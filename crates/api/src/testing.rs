@@ -1,9 +1,10 @@
 //! An in-memory control plane for tests, without network or disk.
 
 use async_trait::async_trait;
+use cluster::autoscale::TrafficSample;
 use cluster::plan;
 use cluster::{
-    AppSpec, Applied, CheckResult, Ciphertext, ClusterId, ClusterTime, Command, Condition, DataSnapshot, Entry, Goal,
+    AppId,    AppSpec, Applied, CheckResult, Ciphertext, ClusterId, ClusterTime, Command, Condition, DataSnapshot, Entry, Goal,
     Health, Instance, NodeDescription, NodeId, PathId, Plaintext, PortRange, Principal, Rejected, Resources, Settings,
     State, Timestamp, WorkQueue,
 };
@@ -41,6 +42,8 @@ struct Inner {
     state: State,
     now: Timestamp,
     leadership: Leadership,
+    /// Increases with each change of leadership.
+    term: u64,
     /// Channels for connecting to other servers, by API address.
     peers: BTreeMap<String, mpsc::Sender<PeerConnection>>,
     others: Vec<String>,
@@ -91,6 +94,7 @@ impl FakeControlPlane {
         let fake = Self(Arc::new(Mutex::new(Inner {
             state: State::new(),
             now: START,
+            term: 1,
             leadership: Leadership {
                 leading: true,
                 leader_http: Some("leader:8080".to_owned()),
@@ -154,7 +158,9 @@ impl FakeControlPlane {
 
     /// Sets the leadership status.
     pub fn set_leadership(&self, leadership: Leadership) {
-        self.inner().leadership = leadership;
+        let mut inner = self.inner();
+        inner.leadership = leadership;
+        inner.term += 1;
     }
 
     /// Connects to the server at this address through a channel, identifying as server 2.
@@ -532,6 +538,15 @@ impl ControlPlane for FakeControlPlane {
 
     fn open_breaker(&self) -> Option<OpenBreaker> {
         self.inner().held.clone()
+    }
+
+    fn traffic_samples(&self, _state: &State, apps: Vec<(AppId, u64)>) -> Vec<(AppId, TrafficSample)> {
+        apps.into_iter().map(|(app, _)| (app, TrafficSample::default())).collect()
+    }
+
+    fn leader_term(&self) -> Option<u64> {
+        let inner = self.inner();
+        inner.leadership.leading.then_some(inner.term)
     }
 
     fn leadership(&self) -> Leadership {

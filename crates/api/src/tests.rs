@@ -3,9 +3,11 @@
 mod apps;
 pub(crate) mod auth;
 mod certificates;
+mod cluster_backups;
 mod cluster;
 mod conformance;
 mod conversions;
+mod cost_history;
 mod data;
 mod deployments;
 mod documented;

@@ -1,12 +1,14 @@
 //! The interface between the HTTP API and the control plane.
 //!
-//! `api` calls [`ControlPlane`] to submit commands, read the state, subscribe to events and query agents. `scheduler`
-//! implements it, so neither crate depends on the other. [`snapshot`] defines the file format of cluster backups.
+//! `api` and `background` call [`ControlPlane`] to submit commands, read the state, subscribe to events and query
+//! agents. `scheduler` implements it, so they do not depend on `scheduler`. [`snapshot`] defines the file format of
+//! cluster backups.
 
 pub mod snapshot;
 
 use async_trait::async_trait;
 use cluster::Hash128;
+use cluster::autoscale::TrafficSample;
 use cluster::{
     AppSpec, Applied, Ciphertext, ClusterTime, Command, Event, NodeId, PathId, Plaintext, Principal, Rejected, State,
     Timestamp,
@@ -91,10 +93,11 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Returns what the gateways have reported. Only the leader has it.
     fn gateway_activity(&self) -> GatewayActivity;
 
-    /// Returns the autoscaler's latest decision about an app. Only the leader has it.
-    fn autoscale_decision(&self, _app: &AppId) -> Option<cluster::autoscale::Decision> {
-        None
-    }
+    /// Returns each app's traffic over its period in milliseconds. Only the leader receives the gateways' reports.
+    fn traffic_samples(&self, state: &State, apps: Vec<(AppId, u64)>) -> Vec<(AppId, TrafficSample)>;
+
+    /// Returns the current term if this server is its leader.
+    fn leader_term(&self) -> Option<u64>;
 
     /// Returns leadership as this server sees it.
     fn leadership(&self) -> Leadership;

@@ -136,7 +136,7 @@ pub(crate) async fn run(
         cluster: "dev".to_owned(),
         ..api::Config::default()
     };
-    let served = server.serve((http, None), api, &registry, shutdown).await;
+    let served = server.serve((http, None), api, background::Config::default(), &registry, shutdown).await;
     greeting.abort();
     agent_shutdown.cancel();
     if config.data_dir.is_none() && control.local().n_instances() > 0 {

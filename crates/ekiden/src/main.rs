@@ -25,7 +25,6 @@ mod panics;
 mod process;
 mod restore;
 mod server;
-mod stale_registrations;
 mod ui;
 
 use clap::CommandFactory;

@@ -2,13 +2,15 @@
 
 use crate::certificate::CertReloader;
 use crate::config::{LogConfig, ServerArgs, ServerConfig, Violations};
-use crate::{bootstrap, enrollment, files, stale_registrations};
+use crate::{bootstrap, enrollment, files};
 use anyhow::{Context, anyhow};
 use api::server::{Limits, Port};
 use api::shared::logging::Logging;
 use api::shared::metrics::HttpMetrics;
 use api::transport::origin::AllowedHosts;
 use api::transport::subscribers::SubscriberLimits;
+use background::TaskResults;
+use background::cluster_backups::Backups;
 use control::PeerConnection;
 use http_client::tls::Certificate;
 use identity::{Identity, Role, Subject};
@@ -107,28 +109,25 @@ pub(crate) async fn run(
     if let Some(kept) = kept {
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(kept.run()));
     }
+    let consul = consul.map(|consul| consul_agent::Client::new(&consul)).transpose();
+    let consul = consul.context("cannot create a Consul client for `consul.address`")?;
+    let tasks = background::Config { grafana: config.grafana, consul, ..background::Config::default() };
+    let cluster_backups = config.backup.map(|schedule| Backups::new(schedule, &cluster, &registry)).transpose();
+    let cluster_backups = cluster_backups.context("cannot register the metrics of scheduled backups")?;
     let config = api::Config {
         event_callbacks: config.event_callbacks,
         allowed_hosts,
         logging: Some(logging),
         ui: crate::ui::ASSETS,
         archive,
-        grafana: config.grafana,
         login: config.oidc,
         first_token,
         is_secure: certificate.is_some(),
         cluster,
-        backup: config.backup,
+        tasks: TaskResults { cluster_backups, ..TaskResults::default() },
         ..api::Config::default()
     };
-    if let Some(consul) = consul {
-        let consul =
-            consul_agent::Client::new(&consul).context("cannot create a Consul client for `consul.address`")?;
-        tokio::spawn(
-            shutdown.clone().run_until_cancelled_owned(stale_registrations::run(server.control.clone(), consul)),
-        );
-    }
-    server.serve((http, certificate), config, &registry, shutdown).await
+    server.serve((http, certificate), config, tasks, &registry, shutdown).await
 }
 
 /// Returns the servers' HTTP addresses.
@@ -175,11 +174,12 @@ impl Server {
         Ok(Self { control, from_members, member_shutdown, fatal, data_dir })
     }
 
-    /// Serves the API until `shutdown`, drains in-flight requests, then stops the replica.
+    /// Serves the API and runs the background tasks until `shutdown`, drains in-flight requests, then stops the replica.
     pub(crate) async fn serve(
         self,
         (listener, certificate): (TcpListener, Option<Certificate>),
         config: api::Config,
+        tasks: background::Config,
         registry: &Registry,
         shutdown: CancellationToken,
     ) -> anyhow::Result<()> {
@@ -193,15 +193,12 @@ impl Server {
             converter: Some(Arc::new(crate::converter::CliConverter)),
             ..config
         };
+        let tasks = background::Config { history_dir: config.archive.clone(), ..tasks };
+        let tasks = background::start(control.clone(), tasks, &config.tasks);
         let service = api::Api::new(control.clone(), config, metrics.clone(), shutdown.clone());
-        let beside = [
-            tokio::spawn(service.clone().run_archiver()),
-            tokio::spawn(service.clone().run_annotator()),
+        let token_tasks = [
             tokio::spawn(service.clone().make_first_token()),
             tokio::spawn(crate::admin_token::serve(service.clone(), data_dir)),
-            tokio::spawn(service.clone().run_backups()),
-            tokio::spawn(service.clone().run_data_backups()),
-            tokio::spawn(service.clone().run_cost_recorder()),
         ];
         let port = Port { listener, certificate, peers: from_members };
         let serving = api::server::serve(port, service, limits, metrics, shutdown);
@@ -209,7 +206,8 @@ impl Server {
             served = serving => served.context("the API server failed"),
             Ok(err) = &mut fatal => Err(anyhow!(err).context("the server stopped on a fatal error")),
         };
-        beside.iter().for_each(tokio::task::JoinHandle::abort);
+        drop(tasks);
+        token_tasks.iter().for_each(tokio::task::JoinHandle::abort);
         member_shutdown.cancel();
         // Wait a limited time for the leadership transfer.
         let _ = tokio::time::timeout(LEADERSHIP_TRANSFER_TIMEOUT, control.replica().stopped()).await;

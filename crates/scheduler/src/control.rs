@@ -14,9 +14,9 @@ use crate::replica::{self, Handle, Next};
 use crate::sessions;
 use crate::state_machine::payload;
 use async_trait::async_trait;
-use cluster::autoscale::{Autoscaler, Decision};
+use cluster::autoscale::TrafficSample;
 use cluster::{
-    AppSpec, Applied, Ciphertext, ClusterId, ClusterTime, Command, Event, Member, NodeId, Outcome, PathId, Plaintext,
+    AppId,    AppSpec, Applied, Ciphertext, ClusterId, ClusterTime, Command, Event, Member, NodeId, Outcome, PathId, Plaintext,
     Principal, Rejected, Settings, State, Timestamp,
 };
 use control::truncated_sha256;
@@ -82,7 +82,6 @@ struct Inner {
     hub: Hub,
     /// Unresponsive nodes that the circuit breaker keeps this leader from marking lost.
     held: Mutex<Option<OpenBreaker>>,
-    autoscaler: Mutex<Autoscaler>,
     metrics: Metrics,
 }
 
@@ -125,7 +124,6 @@ impl Control {
             initial_members,
             hub,
             held,
-            autoscaler: Mutex::default(),
             metrics,
         };
         Self { inner: Arc::new(inner) }
@@ -205,11 +203,6 @@ impl Control {
     /// Returns the publisher that serves gateways.
     pub fn publisher(&self) -> &Publisher {
         self.hub().publisher()
-    }
-
-    /// Calls `with` on this term's autoscaler.
-    pub(crate) fn autoscaler<T>(&self, with: impl FnOnce(&mut Autoscaler) -> T) -> T {
-        with(&mut self.inner.autoscaler.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Returns the local state, which may be stale.
@@ -552,8 +545,13 @@ impl ControlPlane for Control {
         self.publisher().activity()
     }
 
-    fn autoscale_decision(&self, app: &cluster::AppId) -> Option<Decision> {
-        self.autoscaler(|it| it.decision(app).cloned())
+    fn traffic_samples(&self, state: &State, apps: Vec<(AppId, u64)>) -> Vec<(AppId, TrafficSample)> {
+        self.publisher().load(state, apps)
+    }
+
+    fn leader_term(&self) -> Option<u64> {
+        let status = self.inner.replica.status();
+        status.leading.then_some(status.term)
     }
 
     fn open_breaker(&self) -> Option<OpenBreaker> {

@@ -14,13 +14,12 @@
 //! | [`log`] | Durable storage: segments, snapshots, recovery and a simulated disk |
 //! | [`peers`] | Transport between servers |
 //! | [`replica`] | The thread that drives those three, and its handle |
-//! | [`leader`], [`control`] | The leader's background work |
+//! | [`leader`], [`control`] | The leader loop |
 //! | [`sessions`] | Agent admission and the messages sent to each agent |
 //! | [`hub`] | Agent connections |
 //! | [`gateways`] | Gateway connections: the routing table and traffic reports |
 //! | [`certificates`] | Certificate issuance |
 //! | `route_certificates` | Obtaining and renewing the routes' certificates |
-//! | `autoscaler` | Collecting samples for the autoscaler |
 //! | `keys` | Synchronization of keys kept outside the log |
 //! | `vault` | Secret encryption |
 //! | [`recovery`], [`restoring`] | Recovery from quorum loss, and restore from a backup |
@@ -28,7 +27,6 @@
 //!
 //! Replication is private to this crate: no other crate depends on `raft`.
 
-mod autoscaler;
 pub mod certificates;
 pub mod control;
 pub mod gateways;

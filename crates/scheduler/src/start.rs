@@ -130,7 +130,6 @@ pub fn start(
     let upgrade_deadline = enrollment.is_first_start.then(|| Instant::now() + AGENT_UPGRADE_GRACE);
     tokio::spawn(control.clone().run(tick, step_down, upgrade_deadline));
     tokio::spawn(shutdown.clone().run_until_cancelled_owned(route_certificates::run(control.clone(), certificates)));
-    tokio::spawn(shutdown.clone().run_until_cancelled_owned(crate::autoscaler::run(control.clone())));
     let vault = Arc::clone(control.hub().vault());
     let keeper = KeySync { own: identity.clone(), vault, metrics: keys::Metrics::new(registry) };
     let all = control.clone();

@@ -14,11 +14,12 @@ use serde_json::Value;
 
 /// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
 /// is deployed rather than linked.
-const EDGES: [(&str, &[&str]); 21] = [
+const EDGES: [(&str, &[&str]); 22] = [
     ("acme", &["http-client", "link", "model"]),
     ("agent", &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store", "test-skip"]),
     ("agent-core", &["model"]),
-    ("api", &["cluster", "control", "http-client", "link", "model", "store", "test-skip", "wire"]),
+    ("api", &["background", "cluster", "control", "http-client", "link", "model", "test-skip", "wire"]),
+    ("background", &["cluster", "consul-agent", "control", "http-client", "link", "model", "store", "wire"]),
     ("cluster", &["agent-core", "model"]),
     ("consul-agent", &[]),
     ("consulrs_derive", &[]),
@@ -31,6 +32,7 @@ const EDGES: [(&str, &[&str]); 21] = [
             "acme",
             "agent",
             "api",
+            "background",
             "cluster",
             "consul-agent",
             "control",
@@ -431,6 +433,7 @@ mod bad_examples {
         packages.retain(|it| !["api", "ctl", "perf"].contains(&it.name.as_str()));
         packages.push(package(
             "api",
+            "background",
             &["cluster", "control", "http-client", "link", "model", "scheduler", "test-skip", "wire"],
         ));
         packages.push(package("ctl", &["control", "http-client", "perf", "test-skip", "wire"]));

@@ -16,7 +16,7 @@ pub(crate) async fn app(api: &Api, request: &Request) -> Result<Response, Error>
     let (state, now) = (api.state().await?, api.control.moment());
     let app = state.live_app(&id).ok_or_else(|| Error::no_app(&id))?;
     let mut explanation = render::explanation(&state, app, now);
-    explanation.autoscaling = render::autoscaling(&state, app, api.control.autoscale_decision(&id).as_ref(), now);
+    explanation.autoscaling = render::autoscaling(&state, app, api.autoscale.decision(app).as_ref(), now);
     if !state.routes_of(app).is_empty() {
         explanation.certificates = api.control.certificates(&(&id).into()).await?;
         explanation.certificates.retain(|it| it.status != "valid" || it.message.is_some());

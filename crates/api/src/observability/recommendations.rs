@@ -2,7 +2,7 @@
 
 use crate::context::Api;
 use crate::scoped::Scoped;
-use crate::shared::stats_query::{QUERY_CONCURRENCY, QUERY_TIMEOUT};
+use background::agents::{QUERY_CONCURRENCY, QUERY_TIMEOUT};
 use crate::transport::error::Error;
 use crate::transport::request::Request;
 use crate::transport::response::ok;

@@ -2,7 +2,8 @@
 
 use super::logs::parse_time_ns;
 use crate::context::Api;
-use crate::shared::stats_query::{GatheredUsage, TotalUsage, aggregate, gather, usage_at};
+use crate::shared::stats_query::{TotalUsage, aggregate};
+use background::agents::{GatheredUsage, gather, usage_at};
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::ok;

@@ -1,5 +1,6 @@
 //! Cluster endpoints: nodes, leader, info and monitoring.
 
+use background::cluster_backups;
 use crate::context::Api;
 use crate::shared::metrics;
 use crate::transport::error::{Error, Missing, json};
@@ -63,7 +64,7 @@ async fn gather_metrics(api: &Api) -> Vec<MetricFamily> {
     let mut families = api.metrics.gather();
     if let Ok(state) = api.control.view(Freshness::Local).await {
         families.extend(metrics::state_metrics(&state, api.control.held().as_ref(), api.control.moment()));
-        let autoscale = metrics::autoscale::gauges(&state, |it| api.control.autoscale_decision(it));
+        let autoscale = metrics::autoscale::gauges(&state, |id| api.autoscale.decision(state.app(id)?));
         families.extend(autoscale.iter().flatten().flat_map(prometheus::core::Collector::collect));
         if api.control.leadership().leading {
             let reports = api.data_backups.reports(&state, &cluster::PathId::root(), api.control.now());
@@ -166,7 +167,8 @@ pub(crate) fn plugins() -> Response {
 
 /// `GET /v3/snapshot`: downloads the full cluster state.
 pub(crate) async fn snapshot(api: &Api) -> Result<Response, Error> {
-    let (_, bytes) = api.snapshot().await?;
+    let state = api.state().await?;
+    let bytes = cluster_backups::encode(state, &api.config.cluster, &api.config.version, api.control.now()).await?;
     let mut response = Response::new(Body::from(bytes));
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     Ok(response)

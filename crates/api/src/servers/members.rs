@@ -2,7 +2,7 @@
 //! outage.
 
 use crate::context::Api;
-use crate::shared::backups::Backups;
+use background::cluster_backups::Backups;
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::ok;

@@ -4,7 +4,7 @@
 //! detectable. Anyone with write access can recompute the rest of the chain. To guard against that, ship the lines
 //! elsewhere as they are written.
 
-use crate::shared::journal::Journal;
+use background::journal::Journal;
 use cluster::Hash128;
 use control::truncated_sha256;
 use std::collections::VecDeque;

@@ -7,7 +7,6 @@ pub(crate) mod cost;
 #[cfg(feature = "testing")]
 pub mod samples;
 
-use crate::shared::backups::{Backups, Schedule};
 use cluster::scheduling::status;
 use cluster::{ClusterTime, Condition, Goal, Health, NodeCondition, State, Timestamp};
 use control::OpenBreaker;
@@ -55,12 +54,6 @@ impl HttpMetrics {
             registry.register(Box::new(gauge.clone()))?;
         }
         Ok(metrics)
-    }
-
-    /// Creates the backup scheduler and registers its metrics.
-    pub(crate) fn register_backups(&self, schedule: Schedule, cluster: &str) -> Option<Backups> {
-        let made = Backups::new(schedule, cluster, &self.registry);
-        made.inspect_err(|error| tracing::error!(%error, "scheduled backups are disabled")).ok()
     }
 
     /// Collects all metrics from the registry.

@@ -1,57 +1,10 @@
-//! Collects and aggregates resource usage across nodes.
+//! Aggregates resource usage across nodes.
 //!
 //! Each agent keeps the last hour of samples for its own instances.
 
-use crate::scoped::Scoped;
+use background::agents::usage_at;
 use cluster::NodeId;
-use futures::{StreamExt, stream};
-use model::protocol::{InstanceUsage, SAMPLE_INTERVAL_MS, StatsQuery, StatsResponse, Usage};
-use std::time::Duration;
-use tokio::time::timeout;
-
-/// Number of agents queried concurrently.
-pub(crate) const QUERY_CONCURRENCY: usize = 64;
-
-/// Timeout per agent. Agents that exceed it are reported as failed.
-pub(crate) const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The responses of all nodes.
-#[derive(Debug, Default)]
-pub(crate) struct GatheredUsage {
-    /// Sorted by node, then by instance.
-    pub(crate) used: Vec<(NodeId, InstanceUsage)>,
-    /// Nodes with missing or incomplete responses, and the reason.
-    pub(crate) failed: Vec<(NodeId, String)>,
-}
-
-/// Queries these nodes.
-pub(crate) async fn gather(control: &Scoped, nodes: Vec<NodeId>, query: &StatsQuery) -> GatheredUsage {
-    let ask = |node: NodeId| async move {
-        let mut responses = control.stats(&node, query.clone());
-        let (mut used, mut failed) = (Vec::new(), None);
-        let reported = timeout(QUERY_TIMEOUT, async {
-            while let Some(response) = responses.next().await {
-                match response {
-                    StatsResponse::Usage(some) => used.extend(some),
-                    StatsResponse::End => return,
-                    StatsResponse::Failed { reason } => failed = Some(reason),
-                }
-            }
-        });
-        if reported.await.is_err() {
-            failed = Some(format!("no response within {} s", QUERY_TIMEOUT.as_secs()));
-        }
-        (node, used, failed)
-    };
-    let mut responses: Vec<_> = stream::iter(nodes).map(ask).buffer_unordered(QUERY_CONCURRENCY).collect().await;
-    responses.sort_by(|a, b| a.0.cmp(&b.0));
-    let mut gathered = GatheredUsage::default();
-    for (node, used, failed) in responses {
-        gathered.used.extend(used.into_iter().map(|it| (node.clone(), it)));
-        gathered.failed.extend(failed.map(|it| (node, it)));
-    }
-    gathered
-}
+use model::protocol::{InstanceUsage, SAMPLE_INTERVAL_MS, StatsQuery, Usage};
 
 /// The total usage of several instances at one point in time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -102,19 +55,4 @@ pub(crate) fn aggregate(all: &[(NodeId, InstanceUsage)], query: &StatsQuery) -> 
 /// Returns the index of the data point that contains a sample.
 fn point_index(measurement: u64, query: &StatsQuery) -> Option<usize> {
     Some((measurement.checked_sub(query.first)? / u64::from(query.step)) as usize)
-}
-
-/// Returns the value of each series at this index.
-pub(crate) fn usage_at(used: &Usage<Vec<Option<u64>>>, at: usize) -> Usage<Option<u64>> {
-    let value = |row: &Vec<Option<u64>>| row.get(at).copied().flatten();
-    Usage {
-        cpu_micro: value(&used.cpu_micro),
-        waiting_micro: value(&used.waiting_micro),
-        memory_bytes: value(&used.memory_bytes),
-        oom_kills: value(&used.oom_kills),
-        received_bytes: value(&used.received_bytes),
-        sent_bytes: value(&used.sent_bytes),
-        read_bytes: value(&used.read_bytes),
-        written_bytes: value(&used.written_bytes),
-    }
 }

@@ -5,25 +5,21 @@ use crate::transport::error::{Error, json};
 use crate::transport::request::Request;
 use crate::transport::response::{ok, path_of};
 use axum::response::{IntoResponse as _, Response};
+use background::agents::query_store;
 use cluster::{
     App, AppSpec, Command, Condition, DATA_LABEL, DUMP_LABEL, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName,
     State, Volume,
 };
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
-use model::protocol::{DataQuery, DataResponse, DataState, TakeSnapshotRequest};
+use model::protocol::{DataQuery, DataState, TakeSnapshotRequest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::timeout;
 use wire::parse::{self, DataSnapshotRequest};
 use wire::{render, v3};
 
 /// Number of agents queried concurrently.
 const CONCURRENT_QUERIES: usize = 16;
-
-/// A store that does not respond within this time is reported as unreachable.
-const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What each node's store contains, or why it could not be listed.
 pub(crate) type Stores = [(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)];
@@ -97,7 +93,7 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
         _ => None,
     });
     let at = api.control.now();
-    let order = TakeSnapshotRequest {
+    let take = TakeSnapshotRequest {
         name: requested.name.clone(),
         at,
         app: requested.app.clone(),
@@ -111,8 +107,8 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
         initial_data: place.reservation.and_then(|volume| cluster::backups::initial_data(app, volume)),
         layout: cluster::backups::store_layout(&state),
     };
-    let snapshot = order.snapshot();
-    query_agent(api, &place.node, DataQuery::Take(Box::new(order))).await.map_err(Error::NoData)?;
+    let snapshot = take.snapshot();
+    query_store(&api.control, &place.node, DataQuery::Take(Box::new(take))).await.map_err(Error::NoData)?;
     tracing::info!(snapshot = %snapshot.id(), app = %snapshot.app, by = request.peer, "requested a data snapshot");
     let nodes = vec![place.node.to_string()];
     Ok(json(StatusCode::ACCEPTED, &render::data(&snapshot, DataState::Making, nodes, state.cluster())))
@@ -213,30 +209,8 @@ pub(crate) async fn query_all_agents(
     query: &DataQuery,
 ) -> Vec<(NodeId, Result<Vec<(DataSnapshot, DataState)>, String>)> {
     let asked = stream::iter(api.control.answering()).map(async |node| {
-        let response = query_agent(api, &node, query.clone()).await;
+        let response = query_store(&api.control, &node, query.clone()).await;
         (node, response)
     });
     asked.buffered(CONCURRENT_QUERIES).collect().await
-}
-
-/// Sends `query` to one agent.
-pub(crate) async fn query_agent(
-    api: &Api,
-    node: &NodeId,
-    query: DataQuery,
-) -> Result<Vec<(DataSnapshot, DataState)>, String> {
-    let mut responses = api.control.data(node, query);
-    let all = async {
-        let mut all = Vec::new();
-        while let Some(response) = responses.next().await {
-            match response {
-                DataResponse::Snapshot(it, state) => all.push((it, state)),
-                DataResponse::End => break,
-                DataResponse::Failed { reason } => return Err(reason),
-            }
-        }
-        Ok(all)
-    };
-    let silence = || format!("its agent did not respond within {} s", QUERY_TIMEOUT.as_secs());
-    timeout(QUERY_TIMEOUT, all).await.unwrap_or_else(|_| Err(silence()))
 }

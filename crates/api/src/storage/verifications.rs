@@ -5,6 +5,7 @@ use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use axum::response::Response;
+use background::agents::query_store;
 use cluster::backups::temporary_instance::{self, NoRoom};
 use cluster::{DataSnapshot, SnapshotName};
 use http::StatusCode;
@@ -42,7 +43,7 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
     let verify = temporary_instance::request(&state, app, snapshot, nodes, api.control.now())
         .map_err(|NoRoom(reason)| Error::NotVerifiable(cannot(&reason)))?;
     let (node, started) = (verify.node.clone(), verify.verification());
-    let response = data::query_agent(api, &node, DataQuery::Verify(Box::new(verify))).await;
+    let response = query_store(&api.control, &node, DataQuery::Verify(Box::new(verify))).await;
     response.map_err(|reason| Error::NotVerifiable(cannot(&reason)))?;
     api.data_backups.invalidate(&id.name);
     tracing::info!(snapshot = %id, %node, by = request.peer, "requested a verification");

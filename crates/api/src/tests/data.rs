@@ -1,7 +1,22 @@
 //! Creating, listing and removing data snapshots, with fake agents.
 
 use super::harness::{TestApi, app};
+use crate::shared::metrics::HttpMetrics;
+use crate::{Api, Config};
+use background::data_backups::DataBackupTask;
+use background::runner::Scheduled;
+use control::ControlPlane as _;
 use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// Replaces the server with one that has just started, and gives its backup task one turn.
+async fn restart_server(world: &mut TestApi) {
+    let config = Config::default();
+    let task = DataBackupTask::new(Arc::new(world.fake.clone()), config.tasks.data_backups.clone());
+    Scheduled::new(task).tick(world.fake.leader_term()).await;
+    let metrics = HttpMetrics::register(&prometheus::Registry::new()).unwrap();
+    world.router = Api::new(world.fake.clone(), config, metrics, world.shutdown.clone()).router();
+}
 
 /// An app with a persistent volume.
 fn database(id: &str) -> Value {
@@ -85,11 +100,7 @@ async fn selects_instance_by_any_id_format() {
 async fn only_the_leader_takes_and_expires_scheduled_backups() {
     const HOUR_MS: u64 = 60 * 60 * 1000;
     let mut world = TestApi::new();
-    let (fake, shutdown) = (world.fake.clone(), world.shutdown.clone());
-    let new_leader = || {
-        let metrics = crate::shared::metrics::HttpMetrics::register(&prometheus::Registry::new()).unwrap();
-        crate::Api::new(fake.clone(), crate::Config::default(), metrics, shutdown.clone())
-    };
+    let fake = world.fake.clone();
     fake.set_logs("n1", Vec::new());
     fake.set_logs("n2", Vec::new());
     let mut db = database("/shop/db");
@@ -99,10 +110,8 @@ async fn only_the_leader_takes_and_expires_scheduled_backups() {
     let manual = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json();
     for expected in [1, 2, 2] {
         fake.advance_ms(HOUR_MS);
-        for api in [new_leader(), new_leader()] {
-            api.check_data_backups().await;
-            world.router = api.router();
-        }
+        restart_server(&mut world).await;
+        restart_server(&mut world).await;
         let list = world.call("GET /v3/data", Value::Null).await.json();
         let (last, scheduled) = list["snapshots"].as_array().unwrap().split_last().unwrap();
         assert_eq!((scheduled.len(), &last["id"]), (expected, &manual["id"]), "{list}");
@@ -115,9 +124,9 @@ async fn only_the_leader_takes_and_expires_scheduled_backups() {
     fake.advance_ms(2 * HOUR_MS);
     let late = r#"ekiden_app_backup_status{app="/shop/db",status="late"} 1"#;
     assert!(world.call("GET /metrics/prometheus", Value::Null).await.text.contains(late));
-    let leadership = control::ControlPlane::leadership(&fake);
+    let leadership = fake.leadership();
     fake.set_leadership(control::Leadership { leading: false, ..leadership.clone() });
-    new_leader().check_data_backups().await;
+    restart_server(&mut world).await;
     fake.set_leadership(leadership);
     assert_eq!(world.call("GET /v3/data", Value::Null).await.json(), before);
 }
@@ -144,10 +153,7 @@ async fn verifies_on_request_and_on_schedule_and_names_apps_without_backups() {
 
     world.fake.advance_ms(60 * 60 * 1000);
     for _step in ["back up", "verify", "read the result"] {
-        let metrics = crate::shared::metrics::HttpMetrics::register(&prometheus::Registry::new()).unwrap();
-        let leader = crate::Api::new(world.fake.clone(), crate::Config::default(), metrics, world.shutdown.clone());
-        leader.check_data_backups().await;
-        world.router = leader.router();
+        restart_server(&mut world).await;
     }
     let metrics = world.call("GET /metrics/prometheus", Value::Null).await.text;
     assert!(metrics.contains(r#"backup_verification_status{app="/shop/db",status="passed"} 1"#), "{metrics}");
@@ -165,10 +171,7 @@ async fn backup_status_fails_as_soon_as_a_user_has_seen_the_damage() {
         world.run(db).await;
         world.fake.advance_ms(60 * 60 * 1000);
         for _step in ["back up", "read the result"] {
-            let metrics = crate::shared::metrics::HttpMetrics::register(&prometheus::Registry::new()).unwrap();
-            let leader = crate::Api::new(world.fake.clone(), crate::Config::default(), metrics, world.shutdown.clone());
-            leader.check_data_backups().await;
-            world.router = leader.router();
+            restart_server(&mut world).await;
         }
         let status = async || world.call("GET /v3/backups", Value::Null).await.json()["backups"][0]["status"].clone();
         assert_eq!(status().await, "ok");

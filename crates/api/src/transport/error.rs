@@ -202,6 +202,15 @@ pub enum Missing {
     Other,
 }
 
+impl From<background::Error> for Error {
+    fn from(error: background::Error) -> Self {
+        match error {
+            background::Error::Control(error) => Self::Submit(error),
+            background::Error::Panicked => Self::Panicked,
+        }
+    }
+}
+
 impl Error {
     /// Returns the error for an unknown app.
     pub fn no_app(id: &AppId) -> Self {

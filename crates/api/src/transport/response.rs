@@ -1,5 +1,4 @@
-//! Request handlers, one module per resource. Each parses the request, calls the control plane and renders the
-//! response.
+//! Helpers that handlers share to build responses and read path parameters.
 
 use crate::transport::error::{Error, json};
 use crate::transport::request::Request;

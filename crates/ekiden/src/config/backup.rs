@@ -1,7 +1,7 @@
 //! Configuration of scheduled backups.
 
 use super::{Violations, duration};
-use api::shared::backups::Schedule;
+use background::cluster_backups::Schedule;
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -6,9 +6,9 @@ use super::{
     check_advertised_address, duration, read_with_former_keys,
 };
 use agent::config::{ConfigError, ConsulArgs};
-use api::Grafana;
+use background::annotations::Grafana;
 use api::login::OidcConfig;
-use api::shared::backups::Schedule;
+use background::cluster_backups::Schedule;
 use scheduler::Member;
 use serde::Deserialize;
 use std::collections::BTreeMap;

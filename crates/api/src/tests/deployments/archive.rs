@@ -1,13 +1,12 @@
 //! The deployment archive.
 
-use crate::shared::metrics::HttpMetrics;
 use crate::testing::FakeControlPlane;
 use crate::tests::harness::{TestApi, app};
-use crate::{Api, Config};
-use prometheus::Registry;
+use crate::Config;
+use background::archive::{Archive, Archiver};
+use background::runner::Task as _;
+use std::sync::Arc;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
-use tokio_util::sync::CancellationToken;
 
 #[tokio::test]
 async fn serves_old_deployments_from_archive() {
@@ -17,18 +16,20 @@ async fn serves_old_deployments_from_archive() {
     let fake = FakeControlPlane::new();
     fake.add_node("n1", 4, 4096);
     let world = TestApi::with(fake.clone(), config.clone());
-    let metrics = HttpMetrics::register(&Registry::new()).unwrap();
-    let api = Api::new(fake.clone(), config.clone(), metrics, CancellationToken::new());
-    let mut known = BTreeSet::new();
+    let archive = Archive::new(dir.clone());
+    let archived = || archive.before("9999", 10, |_| true).len();
+    let mut archiver = Archiver::new(Arc::new(fake.clone()), archive.clone());
+    archiver.run().await;
     world.run(app("/a", 1)).await;
     world.run(app("/b", 1)).await;
     // Not archived yet: failure diagnostics may still arrive.
-    api.archive_finished(&mut known).await;
-    assert_eq!(known.len(), 0);
+    archiver.run().await;
+    assert_eq!(archived(), 0);
     fake.advance_ms(60_000);
-    api.archive_finished(&mut known).await;
-    api.archive_finished(&mut known).await;
-    assert_eq!(known.len(), 2);
+    archiver.run().await;
+    archiver.run().await;
+    assert_eq!(archived(), 2);
+    assert_eq!(std::fs::read_to_string(dir.join("deployments.0.ndjson")).unwrap().lines().count(), 2, "each once");
     let list = world.call("GET /v3/deployments", Value::Null).await.json();
     let (first, second) = (&list["deployments"][0], &list["deployments"][1]);
 

@@ -1,29 +1,25 @@
 //! Grafana annotations for deployments.
 
-use crate::shared::metrics::HttpMetrics;
 use crate::testing::FakeControlPlane;
 use crate::tests::harness::{TestApi, app};
-use crate::{Api, Config, Grafana};
-use prometheus::Registry;
+use crate::Config;
+use background::TaskResults;
+use background::annotations::Grafana;
 use serde_json::Value;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
 
 #[tokio::test]
 async fn posts_annotation_for_finished_deployment() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     let grafana = Some(Grafana { url, token: Some("secret".to_owned()), ca: None });
-    let config = Config { grafana, ..Config::default() };
+    let config = background::Config { grafana, ..background::Config::default() };
     let fake = FakeControlPlane::new();
     fake.add_node("n1", 4, 4096);
-    let world = TestApi::with(fake.clone(), config.clone());
-    let shutdown = CancellationToken::new();
-    let metrics = HttpMetrics::register(&Registry::new()).unwrap();
-    let api = Api::new(fake.clone(), config, metrics, shutdown.clone());
-    let marking = tokio::spawn(api.run_annotator());
+    let world = TestApi::with(fake.clone(), Config::default());
+    let _tasks = background::start(fake.clone(), config, &TaskResults::default());
     // Let the task subscribe first: it sees only later events.
     tokio::task::yield_now().await;
     tokio::time::sleep(Duration::from_millis(50)).await;
@@ -45,6 +41,4 @@ async fn posts_annotation_for_finished_deployment() {
     assert_eq!(mark["tags"], serde_json::json!(["ekiden", "succeeded", "/pay/api"]));
     assert!(mark["time"].as_u64() < mark["timeEnd"].as_u64(), "{mark}");
     assert!(mark["text"].as_str().unwrap().starts_with("create /pay/api: succeeded, by "), "{mark}");
-    shutdown.cancel();
-    marking.await.unwrap();
 }

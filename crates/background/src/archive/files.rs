@@ -4,7 +4,7 @@
 //! Each server appends finished deployments in `/v3` format, one per line. History therefore uses no memory and needs
 //! no queries between servers. A server that was down for longer than the state's history has a gap.
 
-use crate::shared::journal::Journal;
+use crate::journal::Journal;
 use cluster::{DeploymentId, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -12,19 +12,20 @@ use wire::v3;
 
 /// The archive files, which hold about 100,000 deployments in total.
 #[derive(Clone, Debug)]
-pub(crate) struct Archive {
-    pub(crate) journal: Journal,
+pub struct Archive {
+    pub(super) journal: Journal,
     /// Changes outside this scope are hidden.
     scope: PathId,
 }
 
 impl Archive {
-    pub(crate) fn new(dir: PathBuf) -> Self {
+    pub fn new(dir: PathBuf) -> Self {
         Self { journal: Journal::new(dir, "deployments"), scope: PathId::root() }
     }
 
     /// Returns the archive restricted to `scope`.
-    pub(crate) fn within(&self, scope: PathId) -> Self {
+    #[must_use]
+    pub fn within(&self, scope: PathId) -> Self {
         Self { scope, ..self.clone() }
     }
 
@@ -36,14 +37,14 @@ impl Archive {
     }
 
     /// Returns the IDs of all archived deployments.
-    pub(crate) fn ids(&self) -> BTreeSet<DeploymentId> {
+    pub(super) fn ids(&self) -> BTreeSet<DeploymentId> {
         let mut known = BTreeSet::new();
         self.journal.read(|line| known.extend(id_of(line)));
         known
     }
 
     /// Looks up a finished deployment.
-    pub(crate) fn find(&self, id: DeploymentId) -> Option<v3::Deployment> {
+    pub fn find(&self, id: DeploymentId) -> Option<v3::Deployment> {
         let (begin, mut found) = (format!("{{\"id\":\"{id}\""), None);
         self.journal.read(|line| {
             if line.starts_with(begin.as_bytes()) {
@@ -54,7 +55,7 @@ impl Archive {
     }
 
     /// Returns the last `limit` matching deployments that were accepted before `before`.
-    pub(crate) fn before(
+    pub fn before(
         &self,
         before: &str,
         limit: usize,

@@ -71,8 +71,10 @@ enum Destination {
 
 /// This server's backups. Clones share state.
 #[derive(Clone, Debug)]
-pub(crate) struct Backups {
+pub struct Backups {
     schedule: Schedule,
+    /// The cluster's name, which is written into each backup.
+    pub(super) cluster_name: String,
     /// The file name prefix for this cluster.
     prefix: String,
     /// This server's directory in the bucket. Each server prunes only its own.
@@ -92,7 +94,7 @@ impl Backups {
     ///
     /// # Errors
     /// Fails if the metrics are already registered.
-    pub(crate) fn new(
+    pub fn new(
         schedule: Schedule,
         cluster: &str,
         registry: &prometheus::Registry,
@@ -108,6 +110,7 @@ impl Backups {
         registry.register(Box::new(failures.clone()))?;
         Ok(Self {
             schedule,
+            cluster_name: cluster.to_owned(),
             prefix: prefix(cluster),
             bucket_dir: String::new(),
             cluster: ClusterId::default(),
@@ -119,7 +122,7 @@ impl Backups {
     }
 
     /// Returns the backup status for the API.
-    pub(crate) fn state(&self) -> v3::BackupState {
+    pub fn state(&self) -> v3::BackupState {
         let last = self.last.get();
         v3::BackupState {
             directory: self.schedule.destinations(),

@@ -1,20 +1,15 @@
-//! The leader's autoscaling loop: the I/O shell around [`cluster::autoscale`].
-//!
-//! It runs once per term. While no app is autoscaled, it only waits for the state to change.
+//! Collects load samples and submits new instance counts: the I/O shell around [`cluster::autoscale`].
 
-use crate::control::Control;
-use cluster::autoscale::{Autoscale, Autoscaler, CpuSamples, Metric, Samples};
+use crate::runner::{RunsOn, Task};
+use cluster::autoscale::{Autoscale, Autoscaler, CpuSamples, Decision, Metric, Samples};
 use cluster::{App, AppId, ClusterTime, Command, InstanceId, NodeId, Principal, State};
-use control::ControlPlane;
+use control::{ControlPlane, Freshness};
 use futures::{StreamExt, stream};
 use model::protocol::{SAMPLE_INTERVAL_MS, StatsQuery, StatsResponse};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout_at};
-
-/// How often due apps are looked for.
-const TICK: Duration = Duration::from_millis(500);
+use tokio::time::{Instant, timeout_at};
 
 /// The time for all agents to respond. Later samples count as missing.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
@@ -28,53 +23,71 @@ const SAMPLE_DELAY_MS: u64 = 500;
 /// The longest period over which CPU use is averaged, in samples.
 const SAMPLES_MAX: u64 = 12;
 
-/// Autoscales apps whenever this server is the leader, until the replica stops.
-pub(crate) async fn run(control: Control) {
-    let mut watch = control.replica().watch();
-    while let Ok(term) = watch.wait_for(|it| it.status.leading).await.map(|it| it.status.term) {
-        loop {
-            let (status, has_work) = {
-                let seen = watch.borrow_and_update();
-                (seen.status, seen.view.has_autoscaled_apps())
-            };
-            if !status.leading || status.term != term {
-                break;
-            }
-            if has_work {
-                evaluate_due_apps(&control).await;
-            } else {
-                control.autoscaler(|it| *it = Autoscaler::default());
-                if watch.changed().await.is_err() {
-                    return;
-                }
-            }
-            // This also keeps a busy log from waking the task for every entry.
-            sleep(TICK).await;
+/// The autoscaler's memory in this leader term. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct AutoscaleDecisions(Arc<Mutex<Autoscaler>>);
+
+impl AutoscaleDecisions {
+    /// Returns the latest decision about an app. It takes the app, which a caller has only if it is in its scope.
+    pub fn decision(&self, app: &App) -> Option<Decision> {
+        self.lock().decision(&app.id).cloned()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Autoscaler> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+pub struct AutoscaleTask {
+    control: Arc<dyn ControlPlane>,
+    decisions: AutoscaleDecisions,
+}
+
+impl Task for AutoscaleTask {
+    const RUNS_ON: RunsOn = RunsOn::Leader;
+    const INTERVAL: Duration = Duration::from_millis(500);
+
+    async fn run(&mut self) {
+        let Ok(state) = self.control.view(Freshness::Local).await else { return };
+        if state.has_autoscaled_apps() {
+            self.evaluate_due_apps(&state).await;
+        } else {
+            self.reset();
         }
-        control.autoscaler(|it| *it = Autoscaler::default());
+    }
+
+    fn reset(&mut self) {
+        *self.decisions.lock() = Autoscaler::default();
     }
 }
 
-async fn evaluate_due_apps(control: &Control) {
-    let state = control.local();
-    let due = control.autoscaler(|it| it.due(&state, control.moment()));
-    if due.is_empty() {
-        return;
+impl AutoscaleTask {
+    pub fn new(control: Arc<dyn ControlPlane>, decisions: AutoscaleDecisions) -> Self {
+        Self { control, decisions }
     }
-    let mut cpu = cpu_samples(control, &state, &due).await;
-    let (state, now) = (control.local(), control.moment());
-    let traffic =
-        control.publisher().load(&state, due.iter().map(|(app, it)| (app.id.clone(), it.interval_ms)).collect());
-    let mut commands = Vec::new();
-    for (id, traffic) in traffic {
-        let samples = Samples { cpu: cpu.remove(&id).unwrap_or_default(), traffic };
-        let app = state.live_app(&id);
-        commands.extend(app.and_then(|app| control.autoscaler(|it| it.evaluate(&state, app, &samples, now))));
+
+    async fn evaluate_due_apps(&self, state: &State) {
+        let control = &self.control;
+        let due = self.decisions.lock().due(state, control.moment());
+        if due.is_empty() {
+            return;
+        }
+        let mut cpu = cpu_samples(control, state, &due).await;
+        // The agents take a while to respond.
+        let Ok(state) = control.view(Freshness::Local).await else { return };
+        let now = control.moment();
+        let periods = due.iter().map(|(app, settings)| (app.id.clone(), settings.interval_ms)).collect();
+        let mut commands = Vec::new();
+        for (id, traffic) in control.traffic_samples(&state, periods) {
+            let Some(app) = state.live_app(&id) else { continue };
+            let samples = Samples { cpu: cpu.remove(&id).unwrap_or_default(), traffic };
+            commands.extend(self.decisions.lock().evaluate(&state, app, &samples, now));
+        }
+        stream::iter(commands).for_each_concurrent(CONCURRENCY, |command| submit(control, command)).await;
     }
-    stream::iter(commands).for_each_concurrent(CONCURRENCY, |it| submit(control, it)).await;
 }
 
-async fn submit(control: &Control, command: Command) {
+async fn submit(control: &Arc<dyn ControlPlane>, command: Command) {
     let Command::Autoscale { app, from, to, .. } = command.clone() else { return };
     match control.submit(Principal::Leader, command).await {
         Ok(_) => tracing::info!(%app, from, to, "autoscaled an app"),
@@ -84,7 +97,7 @@ async fn submit(control: &Control, command: Command) {
 }
 
 /// Queries the agents for the CPU use of the apps that have a CPU target, averaged over each app's interval.
-async fn cpu_samples(control: &Control, state: &State, due: &[(&Arc<App>, Autoscale)]) -> BTreeMap<AppId, CpuSamples> {
+async fn cpu_samples(control: &Arc<dyn ControlPlane>, state: &State, due: &[(&Arc<App>, Autoscale)]) -> BTreeMap<AppId, CpuSamples> {
     let (clock, now) = (control.now(), control.moment());
     let last = clock.0.saturating_sub(SAMPLE_DELAY_MS) / SAMPLE_INTERVAL_MS;
     let mut samples = BTreeMap::new();
@@ -116,7 +129,7 @@ async fn cpu_samples(control: &Control, state: &State, due: &[(&Arc<App>, Autosc
     samples
 }
 
-async fn query_agent(control: &Control, node: NodeId, query: StatsQuery) -> Vec<(AppId, InstanceId, u64)> {
+async fn query_agent(control: &Arc<dyn ControlPlane>, node: NodeId, query: StatsQuery) -> Vec<(AppId, InstanceId, u64)> {
     let (mut responses, mut all) = (control.stats(&node, query), Vec::new());
     while let Some(StatsResponse::Usage(used)) = responses.next().await {
         all.extend(used.into_iter().filter_map(|it| Some((it.app, it.instance, (*it.used.cpu_micro.first()?)?))));

@@ -1,12 +1,12 @@
 //! Computes the cluster's current costs from its state and the agents' measurements.
 
-use super::stats_query::{gather, usage_at};
-use crate::scoped::Scoped;
-use crate::transport::error::Error;
+use crate::agents::{gather, usage_at};
+use crate::error::Error;
 use cluster::cost::{Allocation, Measurements};
 use cluster::{ClusterTime, Resources, State};
-use control::Freshness;
+use control::{ControlPlane, Freshness};
 use model::protocol::{SAMPLE_INTERVAL_MS, StatsQuery};
+use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Number of samples that a measurement covers: five minutes.
@@ -21,34 +21,53 @@ const STALE_MS: u64 = 15 * 60_000;
 /// Measurements and the time at which they were taken.
 type Sample = (ClusterTime, Arc<Measurements>);
 
-/// The source of cost figures. It sees the whole cluster, so callers must filter them by scope. Clones share state.
-#[derive(Clone, Debug)]
-pub(crate) struct CostMeter {
-    control: Scoped,
-    latest: Arc<Mutex<Option<Sample>>>,
+/// The agents' latest measurements. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct LatestMeasurements {
+    sample: Arc<Mutex<Option<Sample>>>,
     /// Held while the agents are queried, so that concurrent requests share the result.
     querying: Arc<tokio::sync::Mutex<()>>,
 }
 
+/// The source of cost figures. It sees the whole cluster, so callers must filter them by scope. Clones share state.
+#[derive(Clone)]
+pub struct CostMeter {
+    control: Arc<dyn ControlPlane>,
+    latest: LatestMeasurements,
+}
+
+impl fmt::Debug for CostMeter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CostMeter").field("latest", &self.latest).finish_non_exhaustive()
+    }
+}
+
 impl CostMeter {
-    /// Creates a meter. `control` must be unscoped.
-    pub(crate) fn new(control: Scoped) -> Self {
-        Self { control, latest: Arc::default(), querying: Arc::default() }
+    pub fn new(control: Arc<dyn ControlPlane>, latest: LatestMeasurements) -> Self {
+        Self { control, latest }
     }
 
     /// Returns the current state and its costs, with fresh measurements.
-    pub(crate) async fn measure(&self) -> Result<(Arc<State>, Allocation), Error> {
-        let querying = self.querying.lock().await;
+    ///
+    /// # Errors
+    ///
+    /// Fails without a quorum.
+    pub async fn measure(&self) -> Result<(Arc<State>, Allocation), Error> {
+        let querying = self.latest.querying.lock().await;
         if self.measurements(REUSE_MS).is_none() {
             let measured = Arc::new(self.query_agents().await);
-            *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = Some((self.control.moment(), measured));
+            *self.latest.sample.lock().unwrap_or_else(PoisonError::into_inner) = Some((self.control.moment(), measured));
         }
         drop(querying);
         self.allocate(self.control.view(Freshness::Linearizable).await?).await
     }
 
     /// Returns the local state and its costs, with the latest measurements. Waits for no other server or agent.
-    pub(crate) async fn latest(&self) -> Result<(Arc<State>, Allocation), Error> {
+    ///
+    /// # Errors
+    ///
+    /// Fails if this server has no state to read.
+    pub async fn latest(&self) -> Result<(Arc<State>, Allocation), Error> {
         self.allocate(self.control.view(Freshness::Local).await?).await
     }
 
@@ -62,14 +81,14 @@ impl CostMeter {
     }
 
     fn measurements(&self, age_ms_max: u64) -> Option<Arc<Measurements>> {
-        let (at, measured) = self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+        let (at, measured) = self.latest.sample.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
         (self.control.moment().since_ms(at) < age_ms_max).then_some(measured)
     }
 
     async fn query_agents(&self) -> Measurements {
         let first = (self.control.now().0 / SAMPLE_INTERVAL_MS + 1).saturating_sub(WINDOW_SAMPLES.into());
         let query = StatsQuery { first, step: WINDOW_SAMPLES, count: 1, ..StatsQuery::default() };
-        let gathered = gather(&self.control, self.control.answering(), &query).await;
+        let gathered = gather(&self.control, self.control.queryable_nodes(), &query).await;
         let measured = gathered.used.iter().filter_map(|(_, it)| {
             let used = usage_at(&it.used, 0);
             let (cpu_milli, memory_bytes) = (used.cpu_micro?.div_ceil(1000), used.memory_bytes?);

@@ -5,53 +5,66 @@
 //! with a Consul agent configured removes the registrations of instances that it no longer waits for, as soon as their
 //! replacements are healthy or Consul also considers the node dead.
 
-use cluster::State;
+use crate::runner::{RunsOn, Task};
+use cluster::{NodeId, State};
 use cluster::liveness::stale_registrations::{is_replaced, is_stale, lost_node_counts};
 use consul_agent::{Client, Error};
-use control::ControlPlane as _;
+use control::{ControlPlane, Freshness};
 use futures::future::try_join_all;
 use link::causes::with_causes;
-use scheduler::Control;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How often the leader checks its local state for replaced instances.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-
-/// How often it queries Consul shortly after a change. Consul may detect the failure later, and does not respond if it
+/// How often Consul is queried shortly after a change. Consul may detect the failure later, and does not respond if it
 /// has lost its own leader too.
 const FAST_QUERY_INTERVAL: Duration = Duration::from_millis(500);
 const FAST_QUERY_PERIOD: Duration = Duration::from_secs(30);
 
-/// How often it queries Consul otherwise.
+/// How often Consul is queried otherwise.
 const SLOW_QUERY_INTERVAL: Duration = Duration::from_mins(1);
 
 const MAX_CONCURRENT_DELETES: usize = 16;
 
-/// Removes stale registrations whenever this server is the leader. Never returns.
-pub(crate) async fn run(control: Control, consul: Client) {
-    let (mut left, mut left_at, mut asked_at) = (Vec::new(), Instant::now(), Instant::now());
-    loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        if !control.leadership().leading {
-            continue;
-        }
-        let state = control.local();
-        let now_left = lost_node_counts(&state);
-        let is_new = now_left != left;
+pub struct RegistrationCleaner {
+    control: Arc<dyn ControlPlane>,
+    consul: Client,
+    /// The result of [`lost_node_counts`] at the last check.
+    lost: Vec<(NodeId, usize, usize)>,
+    changed_at: Instant,
+    queried_at: Instant,
+}
+
+impl RegistrationCleaner {
+    pub fn new(control: Arc<dyn ControlPlane>, consul: Client) -> Self {
+        Self { control, consul, lost: Vec::new(), changed_at: Instant::now(), queried_at: Instant::now() }
+    }
+}
+
+impl Task for RegistrationCleaner {
+    const RUNS_ON: RunsOn = RunsOn::Leader;
+    /// How often the local state is checked for replaced instances.
+    const INTERVAL: Duration = Duration::from_millis(100);
+
+    async fn run(&mut self) {
+        let Ok(state) = self.control.view(Freshness::Local).await else { return };
+        let lost = lost_node_counts(&state);
+        let is_new = lost != self.lost;
         if is_new {
-            (left, left_at) = (now_left, Instant::now());
+            self.lost = lost;
+            self.changed_at = Instant::now();
         }
-        let pause = if left_at.elapsed() < FAST_QUERY_PERIOD { FAST_QUERY_INTERVAL } else { SLOW_QUERY_INTERVAL };
-        if !is_new && asked_at.elapsed() < pause {
-            continue;
+        let is_recent = self.changed_at.elapsed() < FAST_QUERY_PERIOD;
+        let pause = if is_recent { FAST_QUERY_INTERVAL } else { SLOW_QUERY_INTERVAL };
+        if !is_new && self.queried_at.elapsed() < pause {
+            return;
         }
-        asked_at = Instant::now();
-        match deregister_stale(&state, &consul).await {
+        self.queried_at = Instant::now();
+        match deregister_stale(&state, &self.consul).await {
             Ok(0) => {}
             Ok(n) => tracing::info!(n, "removed stale Consul registrations of lost nodes"),
             // Log only at the slow rate.
-            Err(error) if pause == SLOW_QUERY_INTERVAL => {
+            Err(error) if !is_recent => {
                 tracing::warn!(
                     error = with_causes(&error),
                     "cannot remove stale Consul registrations of lost nodes; will retry"

@@ -11,17 +11,17 @@ const FILES: u32 = 8;
 
 /// A set of rotated files. `NAME.0.ndjson` is the newest.
 #[derive(Clone, Debug)]
-pub(crate) struct Journal {
+pub struct Journal {
     dir: PathBuf,
     name: &'static str,
 }
 
 impl Journal {
-    pub(crate) const fn new(dir: PathBuf, name: &'static str) -> Self {
+    pub const fn new(dir: PathBuf, name: &'static str) -> Self {
         Self { dir, name }
     }
 
-    pub(crate) fn dir(&self) -> &Path {
+    pub fn dir(&self) -> &Path {
         &self.dir
     }
 
@@ -30,7 +30,7 @@ impl Journal {
     }
 
     /// Calls `take` for every line, oldest first. Holds one line in memory at a time.
-    pub(crate) fn read(&self, mut take: impl FnMut(&[u8])) {
+    pub fn read(&self, mut take: impl FnMut(&[u8])) {
         for number in (0..FILES).rev() {
             let Ok(file) = File::open(self.file(number)) else { continue };
             let (mut file, mut line) = (BufReader::new(file), Vec::new());
@@ -42,7 +42,11 @@ impl Journal {
     }
 
     /// Appends newline-terminated lines.
-    pub(crate) fn append(&self, lines: &str) -> io::Result<()> {
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be written.
+    pub fn append(&self, lines: &str) -> io::Result<()> {
         fs::create_dir_all(&self.dir)?;
         let newest = self.file(0);
         if fs::metadata(&newest).is_ok_and(|it| it.len() >= FILE_BYTES_MAX) {

@@ -1,37 +1,53 @@
-//! Writes finished deployments to the [archive](crate::shared::deployment_archive).
+//! Writes finished deployments to the [`Archive`].
 
-use crate::context::Api;
+mod files;
+
+pub use files::Archive;
+
+use crate::runner::{RunsOn, Task};
 use cluster::DeploymentId;
-use control::Freshness;
+use control::{ControlPlane, Freshness};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use wire::render;
 
-/// Interval between checks for finished deployments.
-const ARCHIVE_INTERVAL: Duration = Duration::from_secs(30);
 /// How long to wait for failure diagnostics after a deployment ends.
 const DIAGNOSTICS_DELAY_MS: u64 = 30_000;
 /// Maximum number of archived IDs kept in memory (16 bytes each). Exceeds what the archive files can hold.
 const ARCHIVED_IDS_MAX: usize = 1_000_000;
 
-impl Api {
-    /// Archives finished deployments until the API shuts down.
-    pub async fn run_archiver(self) {
-        let Some(archive) = self.archive.clone() else { return };
-        let mut known = tokio::task::spawn_blocking(move || archive.ids()).await.unwrap_or_default();
-        loop {
-            tokio::select! {
-                () = self.shutdown.cancelled() => return,
-                () = tokio::time::sleep(ARCHIVE_INTERVAL) => self.archive_finished(&mut known).await,
-            }
+pub struct Archiver {
+    control: Arc<dyn ControlPlane>,
+    archive: Archive,
+    /// The archived deployments. `None` until the files have been read.
+    known: Option<BTreeSet<DeploymentId>>,
+}
+
+impl Task for Archiver {
+    const RUNS_ON: RunsOn = RunsOn::EveryServer;
+    const INTERVAL: Duration = Duration::from_secs(30);
+
+    async fn run(&mut self) {
+        if let Some(mut known) = self.known.take() {
+            self.archive_finished(&mut known).await;
+            self.known = Some(known);
+        } else {
+            // The first run archives nothing, because a server that has just started has stale state.
+            let archive = self.archive.clone();
+            self.known = Some(tokio::task::spawn_blocking(move || archive.ids()).await.unwrap_or_default());
         }
+    }
+}
+
+impl Archiver {
+    pub fn new(control: Arc<dyn ControlPlane>, archive: Archive) -> Self {
+        Self { control, archive, known: None }
     }
 
     /// Archives the finished deployments that are not in `known`.
-    pub(crate) async fn archive_finished(&self, known: &mut BTreeSet<DeploymentId>) {
-        let (Some(archive), Ok(state)) = (self.archive.clone(), self.control.view(Freshness::Local).await) else {
-            return;
-        };
+    async fn archive_finished(&self, known: &mut BTreeSet<DeploymentId>) {
+        let Ok(state) = self.control.view(Freshness::Local).await else { return };
         let (now, settled) = (self.control.moment(), self.control.now().0.saturating_sub(DIAGNOSTICS_DELAY_MS));
         let (mut lines, mut ids) = (String::new(), Vec::new());
         for it in
@@ -49,6 +65,7 @@ impl Api {
         if ids.is_empty() {
             return;
         }
+        let archive = self.archive.clone();
         let dir = archive.journal.dir().display().to_string();
         match tokio::task::spawn_blocking(move || archive.journal.append(&lines)).await {
             Ok(Ok(())) => known.extend(ids),

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The observations by app. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct DataBackups(Arc<Mutex<BTreeMap<AppId, Tracked>>>);
+pub struct DataBackups(Arc<Mutex<BTreeMap<AppId, Tracked>>>);
 
 /// One app's observation.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub(crate) struct Tracked {
 
 impl DataBackups {
     /// Reports on each app at or under `path` that has a schedule.
-    pub(crate) fn reports<'a>(&self, state: &'a State, path: &PathId, now: Timestamp) -> Vec<(&'a App, Report)> {
+    pub fn reports<'a>(&self, state: &'a State, path: &PathId, now: Timestamp) -> Vec<(&'a App, Report)> {
         let (all, nothing) = (self.lock(), Observation::default());
         let report = |app: &'a App| {
             let seen = all.get(&app.id).map_or(&nothing, |it| &it.seen);
@@ -54,14 +54,14 @@ impl DataBackups {
     }
 
     /// Has the snapshots with this name listed again soon.
-    pub(crate) fn invalidate(&self, name: &PathId) {
+    pub fn invalidate(&self, name: &PathId) {
         if let Some(it) = self.lock().get_mut(&name.as_app()) {
             it.check_at = Timestamp(0);
         }
     }
 
     /// Takes over what another listing shows of a backup, so that the status agrees with what a user has just seen.
-    pub(crate) fn record_listed(&self, node: &NodeId, listed: &DataSnapshot, state: &DataState) {
+    pub fn record_listed(&self, node: &NodeId, listed: &DataSnapshot, state: &DataState) {
         let mut all = self.lock();
         let Some(tracked) = all.get_mut(&listed.app) else { return };
         let mut known = tracked.seen.stores.get_mut(node).into_iter().flat_map(|store| &mut store.snapshots);

@@ -1,0 +1,115 @@
+//! Queries to agents that both tasks and API handlers send.
+
+use cluster::{DataSnapshot, NodeId};
+use control::ControlPlane;
+use futures::stream::BoxStream;
+use futures::{StreamExt, stream};
+use model::protocol::{DataQuery, DataResponse, DataState, InstanceUsage, StatsQuery, StatsResponse, Usage};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// A store that does not respond within this time is reported as unreachable.
+const STORE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A way to reach agents. A task sees all responses, and a handler only those in its caller's scope.
+pub trait Agents: Sync {
+    fn query_stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsResponse>;
+
+    fn query_data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse>;
+}
+
+impl Agents for Arc<dyn ControlPlane> {
+    fn query_stats(&self, node: &NodeId, query: StatsQuery) -> BoxStream<'static, StatsResponse> {
+        self.stats(node, query)
+    }
+
+    fn query_data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse> {
+        self.data(node, query)
+    }
+}
+
+/// Number of agents queried concurrently.
+pub const QUERY_CONCURRENCY: usize = 64;
+
+/// Timeout per agent. Agents that exceed it are reported as failed.
+pub const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The responses of all nodes.
+#[derive(Debug, Default)]
+pub struct GatheredUsage {
+    /// Sorted by node, then by instance.
+    pub used: Vec<(NodeId, InstanceUsage)>,
+    /// Nodes with missing or incomplete responses, and the reason.
+    pub failed: Vec<(NodeId, String)>,
+}
+
+/// Collects resource usage from these nodes.
+pub async fn gather(agents: &impl Agents, nodes: Vec<NodeId>, query: &StatsQuery) -> GatheredUsage {
+    let ask = |node: NodeId| async move {
+        let mut responses = agents.query_stats(&node, query.clone());
+        let (mut used, mut failed) = (Vec::new(), None);
+        let reported = timeout(QUERY_TIMEOUT, async {
+            while let Some(response) = responses.next().await {
+                match response {
+                    StatsResponse::Usage(some) => used.extend(some),
+                    StatsResponse::End => return,
+                    StatsResponse::Failed { reason } => failed = Some(reason),
+                }
+            }
+        });
+        if reported.await.is_err() {
+            failed = Some(format!("no response within {} s", QUERY_TIMEOUT.as_secs()));
+        }
+        (node, used, failed)
+    };
+    let mut responses: Vec<_> = stream::iter(nodes).map(ask).buffer_unordered(QUERY_CONCURRENCY).collect().await;
+    responses.sort_by(|a, b| a.0.cmp(&b.0));
+    let mut gathered = GatheredUsage::default();
+    for (node, used, failed) in responses {
+        gathered.used.extend(used.into_iter().map(|it| (node.clone(), it)));
+        gathered.failed.extend(failed.map(|it| (node, it)));
+    }
+    gathered
+}
+
+/// Returns the value of each series at this index.
+pub fn usage_at(used: &Usage<Vec<Option<u64>>>, at: usize) -> Usage<Option<u64>> {
+    let value = |row: &Vec<Option<u64>>| row.get(at).copied().flatten();
+    Usage {
+        cpu_micro: value(&used.cpu_micro),
+        waiting_micro: value(&used.waiting_micro),
+        memory_bytes: value(&used.memory_bytes),
+        oom_kills: value(&used.oom_kills),
+        received_bytes: value(&used.received_bytes),
+        sent_bytes: value(&used.sent_bytes),
+        read_bytes: value(&used.read_bytes),
+        written_bytes: value(&used.written_bytes),
+    }
+}
+
+/// Sends `query` to the snapshot store of one node.
+///
+/// # Errors
+///
+/// Returns the reason that the agent gave, or that it did not respond.
+pub async fn query_store(
+    agents: &impl Agents,
+    node: &NodeId,
+    query: DataQuery,
+) -> Result<Vec<(DataSnapshot, DataState)>, String> {
+    let mut responses = agents.query_data(node, query);
+    let all = async {
+        let mut all = Vec::new();
+        while let Some(response) = responses.next().await {
+            match response {
+                DataResponse::Snapshot(it, state) => all.push((it, state)),
+                DataResponse::End => break,
+                DataResponse::Failed { reason } => return Err(reason),
+            }
+        }
+        Ok(all)
+    };
+    let silence = || format!("its agent did not respond within {} s", STORE_TIMEOUT.as_secs());
+    timeout(STORE_TIMEOUT, all).await.unwrap_or_else(|_| Err(silence()))
+}

@@ -1,0 +1,82 @@
+//! A server's periodic work. The binary starts it with [`start`], and one [`runner`] drives every task.
+//!
+//! | Task | Runs on | Purpose |
+//! |---|---|---|
+//! | [`autoscaler`] | The leader | Collects load samples and submits new instance counts |
+//! | [`cost`] | The leader | Records the cost history |
+//! | [`data_backups`] | The leader | Takes, verifies and expires scheduled backups of apps' data |
+//! | [`stale_registrations`] | The leader | Removes the Consul registrations of lost nodes |
+//! | [`annotations`] | Every server; only the leader posts | Posts finished deployments to Grafana |
+//! | [`archive`] | Every server | Appends finished deployments to its disk |
+//! | [`cluster_backups`] | Every server | Writes scheduled backups of the cluster state |
+//!
+//! Tasks reach the cluster only through [`ControlPlane`], and pure code in `cluster` makes their decisions. API
+//! handlers read their results from [`TaskResults`], and share the operations in [`agents`] and [`journal`].
+
+pub mod agents;
+pub mod annotations;
+pub mod archive;
+pub mod autoscaler;
+pub mod cluster_backups;
+pub mod cost;
+pub mod data_backups;
+mod error;
+pub mod journal;
+pub mod runner;
+pub mod stale_registrations;
+
+pub use error::Error;
+
+use annotations::{Annotator, Grafana};
+use archive::{Archive, Archiver};
+use autoscaler::{AutoscaleDecisions, AutoscaleTask};
+use cluster_backups::{Backups, ClusterBackupTask};
+use control::ControlPlane;
+use cost::{CostMeter, CostRecorder, LatestMeasurements};
+use data_backups::{DataBackupTask, DataBackups};
+use runner::Runner;
+use stale_registrations::RegistrationCleaner;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// What the tasks have found out, for the API to report. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct TaskResults {
+    pub autoscale: AutoscaleDecisions,
+    pub measurements: LatestMeasurements,
+    pub data_backups: DataBackups,
+    /// This server's scheduled backups. If `None`, snapshots are only taken on request.
+    pub cluster_backups: Option<Backups>,
+}
+
+/// The settings of the optional tasks. A task whose setting is `None` does not run.
+#[derive(Default)]
+pub struct Config {
+    /// The directory for the deployment archive and the time of the last cluster backup.
+    pub history_dir: Option<PathBuf>,
+    pub grafana: Option<Grafana>,
+    pub consul: Option<consul_agent::Client>,
+}
+
+/// Starts all tasks. They stop when the returned runner is dropped.
+pub fn start(control: impl ControlPlane, config: Config, results: &TaskResults) -> Runner {
+    let control: Arc<dyn ControlPlane> = Arc::new(control);
+    let handle = || Arc::clone(&control);
+    let mut runner = Runner::new(handle());
+    runner.spawn(AutoscaleTask::new(handle(), results.autoscale.clone()));
+    runner.spawn(CostRecorder::new(handle(), CostMeter::new(handle(), results.measurements.clone())));
+    runner.spawn(DataBackupTask::new(handle(), results.data_backups.clone()));
+    if let Some(consul) = config.consul {
+        runner.spawn(RegistrationCleaner::new(handle(), consul));
+    }
+    if let Some(annotator) = config.grafana.and_then(|grafana| Annotator::new(handle(), grafana)) {
+        runner.spawn(annotator);
+    }
+    if let Some(backups) = results.cluster_backups.clone() {
+        runner.spawn(ClusterBackupTask::new(handle(), backups.recording_in(config.history_dir.as_deref())));
+    }
+    if let Some(dir) = config.history_dir {
+        runner.spawn(Archiver::new(handle(), Archive::new(dir)));
+    }
+    runner
+}
