@@ -1,9 +1,10 @@
 //! Applies log entries to the state.
 //!
 //! Every server applies the same entries in the same order and must reach the same state. Code here may depend only on
-//! the state and the entry, never on a clock or randomness. A rejected entry changes only the index and the time.
+//! the state and the entry, never on a clock or randomness. A rejected entry changes only the index and the time:
+//! [`State::apply`] undoes it, so a command may fail after it has changed the state.
 //!
-//! Any message that is stored in the state is part of the format and must not be reworded; see `stored_text`.
+//! Any message that is stored in the state is part of the format. Store a new reason as a code; see `stored_text`.
 
 mod admission;
 mod certificates;
@@ -38,12 +39,12 @@ pub use membership::moves::MoveBlocker;
 use crate::command::{Applied, Command, Entry, Principal, Rejected};
 use crate::event::Event;
 use crate::state::State;
-use crate::state::format_version::{JOB_GATES, NO_BACKOFF_ON_HOST_FAILURE, SHARED_BACKOFF};
+use crate::state::format_version::{JOB_GATES, NO_BACKOFF_ON_HOST_FAILURE, SHARED_BACKOFF, FAILURE_CODES, UNDO_ALL_COMMANDS};
 use crate::state::routes::RouteIndex;
 use job_runs::jobs::AttemptResult;
 use membership::adopt::AdoptedBy;
 use model::{
-    App, AppId, ClusterId, ClusterTime, Comparison, Condition, Deployment, DeploymentId, FailedInstance, Failure, Goal,
+    App, AppId, ClusterId, ClusterTime, Comparison, Condition, Deployment, DeploymentId, FailedInstance, Failure, FailureCode, Goal,
     Hash128, Instance, InstanceId, Node, NodeId, Outcome, PathId, Reservation, Settings, StartFailureCause, StopReason,
     TerminationKind, Timestamp, Version, VersionFailure,
 };
@@ -71,16 +72,33 @@ impl State {
         self.time = entry.time;
         // 0 is reserved for state that has no cluster time yet.
         self.moment = self.moment.max(entry.moment).max(ClusterTime(1));
+        self.check_access(&entry.principal, &entry.command)?;
+        let checkpoint = self.needs_checkpoint(&entry.command).then(|| self.clone());
         let applied = Applied { index: entry.index, ..Applied::default() };
         let touched = BTreeSet::new();
         let mut change =
             Applier { state: self, applied, ordinal: 0, touched, pruned: BTreeSet::new(), principal: entry.principal };
-        change.state.check_access(&change.principal, &entry.command)?;
-        change.dispatch(entry.command)?;
+        let result = change.dispatch(entry.command);
+        // A repeated request gets the original's result, and must not change anything either.
+        if let Some(checkpoint) = checkpoint.filter(|_| result.is_err() || change.applied.repeated) {
+            *change.state = checkpoint;
+        }
+        result?;
         change.record_drift_authors();
         change.update_volumes();
         change.update_status_histories();
         Ok(change.applied)
+    }
+
+    /// Returns whether to keep a copy of the state, so that the command can be undone. The copy is cheap, but every
+    /// change then has to copy the tree nodes that the two states share.
+    fn needs_checkpoint(&self, command: &Command) -> bool {
+        match command {
+            // These are most of the log. They skip what is no longer valid, and are rejected only if that is everything.
+            Command::Report { .. } | Command::ReportPull { .. } | Command::Execute { .. } => false,
+            Command::Deploy { .. } | Command::Apply { .. } | Command::PutEnvironment { .. } => true,
+            _ => self.format_version() >= UNDO_ALL_COMMANDS,
+        }
     }
 }
 
@@ -438,17 +456,21 @@ impl Applier<'_> {
         let (time, now) = (self.time(), self.now());
         let Some(app) = self.state.apps.get(&instance.app) else { return };
         let mut app = App::clone(app);
+        let volume = instance.reservation.filter(|_| kind == TerminationKind::NotStarted);
+        let code = volume.and_then(|volume| FailureCode::from_agent_message(&message, volume));
+        let code = code.filter(|_| self.state.format_version() >= FAILURE_CODES);
         let failure = Arc::new(Failure {
             instance: instance.id,
             node: instance.node.clone(),
             kind,
             exit_code,
-            message,
+            text: if code.is_some() { String::new() } else { message.clone() },
+            code,
             at: time,
             version: instance.version,
             evidence: None,
         });
-        app.last_failure = Some(Arc::clone(&failure));
+        app.last_failure = Some(failure);
         if app.is_current(instance) {
             let (format_version, policy, launched) = (self.state.format_version(), &app.current.spec.policy, instance.launched);
             // Count simultaneous failures once. Otherwise a Docker crash under fifty instances would cause minutes of
@@ -465,7 +487,7 @@ impl Applier<'_> {
                 .record_failure(FailedInstance::of(instance, app.required_checks(instance).0, kind, now), (time, now));
         }
         self.put_app(app);
-        self.fail_observers_of(instance, &failure.message);
+        self.fail_observers_of(instance, &message);
     }
 
     /// Removes an instance whose container is gone and frees its resources.

@@ -3,6 +3,7 @@
 mod deployment;
 mod directory;
 mod environment;
+mod failure_codes;
 mod idempotency;
 mod lock;
 mod perf_report;
@@ -15,6 +16,7 @@ pub use environment::{
     ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions,
     PREVIEW_HOST_VARIABLE, Suspension,
 };
+pub use failure_codes::{FailureCode, RollbackConflict, VOLUME_DISAPPEARED};
 pub use idempotency::{CompletedRequest, Hash128, IDEMPOTENCY_KEYS_MAX, IDEMPOTENCY_TTL_MS, IdempotencyKey};
 pub use lock::{LOCK_MS, LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LOCKS_MAX, Lock, LockEnd, LockOptions};
 pub use perf_report::{PERF_REPORT_BYTES_MAX, PERF_REPORTS_KEPT, PERF_REPORTS_MAX, PerfReport};

@@ -19,6 +19,6 @@ pub use data::{
     VerificationOutcome, invalid_data_labels, select_snapshot,
 };
 pub use import::{Baseline, Import, ImportOptions, ImportOutcome, ImportSource};
-pub use missing_volume::{MissingCause, MissingVolume, VOLUME_DISAPPEARED};
+pub use missing_volume::{MissingCause, MissingVolume};
 pub use volume::{ExternalVolume, Fetch, HostVolume, PersistentVolume, Reservation, SecretVolume, Volume, VolumeMode};
 pub use volume_role::{Retention, RetentionReason, VolumeChange, VolumeRole};

@@ -404,7 +404,7 @@ fn n_desired(app: &App) -> u32 {
 fn failed_to_pull(app: &App) -> bool {
     let mut pulls = app.image_pulls.iter().flat_map(|it| it.nodes.values());
     pulls.any(|pull| matches!(pull.status, cluster::PullStatus::Failed(_)))
-        || app.last_failure.as_ref().is_some_and(|failure| failure.message.starts_with("cannot pull image "))
+        || app.last_failure.as_ref().is_some_and(|failure| failure.text.starts_with("cannot pull image "))
 }
 
 /// Returns whether the app has persistent volumes.

@@ -27,22 +27,21 @@ impl Applier<'_> {
             return Err(Rejected::InvalidEnvironment { path, why });
         }
         let next_port = self.choose_ports(&mut request)?;
-        let before = self.state.environments.clone();
         let (suspended, force, is_alone) = (options.suspended, request.force, request.apps.is_empty());
         let environment = self.environment(&path, options);
         self.state.environments.insert(path.clone(), Arc::new(environment));
         let is_made = self.state.group(&path).is_some();
-        let mut done = Ok(());
         if !is_made || !request.apps.is_empty() {
             let groups = if is_made { Vec::new() } else { vec![(path.clone(), Some(GroupSpec::default()))] };
-            done = self.apply_deploy_request(request, groups);
+            self.apply_deploy_request(request, groups)?;
         }
-        if let Some(suspended) = suspended.filter(|_| is_alone && done.is_ok()) {
-            done = if suspended { self.suspend_environment(&path, force) } else { self.resume_environment(&path, force) };
+        if self.applied.repeated {
+            return Ok(());
         }
-        if done.is_err() || self.applied.repeated {
-            self.state.environments = before;
-            return done;
+        match suspended.filter(|_| is_alone) {
+            Some(true) => self.suspend_environment(&path, force)?,
+            Some(false) => self.resume_environment(&path, force)?,
+            None => {}
         }
         self.state.next_service_port = next_port;
         if let Some(environment) = self.state.environment(&path).map(Arc::clone) {

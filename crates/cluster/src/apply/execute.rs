@@ -461,6 +461,13 @@ impl Applier<'_> {
                 self.revert(&deployment, targets, by, outcome);
                 self.pin_rolled_back(&deployment, undone, &reason);
             }
+            Some(Err(Rejected::ServiceInstances { app })) => {
+                let rollback_conflict = Some(model::RollbackConflict::ServiceInstances { app });
+                let deployment = Deployment { rollback_conflict, ..Deployment::clone(&deployment) };
+                self.state.deployments.insert(id, Arc::new(deployment));
+                self.end_deployment(id, Outcome::Failed { reason, rolled_back_by: None });
+            }
+            // Releases store these conflicts as text. A new one gets a code, as above.
             Some(Err(conflict)) => {
                 let reason = StoredText::NotRolledBack { reason: &reason, conflict: &conflict }.render(self.state);
                 self.end_deployment(id, Outcome::Failed { reason, rolled_back_by: None });

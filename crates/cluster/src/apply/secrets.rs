@@ -60,7 +60,7 @@ impl Applier<'_> {
         Ok(())
     }
 
-    /// Sets several secrets without restarting anything. The caller must undo the change if it fails.
+    /// Sets several secrets without restarting anything.
     pub(super) fn set_secrets(&mut self, values: impl Iterator<Item = (PathId, Ciphertext)>) -> Result<(), Rejected> {
         let mut shared_version = None;
         for (path, sealed) in values {

@@ -2,8 +2,10 @@
 //!
 //! Servers compare checksums of their whole state, and a server that disagrees with the majority stops. During a
 //! rolling upgrade, old and new binaries apply the same entries, so both must store the same bytes. Never change the
-//! wording of a released format version. To reword a stored message, add the new wording here under a new format
-//! version.
+//! wording of a released format version.
+//!
+//! Add no message here. Store a new reason as a code with its data, such as [`model::FailureCode`], and word it for
+//! display. The test `stored_text` pins the sentences that releases store.
 //!
 //! This does not apply to text that arrives in a command, or to rejections that are only returned to the caller.
 

@@ -169,7 +169,7 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
         && failure.at.max(failure.version) >= app.current.version
         && state.node(&failure.node).is_some()
     {
-        sentences.push(format!("{id}: last failure on {}: {}", failure.node, truncate_quote(&failure.message)));
+        sentences.push(format!("{id}: last failure on {}: {}", failure.node, truncate_quote(&failure.message())));
     }
     sentences
 }

@@ -303,7 +303,7 @@ pub fn top_rejection_reason(declined: &BTreeMap<Reason, u32>) -> &'static str {
 /// Returns a short description of a failure.
 fn cause(it: &Failure) -> String {
     match (it.kind, it.exit_code) {
-        (TerminationKind::NotStarted, _) => StartFailureCause::of(&it.message).name().to_owned(),
+        (TerminationKind::NotStarted, _) => StartFailureCause::of(&it.text).name().to_owned(),
         (TerminationKind::OutOfMemory, _) => "out of memory".to_owned(),
         (TerminationKind::Unhealthy, _) => "health check".to_owned(),
         (TerminationKind::Vanished, None) => "container gone".to_owned(),

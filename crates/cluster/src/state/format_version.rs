@@ -162,6 +162,12 @@ pub(crate) const IMAGE_PULLS: u32 = 12;
 /// An instance with a route and no checks serves only once its port accepts connections.
 pub(crate) const PORT_READINESS: u32 = 12;
 
+/// Every rejected command is undone. Earlier versions undo only those that deploy a request.
+pub(crate) const UNDO_ALL_COMMANDS: u32 = 12;
+
+/// New failure reasons are stored as codes.
+pub(crate) const FAILURE_CODES: u32 = 12;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.

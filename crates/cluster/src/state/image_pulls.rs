@@ -33,7 +33,7 @@ impl State {
         let run = app.current.run;
         let is_image_failure = |failure: &Failure| {
             failure.kind == TerminationKind::NotStarted
-                && StartFailureCause::of(&failure.message) == StartFailureCause::Image
+                && StartFailureCause::of(&failure.text) == StartFailureCause::Image
                 && app.versions.get(&failure.version).is_some_and(|version| version.run == run)
         };
         // A job has no instance between its runs, so an old failure would look current.

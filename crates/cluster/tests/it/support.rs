@@ -8,6 +8,15 @@ use std::collections::BTreeMap;
 /// A mebibyte.
 pub(crate) const MIB: u64 = 1 << 20;
 
+/// Asserts that `entry` changed only the index and the time. Every test checks this for each rejected or repeated
+/// command.
+fn assert_unchanged(mut before: State, after: &State, entry: Entry) {
+    let Entry { index, time, moment, command, .. } = entry;
+    let empty_plan = Command::Execute { steps: Vec::new() };
+    before.apply(Entry { index, time, moment, principal: Principal::Leader, command: empty_plan }).unwrap_err();
+    assert!(before == *after, "the command was not undone: {command:?}");
+}
+
 /// A cluster and its leader's work queue.
 pub(crate) struct Cluster {
     pub(crate) state: State,
@@ -73,7 +82,12 @@ impl Cluster {
         self.now += 1;
         let time = Timestamp(self.now.saturating_add_signed(self.skew_ms));
         let entry = Entry { index: self.index, time, moment: ClusterTime(self.now), principal, command };
-        let applied = self.state.apply(entry)?;
+        let before = self.state.clone();
+        let result = self.state.apply(entry.clone());
+        if result.as_ref().map_or(true, |applied| applied.repeated) {
+            assert_unchanged(before, &self.state, entry);
+        }
+        let applied = result?;
         self.work_queue.on_events(&self.state, &applied.events);
         Ok(applied)
     }

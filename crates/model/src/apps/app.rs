@@ -444,8 +444,11 @@ pub struct Failure {
     /// The container's exit code, if any.
     #[serde(default)]
     pub exit_code: Option<i64>,
-    /// The error message.
-    pub message: String,
+    /// The error message, or empty if there is a code. Show [`Failure::message`] instead.
+    #[serde(rename = "message")]
+    pub text: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<crate::FailureCode>,
     /// When the cluster recorded it.
     pub at: Timestamp,
     /// The app version that it was launched with.
@@ -453,6 +456,13 @@ pub struct Failure {
     /// Its diagnostics, once the agent has saved them.
     #[serde(default)]
     pub evidence: Option<Arc<Diagnostics>>,
+}
+
+impl Failure {
+    /// Returns the reason for display. Nothing that is stored may depend on it.
+    pub fn message(&self) -> String {
+        self.code.as_ref().map_or_else(|| self.text.clone(), ToString::to_string)
+    }
 }
 
 impl App {

@@ -57,6 +57,9 @@ pub struct Deployment {
     /// The deployments that handed their apps to this one and are still observing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub predecessors: Vec<DeploymentId>,
+    /// Why it was not rolled back after it failed. Released conflicts are part of the outcome's reason instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback_conflict: Option<crate::RollbackConflict>,
 }
 
 /// A deployment's change to one app.
@@ -182,7 +185,7 @@ pub enum Outcome {
     Cancelled,
     /// It made no progress for too long.
     Failed {
-        /// The error message.
+        /// The error message. Show [`Deployment::failure_message`] instead.
         reason: String,
         /// The rollback deployment, if any.
         rolled_back_by: Option<DeploymentId>,
@@ -190,6 +193,15 @@ pub enum Outcome {
 }
 
 impl Deployment {
+    /// Returns why it failed, for display.
+    pub fn failure_message(&self) -> Option<String> {
+        let Some(Outcome::Failed { reason, .. }) = &self.outcome else { return None };
+        Some(match &self.rollback_conflict {
+            Some(conflict) => format!("{reason}; not rolled back: {conflict}"),
+            None => reason.clone(),
+        })
+    }
+
     /// Returns whether it is still in progress.
     pub const fn is_active(&self) -> bool {
         self.outcome.is_none()

@@ -3,9 +3,6 @@
 use crate::{AppId, InstanceId, NodeId, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// Part of every agent's error for a volume whose directory no longer exists.
-pub const VOLUME_DISAPPEARED: &str = "has disappeared from this node";
-
 /// A volume that an app waits for. The app gets no empty volume in its place until a user imports, clears or restores
 /// its data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use super::{status, task_id};
 use crate::time;
 use crate::v3;
 use cluster::{
-    AppId, Condition, Deployment, Event, Goal, Health, Instance, Lock, LockEnd, NodeStatus, Outcome, PathId, StopReason,
+    AppId, Condition, Deployment, Event, Goal, Health, Instance, Lock, LockEnd, NodeStatus, PathId, StopReason,
 };
 
 /// The event types, in the order of `docs/how-to/monitoring.md`.
@@ -86,9 +86,9 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
         Event::DeploymentPaused { deployment } => deployment_event(deployment, "deployment-paused", "paused"),
         Event::DeploymentResumed { deployment } => deployment_event(deployment, "deployment-continued", "resumed"),
         Event::DeploymentEnded { deployment } => {
-            let message = match &deployment.outcome {
-                Some(Outcome::Failed { reason, .. }) => format!("failed: {reason}"),
-                _ => status(deployment).to_owned(),
+            let message = match deployment.failure_message() {
+                Some(reason) => format!("failed: {reason}"),
+                None => status(deployment).to_owned(),
             };
             deployment_event(deployment, DEPLOYMENT_ENDED, message)
         }

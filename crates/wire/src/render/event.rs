@@ -164,7 +164,7 @@ fn ended(deployment: &Deployment, light: bool) -> Vec<EventBody> {
         Some(Outcome::Superseded { by }) => format!("superseded by deployment {by}"),
         Some(Outcome::RolledBack { by }) => format!("rolled back by deployment {by}"),
         Some(Outcome::Cancelled) => "cancelled".to_owned(),
-        Some(Outcome::Failed { reason, .. }) => reason.clone(),
+        Some(Outcome::Failed { .. }) => deployment.failure_message().unwrap_or_default(),
     };
     vec![EventBody::DeploymentFailed { id, plan, reason }]
 }

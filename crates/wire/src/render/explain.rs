@@ -242,7 +242,7 @@ pub fn explain_instance(state: &State, id: InstanceId, now: ClusterTime) -> Opti
 }
 
 fn describe_failure(it: &Failure) -> String {
-    format!("on {}: {}", it.node, it.message)
+    format!("on {}: {}", it.node, it.message())
 }
 
 /// Returns the status, its start time and the reasons for an instance that has not terminated.

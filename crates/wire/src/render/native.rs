@@ -137,7 +137,7 @@ pub fn deployment_report(state: &State, it: &Deployment, now: ClusterTime) -> v3
         provenance: provenance(&it.provenance),
         changes: changes.collect(),
         waiting: match &it.outcome {
-            Some(Outcome::Failed { reason, .. }) => vec![reason.clone()],
+            Some(Outcome::Failed { .. }) => it.failure_message().into_iter().collect(),
             _ => explain::deployment(state, it, now),
         },
         evidence: deployment_diagnostics(state, it),
@@ -249,7 +249,7 @@ pub(super) fn failure_diagnostics(app: &AppId, failure: &Failure) -> v3::Failure
         node: failure.node.to_string(),
         version: time::print(failure.version),
         at: time::print(failure.at),
-        message: failure.message.clone(),
+        message: failure.message(),
         ..v3::FailureDiagnostics::default()
     };
     let Some(it) = &failure.evidence else { return printed };

@@ -412,7 +412,7 @@ fn last_failure(app: &App, failure: &Failure) -> v2::TerminationHistory {
         instance_id: instance_id(&app.id, failure.instance),
         started_at: time::print(failure.at),
         terminated_at: time::print(failure.at),
-        message: Some(failure.message.clone()).filter(|it| !it.is_empty()),
+        message: Some(failure.message()).filter(|it| !it.is_empty()),
         containers: terminations(app, failure.instance, failure.version, failure.kind),
     }
 }

@@ -147,14 +147,14 @@ pub fn image(run: &RunSpec) -> Option<&str> {
 }
 
 fn short_failure(app: &AppId, it: &Failure) -> v3::FailureSummary {
-    let message = &it.message;
+    let message = it.message();
     let end = message.floor_char_boundary(MESSAGE_BYTES_MAX);
     v3::FailureSummary {
         at: time::print(it.at),
         task: task_id(app, it.instance),
         node: it.node.to_string(),
         version: time::print(it.version),
-        message: if end < message.len() { format!("{}…", &message[..end]) } else { message.clone() },
+        message: if end < message.len() { format!("{}…", &message[..end]) } else { message },
     }
 }
 

@@ -89,7 +89,7 @@ pub fn task_failure(state: &State, app: &AppId, failure: &Failure) -> v2::TaskFa
     v2::TaskFailure {
         app_id: app.to_string(),
         host: host(state, &failure.node),
-        message: failure.message.clone(),
+        message: failure.message(),
         slave_id: Some(failure.node.to_string()),
         state: end_state(failure.kind).to_owned(),
         task_id: task_id(app, failure.instance),

@@ -10,15 +10,11 @@ use model::{App, AppSpec, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRETS_MAX,
 use std::sync::Arc;
 
 impl Applier<'_> {
-    /// Runs `change` with those generated passwords that do not exist yet. They are kept only if it succeeds.
-    pub(crate) fn with_passwords(
-        &mut self,
-        mut passwords: Vec<(PathId, Ciphertext)>,
-        change: impl FnOnce(&mut Self) -> Result<(), Rejected>,
-    ) -> Result<(), Rejected> {
+    /// Stores those generated passwords that do not exist yet, and returns the events for them.
+    pub(crate) fn add_passwords(&mut self, mut passwords: Vec<(PathId, Ciphertext)>) -> Result<Vec<Event>, Rejected> {
         passwords.retain(|(path, _)| !self.state.secrets.contains_key(path));
         if passwords.is_empty() {
-            return change(self);
+            return Ok(Vec::new());
         }
         let stored: usize = self.state.secrets.values().map(|it| it.bytes()).sum();
         let added: usize = passwords.iter().map(|it| it.1.as_bytes().len()).sum();
@@ -27,21 +23,14 @@ impl Applier<'_> {
         }
         // The version that the deployment is about to get.
         let version = self.time().max(self.state.newest_version.plus_ms(1));
-        let before = self.state.secrets.clone();
-        for (path, sealed) in &passwords {
-            let value = SecretValue { sealed: sealed.clone(), by: self.principal.display_name().to_owned() };
+        let mut events = Vec::new();
+        for (path, sealed) in passwords {
+            let value = SecretValue { sealed, by: self.principal.display_name().to_owned() };
             let secret = Secret { path: path.clone(), values: OrdMap::unit(version, Arc::new(value)) };
             self.state.secrets.insert(path.clone(), Arc::new(secret));
+            events.push(Event::SecretSet { path, version, created: true });
         }
-        let result = change(self);
-        if result.is_err() || self.applied.repeated {
-            self.state.secrets = before;
-            return result;
-        }
-        for (path, _) in passwords {
-            self.event(Event::SecretSet { path, version, created: true });
-        }
-        Ok(())
+        Ok(events)
     }
 
     /// Rejects a new password while an app depends on instances that a restart is unlikely to replace.

@@ -391,6 +391,7 @@ impl Applier<'_> {
             is_rollback: targets.is_rollback && self.state.format_version() >= GROUP_ROLLBACKS,
             observes_until: None,
             predecessors: inherited.predecessors,
+            rollback_conflict: None,
         };
         self.applied.deployment = Some(id);
         if changed || !deployment.groups.is_empty() {

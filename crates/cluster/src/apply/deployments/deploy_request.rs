@@ -24,8 +24,12 @@ impl Applier<'_> {
 
     /// Deploys the requested apps together with other targets.
     pub(super) fn deploy_with(&mut self, mut request: DeployCommand, others: Targets) -> Result<(), Rejected> {
-        let passwords = std::mem::take(&mut request.passwords);
-        self.with_passwords(passwords, |it| it.deploy_requested_apps(request, others))
+        let password_events = self.add_passwords(std::mem::take(&mut request.passwords))?;
+        self.deploy_requested_apps(request, others)?;
+        if !self.applied.repeated {
+            self.applied.events.extend(password_events);
+        }
+        Ok(())
     }
 
     fn deploy_requested_apps(&mut self, request: DeployCommand, others: Targets) -> Result<(), Rejected> {

@@ -25,10 +25,9 @@ impl Applier<'_> {
         if request.deploy.once.is_some_and(|it| self.state.completed_request(it).is_some()) {
             return self.apply_deploy_request(request.deploy.clone(), Vec::new());
         }
-        // Apps are checked against the new policies and secrets, so a rejection has to undo those.
         let before = self.state.clone();
-        let result = self.apply_objects(request).and_then(|()| self.check_ownership(&before, request));
-        result.inspect_err(|_| *self.state = before)
+        self.apply_objects(request)?;
+        self.check_ownership(&before, request)
     }
 
     /// Runs after the change, because only the deployment knows which definitions differ.

@@ -331,7 +331,7 @@ fn launch_timeout_replaces_instance_and_resets_on_progress() {
     cluster.wait(100_000);
     assert_ne!(cluster.wanted("/web"), [first]);
     let failure = cluster.app("/web").last_failure.clone().unwrap();
-    assert!(failure.message.contains("did not start in time") && failure.message.contains("pulling image"));
+    assert!(failure.text.contains("did not start in time") && failure.text.contains("pulling image"));
 }
 
 #[test]

@@ -352,7 +352,7 @@ impl Host {
     fn start(&mut self, assignment: &Assignment, snapshots: &[(DataSnapshot, Rows)]) -> OperationResult {
         if let Some(volume) = assignment.reservation.filter(|it| !self.disk.contains_key(it)) {
             if assignment.has_data {
-                let message = format!("volume {volume} {VOLUME_DISAPPEARED}");
+                let message = format!("volume {volume} {VOLUME_DISAPPEARED}: /volumes/{volume} is missing");
                 return OperationResult::Rejected { message, container: Container::Absent };
             }
             let name = assignment.spec.as_ref().and_then(|it| it.policy.labels.get(DATA_LABEL));

@@ -20,7 +20,7 @@ fn crashed_instance_is_replaced_and_recorded() {
         "a long-lived instance is replaced immediately"
     );
     let failure = cluster.app("/web").last_failure.clone().unwrap();
-    assert_eq!((failure.instance, failure.kind, &*failure.message), (victim, TerminationKind::Failed, "exit code 1"));
+    assert_eq!((failure.instance, failure.kind, &*failure.text), (victim, TerminationKind::Failed, "exit code 1"));
     cluster.settle();
     assert_eq!(cluster.summary("/web"), "2 new healthy");
 }

@@ -1,0 +1,83 @@
+//! Failure reasons that the state stores as codes.
+//!
+//! Servers compare checksums of the stored form, so a released variant never changes. Its wording is not stored, and
+//! may change at any time.
+
+use crate::{AppId, InstanceId};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// Part of every agent's error for a volume whose directory no longer exists. Released agents send it, so it is part of
+/// the agent protocol.
+pub const VOLUME_DISAPPEARED: &str = "has disappeared from this node";
+
+/// Why an instance failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FailureCode {
+    /// A volume that had data no longer has its directory on the node.
+    VolumeDisappeared { volume: InstanceId, directory: String },
+}
+
+impl FailureCode {
+    /// Recognizes an agent's error for an instance that could not start on `volume`. The result is stored, so a change
+    /// here needs a new format version.
+    pub fn from_agent_message(message: &str, volume: InstanceId) -> Option<Self> {
+        let (_, details) = message.split_once(&format!("{volume} {VOLUME_DISAPPEARED}: "))?;
+        // A long message is truncated.
+        let directory = details.split_once(" is missing").map_or(details, |(directory, _)| directory);
+        Some(Self::VolumeDisappeared { volume, directory: directory.to_owned() })
+    }
+}
+
+impl fmt::Display for FailureCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::VolumeDisappeared { volume, directory } => write!(
+                f,
+                "volume {volume} has disappeared from this node: {directory} is missing. If the node's disk is not \
+                 mounted, mount it"
+            ),
+        }
+    }
+}
+
+/// Why a failed deployment could not be rolled back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RollbackConflict {
+    /// The earlier version of a backing service has several instances.
+    ServiceInstances { app: AppId },
+}
+
+impl fmt::Display for RollbackConflict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::ServiceInstances { app } => {
+                write!(f, "service '{app}' would have more than one instance, each with its own data")
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ClusterId;
+
+    #[test]
+    fn recognizes_the_messages_of_all_agents() {
+        let [volume, other] = [1, 2].map(|index| InstanceId::derive(ClusterId(1), index, 0));
+        let expected = FailureCode::VolumeDisappeared { volume, directory: "/var/lib/my disk".to_owned() };
+        for message in [
+            format!(
+                "persistent volume '/data' of reservation {volume} has disappeared from this node: /var/lib/my disk is \
+                 missing. Restore it or remount its disk"
+            ),
+            format!("volume {volume} has disappeared from this node: /var/lib/my disk is missing. If the node's disk"),
+            format!("volume {volume} has disappeared from this node: /var/lib/my disk"),
+        ] {
+            assert_eq!(FailureCode::from_agent_message(&message, volume).as_ref(), Some(&expected), "{message}");
+            assert_eq!(FailureCode::from_agent_message(&message, other), None, "{message}");
+        }
+        assert_eq!(FailureCode::from_agent_message(&format!("cannot mount volume {volume}"), volume), None);
+    }
+}
