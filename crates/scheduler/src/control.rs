@@ -3,6 +3,8 @@
 //! The leader loop is the I/O shell around [`Leader`]. It feeds events, heartbeats and time to that pure core and
 //! proposes the commands it returns. It also notifies agent sessions of changes.
 
+mod agent_queries;
+mod metrics;
 mod readiness;
 
 use crate::gateways::Publisher;
@@ -16,7 +18,7 @@ use crate::state_machine::payload;
 use async_trait::async_trait;
 use cluster::autoscale::TrafficSample;
 use cluster::{
-    AppId,    AppSpec, Applied, Ciphertext, ClusterId, ClusterTime, Command, Event, Member, NodeId, Outcome, PathId, Plaintext,
+    AppId,    AppSpec, Applied, Ciphertext, ClusterId, ClusterTime, Command, Member, NodeId, PathId, Plaintext,
     Principal, Rejected, Settings, State, Timestamp,
 };
 use control::truncated_sha256;
@@ -32,8 +34,8 @@ use model::protocol::{
     AgentQuery, DataQuery, DataResponse, ExecQuery, FromExec, ImageQuery, ImageResponse, LogQuery, LogResponse,
     OrphanResponse, StatsQuery, StatsResponse, UsageHistoryResponse,
 };
-use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntGauge, Opts, Registry};
-use serde::de::DeserializeOwned;
+use metrics::Metrics;
+use prometheus::Registry;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io;
@@ -50,9 +52,6 @@ const EXEC_INPUT_CAPACITY: usize = 16;
 
 /// How often a follower checks for idle connections.
 const FOLLOWER_TICK: Duration = Duration::from_secs(1);
-
-/// The connection is closed if an agent sends nothing for this long after a query.
-const AGENT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Timeout for a leadership transfer.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -636,107 +635,6 @@ impl ControlPlane for Control {
     }
 }
 
-/// One item of an agent's streamed response.
-trait AgentResponse: DeserializeOwned + Send + 'static {
-    /// Returns whether this item ends the stream.
-    fn is_end(&self) -> bool;
-
-    /// Creates an error item.
-    fn failed(reason: String) -> Self;
-
-    /// Returns the item to emit, if any, when the agent disconnects before the end.
-    fn cut() -> Option<Self>;
-}
-
-impl AgentResponse for LogResponse {
-    fn is_end(&self) -> bool {
-        matches!(self, Self::End)
-    }
-
-    fn failed(reason: String) -> Self {
-        Self::Failed { reason }
-    }
-
-    /// A client that follows logs reconnects and resumes.
-    fn cut() -> Option<Self> {
-        None
-    }
-}
-
-impl AgentResponse for ImageResponse {
-    fn is_end(&self) -> bool {
-        matches!(self, Self::End)
-    }
-
-    fn failed(reason: String) -> Self {
-        Self::Failed { reason }
-    }
-
-    fn cut() -> Option<Self> {
-        Some(Self::failed("its agent closed the connection: older agents cannot query registries".to_owned()))
-    }
-}
-
-impl AgentResponse for OrphanResponse {
-    fn is_end(&self) -> bool {
-        matches!(self, Self::End)
-    }
-
-    fn failed(reason: String) -> Self {
-        Self::Failed { reason }
-    }
-
-    fn cut() -> Option<Self> {
-        Some(Self::failed("its agent closed the connection: older agents cannot describe orphans".to_owned()))
-    }
-}
-
-impl AgentResponse for DataResponse {
-    fn is_end(&self) -> bool {
-        matches!(self, Self::End)
-    }
-
-    fn failed(reason: String) -> Self {
-        Self::Failed { reason }
-    }
-
-    fn cut() -> Option<Self> {
-        Some(Self::failed(
-            "its agent closed the connection: older agents cannot verify snapshots, and the oldest cannot take them"
-                .to_owned(),
-        ))
-    }
-}
-
-impl AgentResponse for UsageHistoryResponse {
-    fn is_end(&self) -> bool {
-        matches!(self, Self::End)
-    }
-
-    fn failed(reason: String) -> Self {
-        Self::Failed { reason }
-    }
-
-    fn cut() -> Option<Self> {
-        Some(Self::failed("its agent closed the connection early: older agents keep no usage history".to_owned()))
-    }
-}
-
-impl AgentResponse for StatsResponse {
-    fn is_end(&self) -> bool {
-        matches!(self, Self::End)
-    }
-
-    fn failed(reason: String) -> Self {
-        Self::Failed { reason }
-    }
-
-    fn cut() -> Option<Self> {
-        let reason = "its agent closed the connection early: older agents do not collect stats";
-        Some(Self::failed(reason.to_owned()))
-    }
-}
-
 /// Returns the bytes available to non-root users and the total bytes of the file system that holds `dir`.
 fn disk_space(dir: &Path) -> Option<(u64, u64)> {
     let disk = rustix::fs::statvfs(dir).ok()?;
@@ -744,29 +642,6 @@ fn disk_space(dir: &Path) -> Option<(u64, u64)> {
 }
 
 impl Control {
-    /// Sends a query to a node's agent and streams the response.
-    fn query_agent<A: AgentResponse>(&self, node: &NodeId, question: AgentQuery) -> BoxStream<'static, A> {
-        let (hub, node) = (self.hub().clone(), node.clone());
-        let responses = async move {
-            let link = match hub.query(&node, &question).await {
-                Ok(link) => link,
-                Err(reason) => return stream::iter([A::failed(reason)]).boxed(),
-            };
-            let responses = stream::unfold(Some(link), |link| async move {
-                let mut link = link?;
-                let reason = match tokio::time::timeout(AGENT_RESPONSE_TIMEOUT, link.receive::<A>()).await {
-                    Ok(Ok(response)) => return (!response.is_end()).then_some((response, Some(link))),
-                    Ok(Err(link::Error::Closed)) => return Some((A::cut()?, None)),
-                    Ok(Err(error)) => error.to_string(),
-                    Err(_) => format!("no response for {} s", AGENT_RESPONSE_TIMEOUT.as_secs()),
-                };
-                Some((A::failed(reason), None))
-            });
-            responses.boxed()
-        };
-        stream::once(responses).flatten().boxed()
-    }
-
     /// Returns this server's advertised host.
     fn host(&self) -> &str {
         let http = &self.inner.bootstrap.member.http;
@@ -814,88 +689,6 @@ pub(crate) fn random_cluster() -> ClusterId {
     // `RandomState` is seeded from the OS random number generator.
     let random = RandomState::new().build_hasher().finish();
     ClusterId((random & 0xffff_ffff_ffff).max(1))
-}
-
-/// Histogram buckets in seconds, from a quick scale-down to a deployment that reaches its deadline.
-const DEPLOYMENT_BUCKETS: [f64; 11] = [1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 3600.0];
-
-/// Leader metrics.
-struct Metrics {
-    deployments: HistogramVec,
-    plan: Histogram,
-    launches: IntCounter,
-    stops: IntCounter,
-    lost: IntCounter,
-    scalings: IntCounter,
-    breaker: IntGauge,
-}
-
-impl Metrics {
-    fn new(registry: &Registry) -> Self {
-        let buckets = prometheus::exponential_buckets(0.000_05, 4.0, 10).expect("constants in range");
-        let options =
-            HistogramOpts::new("ekiden_plan_seconds", "Time to compare desired and actual state and place instances.");
-        let counter = |name: &str, help: &str| {
-            let it = IntCounter::with_opts(Opts::new(name, help)).expect("the name is valid");
-            registry.register(Box::new(it.clone())).expect("registered once");
-            it
-        };
-        let deployments = HistogramOpts::new(
-            "ekiden_deployment_seconds",
-            "Duration of deployments that finished while this server was the leader, by result.",
-        );
-        let it = Self {
-            deployments: HistogramVec::new(deployments.buckets(DEPLOYMENT_BUCKETS.to_vec()), &["result"])
-                .expect("the name is valid"),
-            plan: Histogram::with_opts(options.buckets(buckets)).expect("the name is valid"),
-            launches: counter("ekiden_launches_total", "Instances placed while this server was the leader."),
-            stops: counter("ekiden_stops_total", "Instances asked to stop while this server was the leader."),
-            lost: counter("ekiden_nodes_lost_total", "Nodes marked lost while this server was the leader."),
-            scalings: counter(
-                "ekiden_autoscale_scalings_total",
-                "Instance counts changed by the autoscaler while this server was the leader.",
-            ),
-            breaker: IntGauge::new(
-                "ekiden_breaker_open",
-                "1 while the node-loss circuit breaker is open: too many nodes are unresponsive to mark any as lost.",
-            )
-            .expect("the name is valid"),
-        };
-        registry.register(Box::new(it.plan.clone())).expect("registered once");
-        registry.register(Box::new(it.deployments.clone())).expect("registered once");
-        // Export zeros now, or Prometheus would not see the first observation as an increase.
-        for result in ["succeeded", "superseded", "rolled-back", "cancelled", "failed"] {
-            it.deployments.with_label_values(&[result]);
-        }
-        registry.register(Box::new(it.breaker.clone())).expect("registered once");
-        it
-    }
-
-    fn count(&self, event: &Event) {
-        match event {
-            Event::InstanceLaunched { .. } => self.launches.inc(),
-            Event::AppAutoscaled { .. } => self.scalings.inc(),
-            Event::InstanceStopping { .. } => self.stops.inc(),
-            Event::NodeChanged { node } if node.is_lost() => self.lost.inc(),
-            Event::DeploymentEnded { deployment } => {
-                let result = deployment.outcome.as_ref().map_or("succeeded", result_label);
-                let took_ms = deployment.ended_at.map_or(0, |it| it.since_ms(deployment.version));
-                self.deployments.with_label_values(&[result]).observe(took_ms as f64 / 1000.0);
-            }
-            _ => {}
-        }
-    }
-}
-
-/// Returns the `result` label for an outcome.
-const fn result_label(outcome: &Outcome) -> &'static str {
-    match outcome {
-        Outcome::Succeeded => "succeeded",
-        Outcome::Superseded { .. } => "superseded",
-        Outcome::RolledBack { .. } => "rolled-back",
-        Outcome::Cancelled => "cancelled",
-        Outcome::Failed { .. } => "failed",
-    }
 }
 
 #[cfg(test)]
