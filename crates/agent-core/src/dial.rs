@@ -311,7 +311,10 @@ mod tests {
                     if reached.len() > 1 {
                         assert!(took_ms <= 2 * pace.connect_ms + pace.pause_max_ms, "{took_ms} ms: {calls:?}");
                     }
-                    assert!(took_ms + pace.idle_timeout_ms + pace.alive_every_ms < loss_after_ms, "{took_ms}: {calls:?}");
+                    assert!(
+                        took_ms + pace.idle_timeout_ms + pace.alive_every_ms < loss_after_ms,
+                        "{took_ms}: {calls:?}"
+                    );
                 }
             }
         }

@@ -253,7 +253,8 @@ impl Agent {
             let ports = it.port_wait.as_ref().filter(|_| it.assignment.spec.is_some()).and_then(HealthChecker::wake_at);
             probe.into_iter().chain(ports).chain(question).chain(trial).chain(step).min()
         });
-        let pending_removal = self.pending_deletes.values().filter(|it| self.daemon.listed && !it.busy).map(|it| it.retry_at);
+        let pending_removal =
+            self.pending_deletes.values().filter(|it| self.daemon.listed && !it.busy).map(|it| it.retry_at);
         instances
             .chain(kills)
             .chain(pending_removal)

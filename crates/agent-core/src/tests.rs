@@ -539,7 +539,10 @@ fn deregisters_from_consul_before_stopping() {
     assert_eq!(desk.advance(999), []);
     assert_eq!(desk.advance(1), stop, "an unresponsive Consul delays it by one second");
     let away = || Input::PublishFailed { reason: "connection refused".to_owned() };
-    let reported = |consul_error: Option<&str>| Output::Degraded { reason: None, discovery_error: consul_error.map(str::to_owned) };
+    let reported = |consul_error: Option<&str>| Output::Degraded {
+        reason: None,
+        discovery_error: consul_error.map(str::to_owned),
+    };
     let [stop] = stop;
     let mut desk = deployed();
     assert_eq!(desk.feed(away()), [reported(Some("connection refused"))]);

@@ -4,9 +4,9 @@ use async_trait::async_trait;
 use cluster::autoscale::TrafficSample;
 use cluster::plan;
 use cluster::{
-    AppId,    AppSpec, Applied, CheckResult, Ciphertext, ClusterId, ClusterTime, Command, Condition, DataSnapshot, Entry, Goal,
-    Health, Instance, NodeDescription, NodeId, PathId, Plaintext, PortRange, Principal, Rejected, Resources, Settings,
-    State, Timestamp, WorkQueue,
+    AppId, AppSpec, Applied, CheckResult, Ciphertext, ClusterId, ClusterTime, Command, Condition, DataSnapshot, Entry,
+    Goal, Health, Instance, NodeDescription, NodeId, PathId, Plaintext, PortRange, Principal, Rejected, Resources,
+    Settings, State, Timestamp, WorkQueue,
 };
 use control::PeerConnection;
 use control::{

@@ -3,8 +3,8 @@
 mod apps;
 pub(crate) mod auth;
 mod certificates;
-mod cluster_backups;
 mod cluster;
+mod cluster_backups;
 mod conformance;
 mod conversions;
 mod cost_history;

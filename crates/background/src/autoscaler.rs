@@ -97,7 +97,11 @@ async fn submit(control: &Arc<dyn ControlPlane>, command: Command) {
 }
 
 /// Queries the agents for the CPU use of the apps that have a CPU target, averaged over each app's interval.
-async fn cpu_samples(control: &Arc<dyn ControlPlane>, state: &State, due: &[(&Arc<App>, Autoscale)]) -> BTreeMap<AppId, CpuSamples> {
+async fn cpu_samples(
+    control: &Arc<dyn ControlPlane>,
+    state: &State,
+    due: &[(&Arc<App>, Autoscale)],
+) -> BTreeMap<AppId, CpuSamples> {
     let (clock, now) = (control.now(), control.moment());
     let last = clock.0.saturating_sub(SAMPLE_DELAY_MS) / SAMPLE_INTERVAL_MS;
     let mut samples = BTreeMap::new();
@@ -129,7 +133,11 @@ async fn cpu_samples(control: &Arc<dyn ControlPlane>, state: &State, due: &[(&Ar
     samples
 }
 
-async fn query_agent(control: &Arc<dyn ControlPlane>, node: NodeId, query: StatsQuery) -> Vec<(AppId, InstanceId, u64)> {
+async fn query_agent(
+    control: &Arc<dyn ControlPlane>,
+    node: NodeId,
+    query: StatsQuery,
+) -> Vec<(AppId, InstanceId, u64)> {
     let (mut responses, mut all) = (control.stats(&node, query), Vec::new());
     while let Some(StatsResponse::Usage(used)) = responses.next().await {
         all.extend(used.into_iter().filter_map(|it| Some((it.app, it.instance, (*it.used.cpu_micro.first()?)?))));

@@ -6,14 +6,14 @@ pub use observations::DataBackups;
 
 use crate::agents::query_store;
 use crate::runner::{RunsOn, Task};
-use control::{ControlPlane, Freshness};
-use observations::Tracked;
-use std::sync::Arc;
 use cluster::backups::{self, Attempt, Listing, Observation};
 use cluster::{App, AppId, DataSnapshot, NodeId, State, Timestamp};
+use control::{ControlPlane, Freshness};
 use futures::{StreamExt as _, stream};
 use model::protocol::{DataQuery, DataState, TakeSnapshotRequest, VerifyRequest};
+use observations::Tracked;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Number of agents queried concurrently.

@@ -6,8 +6,8 @@
 //! replacements are healthy or Consul also considers the node dead.
 
 use crate::runner::{RunsOn, Task};
-use cluster::{NodeId, State};
 use cluster::liveness::stale_registrations::{is_replaced, is_stale, lost_node_counts};
+use cluster::{NodeId, State};
 use consul_agent::{Client, Error};
 use control::{ControlPlane, Freshness};
 use futures::future::try_join_all;

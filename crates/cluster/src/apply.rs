@@ -39,14 +39,16 @@ pub use membership::moves::MoveBlocker;
 use crate::command::{Applied, Command, Entry, Principal, Rejected};
 use crate::event::Event;
 use crate::state::State;
-use crate::state::format_version::{JOB_GATES, NO_BACKOFF_ON_HOST_FAILURE, SHARED_BACKOFF, FAILURE_CODES, UNDO_ALL_COMMANDS};
+use crate::state::format_version::{
+    FAILURE_CODES, JOB_GATES, NO_BACKOFF_ON_HOST_FAILURE, SHARED_BACKOFF, UNDO_ALL_COMMANDS,
+};
 use crate::state::routes::RouteIndex;
 use job_runs::jobs::AttemptResult;
 use membership::adopt::AdoptedBy;
 use model::{
-    App, AppId, ClusterId, ClusterTime, Comparison, Condition, Deployment, DeploymentId, FailedInstance, Failure, FailureCode, Goal,
-    Hash128, Instance, InstanceId, Node, NodeId, Outcome, PathId, Reservation, Settings, StartFailureCause, StopReason,
-    TerminationKind, Timestamp, Version, VersionFailure,
+    App, AppId, ClusterId, ClusterTime, Comparison, Condition, Deployment, DeploymentId, FailedInstance, Failure,
+    FailureCode, Goal, Hash128, Instance, InstanceId, Node, NodeId, Outcome, PathId, Reservation, Settings,
+    StartFailureCause, StopReason, TerminationKind, Timestamp, Version, VersionFailure,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -221,7 +223,11 @@ impl Applier<'_> {
     }
 
     fn record_format_support(&mut self, member: u64, format_version: u32) -> Result<(), Rejected> {
-        if self.state.supported_formats.insert(member, format_version) == Some(format_version) { Err(Rejected::NoChange) } else { Ok(()) }
+        if self.state.supported_formats.insert(member, format_version) == Some(format_version) {
+            Err(Rejected::NoChange)
+        } else {
+            Ok(())
+        }
     }
 
     fn compare(&mut self) {
@@ -241,7 +247,8 @@ impl Applier<'_> {
         if format_version <= self.state.format_version() {
             return Err(Rejected::NoChange);
         }
-        if std::mem::replace(&mut self.state.format_version, format_version) < JOB_GATES && format_version >= JOB_GATES {
+        if std::mem::replace(&mut self.state.format_version, format_version) < JOB_GATES && format_version >= JOB_GATES
+        {
             self.state.block_unreleased_apps();
         }
         self.touch_apps_with_volumes();
@@ -472,7 +479,8 @@ impl Applier<'_> {
         });
         app.last_failure = Some(failure);
         if app.is_current(instance) {
-            let (format_version, policy, launched) = (self.state.format_version(), &app.current.spec.policy, instance.launched);
+            let (format_version, policy, launched) =
+                (self.state.format_version(), &app.current.spec.policy, instance.launched);
             // Count simultaneous failures once. Otherwise a Docker crash under fifty instances would cause minutes of
             // backoff.
             let is_counted = format_version >= SHARED_BACKOFF && app.backoff.is_same_incident(launched, now);

@@ -247,7 +247,8 @@ impl Copier<'_> {
 
     /// Returns the problem and the fix if the copy has a fixed address of a database that the environment has copied.
     fn fixed_address(&self, copy: &AppSpec) -> Option<String> {
-        let copied = self.databases.iter().filter(|database| database.is_copied && self.state.format_version() >= COPIED_DATA);
+        let copied =
+            self.databases.iter().filter(|database| database.is_copied && self.state.format_version() >= COPIED_DATA);
         let originals: Vec<&AppSpec> = copied.map(|database| database.spec).collect();
         fixed_addresses::in_definition(self.state, copy, &originals)
     }

@@ -224,7 +224,8 @@ impl Liveness {
         } else {
             state.lost_together.iter().filter(counts).cloned().collect()
         };
-        (state.format_version() >= BREAKER_STATE && !state.lost_together.iter().eq(&lost)).then_some(Command::SetBreakerNodes { lost })
+        (state.format_version() >= BREAKER_STATE && !state.lost_together.iter().eq(&lost))
+            .then_some(Command::SetBreakerNodes { lost })
     }
 
     /// Returns the nodes that have timed out, including those already marked lost.

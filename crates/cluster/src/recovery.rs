@@ -2,7 +2,7 @@
 
 use crate::state::State;
 use model::{
-    App, AppId, AppSpec, DataSnapshot, InstanceId, MissingCause, MissingVolume, NodeId, Reservation, FailureCode,
+    App, AppId, AppSpec, DataSnapshot, FailureCode, InstanceId, MissingCause, MissingVolume, NodeId, Reservation,
 };
 
 /// A volume whose data an app needs and cannot use.
@@ -61,9 +61,11 @@ pub fn losses<'a>(state: &'a State, app: &'a App) -> Vec<Loss<'a>> {
     for volume in state.active_volumes(app).filter(|it| !it.unused) {
         let is_running = state.volume_user(volume).is_some_and(|it| it.is_running());
         let code = app.last_failure.as_ref().and_then(|failure| failure.code.as_ref());
-        let has_disappeared = matches!(code, Some(FailureCode::VolumeDisappeared { volume: id, .. }) if *id == volume.id);
+        let has_disappeared =
+            matches!(code, Some(FailureCode::VolumeDisappeared { volume: id, .. }) if *id == volume.id);
         let Some(node) = state.node(&volume.node) else { continue };
-        let mut orphans = node.orphans.iter().filter(|(_, it)| it.running && !it.pending_removal && it.app == app.id.as_str());
+        let mut orphans =
+            node.orphans.iter().filter(|(_, it)| it.running && !it.pending_removal && it.app == app.id.as_str());
         if node.is_lost() {
             losses.push(Loss::Unreachable(volume));
         } else if let Some((orphan, _)) = orphans.next().filter(|_| !is_running) {

@@ -460,7 +460,8 @@ impl State {
     pub fn had_group(&self, id: &PathId, version: Version) -> bool {
         let had_app = |it: &Arc<App>| self.existed_at(it, version) && it.versions.get_prev(&version).is_some();
         let buried = || {
-            let tombstones = self.tombstones.range(id.first_inside()..).take_while(|(app, _)| id.contains(app.as_str()));
+            let tombstones =
+                self.tombstones.range(id.first_inside()..).take_while(|(app, _)| id.contains(app.as_str()));
             tombstones.into_iter().any(|(_, it)| tombstone_at(it, version).is_some())
         };
         self.tree.contains(&version)

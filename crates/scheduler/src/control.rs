@@ -15,11 +15,12 @@ use crate::member::{RequestError, Status};
 use crate::replica::{self, Handle, Next};
 use crate::sessions;
 use crate::state_machine::payload;
+use agent_queries::AGENT_RESPONSE_TIMEOUT;
 use async_trait::async_trait;
 use cluster::autoscale::TrafficSample;
 use cluster::{
-    AppId,    AppSpec, Applied, Ciphertext, ClusterId, ClusterTime, Command, Member, NodeId, PathId, Plaintext,
-    Principal, Rejected, Settings, State, Timestamp,
+    AppId, AppSpec, Applied, Ciphertext, ClusterId, ClusterTime, Command, Member, NodeId, PathId, Plaintext, Principal,
+    Rejected, Settings, State, Timestamp,
 };
 use control::truncated_sha256;
 use control::{
@@ -30,11 +31,11 @@ use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use identity::{Identity, JoinRole};
 use link::Greeting;
+use metrics::Metrics;
 use model::protocol::{
     AgentQuery, DataQuery, DataResponse, ExecQuery, FromExec, ImageQuery, ImageResponse, LogQuery, LogResponse,
     OrphanResponse, StatsQuery, StatsResponse, UsageHistoryResponse,
 };
-use metrics::Metrics;
 use prometheus::Registry;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -114,17 +115,7 @@ impl Control {
         );
         let id = bootstrap.id;
         let (held, metrics) = (Mutex::default(), Metrics::new(registry));
-        let inner = Inner {
-            replica,
-            id,
-            data_dir,
-            bootstrap,
-            settings,
-            initial_members,
-            hub,
-            held,
-            metrics,
-        };
+        let inner = Inner { replica, id, data_dir, bootstrap, settings, initial_members, hub, held, metrics };
         Self { inner: Arc::new(inner) }
     }
 

@@ -144,7 +144,9 @@ fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Unreadable> {
 }
 
 fn too_new(format_version: u32) -> Unreadable {
-    Unreadable { reason: format!("it uses format version {format_version}, but this binary supports up to {FORMAT_VERSION}") }
+    Unreadable {
+        reason: format!("it uses format version {format_version}, but this binary supports up to {FORMAT_VERSION}"),
+    }
 }
 
 fn not_forwarded() -> Unreadable {

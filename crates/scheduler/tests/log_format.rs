@@ -200,7 +200,10 @@ fn inventory() -> model::protocol::Inventory {
 /// Returns an orphan report with a resource footprint.
 fn with_footprint() -> Command {
     let footprint = Some(Footprint { resources: spec().run.resources, ports: vec![(31_000, Protocol::Both)] });
-    Command::ReportUnassigned { node: NodeId::new("n1"), unassigned: vec![UnassignedContainer { footprint, ..orphan() }] }
+    Command::ReportUnassigned {
+        node: NodeId::new("n1"),
+        unassigned: vec![UnassignedContainer { footprint, ..orphan() }],
+    }
 }
 
 fn steps() -> Vec<Step> {
@@ -362,7 +365,12 @@ fn commands() -> Vec<(&'static str, Command)> {
         Command::Register { node: node() },
         Command::MarkLost { node: node_id.clone() },
         Command::SetBreakerNodes { lost: [node_id.clone()].into() },
-        Command::Degrade { node: node_id.clone(), reason: Some("disk full".to_owned()), consul_error: None, clock: None },
+        Command::Degrade {
+            node: node_id.clone(),
+            reason: Some("disk full".to_owned()),
+            consul_error: None,
+            clock: None,
+        },
         Command::RemoveNode { node: node_id.clone() },
         Command::RegisterGateway { agent: 7, info: gateway() },
         Command::ApproveEdge { agent: 7, approved: true },
@@ -426,7 +434,8 @@ fn rollout_changes() -> [(&'static str, Command); 3] {
     let result = model::protocol::PullResult { app, run: Timestamp(4), error: Some("no such layer".to_owned()) };
     let readiness = Readiness { closed_port: Some("refused".to_owned()), ..Readiness::default() };
     let seen = ObservedState::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness };
-    let waiting = Observation { instance: instance(1), checks_version: Timestamp(5), trial: None, seen, evidence: None };
+    let waiting =
+        Observation { instance: instance(1), checks_version: Timestamp(5), trial: None, seen, evidence: None };
     [
         ("execute_pull", Command::Execute { steps: vec![pull] }),
         ("report_pull", Command::ReportPull { node: node.clone(), result }),

@@ -21,10 +21,14 @@ impl Check for Formats {
                 self.reads.insert(*member, *format_version);
                 self.check_readable(*member, state.format_version(), state)
             }
-            SimEvent::SnapshotInstalled { member, state } => self.check_readable(*member, state.format_version(), state),
-            SimEvent::Applied { member, taken, .. } => {
-                self.check_readable(*member, taken.entry.command.format_version().max(taken.after.format_version()), &taken.after)
+            SimEvent::SnapshotInstalled { member, state } => {
+                self.check_readable(*member, state.format_version(), state)
             }
+            SimEvent::Applied { member, taken, .. } => self.check_readable(
+                *member,
+                taken.entry.command.format_version().max(taken.after.format_version()),
+                &taken.after,
+            ),
             _ => Ok(()),
         }
     }

@@ -232,7 +232,8 @@ fn is_up(state: &State, app: &App, instance: &Instance) -> bool {
         && app.held.is_none()
         && is_new(app, instance)
         && target_version(app).is_some_and(|it| !it.spec.policy.readiness_checks.is_empty());
-    let below_threshold = || instance.health == Health::Unhealthy && instance.checks.iter().all(|it| it.alive || it.below_threshold);
+    let below_threshold =
+        || instance.health == Health::Unhealthy && instance.checks.iter().all(|it| it.alive || it.below_threshold);
     instance.goal == Goal::Run
         && instance.condition == Condition::Running
         && (!checked || instance.health == Health::Healthy || below_threshold())

@@ -164,7 +164,9 @@ fn rare_command(state: &State, dice: &mut SeededRng) -> (Principal, Command) {
                 policy: force.then(|| Box::new(RunPolicy { quota, ..RunPolicy::default() })),
             }
         }
-        16 => instance.map_or(Command::Compare {}, |instance| Command::RecordExec { instance, command: "ls".to_owned() }),
+        16 => {
+            instance.map_or(Command::Compare {}, |instance| Command::RecordExec { instance, command: "ls".to_owned() })
+        }
         17 => Command::ScaleApps { apps: vec![Scaling { app, instances: n as u32, expect: Expect::Any }], force },
         18 => Command::Cordon { node, options: force.then(CordonOptions::default) },
         19 => return (Principal::Agent(node.clone()), degraded(node, n)),

@@ -164,8 +164,15 @@ pub(super) fn path(bytes: &[u8]) {
         ("root", cluster::Hash128(1, 1), Role::Admin, PathId::root()),
         ("team", control::truncated_sha256(TOKEN), Role::Admin, scope.clone()),
     ] {
-        let options =
-            TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces: false, is_oidc_session: false };
+        let options = TokenOptions {
+            name: name.to_owned(),
+            sum,
+            role,
+            scope,
+            for_ms: None,
+            replaces: false,
+            is_oidc_session: false,
+        };
         let principal =
             Principal::User { address: String::new(), name: String::new(), token: Some(cluster::Hash128(1, 1)) };
         server.fake.apply(principal, Command::AddToken { options }).expect("a token");

@@ -334,5 +334,9 @@ impl World {
 
 /// Returns the announcement of a server whose binary supports `format_version`.
 fn announcement(state: &State, member: u64, format_version: u32) -> Option<Command> {
-    if format_version == FORMAT_VERSION { state.announcement(member, false) } else { Some(Command::Announce { member, format_version }) }
+    if format_version == FORMAT_VERSION {
+        state.announcement(member, false)
+    } else {
+        Some(Command::Announce { member, format_version })
+    }
 }

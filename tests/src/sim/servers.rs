@@ -154,7 +154,11 @@ impl World {
             }
             Err(error) => return self.checks.fail("recovery", format!("server {id} cannot start: {error}")),
         };
-        let format_version = if seat.incarnation == 1 && !voters.is_empty() { self.options.first_format_version } else { FORMAT_VERSION };
+        let format_version = if seat.incarnation == 1 && !voters.is_empty() {
+            self.options.first_format_version
+        } else {
+            FORMAT_VERSION
+        };
         let config = Config {
             incarnation: seat.incarnation,
             // Use fixed timeouts, so that only the seed decides the order of elections.

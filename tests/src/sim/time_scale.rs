@@ -44,7 +44,9 @@ impl TimeScale {
             Command::PutGroup { update, .. } => {
                 update.apps.iter_mut().flatten().for_each(|it| self.slow_down_app(it));
             }
-            Command::Lock { options, .. } | Command::Pin { options, .. } | Command::RestoreApp { pin: Some(options), .. } => {
+            Command::Lock { options, .. }
+            | Command::Pin { options, .. }
+            | Command::RestoreApp { pin: Some(options), .. } => {
                 self.slow_down_lock(options);
             }
             _ => {}

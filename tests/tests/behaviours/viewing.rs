@@ -267,7 +267,11 @@ mod spec_instances_resource_test {
         world.run_spec(crate::world::resident(crate::world::spec(&plain("/a", 2))));
         let line = format!("DELETE /v2/apps/a/tasks/{}?wipe=true", world.tasks("/a")[0]);
         assert_eq!(world.request(&line, Value::Null).status, 200);
-        assert_eq!(world.state().reservations().filter(|it| it.pending_removal).count(), 1, "only its volume is destroyed");
+        assert_eq!(
+            world.state().reservations().filter(|it| it.pending_removal).count(),
+            1,
+            "only its volume is destroyed"
+        );
     }
 
     #[test]

@@ -433,8 +433,7 @@ mod bad_examples {
         packages.retain(|it| !["api", "ctl", "perf"].contains(&it.name.as_str()));
         packages.push(package(
             "api",
-            "background",
-            &["cluster", "control", "http-client", "link", "model", "scheduler", "test-skip", "wire"],
+            &["background", "cluster", "control", "http-client", "model", "scheduler", "test-skip", "wire"],
         ));
         packages.push(package("ctl", &["control", "http-client", "perf", "test-skip", "wire"]));
         packages.push(package("utils", &["serde"]));
@@ -443,7 +442,7 @@ mod bad_examples {
             wrong_edges(&packages),
             [
                 "api must not depend on scheduler",
-                "api no longer depends on store",
+                "api no longer depends on link",
                 "ctl no longer depends on perf",
                 "crate utils is not listed in EDGES",
                 "crate perf is gone",

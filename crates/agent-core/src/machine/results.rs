@@ -26,7 +26,8 @@ impl Agent {
             listed.insert(instance);
             if let Some(assignment) = self.gone.remove(&instance) {
                 // The container reappeared after its removal, and the stop still applies.
-                self.instances.insert(instance, TrackedInstance { orphan: true, ..TrackedInstance::new(assignment, None) });
+                self.instances
+                    .insert(instance, TrackedInstance { orphan: true, ..TrackedInstance::new(assignment, None) });
             }
             let Some(known) = self.instances.get_mut(&instance) else {
                 // Another agent on the same Docker daemon reports its own containers.

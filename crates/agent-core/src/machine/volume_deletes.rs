@@ -62,7 +62,9 @@ impl Agent {
         if self.cluster.is_none() || !self.daemon.listed {
             return;
         }
-        for (reservation, pending_removal) in self.pending_deletes.iter_mut().filter(|it| !it.1.busy && it.1.retry_at <= now) {
+        for (reservation, pending_removal) in
+            self.pending_deletes.iter_mut().filter(|it| !it.1.busy && it.1.retry_at <= now)
+        {
             let has_it = |it: &TrackedInstance| {
                 it.assignment.reservation == Some(*reservation)
                     && (it.busy.is_some() || it.container != Some(Container::Absent))

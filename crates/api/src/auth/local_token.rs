@@ -43,7 +43,8 @@ impl Api {
             return Err(LocalTokenError::OnlyOnLeader);
         };
         let (role, scope) = (Role::Admin, PathId::root());
-        let options = TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces, is_oidc_session: false };
+        let options =
+            TokenOptions { name: name.to_owned(), sum, role, scope, for_ms: None, replaces, is_oidc_session: false };
         let (status, result) = match self.control.submit(principal, Command::AddToken { options }).await {
             Ok(_) => (StatusCode::CREATED, Ok(())),
             Err(SubmitError::Rejected(Rejected::NameHasToken { name })) => {

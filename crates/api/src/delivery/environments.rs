@@ -39,11 +39,17 @@ pub(crate) async fn put(api: &Api, request: &Request) -> Result<Response, Error>
     // Until every server supports isolation, all apps share one network anyway.
     options.network_of = options.network_of.filter(|_| has_isolation);
     let apps = apps.into_iter().map(|it| (it, Expect::Any)).collect();
-    let mut command =
-        Box::new(DeployCommand { apps, force, once: None, options: DeploymentOptions::default(), passwords: Vec::new() });
+    let mut command = Box::new(DeployCommand {
+        apps,
+        force,
+        once: None,
+        options: DeploymentOptions::default(),
+        passwords: Vec::new(),
+    });
     passwords::generate(api, &state, &mut command)?;
     drop(state);
-    let applied = api.submit(request, Command::PutEnvironment { path: path.clone(), options, request: command }).await?;
+    let applied =
+        api.submit(request, Command::PutEnvironment { path: path.clone(), options, request: command }).await?;
     change_response(api, request, path, &applied).await
 }
 

@@ -21,7 +21,8 @@ pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error
     wanted.resolve_images(api, request, &mut command).await;
     warnings.extend(request.unpinned.take_warnings());
     request.check_strict(&warnings)?;
-    let plan = dry_run(api, request, &state, &command, &warnings, |command| Command::Deploy { request: Box::new(command) })?;
+    let plan =
+        dry_run(api, request, &state, &command, &warnings, |command| Command::Deploy { request: Box::new(command) })?;
     ok(&v3::Plan { token: super::deploy::plan_id(&command), ..plan })
 }
 

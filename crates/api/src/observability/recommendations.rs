@@ -2,11 +2,11 @@
 
 use crate::context::Api;
 use crate::scoped::Scoped;
-use background::agents::{QUERY_CONCURRENCY, QUERY_TIMEOUT};
 use crate::transport::error::Error;
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
+use background::agents::{QUERY_CONCURRENCY, QUERY_TIMEOUT};
 use cluster::cost::right_sizing::Sizing;
 use cluster::{App, AppId, NodeId, PathId};
 use futures::{StreamExt, stream};

@@ -3,11 +3,11 @@
 use super::logs::parse_time_ns;
 use crate::context::Api;
 use crate::shared::stats_query::{TotalUsage, aggregate};
-use background::agents::{GatheredUsage, gather, usage_at};
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
+use background::agents::{GatheredUsage, gather, usage_at};
 use cluster::{AppId, InstanceId, NodeId, State, Timestamp};
 use model::protocol::{InstanceUsage, SAMPLE_INTERVAL_MS, SAMPLES_RETAINED, StatsQuery, Usage};
 use std::cmp::Reverse;

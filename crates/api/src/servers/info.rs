@@ -1,6 +1,5 @@
 //! Cluster endpoints: nodes, leader, info and monitoring.
 
-use background::cluster_backups;
 use crate::context::Api;
 use crate::shared::metrics;
 use crate::transport::error::{Error, Missing, json};
@@ -9,6 +8,7 @@ use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
+use background::cluster_backups;
 use cluster::Settings;
 use control::{Freshness, SubmitError};
 use http::{HeaderValue, StatusCode, header};

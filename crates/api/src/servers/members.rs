@@ -2,11 +2,11 @@
 //! outage.
 
 use crate::context::Api;
-use background::cluster_backups::Backups;
 use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::{IntoResponse as _, Response};
+use background::cluster_backups::Backups;
 use cluster::Command;
 use control::Freshness;
 use futures::future::join_all;

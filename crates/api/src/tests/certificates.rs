@@ -28,8 +28,15 @@ async fn scoped_token_sees_and_renews_only_its_own() {
     let api = api().await;
     for (name, role, scope) in [("root", Role::Admin, "/"), ("pay", Role::Deployer, "/pay")] {
         let (sum, scope) = (control::truncated_sha256(name), PathId::parse(scope).unwrap());
-        let options =
-            TokenOptions { sum, name: name.to_owned(), role, scope, for_ms: None, replaces: false, is_oidc_session: false };
+        let options = TokenOptions {
+            sum,
+            name: name.to_owned(),
+            role,
+            scope,
+            for_ms: None,
+            replaces: false,
+            is_oidc_session: false,
+        };
         api.fake.apply(Principal::Leader, Command::AddToken { options }).unwrap();
     }
     let headers = [("authorization", "Bearer pay"), ("content-type", "application/json")];

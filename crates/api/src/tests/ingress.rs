@@ -65,7 +65,8 @@ async fn routes_have_urls_endpoints_and_traffic() {
         assert_eq!(get(&api, &format!("/v3/routes?app={filter}")).await["routes"], json!([all["routes"][2]]));
     }
     assert_eq!(api.call("GET /v3/routes?format=nginx", Value::Null).await.status, 400);
-    let scoped = crate::scoped::Scoped::new(api.fake.clone()).within(PathId::parse("/shop").unwrap());
+    let scoped =
+        crate::scoped::Scoped::new(std::sync::Arc::new(api.fake.clone())).within(PathId::parse("/shop").unwrap());
     assert!(scoped.gateway_activity().traffic.is_empty());
 }
 

@@ -94,11 +94,7 @@ impl Backups {
     ///
     /// # Errors
     /// Fails if the metrics are already registered.
-    pub fn new(
-        schedule: Schedule,
-        cluster: &str,
-        registry: &prometheus::Registry,
-    ) -> Result<Self, prometheus::Error> {
+    pub fn new(schedule: Schedule, cluster: &str, registry: &prometheus::Registry) -> Result<Self, prometheus::Error> {
         let help = "Time of this server's last successful backup, in seconds since the Unix epoch.";
         let last = IntGauge::new("ekiden_backup_last_success_seconds", help)?;
         let help = "The configured interval between this server's backups.";

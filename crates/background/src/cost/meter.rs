@@ -56,7 +56,8 @@ impl CostMeter {
         let querying = self.latest.querying.lock().await;
         if self.measurements(REUSE_MS).is_none() {
             let measured = Arc::new(self.query_agents().await);
-            *self.latest.sample.lock().unwrap_or_else(PoisonError::into_inner) = Some((self.control.moment(), measured));
+            *self.latest.sample.lock().unwrap_or_else(PoisonError::into_inner) =
+                Some((self.control.moment(), measured));
         }
         drop(querying);
         self.allocate(self.control.view(Freshness::Linearizable).await?).await

@@ -151,7 +151,9 @@ impl Applier<'_> {
         }
         let owner = self.principal.display_name();
         for group in path.ancestors() {
-            let Some(limit) = self.state.run_policy(&group).and_then(|it| it.quota.environments_per_user) else { continue };
+            let Some(limit) = self.state.run_policy(&group).and_then(|it| it.quota.environments_per_user) else {
+                continue;
+            };
             let all = self.state.environments.values().filter(|it| it.owner == owner && group.covers(it.path.as_str()));
             let own: Vec<String> = all.map(|it| it.path.to_string()).collect();
             if own.len() as u64 >= limit {
@@ -194,8 +196,9 @@ impl Applier<'_> {
     /// Returns the expiry time for a TTL, and the time of the expiry notice.
     fn expiry_times(&self, for_ms: u64) -> (Option<ClusterTime>, Option<ClusterTime>) {
         let at = |ms| Some(self.now().plus_ms(ms));
-        let notice =
-            for_ms.checked_sub(ENVIRONMENT_NOTICE_MS).filter(|it| *it > 0 && self.state.format_version() >= SUSPENSIONS);
+        let notice = for_ms
+            .checked_sub(ENVIRONMENT_NOTICE_MS)
+            .filter(|it| *it > 0 && self.state.format_version() >= SUSPENSIONS);
         (at(for_ms), notice.and_then(at))
     }
 
@@ -322,7 +325,8 @@ impl Applier<'_> {
         for group in inside(path, self.state.removals.keys()) {
             self.state.removals.remove(&group);
         }
-        let tombstones: Vec<AppId> = self.state.tombstones.keys().filter(|it| path.contains(it.as_str())).cloned().collect();
+        let tombstones: Vec<AppId> =
+            self.state.tombstones.keys().filter(|it| path.contains(it.as_str())).cloned().collect();
         for app in tombstones {
             self.state.tombstones.remove(&app);
         }
@@ -336,7 +340,9 @@ impl Applier<'_> {
     /// change as a result.
     pub(super) fn resolve_addresses(&self, targets: &mut Targets) -> Result<(), Rejected> {
         let names = |it: &Target| matches!(it, Target::Spec(spec, _) if !spec.run.named_services().is_empty());
-        if self.state.format_version() < ADDRESSES || (self.state.environments.is_empty() && !targets.apps.iter().any(names)) {
+        if self.state.format_version() < ADDRESSES
+            || (self.state.environments.is_empty() && !targets.apps.iter().any(names))
+        {
             return Ok(());
         }
         let changed = targets.apps.iter().filter_map(|it| match it {

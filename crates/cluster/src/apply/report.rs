@@ -60,7 +60,8 @@ impl Applier<'_> {
         match seen {
             ObservedState::Staging { message } => self.observe_staging(instance, message),
             ObservedState::Running { ip, health, checks, readiness } => {
-                let after = Instance { health, checks, checks_version, trial, readiness, ip, ..Instance::clone(instance) };
+                let after =
+                    Instance { health, checks, checks_version, trial, readiness, ip, ..Instance::clone(instance) };
                 self.observe_running(instance, after);
             }
             ObservedState::Ended(end) => drop(self.observe_end(instance, end)),
@@ -243,7 +244,10 @@ impl State {
     }
 }
 
-fn changes_state(instance: &Instance, Observation { checks_version: by, trial: failing, seen, .. }: &Observation) -> bool {
+fn changes_state(
+    instance: &Instance,
+    Observation { checks_version: by, trial: failing, seen, .. }: &Observation,
+) -> bool {
     let staging = instance.condition == Condition::Staging;
     match seen {
         ObservedState::Staging { message: reported } => staging && instance.message != *reported,

@@ -41,7 +41,9 @@ impl Applier<'_> {
         if self.state.format_version() >= NEVER_HEALTHY && instance.checks.iter().any(|it| it.first_success.is_none()) {
             // The replacement may have to wait until this instance has stopped.
             let ended = self.now().plus_ms(self.state.kill_grace_ms(instance));
-            self.change_app(&instance.app, |app| app.avoided_nodes.record_never_healthy(&instance.node, instance.run, ended));
+            self.change_app(&instance.app, |app| {
+                app.avoided_nodes.record_never_healthy(&instance.node, instance.run, ended)
+            });
         }
     }
 

@@ -20,7 +20,8 @@ impl Applier<'_> {
         let (good, over): (Vec<_>, Vec<_>) = self.state.tokens().map(Arc::clone).partition(|it| it.is_valid_at(since));
         let (mut own, mut others): (Vec<_>, Vec<_>) = good.into_iter().partition(|it| it.name == token.name);
         // A login must not share a name with an issued token, or the reverse.
-        let is_taken = if is_oidc_session { own.iter().any(|it| !it.is_oidc_session) } else { !replaces && !own.is_empty() };
+        let is_taken =
+            if is_oidc_session { own.iter().any(|it| !it.is_oidc_session) } else { !replaces && !own.is_empty() };
         if is_taken || self.state.token(sum).is_some_and(|it| it.is_valid_at(since)) {
             return Err(Rejected::NameHasToken { name: token.name.clone() });
         }

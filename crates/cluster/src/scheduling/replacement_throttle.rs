@@ -141,7 +141,11 @@ mod tests {
             (60, 60, 20, Some(3)),
             (2_000, 1_500, 200, Some(100)),
         ] {
-            assert_eq!(HealthTally { checked, failing, apps }.batch_size(), max_concurrent, "{checked} {failing} {apps}");
+            assert_eq!(
+                HealthTally { checked, failing, apps }.batch_size(),
+                max_concurrent,
+                "{checked} {failing} {apps}"
+            );
         }
     }
 }

@@ -241,8 +241,11 @@ fn classify<'a>(state: &'a State, app: &App, now: ClusterTime) -> InstanceSets<'
         let given_up_at = replace_at(state, app, sample).filter(|_| sample.is_desired());
         let (mut stuck, mut stuck_at, mut overdue) = (BTreeSet::new(), None, false);
         if self::stuck_at(state, sample).is_some() {
-            let mut by_news =
-                members.by_last_update().iter().map(|(last_update_at, id)| (last_update_at.plus_ms(limit_ms), *id)).peekable();
+            let mut by_news = members
+                .by_last_update()
+                .iter()
+                .map(|(last_update_at, id)| (last_update_at.plus_ms(limit_ms), *id))
+                .peekable();
             while let Some((_, id)) = by_news.next_if(|(at, _)| *at <= now) {
                 stuck.insert(id);
             }

@@ -49,7 +49,8 @@ impl State {
         let is_in = |it: &AppId| scope.covers(it.as_str());
         let seen = |it: &Arc<Deployment>| Some((it.id, deployment_in_scope(it, scope)?));
         let deployments: OrdMap<DeploymentId, Arc<Deployment>> = self.deployments.values().filter_map(seen).collect();
-        let completed_requests = self.completed_requests.iter().filter(|(_, it)| deployments.contains_key(&it.deployment));
+        let completed_requests =
+            self.completed_requests.iter().filter(|(_, it)| deployments.contains_key(&it.deployment));
         let completed_requests = completed_requests.map(|(index, it)| (*index, *it)).collect();
         let groups = self.groups.iter().filter(|(path, _)| scope.covers(path.as_str()));
         // A lock on an ancestor also applies to the scope.
@@ -121,9 +122,13 @@ impl State {
             Err(Rejected::Forbidden(Box::new(AccessDenied { name, role, scope, needs, path })))
         };
         // Taking a snapshot is logged like a command in the container. The API admits only operators to real commands.
-        let is_snapshot = matches!(command, Command::RecordExec { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
-        let role =
-            if is_snapshot && self.format_version() >= PROJECT_PREVIEWS { Role::Deployer } else { command.required_role() };
+        let is_snapshot =
+            matches!(command, Command::RecordExec { command, .. } if command.starts_with(SNAPSHOT_COMMAND));
+        let role = if is_snapshot && self.format_version() >= PROJECT_PREVIEWS {
+            Role::Deployer
+        } else {
+            command.required_role()
+        };
         if token.role < role {
             return forbidden(role, None);
         }

@@ -182,7 +182,9 @@ impl Command {
             Self::Degrade { clock: Some(_), .. } => CLOCKS,
             Self::ReportPull { .. } => IMAGE_PULLS,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::Pull { .. })) => IMAGE_PULLS,
-            Self::ReportUnassigned { unassigned, .. } if unassigned.iter().any(|it| it.footprint.is_some()) => FOOTPRINTS,
+            Self::ReportUnassigned { unassigned, .. } if unassigned.iter().any(|it| it.footprint.is_some()) => {
+                FOOTPRINTS
+            }
             Self::Autoscale { .. } => AUTOSCALING,
             Self::SetBreakerNodes { .. } => BREAKER_STATE,
             Self::RegisterGateway { .. }
@@ -208,7 +210,9 @@ impl Command {
             Self::Apply { request } if !request.override_environments.is_empty() => SEPARATE_ENVIRONMENTS,
             Self::Apply { .. } => DIRECTORIES,
             Self::RestoreApps { .. } => GROUP_ROLLBACKS,
-            Self::PutEnvironment { request, .. } if request.apps.iter().any(|it| required_for_app(&it.0) >= JOB_GATES) => {
+            Self::PutEnvironment { request, .. }
+                if request.apps.iter().any(|it| required_for_app(&it.0) >= JOB_GATES) =>
+            {
                 JOB_GATES
             }
             Self::Revoke { .. } => REVOCATIONS,
@@ -219,7 +223,9 @@ impl Command {
             Self::RecordCosts { .. } => COSTS,
             Self::SetRunPolicy { policy: Some(it), .. } if it.budget.is_some() => COSTS,
             Self::SetRunPolicy { policy: Some(it), .. } if it.isolated || it.domains.is_some() => GATEWAYS,
-            Self::SetRunPolicy { policy: Some(it), .. } if it.quota.environments_per_user.is_some() => ENVIRONMENT_LIMITS,
+            Self::SetRunPolicy { policy: Some(it), .. } if it.quota.environments_per_user.is_some() => {
+                ENVIRONMENT_LIMITS
+            }
             Self::SetRunPolicy { .. } => RUN_POLICIES,
             Self::AddRelease { .. } => RELEASES,
             Self::AddPerfReport { .. } => PERF_REPORTS,
@@ -307,8 +313,10 @@ impl State {
     /// version, which keeps a downgrade possible.
     pub fn announcement(&self, member: u64, holds: bool) -> Option<Command> {
         // A new cluster has no earlier version to downgrade to.
-        let format_version = if holds && self.format_version() > 1 { self.format_version().min(FORMAT_VERSION) } else { FORMAT_VERSION };
-        (self.supported_formats.get(&member) != Some(&format_version)).then_some(Command::Announce { member, format_version })
+        let format_version =
+            if holds && self.format_version() > 1 { self.format_version().min(FORMAT_VERSION) } else { FORMAT_VERSION };
+        (self.supported_formats.get(&member) != Some(&format_version))
+            .then_some(Command::Announce { member, format_version })
     }
 
     /// Returns the command that raises the format version, if all `members` support a newer one.

@@ -46,7 +46,12 @@ impl Lookups {
         Self {
             autoscaled: autoscaled.map(|it| it.id.clone()).collect(),
             lost: state.nodes.values().filter(|it| it.is_lost()).map(|it| it.id().clone()).collect(),
-            consul_unavailable: state.nodes.values().filter(|it| it.consul_error.is_some()).map(|it| it.id().clone()).collect(),
+            consul_unavailable: state
+                .nodes
+                .values()
+                .filter(|it| it.consul_error.is_some())
+                .map(|it| it.id().clone())
+                .collect(),
             draining: state.nodes.values().filter(|it| it.drains()).map(|it| it.id().clone()).collect(),
             in_cooldown: state.nodes.values().filter(|it| has_cooldown(it)).map(|it| it.id().clone()).collect(),
             ended: ended.collect(),
@@ -178,7 +183,8 @@ impl State {
     /// Reindexes a node's instances if its attributes or its lost, draining or Consul state changed.
     pub(crate) fn reindex_node(&mut self, before: Option<&Node>, after: &Node) {
         let is_same = |it: &Node| {
-            (it.lost_at(), it.consul_error.is_some(), it.drains()) == (after.lost_at(), after.consul_error.is_some(), after.drains())
+            (it.lost_at(), it.consul_error.is_some(), it.drains())
+                == (after.lost_at(), after.consul_error.is_some(), after.drains())
                 && (Arc::ptr_eq(&it.description, &after.description)
                     || it.description.attributes == after.description.attributes)
         };

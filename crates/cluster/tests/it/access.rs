@@ -220,7 +220,8 @@ fn each_login_has_its_own_session_and_can_log_out() {
 #[test]
 fn login_cannot_take_a_token_name() {
     let mut cluster = cluster();
-    let login = |name: &str| TokenOptions { sum: Hash128(99, 1), is_oidc_session: true, ..options(name, Role::Viewer, "/") };
+    let login =
+        |name: &str| TokenOptions { sum: Hash128(99, 1), is_oidc_session: true, ..options(name, Role::Viewer, "/") };
     let taken = |name: &str| Rejected::NameHasToken { name: name.to_owned() };
     assert_eq!(cluster.submit(Command::AddToken { options: login("ci") }).unwrap_err(), taken("ci"));
     cluster.submit(Command::AddToken { options: login("ben") }).unwrap();
@@ -237,7 +238,8 @@ fn login_cannot_take_a_token_name() {
 fn only_those_with_access_share_a_network_or_approve_an_edge() {
     let run_options = EnvironmentOptions { network_of: Some(id("/pay/api")), ..EnvironmentOptions::default() };
     let order = crate::job_runs::release_commands::order(Vec::new());
-    let share = Command::PutEnvironment { path: PathId::parse("/pay/run").unwrap(), options: run_options, request: order };
+    let share =
+        Command::PutEnvironment { path: PathId::parse("/pay/run").unwrap(), options: run_options, request: order };
     let approve = Command::ApproveEdge { agent: 1, approved: true };
     for (command, allowed) in [(share, "root ci ops lead"), (approve, "root")] {
         for name in ["root", "ci", "ops", "lead", "run"] {

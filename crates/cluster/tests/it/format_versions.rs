@@ -42,7 +42,10 @@ fn pinned_server_holds_format_version() {
     assert_eq!(cluster.state.format_upgrade([1, 2, 3]), None);
     assert_eq!(cluster.state.announcement(2, true), None);
     says(&mut cluster, 2, false);
-    assert_eq!(cluster.state.format_upgrade([1, 2, 3]), Some(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }));
+    assert_eq!(
+        cluster.state.format_upgrade([1, 2, 3]),
+        Some(Command::RaiseFormatVersion { format_version: FORMAT_VERSION })
+    );
 }
 
 #[test]

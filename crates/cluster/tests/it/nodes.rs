@@ -83,7 +83,11 @@ fn removing_a_node_revokes_its_agent() {
         assert!(!cluster.state.is_revoked(agent, 0), "a lost node may return");
         let entry = cluster.submit(Command::RemoveNode { node: name("n1") }).unwrap().index;
         let is_revoked = [0, entry - 1, entry].map(|since| cluster.state.is_revoked(agent, since));
-        assert_eq!(is_revoked, if format_version == 1 { [false; 3] } else { [true, true, false] }, "level {format_version}");
+        assert_eq!(
+            is_revoked,
+            if format_version == 1 { [false; 3] } else { [true, true, false] },
+            "level {format_version}"
+        );
         let anew = cluster.submit(Command::Revoke { agent }).unwrap().index;
         assert!(cluster.state.is_revoked(agent, entry) && !cluster.state.is_revoked(agent, anew));
     }

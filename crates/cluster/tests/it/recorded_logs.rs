@@ -46,7 +46,11 @@ fn released_format_versions_reach_the_recorded_states() {
                 "the state differs after {name}.log:{line} ({rejection:?}): {encoded}"
             );
         }
-        assert!(name.starts_with(&format!("v{}-", state.format_version())), "{name} ends at version {}", state.format_version());
+        assert!(
+            name.starts_with(&format!("v{}-", state.format_version())),
+            "{name} ends at version {}",
+            state.format_version()
+        );
         format_versions.insert(state.format_version());
     }
     assert_eq!(format_versions, [1, 10, 11].into());

@@ -74,30 +74,3 @@ fn random_rejected_commands_change_nothing() {
     }
     assert!(n_rejected > 100, "only {n_rejected} commands were rejected");
 }
-
-#[test]
-#[ignore = "MEASURE"]
-#[allow(clippy::all)]
-fn measure() {
-    for format_version in [11, 12] {
-        let mut cluster = Cluster::with_nodes(100);
-        cluster.apply(Command::RaiseFormatVersion { format_version }).unwrap();
-        let apps = (0..1000).map(|n| (app(&format!("/g{}/a{n}", n % 30), 1), Expect::Any)).collect();
-        cluster.submit(Command::PutApps { apps, force: false }).unwrap();
-        cluster.settle();
-        let mut state = cluster.state;
-        let start = std::time::Instant::now();
-        for _ in 0..1000 { drop(std::hint::black_box(state.clone())); }
-        println!("v{format_version} clone {:?}", start.elapsed() / 1000);
-        for name in ["reset", "scale"] {
-            let start = std::time::Instant::now();
-            for n in 0..50 {
-                let app = id(&format!("/g{}/a{n}", n % 30));
-                let command = if name == "reset" { Command::ResetBackoff { app } } else { Command::ScaleApps { apps: vec![Scaling { app, instances: 2, expect: Expect::Any }], force: true } };
-                state.apply(Entry { index: state.index() + 1, time: state.time(), moment: state.moment(), principal: Principal::Leader, command }).unwrap();
-                if name == "scale" && n == 0 { continue; }
-            }
-            println!("v{format_version} {name} {:?}", start.elapsed() / 50);
-        }
-    }
-}

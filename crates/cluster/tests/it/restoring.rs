@@ -353,7 +353,9 @@ fn unadoptable_orphan_keeps_running_with_a_reason() {
     assert!(matches!(after.adopt("/group/app"), Err(Rejected::Nested { .. })));
     let pending_removal = *runs.first().unwrap();
     after.cluster.submit(Command::RemoveOrphans { instances: vec![pending_removal] }).unwrap();
-    assert!(matches!(after.adopt("/secret"), Err(Rejected::Unadoptable { instance, .. }) if instance == pending_removal));
+    assert!(
+        matches!(after.adopt("/secret"), Err(Rejected::Unadoptable { instance, .. }) if instance == pending_removal)
+    );
     assert_eq!(after.node.running, runs);
     assert!(after.cluster.state.live_app(&id("/secret")).is_none());
 }

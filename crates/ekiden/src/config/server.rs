@@ -6,8 +6,8 @@ use super::{
     check_advertised_address, duration, read_with_former_keys,
 };
 use agent::config::{ConfigError, ConsulArgs};
-use background::annotations::Grafana;
 use api::login::OidcConfig;
+use background::annotations::Grafana;
 use background::cluster_backups::Schedule;
 use scheduler::Member;
 use serde::Deserialize;

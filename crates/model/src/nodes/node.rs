@@ -273,7 +273,9 @@ impl Node {
             NodeStatus::Degraded { reason } => Some(reason.clone()),
             NodeStatus::Ready => {
                 let trouble = self.trouble.as_ref().and_then(|it| it.reason());
-                trouble.or_else(|| Some(format!("cannot register new instances in Consul: {}", self.consul_error.as_ref()?)))
+                trouble.or_else(|| {
+                    Some(format!("cannot register new instances in Consul: {}", self.consul_error.as_ref()?))
+                })
             }
             NodeStatus::Lost { .. } => None,
         }
@@ -287,7 +289,10 @@ impl Node {
             NodeStatus::Ready => None,
         };
         let trouble = self.trouble.as_ref().and_then(|it| Some((NodeCondition::StartsFailing, it.reason()?)));
-        let consul_error = self.consul_error.as_ref().map(|it| (NodeCondition::ConsulUnavailable, format!("cannot update Consul: {it}")));
+        let consul_error = self
+            .consul_error
+            .as_ref()
+            .map(|it| (NodeCondition::ConsulUnavailable, format!("cannot update Consul: {it}")));
         let clock = self.clock.as_ref().map(|it| (NodeCondition::ClockSkew, it.clone()));
         its_own.into_iter().chain(trouble).chain(consul_error).chain(clock).collect()
     }

@@ -25,8 +25,14 @@ pub enum NodeCondition {
 
 impl NodeCondition {
     /// All conditions.
-    pub const ALL: [Self; 6] =
-        [Self::DockerUnavailable, Self::DiskPressure, Self::AgentStuck, Self::StartsFailing, Self::ConsulUnavailable, Self::ClockSkew];
+    pub const ALL: [Self; 6] = [
+        Self::DockerUnavailable,
+        Self::DiskPressure,
+        Self::AgentStuck,
+        Self::StartsFailing,
+        Self::ConsulUnavailable,
+        Self::ClockSkew,
+    ];
 
     /// The prefix of an agent's message that Docker is unresponsive.
     pub const DOCKER_AWAY: &'static str = "Docker does not answer";

@@ -4,12 +4,14 @@ use super::Control;
 use cluster::NodeId;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use model::protocol::{AgentQuery, DataResponse, ImageResponse, LogResponse, OrphanResponse, StatsResponse, UsageHistoryResponse};
+use model::protocol::{
+    AgentQuery, DataResponse, ImageResponse, LogResponse, OrphanResponse, StatsResponse, UsageHistoryResponse,
+};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 /// The connection is closed if an agent sends nothing for this long after a query.
-const AGENT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const AGENT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl Control {
     /// Sends a query to a node's agent and streams the response.
@@ -136,4 +138,3 @@ impl AgentResponse for StatsResponse {
         Some(Self::failed(reason.to_owned()))
     }
 }
-

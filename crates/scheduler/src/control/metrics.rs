@@ -84,4 +84,3 @@ const fn result_label(outcome: &Outcome) -> &'static str {
         Outcome::Failed { .. } => "failed",
     }
 }
-

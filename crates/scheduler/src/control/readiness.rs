@@ -11,7 +11,8 @@ impl Control {
     pub(super) async fn wait_for_format_version(&self, format_version: u32) -> Result<(), Rejected> {
         let mut watch = self.inner.replica.watch();
         let all_said = |it: &State| {
-            it.format_version() >= format_version || (it.is_announced() && it.format_upgrade(it.members().keys().copied()).is_none())
+            it.format_version() >= format_version
+                || (it.is_announced() && it.format_upgrade(it.members().keys().copied()).is_none())
         };
         let _ = tokio::time::timeout(BOOTSTRAP_TIMEOUT, watch.wait_for(|it| all_said(&it.view))).await;
         if self.local().format_version() < format_version { Err(Rejected::FormatNotEnabled) } else { Ok(()) }
@@ -21,7 +22,8 @@ impl Control {
     /// defaults or with those of the previous leader. A leader with a full disk cannot write them and does not wait.
     pub(super) async fn wait_for_settings(&self) {
         let is_ready = |it: &ReplicaState<Arc<State>>| {
-            !it.status.leading || *it.view.settings() == writable_settings(&self.inner.settings, it.view.format_version())
+            !it.status.leading
+                || *it.view.settings() == writable_settings(&self.inner.settings, it.view.format_version())
         };
         let mut watch = self.inner.replica.watch();
         if !is_ready(&watch.borrow()) && !self.inner.replica.is_full() {

@@ -224,7 +224,8 @@ impl Sessions {
             NodeStatus::Lost { .. } => return,
         };
         if (logged, &there.consul_error, &there.clock) != (reason.as_ref(), &seat.consul_error, &clock) {
-            let command = Command::Degrade { node: node.clone(), reason, consul_error: seat.consul_error.clone(), clock };
+            let command =
+                Command::Degrade { node: node.clone(), reason, consul_error: seat.consul_error.clone(), clock };
             let question = self.submit(LogRequest::Degraded { node: node.clone() }, node.clone(), command);
             if let Some(seat) = self.nodes.get_mut(node) {
                 seat.degrade = Some(Attempt::InFlight(question));

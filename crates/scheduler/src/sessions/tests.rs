@@ -383,7 +383,12 @@ fn new_session_replaces_old_once_admitted() {
     assert_eq!(desk.actions(first), [LinkAction::Close]);
     desk.sessions.closed(first, Timestamp(desk.clock));
     assert_eq!(desk.sessions.len(), 1);
-    desk.apply(Command::Degrade { node: NodeId::new("n1"), reason: Some("x".to_owned()), consul_error: None, clock: None });
+    desk.apply(Command::Degrade {
+        node: NodeId::new("n1"),
+        reason: Some("x".to_owned()),
+        consul_error: None,
+        clock: None,
+    });
     desk.apply(Command::MarkLost { node: NodeId::new("n1") });
     assert!(desk.actions(second).contains(&LinkAction::Close), "a lost node must register again");
     assert!(desk.sessions.is_empty());

@@ -11,7 +11,12 @@ use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Adds a directory's secrets, policies and dropped objects to the plan of its deployment.
-pub fn apply_plan(state: &State, request: &ApplyCommand, dropped: &[DroppedObject], mut plan: v3::Plan) -> v3::ApplyPlan {
+pub fn apply_plan(
+    state: &State,
+    request: &ApplyCommand,
+    dropped: &[DroppedObject],
+    mut plan: v3::Plan,
+) -> v3::ApplyPlan {
     let planned = |kind: ObjectKind, path: &PathId, exists: bool, is_change: bool, diff| v3::PlannedObject {
         kind: kind.name().to_owned(),
         path: path.to_string(),

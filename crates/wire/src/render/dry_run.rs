@@ -11,7 +11,13 @@ use serde_json::{Map, Value};
 /// Renders a dry run. The caller adds the request-specific fields.
 pub fn dry_run_plan(it: &DryRunResult) -> Plan {
     let apps: Vec<PlannedApp> = it.apps.iter().map(planned_app).collect();
-    Plan { changes: apps.len() as u32, apps, waiting: it.waiting.clone(), is_truncated: it.is_truncated, ..Plan::default() }
+    Plan {
+        changes: apps.len() as u32,
+        apps,
+        waiting: it.waiting.clone(),
+        is_truncated: it.is_truncated,
+        ..Plan::default()
+    }
 }
 
 fn planned_app(it: &AppPrediction) -> PlannedApp {

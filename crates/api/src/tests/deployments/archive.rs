@@ -1,12 +1,12 @@
 //! The deployment archive.
 
+use crate::Config;
 use crate::testing::FakeControlPlane;
 use crate::tests::harness::{TestApi, app};
-use crate::Config;
 use background::archive::{Archive, Archiver};
 use background::runner::Task as _;
-use std::sync::Arc;
 use serde_json::{Value, json};
+use std::sync::Arc;
 
 #[tokio::test]
 async fn serves_old_deployments_from_archive() {

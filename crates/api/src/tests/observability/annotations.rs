@@ -1,8 +1,8 @@
 //! Grafana annotations for deployments.
 
+use crate::Config;
 use crate::testing::FakeControlPlane;
 use crate::tests::harness::{TestApi, app};
-use crate::Config;
 use background::TaskResults;
 use background::annotations::Grafana;
 use serde_json::Value;

@@ -416,7 +416,9 @@ impl Applier<'_> {
         let turn: Vec<(AppId, bool, bool)> = turn.map(|(app, it)| (app.clone(), it.replaces, it.runs)).collect();
         deployment.open = turn.len() as u32;
         for (app, replaces, runs) in turn {
-            if let Some(change) = deployment.changes.get_mut(&app).filter(|_| self.state.format_version() >= PHASE_TIMINGS) {
+            if let Some(change) =
+                deployment.changes.get_mut(&app).filter(|_| self.state.format_version() >= PHASE_TIMINGS)
+            {
                 change.began = Some(self.now());
             }
             let is_removal = deployment.changes.get(&app).is_some_and(|change| change.to.is_none());

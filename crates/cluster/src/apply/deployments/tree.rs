@@ -46,7 +46,8 @@ impl Applier<'_> {
         self.state.tree.remove_min();
         let Some(oldest) = self.state.tree.get_min().copied() else { return };
         for app in self.state.lookups.take_deleted_apps(oldest) {
-            let tombstones = self.state.tombstones.get(&app).and_then(|it| it.get_prev(&oldest)).map(|(removed, _)| *removed);
+            let tombstones =
+                self.state.tombstones.get(&app).and_then(|it| it.get_prev(&oldest)).map(|(removed, _)| *removed);
             if let Some(removed) = tombstones {
                 self.record_removal(&PathId::from(&app), removed);
             }

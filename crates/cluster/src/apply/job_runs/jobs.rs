@@ -147,7 +147,12 @@ impl Applier<'_> {
 }
 
 /// Returns the attempt result for a job instance that exited on its own.
-pub(crate) fn attempt_result(app: &App, instance: &Instance, end: &Termination, format_version: u32) -> Option<AttemptResult> {
+pub(crate) fn attempt_result(
+    app: &App,
+    instance: &Instance,
+    end: &Termination,
+    format_version: u32,
+) -> Option<AttemptResult> {
     if format_version >= JOB_GATES && end.kind == TerminationKind::NotStarted && can_never_start(&end.message) {
         return (app.is_job() && instance.goal == Goal::Run).then(|| AttemptResult::failed(end.message.clone()));
     }

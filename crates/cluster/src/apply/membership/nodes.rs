@@ -132,7 +132,8 @@ impl Applier<'_> {
             let had = |it: &NodeCondition| before.iter().any(|(kind, _)| kind == it);
             let since = |it| node.condition_since.get(&it).copied().filter(|_| had(&it)).unwrap_or(time);
             // Start failures have their own timestamps.
-            let reported = after.conditions().into_iter().map(|it| it.0).filter(|it| *it != NodeCondition::StartsFailing);
+            let reported =
+                after.conditions().into_iter().map(|it| it.0).filter(|it| *it != NodeCondition::StartsFailing);
             after.condition_since = reported.map(|it| (it, since(it))).collect();
         }
         self.put_node_with_event(after);

@@ -136,7 +136,8 @@ impl State {
     fn newest_inactive_volume(&self, app: &App) -> Option<&Arc<Reservation>> {
         let used = self.restore.iter().flat_map(|it| &it.last_used);
         let volumes = used.filter_map(|(id, used)| Some((self.reservations.get(id)?, used.instance)));
-        let inactive = volumes.filter(|(volume, _)| volume.app == app.id && !volume.pending_removal && !volume.is_active());
+        let inactive =
+            volumes.filter(|(volume, _)| volume.app == app.id && !volume.pending_removal && !volume.is_active());
         inactive.max_by_key(|(_, instance)| *instance).map(|(volume, _)| volume)
     }
 

@@ -34,7 +34,8 @@ impl Applier<'_> {
     /// Records that a volume is about to be lost with its node.
     pub(crate) fn lose_volume(&mut self, id: InstanceId) {
         let Some(volume) = self.state.reservations.get(&id).map(Arc::clone) else { return };
-        let Some(app) = self.state.live_app(&volume.app).filter(|_| self.state.format_version() >= MISSING_VOLUMES) else {
+        let Some(app) = self.state.live_app(&volume.app).filter(|_| self.state.format_version() >= MISSING_VOLUMES)
+        else {
             return;
         };
         // The import loads another volume instead.

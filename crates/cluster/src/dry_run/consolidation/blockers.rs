@@ -99,7 +99,9 @@ impl Blocker {
         if state.gateway(node.description.agent).is_some_and(model::gateway::GatewayInfo::is_edge) {
             return Some(Self::Edge);
         }
-        if let Some(volume) = node.reservations.iter().filter_map(|it| state.reservation(*it)).find(|it| !it.pending_removal) {
+        if let Some(volume) =
+            node.reservations.iter().filter_map(|it| state.reservation(*it)).find(|it| !it.pending_removal)
+        {
             return Some(Self::Volume(volume.app.clone()));
         }
         if !node.orphans.is_empty() {

@@ -145,7 +145,12 @@ impl State {
 
     /// Rejects new settings for a service if the directory that owns it has other apps that use it. A copy of that
     /// directory defines the same apps, and may change it.
-    fn check_service_owner(&self, request: &ApplyCommand, app: &App, defined: &BTreeSet<&AppId>) -> Result<(), Rejected> {
+    fn check_service_owner(
+        &self,
+        request: &ApplyCommand,
+        app: &App,
+        defined: &BTreeSet<&AppId>,
+    ) -> Result<(), Rejected> {
         let service = &app.current.spec;
         if request.adopt || service.backing_service().is_none() {
             return Ok(());

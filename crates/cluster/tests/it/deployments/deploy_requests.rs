@@ -99,7 +99,8 @@ fn redeploying_failed_version_retries_it() {
     cluster.put(app("/web", 2)).unwrap();
     cluster.settle();
     let mut bad = deploy_request(vec![image(app("/web", 2), "web:2")], None);
-    bad.options = DeploymentOptions { deadline_ms: Some(5_000), rolls_back: Some(false), ..DeploymentOptions::default() };
+    bad.options =
+        DeploymentOptions { deadline_ms: Some(5_000), rolls_back: Some(false), ..DeploymentOptions::default() };
     let first = deploy(&mut cluster, bad.clone()).unwrap();
     cluster.run_agents(Health::Unhealthy);
     cluster.wait(6_000);

@@ -233,7 +233,9 @@ fn deleted_app_returns_only_by_rollback() {
     cluster.submit(put(group(vec![app("/g/old", 1)]))).unwrap();
     cluster.settle();
     let home = cluster.state.instance(cluster.wanted("/g/old")[0]).unwrap().node.clone();
-    cluster.apply(Command::Degrade { node: home, reason: Some("stuck".to_owned()), consul_error: None, clock: None }).unwrap();
+    cluster
+        .apply(Command::Degrade { node: home, reason: Some("stuck".to_owned()), consul_error: None, clock: None })
+        .unwrap();
     let update = labelled(app("/g/new", 1), DEADLINE_LABEL, "5");
     let deployment = cluster.submit(put(group(vec![update]))).unwrap().deployment.unwrap();
     cluster.wait(60_000);

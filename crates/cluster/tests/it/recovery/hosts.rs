@@ -298,7 +298,12 @@ impl World {
         }
     }
 
-    fn report_orphans(&mut self, n: usize, unassigned: Vec<UnassignedContainer>, mut inventory: Option<Box<Inventory>>) {
+    fn report_orphans(
+        &mut self,
+        n: usize,
+        unassigned: Vec<UnassignedContainer>,
+        mut inventory: Option<Box<Inventory>>,
+    ) {
         match (self.bug, &mut inventory) {
             (Some(Bug::HidesSurvivors), Some(inventory)) => inventory.survivors.clear(),
             (Some(Bug::HidesVolumes), Some(inventory)) => inventory.volumes.clear(),

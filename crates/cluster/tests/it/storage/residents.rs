@@ -92,7 +92,12 @@ fn resident_waits_for_its_node_with_a_reason() {
     cluster.submit(Command::Register { node: node(home.as_str(), &[("rack", "a")]) }).unwrap();
     let victim = cluster.wanted("/db")[0];
     cluster
-        .submit(Command::Degrade { node: home.clone(), reason: Some("full".to_owned()), consul_error: None, clock: None })
+        .submit(Command::Degrade {
+            node: home.clone(),
+            reason: Some("full".to_owned()),
+            consul_error: None,
+            clock: None,
+        })
         .unwrap();
     cluster.crash(victim);
     cluster.run_agents(Health::Healthy);

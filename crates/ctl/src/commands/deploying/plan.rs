@@ -188,7 +188,8 @@ fn app(session: &Session<'_>, it: &PlannedApp) -> String {
 fn instances(it: &PlannedApp) -> String {
     let mut parts = Vec::new();
     if it.launches > 0 {
-        let max_concurrent = if it.max_concurrent < it.launches { format!(", {} at a time", it.max_concurrent) } else { String::new() };
+        let max_concurrent =
+            if it.max_concurrent < it.launches { format!(", {} at a time", it.max_concurrent) } else { String::new() };
         let nodes: Vec<String> = it.nodes.iter().map(|(node, n)| format!("{node} ×{n}")).collect();
         parts.push(format!("{} launched{max_concurrent}: {}", it.launches, nodes.join(", ")));
     }
