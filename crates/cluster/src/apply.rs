@@ -31,7 +31,6 @@ mod tokens;
 
 pub use membership::orphans::MAX_ORPHANS;
 
-pub use deployments::deploy::{DEADLINE_LABEL, ROLLBACK_LABEL};
 pub use deployments::tree::KEPT_TREE_VERSIONS;
 pub use deployments::versions::KEPT_VERSIONS;
 pub use membership::moves::MoveBlocker;
@@ -138,7 +137,10 @@ impl Applier<'_> {
             Command::RemoveGroup { group, force } => self.remove_group(&group, force),
             Command::RollBack { deployment } => self.roll_back(deployment),
             Command::Cancel { deployment } => self.cancel(deployment),
-            Command::Deploy { request } => self.apply_deploy_request(*request, Vec::new()),
+            Command::Deploy { mut request } => {
+                request.apps.iter_mut().for_each(|(spec, _)| self.keep_preview_record(spec));
+                self.apply_deploy_request(*request, Vec::new())
+            }
             Command::Apply { request } => self.apply_directory(&request),
             Command::PutEnvironment { path, options, request } => self.put_environment(path, options, *request),
             Command::EndEnvironment { path } => self.end_environment(&path),

@@ -14,8 +14,8 @@ use crate::state::State;
 use crate::state::format_version::NESTED_SNAPSHOTS;
 use model::protocol::{DataState, StoreLayout, TakeSnapshotRequest};
 use model::{
-    App, BACKUP_CLOCK_SKEW_MS, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, BackupPolicy, DATA_LABEL, DUMP_LABEL,
-    DataSnapshot, Health, InitialData, Instance, InstanceId, NodeId, PathId, SnapshotName, Timestamp,
+    App, AppSettings, BACKUP_CLOCK_SKEW_MS, BackupPolicy, DataSnapshot, Health, InitialData, Instance, InstanceId,
+    NodeId, PathId, Timestamp,
 };
 use std::collections::BTreeMap;
 
@@ -142,7 +142,7 @@ impl Observation {
 /// Returns the apps that have a backup schedule.
 pub fn scheduled_apps(state: &State) -> impl Iterator<Item = &App> {
     let apps = state.apps().filter(|it| !it.removing).map(|it| &**it);
-    apps.filter(|it| it.current.spec.policy.labels.contains_key(BACKUP_SCHEDULE_LABEL))
+    apps.filter(|it| it.current.spec.policy.settings.backup_schedule.is_set())
 }
 
 /// Returns each volume of an app that has data. Instances without a volume are interchangeable, so one is enough.
@@ -161,9 +161,9 @@ pub fn sources<'a>(state: &'a State, app: &'a App) -> Vec<Source<'a>> {
 
 /// Reports on an app's backups. Returns `None` if it has no valid schedule.
 pub fn assess(state: &State, app: &App, seen: &Observation, now: Timestamp) -> Option<Report> {
-    let policy = BackupPolicy::of(&app.current.spec.policy.labels).ok()??;
+    let policy = BackupPolicy::of(&app.current.spec.policy.settings)?;
     let sources = sources(state, app);
-    let since = unchanged_since(app, &[BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL]);
+    let since = unchanged_since(app, |settings| (&settings.backup_schedule, &settings.backup_zone));
     let context = Assessor { state, app, seen, policy, now, since, has_several: sources.len() > 1 };
     let reports = sources.iter().map(|it| context.report(Some(it)));
     let merged = reports.reduce(|a, b| {
@@ -184,10 +184,10 @@ pub fn assess(state: &State, app: &App, seen: &Observation, now: Timestamp) -> O
 /// Returns the apps that have data and no backup schedule. Previews hold only copies, so they are left out.
 pub fn unscheduled_apps(state: &State) -> impl Iterator<Item = &App> {
     state.apps().map(|it| &**it).filter(|app| {
-        let labels = &app.current.spec.policy.labels;
-        let has_data = app.current.spec.is_resident() || labels.contains_key(DUMP_LABEL);
+        let settings = &app.current.spec.policy.settings;
+        let has_data = app.current.spec.is_resident() || settings.data_dump.is_set();
         let is_preview = || state.environment_of(&PathId::from(&app.id)).is_some_and(|it| it.base.is_some());
-        has_data && !app.removing && !labels.contains_key(BACKUP_SCHEDULE_LABEL) && !is_preview()
+        has_data && !app.removing && !settings.backup_schedule.is_set() && !is_preview()
     })
 }
 
@@ -200,7 +200,7 @@ pub fn initial_data(app: &App, volume: InstanceId) -> Option<InitialData> {
             return baseline.snapshot.as_ref().map(|_| InitialData::Import);
         }
     }
-    let seed: SnapshotName = app.current.spec.policy.labels.get(DATA_LABEL)?.parse().ok()?;
+    let seed = app.current.spec.policy.settings.data_snapshot.get()?;
     let is_own_backup = seed.name.as_str() == app.id.as_str();
     Some(if is_own_backup { InitialData::Import } else { InitialData::Seed })
 }
@@ -210,12 +210,10 @@ pub fn store_layout(state: &State) -> StoreLayout {
     if state.format_version() >= NESTED_SNAPSHOTS { StoreLayout::Nested } else { StoreLayout::Escaped }
 }
 
-/// Returns the time since which these labels have had their current values.
-fn unchanged_since(app: &App, labels: &[&str]) -> Timestamp {
-    let current = &app.current.spec.policy.labels;
-    let versions = app.versions.values().rev();
-    let same =
-        versions.take_while(|it| labels.iter().all(|name| it.spec.policy.labels.get(*name) == current.get(*name)));
+/// Returns the time since which the selected settings have had their current values.
+fn unchanged_since<'a, T: PartialEq>(app: &'a App, select: impl Fn(&'a AppSettings) -> T) -> Timestamp {
+    let current = select(&app.current.spec.policy.settings);
+    let same = app.versions.values().rev().take_while(|version| select(&version.spec.policy.settings) == current);
     same.last().map_or(app.current.version, |it| it.version)
 }
 
@@ -347,7 +345,7 @@ impl Assessor<'_> {
     }
 
     fn dump(&self) -> Option<&String> {
-        self.app.current.spec.policy.labels.get(DUMP_LABEL)
+        self.app.current.spec.policy.settings.data_dump.get()
     }
 
     fn request(&self, source: &Source<'_>, due: Timestamp) -> TakeSnapshotRequest {

@@ -17,15 +17,14 @@ use hostnames::Hostnames;
 use hosts::PreviewHosts;
 use model::catalog::{LABEL, NAME_OVERRIDE, dns_label};
 use model::{
-    AppId, AppSpec, BACKUP_LABELS, CheckPort, DATA_LABEL, HealthKind, HostPortSpec, Network, PREVIEW_HOST_VARIABLE,
-    PathId, Pod, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand, RunSpec, SnapshotName, UpgradeStrategy,
-    Volume, VolumeMode,
+    AppId, AppSpec, CheckPort, HealthKind, HostPortSpec, Network, PREVIEW_HOST_VARIABLE, PathId, Pod, ReleaseCommand,
+    RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode,
 };
 use services::Passwords;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lowercase prefixes of the labels that configure load balancer routes.
-const ROUTES: [&str; 4] = ["ekiden_ingress_", "haproxy_", "traefik.", "urlprefix-"];
+const ROUTES: [&str; 3] = ["haproxy_", "traefik.", "urlprefix-"];
 
 /// Number of existing app names listed when an app is not found.
 const NAMES_LISTED: usize = 10;
@@ -183,7 +182,7 @@ impl Copier<'_> {
         };
         let mut copy = AppSpec { id: id.as_app(), ..original.clone() };
         // A copy has a fixed count. The original's bounds are meant for production traffic.
-        copy.policy.labels.retain(|name, _| !name.starts_with(model::autoscale::LABEL_PREFIX));
+        model::autoscale::Autoscale::clear(&mut copy.policy.settings);
         // Changing a suspended app resumes it.
         let slept_with = self.state.environment(self.path).and_then(|it| it.rest.awake.get(&copy.id).copied());
         let now = self.state.live_app(&copy.id).map(|it| it.current.spec.instances).filter(|it| *it > 0).or(slept_with);
@@ -218,23 +217,23 @@ impl Copier<'_> {
         if !wrong.is_empty() {
             return Err(wrong);
         }
-        copy.policy.labels.retain(|name, _| !BACKUP_LABELS.contains(&name.as_str()));
+        model::BackupPolicy::clear(&mut copy.policy.settings);
         if let Some(host) = self.hosts.host_of(self.state, &original.id) {
             copy.run.env.insert(PREVIEW_HOST_VARIABLE.to_owned(), host.to_owned());
         }
         // A service's `data` is its own production data, which a preview gets only on request.
         if copy.backing_service().is_some() {
-            copy.policy.labels.remove(DATA_LABEL);
+            copy.policy.settings.data_snapshot.clear();
         }
         if let Some(data) = &requested.data {
-            copy.policy.labels.insert(DATA_LABEL.to_owned(), data.to_string());
+            copy.policy.settings.data_snapshot = data.clone().into();
         }
         let images: BTreeSet<String> = copy.run.tagged().map(str::to_owned).collect();
         copy.run.digests.retain(|name, _| images.contains(name));
         copy.run.addresses.clear();
         free_ports(&mut copy);
         self.rename(&mut copy);
-        copy.policy.labels.extend(self.hosts.labels(self.state, &original.id));
+        copy.policy.settings.routes = self.hosts.routes(self.state, &original.id);
         self.hostnames.isolate(&mut copy.run);
         self.passwords.isolate(&mut copy.run);
         // The server orders a copy after its own release job.
@@ -264,10 +263,8 @@ impl Copier<'_> {
 
     /// Gives the copy its original's release command, or returns why running that would be unsafe.
     fn copy_release_command(&self, original: &AppSpec, requested: &CopyOptions, copy: &mut AppSpec) -> Option<String> {
-        copy.policy.labels.retain(|name, _| name != RELEASE_COMMAND_LABEL && name != RELEASE_EXEC_LABEL);
         let command = self.state.release_command(original).filter(|_| self.release != ReleaseMode::Skip);
-        let label = command.as_ref().and_then(ReleaseCommand::to_label);
-        copy.policy.labels.extend(label.map(|(name, value)| (name.to_owned(), value)));
+        ReleaseCommand::store(command.as_ref(), &mut copy.policy.settings);
         // A release job can also be copied by its own name.
         let owner = self.state.release_owner(&original.id).map(|it| &it.current.spec);
         if self.release == ReleaseMode::AllowBase || (command.is_none() && owner.is_none()) {
@@ -315,6 +312,7 @@ impl Copier<'_> {
             }
         };
         relabel(&mut copy.policy.labels);
+        copy.policy.settings.clear_routes();
         let run = &mut *copy.run;
         run.ports.iter_mut().for_each(|it| relabel(&mut it.labels));
         run.env.get_mut(NAME_OVERRIDE).into_iter().for_each(own);

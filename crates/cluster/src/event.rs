@@ -23,6 +23,13 @@ pub enum Event {
         /// The change and its cause.
         scaled: Arc<model::autoscale::Scaled>,
     },
+    /// A `/v2` write removed settings of an app.
+    SettingsDropped {
+        /// The app.
+        app: AppId,
+        /// The labels that the write left out.
+        labels: Vec<String>,
+    },
     /// A deleted app's last instance stopped.
     AppRemoved {
         /// The app.

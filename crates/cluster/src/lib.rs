@@ -56,4 +56,4 @@ pub use event::Event;
 pub use model::*;
 pub use scheduling::plan::{Plan, WorkQueue, plan};
 pub use state::certificates;
-pub use state::{DEREGISTER_AFTER_LABEL, InstanceCounts, MIN_HEALTHY_TIME_LABEL, State, Tally};
+pub use state::{InstanceCounts, State, Tally};

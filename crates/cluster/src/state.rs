@@ -54,12 +54,6 @@ pub use tally::{InstanceCounts, Tally};
 /// Default time between the stop signal and the kill signal, in milliseconds. Matches Mesos.
 pub const KILL_GRACE_MS: u64 = 3_000;
 
-/// The app label that sets how long a new instance must be healthy before it counts, in seconds.
-pub const MIN_HEALTHY_TIME_LABEL: &str = "EKIDEN_MIN_LIVE";
-
-/// The app label that sets how many consecutive health check failures deregister an instance.
-pub const DEREGISTER_AFTER_LABEL: &str = "EKIDEN_LEAVE_AFTER";
-
 /// The whole cluster state. Clones are cheap, independent snapshots.
 ///
 /// Only [`State::apply`] changes it. Raft snapshots contain its encoded form; call [`State::indexed`] after decoding.
@@ -632,14 +626,13 @@ impl State {
 
     /// Returns how long a new instance must be healthy before it counts, in milliseconds.
     pub fn min_healthy_time_ms(&self, policy: &Policy) -> u64 {
-        let label = policy.labels.get(MIN_HEALTHY_TIME_LABEL).and_then(|it| it.parse::<u64>().ok());
-        label.map_or(self.settings.min_live_ms, |it| it.saturating_mul(1000))
+        let seconds = policy.settings.min_healthy_time_s.value();
+        seconds.map_or(self.settings.min_live_ms, |it| it.saturating_mul(1000))
     }
 
     /// Returns how many consecutive health check failures deregister an instance.
     pub fn deregister_after_failures(&self, policy: &Policy) -> u32 {
-        let label = policy.labels.get(DEREGISTER_AFTER_LABEL).and_then(|it| it.parse().ok());
-        label.unwrap_or(self.settings.leave_after).max(1)
+        policy.settings.deregister_after_failures.value().unwrap_or(self.settings.leave_after).max(1)
     }
 
     /// Returns an instance's kill grace period in milliseconds, from the app's current definition. A repeated stop

@@ -13,6 +13,8 @@ pub mod pattern;
 mod pod;
 mod release_command;
 mod resources;
+mod schedule;
+pub mod settings;
 
 pub use app::{
     ANY_ROLE, App, AppSpec, AppVersion, Backoff, CheckTarget, Failure, Held, HostPortSpec, KillSelection, Network,
@@ -24,13 +26,9 @@ pub use health::{
     CheckPort, CheckResult, Health, HealthCheck, HealthKind, Readiness, ReadinessCheck, ReadinessResponse,
 };
 pub use image::{DOCKER_HUB, ImageReference, registry_of};
-pub use job::LATE_MS_MAX;
-pub use job::{
-    ATTEMPTS_LABEL, JOB_LABEL, JobOptions, RUNS_KEPT, Run, RunCause, RunEnd, RunOutcome, Runs, SCHEDULE_LABEL,
-    Schedule, TIME_ZONE_LABEL, TIMEOUT_LABEL, TIMEOUT_S, is_job,
-};
+pub use job::{RUNS_KEPT, Run, RunCause, RunEnd, RunOutcome, Runs};
 pub use pod::{Mount, Pod, PodCommand, PodContainer, PodVolume};
-pub use release_command::{
-    APP_ONLY_PARAMETERS, BUILD_SOURCE_LABEL, JobGate, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, ReleaseCommand,
-};
+pub use release_command::{APP_ONLY_PARAMETERS, JobGate, ReleaseCommand};
 pub use resources::Resources;
+pub use schedule::{CronExpression, LATE_MS_MAX, Schedule, Zone};
+pub use settings::AppSettings;

@@ -6,7 +6,6 @@
 mod address;
 mod certificate;
 mod ingress;
-mod labels;
 mod marathon_lb;
 mod messages;
 mod route;
@@ -20,22 +19,15 @@ pub use certificate::{
     AcmeAccount, CertificateChange, CertificateFacts, CertificateFailure, CertificateRecord, CertificateSource,
     Certificates, IssuedCertificate, Issuers, PendingOrder,
 };
-pub use ingress::{INGRESS_PREFIX, Ingress, ROUTES_MAX, has_ingress, ingress, ingress_labels};
-pub use labels::{
-    APP_PROTOCOL_LABEL, DRAIN_SECONDS_MAX, DRAIN_TIMEOUT_LABEL, LabelProblem, STOP_DELAY_LABEL, drain_timeout_ms,
-    stop_delay_ms,
-};
+pub use ingress::{Ingress, ingress};
 pub use marathon_lb::{MarathonLb, STARTED_AT_LABEL, marathon_lb};
 pub use messages::{
     AgentToGateway, FromGateway, GATEWAY_TICKET, GatewayInfo, GatewayToAgent, InstanceState, LocalInstance, NameMode,
     ToGateway,
 };
 pub use route::{AppProtocol, HttpRoute, Route, TcpRoute, Tls};
-pub use scope::{BLOCKED_APPS_LABEL, SEARCH_DOMAIN, SERVICE_DOMAIN, Scope, app_of_name, blocked_apps, service_name};
-pub use service::{
-    BRIDGE_PREFIXES, PUBLISH_LABEL, SERVICE_ALIASES_LABEL, ZONE_BRIDGE_PREFIX, hosts_in, is_docker_bridge,
-    service_port_numbers,
-};
+pub use scope::{SEARCH_DOMAIN, SERVICE_DOMAIN, Scope, app_of_name, blocked_apps, service_name};
+pub use service::{BRIDGE_PREFIXES, ZONE_BRIDGE_PREFIX, hosts_in, is_docker_bridge, service_port_numbers};
 pub use table::{Challenge, Endpoint, NodeEntry, Service, ServicePort, Table, TableUpdate, TlsCertificate};
 pub use traffic::{LATENCY_BOUNDS_MS, Traffic};
 

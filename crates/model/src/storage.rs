@@ -8,15 +8,11 @@ mod missing_volume;
 mod volume;
 mod volume_role;
 
-pub use backing_service::{BACKING_SERVICE_LABEL, CONNECT_LABEL, PASSWORD_SUFFIX};
-pub use backup::{
-    BACKUP_CHECK_LABEL, BACKUP_CLOCK_SKEW_MS, BACKUP_KEEP_LABEL, BACKUP_LABELS, BACKUP_SCHEDULE_LABEL,
-    BACKUP_VERIFY_LABEL, BACKUP_ZONE_LABEL, BackupPolicy,
-};
+pub use backing_service::PASSWORD_SUFFIX;
+pub use backup::{BACKUP_CLOCK_SKEW_MS, BackupPolicy};
 pub use data::{
-    ANONYMIZE_LABEL, ANONYMIZE_PREFIX, AmbiguousSnapshot, DATA_LABEL, DUMP_LABEL, DataSnapshot, InitialData,
-    ParseSnapshotNameError, RESTORE_LABEL, SNAPSHOT_COMMAND, SnapshotName, SnapshotOrigin, Verification,
-    VerificationOutcome, invalid_data_labels, select_snapshot,
+    AmbiguousSnapshot, AssignedSnapshot, DataSnapshot, InitialData, ParseSnapshotNameError, SNAPSHOT_COMMAND,
+    SnapshotName, SnapshotOrigin, Verification, VerificationOutcome, select_snapshot,
 };
 pub use import::{Baseline, Import, ImportOptions, ImportOutcome, ImportSource};
 pub use missing_volume::{MissingCause, MissingVolume};

@@ -1,6 +1,7 @@
 //! Sample values for tests.
 
 use crate::protocol::Assignment;
+use crate::settings::{AppSettings, PortSettings, PreviewRecord};
 use crate::{
     AppId, AppSpec, Grants, HealthCheck, HealthKind, HostPortSpec, InstanceId, KillSelection, Network, NodeDescription,
     NodeId, Policy, PortRange, PortSpec, Protocol, Resources, RunSpec, Timestamp, Unreachable, UpgradeStrategy,
@@ -43,6 +44,8 @@ pub fn app(id: &str, n_ports: usize) -> AppSpec {
         .into(),
         policy: Policy {
             labels: BTreeMap::new(),
+            settings: AppSettings::default(),
+            preview: PreviewRecord::default(),
             constraints: Vec::new(),
             health_checks: Vec::new(),
             upgrade: UpgradeStrategy { min_health_ppm: 1_000_000, max_over_ppm: 1_000_000 },
@@ -71,6 +74,7 @@ pub fn port() -> PortSpec {
         protocol: Protocol::Tcp,
         name: None,
         labels: BTreeMap::new(),
+        settings: PortSettings::default(),
     }
 }
 

@@ -210,6 +210,7 @@ fn weight(event: &Event) -> usize {
             | Event::PullRequested { .. }
             | Event::PullEnded { .. }
             | Event::AppAutoscaled { .. }
+            | Event::SettingsDropped { .. }
             | Event::MemberAdded { .. }
             | Event::MemberRemoved { .. }
             | Event::TokenAdded { .. }

@@ -47,6 +47,7 @@ fn check(kind: HealthKind) -> HealthCheck {
 /// Returns an app with every field set.
 fn spec() -> AppSpec {
     let port = |host_port, protocol| PortSpec {
+        settings: model::settings::PortSettings::default(),
         container_port: 80,
         host_port,
         service_port: 10_000,
@@ -90,6 +91,8 @@ fn spec() -> AppSpec {
         }
         .into(),
         policy: Policy {
+            settings: model::AppSettings::default(),
+            preview: model::settings::PreviewRecord::default(),
             labels: map("team", "pay"),
             constraints: vec![Constraint {
                 field: "rack".to_owned(),

@@ -8,12 +8,25 @@ use model::pattern::Patterns;
 use serde_json::{Map, Value};
 
 pub use crate::parse::{KNOWN as FIELDS, nearest};
-pub use cluster::gateway::{PUBLISH_LABEL, SERVICE_ALIASES_LABEL};
 pub use cluster::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
+pub use cluster::PASSWORD_SUFFIX;
 pub use cluster::SECRET_BYTES_MAX;
-pub use cluster::{BACKING_SERVICE_LABEL, CONNECT_LABEL, PASSWORD_SUFFIX};
-pub use cluster::{BUILD_SOURCE_LABEL, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL};
+
+/// Labels that clients still name.
+pub const PUBLISH_LABEL: &str = crate::settings::PortSettings::DECLARED.publish.label;
+/// See [`PUBLISH_LABEL`].
+pub const SERVICE_ALIASES_LABEL: &str = model::AppSettings::DECLARED.service_aliases.label;
+/// See [`PUBLISH_LABEL`].
+pub const BACKING_SERVICE_LABEL: &str = model::AppSettings::DECLARED.backing_service.label;
+/// See [`PUBLISH_LABEL`].
+pub const CONNECT_LABEL: &str = model::AppSettings::DECLARED.connect_command.label;
+/// See [`PUBLISH_LABEL`].
+pub const BUILD_SOURCE_LABEL: &str = model::AppSettings::DECLARED.build_source.label;
+/// See [`PUBLISH_LABEL`].
+pub const RELEASE_COMMAND_LABEL: &str = model::AppSettings::DECLARED.release_line.label;
+/// See [`PUBLISH_LABEL`].
+pub const RELEASE_EXEC_LABEL: &str = model::AppSettings::DECLARED.release_exec.label;
 
 /// Returns the name under which every app can call the app `id`, or `None` if the ID is invalid.
 pub fn full_service_name(id: &str) -> Option<String> {

@@ -5,6 +5,7 @@
 //! | [`v2`], [`v3`] | Request and response types: Marathon's and Ekiden's |
 //! | [`json`], [`parse`] | Strict JSON parsing, and validation into the cluster's types |
 //! | [`render`] | Conversion from the cluster's types to responses |
+//! | [`settings`] | Ekiden's settings as the labels of a definition |
 //! | [`limits`], [`schemas`], [`codes`] | Size limits, JSON schemas and error codes |
 //! | [`definition`], [`diff`] | Offline validation and comparison of definitions |
 //! | [`time`], [`shell`], [`user`] | Timestamps and durations, shell command lines and user names |
@@ -18,6 +19,7 @@ pub mod limits;
 pub mod parse;
 pub mod render;
 pub mod schemas;
+pub mod settings;
 pub mod shell;
 pub mod time;
 pub mod v2;

@@ -38,7 +38,7 @@ mod usage;
 mod version;
 mod volume;
 
-pub use app::{AppInstances, AppStatus, AppSummary, AppSummaryList, FailureSummary};
+pub use app::{AppInstances, AppStatus, AppSummary, AppSummaryList, DroppedSettings, FailureSummary};
 pub use autoscale::{AutoscaleDecision, AutoscaleReading, Autoscaling};
 pub use breaker::{Breaker, BreakerForceResponse};
 pub use certificate::{Certificate, CertificateFailure, CertificateList, RenewalRequest};

@@ -4,7 +4,7 @@
 //! In the workload, the images of one build have the same name up to a dash.
 
 use super::{Check, SimEvent};
-use cluster::{AppSpec, Event, RELEASE_COMMAND_LABEL, RunOutcome};
+use cluster::{AppSpec, Event, RunOutcome};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Remembers which release jobs each app needs, and which have succeeded.
@@ -30,7 +30,7 @@ impl Check for Migrations {
         });
         let put: Vec<&AppSpec> = put.filter(|it| !it.policy.is_job()).collect();
         for spec in &put {
-            let has_command = |it: &&&AppSpec| it.policy.labels.contains_key(RELEASE_COMMAND_LABEL);
+            let has_command = |it: &&&AppSpec| it.policy.settings.release_line.is_set();
             let owner = put
                 .iter()
                 .filter(has_command)

@@ -2,7 +2,7 @@
 //! once. The workload never redefines a job. Release jobs are left to `migrations`.
 
 use super::{Check, SimEvent};
-use cluster::{AppId, Command, Event, RunCause, RunOutcome, SCHEDULE_LABEL};
+use cluster::{AppId, Command, Event, RunCause, RunOutcome};
 use std::collections::BTreeSet;
 
 /// Remembers which jobs may run.
@@ -33,9 +33,9 @@ impl Check for Triggers {
                     }
                     Some(_) => {}
                     None => {
-                        let labels = taken.after.app(app).map(|it| &it.current.spec.policy.labels);
+                        let settings = taken.after.app(app).map(|it| &it.current.spec.policy.settings);
                         let is_owed =
-                            labels.is_some_and(|it| !it.contains_key(SCHEDULE_LABEL)) && !self.succeeded.contains(app);
+                            settings.is_some_and(|it| !it.job_schedule.is_set()) && !self.succeeded.contains(app);
                         if !is_owed && !self.requested.contains(app) && !matches!(run.cause, RunCause::Scheduled(_)) {
                             return Err(format!("{app} ran because of {:?}", taken.entry.command));
                         }

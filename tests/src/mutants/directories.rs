@@ -1,7 +1,7 @@
 //! Injected bugs in applying directories and in builds.
 
 use crate::sim::directories::ENVIRONMENTS;
-use cluster::{Applied, BUILD_SOURCE_LABEL, Command, Entry, Rejected, State};
+use cluster::{Applied, Command, Entry, Rejected, State};
 
 /// Applies a directory as if it could change every environment.
 pub(super) fn ignore_environments(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
@@ -24,7 +24,7 @@ pub(super) fn prune_first(state: &mut State, mut entry: Entry) -> Result<Applied
 pub(super) fn ignore_build_sources(state: &mut State, mut entry: Entry) -> Result<Applied, Rejected> {
     if let Command::Deploy { request } = &mut entry.command {
         for (spec, _) in &mut request.apps {
-            spec.policy.labels.remove(BUILD_SOURCE_LABEL);
+            spec.policy.settings.build_source.clear();
         }
     }
     state.apply(entry)

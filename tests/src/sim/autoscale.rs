@@ -8,7 +8,7 @@ use super::leader::Requester;
 use super::rng::Rng;
 use super::world::{Event, World};
 use crate::check::Violation;
-use cluster::autoscale::{self, Autoscaler, CpuSamples, Metric, Samples, TrafficSample};
+use cluster::autoscale::{Autoscaler, CpuSamples, Samples, TrafficSample};
 use cluster::{App, AppId, AppSpec, ClusterTime, Command, Expect, Principal, State, testing};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -122,13 +122,13 @@ fn definition(scenario: &Scenario, version: u32) -> AppSpec {
     let mut spec = testing::app(app_id().as_str(), 0);
     spec.run.env.insert("VERSION".to_owned(), version.to_string());
     let labels = [
-        (autoscale::MAX_LABEL, u64::from(MAX)),
-        (Metric::Rps.label(), TARGET_RPS),
-        (Metric::Cpu.label(), 50),
-        (autoscale::INTERVAL_LABEL, scenario.interval_s),
-        (autoscale::SCALE_DOWN_AFTER_LABEL, scenario.window_s),
+        ("EKIDEN_AUTOSCALE_MAX", u64::from(MAX)),
+        ("EKIDEN_AUTOSCALE_RPS", TARGET_RPS),
+        ("EKIDEN_AUTOSCALE_CPU", 50),
+        ("EKIDEN_AUTOSCALE_INTERVAL", scenario.interval_s),
+        ("EKIDEN_AUTOSCALE_SCALE_DOWN_AFTER", scenario.window_s),
     ];
-    spec.policy.labels.extend(labels.map(|(name, value)| (name.to_owned(), value.to_string())));
+    spec.policy.add_labels(labels.map(|(name, value)| (name.to_owned(), value.to_string())));
     spec
 }
 

@@ -1,7 +1,6 @@
 //! The user workload: random puts, scales, updates, restarts, removals, rollbacks, cancels and kills.
 
 use super::rng::Rng;
-use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
 use cluster::state::format_version::FORMAT_VERSION;
 use cluster::testing;
 use cluster::{
@@ -191,8 +190,8 @@ fn dependencies(app: &AppId, rng: &mut Rng) -> Vec<PathId> {
 fn deadline_labels(rng: &mut Rng) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();
     if rng.chance(300) {
-        labels.insert(DEADLINE_LABEL.to_owned(), rng.range(5, 30).to_string());
-        labels.insert(ROLLBACK_LABEL.to_owned(), rng.chance(500).to_string());
+        labels.insert("EKIDEN_DEPLOYMENT_DEADLINE".to_owned(), rng.range(5, 30).to_string());
+        labels.insert("EKIDEN_DEPLOYMENT_ROLLBACK".to_owned(), rng.chance(500).to_string());
     }
     labels
 }
@@ -232,7 +231,7 @@ fn spec(app: &AppId, rng: &mut Rng) -> AppSpec {
         Resources { cpu_milli: rng.range(1, 8) * 100, memory_bytes: rng.range(1, 8) << 26, disk_bytes: 0 };
     spec.run.image = image(rng);
     spec.run.ports = ports;
-    spec.policy.labels = deadline_labels(rng);
+    spec.policy.add_labels(deadline_labels(rng));
     spec.policy.constraints = constraints;
     spec.policy.health_checks = if rng.chance(700) { vec![health_check("/health")] } else { Vec::new() };
     spec.policy.upgrade = upgrade;
@@ -268,7 +267,7 @@ fn port(n: u64, rng: &mut Rng) -> PortSpec {
         service_port: 0,
         protocol: *rng.pick(&[Protocol::Tcp, Protocol::Tcp, Protocol::Udp, Protocol::Both]),
         name: (n == 0).then(|| "http".to_owned()),
-        labels: BTreeMap::new(),
+        ..testing::port()
     }
 }
 

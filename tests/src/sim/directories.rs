@@ -61,6 +61,6 @@ fn web(project: &str, secret: &PathId, rng: &mut Rng) -> AppSpec {
     let mut spec = testing::app(&format!("/{project}/web-{}", rng.below(3)), 1);
     (if rng.chance(300) { "missing:1" } else { "web:1" }).clone_into(&mut spec.run.image);
     spec.run.secrets = [("key".to_owned(), secret.clone())].into();
-    spec.policy.labels.insert("EKIDEN_INGRESS_0_HOST".to_owned(), format!("{project}.test"));
+    spec.policy.add_labels([("EKIDEN_INGRESS_0_HOST", format!("{project}.test"))]);
     spec
 }

@@ -6,7 +6,7 @@ use super::rng::Rng;
 use super::world::{Event, World};
 use cluster::{
     AppId, Command, DeployCommand, DeploymentOptions, Expect, Hash128, IdempotencyKey, Run, RunCause, RunOutcome,
-    SCHEDULE_LABEL, testing,
+    testing,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -61,7 +61,7 @@ fn job() -> AppId {
 fn deploy_request() -> DeployCommand {
     let mut spec = testing::app(job().as_str(), 0);
     "job:1".clone_into(&mut spec.run.image);
-    spec.policy.labels.insert(SCHEDULE_LABEL.to_owned(), format!("*/{} * * * * *", INTERVAL_MS / 1000));
+    spec.policy.add_labels([("EKIDEN_SCHEDULE", format!("*/{} * * * * *", INTERVAL_MS / 1000))]);
     let once = Some(IdempotencyKey { key: Hash128(1, 1), body: Hash128(0, 0) });
     DeployCommand {
         apps: vec![(spec, Expect::Any)],

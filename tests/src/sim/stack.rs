@@ -5,8 +5,8 @@
 use super::rng::Rng;
 use cluster::copies::{CopyOptions, ReleaseMode, copies};
 use cluster::{
-    AppId, AppSpec, BUILD_SOURCE_LABEL, Ciphertext, Command, DeployCommand, DeploymentOptions, EnvironmentOptions,
-    Expect, JOB_LABEL, Network, PathId, RELEASE_COMMAND_LABEL, SCHEDULE_LABEL, Scaling, State, testing,
+    AppId, AppSpec, Ciphertext, Command, DeployCommand, DeploymentOptions, EnvironmentOptions, Expect, Network, PathId,
+    Scaling, State, testing,
 };
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -75,9 +75,9 @@ fn project(rng: &mut Rng) -> Vec<AppSpec> {
         spec.run.network = Network::Container { name: "shop".to_owned(), labels: BTreeMap::new() };
         spec.run.secrets = [("key".to_owned(), path(SECRET))].into();
         if image.starts_with(&format!("web:{build}")) {
-            spec.policy.labels.insert(BUILD_SOURCE_LABEL.to_owned(), WEB.to_owned());
+            spec.policy.add_labels([("EKIDEN_BUILD_SOURCE", WEB.to_owned())]);
         }
-        spec.policy.labels.extend(label.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        spec.policy.add_labels(label.map(|(name, value)| (name.to_owned(), value.to_owned())));
         if !spec.policy.is_job() {
             spec.run.parameters = vec![("hostname".to_owned(), id.rsplit('/').next().unwrap_or_default().to_owned())];
         }
@@ -86,11 +86,11 @@ fn project(rng: &mut Rng) -> Vec<AppSpec> {
     // The simulated Docker daemon treats a command as the name of an image.
     let release = if rng.chance(500) { "job:1" } else { "crash:1" };
     vec![
-        app(WEB, &image, Some((RELEASE_COMMAND_LABEL, release))),
+        app(WEB, &image, Some(("EKIDEN_RELEASE_COMMAND", release))),
         app("/shop/worker", &worker_image, None),
         app("/shop/db", "web:db", None),
-        app("/shop/seed", "job:1", Some((JOB_LABEL, "true"))),
-        app(YEARLY, "job:1", Some((SCHEDULE_LABEL, "@yearly"))),
+        app("/shop/seed", "job:1", Some(("EKIDEN_JOB", "true"))),
+        app(YEARLY, "job:1", Some(("EKIDEN_SCHEDULE", "@yearly"))),
     ]
 }
 

@@ -3,7 +3,6 @@
 
 use super::faults::Options;
 use super::rng::Rng;
-use cluster::apply::DEADLINE_LABEL;
 use cluster::{AppSpec, Command, LockOptions, Unreachable};
 
 /// Seeds from this value up produce long runs.
@@ -64,8 +63,8 @@ impl TimeScale {
         if let Unreachable::After { inactive_ms, expunge_ms } = &mut policy.unreachable {
             (*inactive_ms, *expunge_ms) = (*inactive_ms * self.factor, *expunge_ms * self.factor);
         }
-        if let Some(deadline) = policy.labels.get_mut(DEADLINE_LABEL) {
-            *deadline = (deadline.parse::<u64>().unwrap_or(1) * self.factor).to_string();
+        if let Some(deadline_s) = policy.settings.deadline_s.value() {
+            policy.settings.deadline_s = (deadline_s * self.factor).into();
         }
     }
 

@@ -195,7 +195,7 @@ fn spec(name: &str, rng: &mut Rng) -> AppSpec {
         service_port: 0,
         protocol: *rng.pick(&[Protocol::Tcp, Protocol::Udp, Protocol::Both]),
         name: None,
-        labels: BTreeMap::new(),
+        ..model::testing::port()
     };
     let mut ports: Vec<PortSpec> = (0..rng.below(3)).map(|_| port(rng)).collect();
     let mut seen = BTreeSet::new();

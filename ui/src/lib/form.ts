@@ -6,6 +6,7 @@ import { word } from "./cli.ts";
 import { type Json, isObject } from "./diff.ts";
 import { type Pair, parsePairs, printPairs } from "./dotenv.ts";
 import { splitArguments } from "./shell.ts";
+import { type SettingName, firstRouteLabel, isFirstRouteLabel, isSettingLabel, setting, settingLabels } from "./settings.ts";
 
 export type Definition = Record<string, Json>;
 
@@ -146,7 +147,7 @@ function writePorts(app: Definition, text: string): Definition {
 
 /** The entries that the form keeps without showing them: secret references, and the labels of the release command. */
 export function hiddenEntries(app: Definition, field: "env" | "labels"): [string, Json][] {
-  const isHidden = ([name, value]: [string, Json]): boolean => typeof value === "object" || (field === "labels" && name.startsWith("EKIDEN_RELEASE"));
+  const isHidden = ([name, value]: [string, Json]): boolean => typeof value === "object" || (field === "labels" && (isSettingLabel(name, "releaseLine") || isSettingLabel(name, "releaseExec")));
   return Object.entries(object(app[field])).filter(isHidden);
 }
 
@@ -187,15 +188,12 @@ function writeCheck(app: Definition, protocol: string): Definition {
 
 const withLabels = (app: Definition, changes: Record<string, Json | undefined>): Definition => assign(app, { labels: assign(object(app.labels), changes) });
 
-/** The form edits the first route only. */
-const FIRST_ROUTE = "EKIDEN_INGRESS_0_";
-
-const readKind = (app: Definition): string => (object(app.labels).EKIDEN_JOB === "true" || object(app.labels).EKIDEN_SCHEDULE ? "job" : "service");
+const readKind = (app: Definition): string => (setting(app, "job") === "true" || setting(app, "jobSchedule") ? "job" : "service");
 
 /** A setting of a job. The job stays one when its schedule is removed. */
-const jobField = (label: string): Field => ({
-  read: (app) => oneLine(object(app.labels)[label]),
-  write: (app, text) => (readKind(app) === "job" ? withLabels(app, { EKIDEN_JOB: "true", [label]: text.trim() || undefined }) : app),
+const jobField = (name: SettingName): Field => ({
+  read: (app) => oneLine(setting(app, name)),
+  write: (app, text) => (readKind(app) === "job" ? withLabels(app, settingLabels({ job: "true", [name]: text.trim() || undefined })) : app),
 });
 
 const persistent = (app: Definition): Definition[] => list(container(app).volumes).map(object).filter((it) => it.persistent);
@@ -237,15 +235,15 @@ const FIELDS: Record<FieldName, Field> = {
   labels: pairsField("labels", "part of the release command"),
   kind: {
     read: readKind,
-    write: (app, kind) => withLabels(app, kind === "job" ? { EKIDEN_JOB: "true" } : { EKIDEN_JOB: undefined, EKIDEN_SCHEDULE: undefined, EKIDEN_TIME_ZONE: undefined, EKIDEN_ATTEMPTS: undefined, EKIDEN_TIMEOUT: undefined }),
+    write: (app, kind) => withLabels(app, settingLabels<string | undefined>(kind === "job" ? { job: "true" } : { job: undefined, jobSchedule: undefined, jobZone: undefined, jobAttempts: undefined, jobTimeoutS: undefined })),
   },
-  schedule: jobField("EKIDEN_SCHEDULE"),
-  timeZone: jobField("EKIDEN_TIME_ZONE"),
+  schedule: jobField("jobSchedule"),
+  timeZone: jobField("jobZone"),
   host: {
-    read: (app) => (object(app.labels)[`${FIRST_ROUTE}TCP`] ? undefined : oneLine(object(app.labels)[`${FIRST_ROUTE}HOST`])),
+    read: (app) => (object(app.labels)[firstRouteLabel("tcp")] ? undefined : oneLine(object(app.labels)[firstRouteLabel("host")])),
     write: (app, host) => withLabels(app, host.trim()
-      ? { [`${FIRST_ROUTE}HOST`]: host.trim() }
-      : Object.fromEntries(Object.keys(object(app.labels)).filter((it) => it.startsWith(FIRST_ROUTE)).map((it) => [it, undefined]))),
+      ? { [firstRouteLabel("host")]: host.trim() }
+      : Object.fromEntries(Object.keys(object(app.labels)).filter((it) => isFirstRouteLabel(it)).map((it) => [it, undefined]))),
   },
   volumes: { read: readVolumes, write: writeVolumes },
   check: {

@@ -1,9 +1,7 @@
 // Finds the backing services among a cluster's apps.
 import type { App } from "../api/store.ts";
 import { absolute } from "./paths.ts";
-
-/** Holds a service's type and major version. */
-export const SERVICE_LABEL = "EKIDEN_BACKING_SERVICE";
+import { setting } from "./settings.ts";
 
 export interface Service {
   app: App;
@@ -16,7 +14,7 @@ export interface Service {
 
 export function backingServices(apps: App[]): Service[] {
   return apps.flatMap((app) => {
-    const [type, secret] = [app.labels[SERVICE_LABEL], `${app.id}-password`];
+    const [type, secret] = [setting(app, "backingService"), `${app.id}-password`];
     if (type === undefined) return [];
     const hasPassword = Object.values(app.secrets ?? {}).some((it) => absolute(it.source) === secret);
     return [{ app, type, secret: hasPassword ? secret : undefined, users: apps.filter((it) => it.dependencies?.includes(app.id)).map((it) => it.id) }];

@@ -16,6 +16,7 @@ import { go, href } from "../shell/router.ts";
 import { ScalingNote, VolumeFate, hasPersistentVolume } from "./data-loss.tsx";
 import { TextInput } from "./input.tsx";
 import { Cli, Dialog } from "./parts.tsx";
+import { hasSetting, setting } from "../lib/settings.ts";
 
 /** Something that was done, and how it goes on. */
 export interface Deed {
@@ -168,7 +169,7 @@ function Scale({ app }: { app: App }) {
   const to = /^\d+$/.test(text) ? Number(text) : NaN;
   const tasks = app.tasks ?? [];
   const fewer = app.instances - to;
-  const isSecondWriter = "EKIDEN_BACKING_SERVICE" in (app.labels ?? {}) && to > Math.max(app.instances, 1);
+  const isSecondWriter = hasSetting(app, "backingService") && to > Math.max(app.instances, 1);
   return (
     <Ask
       title={`Scale ${app.id}`}
@@ -185,7 +186,7 @@ function Scale({ app }: { app: App }) {
       <p aria-live="polite" class="muted">
         {Number.isNaN(to) ? "Enter a whole number, 0 or more." : fewer > 0 ? `${count(fewer, "instance")} will be stopped.` : fewer < 0 ? `${count(-fewer, "instance")} will be started.` : "No change."}
       </p>
-      {"EKIDEN_AUTOSCALE_MAX" in app.labels && <p class="hint">This app is autoscaled between {app.labels["EKIDEN_AUTOSCALE_MIN"] ?? 1} and {app.labels["EKIDEN_AUTOSCALE_MAX"]} instances. The autoscaler continues from the new count; 0 stops the app.</p>}
+      {hasSetting(app, "autoscaleMax") && <p class="hint">This app is autoscaled between {setting(app, "autoscaleMin") ?? 1} and {setting(app, "autoscaleMax")} instances. The autoscaler continues from the new count; 0 stops the app.</p>}
       {isSecondWriter ? <p class="wrong">A service has one instance. A second one would have its own data behind the same name.</p> : hasPersistentVolume(app) && <ScalingNote app={app} added={-fewer} />}
     </Ask>
   );
@@ -291,7 +292,7 @@ function Remove({ app }: { app: App }) {
     >
       <Hit tasks={app.tasks ?? []} verb="stopped" />
       <p>This deletes the app <strong>{app.id}</strong> and its stored versions.</p>
-      {"EKIDEN_BACKING_SERVICE" in app.labels && <p class="caution">This is a backing service. Any app that uses it loses its connection.</p>}
+      {hasSetting(app, "backingService") && <p class="caution">This is a backing service. Any app that uses it loses its connection.</p>}
       {isWaiting && <p class={error ? "wrong" : "muted"} aria-busy={!error}>{error ? `Cannot list the app's volumes: ${error.message}` : "Looking for volumes…"}</p>}
       {value && <VolumeFate volumes={volumes} keptSeconds={destroysData ? 0 : value.retentionSeconds} />}
       {value && value.retentionSeconds > 0 && volumesOf(app.id, value).length > 0 && (

@@ -4,6 +4,7 @@ import type { StoredVolume as Volume } from "../api/types.ts";
 import { type VolumeFilter, useVolumes, volumesOf } from "../api/volumes.ts";
 import { count, mib } from "../lib/format.ts";
 import { retention, scalingNote, volumeName } from "../lib/volumes.ts";
+import { setting } from "../lib/settings.ts";
 
 /** A dialog lists at most this many volumes. */
 const LISTED_MAX = 10;
@@ -45,5 +46,5 @@ export function ScalingNote({ app, added }: { app: App; added: number }) {
   const { value, error } = useVolumes({ app: app.id });
   if (!added) return null;
   if (added > 0 && !value) return <p class="muted" aria-busy={!error}>Each new instance takes an unused volume if there is one, and otherwise starts with an empty volume.</p>;
-  return <div class="hit" role="note"><p>{scalingNote(added, volumesOf(app.id, value).filter((it) => it.status === "unused").length, app.labels.EKIDEN_DATA)}</p></div>;
+  return <div class="hit" role="note"><p>{scalingNote(added, volumesOf(app.id, value).filter((it) => it.status === "unused").length, setting(app, "dataSnapshot"))}</p></div>;
 }

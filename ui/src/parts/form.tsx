@@ -3,12 +3,13 @@ import type { ComponentChildren } from "preact";
 import { useId } from "preact/hooks";
 import type { ErrorDetail } from "../api/types.ts";
 import { type FieldName, type FormResult, hiddenEntries } from "../lib/form.ts";
+import { firstRouteLabel, settingPath } from "../lib/settings.ts";
 
 /** The paths in the server's validation errors that belong to each field. */
 const PATHS: Partial<Record<FieldName, string[]>> = {
   id: ["/id"], image: ["/container/docker", "/container/type"], command: ["/cmd", "/args"], instances: ["/instances"], cpus: ["/cpus"], mem: ["/mem"],
   network: ["/networks"], ports: ["/container/portMappings"], env: ["/env"], labels: ["/labels"], check: ["/healthChecks"],
-  host: ["/labels/EKIDEN_INGRESS_0_HOST"], volumes: ["/container/volumes"], schedule: ["/labels/EKIDEN_SCHEDULE"], timeZone: ["/labels/EKIDEN_TIME_ZONE"],
+  host: [`/labels/${firstRouteLabel("host")}`], volumes: ["/container/volumes"], schedule: [settingPath("jobSchedule")], timeZone: [settingPath("jobZone")],
 };
 
 const belongsTo = (paths: string[], { path }: ErrorDetail): boolean => paths.some((it) => path === it || path.startsWith(`${it}/`) || path.startsWith(`${it}(`));

@@ -9,10 +9,7 @@ use crate::dirs::Dirs;
 use crate::docker::{self, Connectivity, Docker, StartListener};
 use agent_core::{Container, OperationResult, dir_name};
 use model::protocol::{Assignment, FromExec, ToExec};
-use model::{
-    ANONYMIZE_LABEL, ANONYMIZE_PREFIX, AppSpec, ClusterId, DATA_LABEL, DataSnapshot, InstanceId, RESTORE_LABEL,
-    SnapshotName, Volume,
-};
+use model::{AppSpec, ClusterId, DataSnapshot, InstanceId, SnapshotName, Volume};
 use std::io::{self, Read};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -146,12 +143,10 @@ impl Data {
         if volume_paths(spec).is_empty() || dirs.has_volumes(reservation) && !is_incomplete {
             return Ok(None);
         }
-        // An unfinished restore is repeated even if a redeploy has removed the label.
-        let (name, is_raw) = match spec.policy.labels.get(DATA_LABEL) {
-            Some(label) => {
-                let raw = label.strip_prefix(ANONYMIZE_PREFIX);
-                (Some(raw.unwrap_or(label).parse().map_err(|it| format!("label {DATA_LABEL}: {it}"))?), raw.is_some())
-            }
+        // An unfinished restore is repeated even if a redeploy has removed the setting.
+        let assigned = spec.policy.settings.assigned_snapshot().map_err(|error| format!("data.snapshot: {error}"))?;
+        let (name, is_raw) = match assigned {
+            Some(assigned) => (Some(assigned.name), assigned.is_raw),
             None => (dirs.pending_restore(reservation), dirs.is_raw(reservation)),
         };
         let Some(name): Option<SnapshotName> = name else {
@@ -164,7 +159,7 @@ impl Data {
         let prepared = async {
             let snapshot = self.store()?.find(&name).await?;
             let restore = restore_command(&snapshot, spec)?;
-            let anonymize = spec.policy.labels.get(ANONYMIZE_LABEL).filter(|_| is_raw).cloned();
+            let anonymize = spec.policy.settings.data_anonymize.get().filter(|_| is_raw).cloned();
             if is_raw && anonymize.is_none() {
                 return Err("it must be anonymized, and the app has no `data.anonymize` command".to_owned());
             }
@@ -286,7 +281,7 @@ fn volume_paths(spec: &AppSpec) -> Vec<&str> {
 /// Checks that an app can use a snapshot. Returns the restore command if the snapshot is a dump.
 pub(super) fn restore_command(snapshot: &DataSnapshot, spec: &AppSpec) -> Result<Option<String>, String> {
     if snapshot.volumes.is_empty() {
-        let command = spec.policy.labels.get(RESTORE_LABEL).cloned();
+        let command = spec.policy.settings.data_restore.get().cloned();
         return command.map(Some).ok_or_else(|| "it is a dump, and the app has no `data.restore` command".to_owned());
     }
     let paths = volume_paths(spec);

@@ -565,7 +565,7 @@ fn environment(assignment: &Assignment, spec: &AppSpec, address: &str) -> Result
         env.insert("MARATHON_APP_DOCKER_IMAGE".to_owned(), spec.run.image.clone());
     }
     env.insert("MARATHON_APP_ENFORCE_GROUP_ROLE".to_owned(), "FALSE".to_owned());
-    env.extend(label_variables(spec.policy.labels.iter()));
+    env.extend(label_variables(spec.policy.marathon_labels().iter()));
     env.extend(port_variables(assignment, spec));
     env.extend(own_variables(assignment, spec, &spec.run.env)?);
     env.extend(secret_variables(assignment, &spec.run.secret_env)?);
@@ -612,7 +612,7 @@ fn member_environment(
     let mut env = context(assignment, address, member_task_id(assignment, container));
     env.extend(resource_variables("MARATHON_CONTAINER_RESOURCE", container.resources));
     env.insert("MARATHON_CONTAINER_ID".to_owned(), container.name.clone());
-    let mut labels = spec.policy.labels.clone();
+    let mut labels = spec.policy.marathon_labels();
     labels.extend(container.labels.clone());
     env.extend(label_variables(labels.iter()));
     env.extend(endpoint_variables(assignment, spec));

@@ -18,6 +18,7 @@ fn instance() -> InstanceId {
 
 fn port(container_port: u16, protocol: Protocol, name: Option<&str>) -> PortSpec {
     PortSpec {
+        settings: model::settings::PortSettings::default(),
         container_port,
         host_port: HostPortSpec::Any,
         service_port: 10_000,

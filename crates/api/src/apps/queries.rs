@@ -113,6 +113,6 @@ impl Filter {
             && self.cmd.as_ref().is_none_or(|wanted| {
                 spec.run.cmd.as_ref().is_some_and(|it| it.to_lowercase().contains(wanted.as_str()))
             })
-            && self.labels.matches(&spec.policy.labels)
+            && self.labels.matches(|name| spec.policy.marathon_label(name))
     }
 }

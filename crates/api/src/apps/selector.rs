@@ -2,7 +2,6 @@
 //! match. A backslash escapes the next character.
 
 use crate::transport::error::Error;
-use std::collections::BTreeMap;
 
 /// Conditions on an app's labels. The default matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,11 +36,11 @@ impl Selector {
     }
 
     /// Returns whether all conditions hold.
-    pub(crate) fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
+    pub(crate) fn matches<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
         self.0.iter().all(|term| match term {
-            Term::Exists(key) => labels.contains_key(key),
-            Term::In(key, values) => labels.get(key).is_some_and(|it| values.contains(it)),
-            Term::NotIn(key, values) => labels.get(key).is_some_and(|it| !values.contains(it)),
+            Term::Exists(key) => label(key).is_some(),
+            Term::In(key, values) => label(key).is_some_and(|value| values.iter().any(|listed| listed == value)),
+            Term::NotIn(key, values) => label(key).is_some_and(|value| values.iter().all(|listed| listed != value)),
         })
     }
 }
@@ -128,7 +127,7 @@ mod tests {
     #[test]
     fn parses_and_matches_selectors() {
         let labels = [("team", "pay"), ("tier", "1"), ("a b", "x,y")];
-        let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        let labels = std::collections::BTreeMap::from(labels);
         for (text, expect) in [
             ("team", Some(true)),
             ("owner", Some(false)),
@@ -151,7 +150,7 @@ mod tests {
             ("==x", None),
             (r"a\", None),
         ] {
-            let found = Selector::parse(text).ok().map(|it| it.matches(&labels));
+            let found = Selector::parse(text).ok().map(|it| it.matches(|name| labels.get(name).copied()));
             assert_eq!(found, expect, "{text}");
         }
     }

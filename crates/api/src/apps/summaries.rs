@@ -97,7 +97,7 @@ impl Filter {
         let has_text = |it: &str| it.to_lowercase().contains(&self.text);
         !app.removing
             && self.pods.is_none_or(|it| it == spec.run.pod.is_some())
-            && self.labels.matches(&spec.policy.labels)
+            && self.labels.matches(|name| spec.policy.marathon_label(name))
             && (self.text.is_empty()
                 || has_text(app.id.as_str())
                 || render::image(&spec.run).is_some_and(has_text)

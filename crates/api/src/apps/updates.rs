@@ -281,7 +281,11 @@ fn parse_definition(
     definition: &Map<String, Value>,
     state: &State,
 ) -> Result<(AppSpec, Vec<Warning>), Problems> {
-    let (spec, warnings) = parse::app_in_cluster(id, definition, state)?;
+    let (mut spec, warnings) = parse::app_in_cluster(id, definition, state)?;
+    // The state machine keeps the record only once every server has been upgraded.
+    if let Some(app) = state.live_app(id) {
+        spec.policy.preview = app.current.spec.policy.preview.clone();
+    }
     parse::check_granted("", &spec, state)?;
     Ok((spec, warnings))
 }

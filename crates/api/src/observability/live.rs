@@ -94,6 +94,7 @@ impl PendingChanges {
             | Event::PlacementFailed { app, .. }
             | Event::RunChanged { app, .. }
             | Event::AppAutoscaled { app, .. }
+            | Event::SettingsDropped { app, .. }
             | Event::PullRequested { app, .. }
             | Event::PullEnded { app }
             | Event::BackoffReset { app } => {

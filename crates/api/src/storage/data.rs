@@ -7,8 +7,7 @@ use crate::transport::response::{ok, path_of};
 use axum::response::{IntoResponse as _, Response};
 use background::agents::query_store;
 use cluster::{
-    App, AppSpec, Command, Condition, DATA_LABEL, DUMP_LABEL, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName,
-    State, Volume,
+    App, AppSpec, Command, Condition, DataSnapshot, Instance, InstanceId, NodeId, SnapshotName, State, Volume,
 };
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
@@ -100,7 +99,7 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
         instance: place.instance,
         reservation: place.reservation,
         volumes: volumes.collect(),
-        dump: app.current.spec.policy.labels.get(DUMP_LABEL).cloned(),
+        dump: app.current.spec.policy.settings.data_dump.get().cloned(),
         keep: requested.keep,
         cluster: Some(state.cluster()),
         due: None,
@@ -194,7 +193,7 @@ pub(crate) fn select<'a>(name: &SnapshotName, stores: &'a Stores) -> Result<Opti
 /// Rejects new apps whose `data` snapshot is ambiguous. Their agents would refuse to start them.
 pub(crate) async fn check_initial_data(api: &Api, state: &State, apps: &[AppSpec]) -> Result<(), Error> {
     let new = apps.iter().filter(|spec| state.live_app(&spec.id).is_none());
-    let names = new.filter_map(|spec| spec.policy.labels.get(DATA_LABEL)?.parse::<SnapshotName>().ok());
+    let names = new.filter_map(|spec| spec.policy.settings.data_snapshot.get().cloned());
     let names: Vec<_> = names.filter(|name| name.taken.is_none()).collect();
     if names.is_empty() {
         return Ok(());

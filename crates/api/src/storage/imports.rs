@@ -6,7 +6,7 @@ use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
-use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, NodeId, RESTORE_LABEL, SnapshotName, VolumeChange};
+use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, NodeId, SnapshotName, VolumeChange};
 use http::StatusCode;
 use model::protocol::{DataQuery, DataState};
 use wire::parse::{self, ImportRequest};
@@ -116,7 +116,7 @@ fn validate(name: SnapshotName, spec: &AppSpec, nodes: &[NodeId], stores: &Store
 fn mismatch(snapshot: &DataSnapshot, spec: &AppSpec) -> Option<String> {
     let id = &spec.id;
     if snapshot.volumes.is_empty() {
-        let has_command = spec.policy.labels.contains_key(RESTORE_LABEL);
+        let has_command = spec.policy.settings.data_restore.is_set();
         return (!has_command).then(|| format!("it is a dump, and {id} has no restore command (`data.restore`)"));
     }
     let paths: Vec<&str> = spec.persistent_volumes().map(|it| it.container_path.as_str()).collect();

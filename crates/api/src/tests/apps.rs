@@ -498,3 +498,25 @@ async fn job_scales_only_to_zero_or_one() {
         }
     }
 }
+
+#[tokio::test]
+async fn replacing_the_labels_warns_about_dropped_settings() {
+    let world = TestApi::new();
+    world
+        .fake
+        .apply(
+            cluster::Principal::Leader,
+            Command::RaiseFormatVersion { format_version: cluster::state::format_version::FORMAT_VERSION },
+        )
+        .unwrap();
+    let mut body = app("/a", 0);
+    body["labels"] = json!({ "EKIDEN_BACKUP_SCHEDULE": "@daily", "EKIDEN_DUMP": "pg_dump" });
+    assert_eq!(world.call("POST /v2/apps", body).await.status, 201);
+    let response = world.call("PUT /v2/apps//a?force=true&strict=true", json!({ "labels": { "team": "pay" } })).await;
+    assert_eq!(response.status, 200, "{}", response.text);
+    let warnings = response.header("x-ekiden-warnings");
+    assert!(warnings.contains("removed the settings EKIDEN_BACKUP_SCHEDULE, EKIDEN_DUMP"), "{warnings}");
+    let list: serde_json::Value = serde_json::from_str(&world.call("GET /v3/apps", json!(null)).await.text).unwrap();
+    assert_eq!(list["apps"][0]["labels"], json!({ "team": "pay" }));
+    assert_eq!(list["apps"][0]["droppedSettings"]["backup"], true);
+}

@@ -69,7 +69,8 @@ pub(crate) fn add_location_of(response: &mut Response, request: &Request, path: 
     }
 }
 
-/// Adds a warning for each Consul service name that two apps now share, each route problem, and each app that starts on new volumes.
+/// Adds a warning for each Consul service name that two apps now share, each route problem, each app that lost settings,
+/// and each app that starts on new volumes.
 pub(crate) fn with_applied_warnings(mut warnings: Vec<Warning>, applied: &Applied) -> Vec<Warning> {
     for SharedService { app, service, other } in &applied.shared_services {
         tracing::warn!(%app, service, %other, "two apps share a Consul service name");
@@ -78,6 +79,12 @@ pub(crate) fn with_applied_warnings(mut warnings: Vec<Warning>, applied: &Applie
     }
     for (app, message) in &applied.route_problems {
         warnings.push(Warning { path: app.to_string(), message: message.clone(), has_no_effect: false });
+    }
+    for event in &applied.events {
+        if let cluster::Event::SettingsDropped { app, labels } = event {
+            let message = wire::settings::dropped_warning(labels);
+            warnings.push(Warning { path: app.to_string(), message, has_no_effect: false });
+        }
     }
     for (app, notice) in &applied.volume_notices {
         let message = render::volume_notice(app.as_str(), *notice);

@@ -5,6 +5,7 @@ mod backing_services;
 pub(crate) mod deploy;
 pub(crate) mod deploy_request;
 mod directory;
+mod dropped_settings;
 pub(crate) mod groups;
 pub(crate) mod handover;
 pub(crate) mod pause;

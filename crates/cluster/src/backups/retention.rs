@@ -3,7 +3,7 @@
 use super::{Observation, is_backup_of, sources, unchanged_since};
 use crate::state::State;
 use model::protocol::DataState;
-use model::{App, BACKUP_LABELS, BackupPolicy, DATA_LABEL, DataSnapshot, NodeId, SnapshotName, Timestamp};
+use model::{App, BackupPolicy, DataSnapshot, NodeId, SnapshotName, Timestamp};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -11,14 +11,15 @@ use std::collections::BTreeSet;
 ///
 /// Manual snapshots, those of other clusters, those in use and the last verified backup always stay.
 pub fn expired(state: &State, app: &App, seen: &Observation, now: Timestamp) -> Vec<(NodeId, SnapshotName)> {
-    let Ok(Some(policy)) = BackupPolicy::of(&app.current.spec.policy.labels) else { return Vec::new() };
+    let Some(policy) = BackupPolicy::of(&app.current.spec.policy.settings) else { return Vec::new() };
     let own = || seen.copies().filter(|it| it.1.origin.scheduled && is_backup_of(state, app, it.1, now));
     let mut intact: Vec<&DataSnapshot> = own().filter(|it| *it.2 == DataState::Kept).map(|it| it.1).collect();
     intact.sort_by_key(|it| Reverse(it.taken));
     intact.dedup_by_key(|it| it.taken);
     // A changed policy removes nothing until a backup has succeeded under it.
-    let Some(newest) = intact.first().map(|it| it.taken).filter(|it| *it >= unchanged_since(app, &BACKUP_LABELS))
-    else {
+    let since =
+        unchanged_since(app, |settings| (&settings.backup_schedule, &settings.backup_zone, &settings.backup_keep));
+    let Some(newest) = intact.first().map(|it| it.taken).filter(|it| *it >= since) else {
         return Vec::new();
     };
     if seen.stores.values().any(|it| it.error.is_some()) {
@@ -71,8 +72,8 @@ fn in_use(state: &State, owner: &App, intact: &[&DataSnapshot]) -> BTreeSet<Time
     let is_owners = |it: &SnapshotName| it.name.as_str() == owner.id.as_str();
     let mut used = BTreeSet::new();
     for app in state.apps() {
-        let label = app.current.spec.policy.labels.get(DATA_LABEL).and_then(|it| it.parse::<SnapshotName>().ok());
-        if label.as_ref().is_some_and(|it| is_owners(it) && it.taken.is_none()) {
+        let initial = app.current.spec.policy.settings.data_snapshot.get().cloned();
+        if initial.as_ref().is_some_and(|it| is_owners(it) && it.taken.is_none()) {
             for instance in state.instances_of(app).filter(|it| !it.is_running() && !it.has_ended()) {
                 // It loads whichever was the newest at some time since its launch. The last one that began before the
                 // launch may have been unfinished then.
@@ -81,7 +82,7 @@ fn in_use(state: &State, owner: &App, intact: &[&DataSnapshot]) -> BTreeSet<Time
             }
         }
         let imported = app.running_import().and_then(|it| Some(it.source.as_ref()?.snapshot()));
-        let names = [label, imported, app.initial_snapshot()].into_iter().flatten();
+        let names = [initial, imported, app.initial_snapshot()].into_iter().flatten();
         used.extend(names.filter(is_owners).filter_map(|it| it.taken));
     }
     used

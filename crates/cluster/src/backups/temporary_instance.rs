@@ -7,8 +7,8 @@ use super::sources;
 use crate::state::State;
 use model::protocol::{Assignment, PARAMETERS, VerifyRequest};
 use model::{
-    App, AppSpec, BACKUP_CHECK_LABEL, DataSnapshot, HealthCheck, HealthKind, HostPortSpec, InstanceId, Node, NodeId,
-    RESTORE_LABEL, Resources, Timestamp, Volume,
+    App, AppSpec, DataSnapshot, HealthCheck, HealthKind, HostPortSpec, InstanceId, Node, NodeId, Resources, Timestamp,
+    Volume,
 };
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -123,7 +123,7 @@ fn why_not_started(spec: &AppSpec, snapshot: &DataSnapshot) -> Option<&'static s
         Some("the app is a job, so it was not started")
     } else if !spec.is_resident() {
         Some("the app has no persistent volume to restore into")
-    } else if snapshot.volumes.is_empty() && !spec.policy.labels.contains_key(RESTORE_LABEL) {
+    } else if snapshot.volumes.is_empty() && !spec.policy.settings.data_restore.is_set() {
         Some("the app has no `data.restore` command")
     } else {
         None
@@ -132,7 +132,7 @@ fn why_not_started(spec: &AppSpec, snapshot: &DataSnapshot) -> Option<&'static s
 
 /// Returns what the app has in production and lacks in isolation.
 fn what_is_missing(spec: &AppSpec) -> Option<&'static str> {
-    if spec.policy.labels.contains_key(BACKUP_CHECK_LABEL) {
+    if spec.policy.settings.backup_check.is_set() {
         return None;
     }
     let release_job = spec.id.release_job();
@@ -197,7 +197,7 @@ fn isolated(state: &State, original: &AppSpec) -> AppSpec {
     spec.run.parameters.retain(|(key, _)| is_harmless(key));
     // If the node runs out of memory, the kernel kills this container first.
     spec.run.parameters.push(("oom-score-adj".to_owned(), "1000".to_owned()));
-    if let Some(command) = original.policy.labels.get(BACKUP_CHECK_LABEL) {
+    if let Some(command) = original.policy.settings.backup_check.get() {
         spec.policy.health_checks = vec![HealthCheck {
             kind: HealthKind::Command { value: command.clone() },
             container: String::new(),

@@ -6,10 +6,7 @@ use super::temporary_instance::{self, NoRoom};
 use super::{Assessor, Observation, POLL_MS_MIN, Source, unchanged_since};
 use crate::state::State;
 use model::protocol::{DataState, VerifyRequest};
-use model::{
-    App, BACKUP_VERIFY_LABEL, BackupPolicy, DataSnapshot, NodeId, SnapshotName, Timestamp, Verification,
-    VerificationOutcome,
-};
+use model::{App, BackupPolicy, DataSnapshot, NodeId, SnapshotName, Timestamp, Verification, VerificationOutcome};
 use std::collections::BTreeSet;
 
 /// After a failure, the next backup is verified, but no sooner than this.
@@ -116,7 +113,7 @@ impl Report {
 pub fn other_nodes(state: &State, app: &App, seen: &Observation) -> BTreeSet<NodeId> {
     let attempts = seen.copies().filter(|(_, snapshot, _)| snapshot.verification_attempt.is_some());
     let mut nodes: BTreeSet<NodeId> = attempts.map(|(node, ..)| node.clone()).collect();
-    let policy = BackupPolicy::of(&app.current.spec.policy.labels).ok().flatten();
+    let policy = BackupPolicy::of(&app.current.spec.policy.settings);
     if policy.is_some_and(|it| it.verify_interval_ms.is_some()) {
         nodes.extend(temporary_instance::spare_nodes(state, app));
     }
@@ -138,7 +135,8 @@ impl Assessor<'_> {
         let is_on = self.policy.verify_interval_ms.is_some();
         if !is_on {
             // Turning verification off also dismisses its results. `data verify` may have added one since.
-            last = last.filter(|(_, result)| result.started >= unchanged_since(self.app, &[BACKUP_VERIFY_LABEL]));
+            last = last
+                .filter(|(_, result)| result.started >= unchanged_since(self.app, |settings| &settings.backup_verify));
         }
         let without_result = if is_on { Status::Pending } else { Status::Off };
         let report = Report {

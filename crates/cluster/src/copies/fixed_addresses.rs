@@ -5,14 +5,7 @@
 use crate::state::State;
 use model::catalog::service_names;
 use model::gateway::{hosts_in, service_name};
-use model::{
-    ANONYMIZE_LABEL, AppSpec, DUMP_LABEL, HostPortSpec, Network, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL,
-    RESTORE_LABEL, Volume,
-};
-
-/// The labels that hold commands.
-const COMMAND_LABELS: [&str; 5] =
-    [RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL, DUMP_LABEL, RESTORE_LABEL, ANONYMIZE_LABEL];
+use model::{AppSpec, HostPortSpec, Network, Volume};
 
 /// The addresses at which a container on a bridge reaches its own node.
 const DOCKER_HOSTS: [&str; 2] = ["172.17.0.1", "host.docker.internal"];
@@ -29,9 +22,11 @@ pub fn has_data(spec: &AppSpec) -> bool {
 pub(crate) fn in_definition(state: &State, app: &AppSpec, originals: &[&AppSpec]) -> Option<String> {
     let run = &app.run;
     let of_pod = run.pod.iter().flat_map(|pod| &pod.containers).flat_map(|container| container.env.values());
-    let commands = COMMAND_LABELS.iter().filter_map(|name| app.policy.labels.get(*name));
-    let values = run.env.values().chain(&run.cmd).chain(&run.args).chain(of_pod).chain(commands);
-    let values: Vec<&str> = values.map(String::as_str).collect();
+    let settings = &app.policy.settings;
+    let commands = [&settings.release_line, &settings.data_dump, &settings.data_restore, &settings.data_anonymize];
+    let commands = commands.into_iter().filter_map(|command| command.text()).chain(settings.release_exec.text());
+    let values = run.env.values().chain(&run.cmd).chain(&run.args).chain(of_pod);
+    let values: Vec<&str> = values.map(String::as_str).chain(commands).collect();
     find(state, app, &values, originals).map(|problem| format!("its definition {problem}"))
 }
 

@@ -2,7 +2,8 @@
 
 use crate::state::State;
 use model::catalog::{dns_label, fnv1a};
-use model::gateway::{HttpRoute, Route, ingress_labels};
+use model::gateway::{HttpRoute, Route};
+use model::settings::RouteSettings;
 use model::{AppId, AppSpec, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,13 +67,13 @@ impl<'a> PreviewHosts<'a> {
         self.hosts.get(own.or_else(|| self.order.first().copied())?).map(String::as_str)
     }
 
-    /// Returns the labels that give a copy of `original` its routes.
-    pub(super) fn labels(&self, state: &State, original: &AppId) -> Vec<(String, String)> {
+    /// Returns the routes of a copy of `original`.
+    pub(super) fn routes(&self, state: &State, original: &AppId) -> BTreeMap<usize, RouteSettings> {
         let mut seen = BTreeSet::new();
         let moved = |it: &HttpRoute| Some(HttpRoute { host: self.hosts.get(it.host.as_str())?.clone(), ..it.clone() });
         let routes =
             http_routes(state, original).filter_map(moved).filter(|it| seen.insert((it.host.clone(), it.path.clone())));
-        routes.enumerate().flat_map(|(n, route)| ingress_labels(n, &route)).collect()
+        routes.map(|route| RouteSettings::from(&route)).enumerate().collect()
     }
 }
 

@@ -39,7 +39,7 @@ impl Grouping {
                 None => path.parent().segments().next().map(|it| format!("/{it}")),
             },
             Self::Label(key) => {
-                state.app(app)?.current.spec.policy.labels.get(key).filter(|it| !it.is_empty()).cloned()
+                state.app(app)?.current.spec.policy.marathon_label(key).filter(|it| !it.is_empty()).map(str::to_owned)
             }
         }
     }

@@ -1,6 +1,5 @@
 //! Recommends CPU and memory for an app from its usage history.
 
-use model::autoscale::Metric;
 use model::protocol::{HISTORY_DAYS, UsageSummary};
 use model::{App, AppSpec, Resources, TerminationKind, Timestamp};
 
@@ -153,7 +152,7 @@ fn last_oom_limit(app: &App, now: Timestamp) -> Option<u64> {
 }
 
 fn scales_on_cpu(app: &App) -> bool {
-    app.current.spec.policy.labels.contains_key(Metric::Cpu.label())
+    app.current.spec.policy.settings.autoscale_cpu.is_set()
 }
 
 /// Adds a percentage and rounds up to a multiple of `step`.

@@ -211,6 +211,7 @@ impl WorkQueue {
                 | Event::PullRequested { app, .. }
                 | Event::PullEnded { app }
                 | Event::AppAutoscaled { app, .. }
+                | Event::SettingsDropped { app, .. }
                 | Event::RunChanged { app, .. }
                 | Event::DeploymentSettled { app, .. } => {
                     self.add(app.clone());

@@ -285,6 +285,7 @@ impl Event {
             | Self::PullRequested { app, .. }
             | Self::PullEnded { app }
             | Self::AppAutoscaled { app, .. }
+            | Self::SettingsDropped { app, .. }
             | Self::RunChanged { app, .. } => of_app(app),
             Self::DeploymentStarted { deployment } => {
                 Some(Self::DeploymentStarted { deployment: of_deployment(deployment)? })

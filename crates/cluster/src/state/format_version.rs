@@ -7,6 +7,7 @@
 
 use crate::command::{Command, Step};
 use crate::state::State;
+use model::settings::SettingsTable;
 use model::{AppSpec, GroupUpdate, Settings, VolumeChange};
 
 /// The newest format version that this binary reads. It also reads all earlier ones.
@@ -168,6 +169,9 @@ pub(crate) const UNDO_ALL_COMMANDS: u32 = 12;
 /// New failure reasons are stored as codes.
 pub(crate) const FAILURE_CODES: u32 = 12;
 
+/// An app records the backup schedule and routes that a `/v2` write removed, and keeps its preview record.
+pub(crate) const DROPPED_SETTINGS: u32 = 12;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
@@ -275,20 +279,19 @@ impl Command {
 
 /// Returns the format version that a definition requires.
 fn required_for_app(spec: &AppSpec) -> u32 {
-    // Earlier servers ignore the label, and run the release command only through a job that the app depends on.
+    // Earlier servers ignore the setting, and run the release command only through a job that the app depends on.
     let has_job = || spec.id.release_job().is_some_and(|it| spec.depends_on(&it));
-    match spec {
-        _ if spec.backing_service().is_some() => BACKING_SERVICES,
+    let settings = &spec.policy.settings;
+    let declared = settings.entries().map(|entry| entry.declaration.requires).max().unwrap_or(1);
+    let implied = match spec {
         _ if spec.release_command().is_some() && !has_job() => JOB_GATES,
-        // Earlier servers would give a preview the raw data.
-        _ if spec.policy.labels.contains_key(model::ANONYMIZE_LABEL) => VOLUMES,
-        _ if spec.autoscale().is_some() => AUTOSCALING,
-        _ if model::gateway::has_ingress(spec) => GATEWAYS,
+        _ if settings.has_routes() => GATEWAYS,
         _ if !spec.run.named_services().is_empty() => ADDRESSES,
         _ if spec.policy.is_job() => JOBS,
         _ if spec.run.has_secrets() => SECRETS,
         _ => 1,
-    }
+    };
+    declared.max(implied)
 }
 
 /// Returns the format version that a group update requires.

@@ -5,10 +5,8 @@ pub(crate) mod references;
 use crate::state::State;
 use crate::state::environments::{GROUPS_MAX, rebase_path};
 use crate::state::format_version::GATEWAYS;
-use model::gateway::{
-    Attachment, NameMode, SERVICE_ALIASES_LABEL, Scope, Service, Table, blocked_apps, drain_timeout_ms, service_name,
-    stop_delay_ms,
-};
+use model::gateway::{Attachment, NameMode, Scope, Service, Table, blocked_apps, service_name};
+use model::settings::DRAIN_SECONDS_MAX;
 use model::{App, AppId, AppSpec, Instance, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -59,12 +57,12 @@ impl State {
 
     /// Returns an app's additional short names, in lowercase. Entries that are not host names are ignored.
     pub fn service_aliases(&self, spec: &AppSpec) -> Vec<String> {
-        let label = spec.policy.labels.get(SERVICE_ALIASES_LABEL).filter(|_| self.format_version() >= GATEWAYS);
-        let Some(label) = label else { return Vec::new() };
+        let aliases = spec.policy.settings.service_aliases.text().filter(|_| self.format_version() >= GATEWAYS);
+        let Some(aliases) = aliases else { return Vec::new() };
         let is_label = |it: &str| {
             (1..64).contains(&it.len()) && it.bytes().all(|it| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'_'))
         };
-        let names = label.split(',').map(str::trim).filter(|it| it.len() <= ALIAS_BYTES_MAX);
+        let names = aliases.split(',').map(str::trim).filter(|it| it.len() <= ALIAS_BYTES_MAX);
         names.filter(|it| it.split('.').all(is_label)).take(ALIASES_MAX).map(str::to_ascii_lowercase).collect()
     }
 
@@ -72,12 +70,13 @@ impl State {
     pub fn attachment(&self, instance: &Instance) -> Option<Box<Attachment>> {
         let app = self.apps.get(&instance.app)?;
         // A repeated stop request skips all waiting.
-        let policy = (!instance.expedited).then_some(&*app.current.spec.policy);
-        let mut attachment = Attachment { stop_delay_ms: policy.map_or(0, stop_delay_ms), ..Attachment::default() };
+        let settings = &app.current.spec.policy.settings;
+        let wait_ms = |seconds: u64| if instance.expedited { 0 } else { seconds.min(DRAIN_SECONDS_MAX) * 1000 };
+        let mut attachment = Attachment { stop_delay_ms: wait_ms(settings.stop_delay_s()), ..Attachment::default() };
         attachment.awaited_ports = self.awaited_ports(app, instance);
         if let Some(gateway) = self.nodes.get(&instance.node).and_then(|it| self.gateways.get(&it.description.agent)) {
             attachment.names = gateway.names;
-            attachment.drain_timeout_ms = policy.map_or(0, drain_timeout_ms);
+            attachment.drain_timeout_ms = wait_ms(settings.drain_timeout_s());
             match gateway.names {
                 NameMode::Off => {}
                 NameMode::Resolver(_) => attachment.zone = self.scope(&app.id).zone().cloned(),

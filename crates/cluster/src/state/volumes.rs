@@ -2,7 +2,7 @@
 
 use crate::state::State;
 use crate::state::format_version::VOLUMES;
-use model::{ANONYMIZE_LABEL, ANONYMIZE_PREFIX, App, AppSpec, DATA_LABEL, Instance, PathId, Reservation, VolumeRole};
+use model::{App, AppSpec, Instance, PathId, Reservation, VolumeRole};
 use std::sync::Arc;
 
 impl State {
@@ -50,19 +50,13 @@ impl State {
             import.loads(volume).then_some(import)
         });
         if let Some(import) = import {
-            let labels = &mut Arc::make_mut(&mut spec).policy.labels;
-            match &import.source {
-                Some(source) => labels.insert(DATA_LABEL.to_owned(), source.snapshot().to_string()),
-                None => labels.remove(DATA_LABEL),
-            };
+            let snapshot = import.source.as_ref().map(|source| source.snapshot().to_owned());
+            Arc::make_mut(&mut spec).policy.settings.data_snapshot = snapshot.into();
         }
-        let labels = &spec.policy.labels;
+        let settings = &spec.policy.settings;
         let is_preview = || self.environment_of(&PathId::from(&instance.app)).is_some_and(|it| it.base.is_some());
-        // The definition of an adopted orphan has the prefix already.
-        let is_raw = labels.get(DATA_LABEL).is_some_and(|it| !it.starts_with(ANONYMIZE_PREFIX));
-        if is_raw && labels.contains_key(ANONYMIZE_LABEL) && is_preview() {
-            let labels = &mut Arc::make_mut(&mut spec).policy.labels;
-            labels.entry(DATA_LABEL.to_owned()).or_default().insert_str(0, ANONYMIZE_PREFIX);
+        if settings.data_snapshot.is_set() && settings.data_anonymize.is_set() && is_preview() {
+            Arc::make_mut(&mut spec).policy.settings.mark_snapshot_raw();
         }
         spec
     }

@@ -2,9 +2,9 @@
 
 use crate::{
     AppId, AppSpec, CheckPort, CheckResult, Command, Constraint, CordonOptions, DeploymentId, Expect, Goal, Grants,
-    Health, HealthCheck, HealthKind, InstanceId, JOB_LABEL, KillSelection, MIN_HEALTHY_TIME_LABEL, NodeDescription,
-    NodeId, Operator, PathId, PortRange, Readiness, ReadinessCheck, Resources, SCHEDULE_LABEL, Settings, State,
-    Termination, TerminationKind, Unreachable, UpgradeStrategy, testing,
+    Health, HealthCheck, HealthKind, InstanceId, KillSelection, NodeDescription, NodeId, Operator, PathId, PortRange,
+    Readiness, ReadinessCheck, Resources, Settings, State, Termination, TerminationKind, Unreachable, UpgradeStrategy,
+    testing,
 };
 use model::protocol::{Observation, ObservedState};
 use std::collections::BTreeMap;
@@ -103,13 +103,14 @@ fn put(state: &State, dice: &mut SeededRng) -> Command {
         7 => policy.readiness_checks = (0..dice.roll(2)).map(|_| readiness_check()).collect(),
         8 => {
             let (name, value) = [
-                (MIN_HEALTHY_TIME_LABEL, "1"),
-                (MIN_HEALTHY_TIME_LABEL, "4"),
-                (JOB_LABEL, "false"),
-                (JOB_LABEL, "true"),
-                (SCHEDULE_LABEL, "*/5 * * * * *"),
+                ("EKIDEN_MIN_LIVE", "1"),
+                ("EKIDEN_MIN_LIVE", "4"),
+                ("EKIDEN_JOB", "false"),
+                ("EKIDEN_JOB", "true"),
+                ("EKIDEN_SCHEDULE", "*/5 * * * * *"),
             ][dice.roll(5)];
-            policy.labels = BTreeMap::from([(name.to_owned(), value.to_owned())]);
+            policy.settings = crate::AppSettings::default();
+            policy.add_labels([(name, value)]);
         }
         9 => {
             let (min_health_ppm, max_over_ppm) = [(1_000_000, 1_000_000), (500_000, 0), (0, 0)][dice.roll(3)];

@@ -37,8 +37,8 @@ fn change(cluster: &mut Cluster, change: CertificateChange) {
 
 fn route(cluster: &mut Cluster, name: &str, host: &str, secret: Option<&str>) -> Result<Applied, Rejected> {
     let mut spec = app(name, 0);
-    spec.policy.labels.insert("EKIDEN_INGRESS_0_HOST".to_owned(), host.to_owned());
-    spec.policy.labels.extend(secret.map(|it| ("EKIDEN_INGRESS_0_TLS_SECRET".to_owned(), it.to_owned())));
+    spec.policy.add_labels([("EKIDEN_INGRESS_0_HOST", host)]);
+    spec.policy.add_labels(secret.map(|it| ("EKIDEN_INGRESS_0_TLS_SECRET".to_owned(), it.to_owned())));
     let applied = cluster.put(spec);
     cluster.settle();
     applied

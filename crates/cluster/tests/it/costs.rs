@@ -200,7 +200,7 @@ fn enforced_budget_counts_the_autoscaling_maximum() {
     set_budget(&mut cluster, "/", "219", true);
     let autoscaled = |max: u32| {
         let mut spec = eighth("/web", 1);
-        spec.policy.labels.extend(
+        spec.policy.add_labels(
             [("MIN", 1), ("MAX", max), ("CPU", 70)].map(|(key, n)| (format!("EKIDEN_AUTOSCALE_{key}"), n.to_string())),
         );
         spec

@@ -427,7 +427,7 @@ fn copy_does_not_conflict_with_its_original() {
         ("urlprefix-/shop", "tag"),
         ("team", "pay"),
     ];
-    original.policy.labels = labels.map(text).into();
+    original.policy.add_labels(labels.map(text));
     original.run.network = Network::Host;
     original.policy.health_checks[0].kind = HealthKind::Tcp { port: CheckPort::Number(9005) };
     original.policy.dependencies = ["/staging/pay", "/staging/pay/worker", "/db"].map(path).into();
@@ -451,7 +451,7 @@ fn copy_does_not_conflict_with_its_original() {
     let all = copies(&cluster.state, &base, &to, &requests, false, ReleaseMode::default()).unwrap();
     let copy = all.iter().find(|it| it.id == id("/previews/pr-1/shop")).unwrap();
     let labels = [("consul", "shop-pr-1-previews"), ("team", "pay")].map(text);
-    assert_eq!(copy.policy.labels, labels.into());
+    assert_eq!(copy.policy.marathon_labels(), labels.into());
     assert_eq!(copy.policy.health_checks[0].kind, HealthKind::Tcp { port: CheckPort::Index(0) });
     assert_eq!(
         copy.policy.dependencies,

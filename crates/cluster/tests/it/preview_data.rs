@@ -28,7 +28,7 @@ fn try_deploy(cluster: &mut Cluster, spec: AppSpec) -> Result<(), String> {
 
 /// The job that `ekiden run` creates, without the labels of its app.
 fn one_off() -> AppSpec {
-    job("/pr/run-1/web", (JOB_LABEL, "true"))
+    job("/pr/run-1/web", ("EKIDEN_JOB", "true"))
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn every_way_to_start_a_process_is_blocked_from_the_original() {
         ("/pr/run-1/web", |cluster| drop(deploy(cluster, vec![one_off()]))),
         ("/pr/web", |cluster| drop(deploy(cluster, vec![app("/pr/web", 1)]))),
         ("/pr/new", |cluster| drop(cluster.put(app("/pr/new", 1)).unwrap())),
-        ("/pr/report", |cluster| drop(deploy(cluster, vec![job("/pr/report", (SCHEDULE_LABEL, "@daily"))]))),
+        ("/pr/report", |cluster| drop(deploy(cluster, vec![job("/pr/report", ("EKIDEN_SCHEDULE", "@daily"))]))),
         ("/pr/worker", |cluster| preview(cluster, &["worker"], ReleaseMode::default()).unwrap()),
         ("/second/web", |cluster| {
             put_environment(cluster, "/second", "/pr", vec![app("/second/web", 1)]).unwrap();

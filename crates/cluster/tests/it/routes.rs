@@ -32,7 +32,7 @@ fn path(text: &str) -> PathId {
 
 fn labeled(name: &str, labels: &[(&str, &str)]) -> AppSpec {
     let mut spec = app(name, 1);
-    spec.policy.labels.extend(labels.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+    spec.policy.add_labels(labels.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
     spec
 }
 

@@ -133,7 +133,7 @@ fn attachments_follow_the_gateway_of_the_node() {
     };
     let mut cluster = cluster();
     let mut delayed = app("/prod/db", 1);
-    delayed.policy.labels.insert("EKIDEN_STOP_DELAY".to_owned(), "7".to_owned());
+    delayed.policy.add_labels([("EKIDEN_STOP_DELAY", "7")]);
     deploy(&mut cluster, vec![app("/shop/web", 1), app("/shop/db", 1), delayed]);
     preview(&mut cluster, &["web", "db"], ReleaseMode::Skip).unwrap();
     assert_eq!(attachment(&cluster, "/pr/web"), None);
@@ -158,7 +158,7 @@ fn shop(address: &str) -> Cluster {
     let mut web = calling(web("shop:1"), address);
     web.policy.dependencies = vec![path("/shop/search")];
     let mut db = database("/shop/db", HostPortSpec::None);
-    db.policy.labels.insert("EKIDEN_SERVICE_ALIASES".to_owned(), "Main_DB".to_owned());
+    db.policy.add_labels([("EKIDEN_SERVICE_ALIASES", "Main_DB")]);
     deploy(&mut cluster, vec![db, database("/shop/search", HostPortSpec::None), web]);
     exit(&mut cluster, JOB, 0);
     cluster

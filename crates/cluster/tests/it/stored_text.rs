@@ -91,7 +91,7 @@ fn disappeared_volume_is_a_code_from_version_12() {
 fn rollback_to_a_scaled_service_is_refused_with_a_code() {
     let service = |instances| {
         let mut spec = database(instances);
-        spec.policy.labels.insert(BACKING_SERVICE_LABEL.to_owned(), "postgres:17".to_owned());
+        spec.policy.settings.backing_service = "postgres:17".to_owned().into();
         spec
     };
     let mut cluster = cluster_at(11);

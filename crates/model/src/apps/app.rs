@@ -2,6 +2,7 @@
 
 use crate::autoscale::Autoscaled;
 use crate::pattern::Patterns;
+use crate::settings::{AppSettings, PortSettings, PreviewRecord};
 use crate::{
     AppId, CheckPort, Constraint, DeploymentId, Diagnostics, Fetch, HealthCheck, HealthKind, InstanceId,
     TerminationKind, VersionOrigin,
@@ -9,7 +10,7 @@ use crate::{
 use crate::{
     AvoidedNodes, ClusterTime, NodeId, PathId, Pod, ReadinessCheck, Resources, Runs, Shared, StatusHistory, Timestamp,
 };
-use crate::{ImagePulls, Import, JobGate, Version, Volume, is_job};
+use crate::{ImagePulls, Import, JobGate, Version, Volume};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -65,6 +66,9 @@ pub struct App {
     /// Its instance count and recent scalings, once it has been autoscaled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub autoscaled: Option<Arc<Autoscaled>>,
+    /// The backup schedule and routes that a `/v2` write removed, until they are back or a deploy confirms it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dropped: Option<Arc<crate::settings::Dropped>>,
 }
 
 /// The state that an app keeps while its deployment waits for dependencies or is paused.
@@ -197,9 +201,16 @@ impl RunSpec {
 
 /// The part of an app's definition that does not affect its containers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct Policy {
-    /// Arbitrary labels. Some set the Consul service's name and tags.
+    /// The user's own labels, none of which starts with `EKIDEN_`. Some set the Consul service's name and tags.
     pub labels: BTreeMap<String, String>,
+    /// Ekiden's settings. `settings/labels.rs` encodes them.
+    #[serde(skip)]
+    pub settings: AppSettings,
+    /// What the server records if the app is in a preview. It is encoded with the settings.
+    #[serde(skip)]
+    pub preview: PreviewRecord,
     /// Where instances may run.
     pub constraints: Vec<Constraint>,
     /// The health checks.
@@ -241,7 +252,7 @@ fn any_role() -> String {
 impl Policy {
     /// Returns whether the app is a job, whose instances are expected to exit.
     pub fn is_job(&self) -> bool {
-        is_job(&self.labels)
+        self.settings.job.value() == Some(true) || self.settings.job_schedule.is_set()
     }
 
     /// Returns the node roles that the app accepts, or an empty list for any. A node's role is its `role` attribute.
@@ -283,6 +294,7 @@ pub enum Network {
 
 /// One port of an app.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct PortSpec {
     /// Bridge: the port inside the container, 0 for the same number as the host port. Host network: unused, 0.
     pub container_port: u16,
@@ -294,8 +306,11 @@ pub struct PortSpec {
     pub protocol: Protocol,
     /// Name, unique in the app.
     pub name: Option<String>,
-    /// Labels of this port.
+    /// The user's own labels.
     pub labels: BTreeMap<String, String>,
+    /// Ekiden's settings. `settings/labels.rs` encodes them.
+    #[serde(skip)]
+    pub settings: PortSettings,
 }
 
 /// The host port requested for an app's port.

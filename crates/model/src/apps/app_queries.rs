@@ -1,9 +1,9 @@
 //! Queries on an app: its target version, its instance count, its job runs and the health of its instances.
 
-use crate::autoscale::{Autoscale, MAX_LABEL};
+use crate::autoscale::Autoscale;
 use crate::{
-    App, AppId, AppSpec, AppVersion, ClusterTime, Goal, HealthCheck, Instance, JobOptions, LATE_MS_MAX, PathId,
-    RUNS_KEPT, Run, RunOutcome, SCHEDULE_LABEL, Schedule, Timestamp,
+    App, AppId, AppSpec, AppVersion, ClusterTime, Goal, HealthCheck, Instance, LATE_MS_MAX, PathId, RUNS_KEPT, Run,
+    RunOutcome, Schedule, Timestamp,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ impl App {
     /// Returns whether the app is a scheduled job that is not suspended.
     pub fn has_schedule(&self) -> bool {
         let aim = self.target_version().filter(|it| it.spec.instances > 0 && !self.removing && !self.is_paused());
-        aim.is_some_and(|it| it.spec.policy.labels.contains_key(SCHEDULE_LABEL))
+        aim.is_some_and(|it| it.spec.policy.settings.job_schedule.is_set())
     }
 
     /// Returns the time up to which the schedule has been processed. Times before the schedule was configured are
@@ -59,15 +59,17 @@ impl App {
     /// suspended.
     pub fn next_run(&self, clock: Timestamp) -> Option<Timestamp> {
         let aim = self.target_version().filter(|_| self.has_schedule())?;
-        Schedule::of(&aim.spec.policy.labels).ok()??.next(self.schedule_cursor(clock), clock)
+        Schedule::of_job(&aim.spec.policy.settings)?.next(self.schedule_cursor(clock), clock)
     }
 
     /// Returns when a job's instance times out.
     pub fn overdue_at(&self, instance: &Instance) -> Option<ClusterTime> {
         let started =
             instance.started.filter(|_| instance.is_running() && instance.goal == Goal::Run && self.is_job())?;
-        let terms = JobOptions::of(&self.target_version().unwrap_or(&self.current).spec.policy.labels);
-        Some(started.plus_ms(terms.timeout_ms))
+        let settings = &self.target_version().unwrap_or(&self.current).spec.policy.settings;
+        let timeout_s = settings.job_timeout_s.value().filter(|seconds| *seconds > 0);
+        let timeout_s = timeout_s.unwrap_or_else(|| crate::AppSettings::default().job_timeout_s());
+        Some(started.plus_ms(timeout_s.saturating_mul(1000)))
     }
 
     /// Returns whether the app's deployment is paused.
@@ -202,8 +204,8 @@ impl App {
 impl AppSpec {
     /// Returns the autoscaling settings, unless there are none or they are invalid.
     pub fn autoscale(&self) -> Option<Autoscale> {
-        let labels = &self.policy.labels;
-        labels.contains_key(MAX_LABEL).then(|| Autoscale::parse(labels).ok().flatten()).flatten()
+        let settings = &self.policy.settings;
+        settings.autoscale_max.is_set().then(|| Autoscale::of(settings).ok().flatten()).flatten()
     }
 
     /// Returns the most instances that the app may have without a change of its definition, which quotas count.

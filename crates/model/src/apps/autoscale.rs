@@ -1,41 +1,22 @@
-//! Autoscaling settings, which labels carry, and the instance count that is stored beside an app's definition.
+//! Autoscaling settings, and the instance count that is stored beside an app's definition.
 //!
 //! The definition of an autoscaled app has [`Autoscale::min`] instances, or 0 while the app is stopped. It does not
 //! change when the autoscaler acts.
 
 use crate::Timestamp;
+use crate::settings::{AppSettings, SettingProblem, SettingsTable};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
-
-/// The start of every autoscaling label.
-pub const LABEL_PREFIX: &str = "EKIDEN_AUTOSCALE_";
-
-/// The label for the minimum instance count.
-pub const MIN_LABEL: &str = "EKIDEN_AUTOSCALE_MIN";
-
-/// The label for the maximum instance count. It turns autoscaling on.
-pub const MAX_LABEL: &str = "EKIDEN_AUTOSCALE_MAX";
-
-/// The label for the time between decisions, in seconds.
-pub const INTERVAL_LABEL: &str = "EKIDEN_AUTOSCALE_INTERVAL";
-
-/// The label for the scale-down window, in seconds.
-pub const SCALE_DOWN_AFTER_LABEL: &str = "EKIDEN_AUTOSCALE_SCALE_DOWN_AFTER";
 
 /// Number of scalings retained per app.
 pub const SCALINGS_KEPT: usize = 20;
 
-/// Gateways report every two seconds, so a shorter interval would see no new data.
-const INTERVAL_S: RangeInclusive<u32> = 2..=300;
+/// The block of the autoscaling settings in an app file.
+const BLOCK: &str = "autoscale";
 
-const SCALE_DOWN_AFTER_S: RangeInclusive<u32> = 1..=86_400;
-
-/// CPU shares are not a limit, so an instance can use several times its `cpus`.
-const CPU_PERCENT: RangeInclusive<u32> = 1..=1_000;
-
-const COUNT: RangeInclusive<u32> = 1..=1_000_000;
+/// An unknown label with this prefix is a misspelled autoscaling setting.
+const LABEL_PREFIX: &str = "EKIDEN_AUTOSCALE_";
 
 /// A measure of load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -61,12 +42,12 @@ impl Metric {
         }
     }
 
-    /// Returns the label for its target.
-    pub const fn label(self) -> &'static str {
+    /// Returns the load that one instance should carry, if the app scales on this metric.
+    pub fn target(self, settings: &AppSettings) -> Option<u32> {
         match self {
-            Self::Cpu => "EKIDEN_AUTOSCALE_CPU",
-            Self::Rps => "EKIDEN_AUTOSCALE_RPS",
-            Self::Concurrency => "EKIDEN_AUTOSCALE_CONCURRENCY",
+            Self::Cpu => settings.autoscale_cpu.value(),
+            Self::Rps => settings.autoscale_rps.value(),
+            Self::Concurrency => settings.autoscale_concurrency.value(),
         }
     }
 }
@@ -87,58 +68,52 @@ pub struct Autoscale {
 }
 
 impl Autoscale {
-    /// Parses the autoscaling labels, if there are any.
+    /// Returns an app's autoscaling settings, if it has any.
     ///
     /// # Errors
-    /// Returns each invalid or missing label with the reason.
-    pub fn parse(labels: &BTreeMap<String, String>) -> Result<Option<Self>, Vec<(String, String)>> {
-        let own = labels.range(LABEL_PREFIX.to_owned()..).take_while(|it| it.0.starts_with(LABEL_PREFIX));
-        let mut unread: BTreeMap<&str, &str> = own.map(|(name, value)| (&**name, &**value)).collect();
-        if unread.is_empty() {
+    /// Returns each invalid, misspelled or missing setting.
+    pub fn of(settings: &AppSettings) -> Result<Option<Self>, Vec<SettingProblem>> {
+        let declared = AppSettings::DECLARED;
+        let given = || settings.entries().filter(|entry| entry.declaration.block() == Some(BLOCK));
+        let misspelled = || settings.unknown.keys().filter(|label| label.starts_with(LABEL_PREFIX));
+        if given().next().is_none() && misspelled().next().is_none() {
             return Ok(None);
         }
-        let mut errors = Vec::new();
-        let mut read = |label: &str, range: RangeInclusive<u32>, what: &str| {
-            let text = unread.remove(label)?;
-            let value = text.parse().ok().filter(|it| range.contains(it));
-            if (label, text) == (MIN_LABEL, "0") {
-                let why = "must be at least 1: a request cannot start an app that has no instances";
-                errors.push((label.to_owned(), why.to_owned()));
-            } else if value.is_none() {
-                errors.push((label.to_owned(), format!("must be {what} from {} to {}", range.start(), range.end())));
-            }
-            value
-        };
-        let min = read(MIN_LABEL, COUNT, "a whole number").unwrap_or(1);
-        let max = read(MAX_LABEL, COUNT, "a whole number");
-        let targets = Metric::ALL.into_iter().filter_map(|metric| {
-            let (range, what) =
-                if metric == Metric::Cpu { (CPU_PERCENT, "a whole percentage") } else { (COUNT, "a whole number") };
-            Some((metric, read(metric.label(), range, what)?))
-        });
-        let targets = targets.collect();
-        let mut read_ms = |label, range, default_s| {
-            u64::from(read(label, range, "a whole number of seconds").unwrap_or(default_s)) * 1000
-        };
-        let interval_ms = read_ms(INTERVAL_LABEL, INTERVAL_S, 15);
-        let scale_down_after_ms = read_ms(SCALE_DOWN_AFTER_LABEL, SCALE_DOWN_AFTER_S, 300);
-        let mut error = |label: &str, why: String| errors.push((label.to_owned(), why));
-        for label in unread.keys() {
-            error(label, "is not an autoscaling setting".to_owned());
+        let mut problems: Vec<SettingProblem> = given().filter_map(|entry| entry.problem()).collect();
+        let min = settings.autoscale_min();
+        if min == 0 {
+            problems.retain(|problem| problem.label != declared.autoscale_min.label);
+            let why = "must be at least 1: a request cannot start an app that has no instances";
+            problems.insert(0, SettingProblem::new(&declared.autoscale_min, why));
         }
-        if !labels.contains_key(MAX_LABEL) {
-            error(MAX_LABEL, "is required for autoscaling".to_owned());
-        } else if max.is_some_and(|it| it < min) {
-            error(MAX_LABEL, format!("must be at least the minimum, {min}"));
+        let why = "is not an autoscaling setting";
+        problems.extend(misspelled().map(|label| SettingProblem { label: label.clone(), why: why.to_owned() }));
+        let max = settings.autoscale_max.value();
+        if !settings.autoscale_max.is_set() {
+            problems.push(SettingProblem::new(&declared.autoscale_max, "is required for autoscaling"));
+        } else if max.is_some_and(|max| (1..min).contains(&max)) {
+            problems.push(SettingProblem::new(&declared.autoscale_max, format!("must be at least the minimum, {min}")));
         }
-        if !Metric::ALL.iter().any(|it| labels.contains_key(it.label())) {
-            let names = Metric::ALL.map(Metric::label).join(", ");
-            error(MAX_LABEL, format!("needs a target: set at least one of {names}"));
+        let metrics = [&declared.autoscale_cpu, &declared.autoscale_rps, &declared.autoscale_concurrency];
+        let metrics = metrics.map(|metric| metric.label);
+        if !given().any(|entry| metrics.contains(&entry.declaration.label)) {
+            let why = format!("needs a target: set at least one of {}", metrics.join(", "));
+            problems.push(SettingProblem::new(&declared.autoscale_max, why));
         }
-        match max {
-            Some(max) if errors.is_empty() => Ok(Some(Self { min, max, targets, interval_ms, scale_down_after_ms })),
-            _ => Err(errors),
-        }
+        let Some(max) = max.filter(|_| problems.is_empty()) else { return Err(problems) };
+        Ok(Some(Self {
+            min,
+            max,
+            targets: Metric::ALL.into_iter().filter_map(|metric| Some((metric, metric.target(settings)?))).collect(),
+            interval_ms: u64::from(settings.autoscale_interval_s()) * 1000,
+            scale_down_after_ms: u64::from(settings.autoscale_scale_down_after_s()) * 1000,
+        }))
+    }
+
+    /// Turns autoscaling off.
+    pub fn clear(settings: &mut AppSettings) {
+        settings.clear_block(BLOCK);
+        settings.clear_unknown(LABEL_PREFIX);
     }
 
     /// Returns the nearest count within the bounds.

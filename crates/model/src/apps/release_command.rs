@@ -1,20 +1,10 @@
 //! Release commands: the command that must succeed before a new version of an app starts, and the job that runs it.
 
-use crate::{
-    AppId, AppSpec, JOB_LABEL, PathId, RunSpec, SCHEDULE_LABEL, Unreachable, UpgradeStrategy, Version, Volume,
-};
+use crate::settings::{AppSettings, PreviewRecord, SettingsTable, Words};
+use crate::{AppId, AppSpec, PathId, RunSpec, Unreachable, UpgradeStrategy, Version, Volume};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The label with an app's release command as a line for `/bin/sh -c`.
-pub const RELEASE_COMMAND_LABEL: &str = "EKIDEN_RELEASE_COMMAND";
-
-/// The label with an app's release command as a program and its arguments, quoted as in a shell but run without one.
-pub const RELEASE_EXEC_LABEL: &str = "EKIDEN_RELEASE_EXEC";
-
-/// The label that apps share if their images are built from one source. They wait for each other's release commands.
-pub const BUILD_SOURCE_LABEL: &str = "EKIDEN_BUILD_SOURCE";
 
 /// The id of a release job is its app's id with this suffix.
 const JOB_SUFFIX: &str = "-release";
@@ -33,38 +23,40 @@ pub enum ReleaseCommand {
 }
 
 impl ReleaseCommand {
-    /// Parses the release command in an app's labels.
-    ///
-    /// # Errors
-    ///
-    /// Returns the invalid label and the error message.
-    pub fn from_labels(labels: &BTreeMap<String, String>) -> Result<Option<Self>, (&'static str, &'static str)> {
-        match (labels.get(RELEASE_COMMAND_LABEL), labels.get(RELEASE_EXEC_LABEL)) {
-            (None, None) => Ok(None),
-            (Some(_), Some(_)) => {
-                Err((RELEASE_EXEC_LABEL, "an app has one release command; remove one of the two labels"))
-            }
-            (Some(line), None) if line.trim().is_empty() => Err((RELEASE_COMMAND_LABEL, "must not be empty")),
-            (Some(line), None) => Ok(Some(Self::Shell(line.clone()))),
-            (None, Some(quoted)) => match shlex::split(quoted).filter(|words| !words.is_empty()) {
-                Some(words) => Ok(Some(Self::Exec(words))),
-                None => Err((RELEASE_EXEC_LABEL, "must be a program and its arguments, with balanced quotes")),
-            },
+    /// Returns the release command in an app's settings, unless there is none, it is invalid, or there are two.
+    pub fn of(settings: &AppSettings) -> Option<Self> {
+        match (settings.release_line.get(), &settings.release_exec) {
+            (Some(line), exec) if !exec.is_set() && !line.trim().is_empty() => Some(Self::Shell(line.clone())),
+            (Some(_), _) => None,
+            (None, exec) => exec.get().map(|words| Self::Exec(words.0.clone())),
+        }
+    }
+
+    /// Makes `command` an app's release command, or removes it.
+    pub fn store(command: Option<&Self>, settings: &mut AppSettings) {
+        settings.release_line.clear();
+        settings.release_exec.clear();
+        match command {
+            Some(Self::Shell(line)) => settings.release_line = line.clone().into(),
+            Some(Self::Exec(words)) => settings.release_exec = Words(words.clone()).into(),
+            None => {}
         }
     }
 
     /// Returns the label that declares this command, or `None` if an argument contains a NUL byte.
     pub fn to_label(&self) -> Option<(&'static str, String)> {
-        match self {
-            Self::Shell(line) => Some((RELEASE_COMMAND_LABEL, line.clone())),
-            Self::Exec(words) => Some((RELEASE_EXEC_LABEL, shlex::try_join(words.iter().map(String::as_str)).ok()?)),
-        }
+        let mut settings = AppSettings::default();
+        Self::store(Some(self), &mut settings);
+        let entry = settings.entries().next().filter(|_| !settings.release_exec.is_invalid())?;
+        Some((entry.declaration.label, entry.text.to_owned()))
     }
 
-    /// Returns the command of `job` if it is a release job for `app` in the form that CLIs without the labels create:
+    /// Returns the command of `job` if it is a release job for `app` in the form that CLIs without the setting create:
     /// a plain job that differs from the app only in its command.
     pub fn of_generated_job(job: &AppSpec, app: &AppSpec) -> Option<Self> {
-        if job.policy.labels.len() != 1 || !job.is_unscheduled_job() {
+        let policy = &job.policy;
+        let has_labels = !policy.labels.is_empty() || policy.preview != PreviewRecord::default();
+        if has_labels || policy.settings != AppSettings::plain_job() {
             return None;
         }
         let entrypoint = job.run.parameters.iter().find(|(key, _)| key == "entrypoint").map(|(_, value)| value);
@@ -84,7 +76,9 @@ impl ReleaseCommand {
     pub fn job(&self, app: &AppSpec) -> Option<AppSpec> {
         let id = app.id.release_job()?;
         let mut policy = (*app.policy).clone();
-        policy.labels = BTreeMap::from([(JOB_LABEL.to_owned(), "true".to_owned())]);
+        policy.labels.clear();
+        policy.settings = AppSettings::plain_job();
+        policy.preview = PreviewRecord::default();
         policy.health_checks.clear();
         policy.readiness_checks.clear();
         policy.dependencies.retain(|it| it.as_str() != id.as_str());
@@ -138,19 +132,19 @@ impl AppId {
 }
 
 impl AppSpec {
-    /// Returns the release command that the app's labels declare. Pods have none.
+    /// Returns the release command that the app declares. Pods have none.
     pub fn release_command(&self) -> Option<ReleaseCommand> {
-        ReleaseCommand::from_labels(&self.policy.labels).ok()?.filter(|_| self.run.pod.is_none())
+        ReleaseCommand::of(&self.policy.settings).filter(|_| self.run.pod.is_none())
     }
 
     /// Returns the name of the source from which the app's image is built, if it shares that with other apps.
     pub fn build_source(&self) -> Option<&str> {
-        self.policy.labels.get(BUILD_SOURCE_LABEL).map(String::as_str).filter(|name| !name.is_empty())
+        self.policy.settings.build_source.text().filter(|name| !name.is_empty())
     }
 
     /// Whether this is a job that runs when it is deployed.
     pub fn is_unscheduled_job(&self) -> bool {
-        self.policy.is_job() && !self.policy.labels.contains_key(SCHEDULE_LABEL)
+        self.policy.is_job() && !self.policy.settings.job_schedule.is_set()
     }
 
     /// Whether the app lists `other` in its dependencies.

@@ -1,101 +1,85 @@
-//! Reads and writes the `EKIDEN_INGRESS_{n}_*` labels, which declare an app's routes.
+//! Resolves an app's route settings against its ports.
 
 use super::address::{is_certifiable, parse_host, parse_path};
-use super::{HttpRoute, LabelProblem, Route, TcpRoute, Tls};
+use super::{HttpRoute, Route, TcpRoute, Tls};
+use crate::settings::{
+    AppSettings, Declaration, ROUTE_LABEL_PREFIX, ROUTES_MAX, RouteSettings, SettingProblem, SettingsTable, TlsMode,
+    route_label, split_numbered,
+};
 use crate::{AppSpec, HostPortSpec, Network, PathId, PortSpec};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-/// The prefix of the labels that declare routes.
-pub const INGRESS_PREFIX: &str = "EKIDEN_INGRESS_";
-
-/// Maximum number of routes in an app's ingress labels.
-pub const ROUTES_MAX: usize = 100;
-
-/// The fields that only HTTP routes have.
-const HTTP_FIELDS: [&str; 7] = ["HOST", "PATH", "STRIP_PATH", "TLS", "TLS_SECRET", "REDIRECT", "STICKY"];
-
-/// The other fields.
-const OTHER_FIELDS: [&str; 3] = ["TCP", "PORT", "PORT_INDEX"];
-
-/// The routes in an app's ingress labels.
+/// The routes that an app declares.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ingress {
-    /// The valid routes, in label order.
+    /// The valid routes, in order.
     pub routes: Vec<Route>,
-    /// The invalid labels.
-    pub errors: Vec<LabelProblem>,
+    /// The invalid settings.
+    pub errors: Vec<SettingProblem>,
 }
 
-/// Returns the labels whose names start with `prefix`.
-pub(super) fn with_prefix<'a>(spec: &'a AppSpec, prefix: &'static str) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let from = (std::ops::Bound::Included(prefix), std::ops::Bound::Unbounded);
-    let labels = spec.policy.labels.range::<str, _>(from).map(|(name, value)| (name.as_str(), value.as_str()));
-    labels.take_while(move |(name, _)| name.starts_with(prefix))
-}
-
-/// Splits `3_HOST` into its number and its field. The number has no sign or leading zeros.
-pub(super) fn split_numbered(name: &str) -> Option<(usize, &str)> {
-    let (digits, field) = name.split_once('_')?;
-    Some((digits.parse().ok().filter(|it: &usize| it.to_string() == digits)?, field))
-}
-
-/// Returns whether an app has ingress labels.
-pub fn has_ingress(spec: &AppSpec) -> bool {
-    with_prefix(spec, INGRESS_PREFIX).next().is_some()
-}
-
-/// Parses an app's ingress labels.
+/// Resolves an app's routes.
 pub fn ingress(spec: &AppSpec) -> Ingress {
-    let mut found = Ingress::default();
-    let mut declared: BTreeMap<usize, BTreeMap<&str, &str>> = BTreeMap::new();
-    for (label, value) in with_prefix(spec, INGRESS_PREFIX) {
-        let is_known = |field: &str| HTTP_FIELDS.contains(&field) || OTHER_FIELDS.contains(&field);
-        let why = match split_numbered(&label[INGRESS_PREFIX.len()..]) {
-            Some((n, _)) if n >= ROUTES_MAX => format!("exceeds the limit of {ROUTES_MAX} routes, numbered from 0"),
-            Some((n, field)) if is_known(field) => {
-                declared.entry(n).or_default().insert(field, value);
-                continue;
-            }
-            _ => format!(
-                "is not a route label: use {INGRESS_PREFIX}0_ followed by one of {}, {}",
-                HTTP_FIELDS.join(", "),
-                OTHER_FIELDS.join(", ")
-            ),
-        };
-        found.errors.push(LabelProblem { label: label.to_owned(), why });
-    }
-    let mut names = std::collections::BTreeSet::new();
-    for (n, fields) in declared {
-        let main = if fields.contains_key("TCP") { "TCP" } else { "HOST" };
-        let route = Fields { spec, fields }.route().and_then(|route| {
+    let settings = &spec.policy.settings;
+    let mut found = Ingress { routes: Vec::new(), errors: settings.misspelled_routes().map(misspelled).collect() };
+    let mut names = BTreeSet::new();
+    for (n, settings) in &settings.routes {
+        let declared = DeclaredRoute { spec, settings };
+        let route = declared.route().and_then(|route| {
             let name = route.name();
-            if names.insert(name.clone()) { Ok(route) } else { Err((main, format!("repeats the route {name}"))) }
+            let is_new = names.insert(name.clone());
+            if is_new { Ok(route) } else { Err(invalid(declared.address(), format!("repeats the route {name}"))) }
         });
         match route {
             Ok(route) => found.routes.push(route),
-            Err((field, why)) => found.errors.push(LabelProblem { label: label(n, field), why }),
+            Err(Invalid { setting, why }) => found.errors.push(SettingProblem { label: route_label(*n, setting), why }),
         }
     }
     found
 }
 
-/// Returns the labels that declare `route` as an app's `n`th route. Its certificate is automatic unless TLS is off.
-pub fn ingress_labels(n: usize, route: &HttpRoute) -> impl Iterator<Item = (String, String)> + use<> {
-    let has_tls = route.tls != Tls::Off;
-    let fields = [
-        ("HOST", Some(route.host.clone())),
-        ("PATH", (route.path != "/").then(|| route.path.clone())),
-        ("STRIP_PATH", route.strip_path.then(|| true.to_string())),
-        ("PORT_INDEX", (route.port != 0).then(|| route.port.to_string())),
-        ("TLS", (!has_tls).then(|| "off".to_owned())),
-        ("REDIRECT", (route.redirect != has_tls).then(|| route.redirect.to_string())),
-        ("STICKY", route.sticky.then(|| true.to_string())),
-    ];
-    fields.into_iter().filter_map(move |(field, value)| Some((label(n, field), value?)))
+fn misspelled(label: &str) -> SettingProblem {
+    let why = if split_numbered(&label[ROUTE_LABEL_PREFIX.len()..]).is_some_and(|(n, _)| n >= ROUTES_MAX) {
+        format!("exceeds the limit of {ROUTES_MAX} routes, numbered from 0")
+    } else {
+        let known: Vec<&str> = RouteSettings::DECLARATIONS.iter().map(|declaration| declaration.label).collect();
+        format!("is not a route label: use {ROUTE_LABEL_PREFIX}0_ followed by one of {}", known.join(", "))
+    };
+    SettingProblem { label: label.to_owned(), why }
 }
 
-fn label(n: usize, field: &str) -> String {
-    format!("{INGRESS_PREFIX}{n}_{field}")
+impl AppSettings {
+    /// Returns whether the app declares routes, valid or not.
+    pub fn has_routes(&self) -> bool {
+        !self.routes.is_empty() || self.misspelled_routes().next().is_some()
+    }
+
+    /// Removes all routes.
+    pub fn clear_routes(&mut self) {
+        self.routes.clear();
+        self.clear_unknown(ROUTE_LABEL_PREFIX);
+    }
+
+    fn misspelled_routes(&self) -> impl Iterator<Item = &str> {
+        self.unknown.keys().map(String::as_str).filter(|label| label.starts_with(ROUTE_LABEL_PREFIX))
+    }
+}
+
+impl From<&HttpRoute> for RouteSettings {
+    /// Returns the settings that declare `route`. Its certificate is automatic unless TLS is off.
+    fn from(route: &HttpRoute) -> Self {
+        let has_tls = route.tls != Tls::Off;
+        Self {
+            host: route.host.clone().into(),
+            path: (route.path != "/").then(|| route.path.clone()).into(),
+            strip_path: route.strip_path.then_some(true).into(),
+            port_index: (route.port != 0).then_some(route.port).into(),
+            tls: (!has_tls).then_some(TlsMode::Off).into(),
+            redirect: (route.redirect != has_tls).then_some(route.redirect).into(),
+            sticky: route.sticky.then_some(true).into(),
+            ..Self::default()
+        }
+    }
 }
 
 /// Returns the number on which the app listens for a port, if it is the same for all instances.
@@ -112,109 +96,117 @@ pub(super) fn binds(spec: &AppSpec, number: u16) -> bool {
     spec.run.ports.iter().any(|it| it.protocol.has_tcp() && it.host_port == HostPortSpec::Fixed(number))
 }
 
-/// A field and its problem.
-type FieldError = (&'static str, String);
-
-/// The labels of one route, by field.
-struct Fields<'a> {
-    spec: &'a AppSpec,
-    fields: BTreeMap<&'a str, &'a str>,
+/// A setting of a route, and its problem.
+struct Invalid {
+    setting: &'static Declaration,
+    why: String,
 }
 
-impl Fields<'_> {
-    fn get(&self, field: &str) -> Option<&str> {
-        self.fields.get(field).copied()
+fn invalid(setting: &'static Declaration, why: impl Into<String>) -> Invalid {
+    Invalid { setting, why: why.into() }
+}
+
+/// The settings of one route, and the app that declares it.
+struct DeclaredRoute<'a> {
+    spec: &'a AppSpec,
+    settings: &'a RouteSettings,
+}
+
+impl DeclaredRoute<'_> {
+    /// Returns the setting at which problems of the whole route are reported.
+    const fn address(&self) -> &'static Declaration {
+        if self.settings.tcp.is_set() { &RouteSettings::DECLARED.tcp } else { &RouteSettings::DECLARED.host }
     }
 
-    fn route(&self) -> Result<Route, FieldError> {
-        let main = if self.get("TCP").is_some() { "TCP" } else { "HOST" };
+    fn route(&self) -> Result<Route, Invalid> {
         if self.spec.policy.is_job() {
-            return Err((
-                main,
-                "is not allowed for a job, which runs to completion and receives no traffic".to_owned(),
-            ));
+            let why = "is not allowed for a job, which runs to completion and receives no traffic";
+            return Err(invalid(self.address(), why));
         }
-        match (self.get("TCP"), self.get("HOST")) {
-            (Some(listen), _) => self.tcp(listen).map(Route::Tcp),
-            (None, Some(host)) => self.http(host).map(Route::Http),
-            (None, None) => {
-                Err((main, "is required: a route needs a host name, or a TCP port to listen on".to_owned()))
-            }
+        if self.settings.tcp.is_set() {
+            return self.tcp().map(Route::Tcp);
         }
+        let why = "is required: a route needs a host name, or a TCP port to listen on";
+        self.http(self.settings.host.get().ok_or_else(|| invalid(self.address(), why))?).map(Route::Http)
     }
 
-    fn tcp(&self, listen: &str) -> Result<TcpRoute, FieldError> {
-        if let Some(field) = HTTP_FIELDS.into_iter().find(|it| self.get(it).is_some()) {
-            return Err((
-                field,
-                "applies only to HTTP routes: a TCP route forwards every connection as it is".to_owned(),
-            ));
+    fn tcp(&self) -> Result<TcpRoute, Invalid> {
+        let declared = RouteSettings::DECLARED;
+        let allowed = [declared.tcp.label, declared.port.label, declared.port_index.label];
+        if let Some(entry) = self.settings.entries().find(|entry| !allowed.contains(&entry.declaration.label)) {
+            let why = "applies only to HTTP routes: a TCP route forwards every connection as it is";
+            return Err(invalid(entry.declaration, why));
         }
-        let listen = listen.parse().ok().filter(|it| *it != 0);
-        let listen = listen.ok_or_else(|| ("TCP", "must be a port number from 1 to 65535".to_owned()))?;
+        let listen = self.settings.tcp.value().filter(|port| *port != 0);
+        let listen = listen.ok_or_else(|| invalid(&declared.tcp, "must be a port number from 1 to 65535"))?;
         if binds(self.spec, listen) {
-            return Err(("TCP", format!("conflicts with the app's fixed host port {listen}: remove that host port")));
+            let why = format!("conflicts with the app's fixed host port {listen}: remove that host port");
+            return Err(invalid(&declared.tcp, why));
         }
-        Ok(TcpRoute { listen, port: self.port("TCP")?, http: false })
+        Ok(TcpRoute { listen, port: self.port()?, http: false })
     }
 
-    fn http(&self, host: &str) -> Result<HttpRoute, FieldError> {
-        let host = parse_host(host).map_err(|why| ("HOST", why.to_owned()))?;
-        let path = parse_path(self.get("PATH").unwrap_or("/")).map_err(|why| ("PATH", why.to_owned()))?;
+    fn http(&self, host: &str) -> Result<HttpRoute, Invalid> {
+        let (declared, settings) = (RouteSettings::DECLARED, self.settings);
+        let host = parse_host(host).map_err(|why| invalid(&declared.host, why))?;
+        let path = parse_path(&settings.path()).map_err(|why| invalid(&declared.path, why))?;
         let tls = self.tls(&host)?;
-        Ok(HttpRoute {
-            strip_path: self.flag("STRIP_PATH")?.unwrap_or(false),
-            port: self.port("HOST")?,
-            redirect: self.flag("REDIRECT")?.unwrap_or(tls != Tls::Off),
-            sticky: self.flag("STICKY")?.unwrap_or(false),
-            host,
-            path,
-            tls,
-        })
+        let port = self.port()?;
+        for entry in settings.entries() {
+            entry.problem().map_or(Ok(()), |problem| Err(invalid(entry.declaration, problem.why)))?;
+        }
+        let redirect = settings.redirect.value().unwrap_or(tls != Tls::Off);
+        Ok(HttpRoute { host, path, strip_path: settings.strip_path(), port, tls, redirect, sticky: settings.sticky() })
     }
 
-    fn tls(&self, host: &str) -> Result<Tls, FieldError> {
-        match (self.get("TLS"), self.get("TLS_SECRET")) {
-            (Some(_), Some(_)) => Err(("TLS", "must be omitted when a secret holds the certificate".to_owned())),
-            (None, Some(name)) => {
-                let path = PathId::parse(name).ok().filter(|it| !it.is_root());
-                path.map(Tls::Secret)
-                    .ok_or_else(|| ("TLS_SECRET", "must name a secret, such as 'pay/certificate'".to_owned()))
+    fn tls(&self, host: &str) -> Result<Tls, Invalid> {
+        let (declared, mode) = (RouteSettings::DECLARED, &self.settings.tls);
+        match (mode.value(), self.settings.tls_secret.get()) {
+            (_, Some(_)) if mode.is_set() => {
+                Err(invalid(&declared.tls, "must be omitted when a secret holds the certificate"))
             }
-            (None | Some("auto"), None) if is_certifiable(host) => Ok(Tls::Auto),
-            (Some("auto"), None) => Err(("TLS", format!("cannot be 'auto': no certificate can be issued for {host}"))),
-            (None | Some("off"), None) => Ok(Tls::Off),
-            (Some(_), None) => Err(("TLS", "must be 'auto' or 'off'".to_owned())),
+            (_, Some(name)) => {
+                let path = PathId::parse(name).ok().filter(|path| !path.is_root());
+                let why = "must name a secret, such as 'pay/certificate'";
+                path.map(Tls::Secret).ok_or_else(|| invalid(&declared.tls_secret, why))
+            }
+            (None | Some(TlsMode::Auto), None) if is_certifiable(host) => Ok(Tls::Auto),
+            (Some(TlsMode::Auto), None) => {
+                Err(invalid(&declared.tls, format!("cannot be 'auto': no certificate can be issued for {host}")))
+            }
+            (None | Some(TlsMode::Off), None) => Ok(Tls::Off),
         }
     }
 
-    fn flag(&self, field: &'static str) -> Result<Option<bool>, FieldError> {
-        self.get(field).map(str::parse).transpose().map_err(|_| (field, "must be 'true' or 'false'".to_owned()))
-    }
-
-    /// Returns the index of the route's port. A missing port is reported at the field `main`.
-    fn port(&self, main: &'static str) -> Result<usize, FieldError> {
-        let run = &self.spec.run;
-        let usable = || run.ports.iter().enumerate().filter(|(_, it)| it.protocol.has_tcp());
+    /// Returns the index of the route's port.
+    fn port(&self) -> Result<usize, Invalid> {
+        let (declared, run) = (RouteSettings::DECLARED, &self.spec.run);
+        let usable = || run.ports.iter().enumerate().filter(|(_, port)| port.protocol.has_tcp());
         let Some((first, _)) = usable().next() else {
-            return Err((main, "has no port to forward to: declare the TCP port that the app listens on".to_owned()));
+            let why = "has no port to forward to: declare the TCP port that the app listens on";
+            return Err(invalid(self.address(), why));
         };
-        let number = |port: &PortSpec| listening_port(&run.network, port).map(|it| it.to_string());
-        match (self.get("PORT"), self.get("PORT_INDEX")) {
-            (None, None) => Ok(first),
-            (Some(_), Some(_)) => Err(("PORT_INDEX", "must be omitted when the route names its port".to_owned())),
-            (None, Some(index)) => usable()
-                .map(|(n, _)| n)
-                .find(|n| n.to_string() == index)
-                .ok_or_else(|| ("PORT_INDEX", "must be the index of one of the app's TCP ports, from 0".to_owned())),
-            (Some(wanted), None) => {
-                let named = usable().find(|(_, it)| it.name.as_deref() == Some(wanted));
-                let found = named.or_else(|| usable().find(|(_, it)| number(it).as_deref() == Some(wanted)));
+        let number = |port: &PortSpec| listening_port(&run.network, port).map(|number| number.to_string());
+        let index = &self.settings.port_index;
+        match self.settings.port.text() {
+            None if !index.is_set() => Ok(first),
+            None => usable().map(|(n, _)| n).find(|n| index.value() == Some(*n)).ok_or_else(|| {
+                invalid(&declared.port_index, "must be the index of one of the app's TCP ports, from 0")
+            }),
+            Some(_) if index.is_set() => {
+                Err(invalid(&declared.port_index, "must be omitted when the route names its port"))
+            }
+            Some(wanted) => {
+                let named = usable().find(|(_, port)| port.name.as_deref() == Some(wanted));
+                let found = named.or_else(|| usable().find(|(_, port)| number(port).as_deref() == Some(wanted)));
                 found.map(|(n, _)| n).ok_or_else(|| {
                     let known: Vec<String> =
-                        usable().flat_map(|(_, it)| [it.name.clone(), number(it)]).flatten().collect();
+                        usable().flat_map(|(_, port)| [port.name.clone(), number(port)]).flatten().collect();
                     let known = if known.is_empty() { "give the port a name".to_owned() } else { known.join(", ") };
-                    ("PORT", format!("must be the name or number of one of the app's TCP ports: {known}"))
+                    invalid(
+                        &declared.port,
+                        format!("must be the name or number of one of the app's TCP ports: {known}"),
+                    )
                 })
             }
         }
@@ -224,7 +216,7 @@ impl Fields<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{JOB_LABEL, Protocol, testing};
+    use crate::{Protocol, testing};
 
     /// An app with the ports `dns` (UDP 53), `http` (8080) and 9090.
     fn app(labels: &[(&str, &str)]) -> AppSpec {
@@ -241,8 +233,7 @@ mod tests {
             port(Some("http"), 8080, Protocol::Tcp),
             PortSpec { host_port: HostPortSpec::Fixed(9999), ..port(None, 9090, Protocol::Tcp) },
         ];
-        spec.policy.labels =
-            labels.iter().map(|(name, it)| (format!("{INGRESS_PREFIX}{name}"), (*it).to_owned())).collect();
+        spec.policy.add_labels(labels.iter().map(|(name, value)| (format!("{ROUTE_LABEL_PREFIX}{name}"), *value)));
         spec
     }
 
@@ -275,12 +266,12 @@ mod tests {
     }
 
     #[test]
-    fn written_labels_read_back() {
+    fn written_settings_read_back() {
         let plain = http(&[("0_HOST", "a.b")]);
         let changed = HttpRoute { path: "/x".to_owned(), strip_path: true, port: 2, sticky: true, ..plain.clone() };
         for route in [HttpRoute { tls: Tls::Off, ..changed }, HttpRoute { redirect: false, ..plain.clone() }, plain] {
             let mut spec = app(&[]);
-            spec.policy.labels.extend(ingress_labels(3, &route));
+            spec.policy.settings.routes.insert(3, (&route).into());
             assert_eq!(ingress(&spec).routes, [Route::Http(route)]);
         }
     }
@@ -303,10 +294,10 @@ mod tests {
             (&[("0_TCP", "9999")], "0_TCP"),
         ] {
             let found: Vec<String> = ingress(&app(labels)).errors.into_iter().map(|it| it.label).collect();
-            assert_eq!(found, [format!("{INGRESS_PREFIX}{wrong}")], "{labels:?}");
+            assert_eq!(found, [format!("{ROUTE_LABEL_PREFIX}{wrong}")], "{labels:?}");
         }
         let mut job = app(&[("0_HOST", "a")]);
-        job.policy.labels.insert(JOB_LABEL.to_owned(), "true".to_owned());
+        job.policy.settings.job = true.into();
         assert!(ingress(&job).errors[0].why.contains("job"));
     }
 }

@@ -4,9 +4,10 @@
 //! restrict access is not served, since it would be open to everyone.
 
 use super::address::{is_certifiable, parse_host, parse_path};
-use super::ingress::{binds, split_numbered, with_prefix};
-use super::{HttpRoute, LabelProblem, ROUTES_MAX, Route, TcpRoute, Tls};
+use super::ingress::binds;
+use super::{HttpRoute, Route, TcpRoute, Tls};
 use crate::AppSpec;
+use crate::settings::{ROUTES_MAX, SettingProblem, split_numbered};
 use std::collections::{BTreeMap, BTreeSet};
 
 const PREFIX: &str = "HAPROXY_";
@@ -35,19 +36,23 @@ pub struct MarathonLb {
     /// The routes, in port order.
     pub routes: Vec<Route>,
     /// The labels that have no effect, or that keep a route from being served.
-    pub warnings: Vec<LabelProblem>,
+    pub warnings: Vec<SettingProblem>,
 }
 
 /// Translates the labels of the ports that are in one of `groups`. The group `*` stands for every group.
 pub fn marathon_lb(spec: &AppSpec, groups: &BTreeSet<String>) -> MarathonLb {
     let mut found = MarathonLb::default();
     // marathon-lb does not see pods.
-    if with_prefix(spec, PREFIX).next().is_none() || spec.run.pod.is_some() || spec.policy.is_job() {
+    if !spec.policy.labels.keys().any(|label| label.starts_with(PREFIX))
+        || spec.run.pod.is_some()
+        || spec.policy.is_job()
+    {
         return found;
     }
     let mut by_port: BTreeMap<usize, BTreeMap<&str, &str>> = BTreeMap::new();
     let mut others = Vec::new();
-    for (label, value) in with_prefix(spec, PREFIX) {
+    let labels = spec.policy.labels.iter().map(|(label, value)| (label.as_str(), value.as_str()));
+    for (label, value) in labels.filter(|(label, _)| label.starts_with(PREFIX)) {
         match split_numbered(&label[PREFIX.len()..]).filter(|(n, _)| *n < spec.run.ports.len()) {
             Some((n, field)) => drop(by_port.entry(n).or_default().insert(field, value)),
             None => others.push(label),
@@ -72,7 +77,7 @@ pub fn marathon_lb(spec: &AppSpec, groups: &BTreeSet<String>) -> MarathonLb {
             name if split_numbered(name).is_some() => "has no effect: the app has no port with that index",
             _ => "is not supported and has no effect",
         };
-        found.warnings.push(LabelProblem { label: label.to_owned(), why: why.to_owned() });
+        found.warnings.push(SettingProblem { label: label.to_owned(), why: why.to_owned() });
     }
     let mut names = BTreeSet::new();
     found.routes.retain(|it| names.insert(it.name()));
@@ -97,7 +102,7 @@ impl<'a> Port<'a, '_> {
     }
 
     fn warn(&mut self, field: &str, why: impl Into<String>) {
-        self.found.warnings.push(LabelProblem { label: format!("{PREFIX}{}_{field}", self.n), why: why.into() });
+        self.found.warnings.push(SettingProblem { label: format!("{PREFIX}{}_{field}", self.n), why: why.into() });
     }
 
     fn translate(&mut self) {

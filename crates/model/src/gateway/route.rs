@@ -1,6 +1,7 @@
 //! Routes: the public addresses of an app.
 
-use crate::PathId;
+use crate::settings::SettingValue;
+use crate::{PathId, PortSpec};
 use serde::{Deserialize, Serialize};
 
 /// One public address of an app.
@@ -72,5 +73,32 @@ impl Route {
             Self::Http(it) => format!("{}{}", it.host, it.path),
             Self::Tcp(it) => format!("tcp:{}", it.listen),
         }
+    }
+}
+
+impl AppProtocol {
+    /// Returns the protocol that a port declares.
+    pub fn of(port: &PortSpec) -> Self {
+        port.settings.app_protocol.value().unwrap_or_default()
+    }
+}
+
+impl SettingValue for AppProtocol {
+    fn parse(text: &str) -> Result<Self, String> {
+        match text {
+            "tcp" => Ok(Self::Tcp),
+            "http" => Ok(Self::Http),
+            "h2c" | "grpc" => Ok(Self::H2c),
+            _ => Err("must be 'http', 'h2c', 'grpc' or 'tcp'".to_owned()),
+        }
+    }
+
+    fn format(&self) -> String {
+        let name = match self {
+            Self::Tcp => "tcp",
+            Self::Http => "http",
+            Self::H2c => "h2c",
+        };
+        name.to_owned()
     }
 }

@@ -10,9 +10,6 @@ pub const SERVICE_DOMAIN: &str = "ekiden.internal";
 /// The first DNS search domain of containers. It makes `db` reach the gateway before the host's search domains apply.
 pub const SEARCH_DOMAIN: &str = "ekiden-search.internal";
 
-/// The label that lists the apps of the base that a preview's app may not call, separated by commas.
-pub const BLOCKED_APPS_LABEL: &str = "EKIDEN_BLOCKED_APPS";
-
 /// An app's place among environments and isolated groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -63,10 +60,9 @@ impl Scope {
     }
 }
 
-/// Returns the apps that [`BLOCKED_APPS_LABEL`] lists.
+/// Returns the apps of the base that a preview's app may not call, because their copies were removed.
 pub fn blocked_apps(spec: &AppSpec) -> impl Iterator<Item = AppId> {
-    let label = spec.policy.labels.get(BLOCKED_APPS_LABEL);
-    label.into_iter().flat_map(|it| it.split(',')).filter_map(|it| AppId::parse(it).ok())
+    spec.policy.preview.blocked_apps.get().into_iter().flatten().cloned()
 }
 
 /// Returns an app's full DNS name. Dots within a segment become underscores, which keeps names unique.

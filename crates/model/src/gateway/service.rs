@@ -3,12 +3,6 @@
 use crate::{HostPortSpec, Network, PortSpec, RunSpec};
 use std::collections::BTreeSet;
 
-/// The app label that lists additional short names, separated by commas.
-pub const SERVICE_ALIASES_LABEL: &str = "EKIDEN_SERVICE_ALIASES";
-
-/// The port label that, with the value `false`, keeps a bridge port from being published on the node.
-pub const PUBLISH_LABEL: &str = "EKIDEN_PUBLISH";
-
 /// The prefixes of the interface names that Docker gives its bridges. Only containers on these reach the gateway.
 pub const BRIDGE_PREFIXES: [&str; 2] = ["docker", "br-"];
 
@@ -65,7 +59,6 @@ mod tests {
     use super::*;
     use crate::Protocol;
     use crate::testing::app;
-    use std::collections::BTreeMap;
 
     #[test]
     fn dynamic_ports_are_numbered_from_80() {
@@ -75,7 +68,7 @@ mod tests {
             service_port: 0,
             protocol: Protocol::Tcp,
             name: None,
-            labels: BTreeMap::new(),
+            ..crate::testing::port()
         };
         let (any, none, fixed) = (HostPortSpec::Any, HostPortSpec::None, HostPortSpec::Fixed);
         let ports = [(0, any), (81, fixed(9000)), (0, fixed(9001)), (0, none)].map(port).into();

@@ -8,16 +8,16 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
-    /// A deployment fails after this many milliseconds without progress. 0 disables the deadline. The app label
-    /// `EKIDEN_DEPLOYMENT_DEADLINE` (seconds) overrides it.
+    /// A deployment fails after this many milliseconds without progress. 0 disables the deadline. An app's
+    /// `update.deadline` overrides it.
     pub deployment_deadline_ms: u64,
-    /// How long a new instance must stay healthy and ready before it counts, in milliseconds. The app label
-    /// `EKIDEN_MIN_LIVE` (seconds) overrides it.
+    /// How long a new instance must stay healthy and ready before it counts, in milliseconds. An app's
+    /// `update.minHealthyTime` overrides it.
     pub min_live_ms: u64,
-    /// Consecutive health check failures after which an instance is deregistered. The app label `EKIDEN_LEAVE_AFTER`
+    /// Consecutive health check failures after which an instance is deregistered. An app's own setting
     /// overrides it.
     pub leave_after: u32,
-    /// Roll back failed deployments. The app label `EKIDEN_DEPLOYMENT_ROLLBACK` overrides it.
+    /// Roll back failed deployments. An app's `update.autoRollback` overrides it.
     pub deployment_rollback: bool,
     /// Pin apps after an automatic rollback, so that redeploying requires an explicit unpin.
     pub deployment_pin: bool,

@@ -1,15 +1,9 @@
 //! Backing services: the databases and caches that `use` in an app file creates.
 //!
-//! A service is an ordinary app with a label. Its password is a secret next to it, which the server generates. The
+//! A service is an ordinary app with a setting that marks it. Its password is a secret next to it, which the server generates. The
 //! service applies that password whenever it starts, so a rotation is a new value and a restart.
 
 use crate::{AppId, AppSpec, PathId, Volume};
-
-/// The label that marks a backing service. Its value is the type and the major version, such as `postgres:17`.
-pub const BACKING_SERVICE_LABEL: &str = "EKIDEN_BACKING_SERVICE";
-
-/// The label with the command line that starts a service's client in its container.
-pub const CONNECT_LABEL: &str = "EKIDEN_CONNECT_COMMAND";
 
 /// The path of a service's password is the service's ID with this suffix.
 pub const PASSWORD_SUFFIX: &str = "-password";
@@ -17,7 +11,7 @@ pub const PASSWORD_SUFFIX: &str = "-password";
 impl AppSpec {
     /// Returns the type and major version, if the app is a backing service.
     pub fn backing_service(&self) -> Option<&str> {
-        self.policy.labels.get(BACKING_SERVICE_LABEL).map(String::as_str)
+        self.policy.settings.backing_service.text()
     }
 
     /// Whether the app is a backing service with a persistent volume. Only an explicit command removes such an app.

@@ -6,27 +6,15 @@ mod verification;
 pub use selection::{AmbiguousSnapshot, select_snapshot};
 pub use verification::{Verification, VerificationOutcome};
 
-use crate::{AppId, BACKUP_CHECK_LABEL, BACKUP_SCHEDULE_LABEL, BackupPolicy, ClusterId, InstanceId, PathId, Timestamp};
+use crate::settings::{AppSettings, Setting};
+use crate::{AppId, ClusterId, InstanceId, PathId, Timestamp};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// The label that names the snapshot that initializes new volumes, such as `/staging-db@latest`.
-pub const DATA_LABEL: &str = "EKIDEN_DATA";
-
-/// The label with the command that dumps an app's data to stdout. It runs in the container.
-pub const DUMP_LABEL: &str = "EKIDEN_DUMP";
-
-/// The label with the command that reads the output of [`DUMP_LABEL`] from stdin.
-pub const RESTORE_LABEL: &str = "EKIDEN_RESTORE";
-
-/// The label with the command that removes sensitive data from a preview's copy. It has no effect on other apps.
-pub const ANONYMIZE_LABEL: &str = "EKIDEN_ANONYMIZE";
-
-/// Precedes the value of [`DATA_LABEL`] in an assignment whose data must be anonymized. An agent that cannot anonymize
-/// rejects such a value, so it never serves the raw data.
-pub const ANONYMIZE_PREFIX: &str = "anonymized copy of ";
+/// Precedes the snapshot's name in an assignment whose data must be anonymized. An agent that cannot anonymize rejects
+/// such a name, so it never serves the raw data.
+const ANONYMIZE_PREFIX: &str = "anonymized copy of ";
 
 /// The prefix of the command line that is logged when a snapshot is taken.
 pub const SNAPSHOT_COMMAND: &str = "ekiden data snapshot ";
@@ -152,30 +140,29 @@ impl DataSnapshot {
     }
 }
 
-/// Returns the invalid data labels, each with its error. `keeps_data` is true if the app has a persistent volume.
-pub fn invalid_data_labels(labels: &BTreeMap<String, String>, keeps_data: bool) -> Vec<(&'static str, String)> {
-    let mut wrong = Vec::new();
-    if let Some(text) = labels.get(DATA_LABEL) {
-        if let Err(why) = text.parse::<SnapshotName>() {
-            wrong.push((DATA_LABEL, why.to_string()));
-        } else if !keeps_data {
-            wrong.push((DATA_LABEL, "the app has no persistent volume to load the snapshot into".to_owned()));
+/// The snapshot that an assignment tells an agent to load into a new volume.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AssignedSnapshot {
+    /// The snapshot.
+    pub name: SnapshotName,
+    /// The data must be anonymized before any app can reach it.
+    pub is_raw: bool,
+}
+
+impl AppSettings {
+    /// Returns the snapshot that new volumes start from, in the settings of an assignment.
+    pub fn assigned_snapshot(&self) -> Result<Option<AssignedSnapshot>, ParseSnapshotNameError> {
+        let Some(text) = self.data_snapshot.text() else { return Ok(None) };
+        let raw = text.strip_prefix(ANONYMIZE_PREFIX);
+        Ok(Some(AssignedSnapshot { name: raw.unwrap_or(text).parse()?, is_raw: raw.is_some() }))
+    }
+
+    /// Makes the agent anonymize the snapshot that new volumes start from. An adopted orphan's is marked already.
+    pub fn mark_snapshot_raw(&mut self) {
+        if let Some(text) = self.data_snapshot.text().filter(|text| !text.starts_with(ANONYMIZE_PREFIX)) {
+            self.data_snapshot = Setting::parse(&format!("{ANONYMIZE_PREFIX}{text}"));
         }
     }
-    let is_void = |name: &&&str| labels.get(**name).is_some_and(|it| it.trim().is_empty());
-    let void = [&DUMP_LABEL, &RESTORE_LABEL, &ANONYMIZE_LABEL, &BACKUP_CHECK_LABEL].into_iter().filter(is_void);
-    wrong.extend(void.map(|it| (*it, "must be a command line".to_owned())));
-    if labels.contains_key(ANONYMIZE_LABEL) && !keeps_data {
-        wrong.push((ANONYMIZE_LABEL, "the app has no persistent volume to anonymize".to_owned()));
-    }
-    match BackupPolicy::of(labels) {
-        Ok(Some(_)) if !keeps_data && !labels.contains_key(DUMP_LABEL) => {
-            let why = "the app has no data to back up; give it a persistent volume or a dump command";
-            wrong.push((BACKUP_SCHEDULE_LABEL, why.to_owned()));
-        }
-        result => wrong.extend(result.err()),
-    }
-    wrong
 }
 
 #[cfg(test)]
@@ -205,13 +192,13 @@ mod tests {
     }
 
     #[test]
-    fn reports_all_invalid_labels() {
-        let labels = |all: &[(&str, &str)]| all.iter().map(|(a, b)| ((*a).to_owned(), (*b).to_owned())).collect();
-        let wrong = |all: &[(&str, &str)], keeps| {
-            invalid_data_labels(&labels(all), keeps).into_iter().map(|it| it.0).collect::<Vec<_>>()
-        };
-        assert!(wrong(&[(DATA_LABEL, "/db"), (DUMP_LABEL, "pg_dump app")], true).is_empty());
-        assert_eq!(wrong(&[(DATA_LABEL, "/db")], false), [DATA_LABEL]);
-        assert_eq!(wrong(&[(DATA_LABEL, "/"), (DUMP_LABEL, " "), (RESTORE_LABEL, "")], true).len(), 3);
+    fn raw_snapshot_is_marked_once_and_unreadable_for_earlier_agents() {
+        let name: SnapshotName = "/db".parse().unwrap();
+        let mut settings = AppSettings { data_snapshot: name.clone().into(), ..AppSettings::default() };
+        assert_eq!(settings.assigned_snapshot(), Ok(Some(AssignedSnapshot { name: name.clone(), is_raw: false })));
+        settings.mark_snapshot_raw();
+        settings.mark_snapshot_raw();
+        assert_eq!(settings.assigned_snapshot(), Ok(Some(AssignedSnapshot { name, is_raw: true })));
+        assert!(settings.data_snapshot.is_invalid());
     }
 }

@@ -1,6 +1,6 @@
 //! Imports: an app's data is replaced with a snapshot, and its old volumes are kept until that has succeeded.
 
-use crate::{App, DATA_LABEL, InstanceId, SnapshotName, Timestamp};
+use crate::{App, InstanceId, SnapshotName, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -57,7 +57,7 @@ pub enum ImportOutcome {
 pub struct Baseline {
     /// The imported snapshot. `None` if the app was cleared.
     pub snapshot: Option<SnapshotName>,
-    /// The app's [`DATA_LABEL`] at that time. A definition with a different label takes precedence.
+    /// The text of the app's `data.snapshot` at that time. A definition with a different one takes precedence.
     pub label: Option<String>,
 }
 
@@ -83,10 +83,10 @@ impl App {
 
     /// The snapshot that `ekiden data reset` loads. `None` means empty volumes.
     pub fn initial_snapshot(&self) -> Option<SnapshotName> {
-        let label = self.current.spec.policy.labels.get(DATA_LABEL);
+        let defined = &self.current.spec.policy.settings.data_snapshot;
         match self.import.as_ref().and_then(|it| it.baseline.as_ref()) {
-            Some(baseline) if baseline.label.as_ref() == label => baseline.snapshot.clone(),
-            _ => label?.parse().ok(),
+            Some(baseline) if baseline.label.as_deref() == defined.text() => baseline.snapshot.clone(),
+            _ => defined.get().cloned(),
         }
     }
 }

@@ -1,19 +1,15 @@
-//! Validates the labels that configure autoscaling.
+//! Checks that an app can be autoscaled.
 
 use super::{Problems, limits};
 use crate::limits::INSTANCES_MAX;
 use cluster::AppSpec;
-use model::autoscale::{Autoscale, MAX_LABEL};
+use model::autoscale::Autoscale;
 
-/// Validates an app's autoscaling settings, and sets its `instances` to the minimum unless it is stopped. A definition
+/// Checks that an autoscaled app may have several instances, and sets its `instances` to the minimum unless it is stopped. A definition
 /// that a client has read with the current count therefore equals the stored one.
 pub(super) fn read(problems: &mut Problems, spec: &mut AppSpec) {
-    let mut invalid = |label: &str, why: &str| problems.invalid(&format!("/labels/{label}"), why);
-    let settings = match Autoscale::parse(&spec.policy.labels) {
-        Ok(Some(settings)) => settings,
-        Ok(None) => return,
-        Err(errors) => return errors.iter().for_each(|(label, why)| invalid(label, why)),
-    };
+    let mut invalid = |why: &str| super::settings::invalid(problems, &model::AppSettings::DECLARED.autoscale_max, why);
+    let Some(settings) = spec.autoscale() else { return };
     let refusal = if spec.run.pod.is_some() {
         Some("a pod cannot be autoscaled")
     } else if spec.policy.is_job() {
@@ -26,10 +22,10 @@ pub(super) fn read(problems: &mut Problems, spec: &mut AppSpec) {
         None
     };
     if let Some(why) = refusal {
-        return invalid(MAX_LABEL, why);
+        return invalid(why);
     }
     if u64::from(settings.max) > INSTANCES_MAX {
-        invalid(MAX_LABEL, &format!("must be at most {INSTANCES_MAX}"));
+        invalid(&format!("must be at most {INSTANCES_MAX}"));
     }
     if spec.instances > 0 {
         spec.instances = settings.min;

@@ -9,8 +9,7 @@ use cluster::{AppSpec, Resources, Volume};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The longest duration in seconds: one year.
-pub(super) const SECONDS_MAX: u64 = 31_536_000;
+pub(super) use model::settings::SECONDS_MAX;
 
 /// An app with this label never runs two instances at the same time.
 const SINGLE_INSTANCE: &str = "MARATHON_SINGLE_INSTANCE_APP";

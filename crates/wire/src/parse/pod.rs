@@ -132,7 +132,7 @@ pub fn pod(
     };
     let mut spec = AppSpec { id: id.clone(), instances, run: run.into(), policy: policy.into() };
     super::autoscale::read(&mut problems, &mut spec);
-    super::routes::check(&mut problems, &spec);
+    super::settings::check(&mut problems, &spec);
     limits::check_definition(&mut problems, &spec);
     problems.into_result(spec)
 }
@@ -416,8 +416,9 @@ fn endpoint(problems: &mut Problems, object: &Object, network: &Network) -> Port
         protocol: protocol(problems, object),
         name: Some(name(problems, object)),
         labels: labels(problems, object, "labels"),
+        settings: model::settings::PortSettings::default(),
     };
-    super::ports::apply_publish_label(problems, object, network, port)
+    super::ports::apply_settings(problems, object, network, port)
 }
 
 /// Parses `tcp`, `udp` or both. Marathon users also write application protocols such as `http`.
@@ -626,8 +627,11 @@ fn policy(problems: &mut Problems, pod: &Object, health_checks: Vec<HealthCheck>
         upgrade.number(problems, name, 0.0, 1.0).map_or(1_000_000, |it| (it * 1e6).round() as u32)
     };
     let factor = backoff.number(problems, "backoffFactor", 1.0, 1000.0).unwrap_or(1.15);
+    let (labels, own_settings) = super::settings::read(problems, pod);
     Policy {
-        labels: labels(problems, pod, "labels"),
+        labels,
+        settings: own_settings,
+        preview: model::settings::PreviewRecord::default(),
         constraints: constraints(problems, &placement),
         health_checks,
         readiness_checks: Vec::new(),

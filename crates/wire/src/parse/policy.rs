@@ -1,19 +1,16 @@
 //! Parses how instances are placed, checked and replaced.
 
 use super::duplicates::Seen;
-use super::limits::{SECONDS_MAX, labels};
+use super::limits::SECONDS_MAX;
 use super::read::{Object, text};
 use super::{Problems, health, paths, readiness};
 use crate::limits::TEXT_BYTES_MAX;
-use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
 use cluster::{
-    ANY_ROLE, ATTEMPTS_LABEL, AppId, AppSpec, Constraint, DATA_LABEL, DEREGISTER_AFTER_LABEL, JOB_LABEL, KillSelection,
-    MIN_HEALTHY_TIME_LABEL, Operator, PathId, Policy, PortSpec, ReleaseCommand, Residency, Schedule, Settings,
-    SnapshotName, TIMEOUT_LABEL, Unreachable, UpgradeStrategy, Volume, invalid_data_labels,
+    ANY_ROLE, AppId, AppSpec, Constraint, KillSelection, Operator, PathId, Policy, PortSpec, Residency, Settings,
+    Unreachable, UpgradeStrategy, Volume,
 };
 use model::pattern;
 use serde_json::Value;
-use std::collections::BTreeMap;
 
 /// A field, an operator and a value.
 const WORDS_MAX: usize = 3;
@@ -31,10 +28,11 @@ pub(super) fn read(
     let factor = app.number(problems, "backoffFactor", 1.0, 1000.0).unwrap_or(1.15);
     let is_resident = volumes.iter().any(|it| matches!(it, Volume::Persistent(_)));
     let is_bound = is_resident || volumes.iter().any(|it| matches!(it, Volume::External(_)));
-    let labels = labels(problems, app, "labels");
-    check_labels(problems, &labels);
+    let (labels, own_settings) = super::settings::read(problems, app);
     Policy {
         labels,
+        settings: own_settings,
+        preview: model::settings::PreviewRecord::default(),
         constraints: constraints(problems, app),
         health_checks: health::read(problems, app, ports),
         readiness_checks: readiness::read(problems, app, ports),
@@ -49,76 +47,6 @@ pub(super) fn read(
         role: role(problems, app, settings),
         accepted_roles: accepted_roles(problems, app, settings),
         residency: residency(problems, app, is_resident),
-    }
-}
-
-/// Validates the labels that configure Ekiden.
-fn check_labels(problems: &mut Problems, labels: &BTreeMap<String, String>) {
-    let is_time = |it: &String| it.parse::<u64>().is_ok_and(|it| it <= SECONDS_MAX);
-    if labels.get(DEADLINE_LABEL).is_some_and(|it| !is_time(it)) {
-        problems.invalid(
-            &format!("/labels/{DEADLINE_LABEL}"),
-            format!("must be a whole number of seconds, at most {SECONDS_MAX}; 0 for no deadline"),
-        );
-    }
-    if labels.get(MIN_HEALTHY_TIME_LABEL).is_some_and(|it| !is_time(it)) {
-        problems.invalid(
-            &format!("/labels/{MIN_HEALTHY_TIME_LABEL}"),
-            format!("must be a whole number of seconds, at most {SECONDS_MAX}; 0 for no wait"),
-        );
-    }
-    if labels.get(DEREGISTER_AFTER_LABEL).is_some_and(|it| it.parse::<u32>().map_or(true, |it| it == 0)) {
-        problems
-            .invalid(&format!("/labels/{DEREGISTER_AFTER_LABEL}"), "must be a whole number of failures, at least 1");
-    }
-    for name in [ROLLBACK_LABEL, JOB_LABEL] {
-        if labels.get(name).is_some_and(|it| !matches!(it.as_str(), "true" | "false")) {
-            problems.invalid(&format!("/labels/{name}"), "must be 'true' or 'false'");
-        }
-    }
-    if labels.get(ATTEMPTS_LABEL).is_some_and(|it| it.parse::<u32>().map_or(true, |it| it == 0)) {
-        problems.invalid(&format!("/labels/{ATTEMPTS_LABEL}"), "must be a whole number of attempts, at least 1");
-    }
-    if labels.get(TIMEOUT_LABEL).is_some_and(|it| !is_time(it) || it == "0") {
-        problems.invalid(
-            &format!("/labels/{TIMEOUT_LABEL}"),
-            format!("must be a whole number of seconds, from 1 to {SECONDS_MAX}"),
-        );
-    }
-    if let Err((name, why)) = Schedule::of(labels) {
-        problems.invalid(&format!("/labels/{name}"), why);
-    }
-}
-
-/// Validates the labels for data snapshots and initial data.
-pub(super) fn check_data(problems: &mut Problems, spec: &AppSpec, base_ids: &[AppId]) {
-    for (name, why) in invalid_data_labels(&spec.policy.labels, spec.is_resident()) {
-        problems.invalid(&format!("/labels/{name}"), why);
-    }
-    // Check this now, before any volume is destroyed for it.
-    let begins = spec.policy.labels.get(DATA_LABEL).and_then(|it| it.parse::<SnapshotName>().ok());
-    if let Some(it) = begins.filter(|it| !std::iter::once(&spec.id).chain(base_ids).any(|id| it.is_for(id))) {
-        let why = format!(
-            "the snapshot {it} is only available to apps in {}: take one with a name in a parent group",
-            it.name.parent()
-        );
-        problems.invalid(&format!("/labels/{DATA_LABEL}"), why);
-    }
-}
-
-/// Validates the release command, and warns about volumes that it will not see.
-pub(super) fn check_release(problems: &mut Problems, spec: &AppSpec) {
-    match ReleaseCommand::from_labels(&spec.policy.labels) {
-        Err((label, why)) => problems.invalid(&format!("/labels/{label}"), why),
-        Ok(Some(_)) if spec.run.volumes.iter().any(Volume::belongs_to_one_instance) => {
-            let warning = format!(
-                "the release command of {} runs in its own container, without the app's persistent volumes; to migrate \
-                 data in a volume, do it when the app starts",
-                spec.id
-            );
-            problems.suspicious("/container/volumes", warning);
-        }
-        Ok(_) => {}
     }
 }
 

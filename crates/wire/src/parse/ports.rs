@@ -7,8 +7,9 @@
 use super::duplicates::{Seen, SeenPorts};
 use super::limits::labels;
 use super::read::Object;
+use super::settings::read_port;
 use super::{Problems, networks};
-use cluster::gateway::PUBLISH_LABEL;
+use crate::settings::PortSettings;
 use cluster::{HostPortSpec, Network, PortSpec, Protocol};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -70,6 +71,7 @@ fn default_port(network: &Network) -> PortSpec {
         protocol: Protocol::Tcp,
         name: Some("default".to_owned()),
         labels: BTreeMap::new(),
+        settings: PortSettings::default(),
     }
 }
 
@@ -84,14 +86,16 @@ const fn default_host_port(network: &Network) -> HostPortSpec {
 /// Parses a port in `ipAddress.discovery`, which is on the container's own address.
 fn discovered(problems: &mut Problems, port: &Object) -> PortSpec {
     port.check_known(problems, &["number", "name", "protocol", "labels"]);
-    PortSpec {
+    let spec = PortSpec {
         container_port: port.int(problems, "number", 0, 65_535).unwrap_or(0) as u16,
         host_port: HostPortSpec::None,
         service_port: 0,
         protocol: protocol(problems, port),
         name: name(problems, port),
         labels: labels(problems, port, "labels"),
-    }
+        settings: PortSettings::default(),
+    };
+    read_port(problems, port, spec)
 }
 
 /// Parses `portDefinitions`, or the legacy `ports`, for the host network.
@@ -102,14 +106,16 @@ fn definitions(problems: &mut Problems, app: &Object, required: bool) -> Option<
         let read = definitions.iter().map(|definition| {
             definition.check_known(problems, &["port", "labels", "name", "protocol"]);
             let port = definition.int(problems, "port", 0, 65_535).unwrap_or(0) as u16;
-            PortSpec {
+            let spec = PortSpec {
                 container_port: 0,
                 host_port: host_port(port),
                 service_port: port,
                 protocol: protocol(problems, definition),
                 name: name(problems, definition),
                 labels: labels(problems, definition, "labels"),
-            }
+                settings: PortSettings::default(),
+            };
+            read_port(problems, definition, spec)
         });
         read.collect::<Vec<_>>()
     });
@@ -198,18 +204,20 @@ fn mapping(problems: &mut Problems, mapping: &Object, network: &Network) -> Port
         protocol: protocol(problems, mapping),
         name: name(problems, mapping),
         labels: labels(problems, mapping, "labels"),
+        settings: PortSettings::default(),
     };
-    apply_publish_label(problems, mapping, network, port)
+    apply_settings(problems, mapping, network, port)
 }
 
-/// Removes the host port of a port whose label asks for that. Marathon's format cannot express this on a bridge.
-pub(super) fn apply_publish_label(problems: &mut Problems, at: &Object, network: &Network, port: PortSpec) -> PortSpec {
-    if *network == Network::Host || port.labels.get(PUBLISH_LABEL).is_none_or(|it| it != "false") {
+/// Reads a port's settings, and removes its host port if they ask for that. Marathon's format cannot express this on a bridge.
+pub(super) fn apply_settings(problems: &mut Problems, at: &Object, network: &Network, port: PortSpec) -> PortSpec {
+    let port = read_port(problems, at, port);
+    if *network == Network::Host || port.settings.publish() {
         return port;
     }
     if matches!(port.host_port, HostPortSpec::Fixed(_)) {
-        problems
-            .invalid(&at.at("hostPort"), format!("conflicts with the label {PUBLISH_LABEL}=false: remove one of them"));
+        let label = PortSettings::DECLARED.publish.label;
+        problems.invalid(&at.at("hostPort"), format!("conflicts with the label {label}=false: remove one of them"));
     }
     PortSpec { host_port: HostPortSpec::None, ..port }
 }

@@ -97,7 +97,7 @@ pub fn app(version: &AppVersion) -> v2::App {
             KillSelection::YoungestFirst => "YOUNGEST_FIRST".to_owned(),
             KillSelection::OldestFirst => "OLDEST_FIRST".to_owned(),
         },
-        labels: policy.labels.clone(),
+        labels: policy.marathon_labels(),
         max_launch_delay_seconds: policy.backoff_max_ms / 1000,
         mem: mib(run.resources.memory_bytes),
         networks: vec![network(&run.network)],
@@ -264,7 +264,7 @@ fn port_mapping(port: &PortSpec) -> v2::PortMapping {
             HostPortSpec::Any => Some(0),
             HostPortSpec::Fixed(number) => Some(number),
         },
-        labels: port.labels.clone(),
+        labels: port.marathon_labels(),
         name: port.name.clone(),
         protocol: protocol(port.protocol),
         service_port: port.service_port,
@@ -276,7 +276,7 @@ fn port_mapping(port: &PortSpec) -> v2::PortMapping {
 fn port_definition(port: &PortSpec, required: bool) -> v2::PortDefinition {
     let left_to_node = required && port.host_port == HostPortSpec::Any;
     v2::PortDefinition {
-        labels: port.labels.clone(),
+        labels: port.marathon_labels(),
         name: port.name.clone(),
         port: if left_to_node { 0 } else { port.service_port },
         protocol: protocol(port.protocol),

@@ -8,10 +8,11 @@ use cluster::{
 };
 
 /// The event types, in the order of `docs/how-to/monitoring.md`.
-pub const EVENT_TYPES: [&str; 43] = [
+pub const EVENT_TYPES: [&str; 44] = [
     "app-created",
     "app-changed",
     "app-autoscaled",
+    "app-settings-dropped",
     "app-removed",
     "deployment-started",
     "deployment-stepped",
@@ -95,6 +96,10 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
         Event::AppAutoscaled { app, scaled } => v3::ClusterEvent {
             app: Some(app.to_string()),
             ..new_event("app-autoscaled", super::autoscale::summary(scaled))
+        },
+        Event::SettingsDropped { app, labels } => v3::ClusterEvent {
+            app: Some(app.to_string()),
+            ..new_event("app-settings-dropped", format!("a write through /v2 removed {}", labels.join(", ")))
         },
         Event::PlacementFailed { app, reason } => {
             v3::ClusterEvent { app: Some(app.to_string()), ..new_event("placement-failed", &**reason) }
@@ -237,6 +242,7 @@ pub fn is_about(event: &Event, path: &PathId) -> bool {
         | Event::DeploymentSettled { app, .. }
         | Event::RunChanged { app, .. }
         | Event::AppAutoscaled { app, .. }
+        | Event::SettingsDropped { app, .. }
         | Event::PullRequested { app, .. }
         | Event::PullEnded { app }
         | Event::BackoffReset { app } => is_in(app),

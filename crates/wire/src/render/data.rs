@@ -3,7 +3,7 @@
 use super::app::mib;
 use crate::v3;
 use cluster::backups::Report;
-use cluster::{App, BACKUP_SCHEDULE_LABEL, BACKUP_ZONE_LABEL, ClusterId, DataSnapshot, SnapshotName, Verification};
+use cluster::{App, ClusterId, DataSnapshot, SnapshotName, Verification};
 use model::protocol::DataState;
 
 /// Renders a snapshot stored on these nodes of `cluster`.
@@ -48,18 +48,18 @@ pub fn unprotected(app: &App) -> v3::UnprotectedApp {
     let spec = &app.current.spec;
     v3::UnprotectedApp {
         app: app.id.to_string(),
-        scheduled: spec.policy.labels.contains_key(BACKUP_SCHEDULE_LABEL),
+        scheduled: spec.policy.settings.backup_schedule.is_set(),
         service: spec.backing_service().is_some(),
     }
 }
 
 /// Renders the status of an app's scheduled backups.
 pub fn backup(app: &App, report: &Report) -> v3::AppBackup {
-    let label = |name| app.current.spec.policy.labels.get(name).cloned();
+    let settings = &app.current.spec.policy.settings;
     v3::AppBackup {
         app: app.id.to_string(),
-        schedule: label(BACKUP_SCHEDULE_LABEL).unwrap_or_default(),
-        zone: label(BACKUP_ZONE_LABEL).unwrap_or_else(|| "UTC".to_owned()),
+        schedule: settings.backup_schedule.text().unwrap_or_default().to_owned(),
+        zone: model::settings::SettingValue::format(&settings.backup_zone()),
         keep: report.keep,
         status: report.status.name().to_owned(),
         reason: report.reason.clone(),

@@ -49,6 +49,7 @@ pub fn events(state: &State, principal: &Principal, event: &Event, light: bool) 
         | Event::PullRequested { .. }
         | Event::PullEnded { .. }
         | Event::AppAutoscaled { .. }
+        | Event::SettingsDropped { .. }
         | Event::PlacementFailed { .. }
         | Event::LockTaken { .. }
         | Event::LockEnded { .. }

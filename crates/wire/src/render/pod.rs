@@ -23,7 +23,7 @@ pub fn pod(version: &AppVersion) -> v2::Pod {
     };
     v2::Pod {
         id: spec.id.to_string(),
-        labels: policy.labels.clone(),
+        labels: policy.marathon_labels(),
         version: time::print(version.version),
         user: run.user.clone(),
         environment: env(&run.env, &run.secret_env),
@@ -148,7 +148,7 @@ fn endpoint(network: &Network, port: &PortSpec) -> v2::PodEndpoint {
             HostPortSpec::Fixed(number) => Some(number),
         },
         protocol: protocol.iter().map(|it| (*it).to_owned()).collect(),
-        labels: port.labels.clone(),
+        labels: port.marathon_labels(),
     }
 }
 

@@ -5,9 +5,8 @@ use crate::v2::Number;
 use crate::{time, v3};
 use cluster::scheduling::rollout;
 use cluster::scheduling::status::{self, Status};
-use cluster::{
-    App, AppId, ClusterTime, Failure, Policy, Run, RunCause, RunSpec, SCHEDULE_LABEL, State, TIME_ZONE_LABEL, Tally,
-};
+use cluster::{App, AppId, ClusterTime, Failure, Policy, Run, RunCause, RunSpec, State, Tally};
+use model::settings::Dropped;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lists omit labels whose key and value exceed this size, because some hold whole configurations.
@@ -39,6 +38,11 @@ pub fn summary(state: &State, it: &App, now: ClusterTime, in_list: bool) -> v3::
         deployment: it.deployment.map(|it| it.to_string()),
         last_failure: it.last_failure.as_ref().map(|failure| short_failure(&it.id, failure)),
         job: it.is_job().then(|| job(state, it, now, in_list)),
+        dropped_settings: it
+            .dropped
+            .as_deref()
+            .filter(|dropped| dropped.is_recent(state.clock(now)))
+            .map(dropped_settings),
         labels: labels(&version.spec.policy, in_list),
     }
 }
@@ -101,7 +105,7 @@ fn instances(state: &State, it: &App, now: ClusterTime) -> v3::AppInstances {
 }
 
 fn job(state: &State, it: &App, now: ClusterTime, in_list: bool) -> v3::Job {
-    let label = |name: &str| it.current.spec.policy.labels.get(name).cloned();
+    let settings = &it.current.spec.policy.settings;
     let runs = it.runs.as_deref();
     let mut past: Vec<_> = match runs {
         Some(runs) if in_list => runs.last().into_iter().collect(),
@@ -111,8 +115,8 @@ fn job(state: &State, it: &App, now: ClusterTime, in_list: bool) -> v3::Job {
     // A skipped run is recorded before the run in progress ends, so sort by number.
     past.sort_by_key(|it| std::cmp::Reverse(it.number));
     v3::Job {
-        schedule: label(SCHEDULE_LABEL),
-        time_zone: label(TIME_ZONE_LABEL),
+        schedule: settings.job_schedule.text().map(str::to_owned),
+        time_zone: settings.job_zone.text().map(str::to_owned),
         next_run_at: it.next_run(state.clock(now)).map(time::print),
         run: it.run().map(|run| job_run(&it.id, run)),
         runs: past.into_iter().map(|run| job_run(&it.id, run)).collect(),
@@ -159,9 +163,18 @@ fn short_failure(app: &AppId, it: &Failure) -> v3::FailureSummary {
 }
 
 fn labels(policy: &Policy, in_list: bool) -> BTreeMap<String, String> {
+    let labels = policy.marathon_labels();
     if !in_list {
-        return policy.labels.clone();
+        return labels;
     }
-    let short = policy.labels.iter().filter(|(name, value)| name.len() + value.len() <= LABEL_BYTES_MAX);
-    short.take(LABELS_MAX).map(|(name, value)| (name.clone(), value.clone())).collect()
+    labels.into_iter().filter(|(name, value)| name.len() + value.len() <= LABEL_BYTES_MAX).take(LABELS_MAX).collect()
+}
+
+fn dropped_settings(dropped: &Dropped) -> v3::DroppedSettings {
+    v3::DroppedSettings {
+        at: time::print(dropped.at),
+        last_version_with: time::print(dropped.last_with),
+        backup: dropped.backup,
+        routes: dropped.routes.iter().cloned().collect(),
+    }
 }

@@ -77,8 +77,26 @@ pub struct AppSummary {
     /// Job details, if the app is a job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<Job>,
+    /// The backup schedule and routes that a `/v2` write removed in the last week, unless they are back or a deploy has
+    /// since defined the app without them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dropped_settings: Option<DroppedSettings>,
     /// The labels. Lists include at most 32 and omit long ones.
     pub labels: BTreeMap<String, String>,
+}
+
+/// The backup schedule and routes that an app lost in a `/v2` write.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct DroppedSettings {
+    /// When it last lost one.
+    pub at: String,
+    /// The last version that had them.
+    pub last_version_with: String,
+    /// Whether it lost its backup schedule.
+    pub backup: bool,
+    /// The names of the routes that it lost.
+    pub routes: Vec<String>,
 }
 
 /// An app's instance counts, excluding stopping instances.

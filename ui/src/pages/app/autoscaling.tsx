@@ -8,12 +8,13 @@ import { cli } from "../../lib/cli.ts";
 import { ago, clock, span } from "../../lib/format.ts";
 import { Message } from "../../parts/actions.tsx";
 import { Card, Cli } from "../../parts/parts.tsx";
+import { hasSetting } from "../../lib/settings.ts";
 
 /** Reasons for which the app has fewer instances than it needs, or cannot scale down. */
 const NEEDS_ATTENTION = ["at-max", "awaiting-instances", "missing-samples"];
 
 export function Autoscaling({ app }: { app: App }) {
-  const { value, error } = useResource<Explanation>("EKIDEN_AUTOSCALE_MAX" in app.labels ? `${summaryPath(app.id)}/explain` : undefined);
+  const { value, error } = useResource<Explanation>(hasSetting(app, "autoscaleMax") ? `${summaryPath(app.id)}/explain` : undefined);
   const it = value?.autoscaling;
   if (error) return <Card title="Autoscaling"><p class="wrong">Cannot read the autoscaler's decisions: {error.message}</p></Card>;
   if (!it) return null;

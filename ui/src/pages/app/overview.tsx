@@ -27,12 +27,13 @@ import { Variables } from "./environment.tsx";
 import { Cards } from "./instances.tsx";
 import { AppRoutes } from "./routes.tsx";
 import { Runs } from "./runs.tsx";
+import { hasSetting, isSettingLabel, portSetting } from "../../lib/settings.ts";
 
 export function Overview({ app, why, how }: Part) {
   const isWell = isAtRest(how.status);
   const deployment = changing(app);
   const command = app.cmd || (app.args ?? []).map(word).join(" ");
-  const hasData = hasPersistentVolume(app) || "EKIDEN_DUMP" in app.labels;
+  const hasData = hasPersistentVolume(app) || hasSetting(app, "dataDump");
   const labels = Object.entries(app.labels);
   const isFailing = how.status === "crash-looping" || how.status === "delayed";
   const failure = app.lastTaskFailure && !(how.job && isWell) && <LastFailure app={app} configuredAt={how.configuredAt} isOver={isWell} left={why?.evidence?.version === app.lastTaskFailure.version ? why.evidence : undefined} />;
@@ -96,7 +97,7 @@ export function Overview({ app, why, how }: Part) {
 }
 
 /** Whether a label is the user's own, and not a setting. */
-const isOwn = ([name]: [string, string]): boolean => !name.startsWith("EKIDEN_");
+const isOwn = ([name]: [string, string]): boolean => !isSettingLabel(name);
 
 /** Collapses a long script, such as that of a backing service. */
 function Command({ line }: { line: string }) {
@@ -135,7 +136,7 @@ function Endpoints({ app }: { app: App }) {
   const names = ports.length > 0 ? services(app) : [];
   const tasks = (app.tasks ?? []).filter((it) => it.state === "TASK_RUNNING");
   // An instance lists only the ports that are published on its node.
-  const published = ports.filter((it) => !("containerPort" in it) || (it.hostPort !== undefined && it.labels?.EKIDEN_PUBLISH !== "false"));
+  const published = ports.filter((it) => !("containerPort" in it) || (it.hostPort !== undefined && portSetting(it, "publish") !== "false"));
   return (
     <Card title="Endpoints">
       <dl class="kv">

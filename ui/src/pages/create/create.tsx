@@ -17,6 +17,7 @@ import { Failure, Message, done } from "../../parts/actions.tsx";
 import { Card, Cli, Dialog, Empty, Heading } from "../../parts/parts.tsx";
 import { Planned } from "../../parts/plan.tsx";
 import { appHref, go, href, parameter } from "../../shell/router.ts";
+import { settingLabels } from "../../lib/settings.ts";
 
 /** What a form begins with: small, and found by others. */
 const BLANK = {
@@ -28,7 +29,7 @@ const BLANK = {
   networks: [{ mode: "container/bridge" }],
 };
 
-const BLANK_JOB = { ...BLANK, container: { type: "DOCKER", docker: { image: "" } }, labels: { EKIDEN_JOB: "true" } };
+const BLANK_JOB = { ...BLANK, container: { type: "DOCKER", docker: { image: "" } }, labels: settingLabels({ job: "true" }) };
 
 /** Only a valid definition has a short form, so an app file starts with examples for the required fields. */
 function withExamples(edit: Edit): Edit {

@@ -17,6 +17,7 @@ import type { Tone } from "../../status.ts";
 import { appsWithData } from "./dialogs.tsx";
 import { StorageTabs } from "./tabs.tsx";
 import { BackupsVerification } from "./verification.tsx";
+import { hasSetting, setting, settingLabels } from "../../lib/settings.ts";
 
 const TONES: Record<string, Tone> = { ok: "ok", pending: "info", running: "info", late: "warn", failed: "bad", unknown: "warn" };
 
@@ -107,7 +108,7 @@ export function AppBackups({ id }: { id: string }) {
 const scheduleBackups = (app = ""): void => open(() => <ScheduleBackups given={app} />);
 
 function settingsOf(app: string): { schedule: string; zone: string; keep: string } {
-  const { EKIDEN_BACKUP_SCHEDULE: schedule, EKIDEN_BACKUP_TIME_ZONE: zone, EKIDEN_BACKUP_KEEP: keep } = summary(app)?.peek().labels ?? {};
+  const [schedule, zone, keep] = (["backupSchedule", "backupZone", "backupKeep"] as const).map((name) => setting(summary(app)?.peek(), name));
   return { schedule: schedule ?? "0 3 * * *", zone: zone ?? (schedule ? "UTC" : timeZone), keep: keep ?? "7" };
 }
 
@@ -119,14 +120,15 @@ function ScheduleBackups({ given }: { given: string }) {
   const preset = chosen ?? (PRESETS.has(schedule) ? schedule : "custom");
   const isOff = preset === "off";
   const isKeepValid = /^([1-9]\d{0,2}|1000)$/.test(keep);
-  const labels = { EKIDEN_BACKUP_SCHEDULE: preset === "custom" ? schedule.trim() : preset, EKIDEN_BACKUP_TIME_ZONE: zone.trim() || "UTC", EKIDEN_BACKUP_KEEP: keep };
+  const backupSchedule = preset === "custom" ? schedule.trim() : preset;
+  const labels = settingLabels({ backupSchedule, backupZone: zone.trim() || "UTC", backupKeep: keep });
   const patch = { labels: Object.fromEntries(Object.entries(labels).map(([name, it]) => [name, isOff ? null : it])) };
-  const hasSchedule = summary(app)?.value.labels.EKIDEN_BACKUP_SCHEDULE !== undefined;
+  const hasSchedule = hasSetting(summary(app)?.value, "backupSchedule");
   return (
     <Ask
       title={app ? `${isOff ? "Stop" : "Schedule"} backups of ${app}` : "Schedule backups"}
       verb="Save"
-      ready={app !== "" && (isOff || (isKeepValid && labels.EKIDEN_BACKUP_SCHEDULE !== ""))}
+      ready={app !== "" && (isOff || (isKeepValid && backupSchedule !== ""))}
       line={(force) => `ekiden app update ${word(app || "APP")} ${Object.entries(patch.labels).map(([name, it]) => word(`labels.${name}=${it}`)).join(" ")}${force ? " --force" : ""}`}
       run={async (force) => {
         const result = await mutate<DeploymentResult>("PATCH", `${appPath(app)}?force=${force}`, patch);
@@ -139,7 +141,7 @@ function ScheduleBackups({ given }: { given: string }) {
           {volumes.value && (
             <Choice
               label="App" value={app} hint="Apps with a persistent volume or a dump command."
-              options={[["", "Choose…"], ...appsWithData(volumes.value, "EKIDEN_DUMP").map((it) => [it, it] as const)]}
+              options={[["", "Choose…"], ...appsWithData(volumes.value, "dataDump").map((it) => [it, it] as const)]}
               onValue={(it) => { setApp(it); setSettings(settingsOf(it)); choose(undefined); }}
             />
           )}

@@ -14,15 +14,16 @@ import { Ask, Typed, open } from "../../parts/actions.tsx";
 import { Act, Ago, Chip } from "../../parts/parts.tsx";
 import { appHref, go, href } from "../../shell/router.ts";
 import { useRecovery } from "./recovery.tsx";
+import { type SettingName, hasSetting } from "../../lib/settings.ts";
 
 const importPath = (app: string): string => `/v3/imports${encodeId(app)}`;
 
 const pairs = (values: string[]): (readonly [string, string])[] => [["", "Choose…"], ...values.map((it) => [it, it] as const)];
 
-/** The apps that have a persistent volume or the given dump or restore label. */
-export const appsWithData = (list: VolumeList, label: string): string[] => [...new Set([
+/** The apps that have a persistent volume or the given dump or restore command. */
+export const appsWithData = (list: VolumeList, command: SettingName): string[] => [...new Set([
   ...list.volumes.map((it) => it.app).filter((it) => ids.value.includes(it)),
-  ...everything.value.filter((it) => label in it.labels).map((it) => it.id),
+  ...everything.value.filter((it) => hasSetting(it, command)).map((it) => it.id),
 ])].sort();
 
 export const takeSnapshot = (app = ""): void => open(() => <Take given={app} />);
@@ -33,7 +34,7 @@ function Take({ given }: { given: string }) {
   const [name, setName] = useState("");
   const [keep, setKeep] = useState("5");
   const [instance, setInstance] = useState("");
-  const apps = value ? appsWithData(value, "EKIDEN_DUMP") : [];
+  const apps = value ? appsWithData(value, "dataDump") : [];
   const app = chosen || (apps.length === 1 ? apps[0]! : "");
   const volumes = value?.volumes.filter((it) => it.app === app && it.status === "in-use") ?? [];
   const isKeepValid = /^[1-9]\d{0,3}$/.test(keep);
@@ -70,7 +71,7 @@ function Restore({ snapshot }: { snapshot: DataSnapshot }) {
   const [typed, setTyped] = useState("");
   const [isOff, setOff] = useState(false);
   const lacking = useRecovery("/").filter((it) => it.kind.startsWith("data-"));
-  const withData = value ? new Set([...appsWithData(value, "EKIDEN_RESTORE"), ...lacking.map((it) => it.id)]) : [];
+  const withData = value ? new Set([...appsWithData(value, "dataRestore"), ...lacking.map((it) => it.id)]) : [];
   const apps = [...withData].filter((it) => isWithin(it, parentOf(snapshot.name)));
   const app = apps.includes(chosen) ? chosen : "";
   const isUnreachable = lacking.some((it) => it.id === app && it.kind === "data-unreachable");

@@ -5,9 +5,10 @@ import { type App, summary, touch } from "../../api/store.ts";
 import type { AppList, Secret } from "../../api/types.ts";
 import { AppLink } from "../../kit/app-link.tsx";
 import { word } from "../../lib/cli.ts";
-import { SERVICE_LABEL, type Service, backingServices } from "../../lib/services.ts";
+import { type Service, backingServices } from "../../lib/services.ts";
 import { Ask, open } from "../../parts/actions.tsx";
 import { Act, Card, Cli, StatusChip } from "../../parts/parts.tsx";
+import { hasSetting, setting } from "../../lib/settings.ts";
 
 /** The request returns every app's definition. */
 const PACE_MS = 15_000;
@@ -43,7 +44,7 @@ export function RotatePassword({ of: { app, secret, users } }: { of: Service }) 
 
 /** Describes the app if it is a service. */
 export function ServiceCard({ app }: { app: App }) {
-  const service = useServices(SERVICE_LABEL in app.labels).value?.find((it) => it.app.id === app.id);
+  const service = useServices(hasSetting(app, "backingService")).value?.find((it) => it.app.id === app.id);
   if (!service) return null;
   return (
     <Card title="Service" actions={<RotatePassword of={service} />}>
@@ -51,19 +52,19 @@ export function ServiceCard({ app }: { app: App }) {
         <dt>Type</dt><dd><code>{service.type}</code></dd>
         <dt>Used by</dt><dd><Users of={service} /></dd>
       </dl>
-      {"EKIDEN_CONNECT_COMMAND" in app.labels && <Cli line={`ekiden service connect ${word(app.id)}`} />}
+      {hasSetting(app, "connectCommand") && <Cli line={`ekiden service connect ${word(app.id)}`} />}
     </Card>
   );
 }
 
 /** Lists the services that the app uses. */
 export function UsedServices({ app }: { app: App }) {
-  const used = (app.dependencies ?? []).flatMap((id) => summary(id)?.value ?? []).filter((it) => SERVICE_LABEL in it.labels);
+  const used = (app.dependencies ?? []).flatMap((id) => summary(id)?.value ?? []).filter((it) => hasSetting(it, "backingService"));
   if (used.length === 0) return null;
   return (
     <Card title="Services">
       <ul class="labels">
-        {used.map((it) => <li key={it.id} class="row"><div><AppLink id={it.id} /><div class="hint">{it.labels[SERVICE_LABEL]}</div></div><span class="end"><StatusChip of={it} /></span></li>)}
+        {used.map((it) => <li key={it.id} class="row"><div><AppLink id={it.id} /><div class="hint">{setting(it, "backingService")}</div></div><span class="end"><StatusChip of={it} /></span></li>)}
       </ul>
     </Card>
   );

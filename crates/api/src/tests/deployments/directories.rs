@@ -125,7 +125,7 @@ async fn changed_secret_restarts_its_users_in_the_same_deployment() {
     let world = cluster();
     let mut body = shop("one");
     let labelled = |team: &str| with(with_key("/shop/api"), json!({ "labels": { "team": team } }));
-    let nightly = json!({ "labels": { cluster::SCHEDULE_LABEL: "0 3 * * *" }, "healthChecks": [] });
+    let nightly = json!({ "labels": { "EKIDEN_SCHEDULE": "0 3 * * *" }, "healthChecks": [] });
     body["apps"].as_array_mut().unwrap().extend([labelled("a"), with(with_key("/shop/report"), nightly)]);
     apply(&world, &body).await;
     world.run(with_key("/shop/by-hand")).await;
@@ -163,7 +163,7 @@ async fn apply_after_a_rollback_delivers_the_secret_again() {
 async fn release_command_runs_for_a_new_image_but_not_for_a_new_secret() {
     let world = cluster();
     let mut body = shop("one");
-    body["apps"][0]["labels"] = json!({ cluster::RELEASE_COMMAND_LABEL: "./migrate" });
+    body["apps"][0]["labels"] = json!({ "EKIDEN_RELEASE_COMMAND": "./migrate" });
     let runs = |plan: &Value| {
         plan["apps"].as_array().unwrap().iter().any(|it| it["id"] == "/shop/web-release" && it["launches"] == 1)
     };

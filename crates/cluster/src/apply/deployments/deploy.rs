@@ -8,18 +8,12 @@ use crate::event::Event;
 use crate::state::format_version::{GROUP_ROLLBACKS, PHASE_TIMINGS};
 use crate::state::layers::{self, CHAIN_MAX, Overlay};
 use model::{
-    AppId, AppSpec, Change, ChangeProgress, Deployment, DeploymentId, GroupSpec, Instance, Outcome, PathId, Policy,
-    Provenance, Version, VersionFailure, VersionOrigin,
+    AppId, AppSettings, AppSpec, Change, ChangeProgress, Deployment, DeploymentId, GroupSpec, Instance, Outcome,
+    PathId, Provenance, Version, VersionFailure, VersionOrigin,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// The app label that sets the progress deadline of its deployments, in seconds.
-pub const DEADLINE_LABEL: &str = "EKIDEN_DEPLOYMENT_DEADLINE";
-
-/// The app label that sets whether failed deployments are rolled back: `true` or `false`.
-pub const ROLLBACK_LABEL: &str = "EKIDEN_DEPLOYMENT_ROLLBACK";
 
 /// Work that a deployment inherits from those it supersedes.
 #[derive(Default)]
@@ -37,7 +31,8 @@ impl Applier<'_> {
         for (spec, expect) in &apps {
             self.check_expectation(&spec.id, *expect)?;
         }
-        self.deploy(Targets::of(apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)).collect()), force)
+        let targets = apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)).collect();
+        self.deploy_marathon_write(Targets::of(targets), force)
     }
 
     pub(crate) fn scale_apps(&mut self, apps: &[Scaling], force: bool) -> Result<(), Rejected> {
@@ -449,24 +444,19 @@ impl Applier<'_> {
         deployment
     }
 
-    /// Returns the progress deadline and whether to roll back on failure. The strictest app label wins; the cluster
+    /// Returns the progress deadline and whether to roll back on failure. The strictest app setting wins; the cluster
     /// settings are the default.
     fn failure_policy(&self, changes: &BTreeMap<AppId, Change>) -> (u64, bool) {
-        let policies: Vec<&Policy> = changes
-            .keys()
-            .filter_map(|it| self.state.apps.get(it))
-            .map(|it| &*it.current.spec.policy)
-            .filter(|it| it.labels.contains_key(DEADLINE_LABEL) || it.labels.contains_key(ROLLBACK_LABEL))
-            .collect();
-        let seconds = |it: &&Policy| it.labels.get(DEADLINE_LABEL)?.parse::<u64>().ok();
-        let given: Vec<u64> = policies.iter().filter_map(seconds).collect();
+        let apps = changes.keys().filter_map(|id| self.state.apps.get(id));
+        let settings: Vec<&AppSettings> = apps.map(|app| &app.current.spec.policy.settings).collect();
+        let given: Vec<u64> = settings.iter().filter_map(|app| app.deadline_s.value()).collect();
         let deadline_ms = match given.iter().filter(|it| **it > 0).min() {
             Some(least) => least.saturating_mul(1000),
             None if given.is_empty() => self.state.settings.deployment_deadline_ms,
             None => 0,
         };
-        let output = |text: &str| policies.iter().any(|it| it.labels.get(ROLLBACK_LABEL).is_some_and(|it| it == text));
-        (deadline_ms, output("true") || (self.state.settings.deployment_rollback && !output("false")))
+        let any_says = |answer: bool| settings.iter().any(|app| app.auto_rollback.value() == Some(answer));
+        (deadline_ms, any_says(true) || (self.state.settings.deployment_rollback && !any_says(false)))
     }
 
     /// Returns the longest minimum healthy time among the changed apps.

@@ -44,6 +44,7 @@ impl Applier<'_> {
         for (spec, expect) in &apps {
             self.check_expectation(&spec.id, *expect)?;
         }
+        let defined: Vec<_> = apps.iter().map(|(spec, _)| spec.id.clone()).collect();
         let mut targets = Targets { options, is_deploy_request: true, ..others };
         targets.apps.extend(apps.into_iter().map(|(spec, _)| Target::Spec(Box::new(spec), None)));
         // Normalize first, or a repeated request would differ from the stored definitions.
@@ -57,6 +58,9 @@ impl Applier<'_> {
             self.applied.deployment = Some(id);
         } else {
             self.deploy(targets, force)?;
+        }
+        for app in &defined {
+            self.confirm_dropped_settings(app);
         }
         if let (Some(once), Some(deployment)) = (once, self.applied.deployment) {
             self.record_idempotency_key(once, deployment);

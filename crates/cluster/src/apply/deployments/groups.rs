@@ -18,7 +18,7 @@ impl Applier<'_> {
         }
         let mut targets = Targets::default();
         self.collect_targets(update, &mut targets);
-        self.deploy(targets, force)
+        self.deploy_marathon_write(targets, force)
     }
 
     /// Collects the targets for the apps and groups in an update.

@@ -8,8 +8,8 @@ use imbl::{OrdMap, OrdSet};
 use model::autoscale::Autoscaled;
 use model::pattern::Patterns;
 use model::{
-    App, AppId, AppSpec, AppVersion, AvoidedNodes, Backoff, Change, Held, JobGate, SCHEDULE_LABEL, StatusHistory,
-    Version, VersionFailure, VersionOrigin,
+    App, AppId, AppSpec, AppVersion, AvoidedNodes, Backoff, Change, Held, JobGate, StatusHistory, Version,
+    VersionFailure, VersionOrigin,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -81,7 +81,7 @@ impl Applier<'_> {
         };
         // A scheduled job runs only on schedule or on request.
         let was_idle = from.is_none() || before.as_ref().is_some_and(|it| it.current.spec.instances == 0);
-        let has_schedule = next.spec.policy.labels.contains_key(SCHEDULE_LABEL);
+        let has_schedule = next.spec.policy.settings.job_schedule.is_set();
         let runs = next.spec.policy.is_job() && next.spec.instances > 0;
         let runs = runs && (is_restart || !has_schedule && (replaces || was_idle));
         self.count_service_ports(before.as_deref(), Some(&next.spec));
@@ -106,6 +106,8 @@ impl Applier<'_> {
                 if let Some(it) = autoscaled {
                     it.store(&mut app.autoscaled);
                 }
+                let dropped = app.dropped.take().map(Arc::unwrap_or_clone);
+                app.dropped = dropped.and_then(|dropped| dropped.missing_from(&next.spec)).map(Arc::new);
                 app.versions.insert(version, Arc::clone(&next));
                 app.origins.insert(version, arrival.clone());
                 (app.current, app.gate.fallback) = (Arc::clone(&next), None);
@@ -131,6 +133,7 @@ impl Applier<'_> {
                 status_history: StatusHistory::default(),
                 runs: None,
                 image_pulls: None,
+                dropped: None,
                 gate: JobGate::default(),
                 autoscaled: autoscaled.map(|it| Arc::new(Autoscaled { count: it.count, history: Vec::new() })),
             });

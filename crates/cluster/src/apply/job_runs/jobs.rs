@@ -5,8 +5,8 @@ use crate::apply::stored_text::StoredText;
 use crate::event::Event;
 use crate::state::format_version::JOB_GATES;
 use model::{
-    App, AppId, DeploymentId, Goal, Instance, JobOptions, RunCause, RunEnd, RunOutcome, StopReason, Termination,
-    TerminationKind, Timestamp, Version,
+    App, AppId, DeploymentId, Goal, Instance, RunCause, RunEnd, RunOutcome, StopReason, Termination, TerminationKind,
+    Timestamp, Version,
 };
 use std::sync::Arc;
 
@@ -106,8 +106,8 @@ impl Applier<'_> {
         let Some(app) = self.state.apps.get(&instance.app).filter(|it| it.is_job()) else { return };
         let Some(run) = app.run().filter(|it| it.instance == Some(instance.id)) else { return };
         let failures = run.failures + u32::from(tried.outcome == RunOutcome::Failed && tried.has_run);
-        let attempts = JobOptions::of(&app.current.spec.policy.labels).attempts;
-        let retries = tried.outcome == RunOutcome::Failed && (!tried.has_run || failures < attempts);
+        let attempts = app.current.spec.policy.settings.job_attempts();
+        let retries = tried.outcome == RunOutcome::Failed && (!tried.has_run || u64::from(failures) < attempts);
         let id = app.id.clone();
         self.change_app(&id, |app| {
             if let Some(run) = app.runs.as_mut().and_then(|it| Arc::make_mut(it).open.as_mut()) {

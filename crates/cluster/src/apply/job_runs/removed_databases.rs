@@ -1,8 +1,8 @@
 //! Keeps a preview's release commands away from the base's database after the preview's own copy is removed.
 //!
 //! A release job is generated from its app, so `removed_copies` does not cover it. The apps that used the database get
-//! a label, which blocks their release commands until the database is back. Copying an app from the base again drops
-//! the label, and `copies` then decides.
+//! a record, which blocks their release commands until the database is back. Copying an app from the base again drops
+//! the record, and `copies` then decides.
 
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
@@ -12,11 +12,8 @@ use crate::state::format_version::GATEWAYS;
 use model::{AppId, AppSpec, PathId};
 use std::collections::BTreeMap;
 
-/// The label that lists the removed databases of an app's environment, separated by commas.
-const REMOVED_DATABASES_LABEL: &str = "EKIDEN_REMOVED_DATABASES";
-
 impl Applier<'_> {
-    /// Labels the apps whose release commands may use a database that the change removes from their environment.
+    /// Marks the apps whose release commands may use a database that the change removes from their environment.
     pub(crate) fn mark_removed_databases(&self, targets: &mut Targets) {
         if self.state.format_version() < GATEWAYS || self.state.environments.is_empty() {
             return;
@@ -34,9 +31,11 @@ impl Applier<'_> {
                 refers_to(self.state, app, database) || !others.any(|it| refers_to(self.state, app, it))
             };
             let users = remaining.iter().filter(|it| self.state.release_command(it).is_some() && may_use(it));
-            let users: Vec<AppSpec> = users.map(|it| with_label(it, &database.id)).collect();
+            let users: Vec<AppSpec> = users.map(|it| with_removed(it, &database.id)).collect();
             for spec in users {
-                targets.amend(&spec, |it| it.policy.labels.clone_from(&spec.policy.labels));
+                targets.amend(&spec, |it| {
+                    it.policy.preview.clone_from(&spec.policy.preview);
+                });
             }
         }
     }
@@ -71,14 +70,13 @@ impl Applier<'_> {
 }
 
 fn removed_databases(app: &AppSpec) -> impl Iterator<Item = AppId> {
-    let label = app.policy.labels.get(REMOVED_DATABASES_LABEL);
-    label.into_iter().flat_map(|it| it.split(',')).filter_map(|it| AppId::parse(it).ok())
+    app.policy.preview.removed_databases.get().into_iter().flatten().cloned()
 }
 
-fn with_label(app: &AppSpec, database: &AppId) -> AppSpec {
+fn with_removed(app: &AppSpec, database: &AppId) -> AppSpec {
     let all = removed_databases(app).filter(|it| it != database).chain([database.clone()]);
-    let all: Vec<String> = all.map(|it| it.to_string()).collect();
+    let all: Vec<AppId> = all.collect();
     let mut app = app.clone();
-    app.policy.labels.insert(REMOVED_DATABASES_LABEL.to_owned(), all.join(","));
+    app.policy.preview.removed_databases = all.into();
     app
 }

@@ -10,9 +10,7 @@ use crate::command::{Adoption, DeploymentOptions, OrphanToAdopt, Rejected};
 use crate::state::format_version::MISSING_VOLUMES;
 use model::pattern::Patterns;
 use model::protocol::ObservedState;
-use model::{
-    App, AppId, AppSpec, AppVersion, DATA_LABEL, Instance, InstanceId, Node, StopReason, Timestamp, VolumeRole,
-};
+use model::{App, AppId, AppSpec, AppVersion, Instance, InstanceId, Node, StopReason, Timestamp, VolumeRole};
 use std::sync::Arc;
 
 /// Who asked for an adoption.
@@ -139,10 +137,9 @@ impl Applier<'_> {
         let run = same.map_or(&newest.spec.run, |it| &it.spec.run).clone();
         let mut policy = newest.spec.policy.clone();
         // An import puts its snapshot into the assignment, not into the definition.
-        let own_data = app.current.spec.policy.labels.get(DATA_LABEL);
-        if self.state.format_version() >= MISSING_VOLUMES && policy.labels.get(DATA_LABEL) != own_data {
-            policy.labels.remove(DATA_LABEL);
-            policy.labels.extend(own_data.map(|it| (DATA_LABEL.to_owned(), it.clone())));
+        let own_data = &app.current.spec.policy.settings.data_snapshot;
+        if self.state.format_version() >= MISSING_VOLUMES && policy.settings.data_snapshot != *own_data {
+            policy.settings.data_snapshot = own_data.clone();
         }
         AppSpec { id: id.clone(), instances, run, policy }
     }

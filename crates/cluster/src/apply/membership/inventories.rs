@@ -6,7 +6,6 @@ use crate::apply::targets::{Target, Targets};
 use crate::command::{Adoption, Rejected};
 use crate::event::Event;
 use crate::state::restore::Restore;
-use model::gateway::INGRESS_PREFIX;
 use model::protocol::{AdoptableOrphan, Inventory, Observation, ObservedState};
 use model::{AppId, Instance, NodeId, RetentionReason, UnassignedContainer, Version};
 use std::collections::{BTreeMap, BTreeSet};
@@ -145,7 +144,7 @@ impl Applier<'_> {
     fn release_routes(&mut self, id: &AppId) -> bool {
         let Some(app) = self.state.live_app(id).filter(|it| it.instances.is_empty()) else { return false };
         let mut spec = app.current.spec.clone();
-        spec.policy.labels.retain(|name, _| !name.starts_with(INGRESS_PREFIX));
+        spec.policy.settings.clear_routes();
         if spec == app.current.spec {
             return false;
         }

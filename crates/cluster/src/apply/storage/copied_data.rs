@@ -28,7 +28,7 @@ impl Applier<'_> {
             for copy in stored.chain(requested_in(targets, &environment.path)) {
                 let originals = self.originals_of(&copy.id).filter(|original| has_data(copy) || has_data(original));
                 environment.copied_data.extend(originals.map(|original| original.id.clone()));
-                // Earlier format versions recorded removed copies only in this label.
+                // Earlier format versions recorded removed copies only here.
                 environment.copied_data.extend(blocked_apps(copy));
             }
             environment

@@ -4,8 +4,8 @@ use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::event::Event;
 use model::{
-    App, AppId, Baseline, Condition, DATA_LABEL, Goal, Import, ImportOptions, ImportOutcome, ImportSource, Instance,
-    InstanceId, PathId, Reservation, RetentionReason, StopReason, TerminationKind, VolumeRole,
+    App, AppId, Baseline, Condition, Goal, Import, ImportOptions, ImportOutcome, ImportSource, Instance, InstanceId,
+    PathId, Reservation, RetentionReason, StopReason, TerminationKind, VolumeRole,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -153,7 +153,7 @@ impl Applier<'_> {
         }
         let baseline = Baseline {
             snapshot: import.source.as_ref().map(|it| it.requested.clone()),
-            label: app.current.spec.policy.labels.get(DATA_LABEL).cloned(),
+            label: app.current.spec.policy.settings.data_snapshot.text().map(str::to_owned),
         };
         self.put_import(
             &app.id,

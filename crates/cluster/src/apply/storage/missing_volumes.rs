@@ -6,8 +6,8 @@ use crate::command::Rejected;
 use crate::state::format_version::MISSING_VOLUMES;
 use model::gateway::{Route, ingress};
 use model::{
-    App, AppId, AppSpec, DATA_LABEL, ImageReference, InstanceId, MissingCause, MissingVolume, NodeId, PathId,
-    Reservation, RetentionReason, VolumeRole,
+    App, AppId, AppSpec, ImageReference, InstanceId, MissingCause, MissingVolume, NodeId, PathId, Reservation,
+    RetentionReason, VolumeRole,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -192,7 +192,8 @@ fn is_same_kind(old: &AppSpec, new: &AppSpec) -> bool {
 
 /// Returns whether the new definition asks to start from a snapshot that the old one did not name.
 fn names_other_data(old: &AppSpec, new: &AppSpec) -> bool {
-    new.policy.labels.get(DATA_LABEL).is_some_and(|it| old.policy.labels.get(DATA_LABEL) != Some(it))
+    let snapshot = &new.policy.settings.data_snapshot;
+    snapshot.is_set() && old.policy.settings.data_snapshot != *snapshot
 }
 
 fn route_names(spec: &AppSpec) -> BTreeSet<String> {

@@ -1,12 +1,12 @@
 //! Keeps a preview's apps away from the base's data after the preview's own copy of an app is removed.
 //!
-//! The removed app's name would otherwise lead to its original. The remaining apps get a label that blocks it. Only
-//! copying an app from the base again drops the label.
+//! The removed app's name would otherwise lead to its original. The remaining apps get a record that blocks it. Only
+//! copying an app from the base again drops the record.
 
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::state::format_version::GATEWAYS;
-use model::gateway::{BLOCKED_APPS_LABEL, blocked_apps};
+use model::gateway::blocked_apps;
 use model::{AppId, AppSpec, PathId, Volume};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ impl Applier<'_> {
                 targets.amend(&app.current.spec, |spec| block(spec, originals.iter().cloned()));
             }
         }
-        // An earlier version lacks the label. Undoing the removal itself brings the copy back, which hides the original.
+        // An earlier version lacks the record. Undoing the removal itself brings the copy back, which hides the original.
         if targets.is_rollback || targets.undo {
             for target in &mut targets.apps {
                 if let Target::Spec(spec, _) = target
@@ -50,8 +50,10 @@ fn has_data(spec: &AppSpec) -> bool {
 }
 
 fn block(spec: &mut AppSpec, originals: impl Iterator<Item = AppId>) {
-    let all: BTreeSet<String> = blocked_apps(spec).chain(originals).map(|it| it.to_string()).collect();
+    let mut all: Vec<AppId> = blocked_apps(spec).chain(originals).collect();
+    all.sort_by(|a, b| a.as_str().cmp(b.as_str()));
+    all.dedup();
     if !all.is_empty() {
-        spec.policy.labels.insert(BLOCKED_APPS_LABEL.to_owned(), Vec::from_iter(all).join(","));
+        spec.policy.preview.blocked_apps = all.into();
     }
 }

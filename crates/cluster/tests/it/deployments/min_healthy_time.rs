@@ -1,7 +1,6 @@
 //! The minimum healthy time of new instances, and the trial of changed health checks.
 
 use crate::support::*;
-use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
 use cluster::scheduling::explain;
 use cluster::*;
 use model::protocol::{Observation, ObservedState};
@@ -22,7 +21,7 @@ fn unchecked(mut spec: AppSpec) -> AppSpec {
 }
 
 fn labelled(mut spec: AppSpec, name: &str, value: &str) -> AppSpec {
-    spec.policy.labels.insert(name.to_owned(), value.to_owned());
+    spec.policy.add_labels([(name, value)]);
     spec
 }
 
@@ -86,7 +85,11 @@ fn version_that_crashes_early_replaces_nothing_and_fails() {
         (app("/web", 4), 75, 50),
     ] {
         let floor = 4 * min as usize / 100;
-        let spec = labelled(labelled(upgrade(spec, min, over), DEADLINE_LABEL, "30"), ROLLBACK_LABEL, "true");
+        let spec = labelled(
+            labelled(upgrade(spec, min, over), "EKIDEN_DEPLOYMENT_DEADLINE", "30"),
+            "EKIDEN_DEPLOYMENT_ROLLBACK",
+            "true",
+        );
         let mut cluster = deployed_cluster(&spec);
         let update = cluster.put(image(spec, "web:2")).unwrap().deployment.unwrap();
         for _ in 0..600 {
@@ -188,8 +191,8 @@ fn min_healthy_time_is_configurable_and_extends_deadline() {
     {
         let mut cluster = cluster();
         cluster.submit(Command::Configure { settings: Settings { min_live_ms: setting_ms, ..settings() } }).unwrap();
-        let spec = label.iter().fold(app("/web", 1), |spec, it| labelled(spec, cluster::MIN_HEALTHY_TIME_LABEL, it));
-        cluster.put(labelled(spec, DEADLINE_LABEL, "1")).unwrap();
+        let spec = label.iter().fold(app("/web", 1), |spec, it| labelled(spec, "EKIDEN_MIN_LIVE", it));
+        cluster.put(labelled(spec, "EKIDEN_DEPLOYMENT_DEADLINE", "1")).unwrap();
         cluster.run_agents(Health::Healthy);
         for _ in 0..(expect / 100) {
             assert!(cluster.is_deploying());
@@ -275,7 +278,8 @@ fn new_health_checks_apply_to_one_instance_first() {
 
 #[test]
 fn wrong_health_check_stops_at_first_instance_with_reason() {
-    let spec = labelled(labelled(app("/web", 4), DEADLINE_LABEL, "30"), ROLLBACK_LABEL, "true");
+    let spec =
+        labelled(labelled(app("/web", 4), "EKIDEN_DEPLOYMENT_DEADLINE", "30"), "EKIDEN_DEPLOYMENT_ROLLBACK", "true");
     let mut cluster = deployed_cluster(&spec);
     let all = cluster.wanted("/web");
     let before = cluster.app("/web").current.version;

@@ -1,7 +1,6 @@
 //! Deployments of several apps: dependency order, deadlines and limits.
 
 use crate::support::*;
-use cluster::apply::{DEADLINE_LABEL, ROLLBACK_LABEL};
 use cluster::scheduling::explain;
 use cluster::scheduling::plan;
 use cluster::state::layers;
@@ -14,7 +13,7 @@ fn depending_on(mut spec: AppSpec, dependencies: &[&str]) -> AppSpec {
 }
 
 fn labelled(mut spec: AppSpec, name: &str, value: &str) -> AppSpec {
-    spec.policy.labels.insert(name.to_owned(), value.to_owned());
+    spec.policy.add_labels([(name, value)]);
     spec
 }
 
@@ -199,7 +198,7 @@ fn stalled_deployment_fails_with_reason() {
     assert!(old.iter().all(|it| cluster.wanted("/web").contains(it)), "the old instances keep running");
     assert!(!cluster.is_deploying());
     // Zero means no deadline, as in Marathon.
-    let patient = labelled(image(spec, "bad:2"), DEADLINE_LABEL, "0");
+    let patient = labelled(image(spec, "bad:2"), "EKIDEN_DEPLOYMENT_DEADLINE", "0");
     deploy_unhealthy(&mut cluster, patient, 2_000);
     assert!(cluster.is_deploying());
 }
@@ -210,7 +209,11 @@ fn failed_deployment_rolls_back_if_configured() {
     put_all(&mut cluster, &[app("/db", 1), depending_on(app("/web", 2), &["/db"])]).unwrap();
     cluster.settle();
     let before = [cluster.wanted("/db"), cluster.wanted("/web")];
-    let bad = labelled(labelled(image(app("/db", 1), "bad:1"), DEADLINE_LABEL, "30"), ROLLBACK_LABEL, "true");
+    let bad = labelled(
+        labelled(image(app("/db", 1), "bad:1"), "EKIDEN_DEPLOYMENT_DEADLINE", "30"),
+        "EKIDEN_DEPLOYMENT_ROLLBACK",
+        "true",
+    );
     let put = put_all(&mut cluster, &[bad, depending_on(image(app("/web", 2), "web:2"), &["/db"])]).unwrap();
     for _ in 0..40 {
         cluster.run_agents(Health::Unhealthy);
@@ -236,7 +239,7 @@ fn deleted_app_returns_only_by_rollback() {
     cluster
         .apply(Command::Degrade { node: home, reason: Some("stuck".to_owned()), consul_error: None, clock: None })
         .unwrap();
-    let update = labelled(app("/g/new", 1), DEADLINE_LABEL, "5");
+    let update = labelled(app("/g/new", 1), "EKIDEN_DEPLOYMENT_DEADLINE", "5");
     let deployment = cluster.submit(put(group(vec![update]))).unwrap().deployment.unwrap();
     cluster.wait(60_000);
     assert!(cluster.is_deploying(), "it waits for the old one's container");
@@ -250,7 +253,7 @@ fn deleted_app_returns_only_by_rollback() {
 #[test]
 fn crash_loop_is_not_progress() {
     let mut cluster = Cluster::with_nodes(2);
-    let mut spec = labelled(app("/web", 1), DEADLINE_LABEL, "60");
+    let mut spec = labelled(app("/web", 1), "EKIDEN_DEPLOYMENT_DEADLINE", "60");
     spec.policy.health_checks.clear();
     let id = cluster.put(spec).unwrap().deployment.unwrap();
     // It exits before it is ever reported as running.
@@ -445,7 +448,8 @@ fn impossible_rollback_is_explained() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.put(app("/g/old", 1)).unwrap();
     cluster.settle();
-    let patient = labelled(labelled(app("/g/new", 1), DEADLINE_LABEL, "5"), ROLLBACK_LABEL, "true");
+    let patient =
+        labelled(labelled(app("/g/new", 1), "EKIDEN_DEPLOYMENT_DEADLINE", "5"), "EKIDEN_DEPLOYMENT_ROLLBACK", "true");
     let apps = Some(vec![patient]);
     let update = GroupUpdate { id: PathId::parse("/g").unwrap(), apps, groups: None, dependencies: None };
     let put = Command::PutGroup { update, absent: false, force: false };
@@ -521,7 +525,8 @@ fn rejects_dependency_chain_over_limit() {
 #[test]
 fn failure_text_is_bounded() {
     let mut cluster = Cluster::with_nodes(2);
-    let apps: Vec<AppSpec> = (0..60).map(|n| labelled(app(&format!("/app-{n}"), 1), DEADLINE_LABEL, "60")).collect();
+    let apps: Vec<AppSpec> =
+        (0..60).map(|n| labelled(app(&format!("/app-{n}"), 1), "EKIDEN_DEPLOYMENT_DEADLINE", "60")).collect();
     put_all(&mut cluster, &apps).unwrap();
     for instance in cluster.state.instances().map(|it| it.id).collect::<Vec<_>>() {
         cluster.report(instance, ObservedState::Staging { message: "ö".repeat(100_000) });

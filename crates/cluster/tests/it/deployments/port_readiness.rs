@@ -8,7 +8,7 @@ use model::protocol::ObservedState;
 fn routed() -> AppSpec {
     let mut spec = testing::app("/web", 2);
     let labels = [("EKIDEN_INGRESS_0_HOST", "web.example"), ("EKIDEN_INGRESS_0_PORT_INDEX", "1")];
-    spec.policy.labels.extend(labels.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    spec.policy.add_labels(labels.map(|(name, value)| (name.to_owned(), value.to_owned())));
     spec
 }
 
@@ -63,7 +63,7 @@ fn the_old_instance_serves_until_the_new_port_has_been_open_long_enough() {
     let old = cluster.wanted("/web")[0];
     report(&mut cluster, old, None);
     let mut next = image(routed(), "web:2");
-    next.policy.labels.insert(MIN_HEALTHY_TIME_LABEL.to_owned(), "5".to_owned());
+    next.policy.add_labels([("EKIDEN_MIN_LIVE", "5")]);
     cluster.put(next).unwrap();
     let new = cluster.wanted("/web")[1];
     report(&mut cluster, new, Some("nothing listens"));

@@ -12,7 +12,7 @@ fn directory() -> Directory {
 
 fn routed(name: &str) -> AppSpec {
     let mut spec = app(name, 1);
-    spec.policy.labels.insert("EKIDEN_INGRESS_0_HOST".to_owned(), "shop.test".to_owned());
+    spec.policy.add_labels([("EKIDEN_INGRESS_0_HOST", "shop.test")]);
     spec
 }
 

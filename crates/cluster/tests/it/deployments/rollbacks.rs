@@ -59,7 +59,7 @@ fn group_skips_failed_deployments_together() {
 #[test]
 fn healthy_app_of_a_failed_deployment_is_a_rollback_target() {
     let mut cluster = cluster();
-    let apps = vec![image(app("/cart", 1), "cart:1"), job("/migrate", (JOB_LABEL, "true"))];
+    let apps = vec![image(app("/cart", 1), "cart:1"), job("/migrate", ("EKIDEN_JOB", "true"))];
     cluster.submit(Command::Deploy { request: crate::job_runs::release_commands::order(apps) }).unwrap();
     cluster.crash(cluster.wanted("/migrate")[0]);
     cluster.settle();

@@ -8,7 +8,7 @@ const WORKER: &str = "/shop/worker";
 const REPORT: &str = "/shop/report";
 
 fn built(mut spec: AppSpec) -> AppSpec {
-    spec.policy.labels.insert(BUILD_SOURCE_LABEL.to_owned(), "/shop/web".to_owned());
+    spec.policy.add_labels([("EKIDEN_BUILD_SOURCE", "/shop/web")]);
     spec
 }
 
@@ -16,7 +16,7 @@ fn project(web_tag: u32, tag: u32) -> Vec<AppSpec> {
     vec![
         built(web(&format!("web:{web_tag}"))),
         built(worker(&format!("worker:{tag}"))),
-        built(image(job(REPORT, (SCHEDULE_LABEL, "@yearly")), &format!("report:{tag}"))),
+        built(image(job(REPORT, ("EKIDEN_SCHEDULE", "@yearly")), &format!("report:{tag}"))),
         image(app("/shop/other", 1), &format!("other:{tag}")),
     ]
 }

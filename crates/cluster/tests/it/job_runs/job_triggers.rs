@@ -15,7 +15,7 @@ fn new_secret_value_runs_no_job_and_reaches_the_next_run() {
     };
     let mut cluster = cluster();
     cluster.submit(set(1, false)).unwrap();
-    let mut jobs = vec![job("/yearly", (SCHEDULE_LABEL, "@yearly")), job("/seed", (JOB_LABEL, "true"))];
+    let mut jobs = vec![job("/yearly", ("EKIDEN_SCHEDULE", "@yearly")), job("/seed", ("EKIDEN_JOB", "true"))];
     for it in &mut jobs {
         it.run.secrets = [("key".to_owned(), PathId::parse("/key").unwrap())].into();
     }
@@ -32,7 +32,7 @@ fn new_secret_value_runs_no_job_and_reaches_the_next_run() {
 
 #[test]
 fn resuming_rolling_back_and_redeploying_run_no_job() {
-    let (seed, hourly) = (job("/seed", (JOB_LABEL, "true")), job("/hourly", (SCHEDULE_LABEL, "@hourly")));
+    let (seed, hourly) = (job("/seed", ("EKIDEN_JOB", "true")), job("/hourly", ("EKIDEN_SCHEDULE", "@hourly")));
     let mut cluster = cluster();
     deploy(&mut cluster, vec![seed.clone(), hourly.clone()]);
     exit(&mut cluster, "/seed", 0);
@@ -64,7 +64,7 @@ fn run_fails_immediately_only_if_it_can_never_start() {
         ("cannot pull image shop:1: timeout", false),
     ] {
         let mut cluster = cluster();
-        let applied = cluster.put(job("/once", (JOB_LABEL, "true"))).unwrap();
+        let applied = cluster.put(job("/once", ("EKIDEN_JOB", "true"))).unwrap();
         let end = Termination { kind: TerminationKind::NotStarted, exit_code: None, message: message.to_owned() };
         cluster.report(cluster.wanted("/once")[0], ObservedState::Ended(end));
         assert_eq!(matches!(outcome(&cluster, &applied), Some(Outcome::Failed { .. })), fails, "{message}");

@@ -11,8 +11,8 @@ const MINUTE_MS: u64 = 60_000;
 /// Returns a job with these extra labels.
 fn job(name: &str, labels: &[(&str, &str)]) -> AppSpec {
     let mut spec = testing::app(name, 0);
-    let labels = labels.iter().chain([&(JOB_LABEL, "true")]);
-    spec.policy.labels = labels.map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    let labels = labels.iter().chain([&("EKIDEN_JOB", "true")]);
+    spec.policy.add_labels(labels.copied());
     spec
 }
 
@@ -107,7 +107,7 @@ fn dependents_deploy_only_after_success() {
 #[test]
 fn rollback_does_not_run_previous_version() {
     let mut cluster = Cluster::with_nodes(1);
-    let rolled_back = |it: &str| image(job("/migrate", &[(apply::ROLLBACK_LABEL, "true")]), it);
+    let rolled_back = |it: &str| image(job("/migrate", &[("EKIDEN_DEPLOYMENT_ROLLBACK", "true")]), it);
     cluster.put(rolled_back("web:1")).unwrap();
     end(&mut cluster, "/migrate", 0);
     let second = cluster.put(rolled_back("web:2")).unwrap();
@@ -122,7 +122,7 @@ fn rollback_does_not_run_previous_version() {
 #[test]
 fn schedule_triggers_one_run_each_time() {
     let mut cluster = Cluster::with_nodes(2);
-    let applied = cluster.put(job("/tidy", &[(SCHEDULE_LABEL, "*/10 * * * *")])).unwrap();
+    let applied = cluster.put(job("/tidy", &[("EKIDEN_SCHEDULE", "*/10 * * * *")])).unwrap();
     assert_eq!(outcome(&cluster, &applied), Some(Outcome::Succeeded), "it does not run now");
     assert_eq!((cluster.summary("/tidy"), status_name(&cluster, "/tidy")), (String::new(), "idle"));
     cluster.wait(9 * MINUTE_MS);
@@ -146,7 +146,7 @@ fn schedule_triggers_one_run_each_time() {
     // Runs do not overlap, and a new definition applies from the next run.
     cluster.wait(10 * MINUTE_MS);
     let one = instance(&cluster, "/tidy");
-    cluster.put(image(job("/tidy", &[(SCHEDULE_LABEL, "*/10 * * * *")]), "web:2")).unwrap();
+    cluster.put(image(job("/tidy", &[("EKIDEN_SCHEDULE", "*/10 * * * *")]), "web:2")).unwrap();
     assert!(!cluster.is_deploying());
     assert_eq!(instance(&cluster, "/tidy"), one);
     end(&mut cluster, "/tidy", 1);
@@ -168,7 +168,7 @@ fn schedule_triggers_one_run_each_time() {
 #[test]
 fn retries_up_to_limit_without_overlap() {
     let mut cluster = Cluster::with_nodes(2);
-    let applied = cluster.put(job("/load", &[(ATTEMPTS_LABEL, "3"), (TIMEOUT_LABEL, "600")])).unwrap();
+    let applied = cluster.put(job("/load", &[("EKIDEN_ATTEMPTS", "3"), ("EKIDEN_TIMEOUT", "600")])).unwrap();
     end(&mut cluster, "/load", 1);
     assert_eq!((cluster.summary("/load"), status_name(&cluster, "/load")), (String::new(), "delayed"));
     cluster.wait(MINUTE_MS);
@@ -204,7 +204,7 @@ fn retries_up_to_limit_without_overlap() {
 #[test]
 fn run_may_outlast_deployment_deadline() {
     let mut cluster = Cluster::with_nodes(1);
-    let applied = cluster.put(job("/import", &[(apply::DEADLINE_LABEL, "60")])).unwrap();
+    let applied = cluster.put(job("/import", &[("EKIDEN_DEPLOYMENT_DEADLINE", "60")])).unwrap();
     cluster.run_agents(Health::Healthy);
     cluster.wait(60 * MINUTE_MS);
     assert_eq!(outcome(&cluster, &applied), None);
@@ -212,7 +212,7 @@ fn run_may_outlast_deployment_deadline() {
     assert_eq!(outcome(&cluster, &applied), Some(Outcome::Succeeded));
 
     // A job that cannot be placed fails at the deadline like any app.
-    let mut huge = job("/huge", &[(apply::DEADLINE_LABEL, "60")]);
+    let mut huge = job("/huge", &[("EKIDEN_DEPLOYMENT_DEADLINE", "60")]);
     huge.run.resources.cpu_milli = 1_000_000;
     let applied = cluster.put(huge).unwrap();
     cluster.wait(2 * MINUTE_MS);
@@ -276,7 +276,7 @@ fn converts_between_app_and_job() {
     assert!(cluster.app("/web").run().is_some());
     cluster.submit(Command::PutApps { apps: vec![(app("/web", 3), Expect::Any)], force: true }).unwrap();
     cluster.settle();
-    cluster.put(job("/web", &[(SCHEDULE_LABEL, "@daily")])).unwrap();
+    cluster.put(job("/web", &[("EKIDEN_SCHEDULE", "@daily")])).unwrap();
     cluster.settle();
     assert_eq!((cluster.summary("/web"), cluster.app("/web").run()), (String::new(), None));
 }

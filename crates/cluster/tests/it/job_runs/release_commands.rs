@@ -16,7 +16,7 @@ pub(crate) fn cluster() -> Cluster {
 
 pub(crate) fn web(tag: &str) -> AppSpec {
     let mut spec = image(app("/shop/web", 2), tag);
-    spec.policy.labels.insert(RELEASE_COMMAND_LABEL.to_owned(), "./migrate".to_owned());
+    spec.policy.add_labels([("EKIDEN_RELEASE_COMMAND", "./migrate")]);
     spec
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn worker(tag: &str) -> AppSpec {
 
 pub(crate) fn job(name: &str, label: (&str, &str)) -> AppSpec {
     let mut spec = testing::app(name, 0);
-    spec.policy.labels.insert(label.0.to_owned(), label.1.to_owned());
+    spec.policy.add_labels([(label.0, label.1)]);
     spec
 }
 
@@ -206,7 +206,7 @@ fn rollback_runs_the_release_command_only_for_a_version_that_never_started() {
 
 #[test]
 fn cancelling_or_tampering_does_not_unblock() {
-    let edited = job(JOB, (JOB_LABEL, "true"));
+    let edited = job(JOB, ("EKIDEN_JOB", "true"));
     for n in 0..3 {
         let mut cluster = cluster();
         let applied = deploy(&mut cluster, vec![web("shop:1")]);
@@ -275,7 +275,7 @@ fn dependency_on_a_failed_job_blocks_in_the_same_way() {
     let both = |tag: &str| {
         let mut api = image(app("/api", 1), tag);
         api.policy.dependencies = vec![PathId::parse("/migrate").unwrap()];
-        vec![api, image(job("/migrate", (JOB_LABEL, "true")), "flyway:10")]
+        vec![api, image(job("/migrate", ("EKIDEN_JOB", "true")), "flyway:10")]
     };
     let mut cluster = cluster();
     for (code, expect) in [(1, 0), (1, 0), (0, 1)] {

@@ -360,8 +360,8 @@ impl Host {
                 let message = format!("volume {volume} {VOLUME_DISAPPEARED}: /volumes/{volume} is missing");
                 return OperationResult::Rejected { message, container: Container::Absent };
             }
-            let name = assignment.spec.as_ref().and_then(|it| it.policy.labels.get(DATA_LABEL));
-            let rows = snapshots.iter().find(|it| Some(&it.0.id().to_string()) == name).map(|it| it.1.clone());
+            let name = assignment.spec.as_ref().and_then(|it| it.policy.settings.data_snapshot.text());
+            let rows = snapshots.iter().find(|it| Some(&*it.0.id().to_string()) == name).map(|it| it.1.clone());
             self.disk.insert(volume, rows.unwrap_or_default());
         }
         let container = TestContainer { app: assignment.app.clone(), volume: assignment.reservation, is_running: true };

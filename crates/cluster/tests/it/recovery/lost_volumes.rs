@@ -34,7 +34,7 @@ fn remove(world: &mut World, app: &str) {
 }
 
 fn labelled(mut spec: AppSpec, name: &str, value: &str) -> AppSpec {
-    spec.policy.labels.insert(name.to_owned(), value.to_owned());
+    spec.policy.add_labels([(name, value)]);
     spec
 }
 
@@ -191,7 +191,7 @@ fn recreated_app_starts_empty_if_unchanged_or_from_the_snapshot_that_it_names() 
     assert_eq!(world.read("/db"), Some(vec![]));
 
     remove(&mut world, "/db");
-    world.cluster.put(labelled(resized(database("/db")), DATA_LABEL, &snapshot.id().to_string())).unwrap();
+    world.cluster.put(labelled(resized(database("/db")), "EKIDEN_DATA", &snapshot.id().to_string())).unwrap();
     world.settle();
     assert_eq!(world.read("/db"), Some(vec![1]));
 }
@@ -223,7 +223,7 @@ fn app_that_takes_over_a_route_or_a_place_in_a_group_waits() {
 
 #[test]
 fn renamed_service_takes_the_volume_of_the_old_one() {
-    let service = |name: &str, kind: &str| labelled(database(name), BACKING_SERVICE_LABEL, kind);
+    let service = |name: &str, kind: &str| labelled(database(name), "EKIDEN_BACKING_SERVICE", kind);
     let deploy = |world: &mut World, name: &str, kind: &str| {
         let mut web = stateless("/web", 1);
         web.policy.dependencies = vec![PathId::parse(name).unwrap()];
@@ -251,7 +251,7 @@ fn renamed_service_takes_the_volume_of_the_old_one() {
 
 #[test]
 fn service_never_gets_a_second_instance() {
-    let service = labelled(database("/shop/db"), BACKING_SERVICE_LABEL, "postgres:17");
+    let service = labelled(database("/shop/db"), "EKIDEN_BACKING_SERVICE", "postgres:17");
     let mut world = World::new(2);
     world.cluster.put(service.clone()).unwrap();
     world.cluster.put(stateless("/shop/web", 1)).unwrap();

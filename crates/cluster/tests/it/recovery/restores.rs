@@ -153,7 +153,7 @@ fn app_that_is_not_in_the_backup_does_not_start_empty() {
 fn newer_app_keeps_a_route_that_a_removed_app_had() {
     let routed = |name: &str| {
         let mut spec = stateless(name, 1);
-        spec.policy.labels.insert("EKIDEN_INGRESS_0_HOST".to_owned(), "shop.example".to_owned());
+        spec.policy.add_labels([("EKIDEN_INGRESS_0_HOST", "shop.example")]);
         spec
     };
     let mut world = World::new(2);

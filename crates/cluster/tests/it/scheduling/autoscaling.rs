@@ -1,7 +1,7 @@
 //! Autoscaled apps together with deploys, rollbacks, scaling, locks, quotas and previews.
 
 use crate::support::{Cluster, app, id, image};
-use cluster::autoscale::{Autoscaler, CpuSamples, MAX_LABEL, MIN_LABEL, Metric, Reason, Samples};
+use cluster::autoscale::{Autoscaler, CpuSamples, Reason, Samples};
 use cluster::state::format_version::FORMAT_VERSION;
 use cluster::*;
 
@@ -10,8 +10,8 @@ const WEB: &str = "/pay/web";
 /// Returns a definition as the parser produces it.
 fn autoscaled(min: u32, max: u32) -> AppSpec {
     let mut spec = app(WEB, min);
-    let labels = [(MIN_LABEL, min), (MAX_LABEL, max), (Metric::Cpu.label(), 50)];
-    spec.policy.labels.extend(labels.map(|(name, it)| (name.to_owned(), it.to_string())));
+    let labels = [("EKIDEN_AUTOSCALE_MIN", min), ("EKIDEN_AUTOSCALE_MAX", max), ("EKIDEN_AUTOSCALE_CPU", 50)];
+    spec.policy.add_labels(labels.map(|(name, it)| (name.to_owned(), it.to_string())));
     spec
 }
 

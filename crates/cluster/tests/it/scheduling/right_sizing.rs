@@ -1,7 +1,6 @@
 //! Recommended CPU and memory.
 
 use crate::support::*;
-use cluster::autoscale::Metric;
 use cluster::cost::right_sizing::{Finding, Sizing};
 use cluster::protocol::{ObservedState, UsageSummary};
 use cluster::state::format_version::FORMAT_VERSION;
@@ -64,7 +63,7 @@ fn a_backing_service_keeps_the_memory_that_its_settings_need() {
         cluster.submit(Command::RaiseFormatVersion { format_version: FORMAT_VERSION }).unwrap();
         spec.run.resources.memory_bytes = current * MIB;
         spec.run.cmd = Some("serve --cache $MARATHON_APP_RESOURCE_MEM".to_owned());
-        spec.policy.labels.insert(BACKING_SERVICE_LABEL.to_owned(), kind.to_owned());
+        spec.policy.add_labels([("EKIDEN_BACKING_SERVICE", kind)]);
         cluster.put(spec).unwrap();
         assert_eq!(size(cluster.app("/db"), &usage(24, 10, peak)).1, expected, "{kind} at {peak} of {current} MiB");
     }
@@ -104,7 +103,7 @@ fn oom_kill_before_the_first_sample_raises_memory() {
 #[test]
 fn keeps_the_cpu_that_the_autoscaler_targets() {
     let mut app = running(1_000, 1_024).app("/web").clone();
-    std::sync::Arc::make_mut(&mut app.current).spec.policy.labels.insert(Metric::Cpu.label().into(), "70".into());
+    std::sync::Arc::make_mut(&mut app.current).spec.policy.add_labels([("EKIDEN_AUTOSCALE_CPU", "70")]);
     assert_eq!(
         size(&app, &usage(24, 200, 200)),
         (1_000, 240, vec![Finding::CpuAutoscaled, Finding::Memory(200 * MIB)])

@@ -23,7 +23,7 @@ fn db(kind: &str) -> AppSpec {
     let volume = PersistentVolume { container_path: "/data".to_owned(), size_mib: 10, mode: VolumeMode::Rw };
     spec.run.volumes = vec![Volume::Persistent(volume)];
     spec.run.secrets = [("password".to_owned(), path(PASSWORD))].into();
-    spec.policy.labels.insert(BACKING_SERVICE_LABEL.to_owned(), kind.to_owned());
+    spec.policy.add_labels([("EKIDEN_BACKING_SERVICE", kind)]);
     spec
 }
 
@@ -117,7 +117,7 @@ fn cancelling_a_rotation_leaves_no_instance_with_the_old_password() {
 fn a_rotation_does_not_lock_out_an_app_whose_release_command_failed() {
     let mut cluster = shop();
     let mut migrating = web("shop:2");
-    migrating.policy.labels.insert(RELEASE_COMMAND_LABEL.to_owned(), "./migrate".to_owned());
+    migrating.policy.add_labels([("EKIDEN_RELEASE_COMMAND", "./migrate")]);
     deploy(&mut cluster, vec![migrating], "ignored").unwrap();
     exit(&mut cluster, JOB, 1);
     let set = |force| Command::SetSecret { path: path(PASSWORD), sealed: sealed("second"), restart: true, force };
@@ -173,7 +173,7 @@ fn rejects_another_type_or_major_version_until_the_service_is_removed() {
 fn a_service_does_not_take_over_the_data_of_an_ordinary_app() {
     let mut cluster = cluster();
     let mut plain = db("");
-    plain.policy.labels.clear();
+    plain.policy.settings.backing_service.clear();
     deploy(&mut cluster, vec![plain], "first").unwrap();
     assert!(matches!(cluster.put(db("postgres:17")), Err(Rejected::ServiceVersion { from: None, .. })));
 }
@@ -182,14 +182,14 @@ fn a_service_does_not_take_over_the_data_of_an_ordinary_app() {
 fn a_preview_gets_its_own_empty_service_and_password() {
     let mut cluster = shop();
     let mut seeded = db("postgres:17");
-    seeded.policy.labels.insert(DATA_LABEL.to_owned(), "/shop/db@latest".to_owned());
+    seeded.policy.add_labels([("EKIDEN_DATA", "/shop/db@latest")]);
     deploy(&mut cluster, vec![seeded], "ignored").unwrap();
     let (preview, own) = (path("/previews/pr-7"), path("/previews/pr-7/db-password"));
     let requests = [(id("web"), CopyOptions::default())].into();
     let copy = |state: &State| copies(state, &path("/shop"), &preview, &requests, false, ReleaseMode::default());
     let apps = copy(&cluster.state).unwrap();
     assert_eq!(apps[0].service_password(), Some(&own));
-    assert!(!apps[0].policy.labels.contains_key(DATA_LABEL));
+    assert!(!apps[0].policy.settings.data_snapshot.is_set());
 
     let order = Box::new(DeployCommand { passwords: vec![(own, sealed("own"))], ..*order(apps) });
     let options = EnvironmentOptions { base: Some(path("/shop")), ..EnvironmentOptions::default() };

@@ -16,13 +16,13 @@ const MINUTE: u64 = 60_000;
 const HOUR: u64 = 60 * MINUTE;
 
 fn labelled(mut spec: AppSpec, labels: &[(&str, &str)]) -> AppSpec {
-    spec.policy.labels.extend(labels.iter().map(|it| (it.0.to_owned(), it.1.to_owned())));
+    spec.policy.add_labels(labels.iter().map(|it| (it.0.to_owned(), it.1.to_owned())));
     spec
 }
 
 /// `/db`, with hourly backups of which two are kept.
 fn hourly(instances: u32) -> AppSpec {
-    labelled(database(instances), &[(BACKUP_SCHEDULE_LABEL, "@hourly"), (BACKUP_KEEP_LABEL, "2")])
+    labelled(database(instances), &[("EKIDEN_BACKUP_SCHEDULE", "@hourly"), ("EKIDEN_BACKUP_KEEP", "2")])
 }
 
 /// A cluster of one node, and what its leader sees in the store.
@@ -158,7 +158,7 @@ fn takes_nothing_while_the_store_cannot_be_listed() {
 
 #[test]
 fn a_dump_waits_for_a_running_instance() {
-    let dumped = |n| labelled(hourly(n), &[(DUMP_LABEL, "pg_dump")]);
+    let dumped = |n| labelled(hourly(n), &[("EKIDEN_DUMP", "pg_dump")]);
     let mut world = World::new(dumped(1));
     world.cluster.crash(world.cluster.wanted("/db")[0]);
     assert_eq!([world.step(HOUR), world.step(2 * HOUR)], [(Status::Pending, false), (Status::Late, false)]);
@@ -191,7 +191,7 @@ fn backups_expire_only_after_a_newer_one_has_succeeded() {
     world.take(4 * HOUR, DataState::Broken("truncated".to_owned()));
     assert_eq!(world.expired(), [0; 0]);
     world.advance_to(4 * HOUR + MINUTE);
-    world.deploy(labelled(hourly(1), &[(BACKUP_KEEP_LABEL, "1")]));
+    world.deploy(labelled(hourly(1), &[("EKIDEN_BACKUP_KEEP", "1")]));
     assert_eq!(world.expired(), [0; 0]);
     world.succeed([5]);
     assert_eq!(world.expired(), [1, 2, 3, 4]);
@@ -201,7 +201,7 @@ fn backups_expire_only_after_a_newer_one_has_succeeded() {
 fn backups_in_use_do_not_expire() {
     let mut world = World::new(hourly(1));
     world.succeed(1..=5);
-    let copy = |name, snapshot| labelled(AppSpec { id: id(name), ..database(1) }, &[(DATA_LABEL, snapshot)]);
+    let copy = |name, snapshot| labelled(AppSpec { id: id(name), ..database(1) }, &[("EKIDEN_DATA", snapshot)]);
     world.deploy(copy("/pinned", "/db@1970-01-01T01:00:00.000Z"));
     let source = Some(ImportSource { requested: "/db".parse().unwrap(), taken: Timestamp(2 * HOUR) });
     change(&mut world.cluster, VolumeChange::Import { app: id("/pinned"), source, options: ImportOptions::default() })
@@ -305,7 +305,7 @@ fn reports_a_backup_that_only_its_own_node_stores() {
 
 #[test]
 fn only_a_preview_is_anonymized_and_it_has_no_schedule() {
-    let spec = labelled(hourly(1), &[(ANONYMIZE_LABEL, "scrub"), (DATA_LABEL, "/seed")]);
+    let spec = labelled(hourly(1), &[("EKIDEN_ANONYMIZE", "scrub"), ("EKIDEN_DATA", "/seed")]);
     let mut cluster = World::new(AppSpec { id: id("/shop/db"), ..spec }).cluster;
     let (base, path) = (PathId::parse("/shop").unwrap(), PathId::parse("/pr").unwrap());
     let apps = copies(&cluster.state, &base, &path, &BTreeMap::new(), true, ReleaseMode::Skip).unwrap();
@@ -315,7 +315,7 @@ fn only_a_preview_is_anonymized_and_it_has_no_schedule() {
     cluster.settle();
     let assigned = |cluster: &Cluster, app| {
         let instance = cluster.state.instance(*cluster.wanted(app).last().unwrap()).unwrap();
-        cluster.state.assignment(instance).spec.unwrap().policy.labels[DATA_LABEL].clone()
+        cluster.state.assignment(instance).spec.unwrap().policy.settings.data_snapshot.text().unwrap().to_owned()
     };
     assert_eq!([assigned(&cluster, "/shop/db"), assigned(&cluster, "/pr/db")], ["/seed", "anonymized copy of /seed"]);
     assert!(assigned(&cluster, "/pr/db").parse::<SnapshotName>().is_err(), "earlier agents must reject it");
@@ -365,11 +365,11 @@ fn a_failed_verification_is_reported_until_one_passes_or_it_is_turned_off() {
     assert_eq!(world.verification(2 * HOUR + MINUTE), (Verified::Failed, Some(2)));
     world.set_verified(2, VerificationOutcome::Failed("no such role".to_owned()));
     world.advance_to(2 * HOUR + 2 * MINUTE);
-    world.deploy(labelled(hourly(1), &[(RESTORE_LABEL, "fixed")]));
+    world.deploy(labelled(hourly(1), &[("EKIDEN_RESTORE", "fixed")]));
     assert_eq!(world.verification(2 * HOUR + 9 * MINUTE), (Verified::Failed, Some(2)));
-    world.deploy(labelled(hourly(1), &[(BACKUP_VERIFY_LABEL, "off")]));
+    world.deploy(labelled(hourly(1), &[("EKIDEN_BACKUP_VERIFY", "off")]));
     assert_eq!(world.verification(2 * HOUR + 9 * MINUTE), (Verified::Off, None));
-    world.deploy(labelled(hourly(1), &[(BACKUP_VERIFY_LABEL, "2h")]));
+    world.deploy(labelled(hourly(1), &[("EKIDEN_BACKUP_VERIFY", "2h")]));
     world.succeed([3]);
     world.set_verified(3, VerificationOutcome::Passed);
     world.succeed([4]);

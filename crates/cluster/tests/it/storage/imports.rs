@@ -22,7 +22,7 @@ fn outcome(cluster: &Cluster) -> Option<ImportOutcome> {
 /// Returns the snapshot that the newest instance is assigned to load.
 fn assigned_snapshot(cluster: &Cluster) -> Option<String> {
     let instance = cluster.state.instance(*cluster.wanted("/db").last().unwrap()).unwrap();
-    cluster.state.assignment(instance).spec.unwrap().policy.labels.get(DATA_LABEL).cloned()
+    cluster.state.assignment(instance).spec.unwrap().policy.marathon_label("EKIDEN_DATA").map(str::to_owned)
 }
 
 fn running(health: Health) -> ObservedState {
@@ -136,7 +136,7 @@ fn import_leaves_a_lost_node() {
 fn clear_ignores_the_snapshot_in_the_definition() {
     let mut cluster = with_database(1, 0);
     let mut spec = database(1);
-    spec.policy.labels.insert(DATA_LABEL.to_owned(), "/seed".to_owned());
+    spec.policy.add_labels([("EKIDEN_DATA", "/seed")]);
     cluster.put(spec).unwrap();
     cluster.settle();
     assert!(cluster.app("/db").initial_snapshot().is_some());

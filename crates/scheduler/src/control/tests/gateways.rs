@@ -40,8 +40,8 @@ impl Gateway {
 
 async fn deploy_web(control: &Control) {
     let mut spec = model::testing::app("/web", 1);
-    spec.policy.labels.insert("EKIDEN_INGRESS_0_HOST".to_owned(), "web.example.com".to_owned());
-    spec.policy.labels.insert("EKIDEN_INGRESS_0_TLS".to_owned(), "off".to_owned());
+    spec.policy.add_labels([("EKIDEN_INGRESS_0_HOST", "web.example.com")]);
+    spec.policy.add_labels([("EKIDEN_INGRESS_0_TLS", "off")]);
     let command = Command::PutApps { apps: vec![(spec, Expect::Any)], force: false };
     control.submit(Principal::anonymous("test"), command).await.unwrap();
 }

@@ -126,7 +126,7 @@ async fn missing_secrets_file_does_not_fall_back_to_the_shared_value() {
 async fn second_directory_uses_a_service_without_changing_it() {
     let world = cluster();
     let directory = |name: &str, user: &str, service: Value| json!({ "directory": name, "apps": [with(app(user, 1), json!({ "dependencies": ["/shop/cache"] })), service] });
-    let labels = json!({ cluster::BACKING_SERVICE_LABEL: "memcached:1" });
+    let labels = json!({ "EKIDEN_BACKING_SERVICE": "memcached:1" });
     let cache = |mem: u32| with(app("/shop/cache", 1), json!({ "mem": mem, "labels": labels }));
     apply(&world, &directory("web", "/shop/web", cache(64))).await;
     assert_rejected(&world, &directory("worker", "/shop/worker", cache(32)), "E0242").await;

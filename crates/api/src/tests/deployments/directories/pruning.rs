@@ -122,7 +122,7 @@ async fn app_with_volumes_needs_destroy_data_and_a_service_is_never_pruned() {
         ]);
         it
     };
-    let service = with(resident("/shop/db"), json!({ "labels": { cluster::BACKING_SERVICE_LABEL: "postgres:17" } }));
+    let service = with(resident("/shop/db"), json!({ "labels": { "EKIDEN_BACKING_SERVICE": "postgres:17" } }));
     apply(&world, &json!({ "directory": "shop", "apps": [app("/shop/web", 1), resident("/shop/files"), service] }))
         .await;
     let smaller = directory("shop", &["/shop/web"]);

@@ -119,6 +119,26 @@ impl Check {
     }
 }
 
+/// Reports nothing unless a `/v2` write has removed an app's backup schedule or routes.
+fn dropped_settings(seen: &ClusterData) -> Vec<Finding> {
+    let mut check = Check::new("settings");
+    for app in &seen.apps {
+        let Some(dropped) = &app.dropped_settings else { continue };
+        let backup = dropped.backup.then(|| "its backup schedule".to_owned());
+        let lost: Vec<String> =
+            backup.into_iter().chain(dropped.routes.iter().map(|name| format!("the route {name}"))).collect();
+        let age = text::age(seen.now_ms, &dropped.at);
+        let what = format!("{} lost {} {age} ago, in a write that replaced its labels", app.id, lost.join(" and "));
+        let remedy = format!(
+            "deploy its app file again, or copy the labels from `ekiden app show {} --version {}`; if this was intended, \
+             the warning ends with the next deploy or after a week",
+            app.id, dropped.last_version_with
+        );
+        check.add(Severity::Odd, what, remedy);
+    }
+    check.findings
+}
+
 /// Reports nothing unless an isolated app publishes a port.
 fn isolation(seen: &ClusterData) -> Vec<Finding> {
     let mut check = Check::new("isolation");
@@ -180,6 +200,7 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     all.extend(seen.queue.iter().flat_map(|it| app_health(it, seen)));
     all.extend(certificates(seen));
     all.extend(data_backups(&seen.data_backups));
+    all.extend(dropped_settings(seen));
     all.extend(isolation(seen));
     all.extend(route_health(seen));
     // Without a leader every other request fails too, so those failures are noise.

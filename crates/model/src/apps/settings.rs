@@ -1,0 +1,203 @@
+//! The settings that Ekiden adds to Marathon's app definition, each declared once.
+//!
+//! A declaration gives a setting's type, app file key, `/v2` label, range, default and help. The app file, its schema
+//! and help, diffs, error positions, the UI's types and the reference pages all derive from these tables. To add a
+//! setting, add it here and read its field where it has an effect.
+
+mod declaration;
+mod dropped;
+mod labels;
+mod values;
+
+pub use declaration::{Declaration, Entry, Kind, Setting, SettingProblem, SettingsTable};
+pub use dropped::{DROPPED_REPORTED_MS, Dropped, removed_labels};
+pub use labels::{LABEL_PREFIX, Labels, ROUTE_LABEL_PREFIX, ROUTES_MAX, Target, route_label, split_numbered};
+pub use values::{SettingValue, TlsMode, Verify, Words};
+
+use crate::gateway::AppProtocol;
+use crate::{AppId, CronExpression, SnapshotName, Zone};
+use declaration::declare;
+use std::collections::BTreeMap;
+
+/// The longest duration in a definition, in seconds: one year.
+pub const SECONDS_MAX: u64 = 31_536_000;
+
+/// The longest drain timeout and stop delay, in seconds.
+pub const DRAIN_SECONDS_MAX: u64 = 3_600;
+
+const ANY_SECONDS: Kind = Kind::Seconds { min: 0, max: SECONDS_MAX };
+const DRAIN_SECONDS: Kind = Kind::Seconds { min: 0, max: DRAIN_SECONDS_MAX };
+const POSITIVE: Kind = Kind::Count { min: 1, max: u32::MAX as u64 };
+const LOAD: Kind = Kind::Count { min: 1, max: 1_000_000 };
+
+declare! {
+    /// The settings of an app or pod.
+    pub struct AppSettings {
+        /// How long a stopping instance may finish its requests before the stop signal.
+        drain_timeout_s: u64 { key: "drainTimeout", label: "EKIDEN_DRAIN_TIMEOUT", kind: DRAIN_SECONDS, default: "30" },
+        /// How long to wait before the stop signal, so that another proxy notices.
+        stop_delay_s: u64 { key: "stopDelay", label: "EKIDEN_STOP_DELAY", kind: DRAIN_SECONDS, default: "0" },
+
+        /// The deployment fails if it makes no progress for this long; 0 disables the deadline.
+        deadline_s: u64 { key: "update.deadline", label: "EKIDEN_DEPLOYMENT_DEADLINE", kind: ANY_SECONDS },
+        /// Whether to roll back a failed deployment.
+        auto_rollback: bool { key: "update.autoRollback", label: "EKIDEN_DEPLOYMENT_ROLLBACK", kind: Kind::Flag },
+        /// How long a new instance must stay up before it counts as healthy.
+        min_healthy_time_s: u64 { key: "update.minHealthyTime", label: "EKIDEN_MIN_LIVE", kind: ANY_SECONDS },
+        /// The number of consecutive health check failures after which an instance is deregistered.
+        deregister_after_failures: u32 { label: "EKIDEN_LEAVE_AFTER", kind: POSITIVE },
+        /// More short names of the app, separated by commas.
+        service_aliases: String { label: "EKIDEN_SERVICE_ALIASES", kind: Kind::Text },
+
+        /// The fewest instances, at least 1.
+        autoscale_min: u32 { key: "autoscale.min", label: "EKIDEN_AUTOSCALE_MIN", kind: LOAD, default: "1" },
+        /// The most instances. Required.
+        autoscale_max: u32 { key: "autoscale.max", label: "EKIDEN_AUTOSCALE_MAX", kind: LOAD, requires: 11 },
+        /// The target CPU use per instance, as a percentage of `cpus`.
+        // CPU shares are not a limit, so an instance can use several times its `cpus`.
+        autoscale_cpu: u32 {
+            key: "autoscale.cpu", label: "EKIDEN_AUTOSCALE_CPU", kind: Kind::Percent { min: 1, max: 1_000 }
+        },
+        /// The target requests per second per instance, as counted by the gateway.
+        autoscale_rps: u32 { key: "autoscale.rps", label: "EKIDEN_AUTOSCALE_RPS", kind: LOAD },
+        /// The target requests in progress per instance, as counted by the gateway.
+        autoscale_concurrency: u32 { key: "autoscale.concurrency", label: "EKIDEN_AUTOSCALE_CONCURRENCY", kind: LOAD },
+        /// The time between decisions.
+        // Gateways report every two seconds, so a shorter interval would see no new data.
+        autoscale_interval_s: u32 {
+            key: "autoscale.interval", label: "EKIDEN_AUTOSCALE_INTERVAL",
+            kind: Kind::Seconds { min: 2, max: 300 }, default: "15"
+        },
+        /// How long the load must stay low before instances are removed.
+        autoscale_scale_down_after_s: u32 {
+            key: "autoscale.scaleDownAfter", label: "EKIDEN_AUTOSCALE_SCALE_DOWN_AFTER",
+            kind: Kind::Seconds { min: 1, max: 86_400 }, default: "300"
+        },
+
+        /// Makes the app a job, which runs to completion.
+        job: bool { key: "job", label: "EKIDEN_JOB", kind: Kind::Flag },
+        /// A cron schedule, such as `30 3 * * *`. Without one, the job runs when it is deployed.
+        job_schedule: CronExpression { key: "job.schedule", label: "EKIDEN_SCHEDULE", kind: Kind::Text, requires: 5 },
+        /// The schedule's time zone, such as `Europe/Berlin`.
+        job_zone: Zone { key: "job.zone", label: "EKIDEN_TIME_ZONE", kind: Kind::Text, default: "UTC" },
+        /// The number of attempts before a run fails.
+        job_attempts: u64 { key: "job.attempts", label: "EKIDEN_ATTEMPTS", kind: POSITIVE, default: "1" },
+        /// An attempt fails if it takes longer than this.
+        job_timeout_s: u64 {
+            key: "job.timeout", label: "EKIDEN_TIMEOUT",
+            kind: Kind::Seconds { min: 1, max: SECONDS_MAX }, default: "86400"
+        },
+
+        /// The release command, as a line for `/bin/sh -c`.
+        release_line: String { label: "EKIDEN_RELEASE_COMMAND", kind: Kind::Command },
+        /// The release command, as a program and its arguments, quoted as in a shell but run without one.
+        release_exec: Words { label: "EKIDEN_RELEASE_EXEC", kind: Kind::Text },
+        /// A name that apps share if their images are built from one source. They wait for each other's release commands.
+        build_source: String { label: "EKIDEN_BUILD_SOURCE", kind: Kind::Text },
+
+        /// The snapshot that new volumes start from, such as `/staging-db@latest`.
+        data_snapshot: SnapshotName { key: "data.snapshot", label: "EKIDEN_DATA", kind: Kind::Text },
+        /// A shell command in the container that writes the app's data to stdout, such as `pg_dump app`.
+        data_dump: String { key: "data.dump", label: "EKIDEN_DUMP", kind: Kind::Command },
+        /// A shell command in the container that reads the output of `dump` from stdin, such as `psql app`.
+        data_restore: String { key: "data.restore", label: "EKIDEN_RESTORE", kind: Kind::Command },
+        /// A shell command that removes sensitive data from a preview's copy, before any app can reach it.
+        // Earlier servers would give a preview the raw data.
+        data_anonymize: String { key: "data.anonymize", label: "EKIDEN_ANONYMIZE", kind: Kind::Command, requires: 11 },
+
+        /// A cron schedule, such as `30 3 * * *` or `@daily`.
+        backup_schedule: CronExpression {
+            key: "backup.schedule", label: "EKIDEN_BACKUP_SCHEDULE", kind: Kind::Text, requires: 11
+        },
+        /// The schedule's time zone, such as `Europe/Berlin`.
+        backup_zone: Zone { key: "backup.zone", label: "EKIDEN_BACKUP_TIME_ZONE", kind: Kind::Text, default: "UTC" },
+        /// The number of scheduled backups to keep.
+        // The same limit as for manual snapshots: listing a store reads every snapshot's description.
+        backup_keep: u32 {
+            key: "backup.keep", label: "EKIDEN_BACKUP_KEEP", kind: Kind::Count { min: 1, max: 1_000 }, default: "7"
+        },
+        /// The interval between test restores of a backup, such as `1d`, or `off`.
+        backup_verify: Verify { key: "backup.verify", label: "EKIDEN_BACKUP_VERIFY", kind: Kind::Text, default: "7d" },
+        /// A shell command that checks the restored data in a test restore, instead of the health checks.
+        backup_check: String { key: "backup.check", label: "EKIDEN_BACKUP_CHECK", kind: Kind::Command },
+
+        /// Marks a backing service with its type and major version, such as `postgres:17`.
+        backing_service: String { label: "EKIDEN_BACKING_SERVICE", kind: Kind::Text, requires: 11 },
+        /// The command that starts a backing service's client in its container.
+        connect_command: String { label: "EKIDEN_CONNECT_COMMAND", kind: Kind::Text },
+    }
+    with {
+        /// The routes, by the number in their labels.
+        routes: BTreeMap<usize, RouteSettings>,
+        /// The labels that start with [`LABEL_PREFIX`] and name no setting. They are kept, and have no effect.
+        unknown: Labels,
+    }
+}
+
+declare! {
+    /// The settings of one route. Their labels follow `EKIDEN_INGRESS_{n}_`.
+    pub struct RouteSettings {
+        /// The host name. `*.example.com` matches one label, and `*` every host.
+        host: String { key: "host", label: "HOST", kind: Kind::Text },
+        /// Serves only this path and those below it, such as `/api`.
+        path: String { key: "path", label: "PATH", kind: Kind::Text, default: "/" },
+        /// Whether to remove `path` before forwarding a request.
+        strip_path: bool { key: "stripPath", label: "STRIP_PATH", kind: Kind::Flag, default: "false" },
+        /// `auto` to obtain a certificate, or `off`. Defaults to `auto` if one can be issued for the host.
+        tls: TlsMode { key: "tls", label: "TLS", kind: Kind::Choice(&["auto", "off"]) },
+        /// The secret that holds the certificate chain and the private key as PEM.
+        tls_secret: String { key: "tls.secret", label: "TLS_SECRET", kind: Kind::Text },
+        /// Whether to redirect HTTP to HTTPS. Defaults to true unless `tls` is `off`.
+        redirect: bool { key: "redirect", label: "REDIRECT", kind: Kind::Flag },
+        /// Whether to keep each client on one instance, with a cookie.
+        sticky: bool { key: "sticky", label: "STICKY", kind: Kind::Flag, default: "false" },
+        /// Instead of `host`: a port of the edge nodes, whose connections are forwarded as they are.
+        tcp: u16 { key: "tcp", label: "TCP", kind: Kind::Count { min: 1, max: 65_535 } },
+        /// The app's port, by name or number. Defaults to the first TCP port.
+        port: String { key: "port", label: "PORT", kind: Kind::Text },
+        /// The app's port, by position from 0.
+        port_index: usize { label: "PORT_INDEX", kind: Kind::Count { min: 0, max: 65_535 } },
+    }
+}
+
+declare! {
+    /// The settings of one of an app's ports.
+    pub struct PortSettings {
+        /// What the app speaks: `http`, `h2c`, `grpc` or `tcp`. Routes use HTTP/1.1 by default.
+        app_protocol: AppProtocol {
+            key: "appProtocol", label: "EKIDEN_APP_PROTOCOL", kind: Kind::Choice(&["http", "h2c", "grpc", "tcp"])
+        },
+        /// Whether a port on a bridge is published on the node.
+        publish: bool { label: "EKIDEN_PUBLISH", kind: Kind::Flag, default: "true" },
+    }
+}
+
+declare! {
+    /// What the server records about an app in a preview. Clients neither see nor set it; only stored data has the
+    /// labels.
+    pub struct PreviewRecord {
+        /// The apps of the base that the app may not call, because their copies were removed.
+        blocked_apps: Vec<AppId> { label: "EKIDEN_BLOCKED_APPS", kind: Kind::Text },
+        /// The removed databases of the environment, without which the release command may not run.
+        removed_databases: Vec<AppId> { label: "EKIDEN_REMOVED_DATABASES", kind: Kind::Text },
+        /// The name that a user gave for the snapshot to which the app's initial data was pinned.
+        requested_snapshot: SnapshotName { label: "EKIDEN_DATA_REQUESTED", kind: Kind::Text },
+    }
+}
+
+impl AppSettings {
+    /// Returns the settings of a job that runs when it is deployed.
+    pub fn plain_job() -> Self {
+        Self { job: true.into(), ..Self::default() }
+    }
+
+    /// Removes the settings whose app file key is inside `block`, such as `autoscale`.
+    pub fn clear_block(&mut self, block: &str) {
+        for declaration in Self::DECLARATIONS.iter().filter(|declaration| declaration.block() == Some(block)) {
+            self.set_text(declaration.label, None);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

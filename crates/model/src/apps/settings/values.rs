@@ -1,0 +1,112 @@
+//! The types of settings, and how each is written as text.
+
+use crate::AppId;
+
+/// The type of a setting.
+pub trait SettingValue: Sized {
+    /// Parses a value. The error is worded to follow the setting's name.
+    fn parse(text: &str) -> Result<Self, String>;
+
+    /// Returns the text from which [`Self::parse`] reads this value.
+    fn format(&self) -> String;
+}
+
+macro_rules! from_str {
+    ($($type:ty),*) => {$(
+        impl SettingValue for $type {
+            fn parse(text: &str) -> Result<Self, String> {
+                text.parse::<Self>().map_err(|error| error.to_string())
+            }
+
+            fn format(&self) -> String {
+                self.to_string()
+            }
+        }
+    )*};
+}
+
+from_str!(String, bool, u16, u32, u64, usize, crate::SnapshotName);
+
+/// App IDs, separated by commas.
+impl SettingValue for Vec<AppId> {
+    fn parse(text: &str) -> Result<Self, String> {
+        Ok(text.split(',').filter_map(|id| AppId::parse(id).ok()).collect())
+    }
+
+    fn format(&self) -> String {
+        self.iter().map(AppId::as_str).collect::<Vec<_>>().join(",")
+    }
+}
+
+/// A program and its arguments. Never empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Words(pub Vec<String>);
+
+impl SettingValue for Words {
+    fn parse(text: &str) -> Result<Self, String> {
+        let words = shlex::split(text).filter(|words| !words.is_empty());
+        words.map(Self).ok_or_else(|| "must be a program and its arguments, with balanced quotes".to_owned())
+    }
+
+    /// Arguments with a NUL byte cannot be quoted. They give an empty text, which is invalid.
+    fn format(&self) -> String {
+        shlex::try_join(self.0.iter().map(String::as_str)).unwrap_or_default()
+    }
+}
+
+/// Whether the cluster obtains a route's certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsMode {
+    /// It obtains and renews one.
+    Auto,
+    /// The route needs none.
+    Off,
+}
+
+impl SettingValue for TlsMode {
+    fn parse(text: &str) -> Result<Self, String> {
+        match text {
+            "auto" => Ok(Self::Auto),
+            "off" => Ok(Self::Off),
+            _ => Err("must be 'auto' or 'off'".to_owned()),
+        }
+    }
+
+    fn format(&self) -> String {
+        if *self == Self::Auto { "auto" } else { "off" }.to_owned()
+    }
+}
+
+/// How often backups are verified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verify {
+    /// Never.
+    Off,
+    /// At this interval, in milliseconds.
+    Every(u64),
+}
+
+impl SettingValue for Verify {
+    fn parse(text: &str) -> Result<Self, String> {
+        let interval = match text {
+            "off" | "false" => return Ok(Self::Off),
+            "true" => super::AppSettings::DECLARED.backup_verify.default.and_then(interval_ms),
+            text => interval_ms(text),
+        };
+        interval.map(Self::Every).ok_or_else(|| "must be an interval, such as 12h or 30d, or off".to_owned())
+    }
+
+    fn format(&self) -> String {
+        match self {
+            Self::Off => "off".to_owned(),
+            Self::Every(ms) => format!("{}s", ms / 1000),
+        }
+    }
+}
+
+/// Parses a positive whole number with the unit `s`, `m`, `h`, `d` or `w`.
+fn interval_ms(text: &str) -> Option<u64> {
+    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 604_800)];
+    let (number, seconds) = units.into_iter().find_map(|(unit, seconds)| Some((text.strip_suffix(unit)?, seconds)))?;
+    number.parse::<u64>().ok().filter(|number| *number > 0)?.checked_mul(seconds * 1000)
+}
