@@ -5,7 +5,6 @@ use crate::login::{OidcConfig, Provider};
 use crate::scoped::Scoped;
 use crate::shared::audit::Audit;
 use crate::shared::callbacks::{Callbacks, Source};
-use crate::shared::converter::Converter;
 use crate::shared::definition_cache::DefinitionCache;
 use crate::shared::event_cache::{EventCache, Frame, Position};
 use crate::shared::logging::Logging;
@@ -66,8 +65,6 @@ pub struct Config {
     pub readers_max: SubscriberLimits,
     /// Changes log levels at runtime, if supported.
     pub logging: Option<Arc<dyn Logging>>,
-    /// Converts app files for the web UI, if supported.
-    pub converter: Option<Arc<dyn Converter>>,
     /// The web UI's files. Empty if the binary was built without the UI.
     pub ui: &'static [Asset],
     /// The directory for the deployment archive and the audit log. Both are disabled if `None`.
@@ -94,7 +91,6 @@ impl Default for Config {
             is_secure: false,
             readers_max: SubscriberLimits::for_connections(Limits::default().connections_max),
             logging: None,
-            converter: None,
             ui: &[],
             archive: None,
             first_token: None,

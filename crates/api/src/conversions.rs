@@ -1,5 +1,4 @@
-//! Converts app files for the web UI, with the [`Converter`](crate::shared::converter::Converter) that the binary
-//! provides.
+//! Converts app files for the web UI.
 
 mod handlers;
 pub(crate) mod routes;

@@ -17,7 +17,7 @@ mod provider;
 
 pub(crate) use provider::{DevicePoll, Provider};
 
-use cluster::{Hash128, PathId, Principal, Role, TokenOptions};
+use cluster::{Hash128, PathId, Role, TokenOptions};
 use serde_json::{Map, Value};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -201,8 +201,8 @@ impl OidcConfig {
                 "{provider} has not verified the address {name}; verify it with the provider"
             )));
         }
-        if !Principal::is_name(name) {
-            let (name, max) = (name.escape_debug(), Principal::NAME_CHARS_MAX);
+        if !model::Requester::is_name(name) {
+            let (name, max) = (name.escape_debug(), model::Requester::NAME_CHARS_MAX);
             return Err(LoginError::Misconfigured(format!(
                 "invalid user name '{name}': names have at most {max} printable characters"
             )));

@@ -115,7 +115,7 @@ impl Scoped {
             Some(scope) if !scope.covers(path.as_str()) => return Ok(Vec::new()),
             _ => path,
         };
-        Ok(wire::render::certificates(&*self.inner.view(Freshness::Linearizable).await?, path, self.now()))
+        Ok(render::certificates(&*self.inner.view(Freshness::Linearizable).await?, path, self.now()))
     }
 
     pub(crate) fn events(&self, after: Option<u64>) -> BoxStream<'static, EventItem> {

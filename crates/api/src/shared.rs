@@ -2,7 +2,6 @@
 
 pub(crate) mod audit;
 pub(crate) mod callbacks;
-pub mod converter;
 pub(crate) mod definition_cache;
 pub(crate) mod event_cache;
 pub mod logging;

@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
-use wire::{render, v3};
+use wire::v3;
 
 /// Request timeout. Failed annotations are not retried.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);

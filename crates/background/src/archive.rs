@@ -10,7 +10,6 @@ use control::{ControlPlane, Freshness};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use wire::render;
 
 /// How long to wait for failure diagnostics after a deployment ends.
 const DIAGNOSTICS_DELAY_MS: u64 = 30_000;

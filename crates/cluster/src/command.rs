@@ -3,6 +3,7 @@
 mod directory;
 
 pub use directory::{ApplyCommand, DesiredPolicy, DesiredSecret};
+pub use model::DeploymentOptions;
 
 use crate::event::Event;
 pub use crate::rejected::{AccessDenied, LockConflict, PolicyViolation, Rejected, SharedService, UnresolvedService};
@@ -11,8 +12,8 @@ use model::protocol::{AdoptableOrphan, AdoptionHints, Inventory, Observation};
 use model::{
     AppId, AppSpec, ChangeProgress, Ciphertext, ClusterId, ClusterTime, CordonOptions, DeploymentId,
     EnvironmentOptions, GroupUpdate, Hash128, IdempotencyKey, InstanceId, Lock, LockId, LockOptions, Member,
-    NodeDescription, NodeId, PathId, PerfReport, Provenance, Release, Requester, RunPolicy, Settings, StopReason,
-    Timestamp, TokenOptions, UnassignedContainer, Version, VolumeChange,
+    NodeDescription, NodeId, PathId, PerfReport, Release, Requester, RunPolicy, Settings, StopReason, Timestamp,
+    TokenOptions, UnassignedContainer, Version, VolumeChange,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,9 +59,6 @@ pub enum Principal {
 }
 
 impl Principal {
-    /// Maximum length of a user name.
-    pub const NAME_CHARS_MAX: usize = 64;
-
     /// Creates an anonymous user.
     pub fn anonymous(address: impl Into<String>) -> Self {
         Self::named(address, "")
@@ -69,14 +67,6 @@ impl Principal {
     /// Creates a named user without a token.
     pub fn named(address: impl Into<String>, name: impl Into<String>) -> Self {
         Self::User { address: address.into(), name: name.into(), token: None }
-    }
-
-    /// Returns whether `text` is a valid user name: up to [`Self::NAME_CHARS_MAX`] printable characters, with single
-    /// spaces between words.
-    pub fn is_name(text: &str) -> bool {
-        let is_seen = |it: char| matches!(it, '"' | '\'' | '\\') || it.escape_debug().len() == 1;
-        (1..=Self::NAME_CHARS_MAX).contains(&text.chars().count())
-            && text.split(' ').all(|it| !it.is_empty() && it.chars().all(is_seen))
     }
 
     /// Returns the name to display: the user's name, or else the address.
@@ -644,20 +634,6 @@ pub struct DeployCommand {
     pub passwords: Vec<(PathId, Ciphertext)>,
 }
 
-/// A deployment's options and provenance.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DeploymentOptions {
-    /// The progress deadline in milliseconds, or 0 for none. Defaults to the app labels and cluster settings.
-    #[serde(default)]
-    pub deadline_ms: Option<u64>,
-    /// Whether to roll back on failure. Defaults to the app labels and cluster settings.
-    #[serde(default)]
-    pub rolls_back: Option<bool>,
-    /// The source of the change. The caller is taken from the log entry.
-    #[serde(default)]
-    pub provenance: Provenance,
-}
-
 /// Orphans of one app that share a run spec.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adoption {
@@ -904,11 +880,11 @@ mod tests {
     #[test]
     fn user_names_must_be_printable() {
         for name in ["anna", "Jörg Müller", "github-actions[bot]", "o'neil@example.com", "山田", &"x".repeat(64)] {
-            assert!(Principal::is_name(name), "{name:?}");
+            assert!(Requester::is_name(name), "{name:?}");
         }
         for text in ["", " ", " anna", "anna ", "a  b", "a\nb", "a\u{202e}b", "a\u{1b}[2J", "a\u{a0}b", &"x".repeat(65)]
         {
-            assert!(!Principal::is_name(text), "{text:?}");
+            assert!(!Requester::is_name(text), "{text:?}");
         }
         assert_eq!(Principal::anonymous("10.0.0.1").display_name(), "10.0.0.1");
         assert_eq!(Principal::named("10.0.0.1", "anna").display_name(), "anna");

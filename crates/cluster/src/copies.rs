@@ -9,6 +9,8 @@ pub(crate) mod hostnames;
 mod hosts;
 mod services;
 
+pub use model::{CopyOptions, ReleaseMode};
+
 use crate::state::State;
 use crate::state::environments::rebase_path;
 use crate::state::format_version::COPIED_DATA;
@@ -18,7 +20,7 @@ use hosts::PreviewHosts;
 use model::catalog::{LABEL, NAME_OVERRIDE, dns_label};
 use model::{
     AppId, AppSpec, CheckPort, HealthKind, HostPortSpec, Network, PREVIEW_HOST_VARIABLE, PathId, Pod, ReleaseCommand,
-    RunSpec, SnapshotName, UpgradeStrategy, Volume, VolumeMode,
+    RunSpec, UpgradeStrategy, Volume, VolumeMode,
 };
 use services::Passwords;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,31 +30,6 @@ const ROUTES: [&str; 3] = ["haproxy_", "traefik.", "urlprefix-"];
 
 /// Number of existing app names listed when an app is not found.
 const NAMES_LISTED: usize = 10;
-
-/// Overrides for a copied app.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CopyOptions {
-    /// A different image.
-    pub image: Option<String>,
-    /// The instance count. Defaults to the existing copy's count, or 1 for a new copy.
-    pub instances: Option<u32>,
-    /// Environment variables to add or override.
-    pub env: BTreeMap<String, String>,
-    /// The snapshot that initializes its volumes.
-    pub data: Option<SnapshotName>,
-}
-
-/// What a preview does with the release commands of the apps that it copies.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ReleaseMode {
-    /// Run them, but reject a copy whose command could migrate a database of the base.
-    #[default]
-    OwnDatabaseOnly,
-    /// Run them, even against a database of the base.
-    AllowBase,
-    /// Skip them.
-    Skip,
-}
 
 /// An app that cannot be copied.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,60 +1,9 @@
-//! The snapshot file format: a readable header followed by the cluster state.
-//!
-//! ```text
-//! Ekiden snapshot 1
-//! cluster: ekiden
-//! id: 0123456789ab
-//! level: 3
-//! index: 52711
-//! time: 2026-12-23T19:00:00.000Z
-//! version: 1.1.0
-//! bytes: 18230
-//! sha256: 9f…
-//!
-//! <gzip-compressed MessagePack>
-//! ```
-//!
-//! The checksum covers everything except its own line. Secret values are encrypted, and the keys are not included.
+//! Encodes and decodes the cluster state in a [`snapshot_file`].
 
-use cluster::state::format_version::FORMAT_VERSION;
+pub use snapshot_file::{SnapshotError, SnapshotHeader, cluster_id, write_atomically};
+
 use cluster::{State, Timestamp};
-use flate2::Compression;
-use flate2::read::GzDecoder;
-use flate2::write::GzEncoder;
-use serde::Serialize;
-use sha2::{Digest, Sha256};
-use std::fmt::Write as _;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
-
-/// Start of the first line. The file format version follows.
-const MAGIC: &str = "Ekiden snapshot ";
-const FORMAT: &str = "1";
-/// Maximum header size. A cluster name has at most 63 characters.
-const HEADER_BYTES_MAX: usize = 1024;
-/// Prefix of temporary files.
-const TEMP_PREFIX: &str = ".unfinished-";
-
-/// A snapshot's header.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct SnapshotHeader {
-    /// The cluster name, as it appears in certificates.
-    pub cluster: String,
-    /// The cluster ID that agents know.
-    pub id: String,
-    /// The state's format version.
-    #[serde(rename = "level")]
-    pub format_version: u32,
-    /// The last log index included.
-    pub index: u64,
-    /// The creation time, by the clock of the server that wrote it.
-    pub time: String,
-    /// That server's version.
-    pub version: String,
-}
+use snapshot_file::Unpacked;
 
 /// A parsed snapshot.
 #[derive(Clone, Debug)]
@@ -63,45 +12,6 @@ pub struct Snapshot {
     pub head: SnapshotHeader,
     /// The cluster state.
     pub state: State,
-}
-
-/// Why a snapshot cannot be read.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SnapshotError {
-    /// The file is not a snapshot.
-    #[error("not an Ekiden snapshot")]
-    NotASnapshot,
-    /// The file format is too new.
-    #[error("the snapshot has file format {format}, but this binary reads format {FORMAT}; upgrade Ekiden")]
-    Format {
-        /// The file's format version.
-        format: String,
-    },
-    /// The file is truncated.
-    #[error("the snapshot is truncated ({there} of {whole} bytes); copy it again")]
-    Truncated {
-        /// Bytes of state in the file.
-        there: usize,
-        /// Bytes of state according to the header.
-        whole: usize,
-    },
-    /// The file is corrupt.
-    #[error("the snapshot is corrupt: its SHA-256 does not match the header")]
-    Corrupt,
-    /// The state's format version is too new.
-    #[error(
-        "the snapshot has format version {format_version}, but this binary supports up to {FORMAT_VERSION}; use Ekiden {version} or \
-         later"
-    )]
-    FormatVersion {
-        /// The state's format version.
-        format_version: u32,
-        /// The version that wrote it.
-        version: String,
-    },
-    /// The checksum matches, but the state cannot be decoded.
-    #[error("cannot decode the snapshot: {0}")]
-    Unreadable(String),
 }
 
 /// Encodes a state as MessagePack. Raft snapshots use this too, because each copy of the codec takes minutes to compile.
@@ -126,33 +36,15 @@ pub fn decode_state(bytes: &[u8]) -> Result<State, rmp_serde::decode::Error> {
 
 /// Encodes a snapshot. Slow for a large state.
 pub fn write(state: &State, cluster: &str, version: &str, time: Timestamp) -> Vec<u8> {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
-    let body =
-        packed.write_all(&encode_state(state)).and_then(|()| packed.finish()).expect("writing to memory cannot fail");
-    let mut text = format!(
-        "{MAGIC}{FORMAT}\ncluster: {cluster}\nid: {}\nlevel: {}\nindex: {}\ntime: {}\nversion: {version}\nbytes: {}\n",
-        state.cluster(),
-        state.format_version(),
-        state.index(),
-        time,
-        body.len(),
-    );
-    let sum = checksum(&text, &body);
-    let _ = write!(text, "sha256: {sum}\n\n");
-    [text.into_bytes(), body].concat()
-}
-
-/// Returns the ID of the cluster that wrote a file, or `None` if the file has no header. Reads only the header.
-///
-/// # Errors
-///
-/// Fails if the file cannot be read.
-pub fn cluster_id(file: &std::path::Path) -> std::io::Result<Option<String>> {
-    let mut start = Vec::new();
-    std::fs::File::open(file)?.take(HEADER_BYTES_MAX as u64).read_to_end(&mut start)?;
-    let start = String::from_utf8_lossy(&start);
-    let mut header = start.lines().take_while(|line| !line.is_empty());
-    Ok(header.find_map(|line| line.strip_prefix("id: ")).map(str::to_owned))
+    let head = SnapshotHeader {
+        cluster: cluster.to_owned(),
+        id: state.cluster().to_string(),
+        format_version: state.format_version(),
+        index: state.index(),
+        time: time.to_string(),
+        version: version.to_owned(),
+    };
+    snapshot_file::pack(&head, &encode_state(state))
 }
 
 /// Decodes a snapshot and verifies its checksum.
@@ -161,124 +53,14 @@ pub fn cluster_id(file: &std::path::Path) -> std::io::Result<Option<String>> {
 ///
 /// Fails if the file is not a snapshot, is corrupt or is too new.
 pub fn read(bytes: &[u8]) -> Result<Snapshot, SnapshotError> {
-    let start = &bytes[..bytes.len().min(HEADER_BYTES_MAX)];
-    let format = start.strip_prefix(MAGIC.as_bytes()).ok_or(SnapshotError::NotASnapshot)?;
-    let format = String::from_utf8_lossy(format.split(|it| *it == b'\n').next().unwrap_or_default()).into_owned();
-    if format != FORMAT {
-        return Err(SnapshotError::Format { format });
-    }
-    let end = start.windows(2).position(|it| it == b"\n\n").ok_or(SnapshotError::Corrupt)?;
-    let (text, body) = (std::str::from_utf8(&bytes[..end]).map_err(|_| SnapshotError::Corrupt)?, &bytes[end + 2..]);
-    let (text, output) = text.rsplit_once("sha256: ").ok_or(SnapshotError::Corrupt)?;
-    let field = |name: &str| {
-        let value = text.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(": "));
-        value.map(str::to_owned).ok_or(SnapshotError::Corrupt)
-    };
-    let whole = field("bytes")?.parse().map_err(|_| SnapshotError::Corrupt)?;
-    if body.len() < whole {
-        return Err(SnapshotError::Truncated { there: body.len(), whole });
-    }
-    if output != checksum(text, body) {
-        return Err(SnapshotError::Corrupt);
-    }
-    let format_version = field("level")?.parse().map_err(|_| SnapshotError::Corrupt)?;
-    let version = field("version")?;
-    if format_version > FORMAT_VERSION {
-        return Err(SnapshotError::FormatVersion { format_version, version });
-    }
-    let unreadable = |it: &dyn std::fmt::Display| SnapshotError::Unreadable(it.to_string());
-    let mut encoded = Vec::new();
-    GzDecoder::new(body).read_to_end(&mut encoded).map_err(|it| unreadable(&it))?;
-    let state = decode_state(&encoded).map_err(|it| unreadable(&it))?;
-    let (cluster, id, index, time) = (field("cluster")?, field("id")?, state.index(), field("time")?);
-    Ok(Snapshot { head: SnapshotHeader { cluster, id, format_version, index, time, version }, state: state.indexed() })
-}
-
-fn checksum(head: &str, body: &[u8]) -> String {
-    let sum = Sha256::new().chain_update(head).chain_update(body).finalize();
-    sum.iter().fold(String::new(), |text, it| text + &format!("{it:02x}"))
-}
-
-/// A summary of a snapshot's contents.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct SnapshotSummary {
-    /// The header.
-    #[serde(flatten)]
-    pub head: SnapshotHeader,
-    /// Number of nodes.
-    pub n_nodes: usize,
-    /// Number of instances.
-    pub n_instances: usize,
-    /// Number of secrets.
-    pub n_secrets: usize,
-    /// Number of API tokens.
-    pub n_tokens: usize,
-    /// The apps and pods, sorted by path.
-    pub apps: Vec<SavedApp>,
-}
-
-/// An app in a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct SavedApp {
-    /// The app's path.
-    pub id: String,
-    /// The desired instance count.
-    pub instances: u32,
-    /// The definition's version.
-    pub version: String,
-}
-
-impl Snapshot {
-    /// Summarizes the contents.
-    pub fn summary(&self) -> SnapshotSummary {
-        let Self { head, state } = self;
-        let apps = state.apps().filter(|it| !it.removing).map(|it| SavedApp {
-            id: it.id.to_string(),
-            instances: it.instance_count(),
-            version: it.current.version.to_string(),
-        });
-        SnapshotSummary {
-            head: head.clone(),
-            n_nodes: state.n_nodes(),
-            n_instances: state.n_instances(),
-            n_secrets: state.secrets().count(),
-            n_tokens: state.tokens().count(),
-            apps: apps.collect(),
-        }
-    }
-}
-
-/// Writes a file atomically, readable only by its owner.
-///
-/// # Errors
-///
-/// Fails on I/O errors, which never leave a partial file.
-pub fn write_atomically(file: &Path, bytes: &[u8]) -> io::Result<()> {
-    let name =
-        file.file_name().ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the path has no file name"))?;
-    let dir = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let unfinished = dir.join(format!("{TEMP_PREFIX}{}", name.to_string_lossy()));
-    let write = || {
-        // A leftover temporary file may have wider permissions.
-        match fs::remove_file(&unfinished) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-        let mut new = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished)?;
-        new.write_all(bytes)?;
-        new.sync_all()?;
-        fs::rename(&unfinished, file)?;
-        File::open(dir)?.sync_all()
-    };
-    write().inspect_err(|_| drop(fs::remove_file(&unfinished)))
+    let Unpacked { head, state } = snapshot_file::unpack(bytes)?;
+    let state = decode_state(&state).map_err(|error| SnapshotError::Unreadable(error.to_string()))?;
+    Ok(Snapshot { head, state: state.indexed() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::os::unix::fs::PermissionsExt as _;
 
     fn snapshot() -> Vec<u8> {
         let state = cluster::testing::cluster_of(300);
@@ -302,7 +84,14 @@ mod tests {
         assert_eq!(lines, expect);
         let read = read(&bytes).unwrap();
         assert_eq!(read.state, cluster::testing::cluster_of(300));
-        assert_eq!((read.head.index, &*read.head.cluster, read.summary().n_nodes), (301, "prod", 300));
+        assert_eq!((read.head.index, &*read.head.cluster, read.state.n_nodes()), (301, "prod", 300));
+    }
+
+    #[test]
+    fn the_summary_agrees_with_the_whole_state() {
+        let bytes = snapshot();
+        let (Snapshot { head, state }, summary) = (read(&bytes).unwrap(), snapshot_file::summarize(&bytes).unwrap());
+        assert_eq!((summary.head, summary.n_nodes), (head, state.n_nodes()));
     }
 
     #[test]
@@ -318,20 +107,5 @@ mod tests {
         assert_eq!(read(&[&whole[..], b"x"].concat()).unwrap_err(), SnapshotError::Corrupt);
         assert_eq!(read(b"PK\x03\x04").unwrap_err(), SnapshotError::NotASnapshot);
         assert_eq!(read(b"Ekiden snapshot 2\n").unwrap_err(), SnapshotError::Format { format: "2".to_owned() });
-    }
-
-    #[test]
-    fn writes_file_atomically_with_owner_only_permissions() {
-        let dir = std::env::temp_dir().join(format!("ekiden-snapshot-{}", std::process::id()));
-        fs::create_dir_all(&dir).unwrap();
-        let file = dir.join("a.snapshot");
-        fs::write(&file, "before").unwrap();
-        fs::write(dir.join(format!("{TEMP_PREFIX}a.snapshot")), "half").unwrap();
-        write_atomically(&file, b"now").unwrap();
-        assert_eq!(fs::read(&file).unwrap(), b"now");
-        assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
-        assert_eq!(fs::read_dir(&dir).unwrap().count(), 1);
-        assert!(write_atomically(&dir.join("absent/a.snapshot"), b"now").is_err());
-        fs::remove_dir_all(dir).unwrap();
     }
 }

@@ -11,9 +11,9 @@ mod plan;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, App, Build, BuildSecret, Diagnostic, Recipe};
 use crate::manifest::file::Source;
 use crate::output::table::Tone;
+use appfile::{App, Build, BuildSecret, Diagnostic, Recipe};
 use clap::Args;
 use docker::Docker;
 use plan::{Job, RemoteImage, Target};
@@ -64,7 +64,7 @@ impl Builds {
             for app in source.apps().iter().filter(|it| selected(it)) {
                 let Some(build) = &app.build else { continue };
                 let recipe = locate(build, &session.path(".").join(dir))
-                    .map_err(|fault| appfile::diagnostics_error(&source.file, source.text(), &[fault]))?;
+                    .map_err(|fault| Error::in_file(&source.file, source.text(), &[fault]))?;
                 let context = dir.join(&build.recipe.context).components().collect::<PathBuf>().display().to_string();
                 let target =
                     Target { app: app.id.clone(), remote: build.image.as_deref().and_then(RemoteImage::parse) };

@@ -186,6 +186,21 @@ impl Error {
     pub fn hint(self, hint: impl Into<String>) -> Self {
         Self { hint: Some(hint.into().into()), ..self }
     }
+
+    /// Combines a file's diagnostics into one error.
+    pub(crate) fn in_file(file: &str, text: &str, faults: &[appfile::Diagnostic]) -> Self {
+        appfile::diagnostics_error(file, text, faults).into()
+    }
+}
+
+impl From<appfile::FileError> for Error {
+    fn from(error: appfile::FileError) -> Self {
+        let mut converted = Self::new(Kind::Invalid, error.message);
+        if let Some(at) = error.at {
+            converted = converted.at(at);
+        }
+        error.details.into_iter().fold(converted, Self::detail)
+    }
 }
 
 impl fmt::Display for Error {

@@ -3,8 +3,8 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{SCHEDULE, is_job};
 use crate::progress::{Progress, SeenReasons};
+use appfile::{SCHEDULE, is_job};
 use clap::Args;
 use std::time::Duration;
 use tokio::time::Instant;

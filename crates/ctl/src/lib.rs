@@ -4,13 +4,12 @@
 //! |---|---|
 //! | `commands` | One file per command; [`CliCommand`] lists them |
 //! | `client` | The API client, contexts, credentials and event streams |
-//! | `manifest` | App files, Compose import and project templates |
+//! | `manifest` | Reading app files and directories, and project templates |
 //! | `builds` | Building and pushing images with the Docker CLI |
 //! | `follow`, `progress` | Watching a deployment until it finishes |
 //! | `output`, `text`, `diff` | Output formats, tables and differences between definitions |
 //! | `changelog` | Version bumps and release notes |
 //! | `complete` | Shell completion |
-//! | [`convert`] | The app file conversions that servers perform for the web UI |
 //! | [`error`] | Errors and exit codes |
 //!
 //! Data goes to stdout, and progress and hints go to stderr. Commands access the streams, terminal, clock and signals
@@ -21,7 +20,6 @@ mod changelog;
 mod client;
 mod commands;
 mod complete;
-pub mod convert;
 mod diff;
 pub mod error;
 mod follow;

@@ -1,7 +1,5 @@
-//! App files, Compose files and project templates.
+//! Finds and reads app files, directories of them, and project templates.
 
-pub(crate) mod appfile;
-pub(crate) mod compose;
 pub(crate) mod deploy_request;
 pub(crate) mod directory;
 pub(crate) mod encrypted_secrets;

@@ -1,65 +1,15 @@
 //! Text helpers: sanitizes server data and formats durations, ages and sizes.
 
-pub(crate) mod input;
+pub(crate) use appfile::input;
+pub(crate) use appfile::text::{app_id, block, line, shell_word, truncate};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use std::borrow::Cow;
 use std::time::Duration;
-
-/// Sanitizes text for one terminal line. Control characters (C0, C1, escapes, line breaks) and bidirectional marks are
-/// escaped, as in `\u{1b}`.
-pub(crate) fn line(text: &str) -> Cow<'_, str> {
-    escape_chars(text, is_unsafe_char)
-}
-
-/// Like `line`, but keeps line breaks.
-pub(crate) fn block(text: &str) -> Cow<'_, str> {
-    escape_chars(text, |it| it != '\n' && is_unsafe_char(it))
-}
-
-fn escape_chars(text: &str, steers: impl Fn(char) -> bool) -> Cow<'_, str> {
-    if !text.contains(&steers) {
-        return Cow::Borrowed(text);
-    }
-    let mut harmless = String::with_capacity(text.len() + 8);
-    for it in text.chars() {
-        if steers(it) {
-            harmless.extend(it.escape_unicode());
-        } else {
-            harmless.push(it);
-        }
-    }
-    Cow::Owned(harmless)
-}
-
-fn is_unsafe_char(it: char) -> bool {
-    let direction =
-        matches!(it, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    let line = matches!(it, '\u{2028}' | '\u{2029}' | '\u{feff}');
-    it.is_control() || direction || line
-}
-
-/// Quotes a word for a printed shell command, so that a POSIX shell reads it back unchanged.
-pub(crate) fn shell_word(word: &str) -> Cow<'_, str> {
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-./:@+,".contains(it);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        return Cow::Borrowed(word);
-    }
-    Cow::Owned(format!("'{}'", word.replace('\'', r"'\''")))
-}
 
 /// Like [`shell_word`], and keeps a path that starts with `-` from being read as an option.
 pub(crate) fn shell_path(path: &str) -> String {
     let prefix = if path.starts_with('-') { "./" } else { "" };
     format!("{prefix}{}", shell_word(path))
-}
-
-/// Truncates a line to `width` characters, ending with an ellipsis.
-pub(crate) fn truncate(line: &str, width: usize) -> String {
-    match line.char_indices().nth(width) {
-        None => line.to_owned(),
-        Some(_) => line.chars().take(width - 1).chain(['…']).collect(),
-    }
 }
 
 /// Formats a duration: `4.2 s`, `1 m 10 s`, `2 h 5 m`.
@@ -140,11 +90,6 @@ pub(crate) fn short_id(id: &str) -> &str {
     id.rsplit_once('-').map_or(id, |(_, end)| end)
 }
 
-/// Normalizes an app ID to have a leading slash.
-pub(crate) fn app_id(typed: &str) -> String {
-    format!("/{}", typed.trim_matches('/'))
-}
-
 /// The characters to percent-encode in a path or query. Slashes and colons, which IDs contain, are safe there.
 const URL_ESCAPES: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/').remove(b':');
@@ -159,33 +104,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn escapes_terminal_control_characters() {
-        assert_eq!(line("/demo/web"), "/demo/web");
-        assert_eq!(line("a\x1b]0;x\x07b"), r"a\u{1b}]0;x\u{7}b");
-        assert_eq!(line("a\r\n[ERROR] b"), r"a\u{d}\u{a}[ERROR] b");
-        assert_eq!(line("exe\u{202e}txt"), r"exe\u{202e}txt");
-        assert_eq!(line("\u{9b}2J"), r"\u{9b}2J");
-        assert_eq!(block("a\nb\x1b"), "a\nb\\u{1b}");
-        assert_eq!(line("grüße ✓"), "grüße ✓");
-    }
-
-    #[test]
-    fn a_shell_reads_quoted_words_back_unchanged() {
-        for word in
-            ["a/b.txt", "my app", "", "it's", "$(echo x)", "`echo x`;b&c", "*", "~", "#a", "a\\b\"", "ü", "{a,b}"]
-        {
-            let script = format!("printf '[%s]' {}", shell_word(word));
-            let output = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
-            assert_eq!(String::from_utf8(output.stdout).unwrap(), format!("[{word}]"));
-        }
+    fn a_quoted_path_is_never_an_option() {
         assert_eq!(["a/b.txt", "my app", "-x"].map(shell_path), ["a/b.txt", "'my app'", "./-x"]);
-    }
-
-    #[test]
-    fn truncates_with_ellipsis() {
-        assert_eq!(truncate("short", 79), "short");
-        assert_eq!(truncate(&"x".repeat(79), 79), "x".repeat(79));
-        assert_eq!(truncate(&"x".repeat(80), 79), "x".repeat(78) + "…");
     }
 
     #[test]

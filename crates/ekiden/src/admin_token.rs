@@ -3,7 +3,7 @@
 use crate::config::ServerDir;
 use crate::process::print_stderr;
 use anyhow::{Context, bail, ensure};
-use cluster::{Hash128, Principal};
+use cluster::Hash128;
 use identity::token_request::TokenRequest;
 use identity::{Credentials, Role};
 use serde::{Deserialize, Serialize};
@@ -50,7 +50,11 @@ struct Response {
 pub(crate) async fn create(args: AdminTokenArgs) -> anyhow::Result<()> {
     let AdminTokenArgs { name, replace, dir } = args;
     let data_dir = dir.path()?;
-    ensure!(Principal::is_name(&name), "the name must be 1 to {} printable characters", Principal::NAME_CHARS_MAX);
+    ensure!(
+        cluster::Requester::is_name(&name),
+        "the name must be 1 to {} printable characters",
+        cluster::Requester::NAME_CHARS_MAX
+    );
     let role = Credentials::load(&data_dir).ok().flatten().map(|credentials| credentials.subject().role);
     ensure!(
         matches!(role, Some(Role::Member(_))),

@@ -14,7 +14,6 @@ mod cli;
 #[cfg(test)]
 mod compatibility_tests;
 mod config;
-mod converter;
 mod dev;
 mod enrollment;
 mod files;

@@ -187,12 +187,7 @@ impl Server {
         let metrics = HttpMetrics::register(registry).context("cannot register the API's metrics")?;
         let limits = Limits::for_file_limit(files::limit());
         let readers_max = SubscriberLimits::for_connections(limits.connections_max);
-        let config = api::Config {
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            readers_max,
-            converter: Some(Arc::new(crate::converter::CliConverter)),
-            ..config
-        };
+        let config = api::Config { version: env!("CARGO_PKG_VERSION").to_owned(), readers_max, ..config };
         let tasks = background::Config { history_dir: config.archive.clone(), ..tasks };
         let tasks = background::start(control.clone(), tasks, &config.tasks);
         let service = api::Api::new(control.clone(), config, metrics.clone(), shutdown.clone());

@@ -10,11 +10,11 @@ mod perf_report;
 mod provenance;
 mod release;
 
-pub use deployment::{Change, ChangeProgress, Deployment, FAILURES_KEPT, Outcome, PhaseTimings};
+pub use deployment::{Change, ChangeProgress, Deployment, DeploymentOptions, FAILURES_KEPT, Outcome, PhaseTimings};
 pub use directory::{AppliedContent, AppliedRecord, ChangeAuthor, Directory, ObjectId, ObjectKind, SourceFile};
 pub use environment::{
-    ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions,
-    PREVIEW_HOST_VARIABLE, Suspension,
+    CopyOptions, ENVIRONMENT_MS_MAX, ENVIRONMENT_NOTICE_MS, ENVIRONMENTS_MAX, Environment, EnvironmentOptions,
+    PREVIEW_HOST_VARIABLE, ReleaseMode, Suspension,
 };
 pub use failure_codes::{FailureCode, RollbackConflict, VOLUME_DISAPPEARED};
 pub use idempotency::{CompletedRequest, Hash128, IDEMPOTENCY_KEYS_MAX, IDEMPOTENCY_TTL_MS, IdempotencyKey};

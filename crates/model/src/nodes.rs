@@ -5,7 +5,7 @@ mod node;
 mod node_condition;
 mod node_trust;
 
-pub use cordon::{Cordon, CordonOptions};
+pub use cordon::{CONSOLIDATION_REASON, Cordon, CordonOptions};
 pub use node::attribute;
 pub use node::{Node, NodeDescription, NodeStatus, PortHolders, PortRange};
 pub use node_condition::NodeCondition;

@@ -8,5 +8,5 @@ mod settings;
 pub use comparison::Comparison;
 pub use gap::Gap;
 pub use member::is_default;
-pub use member::{MEMBERS_MAX, Member};
+pub use member::{FORMAT_VERSION, MEMBERS_MAX, Member};
 pub use settings::Settings;

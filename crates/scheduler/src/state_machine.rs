@@ -84,7 +84,7 @@ impl StateMachine for State {
         let Principal::User { address, name, .. } = principal else { return Err(not_forwarded()) };
         let printable = address.len() <= ADDRESS_BYTES_MAX
             && !address.chars().any(char::is_control)
-            && (name.is_empty() || Principal::is_name(&name));
+            && (name.is_empty() || model::Requester::is_name(&name));
         if printable && command.is_user_command() { Ok(()) } else { Err(not_forwarded()) }
     }
 

@@ -3,15 +3,15 @@
 use crate::parse::{self, Problems, Warning};
 use crate::schemas;
 use crate::{render, v2};
-use cluster::{AppSpec, AppVersion, Settings, Timestamp};
+use model::{AppSpec, AppVersion, Settings, Timestamp};
 use model::pattern::Patterns;
 use serde_json::{Map, Value};
 
 pub use crate::parse::{KNOWN as FIELDS, nearest};
-pub use cluster::{APP_ONLY_PARAMETERS, ReleaseCommand};
+pub use model::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
-pub use cluster::PASSWORD_SUFFIX;
-pub use cluster::SECRET_BYTES_MAX;
+pub use model::PASSWORD_SUFFIX;
+pub use model::SECRET_BYTES_MAX;
 
 /// Labels that clients still name.
 pub const PUBLISH_LABEL: &str = crate::settings::PortSettings::DECLARED.publish.label;
@@ -30,7 +30,7 @@ pub const RELEASE_EXEC_LABEL: &str = model::AppSettings::DECLARED.release_exec.l
 
 /// Returns the name under which every app can call the app `id`, or `None` if the ID is invalid.
 pub fn full_service_name(id: &str) -> Option<String> {
-    cluster::AppId::parse(id).ok().map(|it| cluster::gateway::service_name(&it))
+    model::AppId::parse(id).ok().map(|it| cluster::gateway::service_name(&it))
 }
 
 /// Read-only fields that `GET` returns alongside a definition.
@@ -52,7 +52,7 @@ pub const READ_ONLY_FIELDS: &[&str] = &[
 
 /// Validates a secret's path, and returns it without the leading slash. An error does not quote the text.
 pub fn secret_path(text: &str) -> Result<String, String> {
-    let path = cluster::PathId::parse(text).ok().filter(|it| !it.is_root());
+    let path = model::PathId::parse(text).ok().filter(|it| !it.is_root());
     path.map(|it| it.as_str()[1..].to_owned()).ok_or_else(|| {
         "expected a secret's path such as pay/db-password, made of lowercase letters, digits, '-' and '.'".to_owned()
     })

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`v2`], [`v3`] | Request and response types: Marathon's and Ekiden's |
 //! | [`json`], [`parse`] | Strict JSON parsing, and validation into the cluster's types |
-//! | [`render`] | Conversion from the cluster's types to responses |
+//! | [`render`] | Conversion of stored definitions to JSON |
 //! | [`settings`] | Ekiden's settings as the labels of a definition |
 //! | [`limits`], [`schemas`], [`codes`] | Size limits, JSON schemas and error codes |
 //! | [`definition`], [`diff`] | Offline validation and comparison of definitions |

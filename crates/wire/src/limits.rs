@@ -28,11 +28,11 @@ pub const LISTS: &[(&str, usize)] = &[
     ("groups", 1024),
     ("ids", INSTANCES_MAX as usize),
     ("parameters", 256),
-    ("policies", cluster::RUN_POLICIES_MAX),
+    ("policies", model::RUN_POLICIES_MAX),
     ("portDefinitions", 1024),
     ("portMappings", 1024),
     ("ports", 1024),
-    ("secrets", cluster::SECRETS_MAX),
+    ("secrets", model::SECRETS_MAX),
     ("uris", 256),
     ("volumeMounts", 256),
     ("volumes", 256),
@@ -64,7 +64,7 @@ pub fn text_bytes_max(name: &str) -> usize {
 }
 
 /// Returns the stored size of a definition.
-pub fn definition_bytes(spec: &cluster::AppSpec) -> usize {
+pub fn definition_bytes(spec: &model::AppSpec) -> usize {
     let mut counter = Counter(0);
     // Neither the writer nor the serializer can fail.
     let _ = rmp_serde::encode::write_named(&mut counter, spec);

@@ -64,7 +64,7 @@ pub use volume_change::{ImportRequest, RestoreRequest, import, volume_restore};
 pub(crate) use volumes::{DRIVER, SIZE};
 
 use crate::limits::INSTANCES_MAX;
-use cluster::{AppId, AppSpec, PathId, RunSpec, Settings, State};
+use model::{AppId, AppSpec, PathId, RunSpec, Settings};
 use read::Object;
 use serde_json::{Map, Value};
 
@@ -80,17 +80,17 @@ pub fn app(
     app_in(&PathId::root(), id, definition, settings, &[])
 }
 
-/// Like [`app`], but an app in a preview may also use the secrets and snapshots of its base.
+/// Like [`app`], but an app in a preview may also use the secrets and snapshots of its originals, `base_ids`.
 ///
 /// # Errors
 /// Returns all validation errors.
 pub fn app_in_cluster(
     id: &AppId,
     definition: &Map<String, Value>,
-    state: &State,
+    settings: &Settings,
+    base_ids: &[AppId],
 ) -> Result<(AppSpec, Vec<Warning>), Problems> {
-    let base_ids: Vec<AppId> = state.base_ids(id).collect();
-    app_in(&PathId::root(), id, definition, state.settings(), &base_ids)
+    app_in(&PathId::root(), id, definition, settings, base_ids)
 }
 
 /// Parses an app nested in a group definition, whose ID may be relative to `group`.
@@ -116,7 +116,7 @@ fn app_in(
     if container.image.is_none() && !container.is_invalid {
         check_command(&mut problems, cmd.is_some() || !args.is_empty(), settings);
     }
-    let mesos = container.mesos || (container.image.is_none() && attachment.network != cluster::Network::Host);
+    let mesos = container.mesos || (container.image.is_none() && attachment.network != model::Network::Host);
     let image = container.image.unwrap_or_default();
     let policy = policy::read(&mut problems, &object, id, &attachment.ports, &container.volumes, settings);
     let instances = object.int(&mut problems, "instances", 0, INSTANCES_MAX).unwrap_or(1) as u32;

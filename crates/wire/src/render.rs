@@ -1,65 +1,11 @@
-//! Converts cluster types to wire types. `/v2` output uses the format of Marathon 1.5 and later, with all defaults
-//! filled in.
+//! Converts definitions to the format of Marathon 1.5 and later, with all defaults filled in.
+//!
+//! The `render` crate converts everything that needs the cluster's state.
 
 mod app;
-mod autoscale;
-mod certificate;
-mod cluster_event;
-mod consolidation;
-mod cost;
-mod data;
-mod deployment;
-mod directory;
-mod dry_run;
-mod environment;
-mod event;
-mod explain;
-mod group;
-mod native;
-mod perf;
-mod piece;
 mod pod;
-mod queue;
 mod readiness;
-mod rebalance;
-mod recommendation;
-mod recovery;
-mod release;
-mod run_policy;
-mod secret;
-mod stats;
-mod summary;
-mod task;
-mod volume;
 
-pub use app::{Embed, app, app_embeds, app_info, app_map, artifact, current_app, health_check};
-pub use autoscale::autoscaling;
-pub use certificate::certificates;
-pub use cluster_event::{DEPLOYMENT_ENDED, EVENT_TYPES, cluster_event, is_about};
-pub use consolidation::consolidation;
-pub use cost::{budget_warnings, cost_history, cost_report, plan_cost};
-pub use data::{backup, data, unprotected, verification};
-pub use deployment::{deployment, plan, steps};
-pub use directory::{apply_plan, drift};
-pub use dry_run::dry_run_plan;
-pub use environment::environment;
-pub use event::events;
-pub use explain::{drain, explain_deployment, explain_instance, explain_node, explanation};
-pub use group::{GroupEmbed, Tree};
-pub use native::lock_until;
-pub use native::{breaker, deployment_report, lock, locking_deployment, node, orphans, status, version_info};
-pub use perf::perf_report;
-pub use piece::{Piece, separated};
-pub use pod::{pod, pod_instance, pod_status};
-pub use queue::queue_item;
-pub use readiness::{readiness_check, readiness_results};
-pub use rebalance::rebalance;
-pub use recommendation::recommendations;
-pub use recovery::recovery_steps;
-pub use release::{flow, release, release_id};
-pub use run_policy::run_policy;
-pub use secret::{secret_versions, secrets};
-pub use stats::task_stats;
-pub use summary::{app_status, image, summary};
-pub use task::{counts, instance_id, is_listed, parse_task_id, task, task_failure, task_id, task_state};
-pub use volume::{import, volume, volume_notice};
+pub use app::{app, app_map, artifact, current_app, health_check, mib};
+pub use pod::{ContainerPorts, containers_with_ports, pod, resources, unreachable_strategy};
+pub use readiness::readiness_check;

@@ -1,6 +1,6 @@
 //! Timestamps in Marathon's format (`yyyy-MM-dd'T'HH:mm:ss.SSS'Z'`, UTC), and human-readable durations.
 
-use cluster::Timestamp;
+use model::Timestamp;
 use std::fmt::Write as _;
 use std::time::Duration;
 

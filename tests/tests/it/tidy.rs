@@ -14,17 +14,21 @@ use serde_json::Value;
 
 /// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
 /// is deployed rather than linked.
-const EDGES: [(&str, &[&str]); 22] = [
+const EDGES: [(&str, &[&str]); 25] = [
     ("acme", &["http-client", "link", "model"]),
     ("agent", &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store", "test-skip"]),
     ("agent-core", &["model"]),
-    ("api", &["background", "cluster", "control", "http-client", "link", "model", "test-skip", "wire"]),
-    ("background", &["cluster", "consul-agent", "control", "http-client", "link", "model", "store", "wire"]),
+    (
+        "api",
+        &["appfile", "background", "cluster", "control", "http-client", "link", "model", "render", "test-skip", "wire"],
+    ),
+    ("appfile", &["test-skip", "wire"]),
+    ("background", &["cluster", "consul-agent", "control", "http-client", "link", "model", "render", "store", "wire"]),
     ("cluster", &["agent-core", "model"]),
     ("consul-agent", &[]),
     ("consulrs_derive", &[]),
-    ("control", &["cluster", "model"]),
-    ("ctl", &["control", "http-client", "perf", "test-skip", "wire"]),
+    ("control", &["cluster", "model", "snapshot-file"]),
+    ("ctl", &["appfile", "http-client", "perf", "snapshot-file", "wire"]),
     ("demo-app", &[]),
     (
         "ekiden",
@@ -53,10 +57,12 @@ const EDGES: [(&str, &[&str]); 22] = [
     ("link", &["model"]),
     ("model", &[]),
     ("perf", &[]),
+    ("render", &["cluster", "control", "model", "wire"]),
     ("scheduler", &["acme", "agent-core", "cluster", "control", "identity", "link", "model", "wire"]),
+    ("snapshot-file", &["model"]),
     ("store", &["model"]),
     ("test-skip", &[]),
-    ("wire", &["cluster", "control", "model"]),
+    ("wire", &["model"]),
 ];
 
 /// Libraries and the only crates that may depend on them, as in `deny.toml`.
@@ -109,6 +115,13 @@ fn pure_crates_have_no_io_dependencies() {
     for name in ["agent-core", "cluster", "model", "perf"] {
         assert_eq!(impure(&transitive_dependencies(&metadata(), name)), NOTHING, "{name}");
     }
+}
+
+/// An edit of the state machine must not rebuild the CLI.
+#[test]
+fn the_cli_does_not_depend_on_the_state_machine() {
+    let reached = transitive_dependencies(&metadata(), "ctl");
+    assert!(reached.contains("model") && !reached.contains("cluster"), "{reached:?}");
 }
 
 #[test]
@@ -433,9 +446,20 @@ mod bad_examples {
         packages.retain(|it| !["api", "ctl", "perf"].contains(&it.name.as_str()));
         packages.push(package(
             "api",
-            &["background", "cluster", "control", "http-client", "model", "scheduler", "test-skip", "wire"],
+            &[
+                "appfile",
+                "background",
+                "cluster",
+                "control",
+                "http-client",
+                "model",
+                "render",
+                "scheduler",
+                "test-skip",
+                "wire",
+            ],
         ));
-        packages.push(package("ctl", &["control", "http-client", "perf", "test-skip", "wire"]));
+        packages.push(package("ctl", &["appfile", "http-client", "perf", "snapshot-file", "wire"]));
         packages.push(package("utils", &["serde"]));
         packages.push(package("tests", &["cluster", "ctl"]));
         assert_eq!(

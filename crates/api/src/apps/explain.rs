@@ -8,7 +8,6 @@ use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::DeploymentId;
-use wire::render;
 
 /// `GET /v3/apps/{id}/explain`, which also works for pods. Suggestions are tested in a dry run, which may be slow.
 pub(crate) async fn app(api: &Api, request: &Request) -> Result<Response, Error> {

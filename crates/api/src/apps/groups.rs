@@ -11,10 +11,10 @@ use axum::body::Body;
 use axum::response::Response;
 use cluster::{Applied, Command, Entry, Event, GroupUpdate, PathId, State, Version};
 use http::StatusCode;
+use render::{Embed, GroupEmbed, Tree};
 use std::sync::Arc;
 use wire::parse::{self, GroupChange, Problems, Warning};
-use wire::render::{Embed, GroupEmbed, Tree};
-use wire::{render, time, v2};
+use wire::{time, v2};
 
 /// `GET /v2/groups/{id}?embed=`
 pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {
@@ -173,7 +173,7 @@ async fn parse_request(api: &Api, request: &Request) -> Result<ParsedGroupReques
 fn check_granted(place: &str, group: &GroupUpdate, state: &State) -> Result<(), Problems> {
     let mut problems = Problems::default();
     for (n, app) in group.apps.iter().flatten().enumerate() {
-        if let Err(part) = parse::check_granted(&format!("{place}/apps({n})"), app, state) {
+        if let Err(part) = parse::check_granted(&format!("{place}/apps({n})"), app, || state.nodes()) {
             problems.merge_nested("", part);
         }
     }

@@ -11,9 +11,9 @@ use axum::response::Response;
 use cluster::{App, AppId, AppSpec, Applied, Command, Event, Expect, Instance, Rejected, State};
 use control::SubmitError;
 use http::StatusCode;
+use render::{is_listed, parse_task_id};
 use serde_json::{Map, Value};
 use wire::parse::{self, Problems, Warning};
-use wire::render::{self, is_listed, parse_task_id};
 use wire::{time, v2};
 
 /// Maximum attempts for an update that conflicts with concurrent changes.
@@ -194,7 +194,7 @@ fn parse_pod(
     definition: &Map<String, Value>,
 ) -> Result<(AppSpec, Vec<Warning>), Error> {
     let (spec, warnings) = parse::pod(id, definition, state.settings())?;
-    parse::check_granted("", &spec, state)?;
+    parse::check_granted("", &spec, || state.nodes())?;
     request.check_strict(&warnings)?;
     Ok((spec, warnings))
 }

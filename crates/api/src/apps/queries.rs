@@ -8,9 +8,9 @@ use crate::transport::response::is_visible;
 use crate::transport::response::{app_of, ok};
 use axum::response::Response;
 use cluster::{App, State};
+use render::{Embed, app_info};
+use render::{Piece, separated};
 use std::sync::Arc;
-use wire::render::{Embed, app_info};
-use wire::render::{Piece, separated};
 use wire::v2;
 
 /// `GET /v2/apps?cmd=&id=&label=&embed=`

@@ -10,7 +10,7 @@ use cluster::scheduling::explain;
 use cluster::{Command, Rejected};
 use control::SubmitError;
 use http::StatusCode;
-use wire::{render, v2};
+use wire::v2;
 
 /// `GET /v2/queue?embed=lastUnusedOffers`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {

@@ -10,7 +10,6 @@ use axum::response::Response;
 use cluster::scheduling::status::StatusKind;
 use cluster::{App, PathId};
 use std::sync::Arc;
-use wire::render;
 
 /// `GET /v3/apps?kind=&group=&status=&label=&text=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {

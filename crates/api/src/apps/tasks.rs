@@ -10,10 +10,10 @@ use axum::response::Response;
 use cluster::{App, Command, Instance, InstanceId, Rejected, State};
 use control::SubmitError;
 use http::{HeaderValue, StatusCode, header};
+use render::{Embed, is_listed, parse_task_id, task, task_state};
+use render::{Piece, separated};
 use std::fmt::Write;
 use std::sync::Arc;
-use wire::render::{Embed, is_listed, parse_task_id, task, task_state};
-use wire::render::{Piece, separated};
 use wire::v2;
 
 /// `GET /v2/tasks?status=`

@@ -12,7 +12,7 @@ use control::SubmitError;
 use http::StatusCode;
 use serde_json::{Map, Value};
 use wire::parse::{self, ChangeSize, Merge, Problems, Update, Warning};
-use wire::{render, time, v2};
+use wire::{time, v2};
 
 /// Maximum attempts for an update that conflicts with concurrent changes.
 const ATTEMPTS: usize = 5;
@@ -256,7 +256,7 @@ fn resolve(
     if let (Ok(current), UpdateKind::Put | UpdateKind::Patch(_)) = (&current, kind)
         && let Some(spec) = parse::scaled(&current.current.spec, &definition)?
     {
-        parse::check_granted("", &spec, state)?;
+        parse::check_granted("", &spec, || state.nodes())?;
         return Ok((ResolvedUpdate { spec, expect, is_scale_only: true }, Vec::new()));
     }
     let definition = match (current, kind) {
@@ -281,11 +281,12 @@ fn parse_definition(
     definition: &Map<String, Value>,
     state: &State,
 ) -> Result<(AppSpec, Vec<Warning>), Problems> {
-    let (mut spec, warnings) = parse::app_in_cluster(id, definition, state)?;
+    let base_ids: Vec<AppId> = state.base_ids(id).collect();
+    let (mut spec, warnings) = parse::app_in_cluster(id, definition, state.settings(), &base_ids)?;
     // The state machine keeps the record only once every server has been upgraded.
     if let Some(app) = state.live_app(id) {
         spec.policy.preview = app.current.spec.policy.preview.clone();
     }
-    parse::check_granted("", &spec, state)?;
+    parse::check_granted("", &spec, || state.nodes())?;
     Ok((spec, warnings))
 }

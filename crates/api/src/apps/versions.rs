@@ -5,7 +5,7 @@ use crate::transport::error::{Error, Missing};
 use crate::transport::request::Request;
 use crate::transport::response::{app_of, ok, parse_version};
 use axum::response::Response;
-use wire::{render, time, v2};
+use wire::{time, v2};
 
 /// `GET /v2/apps/{id}/versions`: newest first. Clients expect this order, although Marathon does not guarantee it.
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {

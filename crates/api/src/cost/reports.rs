@@ -7,7 +7,6 @@ use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::PathId;
 use cluster::cost::Grouping;
-use wire::render;
 
 /// `GET /v3/cost?group=&by=`
 pub(super) async fn current(api: &Api, request: &Request) -> Result<Response, Error> {

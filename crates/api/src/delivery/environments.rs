@@ -14,7 +14,7 @@ use cluster::state::format_version::GATEWAYS;
 use cluster::{AppSpec, Applied, Command, DeployCommand, DeploymentOptions, Expect, PathId, Rejected, State};
 use http::StatusCode;
 use wire::parse::{self, ChangeSize, EnvironmentRequest, Problems};
-use wire::{render, v3};
+use wire::v3;
 
 /// `GET /v3/environments`
 pub(crate) async fn list(api: &Api) -> Result<Response, Error> {

@@ -7,7 +7,7 @@ use crate::transport::response::{ok, path_of};
 use axum::response::Response;
 use cluster::{Command, PathId};
 use http::StatusCode;
-use wire::{parse, render, v3};
+use wire::{parse, v3};
 
 /// `GET /v3/perf?app=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {

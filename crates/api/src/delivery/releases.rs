@@ -8,7 +8,7 @@ use axum::response::Response;
 use cluster::{Command, PathId, State, Timestamp};
 use http::StatusCode;
 use wire::parse::{self, Problems};
-use wire::{render, v3};
+use wire::v3;
 
 /// Default length of the reporting period.
 const DEFAULT_DAYS: u32 = 30;

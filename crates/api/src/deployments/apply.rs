@@ -17,7 +17,7 @@ use cluster::{
 use control::SubmitError;
 use serde_json::{Map, Value};
 use wire::parse::{self, DirectoryRequest, Warning};
-use wire::{render, v3};
+use wire::v3;
 
 /// Attempts at applying a directory whose objects change concurrently.
 const ATTEMPTS: usize = 5;

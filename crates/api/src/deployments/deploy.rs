@@ -15,7 +15,7 @@ use http::{HeaderValue, StatusCode, header};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use wire::parse::{self, DeployRequest, Merge, RequestedApp, Warning};
-use wire::{render, time, v3};
+use wire::{time, v3};
 
 /// The idempotency key header (draft-ietf-httpapi-idempotency-key-header).
 const KEY: &str = "idempotency-key";

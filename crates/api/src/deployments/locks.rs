@@ -10,7 +10,7 @@ use cluster::state::rollback::GroupRollback;
 use cluster::{AppId, Applied, Command, LockId, PathId, Version};
 use http::StatusCode;
 use wire::parse;
-use wire::{render, time, v3};
+use wire::{time, v3};
 
 /// `GET /v3/locks?path=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {

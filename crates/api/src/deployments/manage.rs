@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 use wire::parse;
-use wire::{render, time, v3};
+use wire::{time, v3};
 
 /// The default and maximum page size for older deployments.
 const PAGE_SIZE: usize = 100;

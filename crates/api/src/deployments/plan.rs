@@ -11,7 +11,7 @@ use cluster::dry_run::prediction::predict;
 use cluster::{AppId, Command, DeployCommand, Principal, Rejected, State};
 use std::collections::BTreeSet;
 use wire::parse::Warning;
-use wire::{render, v3};
+use wire::v3;
 
 /// `POST /v3/plan?strict=`: changes nothing. Can be slow for a large change.
 pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {

@@ -7,7 +7,6 @@ use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::dry_run::consolidation::{Options, consolidate};
 use cluster::{NodeId, Rejected};
-use wire::render;
 
 /// `GET /v3/consolidation`: a dry run on a copy of the state, which takes seconds in a large cluster.
 pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error> {

@@ -8,7 +8,7 @@ use axum::response::{IntoResponse as _, Response};
 use cluster::dry_run::evacuation::preview_drain;
 use cluster::{Command, Rejected};
 use http::StatusCode;
-use wire::{parse, render};
+use wire::parse;
 
 /// `PUT /v3/nodes/{node}/cordon`
 pub(crate) async fn cordon(api: &Api, request: &Request) -> Result<Response, Error> {

@@ -7,7 +7,7 @@ use crate::transport::response::ok;
 use axum::response::{IntoResponse, Response};
 use cluster::{Command, Rejected};
 use http::StatusCode;
-use wire::{render, v3};
+use wire::v3;
 
 /// `GET /v3/nodes`
 pub(crate) async fn nodes(api: &Api) -> Result<Response, Error> {

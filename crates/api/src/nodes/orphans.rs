@@ -15,7 +15,7 @@ use model::protocol::{AdoptableOrphan, OrphanResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::timeout;
-use wire::{render, v3};
+use wire::v3;
 
 /// Number of agents queried concurrently.
 const QUERY_CONCURRENCY: usize = 16;

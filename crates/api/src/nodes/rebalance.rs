@@ -9,7 +9,7 @@ use cluster::dry_run::rebalancing::rebalance;
 use cluster::{Command, InstanceId, Rejected};
 use control::SubmitError;
 use http::StatusCode;
-use wire::{parse, render, v3};
+use wire::{parse, v3};
 
 /// `GET /v3/rebalance`: a dry run, which can be slow.
 pub(crate) async fn dry_run(api: &Api) -> Result<Response, Error> {

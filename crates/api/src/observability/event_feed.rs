@@ -25,7 +25,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
-use wire::{render, time, v3};
+use wire::{time, v3};
 
 /// The ID of a deployment's final event. A client that resumes with it has seen everything.
 const END: &str = "end";

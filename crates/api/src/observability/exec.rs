@@ -27,7 +27,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use wire::shell::shell_quote;
-use wire::{render, v3};
+use wire::v3;
 
 /// The default command: bash if the image has it, otherwise sh.
 const SHELL: [&str; 3] = ["/bin/sh", "-c", "command -v bash >/dev/null 2>&1 && exec bash || exec sh"];
@@ -113,7 +113,7 @@ fn principal(request: &Request) -> Result<Principal, Error> {
     let is_unnamed = matches!(&asks, Principal::User { name, .. } if name.is_empty());
     match request.query.first("as").filter(|it| is_unnamed && !it.is_empty()) {
         None => Ok(asks),
-        Some(name) if Principal::is_name(name) => Ok(Principal::named(request.peer.clone(), name)),
+        Some(name) if model::Requester::is_name(name) => Ok(Principal::named(request.peer.clone(), name)),
         Some(_) => {
             Err(Error::Argument("parameter 'as' must be a valid user name, as in the 'Ekiden-User' header".to_owned()))
         }

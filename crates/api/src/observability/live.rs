@@ -20,7 +20,7 @@ use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 use tokio::time::{Instant, Interval, interval, sleep, sleep_until, timeout};
-use wire::{render, v3};
+use wire::v3;
 
 /// Changes within this window are sent together.
 const BATCH_WINDOW: Duration = Duration::from_millis(100);

@@ -21,7 +21,7 @@ use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::time::Duration;
-use wire::{render, time, v3};
+use wire::{time, v3};
 
 /// Maximum value of `tail`.
 const TAIL_MAX: u64 = 10_000;

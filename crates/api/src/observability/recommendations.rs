@@ -13,7 +13,7 @@ use futures::{StreamExt, stream};
 use model::protocol::{UsageHistoryResponse, UsageSummary};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::timeout;
-use wire::{render, v3};
+use wire::v3;
 
 /// The merged responses of the agents.
 #[derive(Default)]

@@ -4,7 +4,6 @@ use super::{event_feed, events, exec, live, logs, recommendations, stats, subscr
 use crate::route::operation::{Parameter, endpoint_spec, enum_param, flag, required, text, texts};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
-use wire::render;
 use wire::schemas::Schema;
 use wire::v2;
 use wire::v3;

@@ -13,7 +13,7 @@ use model::protocol::{InstanceUsage, SAMPLE_INTERVAL_MS, SAMPLES_RETAINED, Stats
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use wire::v2::Number;
-use wire::{render, time, v3};
+use wire::{time, v3};
 
 /// Default time range.
 const DEFAULT_RANGE_MS: u64 = 15 * 60_000;

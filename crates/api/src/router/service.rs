@@ -38,7 +38,7 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use wire::parse::Warning;
 use wire::shell::clip;
-use wire::{render, time, v3};
+use wire::{time, v3};
 
 /// Attempts to wait for a leader election: 2.5 s in total, as in Marathon.
 const ELECTION_TRIES: u32 = 100;

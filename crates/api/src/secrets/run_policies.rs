@@ -9,7 +9,7 @@ use axum::response::Response;
 use cluster::{Command, PathId, Rejected, State};
 use http::StatusCode;
 use wire::parse;
-use wire::{render, v3};
+use wire::v3;
 
 /// `GET /v3/policies`
 pub(crate) async fn list(api: &Api) -> Result<Response, Error> {

@@ -10,7 +10,7 @@ use axum::response::Response;
 use cluster::{Command, Event, PathId, Rejected, State};
 use http::StatusCode;
 use wire::parse::{self, SetSecretRequest};
-use wire::{render, v3};
+use wire::v3;
 
 /// `GET /v3/secrets`
 pub(crate) async fn list(api: &Api) -> Result<Response, Error> {

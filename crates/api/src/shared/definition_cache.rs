@@ -3,9 +3,9 @@
 use crate::transport::stream;
 use axum::response::Response;
 use cluster::{App, AppId, AppVersion, ClusterTime, State};
+use render::{Embed, Piece};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use wire::render::{self, Embed, Piece};
 
 /// The JSON of each app's current version. Clones share the cache.
 #[derive(Clone, Debug, Default)]

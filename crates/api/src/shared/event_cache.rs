@@ -12,8 +12,8 @@ use std::fmt;
 use std::io::Write;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
+use wire::time;
 use wire::v2::{Event, EventBody};
-use wire::{render, time};
 
 /// Cache size, which serves subscribers that lag slightly.
 const CACHE_BYTES_MAX: usize = 16 << 20;

@@ -6,7 +6,7 @@ use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::{PathId, backups};
-use wire::{render, v3};
+use wire::v3;
 
 /// `GET /v3/backups?app=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {

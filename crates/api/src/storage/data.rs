@@ -15,7 +15,7 @@ use model::protocol::{DataQuery, DataState, TakeSnapshotRequest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use wire::parse::{self, DataSnapshotRequest};
-use wire::{render, v3};
+use wire::v3;
 
 /// Number of agents queried concurrently.
 const CONCURRENT_QUERIES: usize = 16;

@@ -10,7 +10,7 @@ use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, NodeId, Snaps
 use http::StatusCode;
 use model::protocol::{DataQuery, DataState};
 use wire::parse::{self, ImportRequest};
-use wire::{render, v3};
+use wire::v3;
 
 /// `GET /v3/imports/{id}`
 pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error> {

@@ -8,7 +8,7 @@ use crate::transport::response::ok;
 use axum::response::Response;
 use cluster::{DataSnapshot, PathId, State, Verification, VerificationOutcome, recovery};
 use model::protocol::{DataQuery, DataState};
-use wire::{render, v3};
+use wire::v3;
 
 /// `GET /v3/recovery?app=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {

@@ -10,7 +10,7 @@ use cluster::backups::temporary_instance::{self, NoRoom};
 use cluster::{DataSnapshot, SnapshotName};
 use http::StatusCode;
 use model::protocol::{DataQuery, DataState};
-use wire::{parse, render};
+use wire::parse;
 
 /// `POST /v3/verifications`
 pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Error> {

@@ -9,7 +9,7 @@ use cluster::{AppId, Command, Event, InstanceId, PathId, Rejected, State, Volume
 use http::StatusCode;
 use std::collections::BTreeSet;
 use wire::parse::{self, RestoreRequest};
-use wire::{render, v3};
+use wire::v3;
 
 /// `GET /v3/volumes?app=&node=`
 pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error> {

@@ -9,7 +9,6 @@ use cluster::Rejected;
 use control::SubmitError;
 use http::{HeaderValue, header};
 use wire::codes::Code;
-use wire::render;
 use wire::v2::{Details, ErrorBody};
 use wire::v3::{Lock, Problem, Violation};
 

@@ -11,7 +11,7 @@ use http::{HeaderValue, StatusCode, header};
 use std::convert::Infallible;
 use std::fmt::Write;
 use wire::parse::{Problems, Warning};
-use wire::{render, time, v2};
+use wire::{time, v2};
 
 /// Returns a 200 response with a JSON body.
 #[expect(clippy::unnecessary_wraps, reason = "handlers return its result directly")]

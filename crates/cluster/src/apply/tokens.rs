@@ -11,7 +11,7 @@ impl Applier<'_> {
     pub(super) fn add_token(&mut self, options: TokenOptions) -> Result<(), Rejected> {
         let TokenOptions { name, sum, role, scope, for_ms, replaces, is_oidc_session } = options;
         // The name is printed and logged permanently, so validate it for every caller.
-        if !Principal::is_name(&name) {
+        if !model::Requester::is_name(&name) {
             return Err(Rejected::NoChange);
         }
         let (since, by) = (self.time(), self.principal.display_name().to_owned());

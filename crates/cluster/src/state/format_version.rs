@@ -26,7 +26,7 @@ use model::{AppSpec, GroupUpdate, Settings, VolumeChange};
 /// | 10 | no backoff for instances that die with their host |
 /// | 11 | release commands that block launches; retained volumes and staged restores; secrets inherited from a preview's base; reworded failure messages |
 /// | 12 | the constants below that have this value |
-pub const FORMAT_VERSION: u32 = 12;
+pub use model::FORMAT_VERSION;
 
 /// The format version that stores the servers in the state.
 pub const MEMBERS: u32 = 2;

@@ -3,7 +3,7 @@
 use super::plan::Daemon;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe};
+use appfile::{BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe};
 use serde_json::Value;
 use std::collections::VecDeque;
 use std::ffi::OsString;

@@ -1,7 +1,7 @@
 //! Decides which images to build, what to name them and how they reach the nodes. This module does no I/O.
 
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{LOCAL_REGISTRY, Recipe, local_repository};
+use appfile::{LOCAL_REGISTRY, Recipe, local_repository};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use wire::v3::Node;

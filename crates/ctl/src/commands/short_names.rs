@@ -12,7 +12,7 @@ use super::deploying::deployment::Deployment;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Kind;
-use crate::manifest::{appfile, file};
+use crate::manifest::file;
 use crate::text;
 use serde_json::Value;
 

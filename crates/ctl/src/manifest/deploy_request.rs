@@ -2,8 +2,8 @@
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{App, Diagnostic};
 use crate::manifest::file::{self, AppFileOptions, Source};
+use appfile::{App, Diagnostic};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};

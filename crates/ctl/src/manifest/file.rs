@@ -5,10 +5,10 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, App, BuildSources, Declaration, Diagnostic, Node, Overrides, Templates};
 use crate::manifest::service_templates;
 use crate::output::table::Tone;
 use crate::text::input;
+use appfile::{App, BuildSources, Declaration, Diagnostic, Node, Overrides, Templates};
 use clap::Args;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -149,7 +149,7 @@ pub(crate) fn share_services(sources: &mut [Source]) -> Result<()> {
         for (n, other) in all.iter().filter(|it| it.0 != *owner) {
             let Source { file, text, content } = &mut sources[*n];
             if let Some(fault) = other.conflict_with(main, &place) {
-                return Err(appfile::diagnostics_error(file, text, &[fault]));
+                return Err(Error::in_file(file, text, &[fault]));
             }
             if let Content::Apps(apps) = content {
                 apps.retain(|it| it.id != id);
@@ -173,10 +173,10 @@ pub(crate) fn label_build_sources(session: &Session<'_>, sources: &mut [Source])
 /// Reads a file that contains a single object, with or without an ID.
 pub(crate) fn object(session: &mut Session<'_>, file: &str) -> Result<Source> {
     let (file, text) = read(session, file)?;
-    let root = appfile::parse(&text).map_err(|fault| appfile::diagnostics_error(&file, &text, &[fault]))?;
+    let root = appfile::parse(&text).map_err(|fault| Error::in_file(&file, &text, &[fault]))?;
     if root.fields().is_none() {
         let fault = Diagnostic::new(root.at, format!("expected a map of fields, got {}", root.kind()));
-        return Err(appfile::diagnostics_error(&file, &text, &[fault]));
+        return Err(Error::in_file(&file, &text, &[fault]));
     }
     Ok(Source { file, text, content: Content::Object(root) })
 }
@@ -213,7 +213,7 @@ pub(crate) fn report_diagnostics(
     if wrong.is_empty() {
         return Ok(());
     }
-    let err = appfile::diagnostics_error(&source.file, &source.text, &wrong);
+    let err = Error::in_file(&source.file, &source.text, &wrong);
     let is_void = wrong.iter().all(|it| it.is_ignorable);
     Err(if is_void { err.hint("use `--lenient` to ignore fields that have no effect") } else { err })
 }
@@ -240,13 +240,13 @@ pub(crate) fn locate_errors(err: Error, sources: &[Source]) -> Error {
     }
     let all: Vec<_> = sources.iter().zip(&faults).filter(|it| !it.1.is_empty()).collect();
     match &all[..] {
-        [(source, faults)] => appfile::diagnostics_error(&source.file, &source.text, faults),
-        [] => appfile::diagnostics_error(&first.file, &first.text, &[]),
+        [(source, faults)] => Error::in_file(&source.file, &source.text, faults),
+        [] => Error::in_file(&first.file, &first.text, &[]),
         _ => {
             let names: Vec<_> = all.iter().map(|it| it.0.file.as_str()).collect();
             let err = Error::new(Kind::Invalid, format!("errors in {}", names.join(", ")));
             all.iter().fold(err, |err, (source, faults)| {
-                let reported = appfile::diagnostics_error(&source.file, &source.text, faults);
+                let reported = Error::in_file(&source.file, &source.text, faults);
                 let head = format!("{}: {}", reported.at.as_deref().unwrap_or(&source.file), reported.message);
                 reported.details.iter().fold(err.detail(head), Error::detail)
             })

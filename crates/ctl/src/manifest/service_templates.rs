@@ -2,8 +2,8 @@
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, Templates};
 use crate::text::input;
+use appfile::Templates;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -53,7 +53,7 @@ fn add(templates: &mut Templates, path: &Path) -> Result<()> {
     if let Some(line) = decoded.invalid_line {
         return Err(Error::new(Kind::Invalid, format!("{file} is not UTF-8 text")).at(format!("{file}:{line}")));
     }
-    templates.add(&name, &decoded.text).map_err(|fault| appfile::diagnostics_error(&file, &decoded.text, &[fault]))
+    templates.add(&name, &decoded.text).map_err(|fault| Error::in_file(&file, &decoded.text, &[fault]))
 }
 
 fn unreadable(path: &Path, err: &io::Error) -> Error {

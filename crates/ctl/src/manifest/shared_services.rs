@@ -1,11 +1,11 @@
 //! Keeps a file that only names a backing service from resetting the settings that another file gave it.
 
-use super::appfile::{App, Declaration};
 use super::deploy_request::PreparedDeploy;
 use super::file::Source;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Result;
+use appfile::{App, Declaration};
 use serde_json::{Value, json};
 use wire::definition::BACKING_SERVICE_LABEL;
 

@@ -241,3 +241,17 @@ impl Deployment {
         fails.then(|| self.progress_at.plus_ms(self.deadline_ms).plus_ms(self.live_ms))
     }
 }
+
+/// A deployment's options and provenance.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeploymentOptions {
+    /// The progress deadline in milliseconds, or 0 for none. Defaults to the app labels and cluster settings.
+    #[serde(default)]
+    pub deadline_ms: Option<u64>,
+    /// Whether to roll back on failure. Defaults to the app labels and cluster settings.
+    #[serde(default)]
+    pub rolls_back: Option<bool>,
+    /// The source of the change. The caller is taken from the log entry.
+    #[serde(default)]
+    pub provenance: Provenance,
+}

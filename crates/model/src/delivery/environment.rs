@@ -2,7 +2,7 @@
 //!
 //! An environment's contents are created and deleted with it. Apps that it lacks resolve to those of its base.
 
-use crate::{AppId, ClusterTime, PathId, Timestamp};
+use crate::{AppId, ClusterTime, PathId, SnapshotName, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -106,4 +106,29 @@ impl Environment {
     pub fn until_time(&self, time: Timestamp, now: ClusterTime) -> Option<Timestamp> {
         self.until.map(|it| time.plus_ms(it.since_ms(now)))
     }
+}
+
+/// Overrides for a copied app.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CopyOptions {
+    /// A different image.
+    pub image: Option<String>,
+    /// The instance count. Defaults to the existing copy's count, or 1 for a new copy.
+    pub instances: Option<u32>,
+    /// Environment variables to add or override.
+    pub env: BTreeMap<String, String>,
+    /// The snapshot that initializes its volumes.
+    pub data: Option<SnapshotName>,
+}
+
+/// What a preview does with the release commands of the apps that it copies.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReleaseMode {
+    /// Run them, but reject a copy whose command could migrate a database of the base.
+    #[default]
+    OwnDatabaseOnly,
+    /// Run them, even against a database of the base.
+    AllowBase,
+    /// Skip them.
+    Skip,
 }

@@ -16,6 +16,19 @@ pub struct Requester {
     pub address: String,
 }
 
+impl Requester {
+    /// Maximum length of a user name.
+    pub const NAME_CHARS_MAX: usize = 64;
+
+    /// Returns whether `text` is a valid user name: up to [`Self::NAME_CHARS_MAX`] printable characters, with single
+    /// spaces between words.
+    pub fn is_name(text: &str) -> bool {
+        let is_seen = |it: char| matches!(it, '"' | '\'' | '\\') || it.escape_debug().len() == 1;
+        (1..=Self::NAME_CHARS_MAX).contains(&text.chars().count())
+            && text.split(' ').all(|it| !it.is_empty() && it.chars().all(is_seen))
+    }
+}
+
 impl fmt::Display for Requester {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&*self.name, &*self.address) {

@@ -3,6 +3,9 @@
 use crate::{ClusterTime, Timestamp};
 use serde::{Deserialize, Serialize};
 
+/// The cordon reason that marks a node as part of a consolidation. It is the only record of one in progress.
+pub const CONSOLIDATION_REASON: &str = "consolidation";
+
 /// A cordon set by a user, independent of the node's health.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cordon {

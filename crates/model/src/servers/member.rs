@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 /// Maximum number of servers. Each replicates every write, and more than seven add no practical fault tolerance.
 pub const MEMBERS_MAX: usize = 7;
 
+/// The newest format version that this binary reads. `cluster::state::format_version` lists what each version adds.
+pub const FORMAT_VERSION: u32 = 12;
+
 /// A server's addresses and disk identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {

@@ -2,7 +2,7 @@
 
 use super::{Problems, limits};
 use crate::limits::INSTANCES_MAX;
-use cluster::AppSpec;
+use model::AppSpec;
 use model::autoscale::Autoscale;
 
 /// Checks that an autoscaled app may have several instances, and sets its `instances` to the minimum unless it is stopped. A definition

@@ -3,7 +3,7 @@
 use super::read::Object;
 use super::secrets::DeclaredSecrets;
 use super::{Problems, image, secrets, unsupported, volumes};
-use cluster::{Fetch, Volume};
+use model::{Fetch, Volume};
 
 /// A parsed `container`.
 #[derive(Default)]

@@ -3,7 +3,7 @@
 use super::Problems;
 use super::lock::{single_line, strict_result, ttl_ms};
 use super::read::Object;
-use cluster::CordonOptions;
+use model::CordonOptions;
 use serde_json::{Map, Value};
 
 /// Parses the body of `PUT /v3/nodes/{node}/cordon`.

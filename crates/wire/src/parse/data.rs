@@ -3,7 +3,7 @@
 use super::Problems;
 use super::lock::strict_result;
 use super::read::Object;
-use cluster::{AppId, PathId, SnapshotName};
+use model::{AppId, PathId, SnapshotName};
 use serde_json::{Map, Value};
 
 /// The default and maximum number of snapshots retained per name.

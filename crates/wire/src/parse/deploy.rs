@@ -4,7 +4,7 @@ use super::duplicates::Seen;
 use super::read::Object;
 use super::{Problems, Warning};
 use crate::shell::clip;
-use cluster::{AppId, Build, Commit, DeploymentOptions, Provenance};
+use model::{AppId, Build, Commit, DeploymentOptions, Provenance};
 use serde_json::{Map, Value, json};
 
 /// A deploy request.

@@ -4,7 +4,7 @@ use super::deploy::{DeployRequest, deploy_fields};
 use super::duplicates::Seen;
 use super::read::Object;
 use super::{Problems, Warning, run_policy, secret};
-use cluster::{Directory, ObjectId, ObjectKind, PathId, Plaintext, RunPolicy, SourceFile};
+use model::{Directory, ObjectId, ObjectKind, PathId, Plaintext, RunPolicy, SourceFile};
 use serde_json::{Map, Value};
 
 /// The part of an apply request that a deploy request does not have.

@@ -1,7 +1,7 @@
 //! Duplicate detection.
 
 use crate::work;
-use cluster::Protocol;
+use model::Protocol;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 

@@ -6,8 +6,9 @@ use super::read::Object;
 use super::{image, limits};
 use crate::limits::INSTANCES_MAX;
 use crate::time;
-use cluster::copies::{CopyOptions, ReleaseMode};
-use cluster::{AppId, AppSpec, ENVIRONMENT_MS_MAX, EnvironmentOptions, ParseSnapshotNameError, PathId};
+use model::{
+    AppId, AppSpec, CopyOptions, ENVIRONMENT_MS_MAX, EnvironmentOptions, ParseSnapshotNameError, PathId, ReleaseMode,
+};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 

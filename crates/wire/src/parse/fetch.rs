@@ -2,7 +2,7 @@
 
 use super::Problems;
 use super::read::Object;
-use cluster::Fetch;
+use model::Fetch;
 
 const KNOWN: &[&str] = &["uri", "extract", "executable", "cache", "destPath"];
 /// The same length limit as in Marathon.

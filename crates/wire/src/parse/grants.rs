@@ -1,21 +1,26 @@
 //! Rejects apps that need Docker options that no node allows, since they could never start.
 
 use super::Problems;
-use cluster::{AppSpec, RequiredGrant, State};
+use model::{AppSpec, Grants, Node, RequiredGrant};
+use std::sync::Arc;
 
 /// Checks that some node allows all of an app's Docker options. `place` is the app's path in the input. A cluster
 /// without nodes uses the default allowlist.
 ///
 /// # Errors
 /// Reports each option that no node allows, or the whole app if no single node allows them all.
-pub fn check_granted(place: &str, spec: &AppSpec, state: &State) -> Result<(), Problems> {
+pub fn check_granted<'a, Nodes: Iterator<Item = &'a Arc<Node>>>(
+    place: &str,
+    spec: &AppSpec,
+    nodes: impl Fn() -> Nodes,
+) -> Result<(), Problems> {
     let asks: Vec<RequiredGrant> = spec.run.required_grants().collect();
     let allowed = |asks: &[RequiredGrant]| {
-        let covers = |grants: &cluster::Grants| asks.iter().all(|it| grants.allows(it));
-        if state.n_nodes() == 0 {
-            return covers(&cluster::Grants::default());
+        let covers = |grants: &Grants| asks.iter().all(|it| grants.allows(it));
+        if nodes().next().is_none() {
+            return covers(&Grants::default());
         }
-        state.nodes().any(|it| covers(&it.description.grants))
+        nodes().any(|it| covers(&it.description.grants))
     };
     if allowed(&asks) {
         return Ok(());

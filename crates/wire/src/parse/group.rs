@@ -5,7 +5,7 @@ use super::read::Object;
 use super::{Problems, Warning, app_in, limits, paths};
 use crate::limits::APPS_MAX;
 use crate::time;
-use cluster::{AppId, AppSpec, GroupUpdate, PathId, Settings, Version};
+use model::{AppId, AppSpec, GroupUpdate, PathId, Settings, Version};
 use serde_json::{Map, Value};
 
 /// A requested change to a group.

@@ -4,7 +4,7 @@ use super::Problems;
 use super::duplicates::Seen;
 use super::limits::SECONDS_MAX;
 use super::read::Object;
-use cluster::{CheckPort, HealthCheck, HealthKind, PortSpec};
+use model::{CheckPort, HealthCheck, HealthKind, PortSpec};
 
 const KNOWN: &[&str] = &[
     "command",

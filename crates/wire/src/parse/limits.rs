@@ -5,7 +5,7 @@ use super::secrets::DeclaredSecrets;
 use super::{Problems, secrets};
 use crate::limits::definition_bytes;
 use crate::limits::{CHANGE_BYTES_MAX, DEFINITION_BYTES_MAX, INSTANCES_MAX, LONG_TEXT_BYTES_MAX, MAP_BYTES_MAX};
-use cluster::{AppSpec, Resources, Volume};
+use model::{AppSpec, Resources, Volume};
 use serde_json::Value;
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@
 use super::Problems;
 use super::read::Object;
 use crate::time;
-use cluster::{LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LockOptions, PathId, Version};
+use model::{LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LockOptions, PathId, Version};
 use serde_json::{Map, Value};
 
 /// A `POST /v3/locks` request.

@@ -3,7 +3,7 @@
 use super::Problems;
 use super::limits::labels;
 use super::read::Object;
-use cluster::Network;
+use model::Network;
 
 const NAME_BYTES_MAX: usize = 63;
 

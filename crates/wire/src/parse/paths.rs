@@ -3,7 +3,7 @@
 use super::Problems;
 use super::duplicates::Seen;
 use super::read::Object;
-use cluster::{IdError, PathId};
+use model::{IdError, PathId};
 
 /// Parses the `dependencies` of the app or group at `own`.
 pub(super) fn dependencies(problems: &mut Problems, object: &Object, own: &PathId) -> Option<Vec<PathId>> {

@@ -6,7 +6,7 @@ use super::lock::strict_result;
 use super::packed::{pack, unpack};
 use super::read::Object;
 use crate::v3::PerfContent;
-use cluster::{PERF_REPORT_BYTES_MAX, PerfReport, Provenance, Timestamp};
+use model::{PERF_REPORT_BYTES_MAX, PerfReport, Provenance, Timestamp};
 use serde_json::{Map, Value};
 
 const VERDICTS: [&str; 4] = ["pass", "warn", "fail", "inconclusive"];

@@ -11,7 +11,7 @@ use super::unsupported::check_all;
 use super::{Problems, Warning, image, policy, secrets, volumes};
 use crate::limits::{INSTANCES_MAX, TEXT_BYTES_MAX};
 use crate::shell;
-use cluster::{
+use model::{
     AppId, AppSpec, CheckPort, Constraint, Fetch, HealthCheck, HealthKind, HostPortSpec, KillSelection, Mount, Network,
     Pod, PodCommand, PodContainer, PodVolume, Policy, PortSpec, Protocol, Resources, RunSpec, Settings,
     UpgradeStrategy,

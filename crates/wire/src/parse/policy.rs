@@ -5,7 +5,7 @@ use super::limits::SECONDS_MAX;
 use super::read::{Object, text};
 use super::{Problems, health, paths, readiness};
 use crate::limits::TEXT_BYTES_MAX;
-use cluster::{
+use model::{
     ANY_ROLE, AppId, AppSpec, Constraint, KillSelection, Operator, PathId, Policy, PortSpec, Residency, Settings,
     Unreachable, UpgradeStrategy, Volume,
 };

@@ -10,7 +10,7 @@ use super::read::Object;
 use super::settings::read_port;
 use super::{Problems, networks};
 use crate::settings::PortSettings;
-use cluster::{HostPortSpec, Network, PortSpec, Protocol};
+use model::{HostPortSpec, Network, PortSpec, Protocol};
 use serde_json::Value;
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@ use super::Problems;
 use super::duplicates::Seen;
 use super::limits::SECONDS_MAX;
 use super::read::Object;
-use cluster::{PortSpec, ReadinessCheck};
+use model::{PortSpec, ReadinessCheck};
 use serde_json::Value;
 
 const KNOWN: &[&str] = &[

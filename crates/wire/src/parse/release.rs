@@ -7,7 +7,7 @@ use super::packed::{pack, unpack};
 use super::read::Object;
 use crate::time;
 use crate::v3::ReleaseContent;
-use cluster::{Provenance, RELEASE_BYTES_MAX, Release, Timestamp};
+use model::{Provenance, RELEASE_BYTES_MAX, Release, Timestamp};
 use serde_json::{Map, Value};
 
 /// Parses the body of `PUT /v3/releases/{id}`.

@@ -4,8 +4,8 @@ use super::Problems;
 use super::limits::{BYTES_PER_MIB, MIB_MAX};
 use super::lock::strict_result;
 use super::read::Object;
-use cluster::price::Money;
-use cluster::{Budget, Grants, PathId, Quota, RunPolicy};
+use model::price::Money;
+use model::{Budget, Grants, PathId, Quota, RunPolicy};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 

@@ -6,7 +6,7 @@ use super::read::{Object, text};
 use crate::limits::LONG_TEXT_BYTES_MAX;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use cluster::{AppId, PathId, Plaintext, SECRET_BYTES_MAX, SECRETS_PER_APP_MAX, Secret};
+use model::{AppId, PathId, Plaintext, SECRET_BYTES_MAX, SECRETS_PER_APP_MAX, Secret};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 

@@ -5,7 +5,7 @@ use super::Problems;
 use super::lock::strict_result;
 use super::read::Object;
 use crate::time;
-use cluster::{Hash128, PathId, Principal, Role, TokenOptions};
+use model::{Hash128, PathId, Requester, Role, TokenOptions};
 use serde_json::{Map, Value};
 
 /// Length limit for a token.
@@ -24,8 +24,8 @@ pub fn token(body: &Map<String, Value>) -> Result<TokenOptions, Problems> {
     let object = Object::root(body);
     object.check_known(&mut problems, &["name", "role", "scope", "for", "replace"]);
     let name = object.required_text(&mut problems, "name").unwrap_or_default().trim().to_owned();
-    if !name.is_empty() && !Principal::is_name(&name) {
-        let max = Principal::NAME_CHARS_MAX;
+    if !name.is_empty() && !Requester::is_name(&name) {
+        let max = Requester::NAME_CHARS_MAX;
         problems.invalid("/name", format!("must be at most {max} printable characters"));
     } else if name.is_empty() && body.contains_key("name") {
         problems.invalid("/name", "must name the token's owner");

@@ -3,7 +3,7 @@
 
 use super::Problems;
 use super::read::Object;
-use cluster::Resources;
+use model::Resources;
 use serde_json::Value;
 
 /// All app fields of Marathon 1.11 and earlier, in both formats.

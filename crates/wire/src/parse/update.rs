@@ -5,7 +5,7 @@ use super::read::Object;
 use super::{Problems, limits, policy};
 use crate::limits::{APPS_MAX, INSTANCES_MAX};
 use crate::time;
-use cluster::{AppId, AppSpec, Version};
+use model::{AppId, AppSpec, Version};
 use serde_json::{Map, Value};
 
 /// A requested app update.

@@ -3,7 +3,7 @@
 use super::Problems;
 use super::lock::strict_result;
 use super::read::Object;
-use cluster::{AppId, ImportOptions, InstanceId, SnapshotName};
+use model::{AppId, ImportOptions, InstanceId, SnapshotName};
 use serde_json::{Map, Value};
 
 /// The body of `POST /v3/volumes/restore`.

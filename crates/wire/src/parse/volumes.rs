@@ -4,7 +4,7 @@ use super::duplicates::Seen;
 use super::read::Object;
 use super::secrets::{DeclaredSecrets, reference};
 use super::{Problems, fetch};
-use cluster::{ExternalVolume, Fetch, HostVolume, PersistentVolume, SecretVolume, Volume, VolumeMode};
+use model::{ExternalVolume, Fetch, HostVolume, PersistentVolume, SecretVolume, Volume, VolumeMode};
 use std::collections::BTreeMap;
 
 const KNOWN: &[&str] = &["containerPath", "hostPath", "mode", "persistent", "external", "secret"];

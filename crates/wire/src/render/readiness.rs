@@ -1,8 +1,7 @@
-//! Renders readiness checks and their results.
+//! Renders readiness checks.
 
-use super::task_id;
 use crate::v2;
-use cluster::{App, ReadinessCheck, State};
+use model::ReadinessCheck;
 
 /// Renders a readiness check with all defaults filled in.
 pub fn readiness_check(check: &ReadinessCheck) -> v2::ReadinessCheck {
@@ -16,22 +15,4 @@ pub fn readiness_check(check: &ReadinessCheck) -> v2::ReadinessCheck {
         protocol: if check.tls { "HTTPS" } else { "HTTP" }.to_owned(),
         timeout_seconds: check.timeout_ms / 1000,
     }
-}
-
-/// Renders the readiness results of a deployment's new instances. Empty if no deployment is in progress.
-pub fn readiness_results(state: &State, app: &App) -> Vec<v2::ReadinessResult> {
-    let check = app.target_version().and_then(|it| it.spec.policy.readiness_checks.first());
-    let Some(check) = check.filter(|_| app.deployment.is_some()) else { return Vec::new() };
-    let asked = state.instances_of(app).filter(|it| it.is_desired() && it.is_running() && app.is_current(it));
-    let results = asked.map(|it| v2::ReadinessResult {
-        name: check.name.clone(),
-        task_id: task_id(&it.app, it.id),
-        ready: it.readiness.ready,
-        last_response: it.readiness.response.as_ref().filter(|_| check.keep_response).map(|it| v2::ReadinessResponse {
-            status: it.status,
-            content_type: it.content_type.clone(),
-            body: it.body.clone(),
-        }),
-    });
-    results.collect()
 }

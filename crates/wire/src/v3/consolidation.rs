@@ -23,7 +23,7 @@ pub struct Consolidation {
 
 impl Consolidation {
     /// The cordon reason that marks a node as part of a consolidation. Later plans consider such nodes first.
-    pub const CORDON_REASON: &str = cluster::dry_run::consolidation::CORDON_REASON;
+    pub const CORDON_REASON: &str = model::CONSOLIDATION_REASON;
 }
 
 /// A node that the cluster does not need.

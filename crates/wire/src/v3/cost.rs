@@ -1,7 +1,7 @@
 //! Costs and budgets. Amounts are in the currency of the nodes' prices, with up to six decimals.
 
 use crate::v2::Number;
-use cluster::price::Money;
+use model::price::Money;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

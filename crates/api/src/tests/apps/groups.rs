@@ -247,7 +247,7 @@ async fn failures_and_events_identify_app_and_group() {
     let state = world.fake.state();
     let deployment = state.deployments().next().unwrap().clone();
     let event = cluster::Event::DeploymentStarted { deployment };
-    let reported = wire::render::events(&state, &cluster::Principal::Leader, &event, true);
+    let reported = render::events(&state, &cluster::Principal::Leader, &event, true);
     let v2::EventBody::GroupChangeSuccess { group_id, .. } = &reported[0] else { panic!("{reported:?}") };
     assert_eq!(group_id, "/shop");
 }

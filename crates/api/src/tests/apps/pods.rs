@@ -8,7 +8,7 @@ use model::protocol::ObservedState;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use serde_json::{Value, json};
-use wire::{parse, render, time, v2};
+use wire::{parse, time, v2};
 
 /// Returns a pod on the bridge network with a web container and a sidecar.
 fn pod(id: &str, instances: u32) -> Value {

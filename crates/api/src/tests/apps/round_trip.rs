@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use serde_json::{Map, Value, json};
 use wire::testing::any_app;
-use wire::{parse, render, v2};
+use wire::{parse, v2};
 
 fn map(value: &Value) -> Map<String, Value> {
     value.as_object().unwrap().clone()

@@ -3,8 +3,8 @@
 use crate::tests::harness::{TestApi, app};
 use cluster::{Command, NodeId, Principal};
 use control::SubmitError;
+use render::EVENT_TYPES;
 use serde_json::{Value, json};
-use wire::render::EVENT_TYPES;
 
 async fn get_events(world: &TestApi, query: &str) -> Vec<Value> {
     let response = world.call(&format!("GET /v3/events{query}"), Value::Null).await;

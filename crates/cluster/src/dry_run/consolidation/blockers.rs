@@ -7,8 +7,7 @@ use model::{
     App, AppId, ClusterTime, DeploymentId, Member, Node, NodeId, NodeStatus, PathId, RunSpec, Volume, VolumeMode,
 };
 
-/// The cordon reason that marks a node as part of a consolidation. It is the only record of one in progress.
-pub const CORDON_REASON: &str = "consolidation";
+pub use model::CONSOLIDATION_REASON as CORDON_REASON;
 
 /// Why a node stays.
 #[derive(Clone, Debug, PartialEq, Eq)]

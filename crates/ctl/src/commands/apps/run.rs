@@ -10,7 +10,6 @@ use crate::commands::delivery::env;
 use crate::commands::deploying::deploy;
 use crate::commands::inspect::logs::Logs;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile;
 use crate::progress::SeenReasons;
 use crate::text;
 use clap::Args;
@@ -23,9 +22,6 @@ use wire::v3::{AppSummary, DeployResponse, Deployment, EnvironmentList, JobRun};
 
 /// How long a detached run stays available after its timeout.
 const RETENTION: Duration = Duration::from_hours(24);
-
-/// The labels that define an app's release command. A one-off copy must not run it.
-const RELEASE_LABELS: &str = "EKIDEN_RELEASE";
 
 /// How many polls a run may take to start before the reason for the wait is printed: five seconds.
 const QUIET_POLLS: u32 = 50;
@@ -140,7 +136,7 @@ impl Run {
     /// Converts the app's definition to a job that runs the command.
     fn definition(&self, app: &Value) -> Result<Map<String, Value>> {
         let mut job =
-            one_off_definition(app, &self.command, self.timeout).map_err(|what| Error::new(Kind::Usage, what))?;
+            appfile::one_off_job(app, &self.command, self.timeout).map_err(|what| Error::new(Kind::Usage, what))?;
         for (name, value) in &self.variables {
             job["env"][name] = value.as_str().into();
         }
@@ -201,16 +197,6 @@ impl Run {
         let err = err.detail(format!("the command itself exited with code {}", run.exit_code.unwrap_or(0)));
         Err(err.hint(format!("run `ekiden logs {app}` to see the container's log")))
     }
-}
-
-/// Converts an app's definition to a job that runs `command` once.
-pub(crate) fn one_off_definition(app: &Value, command: &[String], timeout: Duration) -> Result<Value, String> {
-    let mut job = appfile::one_off_job(app, command)?;
-    if let Some(labels) = job["labels"].as_object_mut() {
-        labels.retain(|name, _| !name.starts_with(RELEASE_LABELS));
-    }
-    job["labels"]["EKIDEN_TIMEOUT"] = timeout.as_secs().max(1).to_string().into();
-    Ok(job)
 }
 
 /// Retries a request while the cluster is unavailable, as it is during a leader election.

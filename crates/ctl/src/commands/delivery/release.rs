@@ -12,10 +12,11 @@ use crate::builds;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Result;
-use crate::manifest::appfile::{self, App, Overrides, Templates};
 use crate::manifest::file;
 use crate::manifest::service_templates;
 use crate::text;
+use appfile::App;
+use appfile::promotion::{self, project};
 use clap::Subcommand;
 use serde_json::Value;
 use wire::v3::{Release as Made, ReleaseContent};
@@ -68,45 +69,9 @@ fn local_project(session: &Session<'_>) -> Result<String> {
     Ok(project(&text, None))
 }
 
-/// Returns a file's project as a path, or an empty string.
-fn project(text: &str, environment: Option<&str>) -> String {
-    let named = appfile::project_of(text, environment);
-    named.map(|it| text::app_id(&it)).filter(|it| it != "/").unwrap_or_default()
-}
-
-/// Returns a release's apps for an environment, with the released images.
-pub(crate) fn apps_of(content: &ReleaseContent, environment: Option<&str>) -> Result<Vec<App>> {
-    apps_with(content, environment, Templates::default())
-}
-
-/// Like [`apps_of`], with the service templates of the working directory.
+/// Returns a release's apps for an environment, with the service templates of the working directory.
 fn local_apps_of(session: &Session<'_>, content: &ReleaseContent, environment: Option<&str>) -> Result<Vec<App>> {
-    apps_with(content, environment, service_templates::load(session, &session.path("."))?)
-}
-
-fn apps_with(content: &ReleaseContent, environment: Option<&str>, templates: Templates) -> Result<Vec<App>> {
-    // A file without environments is the same in all of them.
-    let environment = environment.filter(|_| appfile::has_environments(&content.file));
-    let requested = Overrides { environment: environment.map(str::to_owned), images: Vec::new(), templates };
-    let (mut apps, faults) = appfile::read(&content.file, &requested);
-    let wrong: Vec<_> = faults.into_iter().filter(|it| !it.is_ignorable).collect();
-    if !wrong.is_empty() {
-        return Err(appfile::diagnostics_error("the release's app file", &content.file, &wrong));
-    }
-    let mut by_context = appfile::BuildSources::default();
-    by_context.add(&mut apps, |context| std::path::Path::new(".").join(context));
-    by_context.label();
-    let project = project(&content.file, environment);
-    for app in &mut apps {
-        if let Some(image) = content.images.get(name_in(&project, &app.id)) {
-            appfile::set_image(app, image);
-        }
-    }
-    builds::reject(&apps, "the release has no image for it; create a release with `--env` and `--image`")?;
+    let apps = promotion::apps(content, environment, service_templates::load(session, &session.path("."))?)?;
+    builds::reject(&apps, promotion::MISSING_IMAGE)?;
     Ok(apps)
-}
-
-/// Returns an app's name within its project.
-fn name_in<'a>(project: &str, id: &'a str) -> &'a str {
-    id.strip_prefix(project).unwrap_or(id).trim_start_matches('/')
 }

@@ -3,7 +3,6 @@
 use crate::builds::{Builds, Push};
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile;
 use crate::manifest::file::{self, AppFileOptions};
 use crate::output::table::Table;
 use clap::Args;

@@ -2,11 +2,10 @@
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile;
 use crate::manifest::file::{self, AppFileOptions};
 use crate::output::table::Tone;
 use clap::{Args, ValueEnum};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
 /// Convert between app files and Marathon definitions.
 #[derive(Clone, Debug, Args)]
@@ -71,21 +70,7 @@ impl Convert {
             }
             apps.push((app.id.clone(), short));
         }
-        let file = appfile::to_yaml(&build_app_file(apps));
+        let file = appfile::to_yaml(&appfile::build_app_file(apps));
         session.data(&file)
     }
-}
-
-/// Builds an app file from shortened apps. If they share a group, it becomes the project.
-pub(crate) fn build_app_file(apps: Vec<(String, Map<String, Value>)>) -> Value {
-    let group = |id: &str| id.rsplit_once('/').map(|it| it.0.to_owned()).unwrap_or_default();
-    let first = apps.first().map(|it| group(&it.0)).unwrap_or_default();
-    let is_project = !first.is_empty() && apps.iter().all(|it| group(&it.0) == first);
-    let named = apps.into_iter().map(|(id, mut app)| {
-        app.shift_remove("id");
-        let name = if is_project { id[first.len() + 1..].to_owned() } else { id };
-        (name, Value::Object(app))
-    });
-    let apps: Map<String, Value> = named.collect();
-    if is_project { json!({ "project": first.trim_start_matches('/'), "apps": apps }) } else { json!({ "apps": apps }) }
 }

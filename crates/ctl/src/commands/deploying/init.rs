@@ -8,9 +8,9 @@ mod template;
 
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::compose::relative_path;
 use crate::manifest::file;
 use crate::text;
+use appfile::compose::relative_path;
 use clap::Args;
 use compose::Compose;
 use starter::StarterOptions;

@@ -3,10 +3,10 @@
 use crate::builds::Builds;
 use crate::client::session::Session;
 use crate::error::Result;
-use crate::manifest::appfile::{self, Diagnostic};
 use crate::manifest::file::{self, AppFileOptions};
 use crate::output::table::Tone;
 use crate::text;
+use appfile::Diagnostic;
 use clap::Args;
 use serde_json::json;
 

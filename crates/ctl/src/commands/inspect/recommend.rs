@@ -3,10 +3,10 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, Patch};
 use crate::manifest::{file, service_templates};
 use crate::output::table::{Cell, Table, Tone};
 use crate::text;
+use appfile::Patch;
 use clap::Args;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
@@ -92,7 +92,7 @@ impl Recommend {
             let (_, mut faults) = appfile::read(&text, &overrides);
             faults.retain(|it| !it.is_ignorable);
             if !faults.is_empty() {
-                return Err(appfile::diagnostics_error(&name, &text, &faults));
+                return Err(Error::in_file(&name, &text, &faults));
             }
             // A patch must match the file's bytes, which may start with a byte order mark.
             let bytes = std::fs::read(&path).map_err(|err| file::unreadable(&name, &err))?;

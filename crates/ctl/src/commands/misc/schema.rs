@@ -2,7 +2,6 @@
 
 use crate::client::session::Session;
 use crate::error::Result;
-use crate::manifest::appfile;
 use clap::Args;
 
 /// Print the JSON Schema of app files, for completion and validation in editors.

@@ -2,7 +2,6 @@
 
 use crate::Global;
 use crate::error::Kind;
-use crate::manifest::appfile;
 use clap::Args;
 use std::fmt::Write as _;
 

@@ -1,7 +1,6 @@
 //! Tells a file that was meant for Ekiden but has a mistake from the files of other programs. This module does no I/O.
 
 use super::scan::APP_KEYS;
-use crate::manifest::appfile;
 use std::collections::BTreeSet;
 use std::path::Path;
 use wire::definition::nearest;

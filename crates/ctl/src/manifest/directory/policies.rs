@@ -1,8 +1,8 @@
 //! Reads policy files: `policies` maps groups to their rules, and `environments` overrides them.
 
-use crate::error::Result;
-use crate::manifest::appfile::{self, Diagnostic, Field, Node};
+use crate::error::{Error, Result};
 use crate::text;
+use appfile::{Diagnostic, Field, Node};
 use serde_json::Value;
 
 /// The top-level keys of a policy file.
@@ -35,7 +35,7 @@ pub(super) fn read(file: &str, source: &str, root: &Node, env: Option<&str>) -> 
     }
     let defined = all.and_then(Node::fields).unwrap_or_default().iter().filter(|it| !it.node.is_null());
     let policies = defined.filter_map(|it| Some((text::app_id(&it.name), rules(it, &mut faults)?))).collect();
-    if faults.is_empty() { Ok(policies) } else { Err(appfile::diagnostics_error(file, source, &faults)) }
+    if faults.is_empty() { Ok(policies) } else { Err(Error::in_file(file, source, &faults)) }
 }
 
 /// Reports the keys that have no value. YAML reads them as `null`, which removes a limit.

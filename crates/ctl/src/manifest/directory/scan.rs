@@ -7,9 +7,9 @@ use super::lookalikes::{self, Lookalike};
 use super::policies;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, Data, Field, Node};
 use crate::manifest::{encrypted_secrets, file};
 use crate::text;
+use appfile::{Data, Field, Node};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Component, Path, PathBuf};
@@ -242,7 +242,7 @@ fn inspect(session: &Session<'_>, name: &str, shown: &str, env: Option<&str>) ->
         Err(_) if is_named => return Ok(Some(entry(Content::Apps { project: None }, true, Vec::new()))),
         Err(fault) if has_own_top_level_key(&text) => {
             let hint = format!("if Ekiden should not read this file, list it in {IGNORE_FILE}");
-            let err = appfile::diagnostics_error(shown, &text, &[fault]);
+            let err = Error::in_file(shown, &text, &[fault]);
             return Err(if err.hint.is_some() { err } else { err.hint(hint) });
         }
         Err(_) => return Ok(None),

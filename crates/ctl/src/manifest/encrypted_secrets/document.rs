@@ -6,7 +6,7 @@
 use super::keys::{self, DecryptFailure};
 use super::{PrivateKeys, PublicKey, Values};
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile::{self, Diagnostic, Field, Node};
+use appfile::{Diagnostic, Field, Node};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use std::collections::BTreeMap;

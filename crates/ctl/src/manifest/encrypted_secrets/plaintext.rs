@@ -1,7 +1,6 @@
 //! The decrypted form of a secrets file, which the user edits: a YAML map from paths to values.
 
 use super::Values;
-use crate::manifest::appfile;
 use std::fmt::Write as _;
 use wire::definition::{self, SECRET_BYTES_MAX};
 

@@ -1,7 +1,6 @@
 //! Tests of template rendering and updating.
 
 use super::*;
-use crate::manifest::appfile;
 
 fn template_options(template: Template, ci: Ci) -> ProjectSpec {
     ProjectSpec { template, name: "hello".to_owned(), ci }

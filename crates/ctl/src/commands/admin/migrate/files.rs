@@ -2,9 +2,7 @@
 
 use super::marathon::Service;
 use crate::client::session::Session;
-use crate::commands::deploying::convert;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile;
 use crate::manifest::file;
 use crate::output::table::Tone;
 use crate::text;
@@ -42,7 +40,7 @@ fn content(it: &Service) -> (&'static str, String) {
         let json = Value::Object(it.definition.clone());
         return (if it.is_pod { ".pod.json" } else { ".json" }, format!("{json:#}\n"));
     };
-    (".yaml", appfile::to_yaml(&convert::build_app_file(vec![(it.id.clone(), short)])))
+    (".yaml", appfile::to_yaml(&appfile::build_app_file(vec![(it.id.clone(), short)])))
 }
 
 /// Returns a relative path such as `pay/api.yaml`. The ID is untrusted, so it must not escape the directory.

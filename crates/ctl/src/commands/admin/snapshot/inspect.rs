@@ -4,7 +4,6 @@ use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::{Card, Cell};
 use clap::Args;
-use control::snapshot;
 
 /// Verify a snapshot and show its cluster and object counts. Rejects truncated or modified files. `-o json` also lists
 /// its apps.
@@ -20,10 +19,9 @@ impl Inspect {
         let file = &self.file;
         let bytes = if file == "-" { session.stdin() } else { std::fs::read(session.path(file)) };
         let bytes = bytes.map_err(|err| Error::new(Kind::NotFound, format!("cannot read {file}: {err}")))?;
-        let saved = snapshot::read(&bytes);
-        let saved =
+        let saved = snapshot_file::summarize(&bytes);
+        let content =
             saved.map_err(|err| Error::new(Kind::Invalid, format!("{file} is not a usable snapshot: {err}")))?;
-        let content = saved.summary();
         if session.is_json() {
             return session.json(&content);
         }

@@ -5,7 +5,6 @@ use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::text;
 use clap::Args;
-use control::snapshot;
 
 /// Save the cluster state to a file, including all acknowledged writes. The cluster keeps running.
 #[derive(Clone, Debug, Args)]
@@ -26,16 +25,15 @@ To restore the cluster, run `ekiden server restore FILE`.";
 impl Save {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let bytes = session.download(&Request::get("/v3/snapshot")).await?;
-        let read = snapshot::read(&bytes);
-        let saved =
+        let read = snapshot_file::summarize(&bytes);
+        let content =
             read.map_err(|err| Error::new(Kind::Unexpected, format!("the server sent an invalid snapshot: {err}")))?;
         if self.file == "-" {
             return session.raw(&bytes).map_err(|it| it.fail_on_closed_pipe("the snapshot is incomplete"));
         }
         let file = session.path(&self.file);
-        snapshot::write_atomically(&file, &bytes)
+        snapshot_file::write_atomically(&file, &bytes)
             .map_err(|err| Error::new(Kind::Unexpected, format!("cannot write {}: {err}", file.display())))?;
-        let content = saved.summary();
         session.note(&format!(
             "{}: saved cluster `{}` up to entry {}: {}, {}",
             self.file,

@@ -1,13 +1,12 @@
 //! `ekiden release create`.
 
-use super::{name_in, project};
 use crate::builds;
 use crate::changelog::{self, Bump, Commit};
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::appfile;
 use crate::manifest::file::{self, AppFileOptions};
+use appfile::promotion::{name_in, project};
 use clap::Args;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;

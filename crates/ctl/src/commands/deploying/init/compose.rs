@@ -4,9 +4,9 @@ use super::Init;
 use super::project::{ComposeOptions, ComposeProject};
 use crate::client::session::Session;
 use crate::error::Result;
-use crate::manifest::compose::{KeyOutcome, Remark};
 use crate::output::table::Tone;
 use crate::text;
+use appfile::compose::{KeyOutcome, Remark};
 use clap::Args;
 
 /// The options for importing a Compose file.

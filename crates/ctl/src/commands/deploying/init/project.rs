@@ -1,12 +1,11 @@
 //! Loads a Compose project from disk. `ekiden init --from` and `ekiden secret import` share this, so they read the same values.
 
 use crate::client::session::Session;
-use crate::error::Result;
-use crate::manifest::appfile;
-use crate::manifest::compose::{self, Import, ImportContext};
+use crate::error::{Error, Result};
 use crate::manifest::file;
 use crate::output::table::Tone;
 use crate::text::{input, shell_path, shell_word};
+use appfile::compose::{self, Import, ImportContext};
 use clap::Args;
 use std::fs::File;
 use std::path::Path;
@@ -53,7 +52,7 @@ impl ComposeProject<'_> {
             var: &|name| session.raw_var(name),
             read: &|path| File::open(path).and_then(input::read),
         };
-        compose::import(&text, &around).map_err(|faults| appfile::diagnostics_error(self.file, &text, &faults))
+        compose::import(&text, &around).map_err(|faults| Error::in_file(self.file, &text, &faults))
     }
 
     /// Returns the command that sets this project's secrets.

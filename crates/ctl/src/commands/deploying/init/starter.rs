@@ -163,7 +163,7 @@ fn quoted(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::appfile::{self, Overrides};
+    use appfile::Overrides;
 
     #[test]
     fn generated_file_is_valid_with_examples_uncommented() {

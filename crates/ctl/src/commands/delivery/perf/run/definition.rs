@@ -1,6 +1,6 @@
 //! Builds an isolated copy of an app's definition that receives no production traffic.
 
-use crate::manifest::appfile::is_job;
+use appfile::is_job;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use wire::definition::READ_ONLY_FIELDS;

@@ -1,0 +1,149 @@
+//! App files: parses YAML or JSON app files into Marathon app definitions.
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | `tree` | parses text into a tree with source positions |
+//! | `document` | file layouts, defaults and environments |
+//! | `expand` | expands short forms |
+//! | `build` | parses `build` |
+//! | `sources` | labels the apps that share a build context |
+//! | `ports` | warns about unpublished ports |
+//! | `release` | generates the job for `release` |
+//! | `services` | expands `use` |
+//! | `shorten` | converts a definition to short forms |
+//! | `patch` | edits keys in place, as a diff |
+//! | `names` | lists and describes the keys |
+//! | `units` | sizes, durations and percentages |
+//! | `diagnostic` | formats errors |
+//! | `schema` | the JSON Schema for editors |
+//! | [`compose`] | imports Compose files |
+//! | [`promotion`] | reads the app file of a release |
+//! | [`convert`] | the conversions that servers perform for the web UI |
+//! | [`input`], [`text`] | decodes files, and escapes text |
+//!
+//! This crate opens no files and no connections.
+
+pub mod compose;
+pub mod convert;
+pub mod input;
+pub mod promotion;
+pub mod text;
+
+mod build;
+mod diagnostic;
+mod document;
+mod expand;
+mod names;
+mod patch;
+mod ports;
+mod release;
+mod report;
+mod schema;
+mod services;
+mod shorten;
+mod sources;
+mod tree;
+mod units;
+
+pub use build::{Build, BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe, is_remote_context, local_repository};
+pub use diagnostic::Diagnostic;
+pub use document::{App, Overrides, has_environments, project_of, set_image};
+pub use expand::{SCHEDULE, is_job};
+pub use names::all as names;
+pub use patch::Patch;
+pub use report::{FileError, diagnostics_error, in_file_terms};
+pub use schema::schema;
+pub use services::{Declaration, Templates};
+pub use shorten::{build_app_file, in_order, shorten, size, time, to_yaml};
+pub use sources::BuildSources;
+pub use tree::{Data, Field, Node, Position, parse};
+pub use units::mebibytes;
+
+use serde_json::Value;
+use std::time::Duration;
+use wire::definition;
+
+/// The labels that define an app's release command. A one-off copy must not run it.
+const RELEASE_LABELS: &str = "EKIDEN_RELEASE";
+
+/// Parses the apps in a file. Returns them with all diagnostics, some of which may be ignorable.
+pub fn read(text: &str, requested: &Overrides) -> (Vec<App>, Vec<Diagnostic>) {
+    let mut faults = Vec::new();
+    match tree::parse(text) {
+        Ok(root) => (document::apps(root, requested, &mut faults), faults),
+        Err(fault) => (Vec::new(), vec![fault]),
+    }
+}
+
+/// Returns the definition of a job that runs `command` once, based on an app as the API returns it.
+///
+/// # Errors
+///
+/// Fails if the command is invalid.
+pub fn one_off_job(app: &Value, command: &[String], timeout: Duration) -> Result<Value, String> {
+    let mut faults = Vec::new();
+    let mut app = Node::from_json(Position::default(), app);
+    if let Data::Map(fields) = &mut app.data {
+        fields.retain(|it| !definition::READ_ONLY_FIELDS.contains(&it.name.as_str()));
+    }
+    let words = command.iter().map(|it| Node::text(Position::default(), it.as_str())).collect();
+    let run = Field { name: "run".to_owned(), at: Position::default(), node: Node::list(Position::default(), words) };
+    let job = release::job(&app, &run, &mut faults);
+    if let Some(fault) = faults.first() {
+        return Err(fault.message.clone());
+    }
+    let mut job = job.to_json();
+    if let Some(labels) = job["labels"].as_object_mut() {
+        labels.retain(|name, _| !name.starts_with(RELEASE_LABELS));
+    }
+    job["labels"]["EKIDEN_TIMEOUT"] = timeout.as_secs().max(1).to_string().into();
+    Ok(job)
+}
+
+/// Runs the server's validation rules that depend only on the definition.
+pub fn check(app: &App) -> Vec<Diagnostic> {
+    let Value::Object(definition) = app.definition.to_json() else { return Vec::new() };
+    match definition::check(&definition) {
+        Ok((_, warnings)) => warnings
+            .iter()
+            .filter(|it| it.has_no_effect)
+            .map(|it| app.diagnostic_at(&it.path, &it.message).ignorable())
+            .collect(),
+        Err(problems) => {
+            let details = problems.details();
+            details.iter().flat_map(|it| it.errors.iter().map(|error| app.diagnostic_at(&it.path, error))).collect()
+        }
+    }
+}
+
+impl App {
+    /// Maps a server error at a definition path to its position in the file.
+    pub fn diagnostic_at(&self, path: &str, error: &str) -> Diagnostic {
+        let at = self.definition.position_of(path);
+        let error = readable_error(error);
+        if path.trim_matches('/').is_empty() {
+            Diagnostic::new(at, error)
+        } else {
+            Diagnostic::new(at, format!("{path}: {error}"))
+        }
+    }
+}
+
+/// Translates Marathon's type error codes into readable messages.
+pub fn readable_error(error: &str) -> String {
+    match error {
+        "error.expected.jsstring" => "expected a string",
+        "error.expected.jsnumber" => "expected a number",
+        "error.expected.int" => "expected an integer",
+        "error.expected.jsboolean" => "expected true or false",
+        "error.expected.jsobject" => "expected a map",
+        "error.expected.jsarray" => "expected a list",
+        "error.path.missing" => "is required",
+        it if it.starts_with("Health check port indices") => "no such port; define one, as in `ports: { http: 8080 }`",
+        other => other,
+    }
+    .to_owned()
+}
+
+#[cfg(test)]
+mod tests;

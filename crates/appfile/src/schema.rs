@@ -1,0 +1,223 @@
+//! The JSON Schema of app files, for completion and validation in editors.
+
+use super::names::{self, KeyDoc};
+use serde_json::{Map, Value, json};
+use wire::definition;
+
+/// Draft 7 has the best support in editors' YAML plugins.
+const DRAFT: &str = "http://json-schema.org/draft-07/schema#";
+
+/// Returns the schema of an app file.
+pub fn schema() -> Value {
+    let app = app();
+    let apps = json!({ "type": "object", "additionalProperties": { "$ref": "#/definitions/app" } });
+    let mut file = object(names::FILE, &|name| match name {
+        "project" => text(),
+        "defaults" => json!({ "$ref": "#/definitions/app" }),
+        "apps" => apps.clone(),
+        _ => json!({ "type": "object", "additionalProperties": { "$ref": "#/definitions/environment" } }),
+    });
+    let mut environment = file.clone();
+    if let Some(fields) = environment["properties"].as_object_mut() {
+        fields.remove("environments");
+    }
+    file["$schema"] = DRAFT.into();
+    file["title"] = "Ekiden app file".into();
+    file["definitions"] = json!({ "app": app, "environment": environment });
+    file
+}
+
+/// Returns the schema of an app: Marathon's fields and the short forms.
+fn app() -> Value {
+    let mut app = object(names::APP, &short);
+    let marathon = definition::schema();
+    let own = app["properties"].as_object().cloned().unwrap_or_default();
+    let mut fields = marathon["properties"].as_object().cloned().unwrap_or_default();
+    let scalar = json!({ "type": ["string", "number", "boolean", "null"] });
+    for (name, field) in &mut fields {
+        match name.as_str() {
+            "mem" | "disk" => field["type"] = json!(["number", "string"]),
+            "labels" => field["additionalProperties"] = scalar.clone(),
+            "env" => {
+                let secret = json!({ "type": "object", "properties": { "secret": text() }, "required": ["secret"] });
+                field["additionalProperties"] = either(&[scalar.clone(), secret]);
+            }
+            _ => {}
+        }
+    }
+    fields.extend(own);
+    app["properties"] = Value::Object(fields);
+    app
+}
+
+fn short(name: &str) -> Value {
+    let health = || {
+        either(&[
+            text(),
+            object(names::HEALTH, &|it| match it {
+                "max_failures" => number(),
+                "tcp" => json!({ "type": ["string", "number", "boolean"] }),
+                "port" | "interval" | "timeout" | "grace" | "delay" => text_or_number(),
+                _ => text(),
+            }),
+        ])
+    };
+    match name {
+        "image" | "network" => text(),
+        "build" => {
+            let build = object(names::BUILD, &|it| match it {
+                "args" | "secrets" => json!({ "type": "object" }),
+                _ => text(),
+            });
+            either(&[text(), build, json!({ "type": "null" })])
+        }
+        "use" => json!({ "type": ["object", "null"], "additionalProperties": service() }),
+        "run" | "release" => either(&[text(), json!({ "type": "array", "items": text_or_number() })]),
+        "ports" => {
+            let port = object(names::PORT, &|it| match it {
+                "labels" => json!({ "type": "object" }),
+                "host" => either(&[number(), json!({ "const": false })]),
+                "appProtocol" => json!({ "enum": ["http", "h2c", "grpc", "tcp"] }),
+                "protocol" => json!({ "enum": ["tcp", "udp", "udp,tcp"] }),
+                _ => number(),
+            });
+            let named = json!({ "type": "object", "additionalProperties": either(&[text_or_number(), port]) });
+            either(&[named, json!({ "type": "array", "items": number() })])
+        }
+        "ingress" => either(&[route(), json!({ "type": "array", "items": route() }), json!({ "type": "null" })]),
+        "autoscale" => either(&[
+            object(names::AUTOSCALE, &|it| match it {
+                "cpu" => text(),
+                "interval" | "scaleDownAfter" => text_or_number(),
+                _ => number(),
+            }),
+            json!({ "type": "null" }),
+        ]),
+        "drainTimeout" | "stopDelay" => text_or_number(),
+        "health" => either(&[health(), json!({ "type": "array", "items": health() })]),
+        "volumes" => {
+            let volume = object(names::VOLUME, &|it| match it {
+                "readOnly" => json!({ "type": "boolean" }),
+                "size" => text_or_number(),
+                _ => text(),
+            });
+            json!({ "type": "object", "additionalProperties": volume })
+        }
+        "place" => object(names::PLACE, &|it| match it {
+            "only" | "not" | "max" => json!({ "type": "object" }),
+            _ => either(&[text(), json!({ "type": "array", "items": text() })]),
+        }),
+        "job" => either(&[
+            json!({ "type": "boolean" }),
+            object(names::JOB, &|it| if it == "attempts" { number() } else { text_or_number() }),
+        ]),
+        "update" => object(names::UPDATE, &|it| match it {
+            "autoRollback" => json!({ "type": "boolean" }),
+            _ => text_or_number(),
+        }),
+        "backup" => {
+            let backup = object(names::BACKUP, &|key| match key {
+                "keep" => number(),
+                "verify" => json!({ "type": ["string", "boolean"] }),
+                _ => text(),
+            });
+            either(&[backup, json!({ "type": "null" })])
+        }
+        "data" => either(&[text(), object(names::DATA, &|_| text())]),
+        _ => object(names::RESTART, &|it| if it == "factor" { number() } else { text_or_number() }),
+    }
+}
+
+fn service() -> Value {
+    let service = object(names::SERVICE, &|it| match it {
+        "backup" | "place" => short(it),
+        "env" => json!({ "type": "object" }),
+        "cpus" => number(),
+        "version" | "mem" | "size" | "user" => text_or_number(),
+        _ => text(),
+    });
+    either(&[text(), service, json!({ "type": "null" })])
+}
+
+fn route() -> Value {
+    let route = object(names::INGRESS, &|it| match it {
+        "stripPath" | "redirect" | "sticky" => json!({ "type": "boolean" }),
+        "tls" => either(&[json!({ "enum": ["auto", "off", true, false] }), object(names::TLS, &|_| text())]),
+        "port" => text_or_number(),
+        "tcp" => number(),
+        _ => text(),
+    });
+    either(&[text(), route])
+}
+
+/// Returns the schema of a map with these keys and any `x-` extensions.
+fn object(table: &[KeyDoc], of: &dyn Fn(&str) -> Value) -> Value {
+    let described = |(name, what): &KeyDoc| {
+        let mut schema = of(name);
+        schema["description"] = (*what).into();
+        ((*name).to_owned(), schema)
+    };
+    let fields: Map<String, Value> = table.iter().map(described).collect();
+    // Editors accept a former name that is given as a pattern, but do not suggest it.
+    let former =
+        names::ALIASES.iter().filter(|it| fields.contains_key(it.1)).map(|it| (format!("^{}$", it.2), of(it.1)));
+    let patterns: Map<String, Value> = [("^x-".to_owned(), json!({}))].into_iter().chain(former).collect();
+    json!({ "type": "object", "properties": fields, "patternProperties": patterns, "additionalProperties": false })
+}
+
+fn text() -> Value {
+    json!({ "type": "string" })
+}
+
+fn number() -> Value {
+    json!({ "type": "number" })
+}
+
+fn text_or_number() -> Value {
+    json!({ "type": ["string", "number"] })
+}
+
+fn either(schemas: &[Value]) -> Value {
+    json!({ "anyOf": schemas })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+    use wire::definition::{FIELDS, READ_ONLY_FIELDS};
+
+    /// Returns all property names in a schema, at any depth.
+    fn names_in(schema: &Value) -> BTreeSet<&str> {
+        let own = schema["properties"].as_object().into_iter().flat_map(Map::keys).map(String::as_str);
+        let fields = schema.as_object().into_iter().flat_map(Map::values);
+        let below = fields.chain(schema.as_array().into_iter().flatten());
+        own.chain(below.flat_map(names_in)).collect()
+    }
+
+    #[test]
+    fn schema_covers_all_app_fields() {
+        let schema = schema();
+        let app = schema["definitions"]["app"]["properties"].as_object().unwrap();
+        assert!(names::APP.iter().all(|it| app[it.0]["description"] == it.1));
+        // Legacy and unsupported fields are not suggested.
+        let unproposed = ["check", "executorResources", "ipAddress", "resourceLimits", "storeUrls", "uris"];
+        let missing = FIELDS.iter().filter(|it| !app.contains_key(**it) && !READ_ONLY_FIELDS.contains(it));
+        assert_eq!(missing.copied().collect::<Vec<_>>(), unproposed);
+    }
+
+    #[test]
+    fn short_form_schemas_have_only_their_own_keys() {
+        let schema = schema();
+        for (form, _) in names::APP {
+            let table = names::all().into_iter().find(|it| it.0.contains(&format!("`{form}`")));
+            let nested = match *form {
+                "ingress" => names::TLS,
+                "use" => &[names::BACKUP, names::PLACE].concat(),
+                _ => &[],
+            };
+            let expect: BTreeSet<&str> = table.map_or(&[][..], |it| it.1).iter().chain(nested).map(|it| it.0).collect();
+            assert_eq!(names_in(&schema["definitions"]["app"]["properties"][form]), expect, "{form}");
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Expands `use`: connects each app to its backing services, and creates one app for each service.
+
+mod declaration;
+mod scripts;
+mod templates;
+mod variables;
+
+pub use declaration::Declaration;
+pub use templates::Templates;
+
+use super::diagnostic::Diagnostic;
+use super::expand::insert_at;
+use super::tree::{Data, Field, Node};
+use std::collections::BTreeMap;
+use templates::Template;
+use wire::definition::{PASSWORD_SUFFIX, full_service_name};
+
+/// Leaves room for the suffix of the password within a DNS label.
+const NAME_BYTES_MAX: usize = 50;
+
+/// Rewrites each `NAME: TYPE:VERSION` in an app's `use` as a map, so that an override of another key keeps the type.
+pub(super) fn normalize(app: &mut Node) {
+    let Data::Map(fields) = &mut app.data else { return };
+    let Some(Data::Map(entries)) = fields.iter_mut().find(|it| it.name == "use").map(|it| &mut it.node.data) else {
+        return;
+    };
+    for Field { node, .. } in entries {
+        let written = node.get("type").filter(|_| node.get("version").is_none()).unwrap_or(node);
+        let (at, Some(text)) = (written.at, written.as_text()) else { continue };
+        let (kind, version) = match text.split_once(':') {
+            Some((kind, version)) => (kind, Node::text(at, version)),
+            None if node.fields().is_some() => continue,
+            // Null also removes the version of a type that this one overrides.
+            None => (text, Node::new(at, Data::Null)),
+        };
+        let split = Node::map(node.at, [("type", Node::text(at, kind)), ("version", version)]);
+        *node = node.clone().merged(split);
+    }
+}
+
+/// The services that the apps of a file use.
+pub(super) struct Services<'a> {
+    templates: &'a Templates,
+    declared: BTreeMap<String, Vec<(Declaration, &'a Template)>>,
+}
+
+impl<'a> Services<'a> {
+    pub(super) const fn new(templates: &'a Templates) -> Self {
+        Self { templates, declared: BTreeMap::new() }
+    }
+
+    /// Replaces `use` in the unexpanded app `id` with variables, secrets and dependencies.
+    pub(super) fn connect(&mut self, app: &mut Node, id: &str, project: &str, faults: &mut Vec<Diagnostic>) {
+        normalize(app);
+        let is_on_host = app.get("network").and_then(Node::as_text) == Some("host");
+        let Data::Map(fields) = &mut app.data else { return };
+        let Some(index) = fields.iter().position(|it| it.name == "use") else { return };
+        let used = fields.remove(index).node;
+        if used.fields().is_none() && !used.is_null() {
+            let what = format!("`use` must be a map of services by name, but is {}", used.kind());
+            faults.push(Diagnostic::new(used.at, what).hint("write `use: { db: postgres:17 }`"));
+        }
+        let is_in_project = id.strip_prefix(project).is_some_and(|it| it.starts_with('/'));
+        let group = if is_in_project { project } else { id.rsplit_once('/').map_or("", |it| it.0) };
+        let mut parts = Vec::new();
+        for entry in used.fields().unwrap_or_default().iter().filter(|it| !it.node.is_null()) {
+            let service = format!("{group}/{}", entry.name);
+            let connected = check_name(entry).and_then(|()| {
+                let (declaration, template) = Declaration::parse(entry, service.clone(), self.templates, faults)?;
+                self.declared.entry(service.clone()).or_default().push((declaration, template));
+                // The host network has no short names.
+                let host = full_service_name(&service).filter(|_| is_on_host).unwrap_or_else(|| entry.name.clone());
+                parts.extend(bind(fields, entry, &service, &host, template)?);
+                Ok(())
+            });
+            faults.extend(connected.err());
+        }
+        // The app's own variables and the URLs take precedence.
+        for (name, value) in parts {
+            insert_at(fields, value.at, &["env", &name], value);
+        }
+    }
+
+    /// Returns each service with its unexpanded app.
+    pub(super) fn apps(self, faults: &mut Vec<Diagnostic>) -> Vec<(Declaration, Node)> {
+        let mut apps = Vec::new();
+        for all in self.declared.values() {
+            let Some((main, template)) = all.iter().rev().max_by_key(|it| it.0.detail()) else { continue };
+            let place = format!("line {}", main.at.line);
+            faults.extend(all.iter().filter_map(|it| it.0.conflict_with(main, &place)));
+            match main.app(template) {
+                Ok(app) => apps.push((main.clone(), app)),
+                Err(fault) => faults.push(fault),
+            }
+        }
+        apps
+    }
+}
+
+/// A service's name is also its host name.
+fn check_name(entry: &Field) -> Result<(), Diagnostic> {
+    let name = &entry.name;
+    let is_valid = name.len() <= NAME_BYTES_MAX
+        && name.starts_with(|it: char| it.is_ascii_lowercase())
+        && !name.ends_with('-')
+        && name.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == b'-');
+    let hint = format!("use up to {NAME_BYTES_MAX} lowercase letters, digits and dashes, starting with a letter");
+    if is_valid { Ok(()) } else { Err(Diagnostic::new(entry.at, format!("invalid service name `{name}`")).hint(hint)) }
+}
+
+/// Gives an app the URL and password of a service, and a dependency on it. Returns the parts of the URL as variables.
+fn bind(
+    app: &mut Vec<Field>,
+    entry: &Field,
+    service: &str,
+    host: &str,
+    template: &Template,
+) -> Result<Vec<(String, Node)>, Diagnostic> {
+    let (at, secret) = (entry.at, format!("{}{PASSWORD_SUFFIX}", entry.name));
+    let variable = match entry.node.get("variable") {
+        None => template.variable.as_str(),
+        Some(node) => node.as_text().filter(|it| !it.is_empty()).ok_or_else(|| {
+            Diagnostic::new(node.at, "`variable` must be the name of an environment variable, such as CACHE_URL")
+        })?,
+    };
+    let url = template.url.replace("{host}", host).replace("{password}", &format!("${{secret.{secret}|url}}"));
+    if !insert_at(app, at, &["env", variable], Node::text(at, url)) {
+        let what = format!("`{}` sets {variable}, which `env` or another service also sets", entry.name);
+        return Err(Diagnostic::new(at, what).hint("remove that, or choose another name with `variable`"));
+    }
+    let source = Node::map(at, [("source", Node::text(at, format!("{service}{PASSWORD_SUFFIX}")))]);
+    if template.has_password() && !insert_at(app, at, &["secrets", &secret], source) {
+        let what = format!("`{}` adds the secret `{secret}`, which `secrets` also has", entry.name);
+        return Err(Diagnostic::new(at, what).hint("remove it from `secrets`"));
+    }
+    insert_at(app, at, &["dependencies"], Node::list(at, Vec::new()));
+    if let Some(Data::List(all)) = app.iter_mut().find(|it| it.name == "dependencies").map(|it| &mut it.node.data) {
+        all.push(Node::text(at, service));
+    }
+    Ok(variables::of(variable, &template.url, host, &secret, at))
+}
+
+#[cfg(test)]
+mod tests;

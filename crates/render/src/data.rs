@@ -1,0 +1,76 @@
+//! Renders data snapshots.
+
+use cluster::backups::Report;
+use cluster::{App, ClusterId, DataSnapshot, SnapshotName, Verification};
+use model::protocol::DataState;
+use wire::render::mib;
+use wire::v3;
+
+/// Renders a snapshot stored on these nodes of `cluster`.
+pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>, cluster: ClusterId) -> v3::DataSnapshot {
+    let (status, reason) = match state {
+        DataState::Kept => ("kept", None),
+        DataState::Making => ("making", None),
+        DataState::Failed(reason) => ("failed", Some(reason)),
+        DataState::Broken(reason) => ("broken", Some(reason)),
+    };
+    v3::DataSnapshot {
+        id: it.id().to_string(),
+        name: it.name.to_string(),
+        taken: it.taken.to_string(),
+        app: it.app.to_string(),
+        volumes: it.volumes.clone(),
+        size: mib(it.bytes),
+        kept_size: mib(it.kept_bytes),
+        status: status.to_owned(),
+        reason,
+        nodes,
+        scheduled: it.origin.scheduled,
+        other_cluster: it.origin.cluster.is_some_and(|it| it != cluster),
+        verification: it.latest_verification().map(|latest| verification(&it.id(), latest)),
+    }
+}
+
+/// Renders a verification of a snapshot.
+pub fn verification(snapshot: &SnapshotName, it: &Verification) -> v3::Verification {
+    v3::Verification {
+        snapshot: snapshot.to_string(),
+        status: it.outcome.name().to_owned(),
+        reason: it.outcome.reason().map(str::to_owned),
+        started: it.started.to_string(),
+        duration_ms: it.duration_ms,
+        node: it.node.to_string(),
+    }
+}
+
+/// Renders an app that has data and no backup.
+pub fn unprotected(app: &App) -> v3::UnprotectedApp {
+    let spec = &app.current.spec;
+    v3::UnprotectedApp {
+        app: app.id.to_string(),
+        scheduled: spec.policy.settings.backup_schedule.is_set(),
+        service: spec.backing_service().is_some(),
+    }
+}
+
+/// Renders the status of an app's scheduled backups.
+pub fn backup(app: &App, report: &Report) -> v3::AppBackup {
+    let settings = &app.current.spec.policy.settings;
+    v3::AppBackup {
+        app: app.id.to_string(),
+        schedule: settings.backup_schedule.text().unwrap_or_default().to_owned(),
+        zone: model::settings::SettingValue::format(&settings.backup_zone()),
+        keep: report.keep,
+        status: report.status.name().to_owned(),
+        reason: report.reason.clone(),
+        last: report.last.as_ref().map(|it| it.id().to_string()),
+        last_taken: report.last.as_ref().map(|it| it.taken.to_string()),
+        next: report.next.map(|it| it.to_string()),
+        only_on_node: report.only_on.as_ref().map(ToString::to_string),
+        verification: Some(v3::BackupVerification {
+            status: report.verification.status.name().to_owned(),
+            reason: report.verification.reason.clone(),
+            last: report.verification.last.as_ref().map(|last| verification(&last.snapshot, &last.verification)),
+        }),
+    }
+}

@@ -1,0 +1,159 @@
+//! Renders the recovery steps: the missing data or secret, and the command that restores it.
+
+use cluster::recovery::{self, Loss, Remedy};
+use cluster::scheduling::launch_hold::describe_missing;
+use cluster::{App, DataSnapshot, ImportOutcome, MissingCause, PathId, Reservation, RetentionReason, State};
+use std::sync::Arc;
+use wire::v3::RecoveryStep;
+
+/// Returns the steps for the apps at or under `path`. `usable` has the snapshots that can be imported.
+pub fn recovery_steps(state: &State, path: &PathId, usable: &[DataSnapshot]) -> Vec<RecoveryStep> {
+    if state.is_restoring() {
+        return vec![restore_step(state)];
+    }
+    let mut steps = Vec::new();
+    for app in state.app(&path.as_app()).into_iter().chain(state.apps_in(path)) {
+        steps.extend(recovery::losses(state, app).into_iter().map(|loss| data_step(state, app, loss, usable)));
+    }
+    steps.extend(state.changed_secrets().filter_map(|secret| secret_step(state, path, secret)));
+    steps
+}
+
+fn restore_step(state: &State) -> RecoveryStep {
+    let nodes: Vec<&str> = state.unreported_nodes().filter(|it| !it.is_lost()).map(|it| it.id().as_str()).collect();
+    let advice = if nodes.is_empty() {
+        "wait a few seconds for nodes that joined after the backup".to_owned()
+    } else {
+        format!(
+            "check that the agents on {} run and have this server's address; if most nodes are gone, see `ekiden node \
+             breaker show`",
+            nodes.join(", ")
+        )
+    };
+    RecoveryStep {
+        kind: "cluster-restoring".to_owned(),
+        id: "/".to_owned(),
+        message: "the cluster was restored from a backup, and changes nothing until its agents have reported"
+            .to_owned(),
+        advice,
+        ..RecoveryStep::default()
+    }
+}
+
+fn secret_step(state: &State, path: &PathId, secret: &PathId) -> Option<RecoveryStep> {
+    let users = state.users_of(secret).into_iter().filter(|app| path.covers(app.id.as_str()));
+    let apps: Vec<String> = users.map(|app| app.id.to_string()).collect();
+    let command = state.changed_secret_fix(secret);
+    let advice = if state.is_service_password(secret) {
+        format!("run `{command}` to give the service and its apps a new password")
+    } else {
+        format!("pass its current value to `{command}`")
+    };
+    (!apps.is_empty()).then(|| RecoveryStep {
+        kind: "secret-changed".to_owned(),
+        id: secret.to_string(),
+        message: format!(
+            "the secret has changed since the cluster's backup, so new instances of {} would not get its current value",
+            apps.join(", ")
+        ),
+        apps,
+        backup: None,
+        advice,
+        command: Some(command),
+    })
+}
+
+fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) -> RecoveryStep {
+    let (id, volume, node) = (&app.id, loss.volume(), loss.node());
+    let (kind, message) = match loss {
+        Loss::Missing(missing) => ("data-missing", format!("it waits for its data: {}", describe_missing(missing))),
+        Loss::Unreachable(_) => ("data-unreachable", format!("its volume is on node {node}, which is lost")),
+        Loss::Disappeared(_) => ("data-missing", format!("its volume has disappeared from node {node}")),
+        Loss::Occupied(..) => ("data-unreachable", format!("an orphan on node {node} still runs on its volume")),
+    };
+    let backup = recovery::last_good_backup(state, app, loss, usable).map(|it| it.id().to_string());
+    let (command, advice) = match recovery::remedy(state, app, loss) {
+        Remedy::AdoptOrphan(orphan) => {
+            run(format!("ekiden node orphan adopt {orphan}"), "keep the container that has it")
+        }
+        Remedy::RestoreVolume => {
+            let is_others = state.reservation(volume).is_some_and(|it| it.app != *id);
+            let to = if is_others { format!(" --to {id}") } else { String::new() };
+            let (command, advice) = run(format!("ekiden volume restore {volume}{to}"), "start it on that volume");
+            let is_chosen = matches!(loss, Loss::Missing(it) if !matches!(it.cause, MissingCause::Unconfirmed | MissingCause::Newer));
+            let or_empty =
+                if is_chosen { format!("; `ekiden data clear {id}` starts it empty instead") } else { String::new() };
+            (command, advice + &or_empty)
+        }
+        Remedy::CopyFrom(from) => run(
+            format!("ekiden data snapshot {from} --name {id} && ekiden data import {id} {id}"),
+            "copy the data, after you have stopped the apps that write to it",
+        ),
+        Remedy::RemoveApp => run(format!("ekiden app remove {id}"), "remove the app, which has no data any more"),
+        Remedy::Import => import_advice(state, app, loss, backup.as_deref()),
+    };
+    RecoveryStep {
+        kind: kind.to_owned(),
+        id: id.to_string(),
+        apps: vec![id.to_string()],
+        message,
+        backup,
+        advice,
+        command,
+    }
+}
+
+fn run(command: String, purpose: &str) -> (Option<String>, String) {
+    let advice = format!("run `{command}` to {purpose}");
+    (Some(command), advice)
+}
+
+/// Advises to import the last good backup, unless the volume itself can come back.
+fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&str>) -> (Option<String>, String) {
+    let (id, node) = (&app.id, loss.node());
+    let is_successor = |it: &&Arc<Reservation>| {
+        it.app == *id
+            && it.id > loss.volume()
+            && it.retention().is_some_and(|it| it.reason == RetentionReason::Replaced)
+    };
+    // A user has restored a volume that no longer exists, in place of a newer one.
+    if matches!(loss, Loss::Disappeared(_))
+        && app.instance_count() <= 1
+        && let Some(newer) = state.reservations().filter(is_successor).max_by_key(|it| it.id)
+    {
+        return run(format!("ekiden volume restore {}", newer.id), "return to the volume that it used before");
+    }
+    let mut flags = String::new();
+    if state.active_volumes(app).count() + app.missing.len() > 1 {
+        flags = format!(" --volume {}", loss.volume());
+    }
+    if matches!(loss, Loss::Unreachable(volume) if state.unreachable_writer(volume).is_some()) {
+        flags.push_str(" --force");
+    }
+    let first = match loss {
+        Loss::Missing(missing) if missing.cause == MissingCause::NodeRemoved => {
+            format!(
+                "if the disk of {node} survives, start its agent and re-enroll it as its log says, to keep all data; otherwise "
+            )
+        }
+        Loss::Disappeared(_) => format!("if a disk of {node} is not mounted, mount it; otherwise "),
+        _ if state.node(node).is_some_and(|it| it.is_lost()) => {
+            format!("bring {node} back to keep all data; if it is gone or powered off for good, ")
+        }
+        _ => String::new(),
+    };
+    let Some(backup) = backup else {
+        let none = format!("no connected node has a backup of it, and `ekiden data clear {id}{flags}` starts it empty");
+        return (None, first + &none);
+    };
+    let (command, advice) = run(format!("ekiden data import {id} {backup}{flags}"), "restore the last good backup");
+    let has_failed = app.import.as_ref().is_some_and(|import| {
+        let is_same = import.source.as_ref().is_some_and(|source| source.snapshot().to_string() == backup);
+        is_same && matches!(import.outcome, Some(ImportOutcome::Failed(_)))
+    });
+    if has_failed {
+        let verify = format!("if `ekiden data verify {backup}` finds it damaged, an older backup is advised instead");
+        return (command, format!("{first}{advice}; its last import failed, and {verify}"));
+    }
+    (command, first + &advice)
+}

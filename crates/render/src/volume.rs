@@ -1,0 +1,100 @@
+//! Persistent volumes and imports.
+
+use cluster::{
+    App, AppSpec, ClusterTime, Import, ImportOutcome, Reservation, RetentionReason, State, Timestamp, Volume,
+    VolumeNotice, VolumeRole,
+};
+use wire::render::mib;
+use wire::{time, v3};
+
+/// Renders a volume.
+pub fn volume(state: &State, it: &Reservation, now: (Timestamp, ClusterTime)) -> v3::StoredVolume {
+    let (definition, retention, app) = (state.volume_definition(it), it.retention(), state.app(&it.app));
+    let is_importing = app.and_then(|app| app.running_import()).is_some_and(|import| import.loads(it.id));
+    let status = match it.role {
+        _ if it.pending_removal => "destroying",
+        VolumeRole::Retained(_) => "retained",
+        VolumeRole::Fallback => "fallback",
+        _ if is_importing => "importing",
+        _ if state.is_volume_needed(it) => "in-use",
+        _ => "unused",
+    };
+    let reason = retention.map(|it| match it.reason {
+        RetentionReason::AppRemoved => "app-removed",
+        RetentionReason::Replaced => "replaced",
+        RetentionReason::ImportFailed => "import-failed",
+        RetentionReason::ClusterRestore => "cluster-restore",
+        RetentionReason::NodeRejoined => "node-rejoined",
+    });
+    v3::StoredVolume {
+        id: it.id.to_string(),
+        app: it.app.to_string(),
+        node: it.node.to_string(),
+        paths: definition.map(mount_paths).unwrap_or_default(),
+        size: mib(definition.map_or(it.disk_bytes, AppSpec::volume_bytes)),
+        status: status.to_owned(),
+        instance: it.holder.map(|it| it.to_string()),
+        healthy: app
+            .zip(state.volume_user(it))
+            .is_some_and(|(app, it)| app.is_instance_healthy(it) && !state.is_unreachable(it)),
+        reason: reason.map(str::to_owned),
+        retained_at: retention.map(|it| time::print(it.since)),
+        expires_at: retention.and_then(|it| Some(time::print(now.0.plus_ms(it.expiry()?.since_ms(now.1))))),
+    }
+}
+
+/// Where an app sees its persistent volumes. One with a relative path is a name that a host volume mounts elsewhere.
+fn mount_paths(spec: &AppSpec) -> Vec<String> {
+    let mount_of = |name: &str| {
+        let mount = spec.run.volumes.iter().find(|it| matches!(it, Volume::Host(it) if it.host_path == name));
+        mount.filter(|_| !name.starts_with('/')).map_or(name, Volume::container_path).to_owned()
+    };
+    spec.persistent_volumes().map(|it| mount_of(&it.container_path)).collect()
+}
+
+/// Renders the latest import of an app.
+pub fn import(state: &State, app: &App, it: &Import) -> v3::Import {
+    let (status, error) = match &it.outcome {
+        None => ("running", None),
+        Some(ImportOutcome::Succeeded) => ("succeeded", None),
+        Some(ImportOutcome::Failed(error)) => ("failed", Some(error.clone())),
+        Some(ImportOutcome::Cancelled) => ("cancelled", None),
+    };
+    let mut loading = state.active_volumes(app).filter(|volume| it.loads(volume.id) && !it.loaded.contains(&volume.id));
+    let progress = match loading.find_map(|volume| state.volume_user(volume)) {
+        None => "waiting for an instance to be placed",
+        Some(instance) if instance.is_running() => "waiting for the health checks",
+        Some(instance) if instance.message.is_empty() => "starting",
+        Some(instance) => instance.message.as_str(),
+    };
+    v3::Import {
+        id: it.entry.to_string(),
+        app: app.id.to_string(),
+        snapshot: it.source.as_ref().map(|it| it.snapshot().to_string()),
+        status: status.to_owned(),
+        progress: it.outcome.is_none().then(|| progress.to_owned()),
+        waits_for_start: it.outcome.is_none() && app.desired_count() == 0,
+        error,
+        started_at: time::print(it.started),
+        previous_volumes: it.previous.iter().map(ToString::to_string).collect(),
+    }
+}
+
+/// Explains which volumes the new instances of an app get.
+pub fn volume_notice(app: &str, notice: VolumeNotice) -> String {
+    let VolumeNotice::ScaledUp { created, reused } = notice else {
+        return format!("starts empty; `ekiden volume restore {app}` brings back the data of the removed app");
+    };
+    let created = match created {
+        0 => None,
+        1 => Some("the new instance starts empty, on a volume of its own".to_owned()),
+        n => Some(format!("{n} new instances start empty, on volumes of their own")),
+    };
+    let reused = match reused {
+        0 => None,
+        1 => Some("one instance returns to the volume that it had before the scale-down".to_owned()),
+        n => Some(format!("{n} instances return to the volumes that they had before the scale-down")),
+    };
+    let parts: Vec<String> = reused.into_iter().chain(created).collect();
+    format!("instances do not share data: {} (see `ekiden volume list {app}`)", parts.join(", and "))
+}
