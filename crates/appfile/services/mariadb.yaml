@@ -28,5 +28,5 @@ app:
     timeout: 10s
     delay: 1s
     grace: 30m
-    max_failures: 30
+    maxFailures: 30
   data: { dump: . ./mysql-dump.sh, restore: . ./mysql-restore.sh }

@@ -14,4 +14,4 @@ app:
   # A quarter of the memory is left for connections and the hash table. `recommend` relies on this share.
   run: exec memcached --memory-limit="$((${MARATHON_APP_RESOURCE_MEM%.*} * 3 / 4))"
   drainTimeout: 2s
-  health: { tcp: true, interval: 10s, timeout: 10s, delay: 1s, max_failures: 30 }
+  health: { tcp: true, interval: 10s, timeout: 10s, delay: 1s, maxFailures: 30 }

@@ -34,5 +34,5 @@ app:
     timeout: 10s
     delay: 1s
     grace: 30m
-    max_failures: 30
+    maxFailures: 30
   data: { dump: . ./postgres-dump.sh, restore: . ./postgres-restore.sh }

@@ -18,4 +18,4 @@ app:
     . ./redis-run.sh
   drainTimeout: 2s
   taskKillGracePeriodSeconds: 60
-  health: { command: valkey-cli ping | grep -q PONG, interval: 10s, timeout: 10s, delay: 1s, grace: 30m, max_failures: 30 }
+  health: { command: valkey-cli ping | grep -q PONG, interval: 10s, timeout: 10s, delay: 1s, grace: 30m, maxFailures: 30 }

@@ -138,7 +138,7 @@ fn recipe(node: &Node, faults: &mut Vec<Diagnostic>) -> Recipe {
             "platform" => platform(it).map(|it| recipe.platform = Some(it)),
             "args" => entries(it, arg).map(|it| recipe.args = it),
             "secrets" => entries(it, secret).map(|it| recipe.secrets = it),
-            _ => Err(unknown_field(it, &names::of(names::BUILD))),
+            _ => Err(unknown_field(it, &names::BUILD.names())),
         };
         faults.extend(read.err());
     }

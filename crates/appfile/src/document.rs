@@ -154,7 +154,7 @@ fn named_apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -
         Some(Data::Map(_)) if !has("apps") && fields.len() == 1 => {
             root.get("app").cloned().into_iter().flat_map(alone).collect()
         }
-        _ if has("id") || !fields.iter().any(|it| names::FILE.iter().any(|name| name.0 == it.name)) => alone(root),
+        _ if has("id") || !fields.iter().any(|it| names::FILE.names().contains(&it.name.as_str())) => alone(root),
         _ => project(root, requested, faults),
     }
 }
@@ -165,7 +165,7 @@ fn project(mut root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) 
     build::normalize_apps(&mut root, services::normalize);
     let at = root.at;
     let root = with_environment(root, requested, faults);
-    let known = names::of(names::FILE);
+    let known = names::FILE.names();
     for field in root.fields().unwrap_or_default() {
         if !known.contains(&field.name.as_str()) && !field.name.starts_with("x-") && field.name != "$schema" {
             faults.push(unsupported_field(field, &known));

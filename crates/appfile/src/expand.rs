@@ -2,16 +2,16 @@
 //! expands to.
 
 mod autoscale;
-mod backup;
 mod ingress;
 
 use super::diagnostic::Diagnostic;
-use super::names::{self, KeyDoc};
-use super::ports::{is_on_named_network, keep_unpublished};
+use super::names::{self, Table};
+use super::ports::{add_setting, is_on_named_network, keep_unpublished};
+use super::settings;
 use super::tree::{Data, Field, Node, Position};
 use super::units::{self, CapacityKind};
-use std::collections::BTreeMap;
 use wire::definition::{FIELDS, nearest};
+use wire::settings::{AppSettings, Declaration};
 
 /// Unsupported keys that users may expect, with an alternative for each.
 const UNSUPPORTED: [(&str, &str); 9] = [
@@ -24,21 +24,6 @@ const UNSUPPORTED: [(&str, &str); 9] = [
     ("schedule", "write `job: { schedule: \"30 3 * * *\" }`"),
     ("secrets", "set secrets on each app: `secrets: { db: { source: pay/db-password } }`"),
     ("use", "set it on an app, or in `defaults`"),
-];
-
-/// The labels that configure deployments.
-const DEADLINE: &str = "EKIDEN_DEPLOYMENT_DEADLINE";
-const ROLLBACK: &str = "EKIDEN_DEPLOYMENT_ROLLBACK";
-const MIN_HEALTHY_TIME: &str = "EKIDEN_MIN_LIVE";
-
-/// The labels that mark and configure a job.
-pub(super) const JOB: &str = "EKIDEN_JOB";
-pub const SCHEDULE: &str = "EKIDEN_SCHEDULE";
-pub(super) const JOB_LABELS: [(&str, &str); 4] = [
-    ("schedule", SCHEDULE),
-    ("zone", "EKIDEN_TIME_ZONE"),
-    ("attempts", "EKIDEN_ATTEMPTS"),
-    ("timeout", "EKIDEN_TIMEOUT"),
 ];
 
 /// Expands an app's short forms, keeping source positions.
@@ -64,14 +49,9 @@ pub(super) fn expand(app: Node, faults: &mut Vec<Diagnostic>) -> Node {
     app.data();
     app.backup();
     app.ingress();
-    app.drain_times();
+    app.top_level_settings();
     app.autoscale();
     Node::new(at, Data::Map(app.fields))
-}
-
-/// Returns whether these labels mark a job.
-pub fn is_job(labels: &BTreeMap<String, String>) -> bool {
-    labels.get(JOB).is_some_and(|it| it == "true") || labels.contains_key(SCHEDULE)
 }
 
 /// An app being expanded.
@@ -108,7 +88,7 @@ impl Expander<'_> {
     }
 
     fn check_names(&mut self) {
-        let known = [FIELDS, &names::of(names::APP)].concat();
+        let known = [FIELDS, &names::APP.names()].concat();
         let mut faults = Vec::new();
         self.fields.retain(|field| {
             let is_known = known.contains(&field.name.as_str());
@@ -119,8 +99,8 @@ impl Expander<'_> {
     }
 
     /// Returns the fields of a short form's map under their current names, and reports unknown ones.
-    fn fields_of(&mut self, short: &Field, known: &[KeyDoc]) -> Vec<Field> {
-        let known = &names::of(known)[..];
+    fn fields_of(&mut self, short: &Field, table: Table) -> Vec<Field> {
+        let known = &table.names()[..];
         let Data::Map(fields) = &short.node.data else {
             let what = format!("`{}` must be a map of {}, but is {}", short.name, known.join(", "), short.node.kind());
             self.report(short.node.at, what);
@@ -129,9 +109,10 @@ impl Expander<'_> {
         let mut valid = Vec::new();
         for field in fields {
             let name = names::current(&short.name, &field.name);
+            let is_other_spelling = |other: &Field| other.name != field.name && names::current(&short.name, &other.name) == name;
             if !known.contains(&name) {
                 self.faults.push(unknown_field(field, known));
-            } else if name != field.name && fields.iter().any(|it| it.name == name) {
+            } else if name != field.name && fields.iter().any(is_other_spelling) {
                 let what = format!("`{}` is the former name of `{name}`, which is also set", field.name);
                 self.faults.push(Diagnostic::new(field.at, what).hint("remove one of them"));
             } else if !field.node.is_null() {
@@ -139,6 +120,33 @@ impl Expander<'_> {
             }
         }
         valid
+    }
+
+    /// Like [`Self::fields_of`], for a map directly inside the app. Sets its declared settings and returns the other fields.
+    fn block(&mut self, block: &Field, table: Table) -> Vec<Field> {
+        let mut fields = self.fields_of(block, table);
+        fields.retain(|field| {
+            let Some(setting) = table.setting(&field.name) else { return true };
+            self.set(&block.name, setting, setting.label, field);
+            false
+        });
+        fields
+    }
+
+    /// Reads a setting's value from a field, and stores it under `label`.
+    fn set(&mut self, short: &str, setting: &Declaration, label: &str, field: &Field) {
+        if let Some(text) = self.read(field.node.at, settings::read(setting, field)) {
+            self.put(short, field.at, &settings::path(label), Node::text(field.node.at, text));
+        }
+    }
+
+    /// Expands the declared settings that are in no block, such as `drainTimeout`.
+    fn top_level_settings(&mut self) {
+        for (key, setting) in names::APP.settings() {
+            if let Some(field) = self.take(key) {
+                self.set(key, setting, setting.label, &field);
+            }
+        }
     }
 
     fn text(&mut self, field: &Field) -> Option<Node> {
@@ -295,7 +303,7 @@ impl Expander<'_> {
             return Some(port);
         }
         let mut unpublished = None;
-        let mut app_protocol = None;
+        let mut declared = Vec::new();
         for it in self.fields_of(field, names::PORT) {
             match it.name.as_str() {
                 "port" => match it.node.as_written().and_then(|it| it.parse().ok()) {
@@ -304,10 +312,10 @@ impl Expander<'_> {
                 },
                 "host" if it.node.data == Data::Bool(false) => unpublished = Some(it.node.at),
                 "host" => port.extra.push(("hostPort", it.node)),
-                "appProtocol" => app_protocol = Some(it),
                 "service" => port.extra.push(("servicePort", it.node)),
                 "protocol" => port.extra.push(("protocol", it.node)),
-                _ => port.extra.push(("labels", it.node)),
+                "labels" => port.extra.push(("labels", it.node)),
+                name => declared.extend(names::PORT.setting(name).map(|setting| (setting, it.clone()))),
             }
         }
         match unpublished {
@@ -318,8 +326,12 @@ impl Expander<'_> {
             Some(at) if !is_on_named_network => keep_unpublished(&mut port.extra, at),
             _ => {}
         }
-        if let Some(it) = app_protocol {
-            self.app_protocol(&mut port, &it);
+        for (setting, field) in declared {
+            if let Some(text) = self.read(field.node.at, settings::read(setting, &field))
+                && !add_setting(&mut port.extra, field.at, setting, &text)
+            {
+                self.report(field.at, format!("`{}` conflicts with the label {}; remove one of them", field.name, setting.label));
+            }
         }
         Some(port)
     }
@@ -424,7 +436,7 @@ impl Expander<'_> {
             return Some(Node::new(at, Data::Map(check)));
         }
         let mut kinds = 0;
-        for it in self.fields_of(health, names::HEALTH) {
+        for it in self.block(health, names::HEALTH) {
             let node = &it.node;
             match it.name.as_str() {
                 kind @ ("http" | "https") => {
@@ -456,7 +468,7 @@ impl Expander<'_> {
                         add(it.at, "portIndex", index);
                     }
                 }
-                "max_failures" => add(it.at, "maxConsecutiveFailures", node.clone()),
+                "maxFailures" => add(it.at, "maxConsecutiveFailures", node.clone()),
                 name => {
                     let field = match name {
                         "interval" => "intervalSeconds",
@@ -497,7 +509,7 @@ impl Expander<'_> {
     fn place(&mut self) {
         let Some(place) = self.take("place") else { return };
         let mut list = Vec::new();
-        for it in self.fields_of(&place, names::PLACE) {
+        for it in self.block(&place, names::PLACE) {
             match it.name.as_str() {
                 name @ ("spread" | "unique" | "together") => {
                     let operator = match name {
@@ -543,7 +555,7 @@ impl Expander<'_> {
     /// Expands the launch backoff: `{ backoff: 1s..5m, factor: 1.15 }`.
     fn restart(&mut self) {
         let Some(restart) = self.take("restart") else { return };
-        for it in self.fields_of(&restart, names::RESTART) {
+        for it in self.block(&restart, names::RESTART) {
             if it.name == "factor" {
                 self.put("restart", it.at, &["backoffFactor"], it.node);
                 continue;
@@ -576,78 +588,48 @@ impl Expander<'_> {
         let Some(update) = self.take("update") else { return };
         let instances = self.get("autoscale").and_then(|it| it.get("min")).or_else(|| self.get("instances"));
         let instances = instances.and_then(|it| it.to_json().as_u64()).unwrap_or(1);
-        for it in self.fields_of(&update, names::UPDATE) {
-            let at = it.node.at;
-            match it.name.as_str() {
-                name @ ("minHealthy" | "maxExtra") => {
-                    let (field, of) = match name {
-                        "minHealthy" => ("minimumHealthCapacity", CapacityKind::MinHealthy),
-                        _ => ("maximumOverCapacity", CapacityKind::MaxExtra),
-                    };
-                    if let Some(share) = self.read(at, units::fraction(&it.node, of, instances)) {
-                        self.put("update", it.at, &["upgradeStrategy", field], Node::number(at, share));
-                    }
-                }
-                "autoRollback" => match it.node.data {
-                    Data::Bool(wanted) => {
-                        self.put("update", it.at, &["labels", ROLLBACK], Node::text(at, wanted.to_string()));
-                    }
-                    _ => self.report(at, "`autoRollback` must be true or false"),
-                },
-                name => {
-                    let label = if name == "deadline" { DEADLINE } else { MIN_HEALTHY_TIME };
-                    if let Some(time) = self.read(at, units::seconds(&it.node)) {
-                        self.put("update", it.at, &["labels", label], Node::text(at, time.to_string()));
-                    }
-                }
+        for field in self.block(&update, names::UPDATE) {
+            let at = field.node.at;
+            let (name, of) = match field.name.as_str() {
+                "minHealthy" => ("minimumHealthCapacity", CapacityKind::MinHealthy),
+                _ => ("maximumOverCapacity", CapacityKind::MaxExtra),
+            };
+            if let Some(share) = self.read(at, units::fraction(&field.node, of, instances)) {
+                self.put("update", field.at, &["upgradeStrategy", name], Node::number(at, share));
             }
         }
     }
-}
 
-impl Expander<'_> {
     /// Expands `job: true` or a map of job options.
     fn job(&mut self) {
         let Some(job) = self.take("job") else { return };
-        let at = job.node.at;
         match job.node.data {
             Data::Bool(false) => return,
             Data::Bool(true) => {}
-            _ => {
-                for it in self.fields_of(&job, names::JOB) {
-                    let at = it.node.at;
-                    let value = if it.name == "timeout" {
-                        let read = units::seconds(&it.node);
-                        self.read(at, read).map(|it| Node::text(at, it.to_string()))
-                    } else {
-                        self.text(&it)
-                    };
-                    if let Some(value) = value
-                        && let Some((_, label)) = JOB_LABELS.iter().find(|(name, _)| *name == it.name)
-                    {
-                        self.put("job", it.at, &["labels", label], value);
-                    }
-                }
-            }
+            _ => drop(self.block(&job, names::JOB)),
         }
-        self.put("job", job.at, &["labels", JOB], Node::text(at, "true"));
+        self.put("job", job.at, &settings::path(AppSettings::DECLARED.job.label), Node::text(job.node.at, "true"));
     }
-}
 
-impl Expander<'_> {
     /// Expands `data: /staging-db` or a map with dump and restore commands.
     fn data(&mut self) {
         let Some(data) = self.take("data") else { return };
         if data.node.as_written().is_some() {
-            return self.put("data", data.node.at, &["labels", names::DATA_LABELS[0].1], data.node);
+            let snapshot = &AppSettings::DECLARED.data_snapshot;
+            self.set("data", snapshot, snapshot.label, &Field { at: data.node.at, ..data });
+        } else {
+            self.block(&data, names::DATA);
         }
-        for it in self.fields_of(&data, names::DATA) {
-            if let Some(value) = self.text(&it)
-                && let Some((_, label)) = names::DATA_LABELS.iter().find(|(name, _)| *name == it.name)
-            {
-                self.put("data", it.at, &["labels", label], value);
-            }
+    }
+
+    /// Expands `backup: { schedule: "@daily", keep: 7 }`.
+    fn backup(&mut self) {
+        let Some(backup) = self.take("backup") else { return };
+        if backup.node.get("schedule").is_none_or(Node::is_null) {
+            let hint = "write `backup: { schedule: \"30 3 * * *\", keep: 7 }`";
+            return self.faults.push(Diagnostic::new(backup.at, "`backup` needs a `schedule`").hint(hint));
         }
+        self.block(&backup, names::BACKUP);
     }
 }
 

@@ -5,6 +5,7 @@
 //! | `tree` | parses text into a tree with source positions |
 //! | `document` | file layouts, defaults and environments |
 //! | `expand` | expands short forms |
+//! | `settings` | reads, writes and describes the settings that `wire::settings` declares |
 //! | `build` | parses `build` |
 //! | `sources` | labels the apps that share a build context |
 //! | `ports` | warns about unpublished ports |
@@ -40,6 +41,7 @@ mod release;
 mod report;
 mod schema;
 mod services;
+mod settings;
 mod shorten;
 mod sources;
 mod tree;
@@ -48,23 +50,21 @@ mod units;
 pub use build::{Build, BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe, is_remote_context, local_repository};
 pub use diagnostic::Diagnostic;
 pub use document::{App, Overrides, has_environments, project_of, set_image};
-pub use expand::{SCHEDULE, is_job};
-pub use names::all as names;
+pub use names::{Key, TABLES, Table};
+pub use settings::key_path;
 pub use patch::Patch;
 pub use report::{FileError, diagnostics_error, in_file_terms};
 pub use schema::schema;
 pub use services::{Declaration, Templates};
-pub use shorten::{build_app_file, in_order, shorten, size, time, to_yaml};
+pub use shorten::{build_app_file, in_order, shorten, size, to_yaml};
 pub use sources::BuildSources;
 pub use tree::{Data, Field, Node, Position, parse};
-pub use units::mebibytes;
+pub use units::{mebibytes, time};
 
 use serde_json::Value;
 use std::time::Duration;
 use wire::definition;
-
-/// The labels that define an app's release command. A one-off copy must not run it.
-const RELEASE_LABELS: &str = "EKIDEN_RELEASE";
+use wire::settings::AppSettings;
 
 /// Parses the apps in a file. Returns them with all diagnostics, some of which may be ignorable.
 pub fn read(text: &str, requested: &Overrides) -> (Vec<App>, Vec<Diagnostic>) {
@@ -93,10 +93,9 @@ pub fn one_off_job(app: &Value, command: &[String], timeout: Duration) -> Result
         return Err(fault.message.clone());
     }
     let mut job = job.to_json();
-    if let Some(labels) = job["labels"].as_object_mut() {
-        labels.retain(|name, _| !name.starts_with(RELEASE_LABELS));
+    if let Some(job) = job.as_object_mut() {
+        wire::settings::set(job, &AppSettings::DECLARED.job_timeout_s, timeout.as_secs().max(1).to_string());
     }
-    job["labels"]["EKIDEN_TIMEOUT"] = timeout.as_secs().max(1).to_string().into();
     Ok(job)
 }
 

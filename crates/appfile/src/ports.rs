@@ -1,22 +1,31 @@
 //! Ports that are not published on the node: those with `host: false`, and on a named network those without a `host`.
 
 use super::diagnostic::Diagnostic;
+use super::expand::insert_at;
 use super::tree::{Data, Field, Node, Position};
-use wire::definition::PUBLISH_LABEL;
+use wire::settings::{Declaration, PortSettings};
 
-/// Adds the label that keeps a bridge port unpublished to the fields of its mapping.
+/// Keeps a bridge port unpublished, whatever its labels say.
 pub(super) fn keep_unpublished(mapping: &mut Vec<(&'static str, Node)>, at: Position) {
-    let label = Field { name: PUBLISH_LABEL.to_owned(), at, node: Node::text(at, "false") };
-    match mapping.iter_mut().find(|it| it.0 == "labels").map(|it| &mut it.1.data) {
-        Some(Data::Map(labels)) => {
-            labels.retain(|it| it.name != label.name);
-            labels.push(label);
-        }
-        Some(labels @ Data::Null) => *labels = Data::Map(vec![label]),
-        // Validation reports the wrong type.
-        Some(_) => {}
-        None => mapping.push(("labels", Node::new(at, Data::Map(vec![label])))),
+    let publish = &PortSettings::DECLARED.publish;
+    if let Some(labels) = labels_of(mapping, at) {
+        labels.retain(|label| label.name != publish.label);
     }
+    add_setting(mapping, at, publish, "false");
+}
+
+/// Adds a setting to the fields of a port's mapping. Returns false if the port's labels already have it.
+pub(super) fn add_setting(mapping: &mut Vec<(&'static str, Node)>, at: Position, setting: &Declaration, text: &str) -> bool {
+    labels_of(mapping, at).is_none_or(|labels| insert_at(labels, at, &[setting.label], Node::text(at, text)))
+}
+
+/// Returns a mapping's labels, which it creates if needed. Returns `None` if they are not a map, which validation reports.
+fn labels_of<'a>(mapping: &'a mut Vec<(&'static str, Node)>, at: Position) -> Option<&'a mut Vec<Field>> {
+    if mapping.iter().all(|(name, _)| *name != "labels") {
+        mapping.push(("labels", Node::new(at, Data::Map(Vec::new()))));
+    }
+    let (_, labels) = mapping.iter_mut().find(|(name, _)| *name == "labels")?;
+    if let Data::Map(labels) = &mut labels.data { Some(labels) } else { None }
 }
 
 /// Returns whether an unexpanded app joins a named Docker network.

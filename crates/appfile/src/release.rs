@@ -2,8 +2,10 @@
 
 use super::diagnostic::Diagnostic;
 use super::expand::{expand, insert_at};
+use super::settings;
 use super::tree::{Data, Field, Node, Position};
 use wire::definition::{APP_ONLY_PARAMETERS, ReleaseCommand};
+use wire::settings::{AppSettings, Entry, SettingsTable as _};
 
 /// Fields that the job does not inherit from the app.
 const APP_ONLY_FIELDS: [&str; 11] = [
@@ -29,10 +31,13 @@ pub(super) fn release(app: &mut Node, id: &str, release: &Field, faults: &mut Ve
     let (job, at) = (job(app, release, faults), release.at);
     if let Data::Map(fields) = &mut app.data {
         add(fields, at, "dependencies", Node::text(at, id));
-        if let Some((label, value)) = parse_command(&release.node).as_ref().and_then(ReleaseCommand::to_label)
-            && !insert_at(fields, at, &["labels", label], Node::text(at, value))
-        {
-            faults.push(Diagnostic::new(at, format!("`release` conflicts with the label {label}; remove one of them")));
+        let mut stored = AppSettings::default();
+        ReleaseCommand::store(parse_command(&release.node).as_ref(), &mut stored);
+        for Entry { declaration, text, .. } in stored.entries() {
+            if !settings::insert(fields, at, declaration, text) {
+                let what = format!("`release` conflicts with the label {}; remove one of them", declaration.label);
+                faults.push(Diagnostic::new(at, what));
+            }
         }
     }
     job

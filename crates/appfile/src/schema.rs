@@ -1,6 +1,7 @@
 //! The JSON Schema of app files, for completion and validation in editors.
 
-use super::names::{self, KeyDoc};
+use super::names::{self, Key, Table};
+use super::settings;
 use serde_json::{Map, Value, json};
 use wire::definition;
 
@@ -55,7 +56,7 @@ fn short(name: &str) -> Value {
         either(&[
             text(),
             object(names::HEALTH, &|it| match it {
-                "max_failures" => number(),
+                "maxFailures" => number(),
                 "tcp" => json!({ "type": ["string", "number", "boolean"] }),
                 "port" | "interval" | "timeout" | "grace" | "delay" => text_or_number(),
                 _ => text(),
@@ -77,7 +78,6 @@ fn short(name: &str) -> Value {
             let port = object(names::PORT, &|it| match it {
                 "labels" => json!({ "type": "object" }),
                 "host" => either(&[number(), json!({ "const": false })]),
-                "appProtocol" => json!({ "enum": ["http", "h2c", "grpc", "tcp"] }),
                 "protocol" => json!({ "enum": ["tcp", "udp", "udp,tcp"] }),
                 _ => number(),
             });
@@ -85,15 +85,7 @@ fn short(name: &str) -> Value {
             either(&[named, json!({ "type": "array", "items": number() })])
         }
         "ingress" => either(&[route(), json!({ "type": "array", "items": route() }), json!({ "type": "null" })]),
-        "autoscale" => either(&[
-            object(names::AUTOSCALE, &|it| match it {
-                "cpu" => text(),
-                "interval" | "scaleDownAfter" => text_or_number(),
-                _ => number(),
-            }),
-            json!({ "type": "null" }),
-        ]),
-        "drainTimeout" | "stopDelay" => text_or_number(),
+        "autoscale" => either(&[declared(names::AUTOSCALE), json!({ "type": "null" })]),
         "health" => either(&[health(), json!({ "type": "array", "items": health() })]),
         "volumes" => {
             let volume = object(names::VOLUME, &|it| match it {
@@ -107,23 +99,10 @@ fn short(name: &str) -> Value {
             "only" | "not" | "max" => json!({ "type": "object" }),
             _ => either(&[text(), json!({ "type": "array", "items": text() })]),
         }),
-        "job" => either(&[
-            json!({ "type": "boolean" }),
-            object(names::JOB, &|it| if it == "attempts" { number() } else { text_or_number() }),
-        ]),
-        "update" => object(names::UPDATE, &|it| match it {
-            "autoRollback" => json!({ "type": "boolean" }),
-            _ => text_or_number(),
-        }),
-        "backup" => {
-            let backup = object(names::BACKUP, &|key| match key {
-                "keep" => number(),
-                "verify" => json!({ "type": ["string", "boolean"] }),
-                _ => text(),
-            });
-            either(&[backup, json!({ "type": "null" })])
-        }
-        "data" => either(&[text(), object(names::DATA, &|_| text())]),
+        "job" => either(&[json!({ "type": "boolean" }), declared(names::JOB)]),
+        "update" => object(names::UPDATE, &|_| text_or_number()),
+        "backup" => either(&[declared(names::BACKUP), json!({ "type": "null" })]),
+        "data" => either(&[text(), declared(names::DATA)]),
         _ => object(names::RESTART, &|it| if it == "factor" { number() } else { text_or_number() }),
     }
 }
@@ -140,24 +119,25 @@ fn service() -> Value {
 }
 
 fn route() -> Value {
-    let route = object(names::INGRESS, &|it| match it {
-        "stripPath" | "redirect" | "sticky" => json!({ "type": "boolean" }),
-        "tls" => either(&[json!({ "enum": ["auto", "off", true, false] }), object(names::TLS, &|_| text())]),
-        "port" => text_or_number(),
-        "tcp" => number(),
-        _ => text(),
-    });
-    either(&[text(), route])
+    let tls = either(&[json!({ "enum": ["auto", "off", true, false] }), declared(names::TLS)]);
+    either(&[text(), object(names::INGRESS, &|_| tls.clone())])
 }
 
-/// Returns the schema of a map with these keys and any `x-` extensions.
-fn object(table: &[KeyDoc], of: &dyn Fn(&str) -> Value) -> Value {
-    let described = |(name, what): &KeyDoc| {
+/// Returns the schema of a map that has only declared settings.
+fn declared(table: Table) -> Value {
+    object(table, &|_| json!({}))
+}
+
+/// Returns the schema of a map with these keys and any `x-` extensions. `own` describes the keys that are not declared
+/// settings.
+fn object(table: Table, own: &dyn Fn(&str) -> Value) -> Value {
+    let of = |name: &str| table.setting(name).map_or_else(|| own(name), settings::schema);
+    let described = |Key { name, help }| {
         let mut schema = of(name);
-        schema["description"] = (*what).into();
-        ((*name).to_owned(), schema)
+        schema["description"] = help.into();
+        (name.to_owned(), schema)
     };
-    let fields: Map<String, Value> = table.iter().map(described).collect();
+    let fields: Map<String, Value> = table.keys().map(described).collect();
     // Editors accept a former name that is given as a pattern, but do not suggest it.
     let former =
         names::ALIASES.iter().filter(|it| fields.contains_key(it.1)).map(|it| (format!("^{}$", it.2), of(it.1)));
@@ -199,7 +179,7 @@ mod tests {
     fn schema_covers_all_app_fields() {
         let schema = schema();
         let app = schema["definitions"]["app"]["properties"].as_object().unwrap();
-        assert!(names::APP.iter().all(|it| app[it.0]["description"] == it.1));
+        assert!(names::APP.keys().all(|key| app[key.name]["description"] == key.help));
         // Legacy and unsupported fields are not suggested.
         let unproposed = ["check", "executorResources", "ipAddress", "resourceLimits", "storeUrls", "uris"];
         let missing = FIELDS.iter().filter(|it| !app.contains_key(**it) && !READ_ONLY_FIELDS.contains(it));
@@ -209,14 +189,14 @@ mod tests {
     #[test]
     fn short_form_schemas_have_only_their_own_keys() {
         let schema = schema();
-        for (form, _) in names::APP {
-            let table = names::all().into_iter().find(|it| it.0.contains(&format!("`{form}`")));
-            let nested = match *form {
-                "ingress" => names::TLS,
-                "use" => &[names::BACKUP, names::PLACE].concat(),
-                _ => &[],
+        for form in names::APP.names() {
+            let table = names::TABLES.into_iter().find(|table| table.heading.contains(&format!("`{form}`")));
+            let nested = match form {
+                "ingress" => vec![names::TLS],
+                "use" => vec![names::BACKUP, names::PLACE],
+                _ => Vec::new(),
             };
-            let expect: BTreeSet<&str> = table.map_or(&[][..], |it| it.1).iter().chain(nested).map(|it| it.0).collect();
+            let expect: BTreeSet<&str> = table.into_iter().chain(nested).flat_map(Table::names).collect();
             assert_eq!(names_in(&schema["definitions"]["app"]["properties"][form]), expect, "{form}");
         }
     }

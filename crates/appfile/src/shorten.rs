@@ -3,12 +3,10 @@
 //! Each rule proposes a shorter form, which is accepted only if it parses back to the same definition. A faulty rule
 //! therefore cannot lose information.
 
-mod autoscale;
-mod data;
-mod ingress;
+mod declared;
 
-use super::expand::{JOB, JOB_LABELS, expand};
-use super::names::APP_PROTOCOL_LABEL;
+use super::expand::expand;
+use super::units::time;
 use super::ports::unpublished;
 use super::tree::{Node, Position};
 use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
@@ -16,6 +14,7 @@ use serde_json::{Map, Value, json};
 use serde_saphyr::{FlowMap, FlowSeq};
 use wire::definition;
 use wire::parse::Problems;
+use wire::settings::PortSettings;
 use wire::v2;
 
 type Fields = Map<String, Value>;
@@ -78,14 +77,14 @@ pub fn shorten(definition: &Fields) -> Result<Fields, Problems> {
         place,
         update,
         restart,
-        job,
-        data::data,
-        data::backup,
-        autoscale::autoscale,
-        ingress::ingress,
-        ingress::drain_times,
+        declared::routes,
     ] {
         if let Some(shorter) = rule(&app).filter(&means_the_same) {
+            app = shorter;
+        }
+    }
+    for key in declared::top_level_keys() {
+        if let Some(shorter) = declared::settings_under(&app, key).filter(&means_the_same) {
             app = shorter;
         }
     }
@@ -184,20 +183,16 @@ fn image(app: &Fields) -> Option<Fields> {
 }
 
 fn ports(listed: &[Value], number: &str, is_on_named_network: bool) -> Option<Fields> {
+    let publish = &PortSettings::DECLARED.publish;
     let port = |it: &Value| {
         let mut rest = it.as_object()?.clone();
         let name = rest.shift_remove("name")?.as_str()?.to_owned();
         let inside = rest.shift_remove(number).unwrap_or(json!(0));
         if is_on_named_network {
             rest.entry("hostPort").or_insert(json!(false));
-        } else if number == "containerPort"
-            && let Some(Value::Object(labels)) = rest.get_mut("labels")
-            && labels.get(wire::definition::PUBLISH_LABEL).is_some_and(|it| it == "false")
-        {
-            labels.shift_remove(wire::definition::PUBLISH_LABEL);
-            if labels.is_empty() {
-                rest.shift_remove("labels");
-            }
+        } else if number == "containerPort" && wire::settings::get(&rest, publish) == Some("false") {
+            wire::settings::remove(&mut rest, publish);
+            declared::drop_empty_labels(&mut rest);
             rest.insert("hostPort".to_owned(), json!(false));
         }
         let only_protocol = rest.len() == 1 && rest.contains_key("protocol");
@@ -208,12 +203,7 @@ fn ports(listed: &[Value], number: &str, is_on_named_network: bool) -> Option<Fi
             return Some((name, json!(format!("{inside}/{}", rest["protocol"].as_str()?))));
         }
         let mut port = Fields::from_iter([("port".to_owned(), inside)]);
-        if let Some(Value::Object(labels)) = rest.get_mut("labels") {
-            port.extend(labels.shift_remove(APP_PROTOCOL_LABEL).map(|it| ("appProtocol".to_owned(), it)));
-            if labels.is_empty() {
-                rest.shift_remove("labels");
-            }
-        }
+        port.extend(declared::port_keys(&mut rest));
         for (from, to) in
             [("hostPort", "host"), ("protocol", "protocol"), ("servicePort", "service"), ("labels", "labels")]
         {
@@ -328,17 +318,8 @@ fn check(mut check: Fields, ports: &[String]) -> Option<Value> {
             short.insert(to.to_owned(), json!(time(it.as_u64()?)));
         }
     }
-    short.extend(check.shift_remove("maxConsecutiveFailures").map(|it| ("max_failures".to_owned(), it)));
+    short.extend(check.shift_remove("maxConsecutiveFailures").map(|it| ("maxFailures".to_owned(), it)));
     check.is_empty().then_some(Value::Object(short))
-}
-
-/// Formats seconds: `90` as `90s`, `600` as `10m`.
-pub fn time(seconds: u64) -> String {
-    match seconds {
-        it if it >= 3600 && it % 3600 == 0 => format!("{}h", it / 3600),
-        it if it >= 120 && it % 60 == 0 => format!("{}m", it / 60),
-        it => format!("{it}s"),
-    }
 }
 
 fn place(app: &Fields) -> Option<Fields> {
@@ -391,20 +372,6 @@ fn update(app: &Fields) -> Option<Fields> {
             }
         }
     }
-    if let Some(Value::Object(labels)) = app.get_mut("labels") {
-        for (label, to) in [("EKIDEN_DEPLOYMENT_DEADLINE", "deadline"), ("EKIDEN_MIN_LIVE", "minHealthyTime")] {
-            if let Some(it) = labels.get(label).and_then(|it| it.as_str()?.parse().ok()) {
-                labels.shift_remove(label);
-                update.insert(to.to_owned(), json!(time(it)));
-            }
-        }
-        if let Some(it) = labels.shift_remove("EKIDEN_DEPLOYMENT_ROLLBACK") {
-            update.insert("autoRollback".to_owned(), json!(it == "true"));
-        }
-        if labels.is_empty() {
-            app.shift_remove("labels");
-        }
-    }
     app.insert("update".to_owned(), Value::Object(update.clone()));
     (!update.is_empty()).then_some(app)
 }
@@ -422,29 +389,6 @@ fn restart(app: &Fields) -> Option<Fields> {
     restart.extend(app.shift_remove("backoffFactor").map(|it| ("factor".to_owned(), it)));
     app.insert("restart".to_owned(), Value::Object(restart.clone()));
     (!restart.is_empty()).then_some(app)
-}
-
-fn job(app: &Fields) -> Option<Fields> {
-    let mut app = app.clone();
-    let Some(Value::Object(labels)) = app.get_mut("labels") else { return None };
-    let is_job = labels.shift_remove(JOB)? == "true";
-    let mut job = Fields::new();
-    for (name, label) in JOB_LABELS {
-        if let Some(it) = labels.shift_remove(label) {
-            let number = || it.as_str()?.parse::<u64>().ok();
-            let short = match name {
-                "attempts" => json!(number()?),
-                "timeout" => json!(time(number()?)),
-                _ => it,
-            };
-            job.insert(name.to_owned(), short);
-        }
-    }
-    if labels.is_empty() {
-        app.shift_remove("labels");
-    }
-    app.insert("job".to_owned(), if job.is_empty() { json!(true) } else { Value::Object(job) });
-    is_job.then_some(app)
 }
 
 /// Formats an app file as YAML, with small values inside an app in flow style.

@@ -3,11 +3,11 @@
 //! Their images cannot show this: each app may have its own repository, build target or arguments.
 
 use super::document::App;
-use super::expand::insert_at;
-use super::tree::{Data, Node};
+use super::settings;
+use super::tree::Data;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use wire::definition::{BUILD_SOURCE_LABEL, RELEASE_COMMAND_LABEL, RELEASE_EXEC_LABEL};
+use wire::settings::AppSettings;
 
 /// Apps by the directory from which they are built.
 #[derive(Default)]
@@ -34,7 +34,7 @@ impl<'a> BuildSources<'a> {
             for app in apps {
                 let at = app.definition.at;
                 if let Data::Map(fields) = &mut app.definition.data {
-                    insert_at(fields, at, &["labels", BUILD_SOURCE_LABEL], Node::text(at, &name));
+                    settings::insert(fields, at, &AppSettings::DECLARED.build_source, &name);
                 }
             }
         }
@@ -42,6 +42,6 @@ impl<'a> BuildSources<'a> {
 }
 
 fn has_release(app: &App) -> bool {
-    let labels = app.definition.get("labels");
-    labels.is_some_and(|labels| labels.get(RELEASE_COMMAND_LABEL).or_else(|| labels.get(RELEASE_EXEC_LABEL)).is_some())
+    let settings = wire::settings::of(&app.definition.to_json());
+    settings.release_line.is_set() || settings.release_exec.is_set()
 }

@@ -176,7 +176,8 @@ fn former_keys_are_equivalent() {
         assert_ne!(expect, expand("", ""));
         assert_eq!(expand("", &format!("{old}: 30")), expect);
         // Either name overrides or removes a default that uses the other.
-        for (default, own) in [(old, new), (new, old)] {
+        let same_key = names::ALIASES.into_iter().filter(|&(_, current, other)| current == new && other != old);
+        for (default, own) in same_key.map(|(.., other)| (old, other)).chain([(old, new), (new, old)]) {
             assert_eq!(expand(&format!("{default}: 40"), &format!("{own}: 30")), expect);
             assert_eq!(expand(&format!("{default}: 40"), &format!("{own}: null")), expand("", ""));
         }

@@ -205,14 +205,13 @@ impl Node {
     /// Renames the keys that `over` sets under their other name, so that a merge overrides them.
     fn spelled_like(mut self, over: &Field) -> Self {
         let Data::Map(fields) = &mut self.data else { return self };
-        for &(_, new, old) in names::ALIASES.iter().filter(|it| it.0 == over.name) {
-            for (from, to) in [(old, new), (new, old)] {
-                if over.node.fields().unwrap_or_default().iter().any(|it| it.name == to)
-                    && !fields.iter().any(|it| it.name == to)
-                    && let Some(field) = fields.iter_mut().find(|it| it.name == from)
-                {
-                    to.clone_into(&mut field.name);
-                }
+        for &(form, current, _) in names::ALIASES.iter().filter(|(form, ..)| *form == over.name) {
+            let is_this_key = |field: &Field| names::current(form, &field.name) == current;
+            if let Some(overriding) = over.node.fields().unwrap_or_default().iter().find(|field| is_this_key(field))
+                && !fields.iter().any(|field| field.name == overriding.name)
+                && let Some(field) = fields.iter_mut().find(|field| is_this_key(field))
+            {
+                field.name.clone_from(&overriding.name);
             }
         }
         self

@@ -60,6 +60,15 @@ pub(super) fn whole_seconds(text: &str) -> Result<Number, String> {
     Ok(time.as_secs().into())
 }
 
+/// Formats seconds: `90` as `90s`, `600` as `10m`.
+pub fn time(seconds: u64) -> String {
+    match seconds {
+        it if it >= 3600 && it % 3600 == 0 => format!("{}h", it / 3600),
+        it if it >= 120 && it % 60 == 0 => format!("{}m", it / 60),
+        it => format!("{it}s"),
+    }
+}
+
 /// How to round when converting an instance count to a fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CapacityKind {

@@ -1,7 +1,5 @@
 //! Formats field-level differences between two definitions.
 
-mod label_keys;
-
 use serde_json::{Map, Value};
 use wire::definition::READ_ONLY_FIELDS;
 use wire::v3::FieldChange;
@@ -38,7 +36,7 @@ pub(crate) fn lines(changes: &[FieldChange]) -> Vec<String> {
 
 fn line(change: &FieldChange) -> String {
     let path = change.path.trim_start_matches('/').replace('/', ".");
-    let path = label_keys::key_path(&path).unwrap_or(path);
+    let path = appfile::key_path(&path).unwrap_or(path);
     let is_told = |it: &Value| !path.starts_with("env.") && plain(it).len() <= VALUE_MAX;
     let value = |it: &Value| if is_told(it) { format!(" {}", plain(it)) } else { String::new() };
     match (&change.before, &change.after) {

@@ -4,7 +4,6 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::progress::{Progress, SeenReasons};
-use appfile::{SCHEDULE, is_job};
 use clap::Args;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -316,14 +315,14 @@ async fn poll_app(session: &Session<'_>, change: &Change, version: &str) -> Resu
     let failure = info.last_task_failure.as_ref().filter(|it| it.timestamp.as_str() >= version);
     let failure =
         failure.map(|it| format!("last failure on {}: {}", it.slave_id.as_ref().unwrap_or(&it.host), it.message));
-    let labels = &info.app.labels;
+    let settings = wire::settings::from_labels(&info.app.labels);
     let done = match info.app.instances {
         0 => "is stopped",
-        _ if labels.contains_key(SCHEDULE) => "is scheduled",
-        _ if is_job(labels) => "is done",
+        _ if settings.job_schedule.is_set() => "is scheduled",
+        _ if settings.is_job() => "is done",
         _ => "is live",
     };
-    if is_job(labels) && change.instances.is_none_or(|it| it.wanted == 0) {
+    if settings.is_job() && change.instances.is_none_or(|it| it.wanted == 0) {
         return Ok(AppProgress { id, count: String::new(), done, failure });
     }
     Ok(AppProgress { id, count: count(&info, change.instances), done, failure })

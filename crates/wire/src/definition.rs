@@ -13,24 +13,9 @@ pub use model::{APP_ONLY_PARAMETERS, ReleaseCommand};
 pub use model::PASSWORD_SUFFIX;
 pub use model::SECRET_BYTES_MAX;
 
-/// Labels that clients still name.
-pub const PUBLISH_LABEL: &str = crate::settings::PortSettings::DECLARED.publish.label;
-/// See [`PUBLISH_LABEL`].
-pub const SERVICE_ALIASES_LABEL: &str = model::AppSettings::DECLARED.service_aliases.label;
-/// See [`PUBLISH_LABEL`].
-pub const BACKING_SERVICE_LABEL: &str = model::AppSettings::DECLARED.backing_service.label;
-/// See [`PUBLISH_LABEL`].
-pub const CONNECT_LABEL: &str = model::AppSettings::DECLARED.connect_command.label;
-/// See [`PUBLISH_LABEL`].
-pub const BUILD_SOURCE_LABEL: &str = model::AppSettings::DECLARED.build_source.label;
-/// See [`PUBLISH_LABEL`].
-pub const RELEASE_COMMAND_LABEL: &str = model::AppSettings::DECLARED.release_line.label;
-/// See [`PUBLISH_LABEL`].
-pub const RELEASE_EXEC_LABEL: &str = model::AppSettings::DECLARED.release_exec.label;
-
 /// Returns the name under which every app can call the app `id`, or `None` if the ID is invalid.
 pub fn full_service_name(id: &str) -> Option<String> {
-    model::AppId::parse(id).ok().map(|it| cluster::gateway::service_name(&it))
+    model::AppId::parse(id).ok().map(|it| model::gateway::service_name(&it))
 }
 
 /// Read-only fields that `GET` returns alongside a definition.

@@ -47,6 +47,11 @@ pub fn remove(owner: &mut Map<String, Value>, setting: &Declaration) -> Option<V
     owner.get_mut("labels")?.as_object_mut()?.shift_remove(setting.label)
 }
 
+/// Removes a setting of an app's `n`th route, and returns its value.
+pub fn remove_from_route(app: &mut Map<String, Value>, n: usize, setting: &Declaration) -> Option<Value> {
+    app.get_mut("labels")?.as_object_mut()?.shift_remove(&route_label(n, setting))
+}
+
 /// Returns the JSON path of a setting's label in an app's definition, as errors give it.
 pub fn path(label: &str) -> String {
     format!("/labels/{label}")

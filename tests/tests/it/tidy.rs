@@ -22,7 +22,7 @@ const EDGES: [(&str, &[&str]); 25] = [
         "api",
         &["appfile", "background", "cluster", "control", "http-client", "link", "model", "render", "test-skip", "wire"],
     ),
-    ("appfile", &["test-skip", "wire"]),
+    ("appfile", &["model", "test-skip", "wire"]),
     ("background", &["cluster", "consul-agent", "control", "http-client", "link", "model", "render", "store", "wire"]),
     ("cluster", &["agent-core", "model"]),
     ("consul-agent", &[]),

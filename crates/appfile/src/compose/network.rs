@@ -5,7 +5,7 @@ use super::service::AppBuilder;
 use crate::{Field, Node, Position};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
-use wire::definition::SERVICE_ALIASES_LABEL;
+use wire::settings::{self, AppSettings};
 
 /// Larger port ranges are not imported.
 const RANGE_MAX: u16 = 100;
@@ -79,7 +79,7 @@ impl AppBuilder<'_> {
         let names: BTreeSet<String> = names.iter().map(|it| it.to_ascii_lowercase()).collect();
         let aliases: Vec<String> = names.into_iter().filter(|it| !it.is_empty() && *it != own).collect();
         if !aliases.is_empty() {
-            self.fields.entry("labels").or_insert_with(|| json!({}))[SERVICE_ALIASES_LABEL] = aliases.join(",").into();
+            settings::set(&mut self.fields, &AppSettings::DECLARED.service_aliases, aliases.join(","));
         }
     }
 
@@ -246,7 +246,7 @@ impl AppBuilder<'_> {
                 "timeout" => ("timeout", self.health_time(key)),
                 "start_period" => ("grace", self.health_time(key)),
                 "retries" => {
-                    ("max_failures", key.node.as_written().and_then(|it| it.parse::<u64>().ok()).map(Value::from))
+                    ("maxFailures", key.node.as_written().and_then(|it| it.parse::<u64>().ok()).map(Value::from))
                 }
                 "start_interval" => {
                     self.log.differs(

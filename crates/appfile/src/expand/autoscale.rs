@@ -1,8 +1,7 @@
-//! Expands `autoscale` into labels.
+//! Expands `autoscale`, which needs a maximum and a target.
 
 use super::super::diagnostic::Diagnostic;
-use super::super::names::{self, AUTOSCALE_LABELS};
-use super::super::tree::Node;
+use super::super::{names, settings};
 use super::Expander;
 
 impl Expander<'_> {
@@ -11,6 +10,12 @@ impl Expander<'_> {
         let Some(autoscale) = self.take("autoscale") else { return };
         let n_faults = self.faults.len();
         let fields = self.fields_of(&autoscale, names::AUTOSCALE);
+        for field in &fields {
+            if let Some(setting) = names::AUTOSCALE.setting(&field.name) {
+                self.read(field.node.at, settings::read(setting, field));
+            }
+        }
+        // A part of the settings would cause a second error about the missing ones.
         if self.faults.len() > n_faults {
             return;
         }
@@ -27,24 +32,7 @@ impl Expander<'_> {
             let hint = "remove it and set `autoscale.min`; to drop an inherited value, write `instances: null`";
             self.faults.push(Diagnostic::new(at, "`instances` conflicts with `autoscale`").hint(hint));
         }
-        for it in fields {
-            let label = AUTOSCALE_LABELS.iter().find(|(key, _)| *key == it.name).map_or("", |(_, label)| label);
-            let value = match (it.name.as_str(), it.node.as_written()) {
-                ("interval" | "scaleDownAfter", _) => self.seconds(&it).map(|it| it.to_json().to_string()),
-                ("cpu", Some(text)) if text.trim().ends_with('%') => {
-                    text.trim().strip_suffix('%').map(|it| it.trim().to_owned())
-                }
-                // A plain 1 could mean one core or 1%.
-                ("cpu", _) => {
-                    self.report(it.node.at, "`cpu` must be a percentage of the app's `cpus`, such as 70%");
-                    None
-                }
-                (_, text) => Some(text.unwrap_or_default().to_owned()),
-            };
-            // A placeholder avoids a second error about the missing label.
-            let value = value.unwrap_or_else(|| "60".to_owned());
-            self.put("autoscale", it.at, &["labels", label], Node::text(it.node.at, value));
-        }
+        self.block(&autoscale, names::AUTOSCALE);
     }
 }
 

@@ -1,9 +1,10 @@
-//! Expands `ingress`, `drainTimeout`, `stopDelay` and a port's `appProtocol` into labels.
+//! Expands `ingress` into the settings of numbered routes.
 
 use super::super::diagnostic::Diagnostic;
-use super::super::names::{self, APP_PROTOCOL_LABEL, DRAIN_LABELS, ROUTE_LABELS, route_label};
-use super::super::tree::{Data, Field, Node, Position};
-use super::{Expander, Port, insert_at};
+use super::super::names;
+use super::super::tree::{Data, Field, Node};
+use super::Expander;
+use wire::settings::{Declaration, RouteSettings, route_label};
 
 impl Expander<'_> {
     /// Expands a host name, a route, or a list of either.
@@ -22,7 +23,7 @@ impl Expander<'_> {
     fn route(&mut self, n: usize, route: &Field) {
         const HINT: &str = "write `ingress: pay.example.com`, or `ingress: { tcp: 5432 }`";
         match &route.node.data {
-            Data::Text(_) => return self.put_route_label(n, "HOST", route.at, route.node.clone()),
+            Data::Text(_) => return self.set_in_route(n, &RouteSettings::DECLARED.host, route),
             Data::Map(_) => {}
             _ => {
                 let what = format!("a route must be a host name or a map, but this is {}", route.node.kind());
@@ -33,73 +34,42 @@ impl Expander<'_> {
         if !fields.iter().any(|it| matches!(it.name.as_str(), "host" | "tcp")) {
             return self.faults.push(Diagnostic::new(route.at, "a route needs a `host` or a `tcp` port").hint(HINT));
         }
-        for it in fields {
-            let label = ROUTE_LABELS.iter().find(|(key, _)| *key == it.name).map_or("", |(_, label)| label);
-            let at = it.node.at;
-            let value = match (it.name.as_str(), &it.node.data) {
-                ("tls", Data::Map(_)) => {
-                    self.certificate_secret(n, &it);
-                    continue;
-                }
-                // YAML reads a bare `off` as false.
-                ("tls", Data::Bool(is_on)) => Some(Node::text(at, if *is_on { "auto" } else { "off" })),
-                ("tls", _) if !matches!(it.node.as_text(), Some("auto" | "off")) => {
-                    self.report(at, "`tls` must be `auto`, `off` or `{ secret: NAME }`");
-                    None
-                }
-                ("stripPath" | "redirect" | "sticky", Data::Bool(flag)) => Some(Node::text(at, flag.to_string())),
-                ("stripPath" | "redirect" | "sticky", _) => {
-                    self.report(at, format!("`{}` must be true or false", it.name));
-                    None
-                }
-                _ => self.text(&it),
-            };
-            if let Some(value) = value {
-                self.put_route_label(n, label, it.at, value);
+        for field in fields {
+            match names::INGRESS.setting(&field.name) {
+                Some(setting) => self.set_in_route(n, setting, &field),
+                None => self.tls(n, &field),
             }
         }
     }
 
-    fn certificate_secret(&mut self, n: usize, tls: &Field) {
-        let Some(secret) = self.fields_of(tls, names::TLS).pop() else {
-            return self.report(tls.node.at, "`tls` must be `auto`, `off` or `{ secret: NAME }`");
-        };
-        if let Some(name) = self.text(&secret) {
-            self.put_route_label(n, "TLS_SECRET", secret.at, name);
-        }
-    }
-
-    fn put_route_label(&mut self, n: usize, field: &str, at: Position, value: Node) {
-        self.put("ingress", at, &["labels", &route_label(n, field)], value);
-    }
-
-    pub(super) fn drain_times(&mut self) {
-        for (key, label) in DRAIN_LABELS {
-            if let Some(field) = self.take(key)
-                && let Some(seconds) = self.seconds(&field)
-            {
-                self.put(key, field.at, &["labels", label], Node::text(seconds.at, seconds.to_json().to_string()));
+    /// Expands `tls`, which is a mode or a map.
+    fn tls(&mut self, n: usize, tls: &Field) {
+        const WRONG: &str = "`tls` must be `auto`, `off` or `{ secret: NAME }`";
+        let mode = &RouteSettings::DECLARED.tls;
+        match &tls.node.data {
+            Data::Map(_) => {
+                let fields = self.fields_of(tls, names::TLS);
+                if fields.is_empty() {
+                    self.report(tls.node.at, WRONG);
+                }
+                for field in fields {
+                    if let Some(setting) = names::TLS.setting(&field.name) {
+                        self.set_in_route(n, setting, &field);
+                    }
+                }
             }
+            // YAML reads a bare `off` as false.
+            Data::Bool(is_on) => {
+                let node = Node::text(tls.node.at, if *is_on { "auto" } else { "off" });
+                self.set_in_route(n, mode, &Field { node, ..tls.clone() });
+            }
+            _ if matches!(tls.node.as_text(), Some("auto" | "off")) => self.set_in_route(n, mode, tls),
+            _ => self.report(tls.node.at, WRONG),
         }
     }
 
-    /// Adds a port's `appProtocol` to its labels.
-    pub(super) fn app_protocol(&mut self, port: &mut Port, field: &Field) {
-        let at = field.node.at;
-        if !matches!(field.node.as_text(), Some("http" | "h2c" | "grpc" | "tcp")) {
-            return self.report(at, "`appProtocol` must be `http`, `h2c`, `grpc` or `tcp`");
-        }
-        if port.extra.iter().all(|it| it.0 != "labels") {
-            port.extra.push(("labels", Node::new(at, Data::Map(Vec::new()))));
-        }
-        if let Some((_, Node { data: Data::Map(labels), .. })) = port.extra.iter_mut().find(|it| it.0 == "labels")
-            && !insert_at(labels, field.at, &[APP_PROTOCOL_LABEL], field.node.clone())
-        {
-            self.report(
-                field.at,
-                format!("`appProtocol` conflicts with the label {APP_PROTOCOL_LABEL}; remove one of them"),
-            );
-        }
+    fn set_in_route(&mut self, n: usize, setting: &Declaration, field: &Field) {
+        self.set("ingress", setting, &route_label(n, setting), field);
     }
 }
 

@@ -17,7 +17,7 @@ const KEYS: [(&str, &str); 20] = [
     ("intervalSeconds", "interval"),
     ("timeoutSeconds", "timeout"),
     ("gracePeriodSeconds", "grace"),
-    ("maxConsecutiveFailures", "max_failures"),
+    ("maxConsecutiveFailures", "maxFailures"),
     ("minimumHealthCapacity", "minHealthy"),
     ("maximumOverCapacity", "maxExtra"),
     ("maxLaunchDelaySeconds", "backoff"),
@@ -45,7 +45,7 @@ pub(super) fn translate(fault: &Diagnostic, root: &Node) -> Diagnostic {
     let parts: Vec<&str> = path.split(['/', '(', ')']).filter(|it| !it.is_empty()).collect();
     let Some((keys, node)) = find(root, fault.at) else { return fault.clone() };
     let mut keys = within_app(&keys).to_vec();
-    let is_short_form = |key: &&str| names::APP.iter().any(|it| it.0 == *key) && parts.first() != Some(key);
+    let is_short_form = |key: &&str| names::APP.names().contains(key) && parts.first() != Some(key);
     if !keys.first().is_some_and(is_short_form) {
         return fault.clone();
     }
@@ -125,6 +125,7 @@ mod tests {
             ("ports: { HTTP: 80 }", "ports.HTTP: must fully match"),
             ("health: { command: x, interval: 0s }", "health.interval: must be 1 or more"),
             ("health: [{ command: x, max_failures: -1 }]", "health.max_failures: must be 0 or more"),
+            ("health: [{ command: x, maxFailures: -1 }]", "health.maxFailures: must be 0 or more"),
             ("health: { command: x, every: 0s }", "health.every: must be 1 or more"),
             ("health: [{ command: x, fails: -1 }]", "health.fails: must be 0 or more"),
             ("volumes: { d: { path: d2, size: 1MiB } }", "volumes.d.path: must be an absolute path\n"),

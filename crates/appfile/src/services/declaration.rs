@@ -7,7 +7,8 @@ use crate::names;
 use crate::tree::{Data, Field, Node};
 use crate::units;
 use serde_json::Value;
-use wire::definition::{BACKING_SERVICE_LABEL, CONNECT_LABEL, PASSWORD_SUFFIX, nearest};
+use wire::definition::{PASSWORD_SUFFIX, nearest};
+use wire::settings::AppSettings;
 
 /// What `{mem}` stands for if a service has no valid `mem`.
 const DEFAULT_MEM_MIB: f64 = 128.0;
@@ -31,7 +32,7 @@ impl Declaration {
         templates: &'a Templates,
         faults: &mut Vec<Diagnostic>,
     ) -> Result<(Self, &'a Template), Diagnostic> {
-        let known = names::of(names::SERVICE);
+        let known = names::SERVICE.names();
         let (mut settings, unknown): (Vec<Field>, Vec<Field>) =
             entry.node.fields().unwrap_or_default().iter().cloned().partition(|it| known.contains(&it.name.as_str()));
         faults.extend(unknown.iter().map(|it| unknown_field(it, &known)));
@@ -108,14 +109,17 @@ impl Declaration {
             Diagnostic::new(at, what).hint(format!("write a version such as `{kind}:{}`", template.version))
         })?;
         let image = self.text("image").unwrap_or(&template.image).replace("{version}", version);
-        let mut own = vec![(vec!["image"], image), (vec!["labels", BACKING_SERVICE_LABEL], format!("{kind}:{major}"))];
-        own.extend(template.connect.clone().map(|it| (vec!["labels", CONNECT_LABEL], it)));
+        let mut own = vec![(vec!["image"], image)];
         if template.has_password() {
             own.push((vec!["secrets", "password", "source"], format!("{}{PASSWORD_SUFFIX}", self.id)));
         }
         let mut over = Vec::new();
         for (path, text) in own {
             insert_at(&mut over, at, &path, Node::text(at, text));
+        }
+        crate::settings::insert(&mut over, at, &AppSettings::DECLARED.backing_service, &format!("{kind}:{major}"));
+        if let Some(connect) = &template.connect {
+            crate::settings::insert(&mut over, at, &AppSettings::DECLARED.connect_command, connect);
         }
         for setting in self.settings.fields().unwrap_or_default() {
             if let Some(path) = self.destination(setting, template)? {

@@ -7,7 +7,7 @@ use crate::client::session::Session;
 use crate::error::Result;
 use appfile::{App, Declaration};
 use serde_json::{Value, json};
-use wire::definition::BACKING_SERVICE_LABEL;
+use wire::settings;
 
 impl PreparedDeploy {
     /// Leaves each service as it is that the files declare without settings, if an app outside them uses it.
@@ -35,10 +35,11 @@ impl PreparedDeploy {
 /// Returns a deployed app that uses the service and is not in `requested`, if the service runs the declared version.
 fn other_user<'a>(service: &App, deployed: &'a [Value], requested: &[String]) -> Option<&'a str> {
     let current = deployed.iter().find(|app| app["id"] == service.id)?;
-    let kind = current["labels"][BACKING_SERVICE_LABEL].as_str()?;
+    let running = settings::of(current).backing_service;
+    let kind = running.text()?;
     let image = current["container"]["docker"]["image"].as_str()?;
     let has_version = |version: &str| image.contains(version) || kind.split(':').nth(1) == Some(version);
-    let is_same_kind = service.definition.to_json()["labels"][BACKING_SERVICE_LABEL] == kind;
+    let is_same_kind = settings::of(&service.definition.to_json()).backing_service == running;
     if !is_same_kind || !service.service.as_ref()?.version().is_none_or(has_version) {
         return None;
     }

@@ -252,7 +252,7 @@ fn any_role() -> String {
 impl Policy {
     /// Returns whether the app is a job, whose instances are expected to exit.
     pub fn is_job(&self) -> bool {
-        self.settings.job.value() == Some(true) || self.settings.job_schedule.is_set()
+        self.settings.is_job()
     }
 
     /// Returns the node roles that the app accepts, or an empty list for any. A node's role is its `role` attribute.

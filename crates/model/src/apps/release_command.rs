@@ -43,14 +43,6 @@ impl ReleaseCommand {
         }
     }
 
-    /// Returns the label that declares this command, or `None` if an argument contains a NUL byte.
-    pub fn to_label(&self) -> Option<(&'static str, String)> {
-        let mut settings = AppSettings::default();
-        Self::store(Some(self), &mut settings);
-        let entry = settings.entries().next().filter(|_| !settings.release_exec.is_invalid())?;
-        Some((entry.declaration.label, entry.text.to_owned()))
-    }
-
     /// Returns the command of `job` if it is a release job for `app` in the form that CLIs without the setting create:
     /// a plain job that differs from the app only in its command.
     pub fn of_generated_job(job: &AppSpec, app: &AppSpec) -> Option<Self> {

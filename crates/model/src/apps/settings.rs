@@ -191,6 +191,11 @@ impl AppSettings {
         Self { job: true.into(), ..Self::default() }
     }
 
+    /// Returns whether the app is a job. A schedule implies that.
+    pub fn is_job(&self) -> bool {
+        self.job.value() == Some(true) || self.job_schedule.is_set()
+    }
+
     /// Removes the settings whose app file key is inside `block`, such as `autoscale`.
     pub fn clear_block(&mut self, block: &str) {
         for declaration in Self::DECLARATIONS.iter().filter(|declaration| declaration.block() == Some(block)) {

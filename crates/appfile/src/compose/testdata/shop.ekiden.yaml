@@ -48,7 +48,7 @@ apps:
       command: pg_isready -U app
       interval: 5s
       timeout: 3s
-      max_failures: 10
+      maxFailures: 10
     env:
       POSTGRES_USER: app
       POSTGRES_PASSWORD: {secret: db-password}

@@ -31,10 +31,10 @@ pub(crate) fn app_file() -> String {
     let mut text = "An app file defines apps in YAML or JSON. It accepts every Marathon app field, plus these short \
              forms:\n\n"
         .to_owned();
-    for (place, names) in appfile::names() {
-        writeln!(text, "{place}").expect("writing to a String cannot fail");
-        for (name, what) in names {
-            writeln!(text, "  {name:<13} {what}").expect("writing to a String cannot fail");
+    for table in appfile::TABLES {
+        writeln!(text, "{}", table.heading).expect("writing to a String cannot fail");
+        for appfile::Key { name, help } in table.keys() {
+            writeln!(text, "  {name:<14} {help}").expect("writing to a String cannot fail");
         }
         text.push('\n');
     }

@@ -6,7 +6,7 @@ use crate::error::{Error, Kind, Result};
 use crate::text;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use wire::definition::{BACKING_SERVICE_LABEL, CONNECT_LABEL, PASSWORD_SUFFIX};
+use wire::definition::PASSWORD_SUFFIX;
 
 /// A backing service.
 #[derive(Debug, Serialize)]
@@ -54,12 +54,13 @@ pub(super) async fn all(session: &Session<'_>) -> Result<Vec<BackingService>> {
     }
     let service = |app: &Definition| {
         let secret = format!("{}{PASSWORD_SUFFIX}", app.id);
+        let settings = wire::settings::from_labels(&app.labels);
         Some(BackingService {
-            kind: app.labels.get(BACKING_SERVICE_LABEL)?.clone(),
+            kind: settings.backing_service.get()?.clone(),
             id: app.id.clone(),
             secret: app.secrets.values().any(|it| text::app_id(&it.source) == secret).then_some(secret),
             apps: users.get(app.id.as_str()).cloned().unwrap_or_default(),
-            connect: app.labels.get(CONNECT_LABEL).cloned(),
+            connect: settings.connect_command.get().cloned(),
         })
     };
     Ok(apps.iter().filter_map(service).collect())

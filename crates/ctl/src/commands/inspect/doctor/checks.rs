@@ -164,7 +164,8 @@ fn data_backups(list: &v3::BackupList) -> Vec<Finding> {
             let place = if *service { "its entry under `use`" } else { "the app" };
             let remedy = format!(
                 "add `backup: {{ schedule: \"@daily\" }}` to {place} in its app file and deploy; without an app file, run \
-                 `ekiden app update {app} labels.EKIDEN_BACKUP_SCHEDULE=@daily`"
+                 `ekiden app update {app} labels.{}=@daily`",
+                wire::settings::AppSettings::DECLARED.backup_schedule.label
             );
             check.add(Severity::Odd, format!("{app} has data and no backup schedule"), remedy);
         }

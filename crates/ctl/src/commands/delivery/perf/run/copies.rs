@@ -17,6 +17,7 @@ use perf::reading::Reading;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use tokio::task::JoinSet;
+use wire::settings::{self, AppSettings};
 use wire::v2::{AppSingle, DeploymentResult, Task};
 use wire::v3::{AppSummary, DeployResponse, Usage, UsagePoint};
 
@@ -158,15 +159,18 @@ impl Copies {
         task: &Task,
     ) -> Result<Vec<UsagePoint>> {
         let id = format!("{}/load", self.group);
-        let job = json!({
+        let mut job = json!({
             "id": id, "instances": 1, "cpus": 0.5, "mem": 256,
             "container": { "type": "DOCKER", "docker": { "image": image } },
             // On the host network, it can reach everything that its node can.
             "networks": [{ "mode": "host" }],
             // A job runs again only if its definition changes.
             "env": { "TARGET": target.unwrap_or_default(), "RUN": self.n_runs.to_string() },
-            "labels": { "EKIDEN_JOB": "true", "EKIDEN_TIMEOUT": LOAD_TIMEOUT.as_secs().to_string() },
         });
+        if let Some(job) = job.as_object_mut() {
+            settings::set(job, &AppSettings::DECLARED.job, "true");
+            settings::set(job, &AppSettings::DECLARED.job_timeout_s, LOAD_TIMEOUT.as_secs().to_string());
+        }
         let body = Map::from_iter([("apps".to_owned(), json!([job]))]);
         let (deployed, _) = session.request::<DeployResponse>(deploy::request(&body, deploy::random_key())).await?;
         self.wait_for_deployment(session, deployed.deployment.id, LOAD_TIMEOUT).await?;

@@ -1,9 +1,8 @@
 //! Builds an isolated copy of an app's definition that receives no production traffic.
 
-use appfile::is_job;
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
 use wire::definition::READ_ONLY_FIELDS;
+use wire::settings::{self, AppSettings};
 
 /// Fields that are not copied. The labels would make the copy discoverable and route traffic to it.
 const UNCOPIED_FIELDS: [&str; 4] = ["dependencies", "labels", "requirePorts", "version"];
@@ -14,8 +13,7 @@ const UNCOPIED_FIELDS: [&str; 4] = ["dependencies", "labels", "requirePorts", "v
 ///
 /// Fails if the app cannot be copied safely.
 pub(super) fn copy(app: &Value, id: &str, image: &str) -> Result<Map<String, Value>, String> {
-    let labels: BTreeMap<String, String> = serde_json::from_value(app["labels"].clone()).unwrap_or_default();
-    if is_job(&labels) {
+    if settings::of(app).is_job() {
         return Err("it is a job; use `ekiden perf compare` for commands that exit".to_owned());
     }
     let mut copy = app.clone();
@@ -35,9 +33,9 @@ pub(super) fn copy(app: &Value, id: &str, image: &str) -> Result<Map<String, Val
     copy["container"]["docker"]["image"] = image.into();
     let Value::Object(mut copy) = copy else { return Err("its definition is not an object".to_owned()) };
     copy.retain(|name, _| !READ_ONLY_FIELDS.contains(&name.as_str()) && !UNCOPIED_FIELDS.contains(&name.as_str()));
+    copy.extend([("id".to_owned(), id.into()), ("instances".to_owned(), 0.into())]);
     // Measure as soon as it is healthy.
-    let own = [("id", id.into()), ("instances", 0.into()), ("labels", json!({ "EKIDEN_MIN_LIVE": "0" }))];
-    copy.extend(own.map(|(name, value)| (name.to_owned(), value)));
+    settings::set(&mut copy, &AppSettings::DECLARED.min_healthy_time_s, "0");
     Ok(copy)
 }
 
