@@ -99,9 +99,9 @@ mod tests {
         }
     }
 
-    async fn calls<const LEADER_ONLY: bool>(options: &[Option<u64>]) -> Vec<&'static str> {
+    async fn calls<const LEADER_ONLY: bool>(terms: &[Option<u64>]) -> Vec<&'static str> {
         let mut scheduled = Scheduled::new(Probe::<LEADER_ONLY>::default());
-        for term in options {
+        for term in terms {
             scheduled.tick(*term).await;
         }
         scheduled.task.0
