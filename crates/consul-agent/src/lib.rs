@@ -9,6 +9,7 @@ pub use tls::ClientCertificate;
 use consulrs::api::catalog::requests::DeregisterEntityRequest;
 use consulrs::api::service::requests::RegisterServiceRequest;
 use consulrs::client::{Client as _, ConsulClient, ConsulClientSettings};
+use consulrs::error::ClientError;
 use rustify::endpoint::Endpoint;
 use rustify::enums::{RequestMethod, RequestType, ResponseType};
 use rustls::pki_types::CertificateDer;
@@ -157,11 +158,15 @@ impl Client {
     /// Fails if the request fails or is rejected.
     pub async fn deregister(&self, id: &str) -> Result<(), Error> {
         // Our IDs never need escaping, and we never remove other IDs.
-        match with_timeout(consulrs::service::deregister(&self.client, path_segment(id)?, None)).await {
-            // Newer Consul versions return 404 for an unknown ID.
-            Err(Error::Request(error)) if is_not_found(&*error) => Ok(()),
-            result => result.map(drop),
-        }
+        let id = path_segment(id)?;
+        with_timeout(async {
+            match consulrs::service::deregister(&self.client, id, None).await {
+                // Newer Consul versions return 404 for an unknown ID.
+                Ok(_) | Err(ClientError::APIError { code: 404, .. }) => Ok(()),
+                Err(error) => Err(error),
+            }
+        })
+        .await
     }
 
     /// Returns the nodes whose Consul agents have failed. Consul excludes their services from discovery but keeps the
@@ -237,10 +242,6 @@ where
         Ok(result) => result.map_err(|it| Error::Request(it.into())),
         Err(_) => Err(Error::Timeout),
     }
-}
-
-fn is_not_found(error: &(dyn std::error::Error + 'static)) -> bool {
-    std::iter::successors(Some(error), |it| it.source()).any(|it| it.to_string().contains("404"))
 }
 
 /// `GET /v1/agent/services`. Replaces the `consulrs` endpoint, which wrongly decodes `TaggedAddresses` as a map of
@@ -396,6 +397,8 @@ impl ListedService {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
 
     #[test]
     fn decodes_service_list_with_nulls() {
@@ -413,12 +416,24 @@ mod tests {
         assert!(!format!("{config:?}").contains("s3cret"));
     }
 
-    #[test]
-    fn finds_404_in_error_chain() {
-        #[derive(Debug, thiserror::Error)]
-        #[error("request failed")]
-        struct Outer(#[source] std::io::Error);
-        assert!(is_not_found(&Outer(std::io::Error::other("returned 404 Not Found"))));
-        assert!(!is_not_found(&Outer(std::io::Error::other("returned 500"))));
+    /// Deregisters an ID that contains "404" at a mock that sends `response` and closes the connection.
+    async fn deregister(response: &'static str) -> Result<(), Error> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            assert!(stream.read(&mut [0; 4096]).await.unwrap() > 0);
+            stream.write_all(response.as_bytes()).await.unwrap();
+        });
+        Client::new(&Config { address, ..Config::default() }).unwrap().deregister("web.404").await
+    }
+
+    #[tokio::test]
+    async fn only_status_404_means_that_a_service_is_already_gone() {
+        deregister("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await.unwrap();
+        deregister("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n").await.unwrap();
+        deregister("HTTP/1.1 500 Error\r\ncontent-length: 3\r\n\r\n404").await.unwrap_err();
+        // The error for a closed connection contains the URL.
+        deregister("").await.unwrap_err();
     }
 }
