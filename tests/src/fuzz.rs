@@ -1,8 +1,8 @@
 //! Fuzz targets for everything that parses external input.
 //!
 //! A target in [`TARGETS`] panics if its input exposes a bug. `make fuzz` runs coverage-guided fuzzing. `tests/corpus`
-//! has one directory per target, with inputs that preserve coverage or once exposed a bug, and `tests/tests/it/corpus.rs`
-//! replays them on every test run.
+//! has one directory per target, with inputs that preserve coverage or once exposed a bug, and
+//! `tests/tests/it/corpus.rs` replays them on every test run.
 
 mod backends;
 mod definitions;

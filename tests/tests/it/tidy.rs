@@ -14,9 +14,12 @@ use serde_json::Value;
 
 /// Each crate and its exact workspace dependencies. `tests` is not listed because it may use any crate, and `demo-app`
 /// is deployed rather than linked.
-const EDGES: [(&str, &[&str]); 25] = [
+const EDGES: [(&str, &[&str]); 26] = [
     ("acme", &["http-client", "link", "model"]),
-    ("agent", &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store", "test-skip"]),
+    (
+        "agent",
+        &["agent-core", "consul-agent", "http-client", "identity", "link", "model", "store", "test-ports", "test-skip"],
+    ),
     ("agent-core", &["model"]),
     (
         "api",
@@ -47,6 +50,7 @@ const EDGES: [(&str, &[&str]); 25] = [
             "link",
             "scheduler",
             "store",
+            "test-ports",
             "test-skip",
             "wire",
         ],
@@ -61,6 +65,7 @@ const EDGES: [(&str, &[&str]); 25] = [
     ("scheduler", &["acme", "agent-core", "cluster", "control", "identity", "link", "model", "wire"]),
     ("snapshot-file", &["model"]),
     ("store", &["model"]),
+    ("test-ports", &[]),
     ("test-skip", &[]),
     ("wire", &["model"]),
 ];

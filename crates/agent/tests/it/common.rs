@@ -10,11 +10,11 @@ use model::{
     AppSpec, ClusterId, Health, HealthCheck, HealthKind, InstanceId, NodeId, Resources, Timestamp, Unreachable,
 };
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::TcpListener as StdListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+pub(crate) use test_ports::port as free_port;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -79,19 +79,6 @@ pub(crate) async fn wait_for(what: &str, mut is_so: impl FnMut() -> bool) {
     while !is_so() {
         assert!(begun.elapsed() < Duration::from_mins(1), "timed out waiting for {what}");
         tokio::time::sleep(Duration::from_millis(2)).await;
-    }
-}
-
-/// Returns a free port outside the kernel's and the cluster's ranges.
-pub(crate) fn free_port() -> u16 {
-    static NEXT: Mutex<u16> = Mutex::new(0);
-    let mut next = NEXT.lock().unwrap();
-    loop {
-        *next += 1;
-        let port = 25_000 + (std::process::id() as u16 % 50) * 100 + *next % 100;
-        if StdListener::bind(("0.0.0.0", port)).is_ok() {
-            return port;
-        }
     }
 }
 

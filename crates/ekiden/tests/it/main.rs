@@ -15,10 +15,9 @@ mod shell;
 
 use std::fs::File;
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 /// The timeout for any wait.
@@ -98,13 +97,9 @@ impl Drop for TestServer {
     }
 }
 
-/// Returns an unused loopback port, a different one on each call. It is below the ephemeral range, so no outgoing
-/// connection takes it before the test listens on it.
+/// Returns a loopback address that no other test has been given.
 fn free_address() -> SocketAddr {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    let next = || NEXT.fetch_add(1, Ordering::Relaxed).wrapping_add(std::process::id().wrapping_mul(97));
-    let mut addresses = (0..1000).map(|_| SocketAddr::from(([127, 0, 0, 1], 12_000 + (next() % 7_000) as u16)));
-    addresses.find(|it| TcpListener::bind(it).is_ok()).unwrap()
+    SocketAddr::from(([127, 0, 0, 1], test_ports::port()))
 }
 
 /// Formats a request with `Connection: close`.

@@ -1,12 +1,11 @@
 //! A cluster with a project directory, used through the CLI.
 
 use crate::harness::ekiden::{CliOutput, run_cli_in};
-use crate::harness::process::{run, stdout_of};
+use crate::harness::process::{once_per_run, run, stdout_of};
 use crate::harness::tools::skip;
 use crate::harness::{Dev, Tool, have};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 
 /// A path in the repository.
 pub(super) fn repository(path: &str) -> PathBuf {
@@ -27,12 +26,11 @@ pub(super) fn replace(text: &str, from: &str, to: &str) -> String {
 
 /// Builds the images once per run. Returns false if the test must be skipped.
 pub(crate) fn build_images() -> bool {
-    static BUILT: OnceLock<String> = OnceLock::new();
     let has_apt = || run("sh", &["-c", "command -v apt-get"]).status.success();
     if !(have(&[Tool::Docker]) && (has_apt() || skip("the database images are built with apt-get"))) {
         return false;
     }
-    BUILT.get_or_init(|| stdout_of(repository("scripts/stack-images"), &[]));
+    once_per_run("stack-images", || drop(stdout_of(repository("scripts/stack-images"), &[])));
     true
 }
 

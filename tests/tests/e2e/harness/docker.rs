@@ -1,16 +1,14 @@
 //! Inspects the Docker daemon directly, bypassing the agents.
 
-use super::process::{run, stdout_of};
+use super::process::{once_per_run, run, stdout_of};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 /// Builds the demo images once per run: versions 1 and 2, and one that never becomes healthy.
 pub(crate) fn images() {
-    static BUILT: OnceLock<()> = OnceLock::new();
-    BUILT.get_or_init(|| {
+    once_per_run("demo-images", || {
         build(&["ekiden-demo:1"]);
         build(&["ekiden-demo:2"]);
         image_with("FAIL=1", "ekiden-demo:never-healthy");
@@ -26,7 +24,7 @@ pub(crate) fn image_with(variable: &str, tag: &str) {
 
 /// Builds the demo image with a shell and returns its tag.
 pub(crate) fn image_with_shell() -> &'static str {
-    build(&["--shell", "ekiden-demo-shell:1"]);
+    once_per_run("shell-image", || build(&["--shell", "ekiden-demo-shell:1"]));
     "ekiden-demo-shell:1"
 }
 

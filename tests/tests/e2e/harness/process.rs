@@ -1,11 +1,12 @@
 //! Child processes that never outlive the test, and their scratch directories.
 
-use super::wait::{eventually, seconds};
+use super::wait::eventually;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 /// A child process that is killed on drop.
 pub(crate) struct Process {
@@ -140,32 +141,28 @@ impl Drop for Scratch {
     }
 }
 
-/// Returns unused loopback ports that no other test in this process has been given.
-///
-/// They are below the ephemeral range, so no client socket can take one in the meantime.
+/// Returns unused ports that no other test has been given.
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    const FIRST: u32 = 20_000;
-    const COUNT: u32 = 8_000;
-    // Concurrent runs, such as from two worktrees, start at different offsets.
-    let offset = std::process::id().wrapping_mul(97);
-    std::array::from_fn(|_| {
-        eventually("a free port", seconds(10), || {
-            let n = NEXT.fetch_add(1, Ordering::Relaxed).wrapping_add(offset);
-            let port = (FIRST + n % COUNT) as u16;
-            let tcp = std::net::TcpListener::bind(("127.0.0.1", port));
-            tcp.and_then(|_| std::net::UdpSocket::bind(("127.0.0.1", port))).map(|_| port)
-        })
-    })
+    std::array::from_fn(|_| test_ports::port())
 }
 
-/// Returns a host port range that no other node in this process has been given.
+/// Returns the first and last of a range of host ports that no other node has been given.
 pub(crate) fn port_range() -> (u16, u16) {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    const FIRST: u32 = 28_000;
-    const SIZE: u32 = 100;
-    const RANGES: u32 = 40;
-    let n = NEXT.fetch_add(1, Ordering::Relaxed).wrapping_add(std::process::id().wrapping_mul(7));
-    let first = FIRST + n % RANGES * SIZE;
-    (first as u16, (first + SIZE - 1) as u16)
+    let range = test_ports::range();
+    (range.start, range.end - 1)
+}
+
+/// Calls `build` unless a test of this run already has. Under nextest each test is a process, so a file records that.
+pub(crate) fn once_per_run(name: &str, build: impl FnOnce()) {
+    static RUN: LazyLock<String> =
+        LazyLock::new(|| std::env::var("NEXTEST_RUN_ID").unwrap_or_else(|_| format!("{:?}", SystemTime::now())));
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    std::fs::create_dir_all(dir).expect("create Cargo's directory for tests");
+    let path = dir.join(format!("{name}.built"));
+    let lock = File::options().create(true).append(true).open(&path).expect("open the record of a build");
+    lock.lock().expect("lock the record of a build");
+    if std::fs::read_to_string(&path).expect("read the record of a build") != *RUN {
+        build();
+        std::fs::write(&path, &*RUN).expect("record a build");
+    }
 }
