@@ -1,4 +1,4 @@
-//! The snapshot store in a directory, and in a bucket that misbehaves.
+//! The snapshot store in a directory, in MinIO, and in a bucket that misbehaves.
 
 use crate::data::download;
 use crate::data::snapshots::Store;
@@ -14,7 +14,9 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
+use std::process::{Child, Command};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 fn snapshot(taken: u64, size: usize) -> DataSnapshot {
     let (name, app) = (PathId::parse("/pay/db").unwrap(), AppId::parse("/staging/db").unwrap());
@@ -93,13 +95,67 @@ async fn a_directory_is_a_store() {
     assert_eq!(fs::read_dir(temp.path().join("new/snapshots")).unwrap().count(), 0, "every object is removed");
 }
 
+/// A MinIO server with the bucket `snapshots`. It is killed on drop.
+struct Minio {
+    process: Child,
+    port: u16,
+    dir: tempfile::TempDir,
+}
+
+impl Minio {
+    const USER: &str = "ekiden";
+    const PASSWORD: &str = "not-a-secret";
+
+    /// Returns `None` if MinIO is not installed.
+    fn start() -> Option<Self> {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir_all(dir.path().join("data/snapshots")).unwrap();
+        let log = fs::File::create(dir.path().join("log")).unwrap();
+        let port = test_ports::port();
+        let mut command = Command::new("minio");
+        command.args(["server", "--address", &format!("127.0.0.1:{port}"), "--certs-dir", "certs", "data"]);
+        command.envs([("MINIO_ROOT_USER", Self::USER), ("MINIO_ROOT_PASSWORD", Self::PASSWORD)]);
+        command.envs([("MINIO_BROWSER", "off"), ("MINIO_UPDATE", "off")]);
+        command.current_dir(dir.path()).stdout(log.try_clone().unwrap()).stderr(log);
+        Some(Self { process: command.spawn().ok()?, port, dir })
+    }
+
+    fn config(&self, password: &str) -> store::Config {
+        store::Config {
+            store: "s3://snapshots/prod".to_owned(),
+            endpoint: Some(format!("http://127.0.0.1:{}", self.port)),
+            region: Some("us-east-1".to_owned()),
+            key: Some((Self::USER.to_owned(), Plaintext::new(password.as_bytes().to_vec()))),
+        }
+    }
+
+    async fn wait_until_ready(&self) {
+        let store = Store::open(&self.config(Self::PASSWORD)).unwrap();
+        let deadline = Instant::now() + Duration::from_mins(2);
+        while let Err(error) = store.list(None).await {
+            let log = fs::read_to_string(self.dir.path().join("log")).unwrap();
+            assert!(Instant::now() < deadline, "MinIO is not ready: {error}\n{log}");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+}
+
+impl Drop for Minio {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs a bucket: AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, BUCKET"]
 async fn a_bucket_is_a_store() {
-    let var = |name| std::env::var(name).unwrap();
-    let key = Some((var("AWS_ACCESS_KEY_ID"), Plaintext::new(var("AWS_SECRET_ACCESS_KEY").into_bytes())));
-    let (store, endpoint) = (format!("s3://{}/prod", var("BUCKET")), Some(var("AWS_ENDPOINT_URL")));
-    keeps_finds_and_removes(&store::Config { store, endpoint, region: Some("us-east-1".to_owned()), key }).await;
+    let Some(minio) = Minio::start() else {
+        test_skip::skip("minio is not on PATH: run make test");
+        return;
+    };
+    minio.wait_until_ready().await;
+    keeps_finds_and_removes(&minio.config(Minio::PASSWORD)).await;
+    assert!(Store::open(&minio.config("wrong-password")).unwrap().list(None).await.is_err());
 }
 
 #[tokio::test]
