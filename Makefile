@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo test chaos disaster failover gateway services engine upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo tools build test test-all chaos disaster failover node-loss gateway services engine earlier upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -9,11 +9,15 @@ export PATH := $(TOOLS):$(PATH):/usr/sbin
 # Cuts the build time of tests to a third. An existing RUSTC_WRAPPER takes precedence.
 export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 # The setup groups that the tests need. With CI=true, a skipped test is a failure; see scripts/skip.
-TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk compose
-# Most tests wait for containers or conditions, so run one more thread than there are cores.
-THREADS := $(shell echo $$(($$(nproc) + 1)))
-# The demo builds Ekiden's own crates unoptimized, in a third of the time. OPT_LEVEL=1 reuses the build of `make test`.
-OPT_LEVEL ?= 0
+TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk compose minio nextest
+GATEWAY_TESTED_WITH := build lab docker curl openssl pebble wrk h2load traefik grpcurl autobahn echo
+# Builds the binary and every test. All test targets use this one build, because other options would select other features.
+BUILD_TESTS := cargo test --workspace --locked --no-run
+# The demo optimizes nothing and omits what only a developer needs. BUILD=tests reuses the build of `make test` instead.
+BUILD_DEMO := CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false \
+	cargo build --locked -p ekiden --config 'build.rustflags = ["-Copt-level=0"]'
+# The last release.
+FROM ?= 312b7a88
 SEED ?= 1
 MINUTES ?= 5
 ROUNDS ?= 10
@@ -25,65 +29,65 @@ help: ## Show this list
 demo: ## Start Ekiden on the local Docker daemon and deploy an app with three instances
 	scripts/setup build docker
 	scripts/ui --if-possible
-	CARGO_PROFILE_DEV_OPT_LEVEL=$(OPT_LEVEL) cargo build --workspace --locked --bin ekiden
+	$(if $(filter tests,$(BUILD)),$(BUILD_TESTS),$(BUILD_DEMO))
 	scripts/with-docker scripts/demo
 
 clean-demo: ## Remove the demo app, stop Ekiden and delete its data
 	scripts/with-docker scripts/demo stop
 	rm -rf .demo
 
-test: ## Run the unit, property, simulation and end-to-end tests, with real Docker and Consul
-	scripts/setup $(TESTED_WITH)
-	scripts/ui --if-possible
-	cargo build --workspace --locked
-	RUST_TEST_THREADS=$(THREADS) scripts/list-skips scripts/with-docker cargo test --workspace --locked --no-fail-fast
+tools: ## Install everything that CI needs, and build the database images
+	scripts/setup $(sort $(TESTED_WITH) $(GATEWAY_TESTED_WITH)) lint deny libssl
+	scripts/with-docker scripts/stack-images
 
-engine: ## Run the agent tests against another Debian suite's Docker: make engine SUITE=forky
+build: ## Build the web UI, the binary and the tests
+	scripts/setup build
+	scripts/ui --if-possible
+	$(BUILD_TESTS)
+
+test: build ## Run the unit, property, simulation and end-to-end tests; ONLY=TEXT selects tests by name
+	scripts/setup $(TESTED_WITH)
+	scripts/list-skips scripts/with-docker scripts/test $(ONLY)
+
+test-all: ## Run CI and every other test that is not a measurement (needs root)
+	.ci/run --all
+
+engine: build ## Run the agent tests against another Debian suite's Docker: make engine SUITE=forky
 	scripts/setup build lab machine docker consul
-	cargo test --workspace --locked --no-run
 	scripts/with-docker scripts/other-engine $(SUITE)
 
-upgrade: ## Test a rolling upgrade from an earlier commit under load: make upgrade FROM=COMMIT
-	scripts/setup build docker busybox
-	scripts/ui --if-possible
-	cargo build --workspace --locked
-	before=$$(scripts/earlier $(FROM)) && EKIDEN_BEFORE=$$before EKIDEN_E2E=require \
-		scripts/with-docker cargo test --locked -p tests --test e2e -- upgrade --nocapture
+earlier: ## Build the last release, or a commit, for make upgrade: make earlier FROM=COMMIT
+	scripts/setup build libssl
+	scripts/earlier $(FROM)
 
-chaos: ## Inject faults into a lab cluster and check that it recovers: make chaos MINUTES=5 SEED=1 STACK=1
+upgrade: build earlier ## Test a rolling upgrade under load from the last release, or from a commit: make upgrade FROM=COMMIT
+	scripts/setup docker busybox
+	before=$$(scripts/earlier $(FROM)) && EKIDEN_BEFORE=$$before EKIDEN_E2E=require \
+		scripts/with-docker cargo test --workspace --locked --test e2e -- upgrade:: --nocapture
+
+chaos: build ## Inject faults into a lab cluster and check that it recovers: make chaos MINUTES=5 SEED=1 STACK=1
 	scripts/setup build lab docker consul faketime
-	scripts/ui --if-possible
-	cargo build --workspace --locked
-	cargo test --workspace --locked --no-run
 	MINUTES=$(MINUTES) SEED=$(SEED) FAULTS=$(FAULTS) QUIET=$(QUIET) STACK=$(STACK) scripts/with-docker scripts/lab chaos
 
-disaster: ## Lose hosts and all servers under three databases, and recover with the printed commands
+disaster: build ## Lose hosts and all servers under three databases, and recover with the printed commands
 	scripts/setup build lab docker rclone
-	scripts/ui --if-possible
-	cargo build --workspace --locked
-	cargo test --workspace --locked --no-run
 	scripts/with-docker scripts/stack-images
 	EKIDEN_E2E=require scripts/with-docker scripts/lab disaster
 
-failover: ## Measure node and leader failover times against Docker Swarm: make failover ROUNDS=10
+failover: build ## Measure node and leader failover times against Docker Swarm: make failover ROUNDS=10
 	scripts/setup build lab docker consul faketime
-	scripts/ui --if-possible
-	cargo build --workspace --locked
-	cargo test --workspace --locked --no-run
 	ROUNDS=$(ROUNDS) scripts/with-docker scripts/lab failover::measures_ lost steady
 
-services: ## Test every type of backing service with a real server; `make test` covers only PostgreSQL
-	scripts/setup build docker
-	scripts/ui --if-possible
-	cargo build --workspace --locked
-	cargo test --workspace --locked --no-run
-	EKIDEN_E2E=require scripts/with-docker cargo test --workspace --locked --test e2e -- --ignored databases::services databases::restores
+node-loss: build ## Test that a lost host's instances are replaced, and a slow host's are not
+	scripts/setup build lab docker consul faketime
+	scripts/with-docker scripts/lab lost steady
 
-gateway: ## Test the gateway on three lab hosts with real clients; AUTOBAHN=all adds the slow WebSocket cases
-	scripts/setup build lab docker curl openssl pebble wrk h2load traefik grpcurl autobahn echo
-	scripts/ui --if-possible
-	cargo build --workspace --locked
-	cargo test --workspace --locked --no-run
+services: build ## Run only the tests of backing services, with real servers
+	scripts/setup docker nextest
+	EKIDEN_E2E=require scripts/with-docker scripts/test databases::services databases::restores
+
+gateway: build ## Test the gateway on three lab hosts with real clients; AUTOBAHN=all adds the slow WebSocket cases
+	scripts/setup $(GATEWAY_TESTED_WITH)
 	AUTOBAHN=$(AUTOBAHN) scripts/with-docker scripts/lab gateway::protocols gateway::services gateway::consolidation \
 		$(addprefix gateway::availability::,no_request_fails an_instance_stays errors_stop traefik)
 
@@ -114,9 +118,8 @@ deb: ## Build the Debian package, target/dist/ekiden_VERSION_ARCH.deb
 	scripts/release
 	scripts/deb
 
-deb-test: ## Install, use, upgrade and purge a debug package on a clean Debian with systemd (needs root)
+deb-test: build ## Install, use, upgrade and purge a debug package on a clean Debian with systemd (needs root)
 	scripts/setup build package machine
-	cargo build --workspace --locked
 	mkdir -p target/deb-test
 	objcopy --strip-all target/debug/ekiden target/deb-test/ekiden
 	scripts/deb-test "$$(COMPRESSION=none scripts/deb target/deb-test/ekiden)"

@@ -1,6 +1,6 @@
 //! A rolling upgrade, one process at a time, without failed requests.
 //!
-//! `EKIDEN_BEFORE` names the old binary, and `make upgrade FROM=COMMIT` builds it. Without it, both binaries are the
+//! `EKIDEN_BEFORE` names the old binary, and `make upgrade` builds it. Without it, both binaries are the
 //! current one, which tests a rolling restart.
 
 mod without_certificates;

@@ -73,28 +73,39 @@ fn setup_reports_other_apt_errors_immediately() {
     assert!(trouble.contains("Unable to locate package"), "{trouble}");
 }
 
-/// Returns the exit code of `.ci/run` when only `make <target>` fails.
-fn ci_exit_code(target: &str) -> Option<i32> {
+/// Runs `.ci/run` when only `make <target>` fails.
+fn run_ci(target: &str) -> Output {
     let machine = Sandbox::new(&format!("ci-{target}"), "exit 0");
-    for program in ["dirname", "nice", "setsid", "cat"] {
+    for program in ["dirname", "nice", "setsid", "setpriv", "cat"] {
         symlink(Path::new("/usr/bin").join(program), machine.0.join("bin").join(program)).expect("a link");
     }
     machine.program("make", &format!("[ \"$1\" != {target} ]"));
+    machine.program("git", "echo false");
     for dir in [".ci", "scripts"] {
         fs::create_dir_all(machine.0.join(dir)).expect("a directory");
     }
-    fs::copy(Path::new(env!("CARGO_MANIFEST_DIR")).join("../.ci/run"), machine.0.join(".ci/run")).expect("a copy");
-    symlink(machine.0.join("bin/id"), machine.0.join("scripts/setup")).expect("a link");
+    for script in [".ci/run", "scripts/low-priority"] {
+        symlink(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(script), machine.0.join(script)).expect("a link");
+    }
+    for stub in ["scripts/setup", "scripts/copy-dependencies"] {
+        symlink(machine.0.join("bin/id"), machine.0.join(stub)).expect("a link");
+    }
     let mut command = Command::new(machine.0.join("bin/bash"));
     command.arg(machine.0.join(".ci/run")).env_clear().env("PATH", machine.0.join("bin"));
-    command.output().expect("starts").status.code()
+    command.output().expect("starts")
 }
 
 #[test]
-fn ci_fails_if_any_step_fails() {
-    assert_eq!(ci_exit_code("nothing"), Some(0));
-    for target in ["lint", "test", "demo", "chaos"] {
-        assert_eq!(ci_exit_code(target), Some(1), "{target}");
+fn ci_fails_if_any_phase_fails_and_names_it() {
+    let output = run_ci("nothing");
+    assert!(output.status.success(), "{output:?}");
+    for target in ["tools", "ui", "build", "lint", "earlier", "test", "demo", "gateway", "chaos", "upgrade"] {
+        let output = run_ci(target);
+        assert_eq!(output.status.code(), Some(1), "{target}: {output:?}");
+        let text = String::from_utf8_lossy(&output.stdout);
+        let (_, table) = text.split_once("\nPhase ").expect("a table of phases");
+        let failed: Vec<_> = table.lines().filter(|row| row.ends_with("FAILED")).collect();
+        assert!(matches!(failed[..], [row] if row.starts_with(target)), "{target}: {table}");
     }
 }
 

@@ -140,13 +140,11 @@ fn postgres_restore_equals_the_original() {
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn mariadb_restore_equals_the_original() {
     restore_equals_the_original(&MARIADB, "");
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn volumes_and_snapshots_of_earlier_releases_still_work() {
     let policy = "DROP EXTENSION earthdistance; CREATE ROLE tenant; CREATE POLICY own ON items TO tenant USING (true);";
     let large_row = "CREATE TABLE files AS SELECT REPEAT(CHAR(0), 9000000) AS body;";
@@ -168,7 +166,6 @@ fn volumes_and_snapshots_of_earlier_releases_still_work() {
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn an_interrupted_first_start_begins_again() {
     for database in [POSTGRES, MARIADB] {
         let Some(project) = Project::start() else { return };

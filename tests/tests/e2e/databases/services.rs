@@ -124,31 +124,26 @@ fn postgres_keeps_its_data() {
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn mariadb_keeps_its_data() {
     keeps_its_data(&mysql("mariadb"));
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn mysql_template_works_with_mariadb() {
     keeps_its_data(&mysql("mysql"));
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn redis_keeps_its_data() {
     keeps_its_data(&redis("redis"));
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn valkey_template_works_with_redis() {
     keeps_its_data(&redis("valkey"));
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn memcached_serves_its_app_within_its_memory_limit() {
     let Some(project) = Project::start() else { return };
     project.run("auth policy set / --no-root --parameter none");
@@ -161,7 +156,6 @@ fn memcached_serves_its_app_within_its_memory_limit() {
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn the_steps_for_a_major_version_keep_the_rows() {
     let Some(project) = Project::start() else { return };
     let client = postgres();
@@ -177,7 +171,6 @@ fn the_steps_for_a_major_version_keep_the_rows() {
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn a_preview_gets_anonymized_rows_and_its_own_password() {
     let Some(project) = Project::start() else { return };
     let client = postgres();
@@ -198,7 +191,6 @@ fn a_preview_gets_anonymized_rows_and_its_own_password() {
 }
 
 #[test]
-#[ignore = "slow: make services"]
 fn a_chosen_password_may_contain_quotes() {
     for client in [postgres(), redis("redis"), mysql("mariadb")] {
         let Some(project) = Project::start() else { return };
