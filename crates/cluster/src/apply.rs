@@ -313,7 +313,7 @@ impl Applier<'_> {
         self.state.moment
     }
 
-    /// Returns the wall-clock time, for display.
+    /// Returns the wall-clock time, for display and for dates.
     fn time(&self) -> Timestamp {
         self.state.time
     }

@@ -280,7 +280,7 @@ impl State {
         self.index
     }
 
-    /// Returns the wall-clock time of the last applied entry. It can go backwards, so use it only for display.
+    /// Returns the wall-clock time of the last applied entry. It can go backwards, so do not time delays with it.
     pub const fn time(&self) -> Timestamp {
         self.time
     }

@@ -1,7 +1,7 @@
-//! The two clocks that the leader stamps on log entries: wall-clock time for display, and cluster time for timeouts.
+//! The two clocks that the leader stamps on log entries: wall-clock time for dates, and cluster time for timeouts.
 //!
-//! Wall clocks can jump, which would distort any delay measured with them. So a [`Timestamp`] only identifies versions
-//! and is displayed.
+//! Wall clocks can jump, which would distort any delay measured with them. So a [`Timestamp`] only identifies versions,
+//! is displayed, and decides what follows the calendar, such as schedules and expiry dates.
 
 use jiff::SignedDuration;
 use jiff::civil::{DateTime, date};
