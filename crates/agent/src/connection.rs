@@ -46,6 +46,13 @@ enum Disconnect {
     Refused(String),
 }
 
+impl Disconnect {
+    /// Returns whether a server rejected the agent because its node was removed. Only the text tells.
+    fn is_node_removal(&self) -> bool {
+        matches!(self, Self::Refused(reason) if reason.contains(NODE_REMOVED))
+    }
+}
+
 fn with_cause(error: &link::Error) -> String {
     match std::error::Error::source(error) {
         Some(cause) => format!("{error}: {cause}"),
@@ -100,7 +107,7 @@ impl Connector {
             {
                 tracing::error!(server = call.server, reason, "refused");
             }
-            if matches!(&ended, Disconnect::Refused(reason) if reason.contains(NODE_REMOVED)) {
+            if ended.is_node_removal() {
                 let _ = self.events.send(Event::Input(Input::Revoked));
             }
             let how = match ended {
@@ -368,5 +375,22 @@ async fn write(
             Ok(Err(error)) => return error.into(),
             Err(_) => return Disconnect::TimedOut,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recognizes_the_removal_of_its_node_by_every_release() {
+        for reason in [
+            "the certificate of agent 000000000000002a was revoked: its node was forgotten, or it was invited anew.",
+            "the certificate of agent 000000000000002a was revoked because its node was removed or rejoined.",
+        ] {
+            assert!(Disconnect::Refused(reason.to_owned()).is_node_removal(), "{reason}");
+            assert!(!Disconnect::Connect(reason.to_owned()).is_node_removal(), "only a server's rejection counts");
+        }
+        assert!(!Disconnect::Refused("the peer uses protocol version 2".to_owned()).is_node_removal());
     }
 }

@@ -15,8 +15,8 @@ use std::sync::Arc;
 /// The protocol version. The scheduler rejects agents with a different one.
 pub const PROTOCOL: u32 = 1;
 
-/// Part of the reason with which every release refuses the agent of a removed node.
-pub const NODE_REMOVED: &str = "was revoked because its node was removed";
+/// Follows `the certificate of agent ID` in the reason with which every release rejects the agent of a removed node.
+pub const NODE_REMOVED: &str = "was revoked";
 
 /// An instruction to run or stop one instance.
 ///

@@ -186,7 +186,7 @@ pub enum ConnectionRejection {
     },
     /// The agent's node was removed, or it rejoined after this certificate was issued.
     #[error(
-        "the certificate of agent {agent:016x} {NODE_REMOVED} or rejoined. To rejoin, run \
+        "the certificate of agent {agent:016x} {NODE_REMOVED} because its node was removed or rejoined. To rejoin, run \
          `ekiden server join-token agent --node-id {agent:016x}` on a server, run its output on the node, and \
          restart the agent"
     )]
