@@ -27,7 +27,7 @@ use crate::text;
 use clap::Args;
 use scan::{Content, Entry, Listing};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use wire::codes::Code;
 use wire::v3::DroppedObject;
@@ -67,6 +67,9 @@ pub(crate) struct PreparedApply {
     pub(crate) files: Vec<String>,
     dir: String,
     skipped: Vec<String>,
+    env: Option<String>,
+    /// The environments whose secrets files were not read.
+    unread_secrets: BTreeSet<String>,
 }
 
 impl DirectoryName {
@@ -93,11 +96,12 @@ impl DirectoryOptions {
         let env = options.reading.env.as_deref();
         let listing = scan::scan(session, dir, env)?;
         let unused_values = environments::check(dir, &listing, env)?;
-        let Listing { entries, skipped, warnings, .. } = listing;
+        let known = environments::names(&listing);
+        let Listing { entries, skipped, warnings, other_secrets } = listing;
         for warning in warnings.iter().chain(&unused_values) {
             session.note_toned("warning: ", Tone::Busy, warning);
         }
-        check_not_empty(dir, &entries, env)?;
+        check_not_empty(dir, &entries, env, &known)?;
         let app_files: Vec<&Entry> = entries.iter().filter(|it| matches!(it.content, Content::Apps { .. })).collect();
         let sources = read_apps(
             session,
@@ -149,6 +153,12 @@ impl DirectoryOptions {
             files: entries.into_iter().map(|it| it.name).collect(),
             dir: dir.to_owned(),
             skipped,
+            env: env.map(str::to_owned),
+            unread_secrets: other_secrets
+                .iter()
+                .filter_map(|name| encrypted_secrets::environment_of(name))
+                .map(str::to_owned)
+                .collect(),
         })
     }
 }
@@ -167,11 +177,22 @@ impl PreparedApply {
         };
         match err.violations.iter().find_map(secret) {
             Some(message) => Error::new(Kind::Invalid, message).hint("change it with `ekiden secret edit`"),
-            None if err.code.as_deref() == Some(Code::SecretMissing.name()) => {
-                err.hint(format!("add it to the directory with `ekiden secret edit {}`", text::shell_path(&self.dir)))
-            }
+            None if err.code.as_deref() == Some(Code::SecretMissing.name()) => self.explain_missing_secret(err),
             None => self.deploy.locate_errors(err),
         }
+    }
+
+    fn explain_missing_secret(&self, err: Error) -> Error {
+        let option = self.env.as_ref().map(|env| format!(" --env {}", text::shell_word(env))).unwrap_or_default();
+        let mut hint =
+            format!("add it to the directory with `ekiden secret edit {}{option}`", text::shell_path(&self.dir));
+        if self.env.is_none() && !self.unread_secrets.is_empty() {
+            let names = Vec::from_iter(self.unread_secrets.iter().map(String::as_str)).join(" or ");
+            hint = format!("pass `--env` if the secrets file of {names} has it; otherwise {hint}");
+        }
+        // The server's own advice would set the secret outside the directory.
+        let message = err.message.split_once(": create it").map_or(&*err.message, |(problem, _)| problem).into();
+        Error { message, ..err }.hint(hint)
     }
 
     /// Fails if a dropped object comes from a file that still exists but was skipped, because that file is damaged.
@@ -193,14 +214,24 @@ impl PreparedApply {
     }
 }
 
+/// Returns the environments that the files below `dir` have values for, or none if they cannot be read.
+pub(crate) fn known_environments(session: &Session<'_>, dir: &str) -> Vec<String> {
+    scan::scan(session, dir, None).map(|listing| environments::names(&listing)).unwrap_or_default()
+}
+
 /// Fails if the directory has none of Ekiden's files, or if none of them knows the environment.
-fn check_not_empty(dir: &str, entries: &[Entry], env: Option<&str>) -> Result<()> {
+fn check_not_empty(dir: &str, entries: &[Entry], env: Option<&str>, known: &[String]) -> Result<()> {
     if entries.is_empty() {
         let what = format!("{dir} has no app files, policy files or secrets; nothing was changed");
         return Err(Error::new(Kind::Invalid, what).hint("create an app file with `ekiden init`"));
     }
     let Some(env) = env.filter(|_| !entries.iter().any(|it| it.has_environments)) else { return Ok(()) };
-    let hint = format!("add `environments: {{ {env}: ... }}` to an app file, or remove `--env`");
+    let add = format!("add `environments: {{ {env}: ... }}` to an app file");
+    let hint = if known.is_empty() {
+        format!("{add}, or remove `--env`")
+    } else {
+        format!("pass one of the directory's environments ({}), or {add}", known.join(", "))
+    };
     Err(Error::new(Kind::Invalid, format!("no file in {dir} defines the environment `{env}`")).hint(hint))
 }
 

@@ -46,7 +46,32 @@ impl State {
             }
             self.check_service_owner(request, app, &defined)?;
         }
-        Ok(())
+        match self.repeated_environment(request) {
+            Some((object, owner)) => reject(object, owner),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns an environment that a directory's first apply without one would repeat, and an object of both.
+    ///
+    /// The two may share some apps, from files without `environments`, as long as each has one of its own.
+    fn repeated_environment(&self, request: &ApplyCommand) -> Option<(ObjectId, &str)> {
+        let own = &request.directory;
+        if !own.environment.is_empty() || self.applied_from(own).next().is_some() {
+            return None;
+        }
+        let defined: BTreeSet<&AppId> = request.deploy.apps.iter().map(|it| &it.0.id).collect();
+        let objects: Vec<ObjectId> =
+            request.objects().filter(|it| defined.is_empty() || it.kind == ObjectKind::App).collect();
+        let mut others = self.directories();
+        others.retain(|other| other.name == own.name && !request.may_change(&other.environment));
+        others.into_iter().find_map(|other| {
+            let is_shared = |object: &&ObjectId| self.live_records(object).any(|record| record.directory == *other);
+            let shared = objects.iter().find(is_shared)?;
+            let adds_nothing = objects.iter().all(|object| is_shared(&object));
+            let has_all_its_apps = self.apps_from(other).all(|app| defined.contains(&app));
+            (adds_nothing || has_all_its_apps).then(|| (shared.clone(), other.environment.as_str()))
+        })
     }
 
     /// Returns the records of an object in environments that the command may not change.

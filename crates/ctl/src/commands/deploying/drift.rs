@@ -3,7 +3,7 @@
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::manifest::directory::DirectoryName;
+use crate::manifest::directory::{DirectoryName, known_environments};
 use crate::output::table::{Cell, Table, Tone};
 use crate::{diff, text};
 use clap::Args;
@@ -38,9 +38,7 @@ impl Drift {
         let options = options.chain(self.name.given.iter().map(|name| format!(" --name {}", text::shell_word(name))));
         let apply = format!("ekiden apply {dir}{}", options.collect::<String>());
         let (drift, value) = session.request::<v3::Drift>(request).await.map_err(|err| match err.kind {
-            Kind::NotFound => {
-                err.hint(format!("run `{apply}` first, or pass the --env and --name that it was applied with"))
-            }
+            Kind::NotFound => err.hint(self.not_applied_hint(session, &apply)),
             _ => err,
         })?;
         let printed = if session.is_json() { session.json(&value) } else { print(session, &drift) };
@@ -57,6 +55,19 @@ impl Drift {
         let what = format!("{} since the last apply", text::count(drift.changes.len(), "change"));
         session.note(&format!("{what}; `{apply}` restores what the files define"));
         Err(Error::new(Kind::HasChanges, what))
+    }
+
+    /// Advises `apply` only if its environment cannot be a forgotten or misspelled one.
+    fn not_applied_hint(&self, session: &Session<'_>, apply: &str) -> String {
+        const OPTIONS: &str = "pass the --env and --name that it was applied with";
+        let known = known_environments(session, &self.dir);
+        if self.env.as_ref().map_or(known.is_empty(), |env| known.contains(env)) {
+            format!("run `{apply}` first, or {OPTIONS}")
+        } else if known.is_empty() {
+            OPTIONS.to_owned()
+        } else {
+            format!("{OPTIONS}; its environments are {}", known.join(", "))
+        }
     }
 }
 

@@ -41,6 +41,13 @@ pub(super) fn check(dir: &str, listing: &Listing, env: Option<&str>) -> Result<V
     Ok(warnings)
 }
 
+/// Returns the environments that the files have values for, apart from the secrets files of the applied one.
+pub(super) fn names(listing: &Listing) -> Vec<String> {
+    let in_files = listing.entries.iter().flat_map(|entry| &entry.environments).map(String::as_str);
+    let of_secrets = listing.other_secrets.iter().filter_map(|name| encrypted_secrets::environment_of(name));
+    in_files.chain(of_secrets).collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect()
+}
+
 /// Returns whether one name may be a misspelling or an abbreviation of the other.
 pub(crate) fn is_similar(one: &str, other: &str) -> bool {
     nearest(one, &[other]).is_some() || one.starts_with(other) || other.starts_with(one)

@@ -313,3 +313,26 @@ async fn drift_exits_with_2_and_hides_environment_values() {
     let output = fake.run_as(&user, "drift --name demo --env test").await;
     assert!(output.contains("no drift in 3 objects within /demo") && output.contains("-- exit 0"), "{output}");
 }
+
+#[tokio::test]
+async fn hints_lead_to_a_forgotten_or_misspelled_environment() {
+    let secrets = [("secrets.production.enc.yaml", ""), ("secrets.staging.enc.yaml", "")];
+    let (user, _dir) = user_with(&[("ekiden.yaml", WEB), secrets[0], secrets[1]]);
+    let detail = "App '/demo/web' uses the secret '/demo/key': create it with `ekiden secret set /demo/key`";
+    let missing = json!({ "type": "/v3/errors/E0131", "title": "", "status": 422, "code": "E0131", "detail": detail, "hint": "" });
+    let not_applied = json!({ "message": "the directory has not been applied" });
+    let mut fake = FakeServer::new().on(PLAN, 422, missing).on("GET /v3/drift?directory=demo", 404, &not_applied);
+    for env in ["prodution", "staging"] {
+        fake = fake.on(&format!("GET /v3/drift?directory=demo&environment={env}"), 404, &not_applied);
+    }
+    for (line, expect, wrong) in [
+        ("apply", "pass `--env` if the secrets file of production or staging has it", "secret set"),
+        ("apply --env live", "environments (production, staging)", "remove `--env`"),
+        ("drift --name demo", "its environments are production, staging", "ekiden apply"),
+        ("drift --name demo --env prodution", "its environments are production, staging", "ekiden apply"),
+        ("drift --name demo --env staging", "`ekiden apply . --env staging --name demo` first", "its environments"),
+    ] {
+        let output = fake.run_as(&user, line).await;
+        assert!(output.contains(expect) && !output.contains(wrong), "{line}: {output}");
+    }
+}

@@ -42,10 +42,23 @@ async fn no_mistake_in_the_options_changes_another_environment() {
 async fn harmless_apply_without_the_environment_takes_nothing_from_it() {
     let world = cluster();
     apply(&world, &in_environment("production", shop("live"))).await;
-    apply(&world, &with(shop("live"), json!({ "adopt": true }))).await;
+    apply(&world, &with(shop("live"), json!({ "overrideEnvironments": ["production"] }))).await;
     assert_rejected(&world, &shop("test"), "E0240").await;
     apply(&world, &in_environment("production", shop("new"))).await;
     assert_eq!(key_of(&world, "/shop/web"), "new");
+}
+
+#[tokio::test]
+async fn first_apply_without_the_environment_needs_apps_of_its_own() {
+    let world = cluster();
+    let directory =
+        |apps: &[&str]| json!({ "directory": "shop", "apps": apps.iter().map(|id| app(id, 1)).collect::<Vec<_>>() });
+    apply(&world, &in_environment("production", directory(&["/shop/web", "/tools/report"]))).await;
+    for apps in [&["/shop/web", "/tools/report"][..], &["/shop/web"], &["/shop/web", "/shop/new", "/tools/report"]] {
+        assert_rejected(&world, &directory(apps), "E0240").await;
+        assert_rejected(&world, &with(directory(apps), json!({ "adopt": true })), "E0240").await;
+    }
+    apply(&world, &directory(&["/dev/web", "/tools/report"])).await;
 }
 
 #[tokio::test]
