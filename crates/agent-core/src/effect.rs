@@ -172,6 +172,13 @@ pub enum Input {
         /// The error message.
         reason: String,
     },
+    /// The result of a check of the volumes in [`super::Agent::mounted_volumes`].
+    VolumesChecked {
+        /// The instance that runs on them.
+        instance: InstanceId,
+        /// One of their directories no longer exists.
+        is_missing: bool,
+    },
     /// A timer tick.
     Tick,
 }

@@ -42,7 +42,7 @@ pub use effect::{
     SaveDiagnosticsResult, SavedDiagnostics, SavedInstance, SavedState,
 };
 pub use health::{FailedResponse, HealthChecker, ProbeOutcome};
-pub use machine::{Agent, Counts, GatewayAccess, RunningInstance, Settings};
+pub use machine::{Agent, Counts, GatewayAccess, MountedVolumes, RunningInstance, Settings};
 pub use plan::{Container, ContainerAction, DesiredState, Exit, classify_exit, next};
 pub use pod::{ContainerRole, InstanceContainer, fold, fold_list};
 pub use volumes::{SANDBOX, VolumeDirAction, dir_name, mount_point, volume_dir_action};

@@ -6,9 +6,11 @@ mod gateway;
 mod inventory;
 mod reconcile;
 mod results;
+mod volume_checks;
 mod volume_deletes;
 
 pub use gateway::GatewayAccess;
+pub use volume_checks::MountedVolumes;
 
 use super::daemon_status::DaemonStatus;
 use super::readiness::ReadinessProber;
@@ -227,6 +229,7 @@ impl Agent {
             Input::ConsulWriters { writers } => self.writers = writers,
             Input::WritersGone { gone } => self.set_gone_writers(gone),
             Input::DependencyStatus { reason } => self.dependency_error = reason,
+            Input::VolumesChecked { instance, is_missing } => self.on_volumes_checked(instance, is_missing),
             Input::Tick => self.dirty.extend(self.instances.keys()),
         }
         self.reconcile(now);

@@ -152,8 +152,14 @@ impl Harness {
 }
 
 fn report(sequence: u64, n: u32, seen: ObservedState) -> Output {
-    let observation =
-        Observation { instance: instance(n), checks_version: Timestamp(1_000), trial: None, seen, evidence: None };
+    let observation = Observation {
+        instance: instance(n),
+        checks_version: Timestamp(1_000),
+        trial: None,
+        seen,
+        evidence: None,
+        volume_missing: false,
+    };
     Output::Report { sequence, observations: vec![observation], destroyed: vec![] }
 }
 

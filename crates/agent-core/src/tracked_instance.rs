@@ -96,6 +96,8 @@ pub(super) struct TrackedInstance {
     pub(super) starting_ip: Option<String>,
     /// The stop in progress.
     pub(super) stop: Option<PendingStop>,
+    /// The last check found that the directory of one of its volumes no longer exists.
+    pub(super) volume_missing: bool,
 }
 
 /// New health checks on trial. They take effect only after passing for the minimum healthy time, so a misconfigured
@@ -178,6 +180,7 @@ impl TrackedInstance {
             drain: None,
             starting_ip: None,
             stop: None,
+            volume_missing: false,
         }
     }
 
@@ -337,7 +340,9 @@ impl TrackedInstance {
     pub(super) fn to_observation(&self, seen: ObservedState) -> Observation {
         let trial = self.trial.as_ref().and_then(|it| it.checks.cause());
         let evidence = self.diagnostics.as_ref().and_then(|it| it.evidence.clone());
-        Observation { instance: self.id(), checks_version: self.checks_version, trial, seen, evidence }
+        // An orphan is reported for its adoption, which servers store in any format version.
+        let volume_missing = self.volume_missing && self.is_running() && !self.orphan;
+        Observation { instance: self.id(), checks_version: self.checks_version, trial, seen, evidence, volume_missing }
     }
 
     /// Returns the data needed to adopt it, if it is a running orphan.

@@ -6,6 +6,7 @@
 mod anonymize;
 mod command;
 mod compress;
+mod damage;
 mod download;
 mod pack;
 mod restore;

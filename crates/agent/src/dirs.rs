@@ -138,6 +138,11 @@ impl Dirs {
         Ok(())
     }
 
+    /// Returns whether the directory of any of these persistent volumes is known not to exist.
+    pub(crate) fn is_any_volume_missing(&self, reservation: InstanceId, container_paths: &[String]) -> bool {
+        container_paths.iter().any(|path| matches!(self.volume(reservation, path).try_exists(), Ok(false)))
+    }
+
     /// Deletes a reservation's volumes and their data.
     pub(crate) fn destroy_volumes(&self, reservation: InstanceId) -> Result<(), Error> {
         let dir = self.reservation_dir(reservation);
@@ -271,6 +276,20 @@ mod tests {
         dirs.destroy_volumes(id(1)).unwrap();
         dirs.make_volumes(id(1), &["data"]).unwrap();
         assert!(dirs.volume(id(1), "data").is_dir(), "a destroyed volume is not reported as lost");
+    }
+
+    #[test]
+    fn finds_a_volume_that_was_deleted_alone_or_with_a_parent() {
+        let paths = ["data", "/var/lib/db"];
+        for depth in 0..3 {
+            let temp = tempfile::tempdir().unwrap();
+            let dirs = Dirs::new(temp.path());
+            dirs.make_volumes(id(1), &paths).unwrap();
+            let is_missing = || dirs.is_any_volume_missing(id(1), &paths.map(str::to_owned));
+            assert!(!is_missing());
+            fs::remove_dir_all(dirs.volume(id(1), paths[1]).ancestors().nth(depth).unwrap()).unwrap();
+            assert!(is_missing(), "{depth}");
+        }
     }
 
     #[test]

@@ -470,6 +470,11 @@ impl Docker {
         self.pull_image(image, login).await
     }
 
+    /// Returns the name of this node.
+    pub(crate) fn node(&self) -> &NodeId {
+        &self.inner.place.node
+    }
+
     /// Pulls the images that the node lacks, or that a start would pull anyway. Returns why one is unavailable.
     pub(crate) async fn ensure_images(
         &self,

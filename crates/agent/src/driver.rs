@@ -12,7 +12,9 @@ use crate::metrics::Metrics;
 use crate::probe::Prober;
 use crate::state::{Error as StateError, StateWriter};
 use crate::stats::{Meter, Running};
-use agent_core::{Agent, Container, Input, ListedContainer, Note, OperationResult, Output, Probe, ProbeOutcome};
+use agent_core::{
+    Agent, Container, Input, ListedContainer, MountedVolumes, Note, OperationResult, Output, Probe, ProbeOutcome,
+};
 use futures::{StreamExt, TryFutureExt};
 use model::catalog::Owner;
 use model::protocol::{AdoptableOrphan, FromAgent, PullRequest, PullResult};
@@ -35,6 +37,9 @@ const MAX_PROBES: usize = 64;
 
 /// How often the loop signals liveness and checks its blocking pools.
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often the agent checks that the volumes of its running instances exist.
+const VOLUME_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long shutdown waits for the final save.
 const FINAL_SAVE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -132,6 +137,8 @@ impl Driver {
         let mut keep_at: Option<Instant> = None;
         let mut pulse = interval(LIVENESS_INTERVAL);
         pulse.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut volume_checks = interval(VOLUME_CHECK_INTERVAL);
+        volume_checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.agent.handle(Input::Tick, self.clock.now());
         loop {
             self.gateway.publish(&self.agent, &self.docker);
@@ -154,6 +161,8 @@ impl Driver {
                     self.publish_running();
                     self.data.make_room(|| self.agent.assigned_resources());
                 }
+                // Checks must not pile up behind a hung disk.
+                _ = volume_checks.tick(), if !self.is_stalled => self.check_volumes(),
                 () = sleep_until_some(keep_at.filter(|_| !self.is_saving)) => {
                     keep_at = None;
                     self.save_state();
@@ -177,6 +186,22 @@ impl Driver {
             self.is_stalled = reason.is_some();
             self.agent.handle(Input::DependencyStatus { reason }, self.clock.now());
         }
+    }
+
+    /// Starts a check that the volumes of the running instances exist.
+    fn check_volumes(&self) {
+        let mounted = self.agent.mounted_volumes();
+        if mounted.is_empty() {
+            return;
+        }
+        let (pool, dirs, events) = (self.disk_pool.clone(), self.dirs.clone(), self.events.clone());
+        let check = move || {
+            for MountedVolumes { instance, reservation, container_paths } in mounted {
+                let is_missing = dirs.is_any_volume_missing(reservation, &container_paths);
+                let _ = events.send(Event::Input(Input::VolumesChecked { instance, is_missing }));
+            }
+        };
+        tokio::spawn(async move { pool.run(check).await });
     }
 
     fn publish_running(&self) {

@@ -337,6 +337,7 @@ impl FakeControlPlane {
             trial: None,
             seen,
             evidence: None,
+            volume_missing: false,
         }];
         let report = Command::Report { node: instance.node.clone(), observations, destroyed: Vec::new() };
         let _ = self.apply(Principal::Agent(instance.node.clone()), report);

@@ -80,7 +80,10 @@ impl DataBackupTask {
                 self.start_verification(&mut seen, request).await;
             }
             self.remove_expired(&state, app, &mut seen).await;
-            self.observed.insert(id, Tracked { seen, version: app.current.version, check_at: report.check_at });
+            self.observed.insert(
+                id,
+                Tracked { seen, version: app.current.version, import: app.import.clone(), check_at: report.check_at },
+            );
         }
     }
 
@@ -164,9 +167,10 @@ fn observe(seen: &mut Observation, state: &State, app: &App, stores: &Stores) {
     for (node, list) in stores {
         if let Ok(list) = list {
             let snapshots = list.iter().filter(|it| it.0.app == app.id).cloned().collect();
-            seen.stores.insert(node.clone(), Listing { snapshots, error: None });
+            seen.stores.insert(node.clone(), Listing { snapshots, ..Listing::default() });
         }
     }
+    seen.find_shared_stores(&previous);
     let sources = backups::sources(state, app);
     seen.attempts.retain(|volume, _| sources.iter().any(|it| it.volume == *volume));
     for node in sources.iter().map(|it| it.node) {

@@ -17,7 +17,7 @@ use model::{
     App, AppSettings, BACKUP_CLOCK_SKEW_MS, BackupPolicy, DataSnapshot, Health, InitialData, Instance, InstanceId,
     NodeId, PathId, Timestamp,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A backup is late once the next one is due too, but after no less and no more than these times.
 const LATE_MS_MIN: u64 = 60 * 1000;
@@ -52,6 +52,8 @@ pub struct Listing {
     pub snapshots: Vec<(DataSnapshot, DataState)>,
     /// Why the latest listing failed.
     pub error: Option<String>,
+    /// The nodes that listed the same store when they last responded.
+    pub shared_with: BTreeSet<NodeId>,
 }
 
 /// A request to an agent.
@@ -132,7 +134,31 @@ impl Status {
     }
 }
 
+impl Listing {
+    fn contains(&self, snapshot: &DataSnapshot) -> bool {
+        self.snapshots.iter().any(|(listed, _)| listed.id() == snapshot.id())
+    }
+}
+
 impl Observation {
+    /// Notes which of the new listings show the same store. A directory stays shared while its other nodes are down.
+    pub fn find_shared_stores(&mut self, previous: &BTreeMap<NodeId, Listing>) {
+        let peers_of = |node: &NodeId, store: &Listing| {
+            let intact = || store.snapshots.iter().filter(|it| it.1 == DataState::Kept).map(|(snapshot, _)| snapshot);
+            let newest = intact().max_by_key(|snapshot| snapshot.taken).filter(|it| it.origin.node_local);
+            let Some(newest) = newest else { return BTreeSet::new() };
+            let listing_it = self.stores.iter().filter(|(peer, other)| *peer != node && other.contains(newest));
+            // Without a snapshot in common, the node has been given another store.
+            let before = previous.get(node).filter(|before| intact().any(|snapshot| before.contains(snapshot)));
+            let absent = before.into_iter().flat_map(|it| &it.shared_with).filter(|it| !self.stores.contains_key(*it));
+            listing_it.map(|(peer, _)| peer).chain(absent).cloned().collect()
+        };
+        let found: Vec<_> = self.stores.iter().map(|(node, store)| peers_of(node, store)).collect();
+        for (store, peers) in self.stores.values_mut().zip(found) {
+            store.shared_with = peers;
+        }
+    }
+
     /// Returns every copy of a snapshot, with its node.
     fn copies(&self) -> impl Iterator<Item = (&NodeId, &DataSnapshot, &DataState)> {
         self.stores.iter().flat_map(|(node, store)| store.snapshots.iter().map(move |it| (node, &it.0, &it.1)))
@@ -250,7 +276,10 @@ impl Assessor<'_> {
             status: if last.is_some() { Status::Ok } else { Status::Pending },
             reason: None,
             last: last.cloned(),
-            only_on: last.and_then(|it| self.only_node(it)),
+            only_on: source
+                .zip(last)
+                .filter(|(source, last)| self.is_only_on(source.node, last))
+                .map(|it| it.0.node.clone()),
             keep: self.policy.keep,
             next,
             take: None,
@@ -309,10 +338,10 @@ impl Assessor<'_> {
         own.filter(move |it| volume.zip(it.0.origin.volume).is_none_or(|(wanted, found)| wanted == found))
     }
 
-    /// Returns the node that has the only copy of a snapshot. A directory that several nodes list is shared.
-    fn only_node(&self, snapshot: &DataSnapshot) -> Option<NodeId> {
-        let mut nodes = self.seen.copies().filter(|it| it.1.id() == snapshot.id()).map(|it| it.0);
-        nodes.next().filter(|_| snapshot.origin.node_local && nodes.next().is_none()).cloned()
+    /// Returns whether a node has the only copy of a snapshot. A directory that several nodes list is shared.
+    fn is_only_on(&self, node: &NodeId, snapshot: &DataSnapshot) -> bool {
+        let mut stores = self.seen.stores.iter().filter(|(_, store)| store.contains(snapshot));
+        snapshot.origin.node_local && stores.all(|(owner, store)| owner == node && store.shared_with.is_empty())
     }
 
     /// Returns why a backup cannot start now.

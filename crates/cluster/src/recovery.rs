@@ -61,7 +61,7 @@ pub fn losses<'a>(state: &'a State, app: &'a App) -> Vec<Loss<'a>> {
     for volume in state.active_volumes(app).filter(|it| !it.unused) {
         let is_running = state.volume_user(volume).is_some_and(|it| it.is_running());
         let code = app.last_failure.as_ref().and_then(|failure| failure.code.as_ref());
-        let has_disappeared =
+        let has_failed_to_start =
             matches!(code, Some(FailureCode::VolumeDisappeared { volume: id, .. }) if *id == volume.id);
         let Some(node) = state.node(&volume.node) else { continue };
         let mut orphans =
@@ -70,7 +70,7 @@ pub fn losses<'a>(state: &'a State, app: &'a App) -> Vec<Loss<'a>> {
             losses.push(Loss::Unreachable(volume));
         } else if let Some((orphan, _)) = orphans.next().filter(|_| !is_running) {
             losses.push(Loss::Occupied(volume, *orphan));
-        } else if has_disappeared && !is_running && app.desired_count() > 0 {
+        } else if (volume.has_disappeared || (has_failed_to_start && !is_running)) && app.desired_count() > 0 {
             losses.push(Loss::Disappeared(volume));
         }
     }

@@ -20,6 +20,7 @@ pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>, cluster: Cl
         taken: it.taken.to_string(),
         app: it.app.to_string(),
         volumes: it.volumes.clone(),
+        source_volume: it.origin.volume.map(|volume| volume.to_string()),
         size: mib(it.bytes),
         kept_size: mib(it.kept_bytes),
         status: status.to_owned(),

@@ -1,6 +1,7 @@
 //! Explains the status of apps, deployments, instances and nodes, and suggests commands to run next.
 
 use super::native::{BREAKER_OPEN_REASON, deployment_report, failure_diagnostics, instance_counts, is_held_by_breaker};
+use super::summary::import_error;
 use super::{app_map, app_status, pod, task_id};
 use cluster::dry_run::evacuation::{DrainPreview, Unmovable, UnmovableReason};
 use cluster::dry_run::suggestion::{self, Fix, Suggestion};
@@ -39,23 +40,27 @@ pub fn explanation(state: &State, app: &App, now: ClusterTime) -> v3::Explanatio
         reason: reason.name().to_owned(),
         detail: detail.clone(),
     });
-    let is_well = matches!(how.word, StatusKind::Running | StatusKind::Suspended) && !app.is_blocked();
+    let is_well = matches!(how.word, StatusKind::Running | StatusKind::Suspended)
+        && !app.is_blocked()
+        && state.n_failing_new_checks(app) == 0;
     // No change of the definition helps an app that waits for its data.
     let is_held = LaunchHold::of(state, app).is_some() || !recovery::losses(state, app).is_empty();
     let needs_room = matches!(how.word, StatusKind::Waiting | StatusKind::Lost) && !is_held;
     let closest = needs_room.then(|| suggestion::closest(state, app, now)).flatten();
     let suggestions = if needs_room { suggestion::of(state, app, now) } else { Vec::new() };
+    let mut sentences = match deployment {
+        Some(it) => explain::deployment(state, it, now),
+        None if is_well => Vec::new(),
+        None => explain::sentences(state, app, now),
+    };
+    sentences.extend(import_error(state, app, now).map(|error| format!("{}: its last import failed: {error}", app.id)));
     v3::Explanation {
         app: app.id.to_string(),
         how: app_status(&how),
         instances: instance_counts(state, app),
         missing: waiting.as_ref().map_or(0, |it| it.count),
         deployment: app.deployment.map(|it| it.to_string()),
-        waiting: match deployment {
-            Some(it) => explain::deployment(state, it, now),
-            None if is_well => Vec::new(),
-            None => explain::sentences(state, app, now),
-        },
+        waiting: sentences,
         reasons: reasons.collect(),
         nodes: nodes.filter(|_| !is_held).collect(),
         closest: closest.map(|it| v3::ClosestNode {

@@ -72,7 +72,7 @@ fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) 
         Loss::Occupied(..) => ("data-unreachable", format!("an orphan on node {node} still runs on its volume")),
     };
     let backup = recovery::last_good_backup(state, app, loss, usable).map(|it| it.id().to_string());
-    let (command, advice) = match recovery::remedy(state, app, loss) {
+    let (command, mut advice) = match recovery::remedy(state, app, loss) {
         Remedy::AdoptOrphan(orphan) => {
             run(format!("ekiden node orphan adopt {orphan}"), "keep the container that has it")
         }
@@ -92,6 +92,13 @@ fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) 
         Remedy::RemoveApp => run(format!("ekiden app remove {id}"), "remove the app, which has no data any more"),
         Remedy::Import => import_advice(state, app, loss, backup.as_deref()),
     };
+    // No container has the volume, which is also how an app looks that was removed after the cluster's backup.
+    if matches!(loss, Loss::Missing(missing) if missing.cause == MissingCause::Unconfirmed) && app.instances.is_empty()
+    {
+        advice = format!(
+            "{advice}; if you removed the app after the cluster's backup, run `ekiden app remove {id}` instead"
+        );
+    }
     RecoveryStep {
         kind: kind.to_owned(),
         id: id.to_string(),
@@ -152,7 +159,8 @@ fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&str>)
         is_same && matches!(import.outcome, Some(ImportOutcome::Failed(_)))
     });
     if has_failed {
-        let verify = format!("if `ekiden data verify {backup}` finds it damaged, an older backup is advised instead");
+        let verify =
+            format!("if `ekiden data verify {backup}` cannot restore it either, an older backup is advised instead");
         return (command, format!("{first}{advice}; its last import failed, and {verify}"));
     }
     (command, first + &advice)

@@ -3,7 +3,7 @@
 use super::task_id;
 use cluster::scheduling::rollout;
 use cluster::scheduling::status::{self, Status};
-use cluster::{App, AppId, ClusterTime, Failure, Policy, Run, RunCause, RunSpec, State, Tally};
+use cluster::{App, AppId, ClusterTime, Failure, ImportOutcome, Policy, Run, RunCause, RunSpec, State, Tally};
 use model::settings::Dropped;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::v2::Number;
@@ -17,6 +17,10 @@ const LABELS_MAX: usize = 32;
 
 /// Failure messages are truncated to this length. The explain endpoints have the full text.
 const MESSAGE_BYTES_MAX: usize = 200;
+
+/// How long after its start a failed import is reported. The app has returned to its previous data, so nothing else
+/// would end the report.
+const IMPORT_ERROR_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// Renders a summary. `in_list` shortens it.
 pub fn summary(state: &State, it: &App, now: ClusterTime, in_list: bool) -> v3::AppSummary {
@@ -37,6 +41,7 @@ pub fn summary(state: &State, it: &App, now: ClusterTime, in_list: bool) -> v3::
         digest: image(run).and_then(|it| run.digests.get(it)).cloned(),
         deployment: it.deployment.map(|it| it.to_string()),
         last_failure: it.last_failure.as_ref().map(|failure| short_failure(&it.id, failure)),
+        import_error: import_error(state, it, now).map(shorten),
         job: it.is_job().then(|| job(state, it, now, in_list)),
         dropped_settings: it
             .dropped
@@ -100,6 +105,7 @@ fn instances(state: &State, it: &App, now: ClusterTime) -> v3::AppInstances {
         healthy: new.serving + old.serving,
         unhealthy: new.unhealthy + old.unhealthy,
         lost: new.lost + old.lost,
+        failing_new_checks: state.n_failing_new_checks(it),
         checked: it.has_checks(),
     }
 }
@@ -150,15 +156,26 @@ pub fn image(run: &RunSpec) -> Option<&str> {
     Some(first.unwrap_or(&run.image)).filter(|it| !it.is_empty())
 }
 
-fn short_failure(app: &AppId, it: &Failure) -> v3::FailureSummary {
-    let message = it.message();
+/// Returns why the app's last import failed, if that is recent.
+pub(super) fn import_error<'a>(state: &State, app: &'a App, now: ClusterTime) -> Option<&'a str> {
+    let import = app.import.as_ref()?;
+    let Some(ImportOutcome::Failed(error)) = &import.outcome else { return None };
+    let is_recent = state.clock(now).since_ms(import.started) < IMPORT_ERROR_MS;
+    (is_recent && import.started >= app.current.configured).then_some(error)
+}
+
+fn shorten(message: &str) -> String {
     let end = message.floor_char_boundary(MESSAGE_BYTES_MAX);
+    if end < message.len() { format!("{}…", &message[..end]) } else { message.to_owned() }
+}
+
+fn short_failure(app: &AppId, it: &Failure) -> v3::FailureSummary {
     v3::FailureSummary {
         at: time::print(it.at),
         task: task_id(app, it.instance),
         node: it.node.to_string(),
         version: time::print(it.version),
-        message: if end < message.len() { format!("{}…", &message[..end]) } else { message },
+        message: shorten(&it.message()),
     }
 }
 

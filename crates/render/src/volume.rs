@@ -1,5 +1,6 @@
 //! Persistent volumes and imports.
 
+use cluster::scheduling::explain;
 use cluster::{
     App, AppSpec, ClusterTime, Import, ImportOutcome, Reservation, RetentionReason, State, Timestamp, Volume,
     VolumeNotice, VolumeRole,
@@ -61,23 +62,30 @@ pub fn import(state: &State, app: &App, it: &Import) -> v3::Import {
         Some(ImportOutcome::Cancelled) => ("cancelled", None),
     };
     let mut loading = state.active_volumes(app).filter(|volume| it.loads(volume.id) && !it.loaded.contains(&volume.id));
-    let progress = match loading.find_map(|volume| state.volume_user(volume)) {
-        None => "waiting for an instance to be placed",
-        Some(instance) if instance.is_running() => "waiting for the health checks",
-        Some(instance) if instance.message.is_empty() => "starting",
-        Some(instance) => instance.message.as_str(),
+    let progress = || match loading.find_map(|volume| state.volume_user(volume)) {
+        None => placement_progress(state, app),
+        Some(instance) if instance.is_running() => "waiting for the health checks".to_owned(),
+        Some(instance) if instance.message.is_empty() => "starting".to_owned(),
+        Some(instance) => instance.message.clone(),
     };
     v3::Import {
         id: it.entry.to_string(),
         app: app.id.to_string(),
         snapshot: it.source.as_ref().map(|it| it.snapshot().to_string()),
         status: status.to_owned(),
-        progress: it.outcome.is_none().then(|| progress.to_owned()),
+        progress: it.outcome.is_none().then(progress),
         waits_for_start: it.outcome.is_none() && app.desired_count() == 0,
         error,
         started_at: time::print(it.started),
         previous_volumes: it.previous.iter().map(ToString::to_string).collect(),
     }
+}
+
+fn placement_progress(state: &State, app: &App) -> String {
+    let Some(sentence) = explain::placement_failure(state, app, state.moment()) else {
+        return "waiting for an instance to be placed".to_owned();
+    };
+    sentence.strip_prefix(&format!("{}: ", app.id)).unwrap_or(&sentence).to_owned()
 }
 
 /// Explains which volumes the new instances of an app get.

@@ -166,7 +166,14 @@ fn observations(checks_version: Timestamp) -> Vec<Observation> {
     ]
     .into_iter()
     .zip(0..)
-    .map(|(seen, n)| Observation { instance: instance(n), checks_version, trial: None, seen, evidence: None })
+    .map(|(seen, n)| Observation {
+        instance: instance(n),
+        checks_version,
+        trial: None,
+        seen,
+        evidence: None,
+        volume_missing: false,
+    })
     .collect()
 }
 
@@ -437,8 +444,14 @@ fn rollout_changes() -> [(&'static str, Command); 3] {
     let result = model::protocol::PullResult { app, run: Timestamp(4), error: Some("no such layer".to_owned()) };
     let readiness = Readiness { closed_port: Some("refused".to_owned()), ..Readiness::default() };
     let seen = ObservedState::Running { ip: None, health: Health::Unknown, checks: Vec::new(), readiness };
-    let waiting =
-        Observation { instance: instance(1), checks_version: Timestamp(5), trial: None, seen, evidence: None };
+    let waiting = Observation {
+        instance: instance(1),
+        checks_version: Timestamp(5),
+        trial: None,
+        seen,
+        evidence: None,
+        volume_missing: false,
+    };
     [
         ("execute_pull", Command::Execute { steps: vec![pull] }),
         ("report_pull", Command::ReportPull { node: node.clone(), result }),

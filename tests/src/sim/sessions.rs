@@ -53,6 +53,7 @@ impl World {
             trial: None,
             seen: ObservedState::Removed,
             evidence: None,
+            volume_missing: false,
         };
         let node = self.nodes[n].id();
         let observations = foreign.map(gone).into_iter().collect();

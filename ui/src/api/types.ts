@@ -1324,6 +1324,8 @@ export interface AppSummary {
   deployment?: string;
   /** The last instance failure. */
   lastFailure?: ShortFailure | null;
+  /** Why its last import failed, truncated to 200 bytes. Absent after a day, or once its definition has changed. */
+  importError?: string;
   /** Job details, if the app is a job. */
   job?: Job | null;
   /** The labels. Lists include at most 32 and omit long ones. */
@@ -1348,6 +1350,8 @@ export interface AppInstances {
   lost: number;
   /** Running instances that have an earlier definition than the desired one. Absent if there are none. */
   outdated?: number;
+  /** Running instances that fail changed health checks, and keep their earlier ones. Absent if there are none. */
+  failingNewChecks?: number;
   /** Whether the app has health checks. */
   checked: boolean;
 }
@@ -3167,6 +3171,8 @@ export interface DataSnapshot {
   app: string;
   /** Container paths of the source volumes. Absent if the app's dump command produced the data. */
   volumes?: string[];
+  /** The ID of the source volume. Absent if the app has none, or if an earlier release took the snapshot. */
+  sourceVolume?: string;
   /** MiB of data. */
   size: Number;
   /** MiB used in the store. */

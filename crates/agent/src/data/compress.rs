@@ -39,3 +39,30 @@ pub(super) fn read_chunks(from: impl Read, mut consume: impl FnMut(Vec<u8>) -> b
         }
     }
 }
+
+/// Reads a whole file, and returns how it is damaged, if it is.
+///
+/// # Errors
+///
+/// Fails if `from` does, which proves nothing about the file.
+pub(super) fn find_damage(from: impl Read) -> io::Result<Option<String>> {
+    let mut source = Watched { from, has_failed: false };
+    let read = io::copy(&mut zstd::Decoder::new(&mut source)?, &mut io::sink());
+    match read {
+        Ok(_) => Ok(None),
+        Err(error) if source.has_failed => Err(error),
+        Err(error) => Ok(Some(error.to_string())),
+    }
+}
+
+/// A reader that remembers whether it has failed.
+struct Watched<R> {
+    from: R,
+    has_failed: bool,
+}
+
+impl<R: Read> Read for Watched<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.from.read(buffer).inspect_err(|_| self.has_failed = true)
+    }
+}

@@ -83,6 +83,9 @@ impl Data {
         if is_raw && let Err(error) = self.discard_incomplete(docker, pending.reservation).await {
             tracing::warn!(%instance, error, "cannot delete data that was not anonymized; the next start deletes it");
         }
+        if pending.restore.is_some() && !abandoned.is_cancelled() {
+            self.check_for_damage(&pending.snapshot, docker.node()).await;
+        }
         docker.abort_start(instance, failed(&pending.snapshot.id(), &reason)).await
     }
 
@@ -176,7 +179,11 @@ impl Data {
                 self.on_disk(move |dirs| dirs.mark_restoring(reservation, instance, &id)).await?;
             }
             if restore.is_none() {
-                self.unpack_volumes(reservation, &snapshot, spec, progress, abandoned).await?;
+                let unpacked = self.unpack_volumes(reservation, &snapshot, spec, progress, abandoned).await;
+                if unpacked.is_err() && !abandoned.is_cancelled() {
+                    self.check_for_damage(&snapshot, docker.node()).await;
+                }
+                unpacked?;
             }
             Ok((is_raw || restore.is_some()).then_some(Pending { reservation, snapshot, restore, anonymize }))
         };

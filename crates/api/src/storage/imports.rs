@@ -6,7 +6,7 @@ use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
-use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, NodeId, SnapshotName, VolumeChange};
+use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, InstanceId, NodeId, SnapshotName, VolumeChange};
 use http::StatusCode;
 use model::protocol::{DataQuery, DataState};
 use wire::parse::{self, ImportRequest};
@@ -35,6 +35,8 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
     let replaced = state.active_volumes(app).filter(|it| options.volume.is_none_or(|chosen| chosen == it.id));
     let nodes = replaced.filter_map(|it| state.node(&it.node)).filter(|it| it.is_schedulable());
     let nodes: Vec<NodeId> = nodes.map(|it| it.id().clone()).collect();
+    let active = state.active_volumes(app).map(|volume| volume.id);
+    let volumes: Vec<InstanceId> = active.chain(app.missing.iter().map(|volume| volume.id)).collect();
     let base_ids: Vec<_> = state.base_ids(&id).collect();
     drop(state);
     let source = match name {
@@ -44,7 +46,11 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
                 "snapshot {name} is for apps in {group}; take one with a name in a group that contains {id}"
             )));
         }
-        Some(name) => Some(validate(name, &spec, &nodes, &data::query_all_agents(api, &DataQuery::List).await)?),
+        Some(name) => {
+            let stores = data::query_all_agents(api, &DataQuery::List).await;
+            check_one_instance(&name, &id, &volumes, options.volume, &stores)?;
+            Some(validate(name, &spec, &nodes, &stores)?)
+        }
         None => None,
     };
     api.submit(request, Command::ChangeVolumes { change: VolumeChange::Import { app: id.clone(), source, options } })
@@ -69,6 +75,42 @@ async fn latest(api: &Api, id: &AppId) -> Result<v3::Import, Error> {
     let import = app.import.as_ref();
     let import = import.ok_or_else(|| Error::NotFound(Missing::Other, format!("{id} has had no import")))?;
     Ok(render::import(&state, app, import))
+}
+
+/// Rejects a name with snapshots of several volumes for an app that has several `volumes`. Its newest snapshot could
+/// give one instance the data of another.
+fn check_one_instance(
+    name: &SnapshotName,
+    app: &AppId,
+    volumes: &[InstanceId],
+    chosen: Option<InstanceId>,
+    stores: &Stores,
+) -> Result<(), Error> {
+    let listed = stores.iter().flat_map(|(_, list)| list.iter().flatten());
+    let named = listed.filter(|(snapshot, state)| snapshot.name == name.name && *state == DataState::Kept);
+    let named: Vec<&DataSnapshot> = named.map(|(snapshot, _)| snapshot).collect();
+    let of_volume = |volume: InstanceId| named.iter().filter(move |snapshot| snapshot.origin.volume == Some(volume));
+    let n_sources = volumes.iter().filter(|volume| of_volume(**volume).next().is_some()).count();
+    let is_ambiguous = n_sources > 1 || data::select(name, stores).is_err();
+    if name.taken.is_some() || volumes.len() < 2 || !is_ambiguous {
+        return Ok(());
+    }
+    let commands = volumes.iter().filter(|volume| chosen.is_none_or(|id| id == **volume)).filter_map(|volume| {
+        let usable = of_volume(*volume).filter(|snapshot| !snapshot.has_failed_verification());
+        let newest = usable.max_by_key(|snapshot| snapshot.taken)?;
+        Some(format!("`ekiden data import {app} {} --volume {volume}`", newest.id()))
+    });
+    let commands = commands.collect::<Vec<_>>().join(" or ");
+    let advice = if commands.is_empty() {
+        "Choose one from `ekiden data list`".to_owned()
+    } else {
+        format!("To restore one volume from its own newest snapshot, run {commands}")
+    };
+    Err(Error::NotImportable(format!(
+        "the name {} is ambiguous, because each instance of {app} has its own volume and snapshots; nothing was \
+         changed. {advice}. Without `--volume`, an import replaces every volume",
+        name.name
+    )))
 }
 
 /// Finds the snapshot and checks that the app can load it on each of `nodes`.

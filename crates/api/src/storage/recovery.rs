@@ -6,7 +6,7 @@ use crate::transport::error::Error;
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
-use cluster::{DataSnapshot, PathId, State, Verification, VerificationOutcome, recovery};
+use cluster::{DataSnapshot, PathId, State, recovery};
 use model::protocol::{DataQuery, DataState};
 use wire::v3;
 
@@ -32,6 +32,5 @@ async fn usable_snapshots(api: &Api) -> Vec<DataSnapshot> {
     let stores = query_all_agents(api, &DataQuery::List).await;
     let listed = stores.into_iter().flat_map(|(_, snapshots)| snapshots.unwrap_or_default());
     let intact = listed.filter(|(_, state)| *state == DataState::Kept).map(|(snapshot, _)| snapshot);
-    let has_failed = |it: &Verification| matches!(it.outcome, VerificationOutcome::Failed(_));
-    intact.filter(|snapshot| !snapshot.verification.as_deref().is_some_and(has_failed)).collect()
+    intact.filter(|snapshot| !snapshot.has_failed_verification()).collect()
 }

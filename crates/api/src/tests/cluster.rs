@@ -160,7 +160,7 @@ async fn adopts_orphans_that_agent_has_records_of() {
         let readiness = cluster::Readiness::default();
         let seen = ObservedState::Running { ip: None, health: cluster::Health::Unknown, checks: Vec::new(), readiness };
         let (checks_version, trial, evidence) = (cluster::Timestamp(1_000), None, None);
-        let seen = Observation { instance, checks_version, trial, seen, evidence };
+        let seen = Observation { instance, checks_version, trial, seen, evidence, volume_missing: false };
         AdoptableOrphan { assignment: cluster::testing::assignment(instance, spec), seen }
     };
     world.fake.set_orphan_records("n1", vec![remembered(ids[0], "/a", false), remembered(ids[1], "/b", true)]);

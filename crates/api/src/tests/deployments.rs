@@ -222,6 +222,7 @@ async fn reports_failure_diagnostics() {
         trial: None,
         seen: ObservedState::Ended(Termination { kind: TerminationKind::Failed, exit_code: Some(137), message }),
         evidence: Some(Arc::new(evidence)),
+        volume_missing: false,
     };
     let (node, observations) = (instance.node.clone(), vec![observation]);
     let report = Command::Report { node: node.clone(), observations, destroyed: Vec::new() };

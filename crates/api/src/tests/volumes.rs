@@ -2,7 +2,8 @@
 
 use super::harness::{TestApi, app};
 use cluster::state::format_version::FORMAT_VERSION;
-use cluster::{Command, Principal};
+use cluster::{Command, Principal, Termination, TerminationKind, VOLUME_DISAPPEARED};
+use model::protocol::ObservedState;
 use serde_json::{Value, json};
 
 /// A cluster that runs `/shop/db`, which has a volume.
@@ -125,4 +126,113 @@ async fn recovery_names_the_import_that_the_cluster_accepts() {
     assert_eq!(world.call("POST /v3/imports/shop/db", body).await.json()["status"], "running");
     world.fake.settle();
     assert_eq!((steps().await, statuses(&world).await), (json!([]), vec![json!("in-use")]));
+}
+
+/// Makes the start of the instance on a volume fail.
+fn fail_start(world: &TestApi, volume: &Value, message: String) {
+    loop {
+        world.fake.plan();
+        let state = world.fake.state();
+        let Some(stopping) = state.instances().find(|instance| !instance.is_desired()) else { break };
+        world.fake.report(stopping, ObservedState::Removed);
+    }
+    let state = world.fake.state();
+    let instance = state.instances().find(|instance| instance.reservation.unwrap().to_string() == *volume).unwrap();
+    let end = Termination { kind: TerminationKind::NotStarted, exit_code: None, message };
+    world.fake.report(instance, ObservedState::Ended(end));
+}
+
+#[tokio::test]
+async fn recovery_leads_back_to_the_newer_volume_after_a_vanished_one_was_restored() {
+    let world = setup().await;
+    let steps = async || world.call("GET /v3/recovery", Value::Null).await.json()["steps"].clone();
+    let restore = async |volume: &Value| world.call("POST /v3/volumes/restore", json!({ "volumes": [volume] })).await;
+    world.call("POST /v3/data", json!({ "app": "/shop/db" })).await;
+    world.call("POST /v3/imports/shop/db", json!({ "snapshot": "/shop/db" })).await;
+    world.fake.settle();
+    let all = volumes(&world).await;
+    let (vanished, newer) = (&all[0]["id"], &all[1]["id"]);
+    restore(vanished).await;
+    fail_start(
+        &world,
+        vanished,
+        format!(
+            "volume {} {VOLUME_DISAPPEARED}: /data is missing. If the node's disk is not mounted, mount it",
+            vanished.as_str().unwrap()
+        ),
+    );
+    assert_eq!(steps().await[0]["command"], format!("ekiden volume restore {}", newer.as_str().unwrap()));
+    assert_eq!(restore(newer).await.status, 200);
+    world.fake.settle();
+    assert_eq!((steps().await, &volumes(&world).await[1]["healthy"]), (json!([]), &json!(true)));
+}
+
+#[tokio::test]
+async fn failed_import_is_reported_for_a_day() {
+    let world = setup().await;
+    let error = async || world.call("GET /v3/apps/shop/db", Value::Null).await.json()["importError"].clone();
+    world.call("POST /v3/imports/shop/db", json!({ "empty": true })).await;
+    fail_start(&world, &volumes(&world).await[1]["id"], "no space left".to_owned());
+    world.fake.settle();
+    assert_eq!(error().await, "no space left");
+    let explained = world.call("GET /v3/apps/shop/db/explain", Value::Null).await.json();
+    assert_eq!(explained["waiting"], json!(["/shop/db: its last import failed: no space left"]));
+    world.fake.advance_ms(24 * 60 * 60 * 1000);
+    assert_eq!(error().await, Value::Null);
+}
+
+#[tokio::test]
+async fn import_that_cannot_be_placed_says_why() {
+    let world = setup().await;
+    for node in world.fake.state().nodes() {
+        world.fake.apply(Principal::Leader, Command::MarkLost { node: node.id().clone() }).unwrap();
+    }
+    let import = world.call("POST /v3/imports/shop/db", json!({ "empty": true, "force": true })).await.json();
+    assert!(import["progress"].as_str().unwrap().contains("no eligible node: 2 nodes are unavailable"), "{import}");
+}
+
+#[tokio::test]
+async fn name_with_snapshots_of_several_instances_leads_to_the_import_of_one_volume() {
+    for order in [[0, 1], [1, 0]] {
+        let world = setup().await;
+        world.call("PUT /v2/apps/shop/db", json!({ "instances": 2 })).await;
+        world.fake.settle();
+        let all = volumes(&world).await;
+        let mut imports = Vec::new();
+        for volume in order.map(|n| &all[n]) {
+            let request = json!({ "app": "/shop/db", "instance": volume["instance"] });
+            let taken = world.call("POST /v3/data", request).await.json();
+            assert_eq!(taken["sourceVolume"], volume["id"]);
+            imports.push([taken["id"].as_str(), volume["id"].as_str()].map(|id| id.unwrap().to_owned()));
+        }
+        let rejected = world.call("POST /v3/imports/shop/db", json!({ "snapshot": "/shop/db" })).await;
+        for [snapshot, volume] in &imports {
+            let command = format!("`ekiden data import /shop/db {snapshot} --volume {volume}`");
+            assert!(rejected.json()["code"] == "E0223" && rejected.text.contains(&command), "{}", rejected.text);
+        }
+        let [snapshot, volume] = &imports[0];
+        let import = world.call("POST /v3/imports/shop/db", json!({ "snapshot": snapshot, "volume": volume })).await;
+        assert_eq!(import.json()["previousVolumes"], json!([volume]));
+    }
+}
+
+#[tokio::test]
+async fn app_that_runs_nowhere_after_a_cluster_restore_may_have_been_removed() {
+    let world = setup().await;
+    let first_entry = cluster::restored::first_entry(cluster::Timestamp(1_000_000));
+    world.fake.restore(cluster::State::clone(&world.fake.state()).restored(first_entry, cluster::Member::default()));
+    for node in world.fake.state().nodes() {
+        world.fake.add_node(node.id().as_str(), 4, 4096);
+        let report =
+            Command::ReportInventory { node: node.id().clone(), unassigned: vec![], inventory: Some(Box::default()) };
+        world.fake.apply(Principal::Agent(node.id().clone()), report).unwrap();
+    }
+    world.fake.advance_ms(60_000);
+    world.fake.settle();
+    let steps = async || world.call("GET /v3/recovery", Value::Null).await.json()["steps"].clone();
+    let step = steps().await[0].clone();
+    assert!(step["advice"].as_str().unwrap().contains("`ekiden app remove /shop/db`"), "{step}");
+    world.call("DELETE /v2/apps/shop/db", Value::Null).await;
+    world.fake.settle();
+    assert_eq!((steps().await, statuses(&world).await), (json!([]), vec![json!("retained")]));
 }

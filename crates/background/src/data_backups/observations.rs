@@ -1,7 +1,7 @@
 //! What the leader has observed of apps' scheduled backups. It is a cache of the snapshot stores.
 
 use cluster::backups::{self, Observation, REFRESH_MS, Report};
-use cluster::{App, AppId, DataSnapshot, NodeId, PathId, State, Timestamp, Version};
+use cluster::{App, AppId, DataSnapshot, Import, NodeId, PathId, State, Timestamp, Version};
 use model::protocol::DataState;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,6 +16,8 @@ pub(crate) struct Tracked {
     pub(crate) seen: Observation,
     /// The app's version at the time.
     pub(crate) version: Version,
+    /// The app's latest import at the time. One that fails may mark a backup as damaged.
+    pub(crate) import: Option<Arc<Import>>,
     /// When to observe it again.
     pub(crate) check_at: Timestamp,
 }
@@ -41,7 +43,8 @@ impl DataBackups {
                 continue;
             };
             let was_clock_set_back = it.check_at > now.plus_ms(REFRESH_MS);
-            if it.check_at <= now || was_clock_set_back || it.version != app.current.version {
+            let has_changed = it.version != app.current.version || it.import != app.import;
+            if it.check_at <= now || was_clock_set_back || has_changed {
                 due.insert(app.id.clone(), it.seen.clone());
             }
             all.insert(app.id.clone(), it);

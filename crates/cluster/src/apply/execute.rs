@@ -140,7 +140,7 @@ impl Applier<'_> {
             }
             let disk_bytes = kept.unwrap_or(extra_bytes);
             let unused = self.state.reservations.get(&reservation).is_none_or(|it| it.unused);
-            let has_data = self.state.reservations.get(&reservation).is_some_and(|it| it.has_data);
+            let known = self.state.reservations.get(&reservation);
             let record = Reservation {
                 id: reservation,
                 app: app.clone(),
@@ -149,7 +149,8 @@ impl Applier<'_> {
                 holder: Some(id),
                 pending_removal: false,
                 unused,
-                has_data,
+                has_data: known.is_some_and(|it| it.has_data),
+                has_disappeared: known.is_some_and(|it| it.has_disappeared),
                 role: VolumeRole::Active,
             };
             self.state.reservations.insert(reservation, Arc::new(record));

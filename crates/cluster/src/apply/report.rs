@@ -48,11 +48,12 @@ impl Applier<'_> {
     /// Applies one observation. Returns whether it changed anything.
     pub(super) fn observe(&mut self, instance: &Arc<Instance>, observation: Observation) -> bool {
         let (reported, seen) = (observation.evidence.clone(), changes_state(instance, &observation));
+        let has_volume_changed = self.observe_volume(instance, &observation);
         if seen {
             self.apply_observation(instance, observation);
         }
         let kept = reported.is_some_and(|it| self.store_diagnostics(instance, &it));
-        seen || kept
+        seen || kept || has_volume_changed
     }
 
     fn apply_observation(&mut self, instance: &Arc<Instance>, observation: Observation) {
@@ -240,7 +241,8 @@ impl State {
             return *seen == ObservedState::Removed && orphans.is_some_and(|it| it.contains_key(id));
         };
         let is_wanted = || observation.evidence.is_some() && self.needs_diagnostics(*id);
-        instance.node == *node && (changes_state(instance, observation) || is_wanted())
+        let changes_volume = || self.outdated_volume(instance, observation).is_some();
+        instance.node == *node && (changes_state(instance, observation) || is_wanted() || changes_volume())
     }
 }
 

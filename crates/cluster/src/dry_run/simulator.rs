@@ -194,7 +194,8 @@ impl DryRun {
         for (id, seen) in seen {
             let Some(instance) = self.state.instance(id).filter(|it| !self.state.is_unreachable(it)) else { continue };
             let checks_version = self.state.assignment(instance).policy;
-            let observation = Observation { instance: id, checks_version, trial: None, seen, evidence: None };
+            let observation =
+                Observation { instance: id, checks_version, trial: None, seen, evidence: None, volume_missing: false };
             by_node.entry(instance.node.clone()).or_default().push(observation);
         }
         let mut any = false;

@@ -195,8 +195,11 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: ClusterTime) -> St
         return format!("{id}: {count} to launch; the cluster has no nodes: start an agent");
     }
     if *n_declining as usize == state.n_nodes() {
-        let why: Vec<_> =
-            reasons.iter().filter(|it| it.1 > 0).map(|(it, n, _)| format!("{} on {n}", it.name())).collect();
+        let mut holders = state.active_volumes(app).filter_map(|volume| state.instance(volume.holder?));
+        if holders.any(|holder| !holder.is_desired() && !state.is_unreachable(holder)) {
+            return format!("{id}: {count} to launch; waiting for its previous instance to release its volume");
+        }
+        let why: Vec<_> = reasons.iter().filter(|it| it.1 > 0).map(|(reason, n, _)| reason.describe(*n)).collect();
         let example =
             nodes.iter().next_back().map(|(node, _, detail)| format!("; {node}: {detail}")).unwrap_or_default();
         let hint = rollout::own_port_conflict(state, app).map_or_else(String::new, |port| {
@@ -254,7 +257,12 @@ fn instance_wait(state: &State, app: &App, instance: &Instance, now: ClusterTime
         return Some(format!("{are} not ready: {}", truncate_quote(cause)));
     }
     if app.is_instance_healthy(instance) {
-        return if app.is_rolling_out() { healthy_instance_wait(state, app, instance, now, grammar) } else { None };
+        let fails_new_checks = instance.trial.is_some() && !app.has_current_health(instance);
+        return if app.is_rolling_out() || fails_new_checks {
+            healthy_instance_wait(state, app, instance, now, grammar)
+        } else {
+            None
+        };
     }
     let cause = instance.checks.iter().filter(|it| !it.alive).find_map(|it| it.last_failure_cause.clone());
     Some(match (cause, instance.health) {

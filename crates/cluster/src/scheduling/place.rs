@@ -67,6 +67,23 @@ impl Reason {
         }
     }
 
+    /// Describes `n` nodes that reject an instance for this reason, such as `2 nodes lack free memory`.
+    pub fn describe(self, n: u32) -> String {
+        let (nodes, lack, fail, are) =
+            if n == 1 { ("node", "lacks", "fails", "is") } else { ("nodes", "lack", "fail", "are") };
+        let (verb, object) = match self {
+            Self::UnfulfilledRole => (lack, "the required role"),
+            Self::UnfulfilledConstraint => (fail, "a constraint"),
+            Self::NoCorrespondingReservationFound => (lack, "a free volume of the app"),
+            Self::AgentMaintenance => (are, "unavailable"),
+            Self::InsufficientCpus => (lack, "free CPU"),
+            Self::InsufficientMemory => (lack, "free memory"),
+            Self::InsufficientDisk => (lack, "free disk"),
+            Self::InsufficientPorts => (lack, "free host ports"),
+        };
+        format!("{n} {nodes} {verb} {object}")
+    }
+
     /// Returns a short label for display.
     pub const fn label(self) -> &'static str {
         match self {

@@ -31,7 +31,7 @@ pub enum StatusKind {
     Failed,
     /// A job has no run in progress.
     Idle,
-    /// Fewer instances are healthy than desired.
+    /// Fewer instances are healthy than desired, or one has lost its volume.
     Degraded,
     /// The app runs as desired.
     Running,
@@ -130,9 +130,9 @@ pub const RULES: [Rule; 10] = [
     Rule { word: StatusKind::Idle, description: "it is a job with no run in progress", matches: |it| it.wanted == 0 },
     Rule {
         word: StatusKind::Degraded,
-        description: "fewer instances are healthy than desired",
+        description: "fewer instances are healthy than desired, or one has lost its volume",
         // A job is not degraded while its instance starts.
-        matches: |it| it.serving < it.wanted && !it.app.is_job(),
+        matches: |it| (it.serving < it.wanted && !it.app.is_job()) || it.has_lost_volume(),
     },
     Rule { word: StatusKind::Running, description: "no other status applies", matches: |_| true },
 ];
@@ -207,6 +207,10 @@ impl<'a> Facts<'a> {
         }
     }
 
+    fn has_lost_volume(&self) -> bool {
+        self.state.active_volumes(self.app).any(|volume| volume.has_disappeared)
+    }
+
     /// Returns what a missing instance waits for, if it is not capacity.
     fn awaited(&self) -> Option<&'static str> {
         let Self { state, app, now, .. } = *self;
@@ -276,6 +280,7 @@ impl<'a> Facts<'a> {
             StatusKind::Deploying if *wanted == 0 && app.held.is_none() => "stopping".to_owned(),
             StatusKind::Deploying if app.held.is_some() => "waiting for its turn".to_owned(),
             StatusKind::Deploying => format!("{} of {wanted}", self.state.tally(app).new.serving.min(*wanted)),
+            StatusKind::Degraded if self.has_lost_volume() => "data missing".to_owned(),
             StatusKind::Degraded => format!("{serving} of {wanted}"),
             StatusKind::Suspended | StatusKind::Idle | StatusKind::Running => String::new(),
         }
@@ -295,9 +300,12 @@ impl<'a> Facts<'a> {
     }
 }
 
-/// Returns the most common rejection reason. Ties go to the later placement filter.
+/// Returns the most common reason of the available nodes, if there are any. Ties go to the later placement filter.
 pub fn top_rejection_reason(declined: &BTreeMap<Reason, u32>) -> &'static str {
-    declined.iter().max_by_key(|it| *it.1).map_or("no node", |it| it.0.label())
+    declined
+        .iter()
+        .max_by_key(|(reason, n)| (**reason != Reason::AgentMaintenance, **n))
+        .map_or("no node", |it| it.0.label())
 }
 
 /// Returns a short description of a failure.

@@ -146,7 +146,7 @@ pub(crate) const NESTED_SNAPSHOTS: u32 = 12;
 const DIRECTORIES: u32 = 11;
 
 /// Apps wait for missing volumes, a restored cluster adopts what its agents run, and a service has one instance.
-pub(crate) const MISSING_VOLUMES: u32 = 12;
+pub const MISSING_VOLUMES: u32 = 12;
 
 /// An apply cannot change the objects of another environment.
 pub(crate) const SEPARATE_ENVIRONMENTS: u32 = 12;
@@ -202,6 +202,7 @@ impl Command {
             Self::ChangeVolumes { change: VolumeChange::Import { options, .. } } if !model::is_default(options) => {
                 MISSING_VOLUMES
             }
+            Self::Report { observations, .. } if observations.iter().any(|it| it.volume_missing) => MISSING_VOLUMES,
             Self::Execute { steps } if steps.contains(&Step::FinishRestore) => MISSING_VOLUMES,
             Self::AdoptOrphans { adoptions, .. }
                 if adoptions.iter().flat_map(|it| &it.orphans).any(|it| !model::is_default(&it.hints)) =>

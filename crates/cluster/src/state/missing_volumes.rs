@@ -1,6 +1,7 @@
 //! Queries about the data that apps wait for, and about volumes that may still have a writer.
 
 use crate::state::State;
+use model::protocol::{Observation, ObservedState};
 use model::{App, Instance, InstanceId, NodeStatus, Reservation};
 
 impl State {
@@ -25,6 +26,13 @@ impl State {
     /// Returns whether any app waits for this volume.
     pub fn is_awaited(&self, volume: InstanceId) -> bool {
         self.apps.values().any(|app| app.missing.iter().any(|it| it.id == volume))
+    }
+
+    /// Returns an instance's volume if the observation shows that it has disappeared, or is back.
+    pub(crate) fn outdated_volume(&self, instance: &Instance, observation: &Observation) -> Option<&Reservation> {
+        let volume = self.reservations.get(&instance.reservation?)?;
+        let is_running = matches!(observation.seen, ObservedState::Running { .. }) && !instance.has_ended();
+        (is_running && volume.has_disappeared != observation.volume_missing).then_some(volume)
     }
 
     /// Returns the instance that may still write to a volume, if its node cannot confirm that it has stopped.

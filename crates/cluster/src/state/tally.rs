@@ -68,6 +68,15 @@ impl State {
         tally
     }
 
+    /// Counts the instances that fail changed health checks, which have therefore not taken effect.
+    pub fn n_failing_new_checks(&self, app: &App) -> u32 {
+        let on_trial = self.kinds(&app.id).filter(|(_, _, one)| {
+            one.is_desired() && one.is_running() && !self.is_unreachable(one) && !app.has_current_health(one)
+        });
+        let instances = on_trial.flat_map(|(_, members, _)| members.ids()).filter_map(|id| self.instance(*id));
+        instances.filter(|instance| instance.trial.is_some()).count() as u32
+    }
+
     /// Returns whether the desired number of instances are healthy. During a rollout only new ones count.
     pub(crate) fn is_fully_healthy(&self, app: &App) -> bool {
         let Tally { new, old, .. } = self.tally(app);

@@ -200,7 +200,7 @@ fn report(state: &State, dice: &mut SeededRng) -> Command {
             (_, 4) if dice.roll(4) == 0 => ObservedState::Removed,
             _ => running(dice),
         };
-        Some(Observation { instance: it.id, checks_version, trial: None, seen, evidence: None })
+        Some(Observation { instance: it.id, checks_version, trial: None, seen, evidence: None, volume_missing: false })
     });
     Command::Report { node: one.node.clone(), observations: observations.collect(), destroyed: Vec::new() }
 }

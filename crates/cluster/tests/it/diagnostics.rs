@@ -28,7 +28,14 @@ fn report_diagnostics(
 ) -> Result<Applied, Rejected> {
     let it = cluster.state.instance(instance).expect("a known instance");
     let (node, checks_version) = (it.node.clone(), it.checks_version);
-    let observation = Observation { instance, checks_version, trial: None, seen, evidence: Some(evidence(output)) };
+    let observation = Observation {
+        instance,
+        checks_version,
+        trial: None,
+        seen,
+        evidence: Some(evidence(output)),
+        volume_missing: false,
+    };
     cluster.submit(Command::Report { node, observations: vec![observation], destroyed: Vec::new() })
 }
 

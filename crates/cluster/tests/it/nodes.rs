@@ -192,6 +192,7 @@ fn orphan_is_stopped_only_on_request() {
         trial: None,
         seen: ObservedState::Removed,
         evidence: None,
+        volume_missing: false,
     }];
     let report = |node: &str| Command::Report { node: name(node), observations: removed.clone(), destroyed: vec![] };
     assert_eq!(cluster.submit(report("n2")), Err(Rejected::NoChange), "only its own agent can confirm the removal");
@@ -336,6 +337,7 @@ fn stopping_orphan_holds_its_port_until_removed() {
         trial: None,
         seen: ObservedState::Removed,
         evidence: None,
+        volume_missing: false,
     };
     cluster.submit(Command::Report { node: name("n1"), observations: vec![seen], destroyed: Vec::new() }).unwrap();
     assert_eq!(cluster.wanted("/web").len(), 1);

@@ -164,7 +164,8 @@ impl Cluster {
     /// Reports an instance's state under the health checks of version `judged_by`.
     pub(crate) fn report_with_checks(&mut self, checks_version: Version, instance: InstanceId, seen: ObservedState) {
         let node = self.state.instance(instance).expect("a known instance").node.clone();
-        let observations = vec![Observation { instance, checks_version, trial: None, seen, evidence: None }];
+        let observations =
+            vec![Observation { instance, checks_version, trial: None, seen, evidence: None, volume_missing: false }];
         let _ = self.submit(Command::Report { node, observations, destroyed: Vec::new() });
     }
 

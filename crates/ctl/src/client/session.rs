@@ -115,9 +115,16 @@ impl<'a> Session<'a> {
             return Ok(Some(token.trim().to_owned()));
         }
         let Some(file) = file.map(|it| self.io.dir.join(it)) else { return Ok(None) };
-        let read = std::fs::read_to_string(&file);
-        let read = read.map_err(|err| Error::new(Kind::Usage, format!("cannot read the token: {err}")));
-        Ok(Some(read.map_err(|err| err.at(file.display().to_string()))?.trim().to_owned()))
+        let token = std::fs::read_to_string(&file).map_err(|err| {
+            let hint = if err.kind() == std::io::ErrorKind::NotFound {
+                "check the path; if the token is lost, run `ekiden server admin-token` on a server and save its output \
+                 in this file"
+            } else {
+                "run the command as a user who can read the file, or pass another one with --token-file"
+            };
+            Error::new(Kind::Usage, format!("cannot read the token: {err}")).at(file.display().to_string()).hint(hint)
+        })?;
+        Ok(Some(token.trim().to_owned()))
     }
 
     fn user(&self) -> Result<Option<String>> {

@@ -372,7 +372,7 @@ error: An app with id [/demo/web] already exists.
 
 #[tokio::test]
 async fn exit_8_when_no_node_fits() {
-    let reasons = ["/demo/web: 2 to launch; no eligible node: InsufficientMemory on 2"];
+    let reasons = ["/demo/web: 2 to launch; no eligible node: 2 nodes lack free memory"];
     for options in ["--timeout 0s", "--fail-fast"] {
         let fake = FakeServer::new()
             .on(&format!("GET /v3/deployments/{ID}"), 200, deployment("running", 1, 0, &reasons))
@@ -383,7 +383,7 @@ async fn exit_8_when_no_node_fits() {
 05:24:52Z  1/3 healthy
 error: /demo/web: no node can run the instances; the deployment continues and waits
   last seen: /demo/web 1/3 healthy
-  why: 2 to launch; no eligible node: InsufficientMemory on 2
+  why: 2 to launch; no eligible node: 2 nodes lack free memory
   hint: follow it with `ekiden deployment watch 12345678-9abc-8000-8000-000010000000`, or roll it back with `ekiden deployment rollback 12345678-9abc-8000-8000-000010000000`
 -- exit 8
 ");

@@ -166,3 +166,30 @@ async fn instances_left_on_an_old_version_are_shown() {
         assert!(seen.contains(expect) && seen.ends_with(&format!("-- exit {exit_code}\n")), "{line}: {seen}");
     }
 }
+
+#[tokio::test]
+async fn healthy_app_with_a_failing_new_check_or_a_failed_import_needs_attention() {
+    let (mut on_trial, mut imported) =
+        (summary("/web", "deploying", "1 of 1", [1, 1, 1]), summary("/web", "running", "", [1, 1, 1]));
+    on_trial["instances"]["failingNewChecks"] = json!(1);
+    imported["importError"] = json!("wrong checksum");
+    for (web, overview, detail) in [
+        (on_trial, "1 of 1; a new health check fails on 1 instance", "a new health check fails"),
+        (imported, "running; its last import failed", "failed: wrong checksum"),
+    ] {
+        let fake = FakeServer::new()
+            .on("GET /v3/nodes", 200, json!({ "nodes": [] }))
+            .on("GET /v3/apps", 200, json!({ "apps": [web] }))
+            .on("GET /v3/apps/web", 200, &web);
+        for (line, expect) in [("status", overview), ("status /web", detail)] {
+            let seen = fake.run(line).await;
+            assert!(seen.contains(expect) && seen.contains("ekiden explain /web"), "{line}: {seen}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn missing_token_file_names_the_way_to_a_new_token() {
+    let seen = cluster().run("status --token-file /nonexistent/admin-token").await;
+    assert!(seen.contains("`ekiden server admin-token`") && seen.ends_with("-- exit 64\n"), "{seen}");
+}

@@ -155,6 +155,7 @@ mod tests {
             trial: Some("\x1b[31m".repeat(1_000)),
             seen,
             evidence: None,
+            volume_missing: false,
         };
         let bad = "\x1b[31m".to_owned() + &"ä".repeat(1 << 20);
         let check = CheckResult {

@@ -94,6 +94,9 @@ pub struct Observation {
     /// Its diagnostics, once it has exited and they are saved.
     #[serde(default)]
     pub evidence: Option<Arc<Diagnostics>>,
+    /// It is running, but the directory of one of its persistent volumes no longer exists.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub volume_missing: bool,
 }
 
 /// The observed state of an instance.

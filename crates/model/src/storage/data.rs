@@ -134,6 +134,11 @@ impl DataSnapshot {
         self.verification_attempt.iter().chain(&self.verification).map(Box::as_ref).max_by_key(|it| it.started)
     }
 
+    /// Returns whether its last verification found that it cannot be restored.
+    pub fn has_failed_verification(&self) -> bool {
+        self.verification.as_ref().is_some_and(|it| matches!(it.outcome, VerificationOutcome::Failed(_)))
+    }
+
     /// Returns whether its last verification succeeded.
     pub fn is_verified(&self) -> bool {
         self.verification.as_ref().is_some_and(|it| it.outcome.is_success())

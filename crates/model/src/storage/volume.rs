@@ -126,6 +126,9 @@ pub struct Reservation {
     /// An instance has been seen running on it, so its directories must exist.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub has_data: bool,
+    /// One of its directories was missing when an instance last ran on it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub has_disappeared: bool,
     /// The role of its volumes.
     #[serde(default, skip_serializing_if = "VolumeRole::is_active")]
     pub role: VolumeRole,

@@ -4,7 +4,7 @@ use super::{
     ACK_TIMEOUT_MS, Attempt, Effect, LinkId, LogRequest, LogRequestId, LogResult, NodeClock, OrphanReport, Phase,
     Report, Sessions,
 };
-use cluster::state::format_version::{CLOCKS, FOOTPRINTS};
+use cluster::state::format_version::{CLOCKS, FOOTPRINTS, MISSING_VOLUMES};
 use cluster::{Command, NodeId, NodeStatus, PullStatus, State, Timestamp};
 use model::catalog::MAX_WRITERS;
 use model::protocol::{FromAgent, ToAgent, limit_observations, limit_text};
@@ -51,6 +51,9 @@ impl Sessions {
                     if !state.needs_diagnostics(it.instance) {
                         it.evidence = None;
                     }
+                }
+                for observation in &mut observations {
+                    observation.volume_missing &= state.format_version() >= MISSING_VOLUMES;
                 }
                 if self.nodes.get(&node).is_none_or(|it| it.n_reports == 0) {
                     observations.retain(|it| state.changes_state(&node, it));

@@ -305,7 +305,7 @@ fn blocked_report_does_not_delay_heartbeats() {
 fn observation(instance: InstanceId, health: Health) -> Observation {
     let readiness = Readiness { ready: true, response: None, closed_port: None };
     let seen = ObservedState::Running { ip: Some("172.17.0.2".to_owned()), health, checks: vec![], readiness };
-    Observation { instance, checks_version: Timestamp(0), trial: None, seen, evidence: None }
+    Observation { instance, checks_version: Timestamp(0), trial: None, seen, evidence: None, volume_missing: false }
 }
 
 #[test]
@@ -362,6 +362,7 @@ fn drops_unneeded_diagnostics() {
         trial: None,
         seen: end(kind),
         evidence: Some(Arc::new(Diagnostics { exit_code: Some(1), ..Diagnostics::default() })),
+        volume_missing: false,
     };
     let link = desk.join(1);
     let observations = vec![observation(killed, TerminationKind::Killed), observation(dead, TerminationKind::Failed)];

@@ -74,6 +74,9 @@ pub struct AppSummary {
     /// The last instance failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<FailureSummary>,
+    /// Why its last import failed, truncated to 200 bytes. Absent after a day, or once its definition has changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub import_error: Option<String>,
     /// Job details, if the app is a job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<Job>,
@@ -120,6 +123,9 @@ pub struct AppInstances {
     /// Running instances that have an earlier definition than the desired one. Absent if there are none.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub outdated: u32,
+    /// Running instances that fail changed health checks, and keep their earlier ones. Absent if there are none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failing_new_checks: u32,
     /// Whether the app has health checks.
     pub checked: bool,
 }

@@ -29,6 +29,9 @@ pub struct DataSnapshot {
     /// Container paths of the source volumes. Absent if the app's dump command produced the data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
+    /// The ID of the source volume. Absent if the app has none, or if an earlier release took the snapshot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_volume: Option<String>,
     /// MiB of data.
     pub size: Number,
     /// MiB used in the store.

@@ -286,5 +286,12 @@ fn observe(assignment: &Assignment, time: Timestamp) -> Observation {
         }
         _ => model::protocol::ObservedState::Removed,
     };
-    Observation { instance: assignment.instance, checks_version: assignment.policy, trial: None, seen, evidence: None }
+    Observation {
+        instance: assignment.instance,
+        checks_version: assignment.policy,
+        trial: None,
+        seen,
+        evidence: None,
+        volume_missing: false,
+    }
 }

@@ -92,6 +92,7 @@ impl BenchState {
                         readiness: cluster::Readiness::default(),
                     },
                     evidence: None,
+                    volume_missing: false,
                 })
                 .collect();
             self.apply(Command::Report { node, observations, destroyed: Vec::new() });

@@ -1,8 +1,10 @@
 //! The snapshot store in a directory, in MinIO, and in a bucket that misbehaves.
 
-use crate::data::download;
+use crate::blocking_pool::BlockingPool;
 use crate::data::snapshots::Store;
 use crate::data::take::evicted;
+use crate::data::{Data, compress, download};
+use crate::dirs::Dirs;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::protocol::{DataState, StoreLayout, TakeSnapshotRequest};
 use model::{
@@ -321,4 +323,39 @@ async fn a_failed_request_never_selects_an_older_snapshot() {
     }
     let newest = latest(&Bucket::open(b"data", Some(("01.000Z.json", 403)))).await;
     assert_eq!(newest, Ok(snapshot(2_000, 4)), "an unreadable older snapshot does not matter");
+}
+
+fn compressed(content: &[u8]) -> Vec<u8> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut compressed = compress::create(file.path()).unwrap();
+    compressed.write_all(content).unwrap();
+    compress::finish(compressed).unwrap();
+    fs::read(file.path()).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damage_anywhere_in_a_snapshot_replaces_its_passed_verification() {
+    let content: Vec<u8> = (0..50_000_u32).flat_map(|n| n.wrapping_mul(0x9e37_79b9).to_le_bytes()).collect();
+    let intact = compressed(&content);
+    for damaged_at in [None, Some(0), Some(intact.len() / 2), Some(intact.len() - 1)] {
+        let temp = tempfile::tempdir().unwrap();
+        let config = directory(&temp.path().join("snapshots"));
+        let (store, stored, mut bytes) = (Store::open(&config).unwrap(), snapshot(1, intact.len()), intact.clone());
+        if let Some(offset) = damaged_at {
+            bytes[offset] ^= 0xff;
+        }
+        keep(&store, &stored, &bytes).await;
+        store.save_verification(&stored, &passed()).await.unwrap();
+        let data = Data::new(config, Dirs::new(temp.path()), BlockingPool::for_data());
+        data.record_damage(&stored, NodeId::new("n1")).await.unwrap();
+        assert_eq!(latest(&store).await.unwrap().has_failed_verification(), damaged_at.is_some(), "{damaged_at:?}");
+    }
+}
+
+#[test]
+fn a_read_error_is_not_damage() {
+    let (bytes, temp) = (compressed(b"rows"), tempfile::tempdir().unwrap());
+    let unreadable = fs::File::open(temp.path()).unwrap();
+    assert!(compress::find_damage(bytes[..8].chain(unreadable)).is_err());
+    assert!(compress::find_damage(&bytes[..8]).unwrap().is_some());
 }

@@ -228,6 +228,7 @@ fn crash(world: &TestApi, with_evidence: bool) {
         trial: None,
         seen: ObservedState::Ended(end),
         evidence: with_evidence.then(|| Arc::new(evidence)),
+        volume_missing: false,
     };
     let report =
         Command::Report { node: instance.node.clone(), observations: vec![observation], destroyed: Vec::new() };

@@ -19,7 +19,7 @@ async fn suggestion_places_oversized_app() {
     assert!(steps.contains(&json!({ "reason": "InsufficientMemory", "declined": 2, "processed": 2 })), "{steps:?}");
 
     let why = world.call("GET /v3/apps/large/explain", Value::Null).await.json();
-    assert!(why["waiting"][0].as_str().unwrap().contains("InsufficientMemory on 2"), "{why}");
+    assert!(why["waiting"][0].as_str().unwrap().contains("2 nodes lack free memory"), "{why}");
     let suggestion = &why["suggestions"][0];
     assert_eq!(suggestion["set"], json!({ "mem": 4096 }), "{why}");
     let response = world.call("PATCH /v2/apps/large?force=true", suggestion["set"].clone()).await;

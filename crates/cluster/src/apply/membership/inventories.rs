@@ -99,7 +99,14 @@ impl Applier<'_> {
             let (checks_version, seen) = (Version::default(), ObservedState::Removed);
             self.observe(
                 &instance,
-                Observation { instance: instance.id, checks_version, trial: None, seen, evidence: None },
+                Observation {
+                    instance: instance.id,
+                    checks_version,
+                    trial: None,
+                    seen,
+                    evidence: None,
+                    volume_missing: false,
+                },
             );
         }
     }

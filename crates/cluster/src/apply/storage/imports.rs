@@ -85,6 +85,7 @@ impl Applier<'_> {
             holder: None,
             unused: true,
             has_data: false,
+            has_disappeared: false,
             role,
             ..old.clone()
         });

@@ -5,9 +5,10 @@ use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::MISSING_VOLUMES;
 use model::gateway::{Route, ingress};
+use model::protocol::Observation;
 use model::{
-    App, AppId, AppSpec, ImageReference, InstanceId, MissingCause, MissingVolume, NodeId, PathId, Reservation,
-    RetentionReason, VolumeRole,
+    App, AppId, AppSpec, ImageReference, Instance, InstanceId, MissingCause, MissingVolume, NodeId, PathId,
+    Reservation, RetentionReason, VolumeRole,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,6 +47,13 @@ impl Applier<'_> {
         }
     }
 
+    /// Records whether the volume of a running instance exists. Returns whether that has changed.
+    pub(crate) fn observe_volume(&mut self, instance: &Instance, observation: &Observation) -> bool {
+        let Some(volume) = self.state.outdated_volume(instance, observation) else { return false };
+        self.put_volume(Reservation { has_disappeared: observation.volume_missing, ..Reservation::clone(volume) });
+        true
+    }
+
     /// Gives a volume back to the app that waits for it, after its removed node has joined again.
     pub(crate) fn regain_volume(&mut self, app: &AppId, id: InstanceId, node: &NodeId) {
         let Some(bytes) = self.state.regainable_volume(app, id).map(AppSpec::volume_bytes) else { return };
@@ -71,6 +79,7 @@ impl Applier<'_> {
             pending_removal: false,
             unused: false,
             has_data: true,
+            has_disappeared: false,
             role: VolumeRole::Active,
         });
     }

@@ -67,7 +67,7 @@ impl PlacementFilter {
             Self::Role => "a role that the app accepts".to_owned(),
             Self::Parameter(parameter) => format!("permission for the Docker parameter '{parameter}'"),
             Self::ContainerName => "an unused container name".to_owned(),
-            Self::Volume => "the app's volumes".to_owned(),
+            Self::Volume => "a free volume of the app".to_owned(),
             Self::Unschedulable => "a schedulable status".to_owned(),
         }
     }

@@ -27,6 +27,8 @@ pub struct PlacementRules<'a> {
     pub(super) needed: Resources,
     /// For resident apps: the free reservations by node.
     pub(super) free_reservations: BTreeMap<NodeId, Vec<InstanceId>>,
+    /// The nodes on which an instance holds one of the app's volumes.
+    held_reservations: BTreeSet<&'a NodeId>,
     pub(super) needed_on_reservation: Resources,
     /// For resident apps: how many new reservations may be created.
     pub(super) n_new_reservations: Option<usize>,
@@ -89,6 +91,7 @@ impl<'a> PlacementRules<'a> {
         for reservation in state.active_volumes(app).filter(|it| it.holder.is_none()) {
             homes.entry(reservation.node.clone()).or_default().push(reservation.id);
         }
+        let held = state.active_volumes(app).filter(|volume| volume.holder.is_some());
         let resident = spec.is_resident();
         // While a scale-up is paused, a replacement must not get one of the volumes that are still to be created.
         let n_volumes = app.held.and_then(|it| it.keeps).map_or(spec.instances, |it| it.min(spec.instances));
@@ -97,6 +100,7 @@ impl<'a> PlacementRules<'a> {
             required_grants: spec.run.required_grants().collect(),
             needed,
             free_reservations: if resident { homes } else { BTreeMap::new() },
+            held_reservations: held.map(|volume| &volume.node).collect(),
             needed_on_reservation: spec.run.resources,
             n_new_reservations: resident.then(|| state.n_new_volumes(app, n_volumes)),
             n_dynamic_ports: host_ports.len() - fixed_ports.len(),
@@ -230,6 +234,9 @@ impl<'a> PlacementRules<'a> {
                     ))
                 };
                 broken.map(|it| it.describe_violation(node)).or_else(denied).or_else(named).unwrap_or_default()
+            }
+            Reason::NoCorrespondingReservationFound if self.held_reservations.contains(node.id()) => {
+                "another instance still holds the app's volume on this node".to_owned()
             }
             Reason::NoCorrespondingReservationFound => "the app's volumes are on other nodes".to_owned(),
             Reason::AgentMaintenance => match &node.status {

@@ -49,7 +49,8 @@ impl Cluster {
     fn report(&mut self, instance: InstanceId, seen: ObservedState) {
         let record = self.state.instance(instance).expect("the instance exists").clone();
         let checks_version = self.state.assignment(&record).policy;
-        let observations = vec![Observation { instance, checks_version, trial: None, seen, evidence: None }];
+        let observations =
+            vec![Observation { instance, checks_version, trial: None, seen, evidence: None, volume_missing: false }];
         self.apply(Command::Report { node: record.node.clone(), observations, destroyed: Vec::new() });
         self.settle();
     }

@@ -288,9 +288,18 @@ fn wrong_health_check_stops_at_first_instance_with_reason() {
     // Its agent keeps reporting health by the old checks.
     let node = cluster.state.instance(first).unwrap().node.clone();
     let trial = Some("the command exited with code 1".to_owned());
-    let seen =
-        Observation { instance: first, checks_version: before, trial, seen: running(Health::Healthy), evidence: None };
+    let seen = Observation {
+        instance: first,
+        checks_version: before,
+        trial,
+        seen: running(Health::Healthy),
+        evidence: None,
+        volume_missing: false,
+    };
+    let n_failing = |cluster: &Cluster| cluster.state.n_failing_new_checks(cluster.app("/web"));
+    assert_eq!(n_failing(&cluster), 0);
     cluster.submit(Command::Report { node, observations: vec![seen], destroyed: Vec::new() }).unwrap();
+    assert_eq!(n_failing(&cluster), 1);
     for _ in 0..29 {
         cluster.wait(1_000);
         assert_eq!((n_assigned_check(&cluster, "false"), cluster.summary("/web").as_str()), (1, "4 new healthy"));
@@ -305,6 +314,7 @@ fn wrong_health_check_stops_at_first_instance_with_reason() {
         panic!("{:?}", cluster.state.deployment(update))
     };
     assert!(reason.contains("the command exited with code 1"), "{reason}");
+    assert_eq!(n_failing(&cluster), 0);
     assert_eq!((n_assigned_check(&cluster, "false"), cluster.wanted("/web"), cluster.is_deploying()), (0, all, false));
 }
 

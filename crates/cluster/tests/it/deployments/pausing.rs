@@ -167,8 +167,14 @@ fn ignores_steps_planned_before_pause() {
         let node = cluster.state.instance(instance).unwrap().node.clone();
         let seen = model::protocol::ObservedState::Removed;
         let checks_version = Timestamp::default();
-        let observations =
-            vec![model::protocol::Observation { instance, checks_version, trial: None, seen, evidence: None }];
+        let observations = vec![model::protocol::Observation {
+            instance,
+            checks_version,
+            trial: None,
+            seen,
+            evidence: None,
+            volume_missing: false,
+        }];
         cluster.apply(Command::Report { node, observations, destroyed: Vec::new() }).unwrap();
     }
     let steps = plan(&cluster.state, &mut WorkQueue::everything(&cluster.state), ClusterTime(cluster.now)).steps;

@@ -224,7 +224,7 @@ fn an_instance_keeps_running_if_its_replacement_would_not_fit() {
     cluster.put(huge).unwrap();
     assert_eq!(cluster.summary("/web"), "1 old healthy");
     assert_eq!(status(&cluster).0, StatusKind::Waiting);
-    assert!(explanation(&cluster).contains("InsufficientMemory"), "{}", explanation(&cluster));
+    assert!(explanation(&cluster).contains("free memory"), "{}", explanation(&cluster));
     let fix = suggestion::of(&cluster.state, cluster.app("/web"), ClusterTime(cluster.now)).remove(0);
     cluster.submit(Command::PutApps { apps: vec![(fix.spec, Expect::Any)], force: true }).unwrap();
     finish(&mut cluster);

@@ -242,6 +242,10 @@ impl World {
         let (forget, destroy) =
             (before.difference(&assigned).copied().collect(), state.pending_volume_deletes(node).collect());
         self.feed(n, Input::Assigned { generation: state.index(), assignments, forget, destroy, complete });
+        for mounted in self.hosts[n].agent.mounted_volumes() {
+            let is_missing = !self.hosts[n].disk.contains_key(&mounted.reservation);
+            self.feed(n, Input::VolumesChecked { instance: mounted.instance, is_missing });
+        }
         self.feed(n, Input::Tick);
     }
 

@@ -133,6 +133,31 @@ fn emptied_disk_is_not_an_empty_database() {
 }
 
 #[test]
+fn volume_deleted_under_a_running_app_is_reported_until_it_is_back_or_replaced() {
+    let (mut world, snapshot) = with_rows();
+    let (host, _) = world.served_volume("/db").unwrap();
+    let (running, healthy) = (world.running(), waiting(&world, "/db"));
+    let lost = ("degraded: data missing".to_owned(), Some(Remedy::Import));
+    let disk = std::mem::take(&mut world.hosts[host].disk);
+    world.settle();
+    assert_eq!((&waiting(&world, "/db"), &world.running()), (&lost, &running));
+
+    world.hosts[host].disk = disk;
+    world.settle();
+    assert_eq!((&waiting(&world, "/db"), &world.running()), (&healthy, &running));
+
+    world.hosts[host].disk.clear();
+    world.settle();
+    world.import("/db", Some(&snapshot), false).unwrap();
+    world.cluster.submit(Command::ChangeVolumes { change: VolumeChange::CancelImport { app: id("/db") } }).unwrap();
+    assert_eq!(waiting(&world, "/db").1, Some(Remedy::Import), "the previous data is still lost");
+    world.settle();
+    world.import("/db", Some(&snapshot), false).unwrap();
+    world.settle();
+    assert_eq!((world.read("/db"), waiting(&world, "/db")), (Some(vec![1]), healthy));
+}
+
+#[test]
 fn import_of_one_volume_leaves_the_other_instances_alone() {
     let (mut world, snapshot) = with_rows();
     world.cluster.put(AppSpec { instances: 2, ..database("/db") }).unwrap();

@@ -62,7 +62,7 @@ fn reports_what_would_wait_and_why() {
     let seen = run_dry(&cluster, put(large.clone()));
     assert_eq!(figures(&seen.apps[0]), (2, 0, 0, 2));
     assert!(
-        seen.waiting[0].contains("/large: 1 to launch; no eligible node: InsufficientMemory on 2"),
+        seen.waiting[0].contains("/large: 1 to launch; no eligible node: 2 nodes lack free memory"),
         "{:?}",
         seen.waiting
     );

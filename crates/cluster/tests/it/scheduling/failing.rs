@@ -249,6 +249,7 @@ fn agent_can_report_only_its_own_instances() {
         trial: None,
         seen: ObservedState::Removed,
         evidence: None,
+        volume_missing: false,
     }];
     let report = Command::Report { node: NodeId::new("n2"), observations, destroyed: Vec::new() };
     assert_eq!(cluster.submit(report), Err(Rejected::NoChange));
@@ -293,7 +294,7 @@ fn nothing_is_placed_on_a_degraded_node() {
     assert_eq!(
         why,
         [
-            "/web: 1 to launch; no eligible node: AgentMaintenance on 1; n1: the node is degraded: Docker does not answer"
+            "/web: 1 to launch; no eligible node: 1 node is unavailable; n1: the node is degraded: Docker does not answer"
         ]
     );
     cluster.submit(Command::Degrade { node, reason: None, consul_error: None, clock: None }).unwrap();

@@ -201,3 +201,12 @@ fn documented_table_matches_rules() {
     assert_eq!(rows, rules.collect::<Vec<_>>());
     assert_eq!(RULES.map(|it| it.word), StatusKind::ALL);
 }
+
+#[test]
+fn no_node_is_ready_only_if_none_is() {
+    use cluster::scheduling::place::Reason;
+    let mut declined = std::collections::BTreeMap::from([(Reason::AgentMaintenance, 2)]);
+    assert_eq!(status::top_rejection_reason(&declined), "no node is ready");
+    declined.insert(Reason::UnfulfilledConstraint, 1);
+    assert_eq!(status::top_rejection_reason(&declined), "constraint");
+}

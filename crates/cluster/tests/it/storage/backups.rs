@@ -304,6 +304,31 @@ fn reports_a_backup_that_only_its_own_node_stores() {
 }
 
 #[test]
+fn directory_stays_shared_until_another_node_lacks_its_newest_backup() {
+    let mut world = World::new(hourly(1));
+    let peer = NodeId::new("n2");
+    world.succeed([1]);
+    world.store()[0].0.origin.node_local = true;
+    let first = world.seen.stores[&NodeId::new("n1")].clone();
+    let only_on = |world: &mut World, listed: Option<&backups::Listing>| {
+        let previous = world.seen.stores.clone();
+        world.seen.stores.remove(&peer);
+        world.seen.stores.extend(listed.map(|listing| (peer.clone(), listing.clone())));
+        world.seen.find_shared_stores(&previous);
+        world.report(2 * HOUR).only_on
+    };
+    assert_eq!(only_on(&mut world, Some(&first)), None);
+    world.succeed([2]);
+    world.store()[1].0.origin.node_local = true;
+    assert_eq!(only_on(&mut world, None), None, "the other node is down");
+    assert_eq!(only_on(&mut world, Some(&first)), Some(NodeId::new("n1")), "the other node has only a copy");
+
+    let own = world.seen.stores.insert(NodeId::new("n1"), backups::Listing::default()).unwrap();
+    world.seen.stores.insert(peer, own);
+    assert_eq!(world.report(2 * HOUR).only_on, None, "the data is on another node than its backup");
+}
+
+#[test]
 fn only_a_preview_is_anonymized_and_it_has_no_schedule() {
     let spec = labelled(hourly(1), &[("EKIDEN_ANONYMIZE", "scrub"), ("EKIDEN_DATA", "/seed")]);
     let mut cluster = World::new(AppSpec { id: id("/shop/db"), ..spec }).cluster;

@@ -234,3 +234,17 @@ fn rollback_keeps_volumes_created_by_the_update() {
     cluster.settle();
     assert_eq!(places(&cluster).iter().map(|it| it.0).collect::<Vec<_>>(), kept.iter().copied().collect::<Vec<_>>());
 }
+
+#[test]
+fn restart_does_not_claim_that_the_volume_is_on_another_node() {
+    let mut cluster = Cluster::with_nodes(1);
+    cluster.put(crate::storage::volumes::database(1)).unwrap();
+    cluster.settle();
+    let end = Termination { kind: TerminationKind::Killed, exit_code: Some(143), message: String::new() };
+    cluster.report(cluster.wanted("/db")[0], model::protocol::ObservedState::Ended(end));
+    let (state, app) = (&cluster.state, cluster.app("/db"));
+    let sentences = cluster::scheduling::explain::sentences(state, app, state.moment());
+    assert!(sentences[0].ends_with("to release its volume"), "{sentences:?}");
+    let waiting = cluster::scheduling::explain::app(state, app, state.moment()).unwrap();
+    assert!(waiting.nodes[0].2.contains("on this node"), "{waiting:?}");
+}

@@ -122,7 +122,7 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
         page.line(&line);
     }
     for node in it.nodes.iter().take(NODES_MAX) {
-        page.line(&format!("{}: {}: {}", node.node, node.reason, node.detail));
+        page.line(&format!("{}: {}", node.node, node.detail));
     }
     if it.nodes.len() > NODES_MAX {
         page.line(&format!("and {} more nodes", it.nodes.len() - NODES_MAX));

@@ -61,12 +61,13 @@ impl<'a> AttentionItem<'a> {
         let AppStatus { status, since, restarts, .. } = &it.how;
         let is_fine = matches!(status.as_str(), "running" | "deploying" | "idle" | "suspended") && !is_blocked(it);
         let outdated = outdated(it).filter(|_| !is_blocked(it));
-        let said =
-            outdated.as_ref().map_or_else(|| status_text(&it.how), |old| format!("{}; {old}", status_text(&it.how)));
-        (!is_fine || outdated.is_some()).then(|| Self {
+        let failed_import = it.import_error.as_ref().map(|_| "its last import failed".to_owned());
+        let mut parts = vec![status_text(&it.how)];
+        parts.extend([outdated, failing_new_checks(it), failed_import].into_iter().flatten());
+        (!is_fine || parts.len() > 1).then(|| Self {
             id: &it.id,
             status,
-            status_text: said,
+            status_text: parts.join("; "),
             since: Some(since),
             restarts: *restarts,
             next: None,
@@ -222,6 +223,12 @@ async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -
     if let Some(outdated) = outdated(app) {
         field("outdated", format!("{outdated}, because the last deployment did not finish"));
     }
+    if let Some(failing) = failing_new_checks(app) {
+        field("health", failing);
+    }
+    if let Some(error) = &app.import_error {
+        field("last import", format!("failed: {error}"));
+    }
     if let Some(deployment) = &app.deployment {
         field("deployment", deployment.clone());
     }
@@ -256,6 +263,12 @@ pub(crate) fn images(app: &AppSummary) -> String {
 pub(crate) fn outdated(app: &AppSummary) -> Option<String> {
     let n = app.instances.outdated as usize;
     (n > 0 && app.deployment.is_none()).then(|| format!("{} on an old version", text::count(n, "instance")))
+}
+
+/// Describes the instances that fail a changed health check. They count as healthy until they have passed it.
+pub(crate) fn failing_new_checks(app: &AppSummary) -> Option<String> {
+    let n = app.instances.failing_new_checks as usize;
+    (n > 0).then(|| format!("a new health check fails on {}", text::count(n, "instance")))
 }
 
 /// Returns whether the desired version cannot start because a job, such as its release command, has not succeeded. The

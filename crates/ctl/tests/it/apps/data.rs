@@ -155,3 +155,40 @@ async fn restore_of_an_app_picks_its_most_recently_retained_volumes() {
     assert_eq!(fake.changes(), [format!(r#"POST /v3/volumes/restore {{"volumes":["{NEW}"]}}"#)]);
     assert_has(&fake.run("volume restore 1").await, &["neither a volume nor an app", "-- exit 66"]);
 }
+
+#[tokio::test]
+async fn cancel_promises_the_previous_data_only_if_the_app_has_it() {
+    let step = json!({ "kind": "data-unreachable", "id": "/demo/db", "apps": [], "message": "m", "advice": "a" });
+    for (steps, expect) in [(json!([]), "returns to its previous data"), (json!([step]), "still lacks its data")] {
+        let fake = FakeServer::new().on("DELETE /v3/imports/demo/db", 200, import("cancelled")).on(
+            "GET /v3/recovery?app=/demo/db",
+            200,
+            json!({ "steps": steps }),
+        );
+        assert_has(&fake.run("data cancel demo/db").await, &[expect, "-- exit 0"]);
+    }
+}
+
+#[tokio::test]
+async fn import_of_a_damaged_snapshot_names_an_older_one_of_the_same_volume() {
+    let snapshot = |taken: &str, volume: &str, result: &str| {
+        let id = format!("/db@{taken}");
+        json!({
+            "id": id, "name": "/db", "taken": taken, "app": "/demo/db", "size": 1, "keptSize": 1, "status": "kept",
+            "nodes": [], "sourceVolume": volume,
+            "verification": { "snapshot": id, "status": result, "started": V1, "durationMs": 1, "node": "n1" },
+        })
+    };
+    let mut failed = import("failed");
+    failed["error"] = json!("wrong checksum");
+    for (result, expect) in [("failed", "the same volume is /db@q"), ("passed", "`ekiden data verify /db@t`")] {
+        let older = [snapshot("s", NEW, "passed"), snapshot("r", OLD, "failed"), snapshot("q", OLD, "passed")];
+        let snapshots = [&[snapshot("t", OLD, result)][..], &older].concat();
+        let fake = FakeServer::new()
+            .on(LIST, 200, list(&[volume(OLD, "in-use")]))
+            .on("POST /v3/imports/demo/db", 202, &failed)
+            .on("GET /v3/data?name=/db", 200, json!({ "snapshots": snapshots }));
+        assert_has(&fake.run("data import demo/db /db").await, &["wrong checksum", expect, "-- exit 3"]);
+        assert_has(&fake.run("data list /db").await, &["VOLUME", "/db@t", "00000c000001", "/db@s", "00000c000002"]);
+    }
+}

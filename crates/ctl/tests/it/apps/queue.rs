@@ -8,7 +8,7 @@ use serde_json::json;
 async fn queue_shows_reasons_and_suggestions() {
     let overview = summary("/demo/web", "waiting", "memory", [3, 1, 1]);
     let mut why = explained(&overview);
-    why["waiting"] = json!(["/demo/web: 2 to launch; no eligible node: InsufficientMemory on 2; vm-2: 1024 MiB more"]);
+    why["waiting"] = json!(["/demo/web: 2 to launch; no eligible node: 2 nodes lack free memory; vm-2: 1024 MiB more"]);
     why["nodes"] = json!([
         { "node": "vm-1", "reason": "InsufficientMemory", "detail": "needs 8192 MiB of memory, 3900 are free" },
         { "node": "vm-2", "reason": "InsufficientMemory", "detail": "needs 8192 MiB of memory, 7168 are free" },
@@ -28,9 +28,9 @@ APP        MISSING  SINCE  STATUS           RESTARTS
 /demo/web        2  5m     waiting: memory
 
 /demo/web  waiting: memory  for 5m
-  2 to launch; no eligible node: InsufficientMemory on 2; vm-2: 1024 MiB more
-  vm-1: InsufficientMemory: needs 8192 MiB of memory, 3900 are free
-  vm-2: InsufficientMemory: needs 8192 MiB of memory, 7168 are free
+  2 to launch; no eligible node: 2 nodes lack free memory; vm-2: 1024 MiB more
+  vm-1: needs 8192 MiB of memory, 3900 are free
+  vm-2: needs 8192 MiB of memory, 7168 are free
   closest: vm-2 lacks 1024 MiB of memory
   it would be placed with: mem 3900 instead of 8192
     ekiden app update /demo/web mem=3900 --force

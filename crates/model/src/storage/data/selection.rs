@@ -69,12 +69,15 @@ impl DataSnapshot {
 
 impl fmt::Display for AmbiguousSnapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let describe = |it: &DataSnapshot| format!("{} ({} bytes)", it.id(), it.bytes);
+        let describe = |snapshot: &DataSnapshot| {
+            let volume = snapshot.origin.volume.map(|id| format!(" of volume {id}")).unwrap_or_default();
+            format!("{} ({} bytes{volume})", snapshot.id(), snapshot.bytes)
+        };
         let earlier: Vec<String> = self.earlier.iter().take(CANDIDATES_MAX).map(describe).collect();
         write!(
             f,
-            "the name {} is ambiguous, because its newest snapshot is of a volume that started without the earlier \
-             data; specify {} for the earlier data, or {} for the new volume",
+            "the name {} is ambiguous, because its snapshots are of several volumes and the newest may lack the \
+             data of the others; specify {}, or the newest, {}",
             self.newest.name,
             earlier.join(" or "),
             describe(&self.newest),

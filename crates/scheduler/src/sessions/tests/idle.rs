@@ -62,8 +62,14 @@ fn replaced_instance_runs_until_replacement_is_healthy() {
     let see = |desk: &mut Harness, instance: InstanceId| {
         let node = desk.state.instance(instance).expect("the instance exists").node.clone();
         let checks_version = desk.state.assignment(desk.state.instance(instance).expect("the instance exists")).policy;
-        let observations =
-            vec![Observation { instance, checks_version, trial: None, seen: running.clone(), evidence: None }];
+        let observations = vec![Observation {
+            instance,
+            checks_version,
+            trial: None,
+            seen: running.clone(),
+            evidence: None,
+            volume_missing: false,
+        }];
         desk.apply(Command::Report { node, observations, destroyed: Vec::new() });
     };
     let all: Vec<InstanceId> = desk.state.instances().map(|it| it.id).collect();

@@ -1,5 +1,6 @@
 //! `ekiden data import`, `reset`, `clear` and `cancel`. The server runs the import; these commands start and follow it.
 
+use super::recovery;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::commands::apps::volume;
@@ -96,8 +97,16 @@ impl Clear {
 impl Cancel {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let app = text::app_id(&self.app);
-        session.request::<v3::Import>(Request::delete(path(&app))).await?;
-        session.note(&format!("{app}  import cancelled; the app returns to its previous data"));
+        let (import, _) = session.request::<v3::Import>(Request::delete(path(&app))).await?;
+        // The import is cancelled, so a failure here is not an error.
+        let steps = recovery::fetch(session, &app).await.ok();
+        let result = match &steps {
+            Some(steps) if steps.iter().any(|step| step.id == app) => "; the app still lacks its data",
+            Some(_) if !import.previous_volumes.is_empty() => "; the app returns to its previous data",
+            _ => "",
+        };
+        session.note(&format!("{app}  import cancelled{result}"));
+        recovery::print(session, &steps.unwrap_or_default());
         change::done(session, "cancelled")
     }
 }
@@ -113,7 +122,7 @@ impl ImportOptions {
         };
         let request = ImportRequest { volume: self.volume.as_ref().map(full_id), force: self.force, ..request };
         // An app whose volume is lost has no previous data. This only affects messages, so an error is ignored.
-        let losses = super::recovery::fetch(session, &app).await.unwrap_or_default();
+        let losses = recovery::fetch(session, &app).await.unwrap_or_default();
         let loss = losses.iter().find(|step| step.id == app).map(|step| step.kind.as_str());
         if list.volumes.iter().any(|it| it.app == app && matches!(it.status.as_str(), "in-use" | "unused")) {
             volume::notice::replaced(session, &app, list.retention_seconds);
@@ -135,12 +144,13 @@ impl ImportOptions {
         }
         let import = self.follow(session, import).await?;
         if import.status != "succeeded" && loss.is_some() {
-            let error = outcome_error(&import).detail(format!("{app} still waits for its data"));
+            let error = outcome_error(session, &import).await.detail(format!("{app} still waits for its data"));
             return Err(error.hint(format!("run `ekiden status {app}`")));
         }
         let is_healthy = volume::wait_until_healthy(session, &app, SETTLE_TIMEOUT.min(self.timeout)).await;
         if import.status != "succeeded" {
-            return Err(failure(&import, is_healthy.unwrap_or(false)));
+            let error = outcome_error(session, &import).await;
+            return Err(with_app_state(error, &import, is_healthy.unwrap_or(false)));
         }
         session.note_toned("✓ ", Tone::Good, &format!("{app} runs on {data}  {}", text::duration(started.elapsed())));
         if list.retention_seconds > 0 && !import.previous_volumes.is_empty() && loss != Some("data-missing") {
@@ -179,21 +189,38 @@ impl ImportOptions {
 }
 
 /// Returns the error for an import that failed or was cancelled.
-fn outcome_error(import: &v3::Import) -> Error {
+async fn outcome_error(session: &Session<'_>, import: &v3::Import) -> Error {
     let app = &import.app;
     match &import.error {
         Some(error) => {
             let failed = Error::new(Kind::Failed, format!("the import into {app} failed: {error}"));
-            let advice = |id| format!("run `ekiden data verify {id}`, which marks the snapshot if it is damaged");
-            import.snapshot.iter().map(advice).fold(failed, Error::detail)
+            let Some(id) = &import.snapshot else { return failed };
+            let name = id.split_once('@').map_or(id.as_str(), |(name, _)| name);
+            let list = session.request::<v3::DataList>(Request::get("/v3/data").with("name", name)).await;
+            failed.detail(snapshot_advice(id, &list.map(|(list, _)| list.snapshots).unwrap_or_default()))
         }
         None => Error::new(Kind::Superseded, format!("the import into {app} was cancelled")),
     }
 }
 
+/// Advises on the snapshot of a failed import. `snapshots` has those with its name, newest first.
+fn snapshot_advice(id: &str, snapshots: &[v3::DataSnapshot]) -> String {
+    let is_usable = |snapshot: &&v3::DataSnapshot| {
+        snapshot.status == "kept" && snapshot.verification.as_ref().is_none_or(|result| result.status != "failed")
+    };
+    let Some(damaged) = snapshots.iter().find(|snapshot| snapshot.id == id && !is_usable(snapshot)) else {
+        return format!("run `ekiden data verify {id}` to test whether the snapshot can be restored");
+    };
+    let mut usable = snapshots.iter().filter(is_usable);
+    match usable.find(|other| other.taken < damaged.taken && other.source_volume == damaged.source_volume) {
+        Some(older) => format!("{id} cannot be restored; the previous snapshot of the same volume is {}", older.id),
+        None => format!("{id} cannot be restored; `ekiden data list {}` shows the other snapshots", damaged.name),
+    }
+}
+
 /// Adds the state of the app, which has returned to its previous data.
-fn failure(import: &v3::Import, is_healthy: bool) -> Error {
-    let (app, error) = (&import.app, outcome_error(import));
+fn with_app_state(error: Error, import: &v3::Import, is_healthy: bool) -> Error {
+    let app = &import.app;
     match (import.previous_volumes.is_empty(), is_healthy) {
         (true, _) => error.hint(format!("run `ekiden explain {app}`")),
         (false, true) => error.detail(format!("{app} is back on its previous data")),

@@ -3,6 +3,7 @@
 use super::backups;
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::volume;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::Cell;
 use crate::text;
@@ -38,10 +39,12 @@ impl List {
                 status.into(),
                 it.nodes.join(", ").into(),
                 origin(it).into(),
+                it.source_volume.as_deref().map_or("-", volume::short).into(),
                 it.verification.as_ref().map_or("-".to_owned(), |it| backups::describe(it, session.now_ms())).into(),
             ]
         };
-        let rows = (&["SNAPSHOT", "APP|OF", "AGE", "SIZE", "STATUS", "NODES|ON", "ORIGIN", "VERIFICATION"][..], row);
+        let columns = ["SNAPSHOT", "APP|OF", "AGE", "SIZE", "STATUS", "NODES|ON", "ORIGIN", "VOLUME", "VERIFICATION"];
+        let rows = (&columns[..], row);
         let nothing = "No snapshots. Take one with `ekiden data snapshot APP`.";
         session.list((&list.snapshots, &value["snapshots"]), |_| true, rows, nothing)?;
         for backup in backups::fetch(session, &self.name.as_deref().map_or("/".to_owned(), text::app_id)).await {

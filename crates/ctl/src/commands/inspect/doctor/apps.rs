@@ -20,6 +20,7 @@ pub(super) struct Problem {
 /// Returns the app's problem, if any.
 pub(super) fn problem(app: &AppSummary, now_ms: u64) -> Option<Problem> {
     let (id, instances) = (&app.id, &app.instances);
+    let failed_import = || app.import_error.as_ref().map(|error| format!("its last import failed: {error}"));
     let (is_severe, message) = match app.how.status.as_str() {
         word if status::is_blocked(app) => {
             (word == "failed", format!("{id} is blocked ({})", status::status_text(&app.how)))
@@ -35,8 +36,8 @@ pub(super) fn problem(app: &AppSummary, now_ms: u64) -> Option<Problem> {
             );
             (app.how.status == "crash-looping" || is_down, message)
         }
-        _ => match status::outdated(app) {
-            Some(outdated) => (false, format!("{id}: {outdated}")),
+        _ => match status::outdated(app).or_else(|| status::failing_new_checks(app)).or_else(failed_import) {
+            Some(impairment) => (false, format!("{id}: {impairment}")),
             None => (false, frequent_restarts(app, now_ms)?),
         },
     };
@@ -94,6 +95,16 @@ mod tests {
         let mut blocked = app("running", 2);
         blocked.how.reason = Some("previous version; job /db-release has not succeeded".to_owned());
         assert_eq!((severity(&job), severity(&blocked)), (Some(false), Some(false)));
+    }
+
+    #[test]
+    fn reports_a_failing_new_check_and_a_failed_import() {
+        for status in ["running", "deploying"] {
+            let mut on_trial = app(status, 2);
+            on_trial.instances.failing_new_checks = 1;
+            let importing = AppSummary { import_error: Some("damaged".to_owned()), ..app(status, 2) };
+            assert_eq!((severity(&on_trial), severity(&importing)), (Some(false), Some(false)), "{status}");
+        }
     }
 
     #[test]

@@ -1,0 +1,38 @@
+//! Marks a snapshot whose restore failed because it is damaged, so that it is no longer advised or kept as verified.
+//!
+//! The error of the restore does not show the cause: the checksum is at the end, and the archive reader or the restore
+//! command may fail on the damaged part before that. So the snapshot is read again.
+
+use super::{Data, compress};
+use model::{DataSnapshot, NodeId, Verification, VerificationOutcome};
+use std::time::{Duration, Instant, SystemTime};
+
+/// How long the report of the failure waits for the check. The app is down until the report arrives.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+impl Data {
+    /// Records a failed verification if the snapshot is damaged. A long check continues in the background.
+    pub(super) async fn check_for_damage(&self, snapshot: &DataSnapshot, node: &NodeId) {
+        if snapshot.has_failed_verification() {
+            return;
+        }
+        let (data, snapshot, node) = (self.clone(), snapshot.clone(), node.clone());
+        let check = tokio::spawn(async move {
+            if let Err(error) = data.record_damage(&snapshot, node).await {
+                tracing::warn!(snapshot = %snapshot.id(), error, "cannot check whether the snapshot is damaged");
+            }
+        });
+        let _ = tokio::time::timeout(WAIT_MAX, check).await;
+    }
+
+    pub(super) async fn record_damage(&self, snapshot: &DataSnapshot, node: NodeId) -> Result<(), String> {
+        let (started, timer) = (SystemTime::now().into(), Instant::now());
+        let from = self.store()?.read(snapshot).await?;
+        let found =
+            self.inner.pool.run(move || compress::find_damage(from)).await.map_err(|error| error.to_string())?;
+        let Some(damage) = found.map_err(|error| error.to_string())? else { return Ok(()) };
+        let outcome = VerificationOutcome::Failed(format!("the snapshot is damaged: {damage}"));
+        let result = Verification { started, duration_ms: timer.elapsed().as_millis() as u64, node, outcome };
+        self.store()?.save_verification(snapshot, &result).await
+    }
+}
