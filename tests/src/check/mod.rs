@@ -400,10 +400,12 @@ fn n_desired(app: &App) -> u32 {
     app.held.and_then(|it| it.keeps).unwrap_or_else(|| target_version(app).map_or(0, |it| app.instance_count_of(it)))
 }
 
-/// Returns whether a node could not pull the app's image ahead, or its last failure was an unavailable image.
+/// Returns whether the latest pull of the target version's image failed, or the app's last failure was an unavailable
+/// image.
 fn failed_to_pull(app: &App) -> bool {
-    let mut pulls = app.image_pulls.iter().flat_map(|it| it.nodes.values());
-    pulls.any(|pull| matches!(pull.status, cluster::PullStatus::Failed(_)))
+    let of_target = app.image_pulls.iter().filter(|pulls| target_version(app).is_some_and(|it| it.run == pulls.run));
+    let latest = of_target.flat_map(|pulls| pulls.nodes.values()).max_by_key(|pull| pull.reported_at);
+    latest.is_some_and(|pull| matches!(pull.status, cluster::PullStatus::Failed(_)))
         || app.last_failure.as_ref().is_some_and(|failure| failure.text.starts_with("cannot pull image "))
 }
 

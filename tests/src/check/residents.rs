@@ -29,6 +29,10 @@ struct Reservation {
     created: bool,
     /// Its node was removed from the cluster.
     node_removed: bool,
+    /// The log entry in which its removed node brought it back.
+    returned_in: Option<u64>,
+    /// It came back to an app that had other data by then. No user gave it up, so it must not expire.
+    is_left_behind: bool,
     /// A container has run with it.
     ran: bool,
 }
@@ -44,6 +48,8 @@ impl Reservation {
             unused: false,
             created: false,
             node_removed: false,
+            returned_in: None,
+            is_left_behind: false,
             ran: false,
         }
     }
@@ -125,13 +131,16 @@ impl Residents {
             // A removed node that joins again brings the volume back.
             if std::mem::take(&mut it.node_removed) {
                 it.released = false;
+                it.returned_in = Some(state.index());
             }
             it.retained_at = now.retention().map(|_| moment);
+            it.is_left_behind =
+                it.retained_at.is_some() && (it.is_left_behind || it.returned_in == Some(state.index()));
             return Ok(());
         }
         let has_expired = it.retained_at.is_some_and(|at| at + state.settings().volume_retention_ms <= moment);
         let is_empty = it.unused || (!it.ran && it.holder.is_none());
-        it.released |= is_empty || has_expired;
+        it.released |= is_empty || (has_expired && !it.is_left_behind);
         if it.released {
             Ok(())
         } else {
@@ -225,12 +234,7 @@ impl Residents {
             let Some((_, engine)) = engine.filter(|it| is_ready(&it.0)) else { continue };
             let on_disk = engine.volumes.contains(id);
             let in_books = state.reservation(*id).is_some();
-            // A volume of a node that has joined again is kept until a user removes it.
-            let retention = state.reservation(*id).and_then(|it| it.retention());
-            if on_disk && retention.is_some_and(|it| it.expiry().is_none()) {
-                continue;
-            }
-            if !it.released && it.retained_at.is_some() {
+            if !it.released && it.retained_at.is_some() && !it.is_left_behind {
                 return Err(format!("{}: volume {id} is retained and has not expired", it.node));
             }
             if it.released && (on_disk || in_books) {

@@ -8,8 +8,8 @@
 use super::{Check, SimEvent, has_health_checks, is_resident, n_desired, target_version};
 use crate::sim::machine::AppliedEntry;
 use cluster::{
-    App, Command, Condition, Event, Goal, Health, HealthCheck, Instance, InstanceId, NodeStatus, State, Step,
-    StopReason, Version,
+    App, Command, Condition, Event, Goal, Health, HealthCheck, ImportOutcome, Instance, InstanceId, NodeStatus, State,
+    Step, StopReason, Version,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -130,7 +130,9 @@ impl UpdateLimits {
                 Event::InstanceLaunched { instance } if instance.app == app.id => launched += 1,
                 Event::InstanceStopping { instance } if instance.app == app.id && is_voluntary(instance) => {
                     let was = taken.before.instance(instance.id);
-                    spared += u64::from(was.is_some_and(|it| counts(proven, &taken.before, app, it)));
+                    spared += u64::from(was.is_some_and(|it| {
+                        counts(proven, &taken.before, app, it) && !is_on_aborted_import(taken, app, it)
+                    }));
                 }
                 _ => {}
             }
@@ -142,10 +144,7 @@ impl UpdateLimits {
             state.instances().filter(|it| is_own(state, it) && which(state, it)).count() as u64
         };
         let serving = of_app(&taken.after, &|state, it| counts(proven, state, app, it));
-        // An import that fails stops all instances on its volumes.
-        let is_importing = |state: &State| state.app(&app.id).is_some_and(|it| it.running_import().is_some());
-        let has_import_ended = is_importing(&taken.before) && !is_importing(&taken.after);
-        if spared > 0 && serving < floor && !has_import_ended {
+        if spared > 0 && serving < floor {
             return Err(format!(
                 "{}: {spared} healthy instances were stopped voluntarily, leaving {serving}; the minimum is {floor}",
                 app.id
@@ -208,6 +207,13 @@ fn check_health_check_rollout(taken: &AppliedEntry) -> Result<(), String> {
 
 fn health_checks_of(app: &App, version: Version) -> Option<&Vec<HealthCheck>> {
     app.versions.get(&version).map(|it| &it.spec.policy.health_checks)
+}
+
+/// Returns whether an instance runs on a volume of an import that this entry aborts, which stops all such instances.
+fn is_on_aborted_import(taken: &AppliedEntry, app: &App, instance: &Instance) -> bool {
+    let is_loaded = app.running_import().zip(instance.reservation).is_some_and(|(import, volume)| import.loads(volume));
+    let outcome = taken.after.app(&app.id).and_then(|after| after.import.as_ref()?.outcome.as_ref());
+    is_loaded && matches!(outcome, Some(ImportOutcome::Failed(_) | ImportOutcome::Cancelled))
 }
 
 const fn is_voluntary(instance: &Instance) -> bool {
