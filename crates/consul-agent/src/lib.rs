@@ -101,13 +101,13 @@ impl Client {
         system_cas: impl FnOnce() -> Vec<CertificateDer<'static>>,
     ) -> Result<Self, Error> {
         let http = reqwest::Client::builder()
-            .use_rustls_tls()
+            .use_preconfigured_tls(tls::client_config(config, system_cas)?)
             // The agent is local, so ignore proxy settings.
             .no_proxy()
             .connect_timeout(REQUEST_TIMEOUT)
             .timeout(REQUEST_TIMEOUT)
             .redirect(reqwest::redirect::Policy::none());
-        let http = tls::configure(http, config, system_cas)?.build().map_err(|it| Error::Client(it.into()))?;
+        let http = http.build().map_err(|it| Error::Client(it.into()))?;
         let settings = ConsulClientSettings {
             address: config.address.clone(),
             ca_certs: Vec::new(),

@@ -1,13 +1,13 @@
 //! TLS settings for the connection to the Consul agent.
 
 use crate::{Config, Error};
-use reqwest::{Certificate, ClientBuilder, Identity};
-use rustls::RootCertStore;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::CertifiedKey;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, RootCertStore};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// The certificate that the client presents, for a Consul agent that verifies incoming connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,40 +23,45 @@ pub(crate) fn system_cas() -> Vec<CertificateDer<'static>> {
     rustls_native_certs::load_native_certs().certs
 }
 
-/// Adds the trusted CAs and the client certificate to `http`.
-pub(crate) fn configure(
-    mut http: ClientBuilder,
+/// Returns the TLS settings: the trusted CAs and the client certificate.
+pub(crate) fn client_config(
     config: &Config,
     system_cas: impl FnOnce() -> Vec<CertificateDer<'static>>,
-) -> Result<ClientBuilder, Error> {
-    if let Some(path) = &config.ca_file {
-        for ca in certificates(path, &read(path)?)? {
-            http = http.add_root_certificate(Certificate::from_der(&ca).map_err(|it| unusable(path, it))?);
-        }
-    } else if config.address.starts_with("https:") {
-        // One malformed entry in the trust store would otherwise fail the whole client.
-        let usable = system_cas().into_iter().filter(|it| RootCertStore::empty().add(it.clone()).is_ok());
-        for ca in usable.filter_map(|it| Certificate::from_der(&it).ok()) {
-            // The built-in public CAs remain only on a system without a trust store.
-            http = http.add_root_certificate(ca).tls_built_in_root_certs(false);
-        }
-    }
-    if let Some(files) = &config.client_certificate {
-        http = http.identity(identity(files)?);
-    }
-    Ok(http)
+) -> Result<ClientConfig, Error> {
+    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(|error| Error::Client(error.into()))?
+        .with_root_certificates(roots(config, system_cas)?);
+    Ok(match &config.client_certificate {
+        Some(files) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity(files)?))),
+        None => builder.with_no_client_auth(),
+    })
 }
 
-fn identity(files: &ClientCertificate) -> Result<Identity, Error> {
+fn roots(config: &Config, system_cas: impl FnOnce() -> Vec<CertificateDer<'static>>) -> Result<RootCertStore, Error> {
+    let mut roots = RootCertStore::empty();
+    if let Some(path) = &config.ca_file {
+        for ca in certificates(path, &read(path)?)? {
+            roots.add(ca).map_err(|error| unusable(path, error))?;
+        }
+    } else if config.address.starts_with("https:") {
+        // One malformed entry in the trust store must not fail the whole client.
+        roots.add_parsable_certificates(system_cas());
+        if !roots.is_empty() {
+            return Ok(roots);
+        }
+    }
+    roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
+    Ok(roots)
+}
+
+fn identity(files: &ClientCertificate) -> Result<CertifiedKey, Error> {
     let ClientCertificate { cert_file, key_file } = files;
-    let (cert_pem, key_pem) = (read(cert_file)?, read(key_file)?);
-    let chain = certificates(cert_file, &cert_pem)?;
-    let key = PrivateKeyDer::from_pem_slice(&key_pem);
+    let chain = certificates(cert_file, &read(cert_file)?)?;
+    let key = PrivateKeyDer::from_pem_slice(&read(key_file)?);
     let key = key.map_err(|_| unusable(key_file, "the file contains no unencrypted PEM private key"))?;
     CertifiedKey::from_der(chain, key, &ring::default_provider())
-        .map_err(|it| unusable(key_file, format!("the key cannot be used with {}: {it}", cert_file.display())))?;
-    let pem = if cert_file == key_file { cert_pem } else { [cert_pem, key_pem].join(&b'\n') };
-    Identity::from_pem(&pem).map_err(|it| unusable(cert_file, it))
+        .map_err(|error| unusable(key_file, format!("the key cannot be used with {}: {error}", cert_file.display())))
 }
 
 fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Error> {
@@ -81,7 +86,6 @@ mod tests {
     use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
     use rustls::ServerConfig;
     use rustls::server::WebPkiClientVerifier;
-    use std::sync::Arc;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;

@@ -1,0 +1,3 @@
+//! Gives `consulrs` the request and response types that `patches/reqwest` accepts.
+
+pub use current::*;
