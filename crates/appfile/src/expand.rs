@@ -109,7 +109,8 @@ impl Expander<'_> {
         let mut valid = Vec::new();
         for field in fields {
             let name = names::current(&short.name, &field.name);
-            let is_other_spelling = |other: &Field| other.name != field.name && names::current(&short.name, &other.name) == name;
+            let is_other_spelling =
+                |other: &Field| other.name != field.name && names::current(&short.name, &other.name) == name;
             if !known.contains(&name) {
                 self.faults.push(unknown_field(field, known));
             } else if name != field.name && fields.iter().any(is_other_spelling) {
@@ -330,7 +331,10 @@ impl Expander<'_> {
             if let Some(text) = self.read(field.node.at, settings::read(setting, &field))
                 && !add_setting(&mut port.extra, field.at, setting, &text)
             {
-                self.report(field.at, format!("`{}` conflicts with the label {}; remove one of them", field.name, setting.label));
+                self.report(
+                    field.at,
+                    format!("`{}` conflicts with the label {}; remove one of them", field.name, setting.label),
+                );
             }
         }
         Some(port)

@@ -51,11 +51,11 @@ pub use build::{Build, BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe, is_remote_
 pub use diagnostic::Diagnostic;
 pub use document::{App, Overrides, has_environments, project_of, set_image};
 pub use names::{Key, TABLES, Table};
-pub use settings::key_path;
 pub use patch::Patch;
 pub use report::{FileError, diagnostics_error, in_file_terms};
 pub use schema::schema;
 pub use services::{Declaration, Templates};
+pub use settings::key_path;
 pub use shorten::{build_app_file, in_order, shorten, size, to_yaml};
 pub use sources::BuildSources;
 pub use tree::{Data, Field, Node, Position, parse};

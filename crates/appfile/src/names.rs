@@ -34,7 +34,11 @@ impl Table {
         Self { heading, own, declarations: &[], block: None }
     }
 
-    const fn declared<T: SettingsTable>(heading: &'static str, block: Option<&'static str>, own: &'static [KeyDoc]) -> Self {
+    const fn declared<T: SettingsTable>(
+        heading: &'static str,
+        block: Option<&'static str>,
+        own: &'static [KeyDoc],
+    ) -> Self {
         Self { heading, own, declarations: T::DECLARATIONS, block }
     }
 
@@ -68,119 +72,158 @@ impl Table {
 }
 
 /// Top-level keys.
-pub(super) const FILE: Table = Table::plain("Top level:", &[
-    ("project", "The group that contains the apps: with `project: pay`, the app `api` is `/pay/api`."),
-    ("defaults", "Default settings for every app."),
-    ("apps", "The apps, by name."),
-    ("environments", "Overrides that `--env NAME` merges into the file; null removes a key."),
-]);
+pub(super) const FILE: Table = Table::plain(
+    "Top level:",
+    &[
+        ("project", "The group that contains the apps: with `project: pay`, the app `api` is `/pay/api`."),
+        ("defaults", "Default settings for every app."),
+        ("apps", "The apps, by name."),
+        ("environments", "Overrides that `--env NAME` merges into the file; null removes a key."),
+    ],
+);
 
 /// An app's short forms. `ports` is one only as a map, and `mem` and `disk` only with a unit.
-pub(super) const APP: Table = Table::declared::<AppSettings>("An app:", None, &[
-    ("image", "The container image. The app uses bridge networking unless `network` is set."),
-    ("build", "The directory to build the image from, or a map. It is pushed if `image` names a registry."),
-    ("run", "Overrides the image's command: a shell command or a list of arguments."),
-    ("use", "Databases and caches by name: `db: postgres:17`, or a map. The app gets a variable such as DATABASE_URL."),
-    ("network", "`bridge`, `host`, or the name of a Docker network."),
-    ("ports", "Ports by name: `http: 8080`, `dns: 53/udp`, or a map."),
-    ("ingress", "The public address: a host name such as `pay.example.com`, a map, or a list of either."),
-    ("autoscale", "Sets the number of instances from the load: `{ min: 2, max: 10, cpu: 70% }`."),
-    ("health", "The health check: a path such as `/healthz`, a map, or a list of maps."),
-    ("volumes", "Volumes, by name."),
-    ("place", "Placement constraints."),
-    ("update", "Rolling update settings."),
-    ("restart", "The launch backoff after failures."),
-    ("job", "Makes the app a job that runs to completion: `true` to run it on deploy, or a map with a schedule."),
-    ("data", "The data snapshot that new volumes start from, or a map that also has dump and restore commands."),
-    ("backup", "Takes snapshots of the app's data on a schedule."),
-    (
-        "release",
-        "A command that must finish before each new version rolls out, such as a migration; written like `run`. If \
+pub(super) const APP: Table = Table::declared::<AppSettings>(
+    "An app:",
+    None,
+    &[
+        ("image", "The container image. The app uses bridge networking unless `network` is set."),
+        ("build", "The directory to build the image from, or a map. It is pushed if `image` names a registry."),
+        ("run", "Overrides the image's command: a shell command or a list of arguments."),
+        (
+            "use",
+            "Databases and caches by name: `db: postgres:17`, or a map. The app gets a variable such as DATABASE_URL.",
+        ),
+        ("network", "`bridge`, `host`, or the name of a Docker network."),
+        ("ports", "Ports by name: `http: 8080`, `dns: 53/udp`, or a map."),
+        ("ingress", "The public address: a host name such as `pay.example.com`, a map, or a list of either."),
+        ("autoscale", "Sets the number of instances from the load: `{ min: 2, max: 10, cpu: 70% }`."),
+        ("health", "The health check: a path such as `/healthz`, a map, or a list of maps."),
+        ("volumes", "Volumes, by name."),
+        ("place", "Placement constraints."),
+        ("update", "Rolling update settings."),
+        ("restart", "The launch backoff after failures."),
+        ("job", "Makes the app a job that runs to completion: `true` to run it on deploy, or a map with a schedule."),
+        ("data", "The data snapshot that new volumes start from, or a map that also has dump and restore commands."),
+        ("backup", "Takes snapshots of the app's data on a schedule."),
+        (
+            "release",
+            "A command that must finish before each new version rolls out, such as a migration; written like `run`. If \
          it fails, no instance is replaced.",
-    ),
-]);
+        ),
+    ],
+);
 
 /// An image build.
-pub(super) const BUILD: Table = Table::plain("`build`:", &[
-    ("context", "The directory to build, relative to the app file. Defaults to `.`."),
-    ("dockerfile", "The Dockerfile, relative to the app file. Defaults to the one in `context`."),
-    ("target", "The stage to build."),
-    ("args", "Build arguments, by name: a value, or `{ env: VARIABLE }`."),
-    ("secrets", "Build secrets, by ID: `{ env: VARIABLE }` or `{ file: PATH }`."),
-    ("platform", "The platform to build for: `linux/arm64`."),
-]);
+pub(super) const BUILD: Table = Table::plain(
+    "`build`:",
+    &[
+        ("context", "The directory to build, relative to the app file. Defaults to `.`."),
+        ("dockerfile", "The Dockerfile, relative to the app file. Defaults to the one in `context`."),
+        ("target", "The stage to build."),
+        ("args", "Build arguments, by name: a value, or `{ env: VARIABLE }`."),
+        ("secrets", "Build secrets, by ID: `{ env: VARIABLE }` or `{ file: PATH }`."),
+        ("platform", "The platform to build for: `linux/arm64`."),
+    ],
+);
 
 /// A backing service.
-pub(super) const SERVICE: Table = Table::plain("A service in `use`:", &[
-    ("type", "`postgres`, `mysql`, `mariadb`, `redis`, `valkey`, `memcached`, or the name of your own template."),
-    ("version", "The image's tag, starting with the major version: `17` or `17.2-alpine`."),
-    ("image", "An image to run instead of the template's. It must have the same major version."),
-    ("variable", "The variable in which this app gets the address, instead of the type's usual one."),
-    ("cpus", "The service's CPU share."),
-    ("mem", "The service's memory limit: `1GiB`."),
-    ("size", "The size of the service's volume: `10GiB`."),
-    ("user", "The user that the service runs as, instead of the image's database user."),
-    ("place", "The service's placement constraints."),
-    ("env", "More environment variables for the service's container."),
-    ("data", "The data snapshot that a new volume starts from."),
-    ("backup", "Takes snapshots of the service's data on a schedule."),
-    ("anonymize", "A shell command that removes sensitive data from a preview's copy."),
-]);
+pub(super) const SERVICE: Table = Table::plain(
+    "A service in `use`:",
+    &[
+        ("type", "`postgres`, `mysql`, `mariadb`, `redis`, `valkey`, `memcached`, or the name of your own template."),
+        ("version", "The image's tag, starting with the major version: `17` or `17.2-alpine`."),
+        ("image", "An image to run instead of the template's. It must have the same major version."),
+        ("variable", "The variable in which this app gets the address, instead of the type's usual one."),
+        ("cpus", "The service's CPU share."),
+        ("mem", "The service's memory limit: `1GiB`."),
+        ("size", "The size of the service's volume: `10GiB`."),
+        ("user", "The user that the service runs as, instead of the image's database user."),
+        ("place", "The service's placement constraints."),
+        ("env", "More environment variables for the service's container."),
+        ("data", "The data snapshot that a new volume starts from."),
+        ("backup", "Takes snapshots of the service's data on a schedule."),
+        ("anonymize", "A shell command that removes sensitive data from a preview's copy."),
+    ],
+);
 
 /// The keys of a port.
-pub(super) const PORT: Table = Table::declared::<PortSettings>("A port in `ports`:", None, &[
-    ("port", "The container port."),
-    ("host", "The host port: 0 for any free port, `false` to keep it unpublished on a named network."),
-    ("protocol", "`tcp`, `udp` or `udp,tcp`."),
-    ("service", "The service port for load balancers."),
-    ("labels", "The port's labels."),
-]);
+pub(super) const PORT: Table = Table::declared::<PortSettings>(
+    "A port in `ports`:",
+    None,
+    &[
+        ("port", "The container port."),
+        ("host", "The host port: 0 for any free port, `false` to keep it unpublished on a named network."),
+        ("protocol", "`tcp`, `udp` or `udp,tcp`."),
+        ("service", "The service port for load balancers."),
+        ("labels", "The port's labels."),
+    ],
+);
 
 /// A health check.
-pub(super) const HEALTH: Table = Table::block("`health`:", "health", &[
-    ("http", "The path to request over HTTP."),
-    ("https", "The path to request over HTTPS."),
-    ("tcp", "The name of the port to connect to, or `true` for the first port."),
-    ("command", "A shell command to run in the container; exit code 0 means healthy."),
-    ("port", "The port to check, by name or number. Defaults to the first port."),
-    ("interval", "The interval between checks: `10s`."),
-    ("timeout", "A check fails if it takes longer than this."),
-    ("grace", "How long failures are ignored after the start."),
-    ("delay", "The delay before the first check."),
-    ("maxFailures", "The instance is killed after this many consecutive failures."),
-]);
+pub(super) const HEALTH: Table = Table::block(
+    "`health`:",
+    "health",
+    &[
+        ("http", "The path to request over HTTP."),
+        ("https", "The path to request over HTTPS."),
+        ("tcp", "The name of the port to connect to, or `true` for the first port."),
+        ("command", "A shell command to run in the container; exit code 0 means healthy."),
+        ("port", "The port to check, by name or number. Defaults to the first port."),
+        ("interval", "The interval between checks: `10s`."),
+        ("timeout", "A check fails if it takes longer than this."),
+        ("grace", "How long failures are ignored after the start."),
+        ("delay", "The delay before the first check."),
+        ("maxFailures", "The instance is killed after this many consecutive failures."),
+    ],
+);
 
 /// A volume.
-pub(super) const VOLUME: Table = Table::plain("A volume in `volumes`:", &[
-    ("path", "The mount path in the container."),
-    ("size", "The size of a persistent volume on the node, which replacement instances reuse: `10GiB`."),
-    ("from", "A host directory or file to mount."),
-    ("driver", "The Docker volume plugin that provides the volume of this name."),
-    ("secret", "One of the app's `secrets`, mounted as a file."),
-    ("readOnly", "Whether to mount the volume read-only."),
-]);
+pub(super) const VOLUME: Table = Table::plain(
+    "A volume in `volumes`:",
+    &[
+        ("path", "The mount path in the container."),
+        ("size", "The size of a persistent volume on the node, which replacement instances reuse: `10GiB`."),
+        ("from", "A host directory or file to mount."),
+        ("driver", "The Docker volume plugin that provides the volume of this name."),
+        ("secret", "One of the app's `secrets`, mounted as a file."),
+        ("readOnly", "Whether to mount the volume read-only."),
+    ],
+);
 
 /// Placement constraints, which refer to `hostname` or a node attribute.
-pub(super) const PLACE: Table = Table::block("`place`:", "place", &[
-    ("spread", "Spreads instances evenly over the values of this attribute."),
-    ("unique", "No two instances share a value of this attribute."),
-    ("together", "All instances share a value of this attribute."),
-    ("only", "Uses only nodes with this value, or one of these values: `{ rack: r1 }`."),
-    ("not", "Excludes nodes with these values."),
-    ("max", "The maximum number of instances per value: `{ rack: 2 }`."),
-]);
+pub(super) const PLACE: Table = Table::block(
+    "`place`:",
+    "place",
+    &[
+        ("spread", "Spreads instances evenly over the values of this attribute."),
+        ("unique", "No two instances share a value of this attribute."),
+        ("together", "All instances share a value of this attribute."),
+        ("only", "Uses only nodes with this value, or one of these values: `{ rack: r1 }`."),
+        ("not", "Excludes nodes with these values."),
+        ("max", "The maximum number of instances per value: `{ rack: 2 }`."),
+    ],
+);
 
 /// Rolling update settings.
-pub(super) const UPDATE: Table = Table::block("`update`:", "update", &[
-    ("minHealthy", "How many instances must stay healthy: `50%`, or a number."),
-    ("maxExtra", "How many instances may run above the desired count: `25%`, or a number."),
-]);
+pub(super) const UPDATE: Table = Table::block(
+    "`update`:",
+    "update",
+    &[
+        ("minHealthy", "How many instances must stay healthy: `50%`, or a number."),
+        ("maxExtra", "How many instances may run above the desired count: `25%`, or a number."),
+    ],
+);
 
 /// The launch backoff.
-pub(super) const RESTART: Table = Table::block("`restart`:", "restart", &[
-    ("backoff", "The initial and maximum delay: `1s..5m`."),
-    ("factor", "The factor by which the delay grows after each failure."),
-]);
+pub(super) const RESTART: Table = Table::block(
+    "`restart`:",
+    "restart",
+    &[
+        ("backoff", "The initial and maximum delay: `1s..5m`."),
+        ("factor", "The factor by which the delay grows after each failure."),
+    ],
+);
 
 pub(super) const INGRESS: Table = Table::declared::<RouteSettings>(
     "A route in `ingress`:",
@@ -194,8 +237,9 @@ pub(super) const BACKUP: Table = Table::block("`backup`:", "backup", &[]);
 pub(super) const JOB: Table = Table::block("`job`:", "job", &[]);
 
 /// Every table, in the order of the help.
-pub const TABLES: [Table; 16] =
-    [FILE, APP, BUILD, SERVICE, PORT, INGRESS, TLS, AUTOSCALE, HEALTH, VOLUME, PLACE, UPDATE, RESTART, DATA, BACKUP, JOB];
+pub const TABLES: [Table; 16] = [
+    FILE, APP, BUILD, SERVICE, PORT, INGRESS, TLS, AUTOSCALE, HEALTH, VOLUME, PLACE, UPDATE, RESTART, DATA, BACKUP, JOB,
+];
 
 /// Renamed keys, as short form, current name and former name. Former names are accepted but never suggested.
 pub(super) const ALIASES: [(&str, &str, &str); 4] = [

@@ -15,7 +15,12 @@ pub(super) fn keep_unpublished(mapping: &mut Vec<(&'static str, Node)>, at: Posi
 }
 
 /// Adds a setting to the fields of a port's mapping. Returns false if the port's labels already have it.
-pub(super) fn add_setting(mapping: &mut Vec<(&'static str, Node)>, at: Position, setting: &Declaration, text: &str) -> bool {
+pub(super) fn add_setting(
+    mapping: &mut Vec<(&'static str, Node)>,
+    at: Position,
+    setting: &Declaration,
+    text: &str,
+) -> bool {
     labels_of(mapping, at).is_none_or(|labels| insert_at(labels, at, &[setting.label], Node::text(at, text)))
 }
 

@@ -80,13 +80,12 @@ pub(crate) fn describe(setting: &Declaration) -> String {
         _ => format!("`{text}`"),
     };
     let range = match setting.kind {
-        // These limits only keep the number within its type.
-        Kind::Seconds { max: SECONDS_MAX, .. } => None,
+        Kind::Text | Kind::Command | Kind::Flag | Kind::Choice(_) | Kind::Seconds { max: SECONDS_MAX, .. } => None,
+        // This limit only keeps the number within its type.
         Kind::Count { max, .. } if max >= u64::from(u32::MAX) => None,
         Kind::Count { min, max } | Kind::Seconds { min, max } | Kind::Percent { min, max } => {
             Some(format!("From {} to {}.", shown(&min.to_string()), shown(&max.to_string())))
         }
-        Kind::Text | Kind::Command | Kind::Flag | Kind::Choice(_) => None,
     };
     let default = setting.default.map(|text| format!("Defaults to {}.", shown(text)));
     let sentences: Vec<String> = [Some(setting.help.to_owned()), range, default].into_iter().flatten().collect();

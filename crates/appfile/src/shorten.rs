@@ -6,9 +6,9 @@
 mod declared;
 
 use super::expand::expand;
-use super::units::time;
 use super::ports::unpublished;
 use super::tree::{Node, Position};
+use super::units::time;
 use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
 use serde_json::{Map, Value, json};
 use serde_saphyr::{FlowMap, FlowSeq};
@@ -68,17 +68,7 @@ pub fn shorten(definition: &Fields) -> Result<Fields, Problems> {
         return Ok(definition.clone());
     }
     prune(&mut app, &means_the_same);
-    for rule in [
-        image,
-        run,
-        sizes,
-        volumes,
-        health,
-        place,
-        update,
-        restart,
-        declared::routes,
-    ] {
+    for rule in [image, run, sizes, volumes, health, place, update, restart, declared::routes] {
         if let Some(shorter) = rule(&app).filter(&means_the_same) {
             app = shorter;
         }

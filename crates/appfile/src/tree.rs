@@ -186,6 +186,7 @@ impl Node {
     }
 
     /// Applies `over` as a merge patch (RFC 7396): maps merge recursively, and null removes a key.
+    #[must_use]
     pub fn merged(self, over: Self) -> Self {
         let (Data::Map(fields), Data::Map(more)) = (self.data, &over.data) else { return over };
         let mut remaining: BTreeMap<&str, &Field> = more.iter().map(|it| (it.name.as_str(), it)).collect();

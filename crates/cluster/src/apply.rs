@@ -422,14 +422,14 @@ impl Applier<'_> {
         instance.goal = Goal::Stop(reason);
         if reason == StopReason::Stuck {
             let message = format!("Task was killed since it did not start in time. Last news: {}", instance.message);
-            self.count_failure(&instance, TerminationKind::NotStarted, None, message);
+            self.count_failure(&instance, TerminationKind::NotStarted, None, &message);
             let words = instance.message.clone();
             self.record_start_failure(&instance, StartFailureCause::Time, &words);
         }
         if reason == StopReason::Unhealthy {
             let cause = instance.checks.iter().find_map(|it| it.last_failure_cause.clone()).unwrap_or_default();
             let message = format!("Task was killed since health check failed. Reason: {cause}");
-            self.count_failure(&instance, TerminationKind::Unhealthy, None, message);
+            self.count_failure(&instance, TerminationKind::Unhealthy, None, &message);
         }
         let tried = match reason {
             StopReason::Killed => Some(AttemptResult::stopped(StoredText::KilledByUser.render(self.state))),
@@ -439,7 +439,7 @@ impl Applier<'_> {
             StopReason::Lost => Some(AttemptResult::failed(format!("node {} was lost", instance.node))),
             StopReason::Overdue => {
                 let message = StoredText::AttemptTimedOut.render(self.state);
-                self.count_failure(&instance, TerminationKind::Failed, None, message.clone());
+                self.count_failure(&instance, TerminationKind::Failed, None, &message);
                 Some(AttemptResult::failed(message))
             }
             _ => None,
@@ -461,19 +461,19 @@ impl Applier<'_> {
     }
 
     /// Records an instance's failure and backs off the app's next launch.
-    fn count_failure(&mut self, instance: &Instance, kind: TerminationKind, exit_code: Option<i64>, message: String) {
+    fn count_failure(&mut self, instance: &Instance, kind: TerminationKind, exit_code: Option<i64>, message: &str) {
         let (time, now) = (self.time(), self.now());
         let Some(app) = self.state.apps.get(&instance.app) else { return };
         let mut app = App::clone(app);
         let volume = instance.reservation.filter(|_| kind == TerminationKind::NotStarted);
-        let code = volume.and_then(|volume| FailureCode::from_agent_message(&message, volume));
+        let code = volume.and_then(|volume| FailureCode::from_agent_message(message, volume));
         let code = code.filter(|_| self.state.format_version() >= FAILURE_CODES);
         let failure = Arc::new(Failure {
             instance: instance.id,
             node: instance.node.clone(),
             kind,
             exit_code,
-            text: if code.is_some() { String::new() } else { message.clone() },
+            text: if code.is_some() { String::new() } else { message.to_owned() },
             code,
             at: time,
             version: instance.version,
@@ -497,7 +497,7 @@ impl Applier<'_> {
                 .record_failure(FailedInstance::of(instance, app.required_checks(instance).0, kind, now), (time, now));
         }
         self.put_app(app);
-        self.fail_observers_of(instance, &message);
+        self.fail_observers_of(instance, message);
     }
 
     /// Removes an instance whose container is gone and frees its resources.

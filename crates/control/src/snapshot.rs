@@ -1,6 +1,6 @@
 //! Encodes and decodes the cluster state in a [`snapshot_file`].
 
-pub use snapshot_file::{SnapshotError, SnapshotHeader, cluster_id, write_atomically};
+pub use snapshot_file::{SnapshotError, SnapshotHeader, cluster_id, summarize, write_atomically};
 
 use cluster::{State, Timestamp};
 use snapshot_file::Unpacked;

@@ -42,7 +42,8 @@ pub(crate) fn restore(RestoreArgs { file, dir, without_keys }: &RestoreArgs) -> 
         bail!(missing_keys_message(data_dir, &why));
     }
 
-    let (cluster, now, content) = (saved.head.cluster.clone(), SystemTime::now(), saved.summary());
+    let (cluster, now) = (saved.head.cluster.clone(), SystemTime::now());
+    let content = snapshot::summarize(&bytes).with_context(|| format!("cannot restore from {name}"))?;
     let id = restoring::restore(data_dir, &cluster, saved.state, now)
         .with_context(|| format!("cannot restore into {}", data_dir.display()))?;
     let is_known = authority.is_some();

@@ -3,8 +3,8 @@
 use crate::parse::{self, Problems, Warning};
 use crate::schemas;
 use crate::{render, v2};
-use model::{AppSpec, AppVersion, Settings, Timestamp};
 use model::pattern::Patterns;
+use model::{AppSpec, AppVersion, Settings, Timestamp};
 use serde_json::{Map, Value};
 
 pub use crate::parse::{KNOWN as FIELDS, nearest};

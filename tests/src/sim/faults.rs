@@ -345,7 +345,7 @@ impl Options {
                 self.start_fails = 500;
             }
             Mutant::RisesAlone => {
-                (self.n_members, self.crash_ms, self.first_format_version) = (3, 8_000, FORMAT_VERSION - 1)
+                (self.n_members, self.crash_ms, self.first_format_version) = (3, 8_000, FORMAT_VERSION - 1);
             }
             Mutant::WritesAhead => (self.operator_ms, self.first_format_version) = (4_000, MEMBERS),
             Mutant::TakesSpareVolume => (self.think_ms, self.container_ms) = (1_000, 2_000),

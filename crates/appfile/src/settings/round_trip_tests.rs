@@ -18,8 +18,20 @@ const ATTEMPTS: usize = 60;
 
 /// Values for settings of kind text. Each needs one that is valid for it. Some look like other YAML types.
 const TEXTS: [&str; 14] = [
-    "30 3 * * *", "@daily", "Europe/Berlin", "/staging-db@latest", "12h", "off", "a.example.com", "b.example.com", "/api",
-    "http", "8080", "cert", "postgres:17", "1.10",
+    "30 3 * * *",
+    "@daily",
+    "Europe/Berlin",
+    "/staging-db@latest",
+    "12h",
+    "off",
+    "a.example.com",
+    "b.example.com",
+    "/api",
+    "http",
+    "8080",
+    "cert",
+    "postgres:17",
+    "1.10",
 ];
 const COMMANDS: [&str; 5] = ["pg_dump app", "true", "007", "echo 'a: b' # \"ü\"", "a\n  b\n"];
 
@@ -156,7 +168,11 @@ fn random_value(rng: &mut Rng, setting: &Declaration) -> (Value, String) {
 
 fn expand(file: &str) -> Result<Map<String, Value>, String> {
     let (apps, faults) = read(file, &Overrides::default());
-    if faults.is_empty() { Ok(apps[0].definition.to_json().as_object().unwrap().clone()) } else { Err(format!("{faults:?}")) }
+    if faults.is_empty() {
+        Ok(apps[0].definition.to_json().as_object().unwrap().clone())
+    } else {
+        Err(format!("{faults:?}"))
+    }
 }
 
 /// Parses a definition as a server does.
@@ -169,7 +185,10 @@ fn texts(spec: &AppSpec) -> BTreeMap<(Owner, &'static str), String> {
     let app = settings.entries().map(|entry| (Owner::App, entry));
     let routes = settings.routes.iter().flat_map(|(n, route)| route.entries().map(|entry| (Owner::Route(*n), entry)));
     let port = spec.run.ports[0].settings.entries().map(|entry| (Owner::Port, entry));
-    app.chain(routes).chain(port).map(|(owner, entry)| ((owner, entry.declaration.name), entry.text.to_owned())).collect()
+    app.chain(routes)
+        .chain(port)
+        .map(|(owner, entry)| ((owner, entry.declaration.name), entry.text.to_owned()))
+        .collect()
 }
 
 #[test]

@@ -139,7 +139,7 @@ impl Applier<'_> {
                     Some(cause) => StoredText::ExitedUnhealthy { message: &end.message, cause }.render(self.state),
                     None => end.message.clone(),
                 };
-                self.count_failure(instance, end.kind, end.exit_code, message);
+                self.count_failure(instance, end.kind, end.exit_code, &message);
                 if end.kind == TerminationKind::NotStarted {
                     self.record_start_failure(instance, StartFailureCause::of(&end.message), &end.message);
                 }

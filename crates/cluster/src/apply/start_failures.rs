@@ -42,7 +42,7 @@ impl Applier<'_> {
             // The replacement may have to wait until this instance has stopped.
             let ended = self.now().plus_ms(self.state.kill_grace_ms(instance));
             self.change_app(&instance.app, |app| {
-                app.avoided_nodes.record_never_healthy(&instance.node, instance.run, ended)
+                app.avoided_nodes.record_never_healthy(&instance.node, instance.run, ended);
             });
         }
     }

@@ -50,7 +50,7 @@ impl State {
             import.loads(volume).then_some(import)
         });
         if let Some(import) = import {
-            let snapshot = import.source.as_ref().map(|source| source.snapshot().to_owned());
+            let snapshot = import.source.as_ref().map(|source| source.snapshot().clone());
             Arc::make_mut(&mut spec).policy.settings.data_snapshot = snapshot.into();
         }
         let settings = &spec.policy.settings;

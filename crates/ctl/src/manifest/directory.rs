@@ -187,7 +187,7 @@ impl PreparedApply {
         let mut hint =
             format!("add it to the directory with `ekiden secret edit {}{option}`", text::shell_path(&self.dir));
         if self.env.is_none() && !self.unread_secrets.is_empty() {
-            let names = Vec::from_iter(self.unread_secrets.iter().map(String::as_str)).join(" or ");
+            let names = self.unread_secrets.iter().map(String::as_str).collect::<Vec<_>>().join(" or ");
             hint = format!("pass `--env` if the secrets file of {names} has it; otherwise {hint}");
         }
         // The server's own advice would set the secret outside the directory.

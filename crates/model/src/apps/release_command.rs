@@ -1,6 +1,6 @@
 //! Release commands: the command that must succeed before a new version of an app starts, and the job that runs it.
 
-use crate::settings::{AppSettings, PreviewRecord, SettingsTable, Words};
+use crate::settings::{AppSettings, PreviewRecord, Words};
 use crate::{AppId, AppSpec, PathId, RunSpec, Unreachable, UpgradeStrategy, Version, Volume};
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};

@@ -5,11 +5,11 @@ use super::limits::SECONDS_MAX;
 use super::read::{Object, text};
 use super::{Problems, health, paths, readiness};
 use crate::limits::TEXT_BYTES_MAX;
+use model::pattern;
 use model::{
     ANY_ROLE, AppId, AppSpec, Constraint, KillSelection, Operator, PathId, Policy, PortSpec, Residency, Settings,
     Unreachable, UpgradeStrategy, Volume,
 };
-use model::pattern;
 use serde_json::Value;
 
 /// A field, an operator and a value.

@@ -58,7 +58,7 @@ impl Applier<'_> {
         if let Some(lost) = lost.filter(|_| self.state.format_version() >= DROPPED_SETTINGS) {
             let earlier = app.dropped.as_deref().filter(|earlier| earlier.is_recent(lost.at)).cloned();
             let all = match earlier {
-                Some(earlier) => earlier.and(lost),
+                Some(earlier) => earlier.and(&lost),
                 None => lost,
             };
             self.change_app(id, |app| app.dropped = Some(Arc::new(all)));

@@ -208,7 +208,7 @@ async fn declaration_without_settings_leaves_a_shared_service_alone() {
         let (user, _dir) = user_with(&[("ekiden.yaml", &file)]);
         let db = json!({
             "id": "/demo/db",
-            "labels": { wire::definition::BACKING_SERVICE_LABEL: "postgres:15" },
+            "labels": { "EKIDEN_BACKING_SERVICE": "postgres:15" },
             "container": { "docker": { "image": "postgres:15" } },
         });
         let deployed = json!({ "apps": [db, { "id": other_user, "dependencies": ["/demo/db"] }] });

@@ -40,7 +40,7 @@ impl Dropped {
 
     /// Adds a later loss.
     #[must_use]
-    pub fn and(self, later: Self) -> Self {
+    pub fn and(self, later: &Self) -> Self {
         Self { at: later.at, backup: self.backup || later.backup, routes: &self.routes | &later.routes, ..self }
     }
 
