@@ -67,7 +67,6 @@ pub enum Input {
     ContainersListed {
         /// The request's epoch.
         epoch: u64,
-        /// The containers.
         containers: Vec<ListedContainer>,
     },
     /// Listing failed because Docker is down or hanging.
@@ -76,21 +75,16 @@ pub enum Input {
         message: String,
     },
     /// Docker reported a container event. Events are only hints: they may be wrong, late or missing.
-    Hint {
-        /// The instance.
-        instance: InstanceId,
-    },
+    Hint { instance: InstanceId },
     /// Docker reported that an app's container exited. For a container known to be running, this replaces an
     /// inspection, which would block until Docker has cleaned up.
     Died {
-        /// The instance.
         instance: InstanceId,
         /// The exit status.
         exit: Exit,
     },
     /// Response to [`Output::Inspect`].
     Inspected {
-        /// The instance.
         instance: InstanceId,
         /// The request's epoch.
         epoch: u64,
@@ -99,23 +93,18 @@ pub enum Input {
     },
     /// Progress of a slow start.
     Progress {
-        /// The instance.
         instance: InstanceId,
         /// The current step, such as `pulling image x`.
         message: String,
     },
     /// A pod's network container is running, while the others are still starting.
     NetworkStarted {
-        /// The instance.
         instance: InstanceId,
         /// The pod's IP address.
         ip: String,
     },
     /// An instance in [`super::Agent::drains`] has no active requests, or the node's gateway is not running.
-    Drained {
-        /// The instance.
-        instance: InstanceId,
-    },
+    Drained { instance: InstanceId },
     /// A Docker call has been pending for several seconds.
     DockerSlow,
     /// Docker's disk usage.
@@ -126,22 +115,11 @@ pub enum Input {
         max: u8,
     },
     /// The single response to each [`Output::Start`], [`Output::Stop`] and [`Output::Remove`].
-    Completed {
-        /// The instance.
-        instance: InstanceId,
-        /// The result.
-        result: OperationResult,
-    },
+    Completed { instance: InstanceId, result: OperationResult },
     /// Response to [`Output::SaveDiagnostics`].
-    DiagnosticsSaved {
-        /// The instance.
-        instance: InstanceId,
-        /// The result.
-        result: SaveDiagnosticsResult,
-    },
+    DiagnosticsSaved { instance: InstanceId, result: SaveDiagnosticsResult },
     /// Response to [`Output::Probe`].
     Probed {
-        /// The instance.
         instance: InstanceId,
         /// The number of the check.
         check: u32,
@@ -149,15 +127,9 @@ pub enum Input {
         outcome: ProbeOutcome,
     },
     /// Response to [`Output::Destroy`].
-    Destroyed {
-        /// The reservation.
-        reservation: InstanceId,
-        /// The result.
-        result: Result<(), String>,
-    },
+    Destroyed { reservation: InstanceId, result: Result<(), String> },
     /// Response to [`Output::ProbeReadiness`].
     ReadinessProbed {
-        /// The instance.
         instance: InstanceId,
         /// The response, or an error message.
         answer: Result<ReadinessResponse, String>,
@@ -235,7 +207,6 @@ pub enum SaveDiagnosticsResult {
 /// A container in Docker's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedContainer {
-    /// The instance.
     pub instance: InstanceId,
     /// The listed state.
     pub listing: ListedState,
@@ -282,7 +253,6 @@ pub enum Output {
     },
     /// Inspect a container.
     Inspect {
-        /// The instance.
         instance: InstanceId,
         /// Echoed in the response.
         epoch: u64,
@@ -294,27 +264,18 @@ pub enum Output {
         assignment: Assignment,
     },
     /// Cancel a start that has not reached the container yet.
-    CancelStart {
-        /// The instance.
-        instance: InstanceId,
-    },
+    CancelStart { instance: InstanceId },
     /// Stop a container.
     Stop {
-        /// The instance.
         instance: InstanceId,
         /// Milliseconds between the stop signal and SIGKILL.
         grace_ms: u64,
     },
     /// Send SIGKILL to a stopping container. Only the pending stop gets a response.
-    Kill {
-        /// The instance.
-        instance: InstanceId,
-    },
+    Kill { instance: InstanceId },
     /// Save an exited instance's diagnostics on the node: exit statuses and last log lines.
     SaveDiagnostics {
-        /// The instance.
         instance: InstanceId,
-        /// Its app.
         app: AppId,
         /// The app version that it was launched with.
         version: Version,
@@ -322,18 +283,11 @@ pub enum Output {
         health: Option<HealthCheckFailure>,
     },
     /// Remove a stopped container.
-    Remove {
-        /// The instance.
-        instance: InstanceId,
-    },
+    Remove { instance: InstanceId },
     /// Destroy a reservation's volumes, unless a container still uses them.
-    Destroy {
-        /// The reservation.
-        reservation: InstanceId,
-    },
+    Destroy { reservation: InstanceId },
     /// Run a health probe.
     Probe {
-        /// The instance.
         instance: InstanceId,
         /// The number of the check.
         check: u32,
@@ -344,7 +298,6 @@ pub enum Output {
     },
     /// Run a readiness probe.
     ProbeReadiness {
-        /// The instance.
         instance: InstanceId,
         /// The request to send.
         get: HttpGet,
@@ -392,10 +345,7 @@ pub enum Output {
         desired: DesiredServices,
     },
     /// Close the connection and dial again.
-    Reconnect {
-        /// The reason.
-        reason: String,
-    },
+    Reconnect { reason: String },
     /// [`super::Agent::saved`] changed and should be persisted soon.
     Save,
     /// Log a notice for the operator.
@@ -461,41 +411,31 @@ pub enum Note {
     },
     /// A container could not be stopped or removed. The agent will retry.
     Stuck {
-        /// The instance.
         instance: InstanceId,
         /// Docker's error message.
         message: String,
     },
     /// The agent gave up saving an instance's complete diagnostics.
     DiagnosticsNotSaved {
-        /// The instance.
         instance: InstanceId,
         /// The error message.
         message: String,
     },
     /// A reservation's volumes could not be destroyed. The agent will retry.
     NotDestroyed {
-        /// The reservation.
         reservation: InstanceId,
         /// The error message.
         message: String,
     },
     /// An instance exited unexpectedly.
     Exited {
-        /// The instance.
         instance: InstanceId,
-        /// Its app.
         app: AppId,
         /// How it exited.
         end: Termination,
     },
     /// An exited instance is restarted locally because no scheduler is reachable to replace it.
-    RestartedLocally {
-        /// The instance.
-        instance: InstanceId,
-        /// Its app.
-        app: AppId,
-    },
+    RestartedLocally { instance: InstanceId, app: AppId },
 }
 
 /// The agent's persistent state. It lets health checks and Consul registration resume after a restart without a
@@ -506,7 +446,6 @@ pub struct SavedState {
     pub cluster: Option<ClusterId>,
     /// The newest generation of assignments.
     pub generation: u64,
-    /// The instances.
     pub instances: Vec<SavedInstance>,
     /// Recently removed instances that were told to stop. The stop still applies if one of their containers reappears.
     pub gone: Vec<Assignment>,
@@ -518,7 +457,6 @@ pub struct SavedState {
 /// The persistent state of one instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedInstance {
-    /// The assignment.
     pub assignment: Assignment,
     /// The health checks' results.
     pub checks: Vec<CheckResult>,

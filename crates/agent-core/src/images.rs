@@ -43,7 +43,6 @@ pub struct Policy {
 /// An image to remove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Removal<'a> {
-    /// The image.
     pub image: &'a NodeImage,
     /// It is past the maximum age. Otherwise it is removed only while the disk is still too full.
     pub is_expired: bool,

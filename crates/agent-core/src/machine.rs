@@ -65,7 +65,6 @@ pub struct Counts {
 /// A running instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunningInstance {
-    /// Its app.
     pub app: AppId,
     /// Requested CPU in millicores, or 0 if it is stopping.
     pub cpu_milli: u64,

@@ -39,7 +39,6 @@ pub(crate) enum Error {
     /// A file system operation failed.
     #[error("cannot access {}: {source}", path.display())]
     Io {
-        /// The path.
         path: PathBuf,
         /// The underlying error.
         source: io::Error,

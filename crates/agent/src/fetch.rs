@@ -69,7 +69,6 @@ pub(crate) enum Error {
     /// A local file operation failed.
     #[error("cannot access {}: {source}", path.display())]
     Io {
-        /// The path.
         path: PathBuf,
         /// The underlying error.
         source: io::Error,

@@ -112,7 +112,6 @@ pub struct Report {
 /// A place that has data to back up.
 #[derive(Clone, Copy, Debug)]
 pub struct Source<'a> {
-    /// Its node.
     pub node: &'a NodeId,
     /// Its reservation, if the app has persistent volumes.
     pub volume: Option<InstanceId>,

@@ -32,7 +32,6 @@ pub struct Entry {
     pub moment: ClusterTime,
     /// The caller.
     pub principal: Principal,
-    /// The command.
     pub command: Command,
 }
 
@@ -119,7 +118,6 @@ pub enum Command {
     },
     /// Sets the count of an autoscaled app, without a version or a deployment.
     Autoscale {
-        /// The app.
         app: AppId,
         /// The count that the decision was based on. The command is rejected if it has changed.
         from: u32,
@@ -130,14 +128,12 @@ pub enum Command {
     },
     /// Replaces all instances of an app without changing its definition.
     RestartApp {
-        /// The app.
         app: AppId,
         /// Supersede a deployment that locks it.
         force: bool,
     },
     /// Deletes an app.
     RemoveApp {
-        /// The app.
         app: AppId,
         /// Supersede a deployment that locks it.
         force: bool,
@@ -173,7 +169,6 @@ pub enum Command {
     },
     /// Multiplies the instances of every app in a group.
     ScaleGroup {
-        /// The group.
         group: PathId,
         /// The factor in parts per million. The product is rounded up.
         factor_ppm: u64,
@@ -182,7 +177,6 @@ pub enum Command {
     },
     /// Restores a group to an earlier tree version.
     RestoreGroup {
-        /// The group.
         group: PathId,
         /// The version to restore.
         version: Version,
@@ -191,30 +185,21 @@ pub enum Command {
     },
     /// Deletes a group and its contents. The root group is only emptied.
     RemoveGroup {
-        /// The group.
         group: PathId,
         /// Supersede deployments that lock any of its apps.
         force: bool,
     },
     /// Replaces a deployment with one that reverts its changes.
-    RollBack {
-        /// The deployment.
-        deployment: DeploymentId,
-    },
+    RollBack { deployment: DeploymentId },
     /// Cancels a deployment without rolling back.
-    Cancel {
-        /// The deployment.
-        deployment: DeploymentId,
-    },
+    Cancel { deployment: DeploymentId },
     /// Creates or changes apps in one deployment whose outcome the client waits for.
     Deploy {
-        /// The request.
         #[serde(rename = "order")]
         request: Box<DeployCommand>,
     },
     /// Applies the apps, secrets and policies of a directory, all or none of them.
     Apply {
-        /// The request.
         #[serde(rename = "order")]
         request: Box<ApplyCommand>,
     },
@@ -233,14 +218,12 @@ pub enum Command {
     AddRelease {
         /// The project's group.
         project: PathId,
-        /// The release.
         release: Box<Release>,
     },
     /// Stores a performance report for an app.
     AddPerfReport {
         /// The app, which need not exist.
         app: PathId,
-        /// The report.
         report: Box<PerfReport>,
     },
     /// Deletes an environment and everything in it.
@@ -249,15 +232,9 @@ pub enum Command {
         path: PathId,
     },
     /// Pauses a deployment.
-    Pause {
-        /// The deployment.
-        deployment: DeploymentId,
-    },
+    Pause { deployment: DeploymentId },
     /// Resumes a paused deployment.
-    Continue {
-        /// The deployment.
-        deployment: DeploymentId,
-    },
+    Continue { deployment: DeploymentId },
     /// Kills instances. Without `scale`, they are replaced.
     Kill {
         /// The instances. Unknown and already stopping ones are skipped.
@@ -270,15 +247,9 @@ pub enum Command {
         wipe: bool,
     },
     /// Removes or restores persistent volumes, or starts or cancels an import.
-    ChangeVolumes {
-        /// The change.
-        change: VolumeChange,
-    },
+    ChangeVolumes { change: VolumeChange },
     /// Resets an app's launch backoff.
-    ResetBackoff {
-        /// The app.
-        app: AppId,
-    },
+    ResetBackoff { app: AppId },
     /// Locks an app, pod or group against changes by other users, or extends the caller's existing lock.
     Lock {
         /// The path to lock.
@@ -305,7 +276,6 @@ pub enum Command {
     /// Records that a user ran a command in a container. Only emits an event.
     #[serde(rename = "Enter")]
     RecordExec {
-        /// The instance.
         instance: InstanceId,
         /// The command line, possibly truncated.
         command: String,
@@ -361,10 +331,7 @@ pub enum Command {
         name: String,
     },
     /// Stores a certificate, an ACME account or order, or a failure.
-    ChangeCertificates {
-        /// The change.
-        change: Box<model::gateway::CertificateChange>,
-    },
+    ChangeCertificates { change: Box<model::gateway::CertificateChange> },
     /// Asks all servers to checksum their state as of this entry.
     Compare {},
     /// Reports a server's state checksum.
@@ -407,21 +374,14 @@ pub enum Command {
     /// Enables a format version that all servers can read.
     #[serde(rename = "Raise")]
     RaiseFormatVersion {
-        /// The format version.
         #[serde(rename = "level")]
         format_version: u32,
     },
     /// Registers a node, or returns a lost one to service.
-    Register {
-        /// The node.
-        node: NodeDescription,
-    },
+    Register { node: NodeDescription },
     /// Marks a node as lost after its heartbeat timed out.
     #[serde(rename = "Lose")]
-    MarkLost {
-        /// The node.
-        node: NodeId,
-    },
+    MarkLost { node: NodeId },
     /// Records the lost nodes that the node-loss circuit breaker still counts as unresponsive, so that the next leader
     /// does too.
     #[serde(rename = "Hold")]
@@ -431,7 +391,6 @@ pub enum Command {
     },
     /// Reports whether new instances on a node can start and be registered.
     Degrade {
-        /// The node.
         node: NodeId,
         /// Why they cannot start. `None` when the node has recovered.
         reason: Option<String>,
@@ -444,7 +403,6 @@ pub enum Command {
     },
     /// Cordons, drains or uncordons a node.
     Cordon {
-        /// The node.
         node: NodeId,
         /// The cordon's options. `None` uncordons the node.
         #[serde(rename = "terms")]
@@ -457,10 +415,7 @@ pub enum Command {
         instances: Vec<InstanceId>,
     },
     /// Removes a lost node and everything on it.
-    RemoveNode {
-        /// The node.
-        node: NodeId,
-    },
+    RemoveNode { node: NodeId },
     /// Registers or updates a node's gateway.
     RegisterGateway {
         /// The ID of the node's agent.
@@ -476,10 +431,7 @@ pub enum Command {
         approved: bool,
     },
     /// Removes a node's gateway, so that its instances are reached by host port.
-    RemoveGateway {
-        /// The node.
-        node: NodeId,
-    },
+    RemoveGateway { node: NodeId },
     /// Reports the full list of unassigned containers on a node.
     #[serde(rename = "FindStrangers")]
     ReportUnassigned {
@@ -524,7 +476,6 @@ pub enum Command {
     ReportPull {
         /// The agent's node.
         node: NodeId,
-        /// The result.
         result: model::protocol::PullResult,
     },
     /// Executes steps of the leader's plan. Each is rechecked and skipped if no longer valid.
@@ -688,7 +639,6 @@ impl Adoption {
 /// A new instance count for an app.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scaling {
-    /// The app.
     pub app: AppId,
     /// The desired count.
     pub instances: u32,
@@ -701,11 +651,9 @@ pub struct Scaling {
 pub enum Step {
     /// Launch an instance of the app's desired version.
     Launch {
-        /// The app.
         app: AppId,
         /// The desired version at planning time. The step is skipped if it has changed.
         version: Version,
-        /// The node.
         node: NodeId,
         /// A host port for each of the app's ports that needs one.
         ports: Vec<u16>,
@@ -713,38 +661,24 @@ pub enum Step {
         reservation: Option<InstanceId>,
     },
     /// Stop an instance and remove its container.
-    Stop {
-        /// The instance.
-        instance: InstanceId,
-        /// The reason.
-        reason: StopReason,
-    },
+    Stop { instance: InstanceId, reason: StopReason },
     /// Have a node pull the images of the app's desired version, so that an instance may stop for its replacement.
     Pull {
-        /// The app.
         app: AppId,
         /// The desired version at planning time. The step is skipped if it has changed.
         version: Version,
-        /// The node.
         node: NodeId,
     },
     /// Switch a running instance to the desired version's health checks.
     Follow {
-        /// The instance.
         instance: InstanceId,
         /// The desired version at planning time. The step is skipped if it has changed.
         version: Version,
     },
     /// Mark one app of a deployment as complete.
-    Settle {
-        /// The deployment.
-        deployment: DeploymentId,
-        /// The app.
-        app: AppId,
-    },
+    Settle { deployment: DeploymentId, app: AppId },
     /// Record a deployment's progress.
     Progress {
-        /// The deployment.
         deployment: DeploymentId,
         /// The app that made progress.
         app: AppId,
@@ -754,33 +688,23 @@ pub enum Step {
     },
     /// Fail a deployment that exceeded its progress deadline.
     Expire {
-        /// The deployment.
         deployment: DeploymentId,
         /// A description of what it was waiting for.
         reason: String,
     },
     /// Release an expired lock.
-    Unlock {
-        /// The lock.
-        lock: LockId,
-    },
+    Unlock { lock: LockId },
     /// Expire, announce the expiry of, or suspend an environment.
     EndEnvironment {
         /// The environment.
         path: PathId,
     },
     /// A retained volume has expired.
-    ExpireVolume {
-        /// The volume.
-        volume: InstanceId,
-    },
+    ExpireVolume { volume: InstanceId },
     /// Apply the agents' inventories to a restored cluster.
     FinishRestore,
     /// Lift an expired cordon.
-    Uncordon {
-        /// The node.
-        node: NodeId,
-    },
+    Uncordon { node: NodeId },
     /// Start a scheduled run of a job.
     Tick {
         /// The job.
@@ -790,13 +714,9 @@ pub enum Step {
     },
     /// Cancel an instance's move, because no node is significantly better.
     #[serde(rename = "Stay")]
-    CancelMove {
-        /// The instance.
-        instance: InstanceId,
-    },
+    CancelMove { instance: InstanceId },
     /// Record that no node can accept a missing instance.
     Decline {
-        /// The app.
         app: AppId,
         /// The desired version at planning time. The step is skipped if it has changed.
         version: Version,

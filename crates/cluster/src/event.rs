@@ -11,35 +11,26 @@ use std::sync::Arc;
 pub enum Event {
     /// An app was created or has a new desired version.
     AppPut {
-        /// The version.
         version: Arc<AppVersion>,
         /// Whether the app is new.
         created: bool,
     },
     /// The autoscaler changed an app's instance count.
     AppAutoscaled {
-        /// The app.
         app: AppId,
         /// The change and its cause.
         scaled: Arc<model::autoscale::Scaled>,
     },
     /// A `/v2` write removed settings of an app.
     SettingsDropped {
-        /// The app.
         app: AppId,
         /// The labels that the write left out.
         labels: Vec<String>,
     },
     /// A deleted app's last instance stopped.
-    AppRemoved {
-        /// The app.
-        app: AppId,
-    },
+    AppRemoved { app: AppId },
     /// A deployment began.
-    DeploymentStarted {
-        /// The deployment.
-        deployment: Arc<Deployment>,
-    },
+    DeploymentStarted { deployment: Arc<Deployment> },
     /// A deployment advanced to its next step.
     DeploymentStepped {
         /// The updated deployment.
@@ -59,17 +50,12 @@ pub enum Event {
     DeploymentSettled {
         /// The updated deployment.
         deployment: Arc<Deployment>,
-        /// The app.
         app: AppId,
     },
     /// A deployment ended and has an outcome.
-    DeploymentEnded {
-        /// The deployment.
-        deployment: Arc<Deployment>,
-    },
+    DeploymentEnded { deployment: Arc<Deployment> },
     /// A group was created, changed or removed.
     GroupChanged {
-        /// The group.
         group: PathId,
         /// The tree version of the change.
         version: Version,
@@ -80,15 +66,9 @@ pub enum Event {
         reservation: Arc<Reservation>,
     },
     /// An instance was placed.
-    InstanceLaunched {
-        /// The instance.
-        instance: Arc<Instance>,
-    },
+    InstanceLaunched { instance: Arc<Instance> },
     /// An instance was told to stop.
-    InstanceStopping {
-        /// The instance.
-        instance: Arc<Instance>,
-    },
+    InstanceStopping { instance: Arc<Instance> },
     /// An instance's condition changed.
     InstanceChanged {
         /// The updated instance.
@@ -113,7 +93,6 @@ pub enum Event {
     },
     /// A user ran a command in an instance.
     InstanceExec {
-        /// The instance.
         instance: Arc<Instance>,
         /// The command line.
         command: String,
@@ -125,28 +104,16 @@ pub enum Event {
     },
     /// No node can accept a missing instance of an app.
     PlacementFailed {
-        /// The app.
         app: AppId,
         /// Why placement failed.
         reason: String,
     },
     /// An app's launch backoff expired or was reset.
-    BackoffReset {
-        /// The app.
-        app: AppId,
-    },
+    BackoffReset { app: AppId },
     /// A node was asked for the images of an app's next instances.
-    PullRequested {
-        /// The app.
-        app: AppId,
-        /// The node.
-        node: NodeId,
-    },
+    PullRequested { app: AppId, node: NodeId },
     /// A requested pull succeeded or failed.
-    PullEnded {
-        /// The app.
-        app: AppId,
-    },
+    PullEnded { app: AppId },
     /// A job run started, finished or was skipped.
     RunChanged {
         /// The job.
@@ -168,21 +135,14 @@ pub enum Event {
     },
     /// A server joined the control plane or changed its address.
     MemberAdded {
-        /// Its ID.
         id: u64,
         /// Its addresses.
         member: Member,
     },
     /// A server left the control plane.
-    MemberRemoved {
-        /// Its ID.
-        id: u64,
-    },
+    MemberRemoved { id: u64 },
     /// A token was created or replaced.
-    TokenAdded {
-        /// The token.
-        token: Arc<Token>,
-    },
+    TokenAdded { token: Arc<Token> },
     /// A token was revoked.
     TokenRevoked {
         /// The revoked token.
@@ -213,26 +173,17 @@ pub enum Event {
     ReleaseAdded {
         /// The project's group.
         project: PathId,
-        /// The release.
         release: Arc<Release>,
     },
     /// A performance report was added.
-    PerfReportAdded {
-        /// The app.
-        app: PathId,
-        /// The report.
-        report: Arc<PerfReport>,
-    },
+    PerfReportAdded { app: PathId, report: Arc<PerfReport> },
     /// An environment was created or extended.
     EnvironmentPut {
         /// The updated environment.
         environment: Arc<Environment>,
     },
     /// An environment will expire soon unless it is extended.
-    EnvironmentEnding {
-        /// The environment.
-        environment: Arc<Environment>,
-    },
+    EnvironmentEnding { environment: Arc<Environment> },
     /// An environment and its contents were removed.
     EnvironmentEnded {
         /// The environment's last state.
@@ -249,10 +200,7 @@ pub enum Event {
         node: Arc<Node>,
     },
     /// Orphans on a node were found, marked for removal or removed.
-    OrphansChanged {
-        /// The node.
-        node: NodeId,
-    },
+    OrphansChanged { node: NodeId },
     /// A node was removed or renamed.
     NodeRemoved {
         /// The node's former name.

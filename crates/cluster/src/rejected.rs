@@ -12,34 +12,19 @@ use std::sync::Arc;
 pub enum Rejected {
     /// No such app.
     #[error("App '{app}' does not exist")]
-    NoApp {
-        /// The app.
-        app: AppId,
-    },
+    NoApp { app: AppId },
     /// No such deployment, or it has ended.
     #[error("DeploymentPlan {deployment} does not exist")]
-    NoDeployment {
-        /// The deployment.
-        deployment: DeploymentId,
-    },
+    NoDeployment { deployment: DeploymentId },
     /// No such instance, or it is not running.
     #[error("instance {instance} is not running")]
-    NotRunning {
-        /// The instance.
-        instance: InstanceId,
-    },
+    NotRunning { instance: InstanceId },
     /// No such node.
     #[error("Node '{node}' does not exist")]
-    NoNode {
-        /// The node.
-        node: NodeId,
-    },
+    NoNode { node: NodeId },
     /// The app already exists.
     #[error("An app with id [{app}] already exists.")]
-    Exists {
-        /// The app.
-        app: AppId,
-    },
+    Exists { app: AppId },
     /// One app's path would be nested in another's.
     #[error("App '{app}' cannot be created: it would contain or be nested in app '{other}'. Choose another id.")]
     Nested {
@@ -50,50 +35,31 @@ pub enum Rejected {
     },
     /// The app was changed since it was read.
     #[error("App '{app}' has changed and no longer has the expected version. Read it again and retry.")]
-    Changed {
-        /// The app.
-        app: AppId,
-    },
+    Changed { app: AppId },
     /// No such group.
     #[error("Group '{group}' does not exist")]
-    NoGroup {
-        /// The group.
-        group: PathId,
-    },
+    NoGroup { group: PathId },
     /// There was no such group at that version.
     #[error("Group '{group}' does not exist in that version")]
-    NoGroupVersion {
-        /// The group.
-        group: PathId,
-    },
+    NoGroupVersion { group: PathId },
     /// The group already exists.
     #[error("Group {group} is already created. Use PUT to change this group.")]
-    GroupExists {
-        /// The group.
-        group: PathId,
-    },
+    GroupExists { group: PathId },
     /// The path is in use by an app.
     #[error("An app with the path {path} already exists.")]
-    PathIsApp {
-        /// The path.
-        path: PathId,
-    },
+    PathIsApp { path: PathId },
     /// An app would replace a pod, or the reverse.
     #[error(
         "'{path}' is {existing}: an app and a pod cannot have the same path. Choose another id, or delete it first."
     )]
     OtherKind {
-        /// The path.
         path: PathId,
         /// The existing kind.
         existing: &'static str,
     },
     /// The path is in use by a group.
     #[error("'{path}' is a group: an app and a group cannot have the same path. Choose another id.")]
-    PathIsGroup {
-        /// The path.
-        path: PathId,
-    },
+    PathIsGroup { path: PathId },
     /// The dependencies form a cycle.
     #[error("Dependency graph has cyclic dependencies.")]
     Cyclic,
@@ -115,7 +81,6 @@ pub enum Rejected {
         "App '{app}' has persistent volumes: {what} cannot be changed. Create another app, or delete this one first."
     )]
     Resident {
-        /// The app.
         app: AppId,
         /// What would change.
         what: &'static str,
@@ -130,10 +95,7 @@ pub enum Rejected {
     },
     /// No such persistent volume.
     #[error("volume {volume} does not exist; run `ekiden volume list` to see all volumes")]
-    NoVolume {
-        /// The volume.
-        volume: InstanceId,
-    },
+    NoVolume { volume: InstanceId },
     /// A change to persistent volumes is not possible in their current state. The text has the problem and the fix.
     #[error("{0}")]
     VolumeConflict(String),
@@ -160,7 +122,6 @@ pub enum Rejected {
     /// An app declares a malformed route.
     #[error("App '{app}' has an invalid route: {why}")]
     InvalidRoute {
-        /// The app.
         app: AppId,
         /// The problem and the fix.
         why: String,
@@ -193,16 +154,10 @@ pub enum Rejected {
     LockConflict(LockConflict),
     /// There is no such lock, or it has ended.
     #[error("Lock '{lock}' does not exist: run `ekiden locks` to list locks")]
-    NoLock {
-        /// The lock.
-        lock: LockId,
-    },
+    NoLock { lock: LockId },
     /// There is nothing to lock.
     #[error("No app, pod or group exists at '{path}'")]
-    NoPath {
-        /// The path.
-        path: PathId,
-    },
+    NoPath { path: PathId },
     /// The lock limit is reached.
     #[error("The limit of {max} locks is reached: release one with `ekiden unlock`")]
     TooManyLocks {
@@ -211,12 +166,7 @@ pub enum Rejected {
     },
     /// The version never existed or was pruned.
     #[error("App '{app}' does not exist in version {version}")]
-    NoAppVersion {
-        /// The app.
-        app: AppId,
-        /// The version.
-        version: Version,
-    },
+    NoAppVersion { app: AppId, version: Version },
     /// No service port is free.
     #[error("All ports in the range of the setting 'service_ports' are already in use")]
     NoServicePort,
@@ -231,27 +181,20 @@ pub enum Rejected {
     },
     /// No such orphan.
     #[error("Orphan '{instance}' does not exist: run `ekiden orphan list` to list orphans")]
-    NoOrphan {
-        /// The instance.
-        instance: InstanceId,
-    },
+    NoOrphan { instance: InstanceId },
     /// An orphan cannot be adopted.
     #[error(
         "orphan '{instance}' cannot be adopted: {why}. Once its app has other instances, remove it with `ekiden \
              orphan remove`"
     )]
     Unadoptable {
-        /// The instance.
         instance: InstanceId,
         /// The reason.
         why: String,
     },
     /// The node is not lost.
     #[error("Node '{node}' is not lost: stop its agent first, then remove it.")]
-    NodeAlive {
-        /// The node.
-        node: NodeId,
-    },
+    NodeAlive { node: NodeId },
     /// The caller has no valid token.
     #[error("authentication required: the token is missing, expired or revoked")]
     NoToken,
@@ -260,16 +203,10 @@ pub enum Rejected {
     Forbidden(Box<AccessDenied>),
     /// A token with this name exists.
     #[error("'{name}' already has a token: revoke or replace it")]
-    NameHasToken {
-        /// The name.
-        name: String,
-    },
+    NameHasToken { name: String },
     /// No token has this name.
     #[error("'{name}' has no token: run `ekiden token list` to list tokens")]
-    UnknownTokenName {
-        /// The name.
-        name: String,
-    },
+    UnknownTokenName { name: String },
     /// A non-expiring, cluster-wide admin token must always exist.
     #[error("a non-expiring admin token for '/' must always exist: create one first")]
     NoRootAdmin,
@@ -291,7 +228,6 @@ pub enum Rejected {
          `ekiden secret set {path}`"
     )]
     SecretMissing {
-        /// The app.
         app: AppId,
         /// The secret.
         path: PathId,
@@ -303,7 +239,6 @@ pub enum Rejected {
         .path.parent()
     )]
     SecretOutOfScope {
-        /// The app.
         app: AppId,
         /// The secret.
         path: PathId,
@@ -311,7 +246,6 @@ pub enum Rejected {
     /// A release command cannot run, or has not succeeded.
     #[error("App '{app}' cannot be deployed: {why}")]
     ReleaseCommand {
-        /// The app.
         app: AppId,
         /// The problem and its fix.
         why: String,
@@ -320,10 +254,7 @@ pub enum Rejected {
     #[error(
         "A new password would lock out app '{app}', which runs an earlier version because its last deployment failed"
     )]
-    RotationBlocked {
-        /// The app.
-        app: AppId,
-    },
+    RotationBlocked { app: AppId },
     /// A backing service would have several instances.
     #[error(
         "Service '{app}' cannot have more than one instance, because each would have its own data behind the same name"
@@ -338,7 +269,6 @@ pub enum Rejected {
          would accept writes, and the old one's would not be in the new data"
     )]
     WriterMayRun {
-        /// The app.
         app: AppId,
         /// The node of its volume.
         node: NodeId,
@@ -349,7 +279,6 @@ pub enum Rejected {
          restored from, and the cluster lacks its current value. Run `{fix}`"
     )]
     SecretChanged {
-        /// The app.
         app: AppId,
         /// The secret.
         path: PathId,
@@ -439,7 +368,6 @@ pub enum Rejected {
     /// The requested environment is invalid for this path.
     #[error("cannot use '{path}' for this environment: {why}")]
     InvalidEnvironment {
-        /// The path.
         path: PathId,
         /// The problem and the fix.
         why: String,
@@ -567,7 +495,6 @@ impl fmt::Display for PolicyViolation {
 /// A service reference that cannot be resolved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnresolvedService {
-    /// The app.
     pub app: AppId,
     /// The name in the reference.
     pub name: String,
@@ -596,7 +523,6 @@ impl UnresolvedService {
 /// An object that an apply may not change, because another environment has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForeignObject {
-    /// The object.
     pub object: ObjectId,
     /// The other environment, or empty if the object was applied without one.
     pub owner: String,
@@ -630,7 +556,6 @@ impl fmt::Display for ForeignObject {
 pub struct LockConflict {
     /// The path that would have changed.
     pub path: PathId,
-    /// The lock.
     pub lock: Arc<Lock>,
     /// When it expires, in wall-clock time, if ever.
     pub until: Option<Timestamp>,

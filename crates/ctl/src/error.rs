@@ -129,7 +129,6 @@ pub struct Error {
     pub kind: Kind,
     /// The server's error code, such as `E0142`, for `ekiden explain`.
     pub code: Option<Box<str>>,
-    /// The message.
     pub message: Box<str>,
     /// The location: a file position or a request.
     pub at: Option<Box<str>>,

@@ -115,7 +115,6 @@ pub struct Ratio {
 pub struct Finding {
     /// The metric's name.
     pub metric: String,
-    /// The unit.
     pub unit: String,
     /// Whether lower or higher values are better.
     pub better: Better,
@@ -129,7 +128,6 @@ pub struct Finding {
     pub threshold: f64,
     /// The rule applied.
     pub rule: Rule,
-    /// The verdict.
     pub verdict: Verdict,
     /// Why the result is inconclusive or uncertain.
     pub why: Option<String>,

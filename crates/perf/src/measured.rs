@@ -56,7 +56,6 @@ pub struct Measurements {
 pub struct Series {
     /// The metric's name.
     pub metric: String,
-    /// The unit.
     pub unit: String,
     /// Whether lower or higher values are better.
     pub better: Better,

@@ -66,9 +66,7 @@ pub enum Error {
     /// A file system operation failed.
     #[error("cannot {operation} {file}")]
     Io {
-        /// The operation.
         operation: &'static str,
-        /// The file.
         file: String,
         /// The cause.
         source: io::Error,
@@ -80,7 +78,6 @@ pub enum Error {
          Otherwise, restore the cluster from a backup"
     )]
     Corrupt {
-        /// The file.
         file: String,
         /// The byte offset in the file.
         offset: u64,
@@ -90,7 +87,6 @@ pub enum Error {
     /// A newer binary wrote the file.
     #[error("{file} has format version {found}, but this binary supports {supported}; run the newer version")]
     Version {
-        /// The file.
         file: String,
         /// The version in the file.
         found: u32,

@@ -104,7 +104,6 @@ pub enum Effect {
         question: LogRequestId,
         /// The node whose agent issued the command.
         agent: NodeId,
-        /// The command.
         command: Command,
     },
     /// Performs a linearizable read. Report the result with [`Sessions::on_log_result`].
@@ -122,10 +121,7 @@ pub enum LogResult {
     /// The request succeeded or changed nothing.
     Done,
     /// The command was rejected, and a retry would be too.
-    Rejected {
-        /// The reason.
-        reason: String,
-    },
+    Rejected { reason: String },
     /// The disk is full or the server is overloaded. Nothing was changed, and a retry may succeed.
     RetryLater,
     /// This server is not the leader, or the outcome is unknown.

@@ -7,7 +7,6 @@ use model::InstanceId;
 /// The persistent volumes of a running instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MountedVolumes {
-    /// The instance.
     pub instance: InstanceId,
     /// The reservation that holds them.
     pub reservation: InstanceId,

@@ -133,7 +133,6 @@ pub(super) enum SpecError {
 /// One container to create.
 #[derive(Clone, Debug)]
 pub(super) struct ContainerRequest {
-    /// Its name.
     pub(super) name: String,
     /// Whether to pull the image even if the node has it.
     pub(super) force_pull: bool,

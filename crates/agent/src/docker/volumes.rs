@@ -30,10 +30,7 @@ const NEVER: &[&str] =
 pub enum VolumeError {
     /// The path is relative, or has components that Docker would misread.
     #[error("volume '{path}' must be an absolute path without '..' and ':'")]
-    Malformed {
-        /// The path.
-        path: String,
-    },
+    Malformed { path: String },
     /// The path is outside the allowed directories.
     #[error("volume '{path}' is not under a directory that this node allows (the agent's volumes_allowed: {allowed})")]
     NotAllowed {
@@ -44,28 +41,20 @@ pub enum VolumeError {
     },
     /// The path is missing from the sandbox, or is a symlink that leads out of it.
     #[error("volume '{path}' is not among the files fetched into the sandbox")]
-    NotFetched {
-        /// The path.
-        path: String,
-    },
+    NotFetched { path: String },
     /// The path could not be opened or staged.
     #[error("volume '{path}' cannot be mounted: {problem}")]
     Bind {
-        /// The path.
         path: String,
         /// The reason.
         problem: String,
     },
     /// The container path is invalid.
     #[error("'{path}' is not a valid container path: it must name a file or directory, without '..' or ':'")]
-    ContainerPath {
-        /// The path.
-        path: String,
-    },
+    ContainerPath { path: String },
     /// The volume driver is not allowed.
     #[error("volume driver '{driver}' is not allowed on this node (the agent's volume_drivers: {allowed})")]
     Driver {
-        /// The driver.
         driver: String,
         /// The allowed drivers.
         allowed: String,
@@ -78,10 +67,7 @@ pub enum VolumeError {
     },
     /// The volume name is invalid.
     #[error("'{name}' is not a valid Docker volume name: use 1 to 255 letters, digits, '-', '_' or '.'")]
-    Name {
-        /// The name.
-        name: String,
-    },
+    Name { name: String },
 }
 
 impl VolumeError {

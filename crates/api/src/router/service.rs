@@ -196,8 +196,8 @@ impl Api {
         }
         if is_audited(endpoint, &method) && !matches!(result, Err(Error::Submit(SubmitError::NotLeader { .. }))) {
             let status = result.as_ref().map_or_else(|it| it.status_and_body().0, Response::status);
-            let asker = request.caller.principal.requester();
-            let user = login_user(&result).or(Some(&*asker.name)).filter(|it| !it.is_empty());
+            let requester = request.caller.principal.requester();
+            let user = login_user(&result).or(Some(&*requester.name)).filter(|it| !it.is_empty());
             // Do not audit the frequent polls of a pending device login.
             if endpoint != Endpoint::LoginLook || status != StatusCode::ACCEPTED {
                 self.record_audit(AuditedRequest { method: &method, uri: &uri, peer: &request.peer, user }, status);

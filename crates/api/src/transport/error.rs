@@ -104,7 +104,6 @@ pub enum Error {
     /// An app's version is not the one the request expects.
     #[error("app '{app}' is now at version {version}, not the version that the request expects")]
     Stale {
-        /// The app.
         app: AppId,
         /// The current version, formatted.
         version: String,
@@ -121,7 +120,6 @@ pub enum Error {
     /// The deployment has already finished.
     #[error("deployment {deployment} has already finished: {how}")]
     Ended {
-        /// The deployment.
         deployment: DeploymentId,
         /// Its result, in one word.
         how: &'static str,
@@ -131,10 +129,7 @@ pub enum Error {
     Forbidden(String),
     /// Exec is disabled on the node.
     #[error("exec is disabled on node '{node}'")]
-    NoExec {
-        /// The node.
-        node: NodeId,
-    },
+    NoExec { node: NodeId },
     /// A command could not be run in a container.
     #[error("cannot run the command: {0}")]
     NotRun(String),
@@ -144,7 +139,6 @@ pub enum Error {
     /// A backing service or its clients could not use the value as a password.
     #[error("the password of the service {service} {problem}; nothing was changed")]
     UnusablePassword {
-        /// The service.
         service: cluster::AppId,
         /// What is wrong with the value.
         problem: String,

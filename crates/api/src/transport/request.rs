@@ -34,7 +34,6 @@ pub(crate) struct Request {
     pub(crate) body: Bytes,
     /// The client's address, for display.
     pub(crate) peer: String,
-    /// The caller.
     pub(crate) caller: ApiCaller,
     /// The connection's remote address, if any.
     pub(crate) address: Option<IpAddr>,

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// A request to apply the apps, secrets and policies of a directory as one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplyCommand {
-    /// The directory.
     pub directory: Directory,
     /// Its apps, and the options of the deployment.
     pub deploy: DeployCommand,
@@ -33,7 +32,6 @@ pub struct ApplyCommand {
 /// A secret that a directory defines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DesiredSecret {
-    /// Its path.
     pub path: PathId,
     /// The precondition: its newest version, or `None` if it must not exist.
     pub before: Option<Version>,
@@ -44,7 +42,6 @@ pub struct DesiredSecret {
 /// A run policy that a directory defines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DesiredPolicy {
-    /// Its path.
     pub path: PathId,
     /// The precondition: its current rules, or `None` if it must not exist.
     pub before: Option<RunPolicy>,

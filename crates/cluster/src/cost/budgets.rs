@@ -14,7 +14,6 @@ const WARNING_PERCENT: u64 = 80;
 pub struct BudgetReport {
     /// The group.
     pub path: PathId,
-    /// Its budget.
     pub budget: Budget,
     /// The cost so far.
     pub spent: Money,

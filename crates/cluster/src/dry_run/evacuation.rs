@@ -23,7 +23,6 @@ pub struct DrainPreview {
 /// Instances of an app that cannot move.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unmovable {
-    /// The app.
     pub app: AppId,
     /// The number of instances.
     pub n: u32,

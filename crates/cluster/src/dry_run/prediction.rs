@@ -58,10 +58,7 @@ pub struct AppPrediction {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Warning {
     /// The image's tag may point to a different image later.
-    MutableImage {
-        /// The image.
-        image: String,
-    },
+    MutableImage { image: String },
     /// There is no health check, so a hung instance is never replaced.
     NoHealthCheck,
     /// There is only one instance, so any exit causes downtime.

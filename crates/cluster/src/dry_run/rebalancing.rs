@@ -39,9 +39,7 @@ pub struct Rebalancing {
 /// A proposed move.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Relocation {
-    /// The instance.
     pub instance: InstanceId,
-    /// Its app.
     pub app: AppId,
     /// Its current node.
     pub from: NodeId,

@@ -13,7 +13,6 @@ use std::collections::BTreeMap;
 /// An app with missing instances, and the reasons.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiting {
-    /// The app.
     pub app: AppId,
     /// The number of missing instances.
     pub count: u32,

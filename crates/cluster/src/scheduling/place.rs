@@ -102,7 +102,6 @@ impl Reason {
 /// The placement of one instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placement {
-    /// The node.
     pub node: NodeId,
     /// A host port for each of the app's ports that needs one.
     pub ports: Vec<u16>,

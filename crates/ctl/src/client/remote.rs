@@ -40,7 +40,6 @@ pub(crate) struct Request {
     path: String,
     query: Vec<(&'static str, String)>,
     body: Option<String>,
-    /// The idempotency key.
     idempotency_key: Option<String>,
 }
 

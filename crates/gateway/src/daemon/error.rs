@@ -20,7 +20,6 @@ pub enum Error {
     Listen {
         /// The configuration key.
         key: &'static str,
-        /// The address.
         address: SocketAddr,
         /// The underlying error.
         source: io::Error,

@@ -70,7 +70,6 @@ fn parked() -> Mode {
 /// The exclusive use of a small range, until this is dropped or the process exits.
 #[derive(Debug)]
 pub struct Reservation {
-    /// The range.
     pub range: Ipv4Net,
     /// An abstract socket, which like the rules belongs to the network namespace.
     _lock: UnixDatagram,

@@ -57,7 +57,6 @@ pub struct Token {
     pub name: String,
     /// The first 128 bits of the token's SHA-256.
     pub sum: Hash128,
-    /// Its role.
     pub role: Role,
     /// The app, pod or group that it applies to.
     pub scope: PathId,

@@ -213,7 +213,6 @@ pub struct Policy {
     pub preview: PreviewRecord,
     /// Where instances may run.
     pub constraints: Vec<Constraint>,
-    /// The health checks.
     pub health_checks: Vec<HealthCheck>,
     /// The check that a new instance must pass before it replaces an old one. At most one.
     pub readiness_checks: Vec<ReadinessCheck>,
@@ -450,7 +449,6 @@ impl Backoff {
 /// How an instance failed; Marathon's `lastTaskFailure`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// The instance.
     pub instance: InstanceId,
     /// Where it ran.
     pub node: NodeId,

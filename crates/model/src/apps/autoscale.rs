@@ -147,7 +147,6 @@ pub struct Scaled {
 /// An app's load by one metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reading {
-    /// The metric.
     pub metric: Metric,
     /// The load that one instance should carry.
     pub target: u32,

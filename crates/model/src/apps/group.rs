@@ -52,6 +52,5 @@ pub struct GroupUpdate {
     pub apps: Option<Vec<AppSpec>>,
     /// Its direct subgroups.
     pub groups: Option<Vec<GroupUpdate>>,
-    /// Its dependencies.
     pub dependencies: Option<Vec<PathId>>,
 }

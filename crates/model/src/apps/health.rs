@@ -30,7 +30,6 @@ pub struct HealthCheck {
 /// success, after which the instance stays ready.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadinessCheck {
-    /// Its name.
     pub name: String,
     /// Use TLS, without certificate verification.
     pub tls: bool,
@@ -85,7 +84,6 @@ pub enum HealthKind {
     Http {
         /// Path and query, with its leading slash.
         path: String,
-        /// The port.
         port: CheckPort,
         /// Use TLS, without certificate verification.
         tls: bool,
@@ -93,10 +91,7 @@ pub enum HealthKind {
         ignore_1xx: bool,
     },
     /// A TCP connection that opens is a success.
-    Tcp {
-        /// The port.
-        port: CheckPort,
-    },
+    Tcp { port: CheckPort },
     /// `/bin/sh -c value` inside the container; exit code 0 is a success.
     Command {
         /// The command line.

@@ -56,7 +56,6 @@ pub enum RunCause {
 /// How a run ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunEnd {
-    /// The outcome.
     pub outcome: RunOutcome,
     /// When it ended.
     pub at: Timestamp,

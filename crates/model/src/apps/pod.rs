@@ -24,7 +24,6 @@ pub struct PodContainer {
     pub force_pull: bool,
     /// The command. Defaults to the image's.
     pub command: Option<PodCommand>,
-    /// Its resources.
     pub resources: Resources,
     /// Environment variables. They override the pod's.
     pub env: BTreeMap<String, String>,

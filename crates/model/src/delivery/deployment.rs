@@ -14,7 +14,6 @@ pub const FAILURES_KEPT: usize = 5;
 /// The rollout of a change to one or more apps. Retained after it ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deployment {
-    /// Its ID.
     pub id: DeploymentId,
     /// The apps' new version, which is also the time it was accepted.
     pub version: Version,

@@ -48,9 +48,7 @@ impl ObjectKind {
 /// An app, secret or policy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ObjectId {
-    /// Its kind.
     pub kind: ObjectKind,
-    /// Its path.
     pub path: PathId,
 }
 
@@ -83,7 +81,6 @@ pub struct SourceFile {
 /// What one directory last applied to one object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppliedRecord {
-    /// The directory.
     pub directory: Directory,
     /// The file that defined the object.
     pub file: SourceFile,

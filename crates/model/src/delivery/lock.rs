@@ -20,7 +20,6 @@ pub const LOCK_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
 /// A lock or pin on an app, a pod or a whole group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lock {
-    /// Its ID.
     pub id: LockId,
     /// The locked path.
     pub path: PathId,
@@ -28,7 +27,6 @@ pub struct Lock {
     pub pinned: Option<Version>,
     /// The user who holds it.
     pub owner: String,
-    /// The reason.
     pub reason: String,
     /// A related URL, such as an issue or build, or empty.
     pub link: String,
@@ -41,7 +39,6 @@ pub struct Lock {
 /// The options for a lock or pin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockOptions {
-    /// The reason.
     pub reason: String,
     /// A related URL, or empty.
     pub link: String,
@@ -63,7 +60,6 @@ pub enum LockEnd {
     Broken {
         /// The user who broke it.
         by: String,
-        /// The reason.
         reason: String,
     },
     /// Its target was removed or pinned again.

@@ -89,7 +89,6 @@ pub struct Commit {
 /// A CI build. Unknown fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Build {
-    /// Its URL.
     #[serde(default)]
     pub url: String,
     /// Its number or name.

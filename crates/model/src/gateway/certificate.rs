@@ -129,28 +129,24 @@ pub enum CertificateChange {
     Account {
         /// The CA's directory URL.
         directory: String,
-        /// The account.
         account: AcmeAccount,
     },
     /// Records an order before its validation starts.
     Ordered {
         /// The host name or wildcard.
         name: String,
-        /// The order.
         order: PendingOrder,
     },
     /// Stores a new certificate, which ends the order and the backoff.
     Issued {
         /// The host name or wildcard.
         name: String,
-        /// The certificate.
         certificate: IssuedCertificate,
     },
     /// Records a failure. The current certificate stays.
     Failed {
         /// The host name or wildcard.
         name: String,
-        /// The failure.
         failure: CertificateFailure,
         /// Keep the order, because the next attempt may still complete it.
         keep_order: bool,

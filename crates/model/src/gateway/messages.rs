@@ -71,10 +71,7 @@ pub enum FromGateway {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ToGateway {
     /// The gateway is registered. The first update after this builds the table from an empty one.
-    Welcome {
-        /// The cluster.
-        cluster: ClusterId,
-    },
+    Welcome { cluster: ClusterId },
     /// Follows the welcome of an edge that receives no certificates, because no admin has approved it.
     AwaitingApproval,
     /// The gateway is rejected until an operator intervenes.
@@ -111,7 +108,6 @@ pub enum AgentToGateway {
     Instances(Vec<LocalInstance>),
     /// Stop sending traffic to an instance. The response is [`GatewayToAgent::Drained`].
     Drain {
-        /// The instance.
         instance: InstanceId,
         /// How long to wait for its active requests, in milliseconds.
         timeout_ms: u64,
@@ -122,18 +118,13 @@ pub enum AgentToGateway {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GatewayToAgent {
     /// The instance has no active requests, or the timeout expired.
-    Drained {
-        /// The instance.
-        instance: InstanceId,
-    },
+    Drained { instance: InstanceId },
 }
 
 /// A running instance on the gateway's own node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalInstance {
-    /// The instance.
     pub instance: InstanceId,
-    /// Its app.
     pub app: AppId,
     /// The app version that it runs.
     pub version: Version,

@@ -65,9 +65,7 @@ pub struct ServicePort {
 /// An instance that may receive traffic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Endpoint {
-    /// The instance.
     pub instance: InstanceId,
-    /// Its node.
     pub node: NodeId,
     /// The app version that it runs.
     pub version: Version,

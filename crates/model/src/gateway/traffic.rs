@@ -9,7 +9,6 @@ pub const LATENCY_BOUNDS_MS: [u32; 12] = [1, 2, 5, 10, 25, 50, 100, 250, 500, 1_
 /// The traffic of one route since the previous report. Only the gateway that accepted a request counts it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traffic {
-    /// The app.
     pub app: AppId,
     /// The [route's name](super::Route::name), or empty for the app's service address.
     pub route: String,

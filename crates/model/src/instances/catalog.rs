@@ -57,7 +57,6 @@ pub struct Service {
 /// An instance to register.
 #[derive(Clone, Copy, Debug)]
 pub struct ServiceSource<'a> {
-    /// Its cluster.
     pub cluster: ClusterId,
     /// The name of its node.
     pub node: &'a NodeId,
@@ -65,9 +64,7 @@ pub struct ServiceSource<'a> {
     pub agent: u64,
     /// Host name or address of the node.
     pub address: &'a str,
-    /// The instance.
     pub instance: InstanceId,
-    /// Its app.
     pub app: &'a AppId,
     /// The app version that it was launched with.
     pub version: Version,
@@ -82,7 +79,6 @@ pub struct ServiceSource<'a> {
 /// The agent whose registrations are reconciled.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Owner {
-    /// The cluster.
     pub cluster: ClusterId,
     /// The node name, which is the only owner mark on entries from older versions.
     pub node: NodeId,

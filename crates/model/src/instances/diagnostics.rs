@@ -9,7 +9,6 @@ pub struct Diagnostics {
     /// The first container of a pod to exit. Empty for an app.
     #[serde(default)]
     pub container: String,
-    /// The exit code.
     #[serde(default)]
     pub exit_code: Option<i64>,
     /// The kernel's OOM killer ended it.

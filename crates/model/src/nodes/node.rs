@@ -25,7 +25,6 @@ pub struct Node {
     pub ports: OrdMap<u16, PortHolders>,
     /// Where the search for a free port starts, so that freed ports are reused as late as possible.
     pub next_port: u16,
-    /// Its instances.
     pub instances: OrdSet<InstanceId>,
     /// The reservations on it; their disk is part of [`Node::used`].
     pub reservations: OrdSet<InstanceId>,
@@ -226,10 +225,7 @@ pub enum NodeStatus {
     /// It accepts instances.
     Ready,
     /// Its agent reports that new instances cannot start. Running ones are unaffected.
-    Degraded {
-        /// The reason.
-        reason: String,
-    },
+    Degraded { reason: String },
     /// Its heartbeat timed out.
     Lost {
         /// When it was marked lost, in wall-clock time.

@@ -23,9 +23,7 @@ pub const NODE_REMOVED: &str = "was revoked";
 /// The agent must not touch an instance that has no assignment. Only `stop` stops one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assignment {
-    /// The instance.
     pub instance: InstanceId,
-    /// Its app.
     pub app: AppId,
     /// The app version that it was launched with, shown as Marathon's task version.
     pub version: Version,
@@ -81,7 +79,6 @@ const fn one() -> u32 {
 /// An agent's observation of one instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
-    /// The instance.
     pub instance: InstanceId,
     /// The version of the health checks in effect.
     #[serde(rename = "judged_by", default)]
@@ -133,7 +130,6 @@ pub enum FromAgent {
         protocol: u32,
         /// The cluster that the agent already belongs to, if any. It will not join another.
         cluster: Option<ClusterId>,
-        /// Its node.
         node: NodeDescription,
         /// A random ID of the agent process, which distinguishes agents running on copies of one data directory. 0 if
         /// not sent.
@@ -153,7 +149,6 @@ pub enum FromAgent {
     Report {
         /// The report's sequence number on this connection.
         sequence: u64,
-        /// The observations.
         observations: Vec<Observation>,
         /// Reservations whose volumes were destroyed as requested.
         destroyed: Vec<InstanceId>,
@@ -235,7 +230,6 @@ pub enum ToAgent {
         generation: u64,
         /// The cluster time, for display.
         time: Timestamp,
-        /// The assignments.
         assignments: Vec<Assignment>,
         /// Instances whose removal the cluster has recorded, for the agent to forget.
         forget: Vec<InstanceId>,

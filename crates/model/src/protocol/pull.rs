@@ -7,11 +7,9 @@ use serde::{Deserialize, Serialize};
 /// Asks an agent to make sure that its node has a version's images.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PullRequest {
-    /// The app.
     pub app: AppId,
     /// The [`crate::AppVersion::run`] that needs the images.
     pub run: Version,
-    /// The images.
     pub images: Vec<RequiredImage>,
     /// The app's registry credentials.
     #[serde(default, with = "plaintext::one")]
@@ -30,7 +28,6 @@ pub struct RequiredImage {
 /// The response to a [`PullRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PullResult {
-    /// The app.
     pub app: AppId,
     /// [`PullRequest::run`].
     pub run: Version,

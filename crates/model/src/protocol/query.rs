@@ -222,7 +222,6 @@ pub enum ImageResponse {
 /// A command to run in a container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExecQuery {
-    /// The instance.
     pub instance: InstanceId,
     /// The pod's container. Empty for an app.
     #[serde(default)]
@@ -336,7 +335,6 @@ pub struct LogQuery {
 /// Identifies a container's log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LogSource {
-    /// The instance.
     pub instance: InstanceId,
     /// The pod's container; empty for an app.
     #[serde(default)]
@@ -377,7 +375,6 @@ pub enum LogResponse {
 pub struct LogLines {
     /// The containers that the lines come from.
     pub sources: Vec<AppLogSource>,
-    /// The lines.
     pub lines: Vec<LoggedLine>,
     /// Read positions that are past the last matching line.
     #[serde(default)]
@@ -476,7 +473,6 @@ pub enum StatsResponse {
 /// The resource usage of one instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceUsage {
-    /// The instance.
     pub instance: InstanceId,
     /// Its app or pod.
     pub app: AppId,

@@ -69,7 +69,6 @@ impl fmt::Display for SnapshotName {
 /// The metadata of a data snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DataSnapshot {
-    /// Its name.
     pub name: PathId,
     /// When it was taken.
     pub taken: Timestamp,

@@ -74,13 +74,9 @@ impl Retention {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum VolumeChange {
     /// Destroys a volume that no instance needs.
-    Remove {
-        /// The volume.
-        volume: InstanceId,
-    },
+    Remove { volume: InstanceId },
     /// Gives retained or spare volumes to an app, and re-creates the app if it was removed.
     Restore {
-        /// The volumes.
         volumes: Vec<InstanceId>,
         /// The app that gets them.
         app: AppId,
@@ -92,7 +88,6 @@ pub enum VolumeChange {
     },
     /// Starts an import.
     Import {
-        /// The app.
         app: AppId,
         /// What to load. `None` gives the app empty volumes.
         source: Option<ImportSource>,
@@ -101,10 +96,7 @@ pub enum VolumeChange {
         options: ImportOptions,
     },
     /// Cancels the running import of an app.
-    CancelImport {
-        /// The app.
-        app: AppId,
-    },
+    CancelImport { app: AppId },
 }
 
 impl VolumeRole {

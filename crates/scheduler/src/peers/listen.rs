@@ -122,10 +122,7 @@ pub enum ConnectionRejection {
     NoGreeting,
     /// The certificate is invalid.
     #[error("{reason}")]
-    Certificate {
-        /// The reason.
-        reason: String,
-    },
+    Certificate { reason: String },
     /// The certificate does not allow the requested role.
     #[error("{who} may not connect as {what}")]
     Forbidden {

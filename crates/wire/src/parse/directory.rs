@@ -10,7 +10,6 @@ use serde_json::{Map, Value};
 /// The part of an apply request that a deploy request does not have.
 #[derive(Clone, Debug, Default)]
 pub struct DirectoryRequest {
-    /// The directory.
     pub directory: Directory,
     /// The secrets. Paths are unique.
     pub secrets: Vec<(PathId, Plaintext)>,

@@ -45,7 +45,6 @@ pub enum Blocker {
 /// An instance that no remaining node accepts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shortfall {
-    /// Its app.
     pub app: AppId,
     /// A remaining node and why it rejects the instance. It is one that only lacks capacity, if there is any.
     pub example: Option<(NodeId, PlacementFilter)>,

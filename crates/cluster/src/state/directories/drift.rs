@@ -41,7 +41,6 @@ pub enum Drift {
 /// A version of an app, and where it came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppChange {
-    /// The version.
     pub version: Arc<AppVersion>,
     /// Its source.
     pub provenance: Arc<Provenance>,

@@ -10,7 +10,6 @@ use std::sync::Arc;
 /// An object that a directory applied earlier and no longer defines.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DroppedObject {
-    /// The object.
     pub object: ObjectId,
     /// The file that defined it.
     pub file: String,
