@@ -1328,6 +1328,8 @@ export interface AppSummary {
   importError?: string;
   /** Job details, if the app is a job. */
   job?: Job | null;
+  /** The backup schedule and routes that a `/v2` write removed in the last week, unless they are back or a deploy has since defined the app without them. */
+  droppedSettings?: DroppedSettings | null;
   /** The labels. Lists include at most 32 and omit long ones. */
   labels: Record<string, string>;
 }
@@ -1408,6 +1410,18 @@ export interface JobRun {
   exitCode?: number;
   /** A readable reason for the result. */
   message?: string;
+}
+
+/** The backup schedule and routes that an app lost in a `/v2` write. */
+export interface DroppedSettings {
+  /** When it last lost one. */
+  at: string;
+  /** The last version that had them. */
+  lastVersionWith: string;
+  /** Whether it lost its backup schedule. */
+  backup: boolean;
+  /** The names of the routes that it lost. */
+  routes: string[];
 }
 
 /** Response of `GET /v3/apps/{id}/versions`. */
