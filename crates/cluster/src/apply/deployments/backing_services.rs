@@ -4,7 +4,7 @@ use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::event::Event;
-use crate::state::format_version::{BACKING_SERVICES, MISSING_VOLUMES};
+use crate::state::format_version::{BACKING_SERVICES, DROPPED_SETTINGS, MISSING_VOLUMES};
 use imbl::OrdMap;
 use model::{App, AppSpec, CIPHERTEXT_BYTES_MAX, Ciphertext, PathId, SECRETS_MAX, Secret, SecretValue, Volume};
 use std::sync::Arc;
@@ -81,17 +81,27 @@ impl Applier<'_> {
         if self.state.format_version() < BACKING_SERVICES {
             return Ok(());
         }
-        let has_data = |it: &&AppSpec| it.run.volumes.iter().any(|it| matches!(it, Volume::Persistent(_)));
+        let has_data = |spec: &AppSpec| spec.run.volumes.iter().any(|volume| matches!(volume, Volume::Persistent(_)));
         for spec in targets.apps.iter().filter_map(Target::spec) {
             // An app that is being removed counts too, because a forced deploy gives it its volumes back.
-            let stored = self.state.apps.get(&spec.id).map(|it| &it.current.spec).filter(has_data);
-            if let Some((stored, to)) = stored.zip(spec.backing_service())
-                && stored.backing_service() != Some(to)
-            {
-                let from = stored.backing_service().map(str::to_owned);
+            let stored = self.state.apps.get(&spec.id).filter(|app| has_data(&app.current.spec));
+            let Some((stored, to)) = stored.zip(spec.backing_service()) else { continue };
+            let from = self.service_of_data(stored);
+            if from != Some(to) {
+                let from = from.map(str::to_owned);
                 return Err(Rejected::ServiceVersion { app: spec.id.clone(), from, to: to.to_owned() });
             }
         }
         Ok(())
+    }
+
+    /// Returns the service that wrote an app's data. Dropping the setting changes nothing while the image stays.
+    fn service_of_data<'a>(&self, app: &'a App) -> Option<&'a str> {
+        let current = &app.current.spec;
+        if self.state.format_version() < DROPPED_SETTINGS {
+            return current.backing_service();
+        }
+        let newest_first = app.versions.values().rev().map(|version| &version.spec);
+        newest_first.take_while(|spec| spec.run.image == current.run.image).find_map(AppSpec::backing_service)
     }
 }

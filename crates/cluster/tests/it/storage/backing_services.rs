@@ -179,6 +179,20 @@ fn a_service_does_not_take_over_the_data_of_an_ordinary_app() {
 }
 
 #[test]
+fn a_service_that_lost_its_labels_can_get_them_back_unless_another_image_had_its_data() {
+    for (other_image, kind, is_accepted) in
+        [(None, "postgres:17", true), (None, "postgres:18", false), (Some("mysql:8.4"), "postgres:17", false)]
+    {
+        let mut cluster = shop();
+        let mut plain = cluster.app(DB).current.spec.clone();
+        plain.policy.settings.backing_service.clear();
+        cluster.put(other_image.map_or(plain.clone(), |name| image(plain, name))).unwrap();
+        cluster.settle();
+        assert_eq!(cluster.put(db(kind)).is_ok(), is_accepted, "{other_image:?} {kind}");
+    }
+}
+
+#[test]
 fn a_preview_gets_its_own_empty_service_and_password() {
     let mut cluster = shop();
     let mut seeded = db("postgres:17");
