@@ -192,6 +192,7 @@ fn dropped_settings(dropped: &Dropped) -> v3::DroppedSettings {
         at: time::print(dropped.at),
         last_version_with: time::print(dropped.last_with),
         backup: dropped.backup,
+        job: dropped.job,
         routes: dropped.routes.iter().cloned().collect(),
     }
 }

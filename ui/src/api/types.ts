@@ -1412,7 +1412,7 @@ export interface JobRun {
   message?: string;
 }
 
-/** The backup schedule and routes that an app lost in a `/v2` write. */
+/** The backup schedule, job settings and routes that an app lost in a `/v2` write. */
 export interface DroppedSettings {
   /** When it last lost one. */
   at: string;
@@ -1420,6 +1420,8 @@ export interface DroppedSettings {
   lastVersionWith: string;
   /** Whether it lost its backup schedule. */
   backup: boolean;
+  /** Whether it was a job, and is now restarted whenever it exits. */
+  job: boolean;
   /** The names of the routes that it lost. */
   routes: string[];
 }

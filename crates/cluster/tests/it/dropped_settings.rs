@@ -43,7 +43,7 @@ fn lost(cluster: &Cluster) -> Option<(bool, usize)> {
 fn loss_is_recorded_until_the_settings_are_back() {
     let mut cluster = cluster_at(FORMAT_VERSION, &[ROUTE, BACKUP, DELAY]);
     assert_eq!(put(&mut cluster, &[ROUTE, BACKUP]), [DELAY.0]);
-    assert_eq!(lost(&cluster), None, "only backups and routes are recorded");
+    assert_eq!(lost(&cluster), None, "a minor setting is not recorded");
     assert_eq!(put(&mut cluster, &[ROUTE]), [BACKUP.0]);
     assert_eq!(put(&mut cluster, &[("team", "pay")]), [ROUTE.0]);
     assert!(put(&mut cluster, &[("team", "shop")]).is_empty());
@@ -52,6 +52,17 @@ fn loss_is_recorded_until_the_settings_are_back() {
     assert_eq!(lost(&cluster), Some((false, 1)));
     put(&mut cluster, &[BACKUP, ROUTE]);
     assert_eq!(lost(&cluster), None);
+}
+
+#[test]
+fn job_that_becomes_a_service_is_recorded() {
+    for label in [("EKIDEN_JOB", "true"), ("EKIDEN_SCHEDULE", "@daily")] {
+        let mut cluster = cluster_at(FORMAT_VERSION, &[label]);
+        assert_eq!(put(&mut cluster, &[]), [label.0]);
+        assert!(cluster.app(WEB).dropped.as_ref().is_some_and(|dropped| dropped.job));
+        put(&mut cluster, &[label]);
+        assert_eq!(lost(&cluster), None);
+    }
 }
 
 #[test]

@@ -66,7 +66,7 @@ pub struct App {
     /// Its instance count and recent scalings, once it has been autoscaled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub autoscaled: Option<Arc<Autoscaled>>,
-    /// The backup schedule and routes that a `/v2` write removed, until they are back or a deploy confirms it.
+    /// The important settings that a `/v2` write removed, until they are back or a deploy confirms it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dropped: Option<Arc<crate::settings::Dropped>>,
 }

@@ -88,7 +88,7 @@ pub struct AppSummary {
     pub labels: BTreeMap<String, String>,
 }
 
-/// The backup schedule and routes that an app lost in a `/v2` write.
+/// The backup schedule, job settings and routes that an app lost in a `/v2` write.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DroppedSettings {
@@ -98,6 +98,8 @@ pub struct DroppedSettings {
     pub last_version_with: String,
     /// Whether it lost its backup schedule.
     pub backup: bool,
+    /// Whether it was a job, and is now restarted whenever it exits.
+    pub job: bool,
     /// The names of the routes that it lost.
     pub routes: Vec<String>,
 }

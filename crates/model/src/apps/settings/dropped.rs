@@ -6,10 +6,10 @@ use crate::{AppSpec, Timestamp, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// How long a dropped backup schedule or route is reported: a week. After that, it counts as intended.
+/// How long a loss is reported: a week. After that, it counts as intended.
 pub const DROPPED_REPORTED_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
-/// The backup schedule and routes that an app lost.
+/// The settings that an app lost, of those whose absence is an outage or a risk to data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dropped {
     /// When the app last lost one.
@@ -18,6 +18,8 @@ pub struct Dropped {
     pub last_with: Version,
     /// Whether it lost its backup schedule.
     pub backup: bool,
+    /// Whether it was a job, and is now restarted whenever it exits.
+    pub job: bool,
     /// The names of the routes that it lost.
     pub routes: BTreeSet<String>,
 }
@@ -28,20 +30,27 @@ impl Dropped {
         let backup = before.policy.settings.backup_schedule.is_set();
         let has_fewer = after.policy.settings.routes.len() < before.policy.settings.routes.len();
         let routes = if has_fewer { route_names(before) } else { BTreeSet::new() };
-        Self { at, last_with, backup, routes }.missing_from(after)
+        Self { at, last_with, backup, job: before.policy.settings.is_job(), routes }.missing_from(after)
     }
 
     /// Returns the part that `spec` still lacks, if any.
     pub fn missing_from(mut self, spec: &AppSpec) -> Option<Self> {
         self.backup &= !spec.policy.settings.backup_schedule.is_set();
+        self.job &= !spec.policy.settings.is_job();
         self.routes = &self.routes - &route_names(spec);
-        (self.backup || !self.routes.is_empty()).then_some(self)
+        (self.backup || self.job || !self.routes.is_empty()).then_some(self)
     }
 
     /// Adds a later loss.
     #[must_use]
     pub fn and(self, later: &Self) -> Self {
-        Self { at: later.at, backup: self.backup || later.backup, routes: &self.routes | &later.routes, ..self }
+        Self {
+            at: later.at,
+            last_with: self.last_with,
+            backup: self.backup || later.backup,
+            job: self.job || later.job,
+            routes: &self.routes | &later.routes,
+        }
     }
 
     /// Returns whether the loss is recent enough to report.

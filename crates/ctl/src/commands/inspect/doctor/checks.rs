@@ -119,18 +119,21 @@ impl Check {
     }
 }
 
-/// Reports nothing unless a `/v2` write has removed an app's backup schedule or routes.
+/// Reports nothing unless a `/v2` write has removed an app's backup schedule, job settings or routes.
 fn dropped_settings(seen: &ClusterData) -> Vec<Finding> {
     let mut check = Check::new("settings");
     for app in &seen.apps {
         let Some(dropped) = &app.dropped_settings else { continue };
         let backup = dropped.backup.then(|| "its backup schedule".to_owned());
-        let lost: Vec<String> =
-            backup.into_iter().chain(dropped.routes.iter().map(|name| format!("the route {name}"))).collect();
+        let job = dropped.job.then(|| "its job settings".to_owned());
+        let routes = dropped.routes.iter().map(|name| format!("the route {name}"));
+        let lost: Vec<String> = backup.into_iter().chain(job).chain(routes).collect();
+        // A job that keeps exiting never finishes the deployment that made it a service.
+        let force = if dropped.job { " with --force (its command now runs again whenever it exits)" } else { "" };
         let age = text::age(seen.now_ms, &dropped.at);
         let what = format!("{} lost {} {age} ago, in a write that replaced its labels", app.id, lost.join(" and "));
         let remedy = format!(
-            "deploy its app file again, or copy the labels from `ekiden app show {} --version {}`; if this was intended, \
+            "deploy its app file again{force}, or copy the labels from `ekiden app show {} --version {}`; if this was intended, \
              the warning ends with the next deploy or after a week",
             app.id, dropped.last_version_with
         );
