@@ -629,11 +629,13 @@ impl Expander<'_> {
     /// Expands `backup: { schedule: "@daily", keep: 7 }`.
     fn backup(&mut self) {
         let Some(backup) = self.take("backup") else { return };
+        if matches!(backup.node.data, Data::Map(_)) {
+            self.block(&backup, names::BACKUP);
+        }
         if backup.node.get("schedule").is_none_or(Node::is_null) {
             let hint = "write `backup: { schedule: \"30 3 * * *\", keep: 7 }`";
-            return self.faults.push(Diagnostic::new(backup.at, "`backup` needs a `schedule`").hint(hint));
+            self.faults.push(Diagnostic::new(backup.at, "`backup` needs a `schedule`").hint(hint));
         }
-        self.block(&backup, names::BACKUP);
     }
 }
 

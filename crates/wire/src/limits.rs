@@ -12,7 +12,7 @@ pub const CHANGE_BYTES_MAX: usize = 8 << 20;
 pub const APPS_MAX: usize = 10_000;
 
 /// Maximum instances per app, so that a typo cannot overwhelm the cluster.
-pub const INSTANCES_MAX: u64 = 50_000;
+pub const INSTANCES_MAX: u64 = model::settings::INSTANCES_MAX;
 
 /// Maximum length of a list that is not in [`LISTS`].
 pub const ITEMS_MAX: usize = 64;

@@ -22,12 +22,16 @@ use std::collections::BTreeMap;
 /// The longest duration in a definition, in seconds: one year.
 pub const SECONDS_MAX: u64 = 31_536_000;
 
+/// The most instances of an app.
+pub const INSTANCES_MAX: u64 = 50_000;
+
 /// The longest drain timeout and stop delay, in seconds.
 pub const DRAIN_SECONDS_MAX: u64 = 3_600;
 
 const ANY_SECONDS: Kind = Kind::Seconds { min: 0, max: SECONDS_MAX };
 const DRAIN_SECONDS: Kind = Kind::Seconds { min: 0, max: DRAIN_SECONDS_MAX };
 const POSITIVE: Kind = Kind::Count { min: 1, max: u32::MAX as u64 };
+const INSTANCES: Kind = Kind::Count { min: 1, max: INSTANCES_MAX };
 const LOAD: Kind = Kind::Count { min: 1, max: 1_000_000 };
 
 declare! {
@@ -50,9 +54,9 @@ declare! {
         service_aliases: String { label: "EKIDEN_SERVICE_ALIASES", kind: Kind::Text },
 
         /// The fewest instances, at least 1.
-        autoscale_min: u32 { key: "autoscale.min", label: "EKIDEN_AUTOSCALE_MIN", kind: LOAD, default: "1" },
+        autoscale_min: u32 { key: "autoscale.min", label: "EKIDEN_AUTOSCALE_MIN", kind: INSTANCES, default: "1" },
         /// The most instances. Required.
-        autoscale_max: u32 { key: "autoscale.max", label: "EKIDEN_AUTOSCALE_MAX", kind: LOAD, requires: 11 },
+        autoscale_max: u32 { key: "autoscale.max", label: "EKIDEN_AUTOSCALE_MAX", kind: INSTANCES, requires: 11 },
         /// The target CPU use per instance, as a percentage of `cpus`.
         // CPU shares are not a limit, so an instance can use several times its `cpus`.
         autoscale_cpu: u32 {

@@ -1,7 +1,6 @@
 //! Checks that an app can be autoscaled.
 
 use super::{Problems, limits};
-use crate::limits::INSTANCES_MAX;
 use model::AppSpec;
 use model::autoscale::Autoscale;
 
@@ -23,9 +22,6 @@ pub(super) fn read(problems: &mut Problems, spec: &mut AppSpec) {
     };
     if let Some(why) = refusal {
         return invalid(why);
-    }
-    if u64::from(settings.max) > INSTANCES_MAX {
-        invalid(&format!("must be at most {INSTANCES_MAX}"));
     }
     if spec.instances > 0 {
         spec.instances = settings.min;

@@ -187,8 +187,9 @@ impl Applier<'_> {
             let app = self.state.apps.get(id).filter(|it| it.current.spec.is_resident())?;
             let Some(from) = change.from else {
                 let has_retained = self.state.reservations().any(|it| it.app == *id && it.retention().is_some());
-                return (has_retained && app.reservations.is_empty() && app.missing.is_empty())
-                    .then(|| (id.clone(), VolumeNotice::Retained));
+                let loads_snapshot = app.current.spec.policy.settings.data_snapshot.is_set();
+                let starts_empty = app.reservations.is_empty() && app.missing.is_empty() && !loads_snapshot;
+                return (has_retained && starts_empty).then(|| (id.clone(), VolumeNotice::Retained));
             };
             let (before, after) = (app.versions.get(&from)?.spec.instances, app.current.spec.instances);
             let existing = self.state.volumes_of(app).filter(|it| it.role != VolumeRole::Fallback).count() as u32;
