@@ -112,7 +112,8 @@ mod tests {
     fn validate(text: &str) -> String {
         let (apps, faults) = read(text, &Overrides::default());
         assert_eq!(faults, [], "{text}");
-        diagnostics_error("f.yaml", text, &apps.iter().flat_map(check).collect::<Vec<Diagnostic>>()).to_string()
+        let faults: Vec<Diagnostic> = apps.iter().flat_map(check).collect();
+        format!("error: {}", diagnostics_error("f.yaml", text, &faults))
     }
 
     #[test]

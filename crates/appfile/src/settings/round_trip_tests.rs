@@ -6,15 +6,16 @@ use crate::{Overrides, read, shorten, to_yaml};
 use fastrand::Rng;
 use model::{AppSpec, Settings};
 use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use wire::settings::{
     AppSettings, Declaration, Kind, LABEL_PREFIX, PortSettings, RouteSettings, SettingsTable, route_label,
 };
 use wire::{definition, parse};
 
-const SEEDS: u64 = 40;
-/// How often each file tries to add settings.
-const ATTEMPTS: usize = 60;
+/// How many random files may be tried to find a valid one with a given setting.
+const SEARCH_ATTEMPTS: usize = 5_000;
+/// How often each file tries to add more settings.
+const ATTEMPTS: usize = 30;
 
 /// Values for settings of kind text. Each needs one that is valid for it. Some look like other YAML types.
 const TEXTS: [&str; 14] = [
@@ -61,31 +62,44 @@ struct Case {
 }
 
 impl Case {
-    /// Adds random settings to an app, and keeps the additions after which it is still valid.
-    fn generate(rng: &mut Rng) -> Self {
-        let mut app = json!({ "id": "/web", "image": "web", "ports": { "http": { "port": 8080 } } });
-        if rng.bool() {
-            app["volumes"] = json!({ "data": { "path": "/data", "size": "1GiB" } });
-        }
-        let mut case = Self { app, expected: BTreeMap::new() };
+    /// Returns a valid app that has `setting`, and random other settings.
+    fn generate(rng: &mut Rng, owner: Owner, setting: &'static Declaration) -> Self {
+        let with_setting = |_| {
+            let mut app = json!({ "id": "/web", "image": "web", "ports": { "http": { "port": 8080 } } });
+            if rng.bool() {
+                app["volumes"] = json!({ "data": { "path": "/data", "size": "1GiB" } });
+            }
+            if let Owner::Route(_) = owner {
+                app["ingress"] = json!([{}]);
+            }
+            let case = Self { app, expected: BTreeMap::new() }.extended(rng, owner, setting)?;
+            case.expected.contains_key(&(owner, setting.name)).then_some(case)
+        };
+        let mut case = (0..SEARCH_ATTEMPTS).find_map(with_setting).unwrap_or_else(|| {
+            panic!("no valid app file has the setting {} of {owner:?}", setting.name);
+        });
         for _ in 0..ATTEMPTS {
             let n_routes = case.app["ingress"].as_array().map_or(0, Vec::len);
             let route = Owner::Route(rng.usize(..=n_routes));
             let owner = rng.choice([Owner::App, Owner::App, Owner::App, route, route, Owner::Port]).unwrap();
-            let first = rng.choice(owner.declarations()).unwrap();
-            // Some settings are valid only together with others of their block.
-            let block: Vec<_> = owner.declarations().iter().filter(|other| other.block() == first.block()).collect();
-            let mut larger = case.clone();
-            larger.add(rng, owner, first);
-            for _ in 0..rng.usize(..3) {
-                let other = block[rng.usize(..block.len())];
-                larger.add(rng, owner, other);
-            }
-            if expand(&larger.app.to_string()).is_ok_and(|definition| definition::check(&definition).is_ok()) {
-                case = larger;
-            }
+            let setting = rng.choice(owner.declarations()).unwrap();
+            case = case.extended(rng, owner, setting).unwrap_or(case);
         }
         case
+    }
+
+    /// Returns the app with a random value for `setting`, if that is valid.
+    fn extended(&self, rng: &mut Rng, owner: Owner, setting: &'static Declaration) -> Option<Self> {
+        // Some settings are valid only together with others of their block.
+        let is_related = |other: &&Declaration| other.block() == setting.block() || other.key == Some("host");
+        let related: Vec<_> = owner.declarations().iter().filter(is_related).collect();
+        let mut larger = self.clone();
+        larger.add(rng, owner, setting);
+        for _ in 0..rng.usize(..3) {
+            let other = related[rng.usize(..related.len())];
+            larger.add(rng, owner, other);
+        }
+        expand(&larger.app.to_string()).is_ok_and(|definition| definition::check(&definition).is_ok()).then_some(larger)
     }
 
     fn add(&mut self, rng: &mut Rng, owner: Owner, setting: &'static Declaration) {
@@ -194,10 +208,9 @@ fn texts(spec: &AppSpec) -> BTreeMap<(Owner, &'static str), String> {
 #[test]
 fn every_setting_survives_the_trip_from_an_app_file_through_v2_and_back() {
     let owners = [Owner::App, Owner::Route(0), Owner::Port];
-    let settings_of = |owner: Owner| owner.declarations().iter().map(move |setting| (owner, setting.name));
-    let mut untested: BTreeSet<_> = owners.into_iter().flat_map(settings_of).collect();
-    for seed in 0..SEEDS {
-        let Case { app, expected } = Case::generate(&mut Rng::with_seed(seed));
+    let settings_of = |owner: Owner| owner.declarations().iter().map(move |setting| (owner, setting));
+    for ((owner, setting), seed) in owners.into_iter().flat_map(settings_of).zip(0..) {
+        let Case { app, expected } = Case::generate(&mut Rng::with_seed(seed), owner, setting);
         let definition = expand(&to_yaml(&app)).unwrap();
         let spec = typed(&definition);
         assert_eq!(texts(&spec), expected, "seed {seed}: {app}");
@@ -211,9 +224,5 @@ fn every_setting_survives_the_trip_from_an_app_file_through_v2_and_back() {
         for label in labels.filter(|label| label.starts_with(LABEL_PREFIX)) {
             assert_eq!(crate::key_path(&format!("labels.{label}")), None, "seed {seed}: {label} has a key\n{file}");
         }
-        for (owner, name) in expected.into_keys() {
-            untested.remove(&(if let Owner::Route(_) = owner { Owner::Route(0) } else { owner }, name));
-        }
     }
-    assert!(untested.is_empty(), "no valid app file had these settings: {untested:?}");
 }

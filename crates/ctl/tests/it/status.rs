@@ -178,6 +178,7 @@ async fn healthy_app_with_a_failing_new_check_or_a_failed_import_needs_attention
         (imported, "running; its last import failed", "failed: wrong checksum"),
     ] {
         let fake = FakeServer::new()
+            .on("GET /v2/leader", 200, json!({ "leader": "10.0.0.1:8080" }))
             .on("GET /v3/nodes", 200, json!({ "nodes": [] }))
             .on("GET /v3/apps", 200, json!({ "apps": [web] }))
             .on("GET /v3/apps/web", 200, &web);
