@@ -56,6 +56,10 @@ tests:
       - { series: 'ekiden_app_backup_status{app="/db",status="failed"}', values: "_x6 1x4 stale" }
       - { series: 'ekiden_app_backup_status{app="/db",status="ok"}', values: "1x5 _x5 1x29" }
       - { series: 'ekiden_app_backup_node_local{app="/db"}', values: "0x40" }
+      - { series: 'ekiden_volume_used_bytes{app="/db",volume="v",node="n1"}', values: "89x40" }
+      - { series: 'ekiden_volume_size_bytes{app="/db",volume="v",node="n1"}', values: "100x40" }
+      - { series: 'ekiden_volume_disk_free_bytes{node="n1"}', values: "110x40" }
+      - { series: 'ekiden_volume_disk_bytes{node="n1"}', values: "1000x40" }
       - { series: 'ekiden_app_backup_verification_status{app="/db",status="passed"}', values: "1x40" }
       - { series: 'ekiden_app_backup_verification_duration_seconds{app="/db"}', values: "90x40" }
       - { series: 'ekiden_app_status{app="/web",status="running"}', values: "1x10 _x3 1x26" }
@@ -95,6 +99,10 @@ tests:
       - { series: 'ekiden_app_backup_status{instance="m3",app="/db",status="failed"}', values: "_x37 1x3" }
       - { series: 'ekiden_app_backup_status{instance="m3",app="/files",status="late"}', values: "1x40" }
       - { series: 'ekiden_app_backup_node_local{instance="m3",app="/db"}', values: "1x40" }
+      - { series: 'ekiden_volume_used_bytes{instance="m3",app="/db",volume="v",node="n1"}', values: "91x40" }
+      - { series: 'ekiden_volume_size_bytes{instance="m3",app="/db",volume="v",node="n1"}', values: "100x40" }
+      - { series: 'ekiden_volume_disk_free_bytes{instance="m3",node="n1"}', values: "90x40" }
+      - { series: 'ekiden_volume_disk_bytes{instance="m3",node="n1"}', values: "1000x40" }
       - { series: 'ekiden_app_backup_verification_status{instance="m3",app="/db",status="failed"}', values: "1x40" }
       - { series: 'ekiden_app_backup_verification_duration_seconds{instance="m3",app="/db"}', values: "90x40" }
       - { series: 'ekiden_app_backup_verification_status{instance="m3",app="/files",status="skipped"}', values: "1x40" }
@@ -168,6 +176,8 @@ tests:
           - { labels: '{alertname="EkidenDataBackupOnNode"}', value: 1 }
           - { labels: '{alertname="EkidenDataBackupVerificationFailed"}', value: 1 }
           - { labels: '{alertname="EkidenDataBackupUnverified"}', value: 1 }
+          - { labels: '{alertname="EkidenVolumeNearlyFull"}', value: 1 }
+          - { labels: '{alertname="EkidenVolumeDiskNearlyFull"}', value: 1 }
 
   - name: EkidenNoLeader fires when there are no metrics
     interval: 1m

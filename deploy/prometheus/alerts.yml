@@ -333,3 +333,21 @@ groups:
           summary: The backups of {{ $labels.app }} cannot be verified.
           description: Usually no node has room for the temporary instance. Backups continue.
           runbook: ekiden runbook EkidenDataBackupUnverified
+
+      - alert: EkidenVolumeNearlyFull
+        expr: max by (app, node) (max_over_time(ekiden_volume_used_bytes[2m]) / max_over_time(ekiden_volume_size_bytes[2m])) > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A volume of {{ $labels.app }} on {{ $labels.node }} uses {{ $value | humanizePercentage }} of its size.
+          description: The size is not enforced, so the volume can take space that others count on.
+          runbook: ekiden runbook EkidenVolumeNearlyFull
+
+      - alert: EkidenVolumeDiskNearlyFull
+        expr: min by (node) (min_over_time(ekiden_volume_disk_free_bytes[2m]) / max_over_time(ekiden_volume_disk_bytes[2m])) < 0.1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Only {{ $value | humanizePercentage }} of the volume disk of {{ $labels.node }} is free.
+          description: Once it is full, every app with a volume on this node fails to write.
+          runbook: ekiden runbook EkidenVolumeDiskNearlyFull

@@ -6,6 +6,7 @@
 //! | `volumes/<reservation>/<volume>` | persistent volumes |
 //! | `reservations/<reservation>` | the list of created volumes; a listed volume that is missing is lost |
 //! | `sandboxes/<instance>/…` | container sandboxes and a pod's shared volumes |
+//! | `copies/<reservation>` | the progress of a copy to or from another node |
 //! | `cache/` | cached fetched files |
 //! | `packed/` | snapshots waiting for upload |
 //! | `evidence/<app>/<instance>.json` | failure diagnostics |
@@ -14,6 +15,7 @@
 //! containers mount, are world-writable because a container can run as any user. Their private parents keep other users
 //! of the host out.
 
+mod copies;
 mod restores;
 mod verifications;
 
@@ -148,6 +150,7 @@ impl Dirs {
         // Remove the record first, so that a half-deleted volume is not reported as lost.
         let note = self.record_path(reservation);
         ignore_not_found(&note, fs::remove_file(&note))?;
+        self.remove_copy_records(reservation)?;
         ignore_not_found(&dir, fs::remove_dir_all(&dir))?;
         self.clear_restore_marker(reservation)
     }

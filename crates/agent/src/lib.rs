@@ -49,6 +49,8 @@ mod state;
 mod stats;
 #[cfg(test)]
 mod test_wait;
+mod volume_copy;
+mod volume_usage;
 
 pub use config::{Args, Config, ConfigError, DiagnosticsConfig};
 pub use consul_agent::Config as ConsulConfig;
@@ -83,12 +85,14 @@ use logs::LogStore;
 use metrics::Metrics;
 use model::NodeDescription;
 use probe::Prober;
-use query_handler::QueryHandler;
+use query_handler::{QueryHandler, Volumes};
 use stats::{Meter, Running};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
+use volume_copy::VolumeCopier;
+use volume_usage::VolumeMeter;
 
 /// Why an agent cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -234,6 +238,8 @@ pub async fn run(
     tasks.spawn(gateway_client.run());
     let access = gateway::access(&config.address, &config.docker_host).await;
     tasks.spawn(known_servers::persist_changes(config.data_dir.clone(), watched_known));
+    let volumes = Volumes { copier: VolumeCopier::new(dirs.clone()), meter: VolumeMeter::default() };
+    tasks.spawn(volumes.meter.clone().run(dirs.clone()));
     let line = Connector {
         identity: identity.clone(),
         servers: config.servers.clone(),
@@ -242,7 +248,15 @@ pub async fn run(
         cluster: watched_cluster,
         events: events.clone(),
         liveness: watched_pulse,
-        query_handler: QueryHandler::new(identity, store, docker.clone(), meter.clone(), data.clone(), events.clone()),
+        query_handler: QueryHandler::new(
+            identity,
+            store,
+            docker.clone(),
+            meter.clone(),
+            data.clone(),
+            volumes,
+            events.clone(),
+        ),
     };
     let (running, watched_running) = watch::channel(Running::new());
     tasks.spawn(meter.clone().run(docker.clone(), watched_running));

@@ -6,6 +6,8 @@ use crate::driver::Event;
 use crate::exec;
 use crate::logs::{self, LogStore};
 use crate::stats::{BATCH_SIZE, Meter};
+use crate::volume_copy::VolumeCopier;
+use crate::volume_usage::VolumeMeter;
 use identity::{Identity, Stream};
 use link::{Error, Greeting, Link};
 use model::PathId;
@@ -25,6 +27,13 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of concurrent queries.
 const QUERIES_MAX: usize = 64;
 
+/// What serves the queries about persistent volumes.
+#[derive(Clone)]
+pub(crate) struct Volumes {
+    pub(crate) copier: VolumeCopier,
+    pub(crate) meter: VolumeMeter,
+}
+
 /// Serves queries. Clones share the concurrency limit.
 #[derive(Clone)]
 pub(crate) struct QueryHandler {
@@ -33,6 +42,7 @@ pub(crate) struct QueryHandler {
     docker: Docker,
     meter: Meter,
     data: Data,
+    volumes: Volumes,
     /// The agent's event loop, which tracks the instances.
     events: mpsc::UnboundedSender<Event>,
     permits: Arc<Semaphore>,
@@ -45,9 +55,19 @@ impl QueryHandler {
         docker: Docker,
         meter: Meter,
         data: Data,
+        volumes: Volumes,
         events: mpsc::UnboundedSender<Event>,
     ) -> Self {
-        Self { identity, log_store, docker, meter, data, events, permits: Arc::new(Semaphore::new(QUERIES_MAX)) }
+        Self {
+            identity,
+            log_store,
+            docker,
+            meter,
+            data,
+            volumes,
+            events,
+            permits: Arc::new(Semaphore::new(QUERIES_MAX)),
+        }
     }
 
     /// Serves the query that `server` holds under `ticket`. Queries over the limit are dropped, which the server
@@ -68,7 +88,7 @@ impl QueryHandler {
             let question: AgentQuery = link.receive().await?;
             Ok::<_, Error>((link, question))
         };
-        let (link, question) = timeout(QUERY_TIMEOUT, asked).await.map_err(|_| Error::TooSlow)??;
+        let (mut link, question) = timeout(QUERY_TIMEOUT, asked).await.map_err(|_| Error::TooSlow)??;
         match question {
             AgentQuery::Logs(query) => logs::serve_query(&self.log_store, &self.docker, query, link).await,
             AgentQuery::Stats(query) => self.send_stats(&query, link).await,
@@ -77,6 +97,13 @@ impl QueryHandler {
             AgentQuery::Orphans => self.send_orphans(link).await,
             AgentQuery::Data(query) => self.send_data(query, link).await,
             AgentQuery::Exec(query) => exec::serve(&self.docker, query, link).await,
+            AgentQuery::Copy(query) => {
+                Box::pin(self.volumes.copier.serve(&self.docker, &query, link)).await;
+                Ok(())
+            }
+            AgentQuery::VolumeUsage => {
+                timeout(SEND_TIMEOUT, link.send(&self.volumes.meter.usage())).await.map_err(|_| Error::TooSlow)?
+            }
         }
     }
 

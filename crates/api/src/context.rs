@@ -24,6 +24,8 @@ use background::autoscaler::AutoscaleDecisions;
 use background::cluster_backups::Backups;
 use background::cost::CostMeter;
 use background::data_backups::DataBackups;
+use background::volume_moves::MoveActivities;
+use background::volume_usage::VolumeUsages;
 use cluster::{Applied, Command, PathId, State};
 use control::{ControlPlane, Freshness, SubmitError};
 use std::collections::BTreeMap;
@@ -127,6 +129,8 @@ pub struct Api {
     pub(crate) costs: CostMeter,
     /// The scheduled backups of apps' data, while this server is the leader.
     pub(crate) data_backups: DataBackups,
+    pub(crate) moves: MoveActivities,
+    pub(crate) volume_usages: VolumeUsages,
     /// The autoscaler's latest decisions, while this server is the leader.
     pub(crate) autoscale: AutoscaleDecisions,
     /// Resolves image names to digests.
@@ -154,6 +158,8 @@ impl Api {
             backups: config.tasks.cluster_backups.clone(),
             costs: CostMeter::new(unscoped, config.tasks.measurements.clone()),
             data_backups: config.tasks.data_backups.clone(),
+            moves: config.tasks.moves.clone(),
+            volume_usages: config.tasks.volume_usages.clone(),
             autoscale: config.tasks.autoscale.clone(),
             images: ImageResolver::default(),
             provider: config.login.clone().map(Provider::new),

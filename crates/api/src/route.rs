@@ -217,6 +217,9 @@ pub enum Endpoint {
     UiPage,
     RecoveryList,
     VolumeList,
+    VolumeMoveCancel,
+    VolumeMoveGet,
+    VolumeMoveStart,
     VolumeRemove,
     VolumeRestore,
 }

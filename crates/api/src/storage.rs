@@ -3,6 +3,7 @@
 pub(crate) mod backups;
 pub(crate) mod data;
 pub(crate) mod imports;
+mod moves;
 pub(crate) mod pinned_snapshots;
 pub(crate) mod recovery;
 pub(crate) mod routes;

@@ -15,8 +15,9 @@ use control::{
 };
 use futures::stream::{self, BoxStream, StreamExt};
 use model::protocol::{
-    AdoptableOrphan, DataQuery, DataResponse, DataState, ExecQuery, FromExec, ImageResponse, LogQuery, LogResponse,
-    Observation, ObservedState, OrphanResponse, StatsQuery, StatsResponse, ToExec, UsageHistoryResponse,
+    AdoptableOrphan, CopyProgress, DataQuery, DataResponse, DataState, ExecQuery, FromExec, ImageResponse, LogQuery,
+    LogResponse, Observation, ObservedState, OrphanResponse, StatsQuery, StatsResponse, ToExec, UsageHistoryResponse,
+    VolumeUsage,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -462,6 +463,25 @@ impl ControlPlane for FakeControlPlane {
     fn orphan_records(&self, node: &NodeId) -> BoxStream<'static, OrphanResponse> {
         let remembered = self.inner().remembered.get(node).cloned().unwrap_or_default();
         stream::iter(remembered).map(|it| OrphanResponse::Remembered(Box::new(it))).boxed()
+    }
+
+    async fn copy_volume(
+        &self,
+        copy: &control::VolumeCopy,
+        _: &(dyn Fn(CopyProgress) + Sync),
+    ) -> Result<CopyProgress, control::CopyError> {
+        if copy.app.as_str().contains("uncopyable") {
+            return Err(control::CopyError::Failed("the disk is full".to_owned()));
+        }
+        Ok(CopyProgress::default())
+    }
+
+    /// Every volume uses 95 MiB of a disk of 1000 MiB.
+    async fn volume_usage(&self, node: &NodeId) -> Result<VolumeUsage, String> {
+        let state = self.state();
+        let volumes = state.reservations().filter(|volume| volume.node == *node);
+        let used_bytes = volumes.map(|volume| (volume.id, 95 << 20)).collect();
+        Ok(VolumeUsage { used_bytes, disk_bytes: 1000 << 20, disk_free_bytes: 500 << 20 })
     }
 
     /// All nodes share one store, and snapshots complete immediately.

@@ -15,6 +15,7 @@ mod draining;
 mod harness;
 mod ingress;
 pub(crate) mod input;
+mod moves;
 pub(crate) mod observability;
 mod raml;
 mod rebalance;

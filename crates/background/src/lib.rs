@@ -5,6 +5,9 @@
 //! | [`autoscaler`] | The leader | Collects load samples and submits new instance counts |
 //! | [`cost`] | The leader | Records the cost history |
 //! | [`data_backups`] | The leader | Takes, verifies and expires scheduled backups of apps' data |
+//! | [`volume_moves`] | The leader | Copies volumes between nodes, and advances their moves |
+//! | [`volume_usage`] | The leader | Collects the disk space that volumes use |
+//! | [`node_loss`] | The leader | Restores apps whose node stays lost, if they ask for it |
 //! | [`stale_registrations`] | The leader | Removes the Consul registrations of lost nodes |
 //! | [`annotations`] | Every server; only the leader posts | Posts finished deployments to Grafana |
 //! | [`archive`] | Every server | Appends finished deployments to its disk |
@@ -22,8 +25,11 @@ pub mod cost;
 pub mod data_backups;
 mod error;
 pub mod journal;
+pub mod node_loss;
 pub mod runner;
 pub mod stale_registrations;
+pub mod volume_moves;
+pub mod volume_usage;
 
 pub use error::Error;
 
@@ -34,10 +40,13 @@ use cluster_backups::{Backups, ClusterBackupTask};
 use control::ControlPlane;
 use cost::{CostMeter, CostRecorder, LatestMeasurements};
 use data_backups::{DataBackupTask, DataBackups};
+use node_loss::NodeLossTask;
 use runner::Runner;
 use stale_registrations::RegistrationCleaner;
 use std::path::PathBuf;
 use std::sync::Arc;
+use volume_moves::{MoveActivities, VolumeMoveTask};
+use volume_usage::{VolumeUsageTask, VolumeUsages};
 
 /// What the tasks have found out, for the API to report. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -45,6 +54,8 @@ pub struct TaskResults {
     pub autoscale: AutoscaleDecisions,
     pub measurements: LatestMeasurements,
     pub data_backups: DataBackups,
+    pub moves: MoveActivities,
+    pub volume_usages: VolumeUsages,
     /// This server's scheduled backups. If `None`, snapshots are only taken on request.
     pub cluster_backups: Option<Backups>,
 }
@@ -66,6 +77,9 @@ pub fn start(control: impl ControlPlane, config: Config, results: &TaskResults) 
     runner.spawn(AutoscaleTask::new(handle(), results.autoscale.clone()));
     runner.spawn(CostRecorder::new(handle(), CostMeter::new(handle(), results.measurements.clone())));
     runner.spawn(DataBackupTask::new(handle(), results.data_backups.clone()));
+    runner.spawn(VolumeMoveTask::new(handle(), results.moves.clone()));
+    runner.spawn(VolumeUsageTask::new(handle(), results.volume_usages.clone()));
+    runner.spawn(NodeLossTask::new(handle()));
     if let Some(consul) = config.consul {
         runner.spawn(RegistrationCleaner::new(handle(), consul));
     }

@@ -91,6 +91,12 @@ impl State {
         Ok(change.applied)
     }
 
+    /// Changes a state that no log has produced yet, or a copy of one, and discards the events.
+    fn change_directly(&mut self, change: impl FnOnce(&mut Applier<'_>)) {
+        let (applied, touched, pruned) = (Applied::default(), BTreeSet::new(), BTreeSet::new());
+        change(&mut Applier { state: self, applied, ordinal: 0, touched, pruned, principal: Principal::Leader });
+    }
+
     /// Returns whether to keep a copy of the state, so that the command can be undone. The copy is cheap, but every
     /// change then has to copy the tree nodes that the two states share.
     fn needs_checkpoint(&self, command: &Command) -> bool {

@@ -113,8 +113,9 @@ pub struct Report {
 #[derive(Clone, Copy, Debug)]
 pub struct Source<'a> {
     pub node: &'a NodeId,
-    /// Its reservation, if the app has persistent volumes.
+    /// The [`model::Reservation::data_id`] of its volume, if the app has persistent volumes.
     pub volume: Option<InstanceId>,
+    reservation: Option<InstanceId>,
     instance: Option<&'a Instance>,
 }
 
@@ -175,11 +176,19 @@ pub fn sources<'a>(state: &'a State, app: &'a App) -> Vec<Source<'a>> {
     if !app.current.spec.is_resident() {
         let running = state.instances_of(app).filter(|it| it.is_running() && it.is_desired());
         let best = running.min_by_key(|it| (state.is_unreachable(it), !app.is_instance_healthy(it)));
-        return best.map(|it| Source { node: &it.node, volume: None, instance: Some(it) }).into_iter().collect();
+        return best
+            .map(|it| Source { node: &it.node, volume: None, reservation: None, instance: Some(it) })
+            .into_iter()
+            .collect();
     }
     let volumes = state.active_volumes(app).filter(|it| !it.unused).map(|it| {
         let holder = it.holder.and_then(|it| state.instance(it)).filter(|it| !it.has_ended());
-        Source { node: &it.node, volume: Some(it.id), instance: holder.map(|it| &**it) }
+        Source {
+            node: &it.node,
+            volume: Some(it.data_id()),
+            reservation: Some(it.id),
+            instance: holder.map(|it| &**it),
+        }
     });
     volumes.collect()
 }
@@ -217,10 +226,10 @@ pub fn unscheduled_apps(state: &State) -> impl Iterator<Item = &App> {
 }
 
 /// Returns where a volume of the app got its first data. `None` means that it may have started empty.
-pub fn initial_data(app: &App, volume: InstanceId) -> Option<InitialData> {
+pub fn initial_data(state: &State, app: &App, volume: InstanceId) -> Option<InitialData> {
     if let Some(import) = &app.import {
         // An import that failed has returned the app to the volumes of the one before.
-        let is_imported = import.loaded.contains(&volume) || import.previous.contains(&volume);
+        let is_imported = import.loaded.contains(&state.data_id(volume)) || import.previous.contains(&volume);
         if let Some(baseline) = import.baseline.as_ref().filter(|_| is_imported) {
             return baseline.snapshot.as_ref().map(|_| InitialData::Import);
         }
@@ -382,14 +391,15 @@ impl Assessor<'_> {
             at: self.now,
             app: self.app.id.clone(),
             instance: source.instance.map(|it| it.id),
-            reservation: source.volume,
+            reservation: source.reservation,
+            data_id: source.volume,
             volumes: self.app.current.spec.persistent_volumes().map(|it| it.container_path.clone()).collect(),
             dump: self.dump().cloned(),
             // An agent of an earlier release would also remove manual snapshots.
             keep: u32::MAX,
             cluster: Some(self.state.cluster()),
             due: Some(due),
-            initial_data: source.volume.and_then(|volume| initial_data(self.app, volume)),
+            initial_data: source.reservation.and_then(|volume| initial_data(self.state, self.app, volume)),
             layout: store_layout(self.state),
         }
     }

@@ -20,7 +20,9 @@
 //! | [`routing_table`] | The table that gateways serve |
 //! | [`restored`] | Restoring the state from a backup |
 //! | [`recovery`] | Data that apps cannot reach, and how to get it back |
+//! | [`node_loss`] | Restoring an app whose node stays lost |
 //! | [`backups`] | Scheduled backups of apps' data |
+//! | [`volume_moves`] | Where a volume moves, and the next step of a move |
 //! | [`release_stats`] | Release lead times |
 //! | `work` | Work counters for complexity tests |
 
@@ -37,11 +39,13 @@ pub mod backups;
 pub mod copies;
 pub mod cost;
 pub mod liveness;
+pub mod node_loss;
 pub mod recovery;
 mod rejected;
 pub mod release_stats;
 pub mod restored;
 pub mod routing_table;
+pub mod volume_moves;
 mod work;
 
 #[cfg(any(test, feature = "testing"))]

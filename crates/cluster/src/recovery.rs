@@ -42,6 +42,14 @@ impl Loss<'_> {
         }
     }
 
+    /// Returns the ID under which the volume's snapshots are recorded.
+    pub fn data_id(&self) -> InstanceId {
+        match self {
+            Self::Missing(volume) => volume.first_id.unwrap_or(volume.id),
+            Self::Unreachable(volume) | Self::Disappeared(volume) | Self::Occupied(volume, _) => volume.data_id(),
+        }
+    }
+
     /// Returns the volume's node.
     pub const fn node(&self) -> &NodeId {
         match self {
@@ -119,9 +127,9 @@ pub fn last_good_backup<'a>(
     usable: &'a [DataSnapshot],
 ) -> Option<&'a DataSnapshot> {
     let readable = || usable.iter().filter(|it| it.id().is_for(&app.id));
-    let own = readable().filter(|it| it.origin.volume == Some(loss.volume())).max_by_key(|it| it.taken);
+    let own = readable().filter(|it| it.origin.volume == Some(loss.data_id())).max_by_key(|it| it.taken);
     let imported = || {
-        let import = app.import.as_ref().filter(|it| it.loaded.contains(&loss.volume()))?;
+        let import = app.import.as_ref().filter(|it| it.loaded.contains(&loss.data_id()))?;
         let source = import.source.as_ref()?.snapshot();
         readable().find(|it| it.id() == source)
     };

@@ -57,6 +57,7 @@ impl State {
             last_used: BTreeMap::new(),
             unclaimed: BTreeMap::new(),
         }));
+        self.forget_moves();
         for deployment in self.active.clone() {
             let (time, moment, command) = (self.time, self.moment, Command::Pause { deployment });
             // Cannot fail: the deployment is active.

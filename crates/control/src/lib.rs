@@ -15,12 +15,12 @@ use cluster::{
 };
 use futures::stream::BoxStream;
 use hyper_util::client::legacy::connect::{Connected, Connection};
-use model::AppId;
 use model::gateway::Traffic;
 use model::protocol::{
-    DataQuery, DataResponse, ExecQuery, FromExec, ImageResponse, LogQuery, LogResponse, OrphanResponse, StatsQuery,
-    StatsResponse, ToExec, UsageHistoryResponse,
+    CopyProgress, DataQuery, DataResponse, ExecQuery, FromExec, ImageResponse, LogQuery, LogResponse, OrphanResponse,
+    StatsQuery, StatsResponse, ToExec, UsageHistoryResponse, VolumeUsage,
 };
+use model::{AppId, InstanceId};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -67,6 +67,19 @@ pub trait ControlPlane: Send + Sync + 'static {
 
     /// Runs a data snapshot operation on a node's agent. Errors are stream items.
     fn data(&self, node: &NodeId, query: DataQuery) -> BoxStream<'static, DataResponse>;
+
+    /// Runs one pass of a volume move between two agents. Dropping the future ends it.
+    async fn copy_volume(
+        &self,
+        copy: &VolumeCopy,
+        on_progress: &(dyn Fn(CopyProgress) + Sync),
+    ) -> Result<CopyProgress, CopyError>;
+
+    /// Asks a node's agent for the disk space that its volumes use.
+    ///
+    /// # Errors
+    /// Returns a user-facing reason if the agent does not respond.
+    async fn volume_usage(&self, node: &NodeId) -> Result<VolumeUsage, String>;
 
     /// Encrypts a value for the secret at `path`. Only the encrypted form is submitted, stored or shown.
     ///
@@ -122,6 +135,29 @@ pub trait ControlPlane: Send + Sync + 'static {
 
     /// Returns the current cluster time, which has advanced since [`State::moment`]. Use it for remaining delays.
     fn moment(&self) -> ClusterTime;
+}
+
+/// One pass of a volume move.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VolumeCopy {
+    pub app: AppId,
+    pub from: NodeId,
+    pub to: NodeId,
+    pub source: InstanceId,
+    pub target: InstanceId,
+    /// [`model::VolumeMove::generation`].
+    pub generation: u64,
+    /// No container has the source, so the copy must be exact.
+    pub is_final: bool,
+}
+
+/// Why a pass did not finish.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CopyError {
+    /// An agent could not be reached, or stopped responding.
+    Interrupted(String),
+    /// An agent reported this error.
+    Failed(String),
 }
 
 /// Looks for a problem in a secret's value, and describes it without quoting the value.

@@ -52,6 +52,18 @@ pub(crate) fn mebibytes(it: f64) -> String {
     if it >= 1024.0 { format!("{}G", number((it / 1024.0 * 10.0).round() / 10.0)) } else { format!("{}M", number(it)) }
 }
 
+/// Formats bytes: `0B`, `12K`, `1.5G`.
+pub(crate) fn bytes(bytes: u64) -> String {
+    let mut rest = bytes as f64;
+    for unit in ["B", "K", "M"] {
+        if rest < 1024.0 {
+            return format!("{rest:.0}{unit}");
+        }
+        rest /= 1024.0;
+    }
+    format!("{rest:.1}G")
+}
+
 /// Parses an ID. Rejects an empty one, such as an unset variable in a script, because it would select the root group.
 pub(crate) fn id(typed: &str) -> Result<String, String> {
     if typed.is_empty() { Err("expected an ID such as /demo/web".to_owned()) } else { Ok(typed.to_owned()) }
@@ -102,6 +114,11 @@ pub(crate) fn percent(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn formats_bytes() {
+        assert_eq!([0, 1023, 1536, 5_000_000, 6_500_000_000].map(bytes), ["0B", "1023B", "2K", "5M", "6.1G"]);
+    }
 
     #[test]
     fn a_quoted_path_is_never_an_option() {

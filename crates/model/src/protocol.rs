@@ -11,6 +11,8 @@ mod query;
 mod secrets;
 mod timing;
 mod usage_history;
+mod volume_copy;
+mod volume_usage;
 
 pub use docker_parameters::{
     PARAMETERS, PIDS_MAX, ParameterError, bytes, check_parameter, device, parameter_allowed, publish, ulimit,
@@ -29,5 +31,7 @@ pub use query::{
 pub use secrets::{Secrets, attach_secrets};
 pub use timing::{HeartbeatTiming, SLACK_MS};
 pub use usage_history::{HISTORY_DAYS, UsageHistoryResponse, UsageSummary};
+pub use volume_copy::{CopyMessage, CopyProgress, CopyQuery, CopySide, ListedFile, TreeSummary};
+pub use volume_usage::VolumeUsage;
 
 pub use needed_images::{NEEDED_IMAGES_TICKET, NeededImagesRequest};

@@ -6,6 +6,7 @@ mod data;
 mod import;
 mod missing_volume;
 mod volume;
+mod volume_move;
 mod volume_role;
 
 pub use backing_service::PASSWORD_SUFFIX;
@@ -17,4 +18,5 @@ pub use data::{
 pub use import::{Baseline, Import, ImportOptions, ImportOutcome, ImportSource};
 pub use missing_volume::{MissingCause, MissingVolume};
 pub use volume::{ExternalVolume, Fetch, HostVolume, PersistentVolume, Reservation, SecretVolume, Volume, VolumeMode};
+pub use volume_move::{MoveFailure, MovePhase, MoveStep, VolumeMove};
 pub use volume_role::{Retention, RetentionReason, VolumeChange, VolumeRole};

@@ -86,6 +86,7 @@ pub fn drain(state: &State, node: &NodeId, it: &DrainPreview) -> v3::Drain {
         to: to.iter().map(|(node, n)| (node.to_string(), *n)).collect(),
     });
     let stays = it.stays.iter().map(|Unmovable { app, n, why }| {
+        let has_volumes = *why == UnmovableReason::Volume;
         let (why, remedies) = match why {
             UnmovableReason::Volume => ("its volumes are on this node".to_owned(), &[][..]),
             UnmovableReason::Job => ("it is a job and runs to completion".to_owned(), &[][..]),
@@ -93,7 +94,7 @@ pub fn drain(state: &State, node: &NodeId, it: &DrainPreview) -> v3::Drain {
         };
         let live = state.live_app(app);
         let suggestions = live.iter().flat_map(|app| remedies.iter().map(|it| suggestion(app, it))).collect();
-        v3::BlockedDrain { app: app.to_string(), instances: *n, why, suggestions }
+        v3::BlockedDrain { app: app.to_string(), instances: *n, why, has_volumes, suggestions }
     });
     v3::Drain { moves: moves.collect(), stays: stays.collect() }
 }

@@ -62,5 +62,5 @@ pub use secret::{secret_versions, secrets};
 pub use stats::task_stats;
 pub use summary::{app_status, image, summary};
 pub use task::{counts, instance_id, is_listed, parse_task_id, task, task_failure, task_id, task_state};
-pub use volume::{import, volume, volume_notice};
+pub use volume::{import, volume, volume_move, volume_notice};
 pub use wire::render::{app, app_map, artifact, current_app, health_check, pod, readiness_check};

@@ -1,5 +1,6 @@
 //! Renders the recovery steps: the missing data or secret, and the command that restores it.
 
+use cluster::node_loss;
 use cluster::recovery::{self, Loss, Remedy};
 use cluster::scheduling::launch_hold::describe_missing;
 use cluster::{App, DataSnapshot, ImportOutcome, MissingCause, PathId, Reservation, RetentionReason, State};
@@ -67,7 +68,10 @@ fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) 
     let (id, volume, node) = (&app.id, loss.volume(), loss.node());
     let (kind, message) = match loss {
         Loss::Missing(missing) => ("data-missing", format!("it waits for its data: {}", describe_missing(missing))),
-        Loss::Unreachable(_) => ("data-unreachable", format!("its volume is on node {node}, which is lost")),
+        Loss::Unreachable(lost) => {
+            let automatic = automatic_restore(state, app, lost, usable);
+            ("data-unreachable", format!("its volume is on node {node}, which is lost{automatic}"))
+        }
         Loss::Disappeared(_) => ("data-missing", format!("its volume has disappeared from node {node}")),
         Loss::Occupied(..) => ("data-unreachable", format!("an orphan on node {node} still runs on its volume")),
     };
@@ -107,6 +111,18 @@ fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) 
         backup,
         advice,
         command,
+    }
+}
+
+/// Describes what `onNodeLoss: restore` is going to do, as the end of a sentence.
+fn automatic_restore(state: &State, app: &App, volume: &Reservation, usable: &[DataSnapshot]) -> String {
+    if node_loss::restore_at(state, app, volume).is_none() {
+        return String::new();
+    }
+    let delay_s = app.current.spec.policy.settings.restore_after_s();
+    match node_loss::last_verified(app, volume, usable) {
+        Some(backup) => format!("; it starts from {} once the node has been lost for {delay_s} s", backup.id()),
+        None => "; it is not restored automatically, because no connected node has a verified backup of it".to_owned(),
     }
 }
 

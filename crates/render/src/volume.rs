@@ -2,20 +2,26 @@
 
 use cluster::scheduling::explain;
 use cluster::{
-    App, AppSpec, ClusterTime, Import, ImportOutcome, Reservation, RetentionReason, State, Timestamp, Volume,
-    VolumeNotice, VolumeRole,
+    App, AppId, AppSpec, ClusterTime, Import, ImportOutcome, MovePhase, Reservation, RetentionReason, State, Timestamp,
+    Volume, VolumeMove, VolumeNotice, VolumeRole,
 };
 use wire::render::mib;
 use wire::{time, v3};
 
 /// Renders a volume.
-pub fn volume(state: &State, it: &Reservation, now: (Timestamp, ClusterTime)) -> v3::StoredVolume {
+pub fn volume(
+    state: &State,
+    it: &Reservation,
+    used_bytes: Option<u64>,
+    now: (Timestamp, ClusterTime),
+) -> v3::StoredVolume {
     let (definition, retention, app) = (state.volume_definition(it), it.retention(), state.app(&it.app));
     let is_importing = app.and_then(|app| app.running_import()).is_some_and(|import| import.loads(it.id));
     let status = match it.role {
         _ if it.pending_removal => "destroying",
         VolumeRole::Retained(_) => "retained",
         VolumeRole::Fallback => "fallback",
+        VolumeRole::Incoming => "incoming",
         _ if is_importing => "importing",
         _ if state.is_volume_needed(it) => "in-use",
         _ => "unused",
@@ -26,14 +32,19 @@ pub fn volume(state: &State, it: &Reservation, now: (Timestamp, ClusterTime)) ->
         RetentionReason::ImportFailed => "import-failed",
         RetentionReason::ClusterRestore => "cluster-restore",
         RetentionReason::NodeRejoined => "node-rejoined",
+        RetentionReason::Moved => "moved",
+        RetentionReason::NodeLost => "node-lost",
     });
+    let outgoing = app.and_then(|app| app.running_move()).filter(|current| current.source == it.id);
     v3::StoredVolume {
         id: it.id.to_string(),
         app: it.app.to_string(),
         node: it.node.to_string(),
         paths: definition.map(mount_paths).unwrap_or_default(),
         size: mib(definition.map_or(it.disk_bytes, AppSpec::volume_bytes)),
+        used_bytes,
         status: status.to_owned(),
+        moving_to: outgoing.map(|current| current.to.to_string()),
         instance: it.holder.map(|it| it.to_string()),
         healthy: app
             .zip(state.volume_user(it))
@@ -51,6 +62,28 @@ fn mount_paths(spec: &AppSpec) -> Vec<String> {
         mount.filter(|_| !name.starts_with('/')).map_or(name, Volume::container_path).to_owned()
     };
     spec.persistent_volumes().map(|it| mount_of(&it.container_path)).collect()
+}
+
+/// Renders a move, without the progress that only the leader's task knows.
+pub fn volume_move(app: &AppId, it: &VolumeMove) -> v3::VolumeMove {
+    let (status, error) = match &it.phase {
+        MovePhase::Copying => ("copying", None),
+        MovePhase::Finishing => ("finishing", None),
+        MovePhase::Succeeded => ("succeeded", None),
+        MovePhase::Cancelled => ("cancelled", None),
+        MovePhase::Failed(failure) => ("failed", Some(failure.to_string())),
+    };
+    v3::VolumeMove {
+        app: app.to_string(),
+        source: it.source.to_string(),
+        target: it.target.to_string(),
+        from: it.from.to_string(),
+        to: it.to.to_string(),
+        status: status.to_owned(),
+        error,
+        started_at: time::print(it.started),
+        ..v3::VolumeMove::default()
+    }
 }
 
 /// Renders the latest import of an app.

@@ -6,6 +6,7 @@
 mod agent_queries;
 mod metrics;
 mod readiness;
+mod volume_copy;
 
 use crate::gateways::Publisher;
 use crate::hub::Hub;
@@ -24,8 +25,8 @@ use cluster::{
 };
 use control::truncated_sha256;
 use control::{
-    Channel, ControlPlane, EventBatch, EventItem, ExecSession, Freshness, GatewayActivity, Leadership, MemberState,
-    OpenBreaker, SubmitError,
+    Channel, ControlPlane, CopyError, EventBatch, EventItem, ExecSession, Freshness, GatewayActivity, Leadership,
+    MemberState, OpenBreaker, SubmitError, VolumeCopy,
 };
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -33,8 +34,8 @@ use identity::{Identity, JoinRole};
 use link::Greeting;
 use metrics::Metrics;
 use model::protocol::{
-    AgentQuery, DataQuery, DataResponse, ExecQuery, FromExec, ImageQuery, ImageResponse, LogQuery, LogResponse,
-    OrphanResponse, StatsQuery, StatsResponse, UsageHistoryResponse,
+    AgentQuery, CopyProgress, DataQuery, DataResponse, ExecQuery, FromExec, ImageQuery, ImageResponse, LogQuery,
+    LogResponse, OrphanResponse, StatsQuery, StatsResponse, UsageHistoryResponse, VolumeUsage,
 };
 use prometheus::Registry;
 use std::collections::BTreeMap;
@@ -486,6 +487,20 @@ impl ControlPlane for Control {
             request.secrets = self.hub().vault().decrypt_for(request.assignment.as_slice(), &self.local());
         }
         self.query_agent(node, AgentQuery::Data(query))
+    }
+
+    async fn copy_volume(
+        &self,
+        copy: &VolumeCopy,
+        on_progress: &(dyn Fn(CopyProgress) + Sync),
+    ) -> Result<CopyProgress, CopyError> {
+        self.relay_volume(copy, on_progress).await
+    }
+
+    async fn volume_usage(&self, node: &NodeId) -> Result<VolumeUsage, String> {
+        let mut link = self.hub().query(node, &AgentQuery::VolumeUsage).await?;
+        let response = tokio::time::timeout(AGENT_RESPONSE_TIMEOUT, link.receive()).await;
+        response.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
     }
 
     fn encrypt_secret(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String> {

@@ -12,7 +12,9 @@ use cluster::{
     Resources, Role, RunSpec, Scaling, SecretVolume, Settings, Step, StopReason, Stream, Termination, TerminationKind,
     Timestamp, TokenOptions, UnassignedContainer, Unreachable, UpgradeStrategy, Volume, VolumeMode,
 };
-use cluster::{Grants, ImportOptions, ImportSource, PerfReport, Quota, Release, RunPolicy, VolumeChange};
+use cluster::{
+    Grants, ImportOptions, ImportSource, MoveFailure, MoveStep, PerfReport, Quota, Release, RunPolicy, VolumeChange,
+};
 use model::protocol::{Observation, ObservedState};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -431,6 +433,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         .map(|it| (name(&it), it))
         .chain(later)
         .chain(volume_changes())
+        .chain(volume_moves())
         .chain(certificate_changes())
         .chain(cost_changes())
         .chain(rollout_changes())
@@ -523,6 +526,19 @@ fn volume_changes() -> [(&'static str, Command); 7] {
         ("change_volumes_cancel_import", change(VolumeChange::CancelImport { app: app() })),
         ("configure_volume_retention", Command::Configure { settings }),
     ]
+}
+
+fn volume_moves() -> [(&'static str, Command); 4] {
+    let (app, volume) = (|| AppId::parse("/pay/db").unwrap(), instance(1));
+    let source = ImportSource { requested: "/pay/db".parse().unwrap(), taken: Timestamp(5) };
+    let step = MoveStep::Fail(MoveFailure::Copy("the disk is full".to_owned()));
+    [
+        ("change_volumes_move", VolumeChange::Move { volume, to: NodeId::new("n2") }),
+        ("change_volumes_cancel_move", VolumeChange::CancelMove { app: app() }),
+        ("change_volumes_step_move", VolumeChange::StepMove { app: app(), generation: 7, step }),
+        ("change_volumes_replace_lost", VolumeChange::ReplaceLost { volume, source }),
+    ]
+    .map(|(name, change)| (name, Command::ChangeVolumes { change }))
 }
 
 /// Returns an app that uses a secret as a variable and as a volume.

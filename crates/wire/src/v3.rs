@@ -80,4 +80,6 @@ pub use secret::{Secret, SecretList, SecretRequest, SecretUser, SecretVersion};
 pub use token::{Audit, AuditEntry, Token, TokenList, TokenRequest};
 pub use usage::{InstanceUsage, Usage, UsageNotice, UsagePoint};
 pub use version::{Rollback, RollbackRequest, RolledBackApp, VersionInfo, VersionList};
-pub use volume::{Import, ImportRequest, StoredVolume, VolumeList, VolumeRestore, VolumeRestoreRequest};
+pub use volume::{
+    Import, ImportRequest, StoredVolume, VolumeList, VolumeMove, VolumeMoveRequest, VolumeRestore, VolumeRestoreRequest,
+};

@@ -66,6 +66,10 @@ export const APP_LABELS = {
   backupVerify: "EKIDEN_BACKUP_VERIFY",
   /** A shell command that checks the restored data in a test restore, instead of the health checks. */
   backupCheck: "EKIDEN_BACKUP_CHECK",
+  /** `restore` starts the app from its last verified backup if the node with its volume stays lost. */
+  onNodeLoss: "EKIDEN_ON_NODE_LOSS",
+  /** How long the node must stay lost before `onNodeLoss: restore` acts. */
+  restoreAfterS: "EKIDEN_RESTORE_AFTER",
   /** Marks a backing service with its type and major version, such as `postgres:17`. */
   backingService: "EKIDEN_BACKING_SERVICE",
   /** The command that starts a backing service's client in its container. */

@@ -2402,6 +2402,8 @@ export interface Stay {
   instances: number;
   /** The reason. */
   why: string;
+  /** Whether they stay because of their volumes, which `POST /v3/moves` can move. */
+  has_volumes?: boolean;
   /** Definition changes that would let them move, smallest first. */
   suggestions?: Suggestion[];
 }
@@ -3269,6 +3271,40 @@ export interface ImportRequest {
   force?: boolean;
 }
 
+/** The latest move of one of an app's volumes. */
+export interface VolumeMove {
+  /** The app. */
+  app: string;
+  /** The id of the volume that is copied. */
+  source: string;
+  /** The id of the copy, which the app has once the move has succeeded. */
+  target: string;
+  /** The old node. */
+  from: string;
+  /** The new node. */
+  to: string;
+  /** `copying` while the app runs, `finishing` while it is stopped, `succeeded`, `failed` or `cancelled`. */
+  status: string;
+  /** What a running move waits for. */
+  waiting?: string;
+  /** The size of the files that the current pass copies. */
+  changedBytes?: number;
+  /** The bytes that the current pass has transferred. */
+  receivedBytes?: number;
+  /** Why it failed. */
+  error?: string;
+  /** When it started. */
+  startedAt: string;
+}
+
+/** Body of `POST /v3/moves`. */
+export interface VolumeMoveRequest {
+  /** The id of one of an app's volumes. */
+  volume: string;
+  /** The new node. The default is the best one that has room. */
+  to?: string;
+}
+
 /** Response of `GET /v3/recovery`. */
 export interface RecoveryList {
   /** The steps. Empty if nothing needs to be recovered. */
@@ -3295,13 +3331,17 @@ export interface StoredVolume {
   paths: string[];
   /** Its declared size in MiB. */
   size: Number;
-  /** `in-use`, `unused`, `importing`, `fallback`, `retained` or `destroying`. */
+  /** The disk space that it uses. Absent until its node has measured it. */
+  usedBytes?: number;
+  /** `in-use`, `unused`, `importing`, `fallback`, `incoming`, `retained` or `destroying`. */
   status: string;
+  /** The node to which it is being moved. */
+  movingTo?: string;
   /** The instance that holds it, which may be stopping. */
   instance?: string;
   /** Whether that instance is running and passes its health checks. */
   healthy?: boolean;
-  /** Why it is retained: `app-removed`, `replaced`, `import-failed`, `cluster-restore` or `node-rejoined`. */
+  /** Why it is retained: `app-removed`, `replaced`, `import-failed`, `moved`, `cluster-restore`, `node-lost` or `node-rejoined`. */
   reason?: string;
   /** When it was retained. */
   retainedAt?: string;
@@ -3706,6 +3746,8 @@ export interface InstanceUsage {
   missing?: string[];
   /** Data points in chronological order. Intervals without data are omitted. */
   values: Used[];
+  /** The disk space that its persistent volumes use now. */
+  volumeBytes?: number;
 }
 
 /** A notice about missing data. */

@@ -20,11 +20,12 @@ export const STATUSES: Record<string, { tone: Tone; word: string; hint?: string 
   unused: { tone: "mute", word: "unused", hint: "Kept for a future instance of the app." },
   importing: { tone: "info", word: "importing", hint: "An import is loading data into it." },
   fallback: { tone: "wait", word: "fallback", hint: "It is used again if the import fails." },
+  incoming: { tone: "info", word: "incoming", hint: "A move is copying a volume into it." },
   retained: { tone: "warn", word: "retained" },
   destroying: { tone: "bad", word: "destroying" },
 };
 
-const REASONS: Record<string, string> = { "app-removed": "The app was deleted.", replaced: "It was replaced.", "import-failed": "The import failed.", "cluster-restore": "It was set aside when the cluster was restored.", "node-rejoined": "Its node joined again after the app had been given other data." };
+const REASONS: Record<string, string> = { "app-removed": "The app was deleted.", replaced: "It was replaced.", moved: "Its data was moved to another node.", "node-lost": "Its node stayed lost, and the app was restored from a backup.", "import-failed": "The import failed.", "cluster-restore": "It was set aside when the cluster was restored.", "node-rejoined": "Its node joined again after the app had been given other data." };
 
 export const VolumeTable = ({ of, showsApp }: { of: Volume[]; showsApp: boolean }) => (
   <Scroll label="Persistent volumes">
@@ -32,7 +33,7 @@ export const VolumeTable = ({ of, showsApp }: { of: Volume[]; showsApp: boolean 
       <thead>
         <tr>
           <th scope="col">Volume</th>{showsApp && <th scope="col">App</th>}<th scope="col">Status</th>
-          <th scope="col">Node</th><th scope="col" class="num">Size</th><td />
+          <th scope="col">Node</th><th scope="col" class="num">Used</th><th scope="col" class="num">Size</th><td />
         </tr>
       </thead>
       <tbody>
@@ -42,8 +43,9 @@ export const VolumeTable = ({ of, showsApp }: { of: Volume[]; showsApp: boolean 
             <tr key={it.id}>
               <th scope="row"><code class="nowrap" title={it.id}>{volumeName(it.id)}</code><div class="hint">{it.paths.join(", ")}</div></th>
               {showsApp && <td><a href={appHref(it.app)}>{it.app}</a></td>}
-              <td class="changes"><Chip tone={status.tone}>{status.word}</Chip><div class="hint">{status.hint ?? REASONS[it.reason ?? ""]} {it.expiresAt && `Expires ${clock(it.expiresAt)}.`}</div></td>
+              <td class="changes"><Chip tone={status.tone}>{status.word}</Chip><div class="hint">{status.hint ?? REASONS[it.reason ?? ""]} {it.movingTo && `Moving to ${it.movingTo}. `}{it.expiresAt && `Expires ${clock(it.expiresAt)}.`}</div></td>
               <td><a href={href(`/node/${encodeURIComponent(it.node)}`)}>{it.node}</a></td>
+              <td class="num">{it.usedBytes == null ? "–" : mib(Math.ceil(it.usedBytes / 2 ** 20))}</td>
               <td class="num">{mib(it.size)}</td>
               <td class="nowrap">
                 {(it.status === "unused" || it.status === "retained") && (

@@ -167,7 +167,7 @@ impl Data {
 /// Returns whether `stored` is the backup that `request` asks for. One that is dated far ahead had a wrong clock.
 pub(super) fn is_same_backup(stored: &DataSnapshot, request: &TakeSnapshotRequest, due: Timestamp) -> bool {
     let origin = stored.origin;
-    let is_same_source = origin.cluster == request.cluster && origin.volume == request.reservation;
+    let is_same_source = origin.cluster == request.cluster && origin.volume == request.snapshot().origin.volume;
     origin.scheduled && is_same_source && (due..=request.at.plus_ms(BACKUP_CLOCK_SKEW_MS)).contains(&stored.taken)
 }
 

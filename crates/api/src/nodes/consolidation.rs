@@ -13,6 +13,7 @@ pub(crate) async fn plan(api: &Api, request: &Request) -> Result<Response, Error
     let options = Options {
         keep: request.query.all("keep").map(NodeId::new).collect(),
         only_marked: request.query.flag("cordoned", false)?,
+        move_volumes: request.query.flag("moveVolumes", false)?,
     };
     let state = api.state().await?;
     // A misspelled name would leave the node unprotected.

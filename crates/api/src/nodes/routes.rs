@@ -134,6 +134,7 @@ const CONSOLIDATION_PLAN: Action = Action {
             .query(&[
                 texts("keep", "A node that must stay."),
                 flag("cordoned", "Consider only the nodes that are cordoned with the reason `consolidation`."),
+                flag("moveVolumes", "Also free nodes whose volumes can be moved."),
             ])
             .responses(200, "The plan.", Schema::of::<v3::Consolidation>())
             .errors(&[404, 422])

@@ -61,7 +61,8 @@ pub(crate) async fn get(api: &Api, request: &Request) -> Result<Response, Error>
     {
         return Err(Error::no_app(app));
     }
-    ok(&render(gathered, &asked))
+    let volume_bytes = |id| api.volume_usages.used_bytes(state.reservation(state.instance(id)?.reservation?)?);
+    ok(&render(gathered, &asked, volume_bytes))
 }
 
 /// Parses the query and reports all errors together.
@@ -150,7 +151,11 @@ fn nodes_to_query(asked: &StatsRequest, state: &State, answering: &[NodeId]) -> 
     wanted.into_iter().partition(|it| answering.contains(it))
 }
 
-fn render(gathered: GatheredUsage, asked: &StatsRequest) -> v3::Usage {
+fn render(
+    gathered: GatheredUsage,
+    asked: &StatsRequest,
+    volume_bytes: impl Fn(InstanceId) -> Option<u64>,
+) -> v3::Usage {
     let query = &asked.query;
     let total = aggregate(&gathered.used, query);
     let total = total.iter().enumerate().filter(|it| *it.1 != TotalUsage::default());
@@ -171,10 +176,13 @@ fn render(gathered: GatheredUsage, asked: &StatsRequest) -> v3::Usage {
         message: format!("usage data from node {node} is missing: {reason}"),
         node: node.to_string(),
     });
+    let shown = used.into_iter().take(n_shown);
+    let instances = shown
+        .map(|(node, it)| v3::InstanceUsage { volume_bytes: volume_bytes(it.instance), ..instance(&node, it, query) });
     v3::Usage {
         step: u64::from(query.step) * SAMPLE_INTERVAL_MS / 1_000,
         total,
-        instances: used.into_iter().take(n_shown).map(|(node, it)| instance(&node, it, query)).collect(),
+        instances: instances.collect(),
         omitted,
         notices: notices.collect(),
     }
@@ -194,6 +202,7 @@ fn instance(node: &NodeId, it: InstanceUsage, query: &StatsQuery) -> v3::Instanc
         ended_at: it.ended_ms.map(|it| time::print(Timestamp(it))),
         failed: it.failed,
         missing: it.missing,
+        volume_bytes: None,
     }
 }
 

@@ -68,9 +68,8 @@ async fn gather_metrics(api: &Api) -> Vec<MetricFamily> {
         families.extend(autoscale.iter().flatten().flat_map(prometheus::core::Collector::collect));
         if api.control.leadership().leading {
             let reports = api.data_backups.reports(&state, &cluster::PathId::root(), api.control.now());
-            families.extend(
-                metrics::backups::gauges(&reports).iter().flatten().flat_map(prometheus::core::Collector::collect),
-            );
+            let gauges = [metrics::backups::gauges(&reports), metrics::volumes::gauges(&state, &api.volume_usages)];
+            families.extend(gauges.iter().flatten().flatten().flat_map(prometheus::core::Collector::collect));
         }
     }
     if api.control.leadership().leading

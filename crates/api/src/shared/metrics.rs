@@ -6,6 +6,7 @@ mod certificates;
 pub(crate) mod cost;
 #[cfg(feature = "testing")]
 pub mod samples;
+pub(crate) mod volumes;
 
 use cluster::scheduling::status;
 use cluster::{ClusterTime, Condition, Goal, Health, NodeCondition, State, Timestamp};

@@ -98,12 +98,13 @@ pub(crate) async fn take(api: &Api, request: &Request) -> Result<Response, Error
         app: requested.app.clone(),
         instance: place.instance,
         reservation: place.reservation,
+        data_id: place.reservation.map(|volume| state.data_id(volume)),
         volumes: volumes.collect(),
         dump: app.current.spec.policy.settings.data_dump.get().cloned(),
         keep: requested.keep,
         cluster: Some(state.cluster()),
         due: None,
-        initial_data: place.reservation.and_then(|volume| cluster::backups::initial_data(app, volume)),
+        initial_data: place.reservation.and_then(|volume| cluster::backups::initial_data(&state, app, volume)),
         layout: cluster::backups::store_layout(&state),
     };
     let snapshot = take.snapshot();

@@ -9,6 +9,7 @@ use axum::response::Response;
 use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, InstanceId, NodeId, SnapshotName, VolumeChange};
 use http::StatusCode;
 use model::protocol::{DataQuery, DataState};
+use std::collections::BTreeMap;
 use wire::parse::{self, ImportRequest};
 use wire::v3;
 
@@ -35,8 +36,9 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
     let replaced = state.active_volumes(app).filter(|it| options.volume.is_none_or(|chosen| chosen == it.id));
     let nodes = replaced.filter_map(|it| state.node(&it.node)).filter(|it| it.is_schedulable());
     let nodes: Vec<NodeId> = nodes.map(|it| it.id().clone()).collect();
-    let active = state.active_volumes(app).map(|volume| volume.id);
-    let volumes: Vec<InstanceId> = active.chain(app.missing.iter().map(|volume| volume.id)).collect();
+    let active = state.active_volumes(app).map(|volume| (volume.id, volume.data_id()));
+    let missing = app.missing.iter().map(|volume| (volume.id, volume.first_id.unwrap_or(volume.id)));
+    let volumes: BTreeMap<InstanceId, InstanceId> = active.chain(missing).collect();
     let base_ids: Vec<_> = state.base_ids(&id).collect();
     drop(state);
     let source = match name {
@@ -65,7 +67,7 @@ pub(crate) async fn cancel(api: &Api, request: &Request) -> Result<Response, Err
     ok(&latest(api, &id).await?)
 }
 
-fn app_id(request: &Request) -> Result<AppId, Error> {
+pub(super) fn app_id(request: &Request) -> Result<AppId, Error> {
     AppId::parse(&request.params.path).map_err(|error| Error::Argument(format!("invalid app id: {error}")))
 }
 
@@ -78,24 +80,25 @@ async fn latest(api: &Api, id: &AppId) -> Result<v3::Import, Error> {
 }
 
 /// Rejects a name with snapshots of several volumes for an app that has several `volumes`. Its newest snapshot could
-/// give one instance the data of another.
+/// give one instance the data of another. `volumes` has the ID under which each one's snapshots are recorded.
 fn check_one_instance(
     name: &SnapshotName,
     app: &AppId,
-    volumes: &[InstanceId],
+    volumes: &BTreeMap<InstanceId, InstanceId>,
     chosen: Option<InstanceId>,
     stores: &Stores,
 ) -> Result<(), Error> {
     let listed = stores.iter().flat_map(|(_, list)| list.iter().flatten());
     let named = listed.filter(|(snapshot, state)| snapshot.name == name.name && *state == DataState::Kept);
     let named: Vec<&DataSnapshot> = named.map(|(snapshot, _)| snapshot).collect();
-    let of_volume = |volume: InstanceId| named.iter().filter(move |snapshot| snapshot.origin.volume == Some(volume));
-    let n_sources = volumes.iter().filter(|volume| of_volume(**volume).next().is_some()).count();
+    let of_volume =
+        |volume: InstanceId| named.iter().filter(move |snapshot| snapshot.origin.volume == Some(volumes[&volume]));
+    let n_sources = volumes.keys().filter(|volume| of_volume(**volume).next().is_some()).count();
     let is_ambiguous = n_sources > 1 || data::select(name, stores).is_err();
     if name.taken.is_some() || volumes.len() < 2 || !is_ambiguous {
         return Ok(());
     }
-    let commands = volumes.iter().filter(|volume| chosen.is_none_or(|id| id == **volume)).filter_map(|volume| {
+    let commands = volumes.keys().filter(|volume| chosen.is_none_or(|id| id == **volume)).filter_map(|volume| {
         let usable = of_volume(*volume).filter(|snapshot| !snapshot.has_failed_verification());
         let newest = usable.max_by_key(|snapshot| snapshot.taken)?;
         Some(format!("`ekiden data import {app} {} --volume {volume}`", newest.id()))

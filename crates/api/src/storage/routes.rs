@@ -1,6 +1,6 @@
 //! The routes for volumes and data snapshots.
 
-use super::{backups, data, imports, recovery, verifications, volumes};
+use super::{backups, data, imports, moves, recovery, verifications, volumes};
 use crate::route::operation::{endpoint_spec, required, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
@@ -16,6 +16,9 @@ pub(crate) const ROUTES: &[Route] = &[
     IMPORT_GET.at("GET", "/v3/imports/{id}"),
     IMPORT_START.at("POST", "/v3/imports/{id}"),
     IMPORT_CANCEL.at("DELETE", "/v3/imports/{id}"),
+    MOVE_START.at("POST", "/v3/moves"),
+    MOVE_GET.at("GET", "/v3/moves/{id}"),
+    MOVE_CANCEL.at("DELETE", "/v3/moves/{id}"),
     RECOVERY_LIST.at("GET", "/v3/recovery"),
     VOLUME_LIST.at("GET", "/v3/volumes"),
     VOLUME_RESTORE.at("POST", "/v3/volumes/restore"),
@@ -112,6 +115,40 @@ const IMPORT_CANCEL: Action = Action {
     describe: || {
         endpoint_spec("Cancels the running import and returns the app to its previous volumes")
             .responses(200, "The cancelled import.", Schema::of::<v3::Import>())
+            .errors(&[404, 409])
+    },
+};
+
+const MOVE_START: Action = Action {
+    endpoint: Endpoint::VolumeMoveStart,
+    access: Access::InScope(Role::Operator),
+    handler: |api, request| Box::pin(moves::start(api, request)),
+    describe: || {
+        endpoint_spec("Starts to move a volume and its instance to another node")
+            .request_body(Schema::of::<v3::VolumeMoveRequest>())
+            .responses(202, "The move has started.", Schema::of::<v3::VolumeMove>())
+            .errors(&[404, 409])
+    },
+};
+
+const MOVE_GET: Action = Action {
+    endpoint: Endpoint::VolumeMoveGet,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(moves::get(api, request)),
+    describe: || {
+        endpoint_spec("Shows the latest move of one of an app's volumes")
+            .responses(200, "The move.", Schema::of::<v3::VolumeMove>())
+            .errors(&[404])
+    },
+};
+
+const MOVE_CANCEL: Action = Action {
+    endpoint: Endpoint::VolumeMoveCancel,
+    access: Access::InScope(Role::Operator),
+    handler: |api, request| Box::pin(moves::cancel(api, request)),
+    describe: || {
+        endpoint_spec("Cancels an app's running volume move and destroys the copy")
+            .responses(200, "The cancelled move.", Schema::of::<v3::VolumeMove>())
             .errors(&[404, 409])
     },
 };

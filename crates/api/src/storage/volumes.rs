@@ -19,7 +19,8 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let (state, now) = (api.state().await?, (api.control.now(), api.control.moment()));
     let in_path = state.reservations().filter(|it| path.covers(it.app.as_str()));
     let on_node = in_path.filter(|it| node.is_none_or(|node| it.node.as_str() == node));
-    let mut volumes: Vec<_> = on_node.map(|it| render::volume(&state, it, now)).collect();
+    let mut volumes: Vec<_> =
+        on_node.map(|it| render::volume(&state, it, api.volume_usages.used_bytes(it), now)).collect();
     volumes.sort_by(|a, b| a.app.cmp(&b.app));
     ok(&v3::VolumeList { volumes, retention_seconds: state.volume_retention_ms().div_ceil(1000) })
 }

@@ -18,7 +18,7 @@ const SECTIONS: [(&str, &[&str]); 14] = [
     ("Locks", &["locks"]),
     ("Environments, releases and performance reports", &["environments", "releases", "flow", "perf"]),
     ("Secrets and run policies", &["secrets", "policies"]),
-    ("Volumes and data snapshots", &["volumes", "data", "imports", "backups", "verifications", "recovery"]),
+    ("Volumes and data snapshots", &["volumes", "data", "imports", "moves", "backups", "verifications", "recovery"]),
     ("Logs", &["logs"]),
     ("Events and resource usage", &["events", "stream", "stats"]),
     ("Cost and sizing", &["cost", "recommendations", "consolidation"]),

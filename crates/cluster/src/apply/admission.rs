@@ -1,10 +1,10 @@
-//! Admission checks for paths, volumes and expected versions.
+//! Admission checks for paths, external volumes and expected versions.
 
 use super::Applier;
 use crate::apply::targets::{Target, Targets};
 use crate::command::{Expect, Rejected};
 use crate::state::external_volumes::exclusive;
-use model::{AppId, AppSpec, PathId, Volume};
+use model::{AppId, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Applier<'_> {
@@ -63,25 +63,6 @@ impl Applier<'_> {
                 && let Some(path) = around.find(|it| existing(&it.as_app()))
             {
                 return Err(Rejected::PathIsApp { path });
-            }
-        }
-        Ok(())
-    }
-
-    /// Checks that persistent volumes do not change while they hold data, even if the app is being deleted.
-    pub(super) fn check_persistent_volumes(&self, targets: &Targets) -> Result<(), Rejected> {
-        for target in &targets.apps {
-            let Target::Spec(spec, _) = target else { continue };
-            let app = self.state.apps.get(&spec.id);
-            let kept = |it: &AppSpec| -> Vec<Volume> {
-                it.run.volumes.iter().filter(|it| matches!(it, Volume::Persistent(_))).cloned().collect()
-            };
-            let Some(app) = app.filter(|it| !it.reservations.is_empty()) else { continue };
-            let (now, wanted) = (kept(&app.current.spec), kept(spec));
-            // A rollback may have removed the volumes and kept the data. They may be added back unchanged.
-            let before = || app.versions.values().rev().map(|it| kept(&it.spec)).find(|it| !it.is_empty());
-            if now != wanted && !(now.is_empty() && before().as_ref() == Some(&wanted)) {
-                return Err(Rejected::Resident { app: spec.id.clone(), what: "they" });
             }
         }
         Ok(())

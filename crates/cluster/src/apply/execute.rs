@@ -12,8 +12,8 @@ use crate::scheduling::rollout::{self, HealthGate, MigrationLimits};
 use crate::state::capacity;
 use model::{
     App, AppId, AppVersion, Change, ChangeProgress, ClusterTime, Condition, Deployment, DeploymentId, FAILURES_KEPT,
-    Goal, Health, HostPortSpec, Instance, InstanceId, Node, NodeId, Outcome, PathId, PhaseTimings, Protocol, Readiness,
-    Reservation, Since, StopReason, Tombstone, Trust, Version, VolumeRole,
+    Goal, Health, HostPortSpec, Instance, InstanceId, Node, NodeId, NodeStatus, Outcome, PathId, PhaseTimings,
+    Protocol, Readiness, Reservation, Since, StopReason, Tombstone, Trust, Version, VolumeRole,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,10 +82,10 @@ impl Applier<'_> {
         }
         let LaunchTarget { node, ports, reservation } = place;
         let Some(extra_bytes) = self.extra_disk_bytes(&app, &aim, &node, reservation) else { return false };
-        let Some(node) = self.state.nodes.get(&node).filter(|it| fits(it, &aim, &ports, extra_bytes, self.now()))
-        else {
-            return false;
-        };
+        let is_restart = reservation.is_some() && reservation == app.volume_to_restart();
+        let is_open = |node: &Node| node.is_schedulable() || (is_restart && node.status == NodeStatus::Ready);
+        let accepts = |node: &&Arc<Node>| is_open(node) && fits(node, &aim, &ports, extra_bytes, self.now());
+        let Some(node) = self.state.nodes.get(&node).filter(accepts) else { return false };
         // Another leader may have launched the missing instances already.
         let counts = counts.entry(app.id.clone()).or_insert_with(|| self.counts(&app));
         if !counts.allow_one_more(&app, &aim) {
@@ -152,6 +152,7 @@ impl Applier<'_> {
                 has_data: known.is_some_and(|it| it.has_data),
                 has_disappeared: known.is_some_and(|it| it.has_disappeared),
                 role: VolumeRole::Active,
+                first_id: known.and_then(|it| it.first_id),
             };
             self.state.reservations.insert(reservation, Arc::new(record));
         }
@@ -208,7 +209,8 @@ impl Applier<'_> {
             Some(id) => {
                 let it = self.state.reservations.get(&id)?;
                 let free = it.app == app.id && it.node == *node && it.holder.is_none() && it.is_active();
-                (free && aim.spec.is_resident()).then_some(0)
+                let is_moving = app.finishing_move().is_some_and(|current| current.source == id);
+                (free && !is_moving && aim.spec.is_resident()).then_some(0)
             }
             None if !aim.spec.is_resident() => Some(0),
             None => (self.state.n_new_volumes(app, aim.spec.instances) > 0).then(|| aim.spec.volume_bytes()),
@@ -558,8 +560,7 @@ fn fits(node: &Node, aim: &AppVersion, ports: &[u16], extra_bytes: u64, now: Clu
         let before = ports[..n].iter().zip(&wanted);
         before.filter(|(port, _)| **port == ports[n]).all(|(_, (_, protocol))| !protocol.overlaps(wanted[n].1))
     };
-    node.is_schedulable()
-        && matches!(node.trust(now), Trust::Full | Trust::Trial { taken: false })
+    matches!(node.trust(now), Trust::Full | Trust::Trial { taken: false })
         && node.free().covers(&needed)
         && ports.len() == wanted.len()
         && ports.iter().zip(&wanted).all(as_wanted)

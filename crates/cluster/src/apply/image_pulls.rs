@@ -2,14 +2,13 @@
 
 use super::Applier;
 use super::targets::{Target, Targets};
-use crate::command::{Applied, Principal, Rejected};
+use crate::command::Rejected;
 use crate::event::Event;
 use model::protocol::PullResult;
 use model::{
     App, AppId, DeploymentId, Failure, ImagePull, ImagePulls, InstanceId, NodeId, Outcome, PullStatus, TerminationKind,
     Version,
 };
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A request is repeated at this interval, since it or its result is lost with the agent's connection. The agent joins
@@ -132,12 +131,8 @@ impl crate::State {
     /// Returns the state as it would be once these instances are gone.
     pub(crate) fn without_instances(&self, ids: impl Iterator<Item = InstanceId>) -> Self {
         let mut state = self.clone();
-        let (applied, touched, pruned) = (Applied::default(), BTreeSet::new(), BTreeSet::new());
-        let mut applier =
-            Applier { state: &mut state, applied, ordinal: 0, touched, pruned, principal: Principal::Leader };
-        for instance in ids.filter_map(|id| self.instance(id)) {
-            applier.remove_instance(instance);
-        }
+        let instances = ids.filter_map(|id| self.instance(id));
+        state.change_directly(|applier| instances.for_each(|instance| applier.remove_instance(instance)));
         state
     }
 }

@@ -5,6 +5,8 @@ mod after_restore;
 mod copied_data;
 pub(crate) mod imports;
 mod missing_volumes;
+mod moves;
 mod removed_copies;
+mod resizing;
 pub(crate) mod volume_restore;
 pub(crate) mod volumes;

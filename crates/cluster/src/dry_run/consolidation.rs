@@ -36,6 +36,8 @@ pub struct Options {
     pub keep: BTreeSet<NodeId>,
     /// Considers only the nodes that an earlier consolidation has cordoned.
     pub only_marked: bool,
+    /// Frees nodes with volumes too, although each move stops an instance for a moment.
+    pub move_volumes: bool,
 }
 
 /// The nodes that can be freed, and why the others cannot.
@@ -65,7 +67,7 @@ pub fn consolidate(state: &State, options: &Options, now: ClusterTime) -> Result
     let (mut candidates, mut blocked) = (Vec::new(), BTreeMap::new());
     for node in state.nodes() {
         let is_excluded = options.keep.contains(node.id()) || (options.only_marked && !is_marked(node));
-        match if is_excluded { Some(Blocker::Requested) } else { Blocker::of(state, node) } {
+        match if is_excluded { Some(Blocker::Requested) } else { Blocker::of(state, node, options.move_volumes) } {
             Some(blocker) => drop(blocked.insert(node.id().clone(), blocker)),
             None => candidates.push(node.as_ref()),
         }

@@ -184,6 +184,9 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: ClusterTime) -> St
             describe_missing(volume)
         );
     }
+    if let Some(current) = app.finishing_move() {
+        return format!("{id}: {count} to launch; the last changes of its volume are being copied to {}", current.to);
+    }
     if let Some(until) = backoff_until {
         let seconds = until.since_ms(now).div_ceil(1000);
         let n = app.backoff.failures;

@@ -611,7 +611,8 @@ fn in_stop_order<'a>(
 /// Sorts instances by the age of their volumes, so that restarts do not change which data a scale-down keeps in use.
 fn by_volume_age(state: &State, instances: impl Iterator<Item = InstanceId>, youngest_first: bool) -> Vec<InstanceId> {
     let mut instances: Vec<InstanceId> = instances.collect();
-    instances.sort_by_cached_key(|id| state.instance(*id).and_then(|it| it.reservation).unwrap_or(*id));
+    let data_id = |id: InstanceId| Some(state.data_id(state.instance(id)?.reservation?));
+    instances.sort_by_cached_key(|id| data_id(*id).unwrap_or(*id));
     if youngest_first {
         instances.reverse();
     }

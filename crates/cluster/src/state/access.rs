@@ -178,11 +178,16 @@ impl State {
             Command::ChangeVolumes { change } => {
                 let owner = |it: &InstanceId| self.reservation(*it).map(|it| PathId::from(&it.app));
                 match change {
-                    VolumeChange::Remove { volume } => owner(volume).into_iter().collect(),
+                    VolumeChange::Remove { volume }
+                    | VolumeChange::Move { volume, .. }
+                    | VolumeChange::ReplaceLost { volume, .. } => owner(volume).into_iter().collect(),
                     VolumeChange::Restore { volumes, app: id, .. } => {
                         volumes.iter().filter_map(owner).chain(app(id)).collect()
                     }
-                    VolumeChange::Import { app: id, .. } | VolumeChange::CancelImport { app: id } => app(id),
+                    VolumeChange::Import { app: id, .. }
+                    | VolumeChange::CancelImport { app: id }
+                    | VolumeChange::CancelMove { app: id }
+                    | VolumeChange::StepMove { app: id, .. } => app(id),
                 }
             }
             Command::RecordExec { instance, .. } => {

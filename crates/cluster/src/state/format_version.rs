@@ -172,6 +172,9 @@ pub(crate) const FAILURE_CODES: u32 = 12;
 /// An app records the backup schedule and routes that a `/v2` write removed, and keeps its preview record.
 pub(crate) const DROPPED_SETTINGS: u32 = 12;
 
+/// Volumes can be moved, resized and added, and the leader replaces one whose node stays lost.
+pub(crate) const VOLUME_MOVES: u32 = 12;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
@@ -209,6 +212,13 @@ impl Command {
             {
                 MISSING_VOLUMES
             }
+            Self::ChangeVolumes {
+                change:
+                    VolumeChange::ReplaceLost { .. }
+                    | VolumeChange::Move { .. }
+                    | VolumeChange::CancelMove { .. }
+                    | VolumeChange::StepMove { .. },
+            } => VOLUME_MOVES,
             Self::ChangeVolumes { .. } => VOLUMES,
             Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,

@@ -2,7 +2,7 @@
 
 use crate::state::State;
 use crate::state::format_version::VOLUMES;
-use model::{App, AppSpec, Instance, PathId, Reservation, VolumeRole};
+use model::{App, AppSpec, Instance, InstanceId, PathId, Reservation, VolumeRole};
 use std::sync::Arc;
 
 impl State {
@@ -14,6 +14,11 @@ impl State {
     /// The volumes of an app's desired instances, oldest first.
     pub fn active_volumes<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<Reservation>> {
         self.volumes_of(app).filter(|it| it.is_active())
+    }
+
+    /// The [`Reservation::data_id`] of a volume, or its own ID if it is not on record.
+    pub fn data_id(&self, volume: InstanceId) -> InstanceId {
+        self.reservations.get(&volume).map_or(volume, |known| known.data_id())
     }
 
     /// Whether the app runs an instance on this volume, or is about to launch one.

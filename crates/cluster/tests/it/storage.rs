@@ -3,5 +3,8 @@
 mod backing_services;
 mod backups;
 pub(crate) mod imports;
+mod moves;
+mod node_loss;
 pub(crate) mod residents;
+mod resizing;
 pub(crate) mod volumes;

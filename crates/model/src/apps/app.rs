@@ -38,6 +38,9 @@ pub struct App {
     /// Its latest data import.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub import: Option<Arc<Import>>,
+    /// The latest move of one of its volumes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume_move: Option<Arc<crate::VolumeMove>>,
     /// The deployment that is changing and locking it, if any.
     pub deployment: Option<DeploymentId>,
     /// Set while its deployment has not reached it yet or is paused.

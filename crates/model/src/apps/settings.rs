@@ -12,7 +12,7 @@ mod values;
 pub use declaration::{Declaration, Entry, Kind, Setting, SettingProblem, SettingsTable};
 pub use dropped::{DROPPED_REPORTED_MS, Dropped, removed_labels};
 pub use labels::{LABEL_PREFIX, Labels, ROUTE_LABEL_PREFIX, ROUTES_MAX, Target, route_label, split_numbered};
-pub use values::{SettingValue, TlsMode, Verify, Words};
+pub use values::{OnNodeLoss, SettingValue, TlsMode, Verify, Words};
 
 use crate::gateway::AppProtocol;
 use crate::{AppId, CronExpression, SnapshotName, Zone};
@@ -124,6 +124,14 @@ declare! {
         backup_verify: Verify { key: "backup.verify", label: "EKIDEN_BACKUP_VERIFY", kind: Kind::Text, default: "7d" },
         /// A shell command that checks the restored data in a test restore, instead of the health checks.
         backup_check: String { key: "backup.check", label: "EKIDEN_BACKUP_CHECK", kind: Kind::Command },
+
+        /// `restore` starts the app from its last verified backup if the node with its volume stays lost.
+        on_node_loss: OnNodeLoss {
+            key: "onNodeLoss", label: "EKIDEN_ON_NODE_LOSS",
+            kind: Kind::Choice(&["wait", "restore"]), default: "wait", requires: 12
+        },
+        /// How long the node must stay lost before `onNodeLoss: restore` acts.
+        restore_after_s: u64 { key: "restoreAfter", label: "EKIDEN_RESTORE_AFTER", kind: ANY_SECONDS, default: "600" },
 
         /// Marks a backing service with its type and major version, such as `postgres:17`.
         backing_service: String { label: "EKIDEN_BACKING_SERVICE", kind: Kind::Text, requires: 11 },

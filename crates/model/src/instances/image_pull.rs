@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 /// The key in [`NodeDescription::versions`] of an agent's [`PROTOCOL_REVISION`]. Agents of earlier releases omit it.
 pub const PROTOCOL_REVISION_KEY: &str = "protocol";
 
-/// Counts the compatible additions to the agent protocol. Revision 2 adds [`crate::protocol::ToAgent::Pull`].
-pub const PROTOCOL_REVISION: u32 = 2;
+/// Counts the compatible additions to the agent protocol. Revision 2 adds [`crate::protocol::ToAgent::Pull`], and
+/// revision 3 the queries that copy and measure volumes.
+pub const PROTOCOL_REVISION: u32 = 3;
 
 /// How long a failure still describes the app after its retry was due. The planner retries at once if it still needs
 /// the node.
@@ -85,6 +86,15 @@ impl App {
 impl NodeDescription {
     /// Returns whether its agent can pull images ahead of a start.
     pub fn pulls_ahead(&self) -> bool {
-        self.versions.get(PROTOCOL_REVISION_KEY).is_some_and(|text| text.parse().is_ok_and(|n: u32| n >= 2))
+        self.protocol_revision() >= 2
+    }
+
+    /// Returns whether its agent can copy and measure volumes.
+    pub fn copies_volumes(&self) -> bool {
+        self.protocol_revision() >= 3
+    }
+
+    fn protocol_revision(&self) -> u32 {
+        self.versions.get(PROTOCOL_REVISION_KEY).and_then(|text| text.parse().ok()).unwrap_or(1)
     }
 }

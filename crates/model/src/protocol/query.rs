@@ -29,6 +29,10 @@ pub enum AgentQuery {
     Data(DataQuery),
     /// Read the usage history of the apps at or under a path. Older agents close the connection.
     UsageHistory(PathId),
+    /// Send or receive a volume. [`super::CopyMessage`]s follow in both directions.
+    Copy(Box<super::CopyQuery>),
+    /// Read the disk space that volumes use. One [`super::VolumeUsage`] follows.
+    VolumeUsage,
 }
 
 /// A request about data snapshots.
@@ -86,6 +90,9 @@ pub struct TakeSnapshotRequest {
     pub instance: Option<InstanceId>,
     /// The reservation that holds its persistent volumes.
     pub reservation: Option<InstanceId>,
+    /// Its [`crate::Reservation::data_id`]. Earlier servers send none.
+    #[serde(default)]
+    pub data_id: Option<InstanceId>,
     /// The volumes' paths in the container.
     pub volumes: Vec<String>,
     /// A command to run in the container that dumps the data to stdout. Without one, the volumes are copied.
@@ -130,7 +137,7 @@ impl TakeSnapshotRequest {
             origin: SnapshotOrigin {
                 scheduled: self.due.is_some(),
                 cluster: self.cluster,
-                volume: self.reservation,
+                volume: self.data_id.or(self.reservation),
                 node_local: false,
                 initial_data: self.initial_data,
             },

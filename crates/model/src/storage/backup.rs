@@ -38,5 +38,6 @@ impl BackupPolicy {
         settings.backup_schedule.clear();
         settings.backup_zone.clear();
         settings.backup_keep.clear();
+        settings.on_node_loss.clear();
     }
 }

@@ -99,7 +99,7 @@ pub struct SnapshotOrigin {
     pub scheduled: bool,
     /// The cluster that took it. Several clusters may share a store.
     pub cluster: Option<ClusterId>,
-    /// The reservation that held the data.
+    /// The [`crate::Reservation::data_id`] of the volume that held the data.
     pub volume: Option<InstanceId>,
     /// It was written to a disk of the app's node.
     pub node_local: bool,

@@ -21,6 +21,9 @@ pub struct Import {
     pub outcome: Option<ImportOutcome>,
     /// What the app's last successful import loaded.
     pub baseline: Option<Baseline>,
+    /// The leader started it because a node stayed lost.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_automatic: bool,
 }
 
 /// The snapshot that an import loads.

@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 pub struct MissingVolume {
     /// The volume that has the data, or had it.
     pub id: InstanceId,
+    /// Its [`crate::Reservation::first_id`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_id: Option<InstanceId>,
     /// The node of that volume.
     pub node: NodeId,
     /// When the app began to wait.

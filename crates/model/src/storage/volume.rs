@@ -132,4 +132,7 @@ pub struct Reservation {
     /// The role of its volumes.
     #[serde(default, skip_serializing_if = "VolumeRole::is_active")]
     pub role: VolumeRole,
+    /// The ID that its data had before it was first moved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_id: Option<InstanceId>,
 }

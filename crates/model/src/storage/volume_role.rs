@@ -1,8 +1,8 @@
 //! The roles of persistent volumes, and the changes that users can request (`docs/how-to/volumes-and-snapshots.md`).
 
 use crate::{
-    App, AppId, AppSpec, ClusterTime, ImportOptions, ImportSource, InstanceId, PersistentVolume, Reservation,
-    Timestamp, Volume,
+    App, AppId, AppSpec, ClusterTime, ImportOptions, ImportSource, InstanceId, MoveStep, NodeId, PersistentVolume,
+    Reservation, Timestamp, Volume,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -22,6 +22,8 @@ pub enum VolumeRole {
     Fallback,
     /// It belongs to no app and reserves nothing. Users can restore it until it expires.
     Retained(Arc<Retention>),
+    /// A move copies another volume into it. It reserves disk space, but the app does not have it yet.
+    Incoming,
 }
 
 /// Why a volume is retained, and until when.
@@ -54,12 +56,16 @@ pub enum RetentionReason {
     ClusterRestore,
     /// Its node was removed, and joined again after the app had been given other data. It does not expire.
     NodeRejoined,
+    /// Its data was moved to another node.
+    Moved,
+    /// Its node stayed lost, and the leader replaced it with a backup. It does not expire.
+    NodeLost,
 }
 
 impl RetentionReason {
     /// Whether the volume is destroyed after the retention time. It is not if no user chose to give it up.
     pub const fn expires(self) -> bool {
-        !matches!(self, Self::ClusterRestore | Self::NodeRejoined)
+        !matches!(self, Self::ClusterRestore | Self::NodeRejoined | Self::NodeLost)
     }
 }
 
@@ -70,7 +76,7 @@ impl Retention {
     }
 }
 
-/// A user's change to persistent volumes.
+/// A change to persistent volumes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum VolumeChange {
     /// Destroys a volume that no instance needs.
@@ -97,6 +103,14 @@ pub enum VolumeChange {
     },
     /// Cancels the running import of an app.
     CancelImport { app: AppId },
+    /// The leader imports a backup in place of a volume whose node stays lost, as its app has asked for.
+    ReplaceLost { volume: InstanceId, source: ImportSource },
+    /// Starts to move a volume to another node.
+    Move { volume: InstanceId, to: NodeId },
+    /// Cancels the running move of an app.
+    CancelMove { app: AppId },
+    /// The leader's next step in the phase of a move that has this [`crate::VolumeMove::generation`].
+    StepMove { app: AppId, generation: u64, step: MoveStep },
 }
 
 impl VolumeRole {
@@ -112,9 +126,14 @@ impl Reservation {
         !self.pending_removal && self.role.is_active()
     }
 
-    /// Whether it belongs to an existing app: it is neither retained nor being destroyed.
+    /// Whether it belongs to an existing app: it is not retained, being destroyed or an unfinished copy.
     pub const fn is_attached(&self) -> bool {
-        !self.pending_removal && !matches!(self.role, VolumeRole::Retained(_))
+        !self.pending_removal && !matches!(self.role, VolumeRole::Retained(_) | VolumeRole::Incoming)
+    }
+
+    /// The ID under which its snapshots are recorded, which stays the same when it is moved.
+    pub fn data_id(&self) -> InstanceId {
+        self.first_id.unwrap_or(self.id)
     }
 
     /// Its retention, if it is retained and can still be restored.

@@ -8,6 +8,7 @@ use crate::settings::{
 };
 use model::autoscale::Autoscale;
 use model::gateway::ingress;
+use model::settings::OnNodeLoss;
 use model::{AppId, AppSpec, BackupPolicy, PortSpec, Volume};
 
 /// Returns the user's own labels of an app or pod, and the settings that the others represent.
@@ -107,6 +108,11 @@ pub(super) fn check_data(problems: &mut Problems, spec: &AppSpec, base_ids: &[Ap
         if let Some(stray) = zone.or(settings.backup_keep.is_set().then_some(&declared.backup_keep)) {
             invalid(problems, stray, format!("requires the label {}", declared.backup_schedule.label));
         }
+    }
+    let is_verified = BackupPolicy::of(settings).is_some_and(|policy| policy.verify_interval_ms.is_some());
+    if settings.on_node_loss() == OnNodeLoss::Restore && !(keeps_data && is_verified) {
+        let why = "needs a persistent volume and a backup schedule whose backups are verified";
+        invalid(problems, &declared.on_node_loss, why);
     }
     if BackupPolicy::of(settings).is_some() && !keeps_data && !settings.data_dump.is_set() {
         let why = "the app has no data to back up; give it a persistent volume or a dump command";

@@ -1,9 +1,9 @@
-//! Requests to restore volumes and to import snapshots.
+//! Requests to restore and move volumes, and to import snapshots.
 
 use super::Problems;
 use super::lock::strict_result;
 use super::read::Object;
-use model::{AppId, ImportOptions, InstanceId, SnapshotName};
+use model::{AppId, ImportOptions, InstanceId, NodeId, SnapshotName};
 use serde_json::{Map, Value};
 
 /// The body of `POST /v3/volumes/restore`.
@@ -46,6 +46,30 @@ pub fn volume_restore(body: &Map<String, Value>) -> Result<RestoreRequest, Probl
     let app = app.and_then(|it| it.map_err(|error| problems.invalid("/app", error.to_string())).ok());
     let force = object.boolean(&mut problems, "force") == Some(true);
     strict_result(problems, RestoreRequest { volumes, app, replace, force })
+}
+
+/// The body of `POST /v3/moves`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MoveRequest {
+    pub volume: InstanceId,
+    /// The new node, if the request names one.
+    pub to: Option<NodeId>,
+}
+
+/// Parses the body of `POST /v3/moves`.
+///
+/// # Errors
+/// Returns every problem in the body.
+pub fn volume_move(body: &Map<String, Value>) -> Result<MoveRequest, Problems> {
+    let mut problems = Problems::default();
+    let object = Object::root(body);
+    object.check_known(&mut problems, &["volume", "to"]);
+    let to = object.text(&mut problems, "to").map(NodeId::new);
+    let Some(volume) = object.text(&mut problems, "volume").and_then(|text| text.parse().ok()) else {
+        problems.invalid("/volume", "must be a volume id, as `GET /v3/volumes` lists them");
+        return Err(problems);
+    };
+    strict_result(problems, MoveRequest { volume, to })
 }
 
 fn ids(problems: &mut Problems, object: &Object<'_>, name: &str) -> Vec<InstanceId> {

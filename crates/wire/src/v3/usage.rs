@@ -52,6 +52,9 @@ pub struct InstanceUsage {
     pub missing: Vec<String>,
     /// Data points in chronological order. Intervals without data are omitted.
     pub values: Vec<UsagePoint>,
+    /// The disk space that its persistent volumes use now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume_bytes: Option<u64>,
 }
 
 /// Usage during one interval. Unknown values are absent.

@@ -28,15 +28,22 @@ pub struct StoredVolume {
     pub paths: Vec<String>,
     /// Its declared size in MiB.
     pub size: Number,
-    /// `in-use`, `unused`, `importing`, `fallback`, `retained` or `destroying`.
+    /// The disk space that it uses. Absent until its node has measured it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub used_bytes: Option<u64>,
+    /// `in-use`, `unused`, `importing`, `fallback`, `incoming`, `retained` or `destroying`.
     pub status: String,
+    /// The node to which it is being moved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moving_to: Option<String>,
     /// The instance that holds it, which may be stopping.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
     /// Whether that instance is running and passes its health checks.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub healthy: bool,
-    /// Why it is retained: `app-removed`, `replaced`, `import-failed`, `cluster-restore` or `node-rejoined`.
+    /// Why it is retained: `app-removed`, `replaced`, `import-failed`, `moved`, `cluster-restore`, `node-lost` or
+    /// `node-rejoined`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// When it was retained.
@@ -80,6 +87,49 @@ pub struct VolumeRestore {
     /// The deployment that re-creates the app, if it had been removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployment_id: Option<String>,
+}
+
+/// Body of `POST /v3/moves`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(example = VolumeMoveRequest { volume: "00e1de40-e1de-8000-8000-000010000000".to_owned(), to: None })]
+pub struct VolumeMoveRequest {
+    /// The id of one of an app's volumes.
+    pub volume: String,
+    /// The new node. The default is the best one that has room.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+}
+
+/// The latest move of one of an app's volumes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct VolumeMove {
+    /// The app.
+    pub app: String,
+    /// The id of the volume that is copied.
+    pub source: String,
+    /// The id of the copy, which the app has once the move has succeeded.
+    pub target: String,
+    /// The old node.
+    pub from: String,
+    /// The new node.
+    pub to: String,
+    /// `copying` while the app runs, `finishing` while it is stopped, `succeeded`, `failed` or `cancelled`.
+    pub status: String,
+    /// What a running move waits for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<String>,
+    /// The size of the files that the current pass copies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_bytes: Option<u64>,
+    /// The bytes that the current pass has transferred.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub received_bytes: Option<u64>,
+    /// Why it failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// When it started.
+    pub started_at: String,
 }
 
 /// Body of `POST /v3/imports/{id}`. Set exactly one of `snapshot`, `reset` and `empty`.

@@ -44,6 +44,7 @@ pub(crate) enum Tool {
     Grpcurl,
     /// Serves a directory as an S3 bucket.
     Rclone,
+    Rsync,
     /// `wstest` from the Autobahn WebSocket test suite.
     Autobahn,
     /// The Python libraries of `tests/lab/echo`.
@@ -98,6 +99,7 @@ impl Tool {
             Self::Traefik => "traefik",
             Self::Grpcurl => "grpcurl",
             Self::Rclone => "rclone",
+            Self::Rsync => "rsync",
             Self::Autobahn => "wstest",
             Self::Echo => return Some(cache().join("echo")).filter(|it| it.exists()),
             Self::Rsyslog => return Some(cache().join("rsyslog/usr/sbin/rsyslogd")).filter(|it| it.exists()),

@@ -5,6 +5,7 @@
 
 mod clients;
 mod hosts;
+mod moves;
 mod operator;
 
 use super::{N, StopOnDrop, address, lab_command};
@@ -44,47 +45,54 @@ struct Drill<'a> {
 #[test]
 #[ignore = "needs the lab hosts and disrupts them: make disaster"]
 fn printed_commands_recover_every_row() {
-    if !(have(&[Tool::Docker, Tool::Rclone]) && build_images()) {
-        return;
-    }
-    let scratch = Scratch::new();
-    let drill = Drill {
-        hosts: Hosts::form(&scratch),
-        operator: Operator::new(&scratch),
-        postgres: Store::new("postgres", "/shop/postgres"),
-        mariadb: Store::new("mariadb", "/shop/mariadb"),
-        sqlite: Store::new("sqlite", "/shop/notes"),
-        condition_since: AtomicU64::new(NEVER),
-        false_greens: Mutex::default(),
-    };
-    drill.deploy(&scratch);
-    let (drill, is_over) = (&drill, &AtomicBool::new(false));
-    std::thread::scope(|scope| {
-        let _stop = StopOnDrop(is_over);
-        for store in drill.stores() {
-            for edge in 1..=N {
-                scope.spawn(move || store.run_client(edge, is_over));
-            }
-        }
-        scope.spawn(|| drill.watch_status(is_over));
-        drill.wait_for_backups();
+    Drill::run(|drill| {
         drill.lose_host_for_good();
         drill.partition_host();
         drill.import_while_host_is_off();
         drill.lose_all_servers();
     });
-    drill.check();
-    for store in drill.stores() {
-        let (n_rows, ledger) = (store.n_rows(), store.ledger());
-        let (n_reads, n_released) = (ledger.n_reads, ledger.n_released);
-        print_measurement(
-            store.name,
-            format!("{n_rows} rows in {n_reads} reads; {n_released} were newer than an import"),
-        );
-    }
 }
 
 impl Drill<'_> {
+    /// Deploys the apps, and runs `steps` while clients use them.
+    fn run(steps: impl FnOnce(&Drill<'_>)) {
+        if !(have(&[Tool::Docker, Tool::Rclone, Tool::Rsync]) && build_images()) {
+            return;
+        }
+        let scratch = Scratch::new();
+        let drill = Drill {
+            hosts: Hosts::form(&scratch),
+            operator: Operator::new(&scratch),
+            postgres: Store::new("postgres", "/shop/postgres"),
+            mariadb: Store::new("mariadb", "/shop/mariadb"),
+            sqlite: Store::new("sqlite", "/shop/notes"),
+            condition_since: AtomicU64::new(NEVER),
+            false_greens: Mutex::default(),
+        };
+        drill.deploy(&scratch);
+        let (drill, is_over) = (&drill, &AtomicBool::new(false));
+        std::thread::scope(|scope| {
+            let _stop = StopOnDrop(is_over);
+            for store in drill.stores() {
+                for edge in 1..=N {
+                    scope.spawn(move || store.run_client(edge, is_over));
+                }
+            }
+            scope.spawn(|| drill.watch_status(is_over));
+            drill.wait_for_backups();
+            steps(drill);
+        });
+        drill.check();
+        for store in drill.stores() {
+            let (n_rows, ledger) = (store.n_rows(), store.ledger());
+            let (n_reads, n_released) = (ledger.n_reads, ledger.n_released);
+            print_measurement(
+                store.name,
+                format!("{n_rows} rows in {n_reads} reads; {n_released} were newer than an import"),
+            );
+        }
+    }
+
     const fn stores(&self) -> [&Store; 3] {
         [&self.postgres, &self.mariadb, &self.sqlite]
     }

@@ -226,6 +226,7 @@ fn keep_spares_foreign_and_verified_snapshots_and_those_of_an_earlier_volume() {
         app: new.app.clone(),
         instance: None,
         reservation: new.origin.volume,
+        data_id: None,
         volumes: Vec::new(),
         dump: None,
         keep: 1,

@@ -124,6 +124,7 @@ impl Applier<'_> {
                 reservations: OrdSet::new(),
                 missing: Vec::new(),
                 import: None,
+                volume_move: None,
                 deployment: Some(deployment),
                 held: Some(held),
                 removing: false,

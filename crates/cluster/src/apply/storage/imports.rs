@@ -3,9 +3,10 @@
 use crate::apply::Applier;
 use crate::command::Rejected;
 use crate::event::Event;
+use crate::node_loss;
 use model::{
     App, AppId, Baseline, Condition, Goal, Import, ImportOptions, ImportOutcome, ImportSource, Instance, InstanceId,
-    PathId, Reservation, RetentionReason, StopReason, TerminationKind, VolumeRole,
+    MoveFailure, MovePhase, PathId, Reservation, RetentionReason, StopReason, TerminationKind, VolumeRole,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,6 +31,7 @@ impl Applier<'_> {
         let app = self.live_app(id)?;
         self.check_lock(&PathId::from(id))?;
         Self::check_no_import(&app)?;
+        Self::check_no_move(&app)?;
         if !app.current.spec.is_resident() {
             return Err(Rejected::VolumeConflict(format!("{id} has no persistent volume")));
         }
@@ -62,9 +64,23 @@ impl Applier<'_> {
             loaded: BTreeSet::new(),
             outcome: None,
             baseline: app.import.as_ref().and_then(|it| it.baseline.clone()),
+            is_automatic: false,
         };
         self.put_import(id, import);
         self.launch_without_delay(id);
+        Ok(())
+    }
+
+    /// Imports a backup in place of a volume, unless its node has returned since the leader chose that.
+    pub(crate) fn replace_lost(&mut self, volume: InstanceId, source: ImportSource) -> Result<(), Rejected> {
+        let id = self.state.reservations.get(&volume).ok_or(Rejected::NoVolume { volume })?.app.clone();
+        let app = self.live_app(&id)?;
+        if node_loss::due_volume(self.state, &app, self.now()).is_none_or(|due| due.id != volume) {
+            return Err(Rejected::NoChange);
+        }
+        self.abort_move(&id, MovePhase::Failed(MoveFailure::SourceReplaced));
+        self.start_import(&id, Some(source), ImportOptions { volume: Some(volume), force: true })?;
+        self.change_app(&id, |app| app.import.iter_mut().for_each(|import| Arc::make_mut(import).is_automatic = true));
         Ok(())
     }
 
@@ -87,6 +103,7 @@ impl Applier<'_> {
             has_data: false,
             has_disappeared: false,
             role,
+            first_id: None,
             ..old.clone()
         });
     }
@@ -139,8 +156,9 @@ impl Applier<'_> {
     }
 
     fn commit_import(&mut self, app: &App, import: Import) {
+        let reason = if import.is_automatic { RetentionReason::NodeLost } else { RetentionReason::Replaced };
         for old in &import.previous {
-            self.retain_volume(*old, RetentionReason::Replaced);
+            self.retain_volume(*old, reason);
         }
         self.change_app(&app.id, |app| app.missing.retain(|it| !it.is_being_replaced));
         let bytes = app.volume_definition().unwrap_or(&app.current.spec).volume_bytes();

@@ -24,6 +24,7 @@ impl Applier<'_> {
     pub(crate) fn await_volume(&mut self, app: &AppId, volume: &Reservation, cause: MissingCause) {
         let missing = MissingVolume {
             id: volume.id,
+            first_id: volume.first_id,
             node: volume.node.clone(),
             since: self.time(),
             cause,
@@ -35,6 +36,7 @@ impl Applier<'_> {
     /// Records that a volume is about to be lost with its node.
     pub(crate) fn lose_volume(&mut self, id: InstanceId) {
         let Some(volume) = self.state.reservations.get(&id).map(Arc::clone) else { return };
+        self.lose_moving_volume(&volume);
         let Some(app) = self.state.live_app(&volume.app).filter(|_| self.state.format_version() >= MISSING_VOLUMES)
         else {
             return;
@@ -57,8 +59,15 @@ impl Applier<'_> {
     /// Gives a volume back to the app that waits for it, after its removed node has joined again.
     pub(crate) fn regain_volume(&mut self, app: &AppId, id: InstanceId, node: &NodeId) {
         let Some(bytes) = self.state.regainable_volume(app, id).map(AppSpec::volume_bytes) else { return };
-        self.change_app(app, |app| app.missing.retain(|it| it.id != id));
+        let mut first_id = None;
+        self.change_app(app, |app| {
+            first_id = app.missing.iter().find(|missing| missing.id == id).and_then(|missing| missing.first_id);
+            app.missing.retain(|missing| missing.id != id);
+        });
         self.record_volume(app, id, node);
+        if let Some(volume) = self.state.reservations.get_mut(&id) {
+            Arc::make_mut(volume).first_id = first_id;
+        }
         self.reserve_disk(id, bytes);
     }
 
@@ -81,6 +90,7 @@ impl Applier<'_> {
             has_data: true,
             has_disappeared: false,
             role: VolumeRole::Active,
+            first_id: None,
         });
     }
 

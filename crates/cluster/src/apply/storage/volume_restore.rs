@@ -37,6 +37,7 @@ impl Applier<'_> {
             }
             Some(app) => {
                 Self::check_no_import(app)?;
+                Self::check_no_move(app)?;
                 (app.current.spec.clone(), self.replaced_volumes(app, n_active, replace)?)
             }
             None => {
@@ -100,9 +101,13 @@ impl Applier<'_> {
         if volume.pending_removal {
             return conflict(format!("volume {id} is being destroyed and cannot be restored"));
         }
+        if volume.role == VolumeRole::Incoming {
+            return conflict(format!("volume {id} is an unfinished copy and cannot be restored"));
+        }
         if let Some(owner) = self.state.apps.get(app).filter(|_| volume.is_attached()) {
             self.check_lock(&PathId::from(app))?;
             Self::check_no_import(owner)?;
+            Self::check_no_move(owner)?;
             // A renamed app takes its volume from the app that has the old ID.
             let is_awaited = self.state.live_app(to).is_some_and(|to| to.missing.iter().any(|it| it.id == id));
             if volume.is_active() && !is_awaited {

@@ -9,8 +9,8 @@ use crate::command::{Rejected, VolumeNotice};
 use crate::event::Event;
 use crate::state::format_version::VOLUMES;
 use model::{
-    App, AppId, Change, Environment, Goal, ImportOutcome, InstanceId, PathId, Reservation, Retention, RetentionReason,
-    StopReason, VolumeChange, VolumeRole,
+    App, AppId, Change, Environment, Goal, ImportOutcome, InstanceId, MovePhase, PathId, Reservation, Retention,
+    RetentionReason, StopReason, VolumeChange, VolumeRole,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,21 +34,28 @@ impl Applier<'_> {
             }
             VolumeChange::Import { app, source, options } => self.start_import(&app, source, options),
             VolumeChange::CancelImport { app } => self.cancel_import(&app),
+            VolumeChange::ReplaceLost { volume, source } => self.replace_lost(volume, source),
+            VolumeChange::Move { volume, to } => self.start_move(volume, &to),
+            VolumeChange::CancelMove { app } => self.cancel_move(&app),
+            VolumeChange::StepMove { app, generation, step } => self.step_move(&app, generation, step),
         }
     }
 
-    /// Updates the volume roles and imports of the apps that this entry changed.
+    /// Updates the volume roles, sizes, imports and moves of the apps that this entry changed.
     pub(crate) fn update_volumes(&mut self) {
         if self.state.format_version() < VOLUMES {
             return;
         }
         let has_volumes = |id: &&AppId| {
-            self.state.apps.get(*id).is_some_and(|it| !it.reservations.is_empty() || it.running_import().is_some())
+            let is_busy = |app: &App| app.running_import().is_some() || app.running_move().is_some();
+            self.state.apps.get(*id).is_some_and(|app| !app.reservations.is_empty() || is_busy(app))
         };
         let apps: Vec<AppId> = self.touched.iter().filter(has_volumes).cloned().collect();
         for app in apps {
             self.match_volumes_to_instances(&app);
             self.advance_import(&app);
+            self.update_move(&app);
+            self.resize_volumes(&app);
         }
     }
 
@@ -73,10 +80,10 @@ impl Applier<'_> {
         let n_active = self.state.active_volumes(&app).count() as u32;
         let mut changes = Vec::new();
         if n_active > desired {
-            let free: Vec<InstanceId> =
-                self.state.active_volumes(&app).filter(|it| !is_held(it)).map(|it| it.id).collect();
+            let mut free: Vec<_> = self.state.active_volumes(&app).filter(|it| !is_held(it)).collect();
+            free.sort_by_key(|volume| volume.data_id());
             let roles = (desired + 1..=n_active).rev().map(|from_instances| VolumeRole::Spare { from_instances });
-            changes.extend(free.into_iter().rev().zip(roles));
+            changes.extend(free.into_iter().rev().map(|volume| volume.id).zip(roles));
         } else {
             let due = |it: &Arc<Reservation>| match it.role {
                 VolumeRole::Spare { from_instances } if from_instances <= desired => Some((from_instances, it.id)),
@@ -100,6 +107,7 @@ impl Applier<'_> {
             return;
         }
         self.abort_import(&app.id, ImportOutcome::Cancelled);
+        self.abort_move(&app.id, MovePhase::Cancelled);
         for volume in &app.reservations {
             self.retain_volume(*volume, RetentionReason::AppRemoved);
         }
@@ -170,6 +178,9 @@ impl Applier<'_> {
         self.check_lock(&PathId::from(app))?;
         if let Some(live) = self.state.live_app(app).filter(|_| volume.is_attached()) {
             Self::check_no_import(live)?;
+        }
+        if let Some(live) = self.state.live_app(app).filter(|_| volume.role == VolumeRole::Incoming) {
+            Self::check_no_move(live)?;
         }
         if self.state.is_volume_needed(&volume) {
             return Err(Rejected::VolumeConflict(format!(

@@ -4,7 +4,8 @@ use crate::scheduling::place::PlacementFilter;
 use crate::scheduling::rollout::{self, MigrationLimits};
 use crate::state::State;
 use model::{
-    App, AppId, ClusterTime, DeploymentId, Member, Node, NodeId, NodeStatus, PathId, RunSpec, Volume, VolumeMode,
+    App, AppId, ClusterTime, DeploymentId, Member, Node, NodeId, NodeStatus, PathId, Reservation, RetentionReason,
+    RunSpec, Volume, VolumeMode,
 };
 
 pub use model::CONSOLIDATION_REASON as CORDON_REASON;
@@ -87,7 +88,7 @@ impl Postponed {
 
 impl Blocker {
     /// Returns what keeps a node regardless of the other nodes' capacity.
-    pub(super) fn of(state: &State, node: &Node) -> Option<Self> {
+    pub(super) fn of(state: &State, node: &Node, move_volumes: bool) -> Option<Self> {
         if !node.is_schedulable() && !is_marked(node) {
             return Some(Self::Unavailable);
         }
@@ -97,9 +98,11 @@ impl Blocker {
         if state.gateway(node.description.agent).is_some_and(model::gateway::GatewayInfo::is_edge) {
             return Some(Self::Edge);
         }
-        if let Some(volume) =
-            node.reservations.iter().filter_map(|it| state.reservation(*it)).find(|it| !it.pending_removal)
-        {
+        let is_copied = |volume: &Reservation| {
+            volume.is_attached() || volume.retention().is_some_and(|kept| kept.reason == RetentionReason::Moved)
+        };
+        let mut volumes = node.reservations.iter().filter_map(|id| state.reservation(*id));
+        if let Some(volume) = volumes.find(|volume| !(volume.pending_removal || (move_volumes && is_copied(volume)))) {
             return Some(Self::Volume(volume.app.clone()));
         }
         if !node.orphans.is_empty() {
@@ -122,7 +125,7 @@ impl Blocker {
             Some(Self::HostPath(app.id.clone(), path.to_owned()))
         } else if state.locks_over(&PathId::from(&app.id)).next().is_some() {
             Some(Self::Locked(app.id.clone()))
-        } else if MigrationLimits::of(app, version).min_healthy == 0 {
+        } else if MigrationLimits::of(app, version).min_healthy == 0 && !version.spec.is_resident() {
             Some(Self::Downtime(app.id.clone()))
         } else {
             None

@@ -6,7 +6,8 @@ use crate::dry_run::simulator::DryRun;
 use crate::scheduling::place::{PlacementFilter, PlacementRules, PlannedCapacity, place};
 use crate::scheduling::rollout;
 use crate::state::State;
-use model::{App, AppId, ClusterTime, CordonOptions, Node, NodeId};
+use crate::{Rejected, volume_moves};
+use model::{App, AppId, ClusterTime, CordonOptions, MoveStep, Node, NodeId, Reservation, VolumeChange};
 use std::collections::BTreeMap;
 
 /// Maximum number of plans per drain. An app that moves one instance at a time takes a few for each.
@@ -43,10 +44,15 @@ impl Trial {
 
     /// Drains nodes concurrently, until the planner has nothing left to do.
     pub(super) fn drain(&mut self, nodes: &[NodeId]) -> Result<Moves, Blocker> {
-        let apps = movable(&self.state, nodes);
+        let mut apps = movable(&self.state, nodes);
         let mut dry_run = self.draining(nodes);
         for app in apps.keys() {
             dry_run.track(app.clone());
+        }
+        let volumes = nodes.iter().filter_map(|id| self.state.node(id)).flat_map(|node| &node.reservations);
+        for volume in volumes.filter_map(|id| self.state.reservation(*id)).filter(|volume| volume.is_attached()) {
+            apps.entry(volume.app.clone()).or_default();
+            move_volume(&mut dry_run, volume).map_err(|_| Blocker::Volume(volume.app.clone()))?;
         }
         let hit_limit = dry_run.run(PLANS_MAX);
         let (state, left) = (&dry_run.state, movable(&dry_run.state, nodes));
@@ -102,6 +108,21 @@ impl Trial {
         }
         dry_run
     }
+}
+
+/// Moves a volume and its instance to the node that the leader would choose.
+fn move_volume(dry_run: &mut DryRun, volume: &Reservation) -> Result<(), Rejected> {
+    let to = volume_moves::choose_target(&dry_run.state, volume, None, dry_run.now())?;
+    dry_run.track(volume.app.clone());
+    let mut change = VolumeChange::Move { volume: volume.id, to };
+    for step in [MoveStep::Stop, MoveStep::Switch] {
+        let generation = dry_run.submit(Principal::Leader, Command::ChangeVolumes { change })?.index;
+        dry_run.run(PLANS_MAX);
+        change = VolumeChange::StepMove { app: volume.app.clone(), generation, step };
+    }
+    dry_run.submit(Principal::Leader, Command::ChangeVolumes { change })?;
+    dry_run.run(PLANS_MAX);
+    Ok(())
 }
 
 /// Marks a node and sets whether it drains. `None` uncordons it.

@@ -30,6 +30,8 @@ pub struct PlacementRules<'a> {
     /// The nodes on which an instance holds one of the app's volumes.
     held_reservations: BTreeSet<&'a NodeId>,
     pub(super) needed_on_reservation: Resources,
+    /// The node on which a move has stopped an instance that must start again, even if the node is cordoned.
+    restart_node: Option<&'a NodeId>,
     /// For resident apps: how many new reservations may be created.
     pub(super) n_new_reservations: Option<usize>,
     pub(super) fixed_ports: Vec<(u16, Protocol)>,
@@ -88,7 +90,8 @@ impl<'a> PlacementRules<'a> {
         let mut needed = spec.run.resources;
         needed.disk_bytes = needed.disk_bytes.saturating_add(spec.volume_bytes());
         let mut homes: BTreeMap<NodeId, Vec<InstanceId>> = BTreeMap::new();
-        for reservation in state.active_volumes(app).filter(|it| it.holder.is_none()) {
+        let moving = app.finishing_move().map(|current| current.source);
+        for reservation in state.active_volumes(app).filter(|it| it.holder.is_none() && Some(it.id) != moving) {
             homes.entry(reservation.node.clone()).or_default().push(reservation.id);
         }
         let held = state.active_volumes(app).filter(|volume| volume.holder.is_some());
@@ -102,6 +105,7 @@ impl<'a> PlacementRules<'a> {
             free_reservations: if resident { homes } else { BTreeMap::new() },
             held_reservations: held.map(|volume| &volume.node).collect(),
             needed_on_reservation: spec.run.resources,
+            restart_node: app.volume_to_restart().and_then(|id| state.reservation(id)).map(|volume| &volume.node),
             n_new_reservations: resident.then(|| state.n_new_volumes(app, n_volumes)),
             n_dynamic_ports: host_ports.len() - fixed_ports.len(),
             fixed_ports,
@@ -157,6 +161,23 @@ impl<'a> PlacementRules<'a> {
         }
     }
 
+    /// Returns why a node could not run an instance whose volume is moved to it.
+    pub(crate) fn move_obstacle(&self, node: &Node) -> Option<String> {
+        let reason = if !self.has_role(node) {
+            Reason::UnfulfilledRole
+        } else if !self.constraints.iter().all(|rule| rule.is_satisfied_by(node)) {
+            Reason::UnfulfilledConstraint
+        } else {
+            self.lacks(node, &self.needed_on_reservation)?
+        };
+        Some(self.detail(node, reason))
+    }
+
+    /// Returns the node that ranks best for the next instance.
+    pub(crate) fn best_node<'n>(&self, nodes: impl Iterator<Item = &'n Node>) -> Option<&'n Node> {
+        nodes.min_by_key(|node| self.rank(node))
+    }
+
     pub(super) fn has_role(&self, node: &Node) -> bool {
         self.roles.is_empty() || node.field(ROLE).is_some_and(|it| self.roles.contains(&it))
     }
@@ -168,9 +189,10 @@ impl<'a> PlacementRules<'a> {
 
     pub(super) fn lacks(&self, node: &Node, wanted: &Resources) -> Option<Reason> {
         let free = node.free();
+        let is_restart = self.restart_node == Some(node.id()) && node.status == NodeStatus::Ready;
         if self.denied(node).is_some() || self.name_in_use.contains(node.id()) {
             Some(Reason::UnfulfilledConstraint)
-        } else if !node.is_schedulable() || !self.may_try(node) {
+        } else if !(node.is_schedulable() || is_restart) || !self.may_try(node) {
             Some(Reason::AgentMaintenance)
         } else if free.cpu_milli < wanted.cpu_milli {
             Some(Reason::InsufficientCpus)

@@ -190,7 +190,8 @@ fn reports_what_keeps_each_node() {
     cluster.submit(Command::RegisterGateway { agent: node("n7", &[]).agent, info }).unwrap();
     cluster.submit(Command::Cordon { node: NodeId::new("n8"), options: Some(CordonOptions::default()) }).unwrap();
 
-    let plan = try_plan(&cluster, &Options { keep: BTreeSet::from([NodeId::new("n9")]), only_marked: false }).unwrap();
+    let plan =
+        try_plan(&cluster, &Options { keep: BTreeSet::from([NodeId::new("n9")]), ..Options::default() }).unwrap();
     assert_eq!(freed(&plan), [NodeId::new("n10")], "apps that can never fail over do not keep other nodes");
     let mut kept: Vec<Blocker> = plan.kept.into_values().collect();
     assert!(matches!(kept.remove(4), Blocker::Placement(it) if it.app == id("/pinned") && !it.lacks_capacity));

@@ -65,7 +65,7 @@ fn is_destroyed(cluster: &Cluster, volume: InstanceId) -> bool {
     cluster.state.reservation(volume).unwrap().pending_removal
 }
 
-fn assert_conflict(result: Result<Applied, Rejected>, text: &str) {
+pub(crate) fn assert_conflict(result: Result<Applied, Rejected>, text: &str) {
     let error = result.unwrap_err();
     assert!(matches!(&error, Rejected::VolumeConflict(why) if why.contains(text)), "{error}");
 }

@@ -1,6 +1,7 @@
-//! `ekiden volume`: list, restore and remove persistent volumes.
+//! `ekiden volume`: list, move, restore and remove persistent volumes.
 
 mod list;
+pub(crate) mod moving;
 pub(crate) mod notice;
 mod remove;
 mod restore;
@@ -25,6 +26,8 @@ pub enum Volume {
     /// List persistent volumes, including unused and retained ones
     #[command(alias = "ls")]
     List(list::List),
+    /// Move a volume and its instance to another node
+    Move(moving::Move),
     /// Restore a retained or unused volume to an app
     Restore(restore::Restore),
     /// Destroy retained or unused volumes
@@ -36,6 +39,7 @@ impl Volume {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         match self {
             Self::List(it) => it.run(session).await,
+            Self::Move(it) => it.run(session).await,
             Self::Restore(it) => it.run(session).await,
             Self::Remove(it) => it.run(session).await,
         }

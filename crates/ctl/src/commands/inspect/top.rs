@@ -61,7 +61,7 @@ pub(crate) enum SortKey {
 const AFTER_HELP: &str = "\
 On a terminal, the display refreshes until Ctrl-C. Otherwise it prints once. CPUS and MEM show usage and the \
 requested amount; an instance can use more CPU than it requested if there is spare capacity. WAITS is the share of \
-time spent waiting for a CPU. Usage is sampled every five seconds.";
+time spent waiting for a CPU, and VOLUME the disk space that persistent volumes use. Usage is sampled every five seconds.";
 
 #[derive(Clone, Debug, Default)]
 struct Row {
@@ -76,6 +76,8 @@ struct Row {
     received: f64,
     sent: f64,
     waits: f64,
+    /// The disk space that its volumes use, if it has any.
+    volume_bytes: Option<u64>,
 }
 
 impl Top {
@@ -163,18 +165,22 @@ impl Top {
         }];
         heading.push(if is_one { "NODE" } else { "INSTANCES" });
         heading.extend(["CPUS", "MEM", "NET IN", "NET OUT", "WAITS"]);
+        let has_volumes = rows.iter().any(|row| row.volume_bytes.is_some());
+        heading.extend(has_volumes.then_some("VOLUME"));
         let mut table = Table::new(&heading);
         for it in rows {
-            let of = it.memory_limit.map(|it| format!("/{}", size(it))).unwrap_or_default();
-            table.row(vec![
+            let of = it.memory_limit.map(|it| format!("/{}", text::bytes(it as u64))).unwrap_or_default();
+            let mut cells = vec![
                 (&it.name).into(),
                 if is_one { (&it.node).into() } else { Cell::right(it.n_instances.to_string()) },
                 Cell::right(format!("{:.2}/{}", it.cpus, text::number(it.cpus_requested))),
-                Cell::right(format!("{}{of}", size(it.memory_bytes))),
-                Cell::right(format!("{}/s", size(it.received))),
-                Cell::right(format!("{}/s", size(it.sent))),
+                Cell::right(format!("{}{of}", text::bytes(it.memory_bytes as u64))),
+                Cell::right(format!("{}/s", text::bytes(it.received as u64))),
+                Cell::right(format!("{}/s", text::bytes(it.sent as u64))),
                 Cell::right(format!("{:.0}%", it.waits * 100.0)),
-            ]);
+            ];
+            cells.extend(has_volumes.then(|| Cell::right(it.volume_bytes.map_or_else(|| "-".to_owned(), text::bytes))));
+            table.row(cells);
         }
         table
     }
@@ -199,6 +205,7 @@ fn row(it: &InstanceUsage, used: &UsagePoint, name: String) -> Row {
         received: bytes(used.received_bytes_per_second),
         sent: bytes(used.sent_bytes_per_second),
         waits: used.waiting.map_or(0.0, |it| it.0),
+        volume_bytes: it.volume_bytes,
     }
 }
 
@@ -221,6 +228,7 @@ fn sum_by<'a>(
         sum.memory_limit = sum.memory_limit.zip(more.memory_limit).map(|(sum, it)| sum + it);
         sum.received += more.received;
         sum.sent += more.sent;
+        sum.volume_bytes = sum.volume_bytes.into_iter().chain(more.volume_bytes).reduce(u64::saturating_add);
         sum.waits = sum.waits.max(more.waits);
     }
     rows.into_values().collect()
@@ -240,26 +248,4 @@ async fn nodes<'a>(
         ..used.get(&node.name).cloned().unwrap_or_else(|| Row { name: node.name, ..Row::default() })
     });
     Ok(rows.collect())
-}
-
-/// Formats bytes: `0B`, `12K`, `1.5G`.
-fn size(bytes: f64) -> String {
-    let mut rest = bytes;
-    for unit in ["B", "K", "M"] {
-        if rest < 1024.0 {
-            return format!("{rest:.0}{unit}");
-        }
-        rest /= 1024.0;
-    }
-    format!("{rest:.1}G")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::size;
-
-    #[test]
-    fn formats_sizes() {
-        assert_eq!([0.0, 1023.0, 1536.0, 5e6, 6.5e9].map(size), ["0B", "1023B", "2K", "5M", "6.1G"]);
-    }
 }

@@ -77,6 +77,29 @@ impl SettingValue for TlsMode {
     }
 }
 
+/// What an app does when the node that has its volume is lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnNodeLoss {
+    /// It waits for the node or for a user.
+    Wait,
+    /// It starts on another node from its last verified backup.
+    Restore,
+}
+
+impl SettingValue for OnNodeLoss {
+    fn parse(text: &str) -> Result<Self, String> {
+        match text {
+            "wait" => Ok(Self::Wait),
+            "restore" => Ok(Self::Restore),
+            _ => Err("must be 'wait' or 'restore'".to_owned()),
+        }
+    }
+
+    fn format(&self) -> String {
+        if *self == Self::Wait { "wait" } else { "restore" }.to_owned()
+    }
+}
+
 /// How often backups are verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verify {

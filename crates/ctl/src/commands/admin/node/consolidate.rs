@@ -5,6 +5,7 @@
 use super::drain;
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::volume::moving;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::{Cell, Table, Tone};
 use crate::text;
@@ -26,6 +27,9 @@ pub struct Consolidate {
     /// Keep this node; repeatable
     #[arg(long = "keep", id = "node", value_name = "NODE", value_parser = text::id)]
     keep: Vec<String>,
+    /// Also free nodes with volumes; each move stops an instance for a moment
+    #[arg(long)]
+    move_volumes: bool,
     /// The maximum time to wait for each node; its drain continues after a timeout
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
@@ -33,7 +37,7 @@ pub struct Consolidate {
 
 const AFTER_HELP: &str = "\
 The plan leaves enough capacity to lose any one of the remaining nodes. It keeps nodes that run a server, an edge \
-gateway or a job, or that hold data. `--apply` cordons all nodes of the plan first, so that no instance moves twice, \
+gateway or a job, or that hold data, unless `--move-volumes` can move it. `--apply` cordons all nodes of the plan first, so that no instance moves twice, \
 and checks the plan again before each drain. If you interrupt it, run it again to continue. The exit code is 8 if the \
 cluster changed and a planned node had to stay.";
 
@@ -82,6 +86,9 @@ impl Consolidate {
                 if !empty.insert(id.clone()) {
                     continue;
                 }
+                if self.move_volumes {
+                    moving::evacuate(session, id).await?;
+                }
                 let (node, _) = session.request::<v3::Node>(Request::get(super::path(id))).await?;
                 let has_instances = node.n_instances > 0;
                 if has_instances {
@@ -105,6 +112,7 @@ impl Consolidate {
         request: Request,
         wait: bool,
     ) -> Result<(v3::Consolidation, Value)> {
+        let request = request.with_flag("moveVolumes", self.move_volumes);
         let (begun, mut reported) = (Instant::now(), None);
         loop {
             let (plan, value) = session.request::<v3::Consolidation>(request.clone()).await?;

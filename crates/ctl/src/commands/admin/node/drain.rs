@@ -3,6 +3,7 @@
 use super::cordon::CordonOptions;
 use crate::client::remote::Request;
 use crate::client::session::Session;
+use crate::commands::apps::volume::moving;
 use crate::error::{Error, Kind, Result};
 use crate::output::table::Tone;
 use crate::text;
@@ -25,6 +26,9 @@ pub struct Drain {
     /// Return immediately, while the instances move
     #[arg(long, conflicts_with = "dry_run")]
     no_wait: bool,
+    /// Also move the volumes, one at a time; each move stops an instance for a moment
+    #[arg(long, conflicts_with = "no_wait")]
+    move_volumes: bool,
     /// The maximum time to wait; the drain continues after a timeout
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = wire::time::parse_duration)]
     timeout: Duration,
@@ -37,7 +41,14 @@ with code 8. `ekiden node uncordon` cancels the drain.";
 
 /// Waits until a draining node has no instances. Fails if some cannot move.
 pub(super) async fn wait_until_empty(session: &mut Session<'_>, id: &str, timeout: Duration) -> Result<()> {
-    let drain = Drain { id: id.to_owned(), terms: CordonOptions::default(), dry_run: false, no_wait: false, timeout };
+    let drain = Drain {
+        id: id.to_owned(),
+        terms: CordonOptions::default(),
+        dry_run: false,
+        no_wait: false,
+        move_volumes: false,
+        timeout,
+    };
     drain.follow(session).await
 }
 
@@ -60,6 +71,9 @@ impl Drain {
             session.note(&format!("draining {}", self.id));
             return Ok(());
         }
+        if self.move_volumes {
+            moving::evacuate(session, &self.id).await?;
+        }
         self.follow(session).await
     }
 
@@ -76,8 +90,15 @@ impl Drain {
             session.note(&format!("{}  moves to {}", it.app, to.collect::<Vec<_>>().join(", ")));
         }
         for it in &plan.stays {
+            if it.has_volumes && self.move_volumes {
+                session.note(&format!("{}  moves with its volumes", it.app));
+                continue;
+            }
             let n = text::count(it.instances as usize, "instance");
             session.note_toned("! ", Tone::Busy, &format!("{}  {n} cannot move: {}", it.app, it.why));
+            if it.has_volumes {
+                session.note(&format!("   `ekiden node drain {} --move-volumes` moves them too", self.id));
+            }
             if let Some(first) = it.suggestions.first() {
                 let how = first.command.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
                 session.note(&format!("   it could move with {}{how}", first.what));

@@ -50,7 +50,7 @@ impl DestroyData {
 /// Prints what happens to the volumes of those apps at `path` that are about to be removed.
 pub(crate) async fn removal(session: &mut Session<'_>, path: &str, is_removed: impl Fn(&str) -> bool) {
     let Some(list) = lookup(session, Request::get("/v3/volumes").with("app", path)).await else { return };
-    let is_attached = |it: &&StoredVolume| !matches!(it.status.as_str(), "retained" | "destroying");
+    let is_attached = |it: &&StoredVolume| !matches!(it.status.as_str(), "retained" | "destroying" | "incoming");
     let volumes = list.volumes.iter().filter(is_attached).filter(|it| is_removed(&it.app));
     if list.retention_seconds == 0 {
         warn_destroyed(session, volumes);

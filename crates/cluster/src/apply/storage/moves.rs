@@ -1,0 +1,199 @@
+//! Volume moves: the copy replaces the source in one log entry, and only if no instance has run since it was made.
+
+use crate::apply::Applier;
+use crate::command::Rejected;
+use crate::state::State;
+use model::{
+    App, AppId, InstanceId, MoveFailure, MovePhase, MoveStep, NodeId, PathId, Reservation, RetentionReason, StopReason,
+    VolumeMove, VolumeRole,
+};
+use std::sync::Arc;
+
+fn conflict<T>(why: String) -> Result<T, Rejected> {
+    Err(Rejected::VolumeConflict(why))
+}
+
+impl Applier<'_> {
+    pub(crate) fn check_no_move(app: &App) -> Result<(), Rejected> {
+        let id = &app.id;
+        match app.running_move() {
+            Some(_) => conflict(format!(
+                "a volume of {id} is being moved; wait for that, or run `ekiden volume move {id} --cancel`"
+            )),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn start_move(&mut self, volume: InstanceId, to: &NodeId) -> Result<(), Rejected> {
+        let source = self.state.reservations.get(&volume).map(Arc::clone).ok_or(Rejected::NoVolume { volume })?;
+        self.check_lock(&PathId::from(&source.app))?;
+        self.state.check_movable(&source)?;
+        self.state.check_move_target(&source, to)?;
+
+        let ordinal = self.next_ordinal();
+        let target = InstanceId::derive(self.state.cluster, self.state.index, ordinal);
+        self.change_node(to, |node| {
+            node.reservations.insert(target);
+        });
+        self.put_volume(Reservation {
+            id: target,
+            node: to.clone(),
+            disk_bytes: 0,
+            holder: None,
+            has_data: true,
+            role: VolumeRole::Incoming,
+            first_id: Some(source.data_id()),
+            ..Reservation::clone(&source)
+        });
+        self.reserve_disk(target, source.disk_bytes);
+        let volume_move = VolumeMove {
+            source: volume,
+            target,
+            from: source.node.clone(),
+            to: to.clone(),
+            started: self.time(),
+            phase: MovePhase::Copying,
+            generation: self.state.index,
+            n_stops: 0,
+            owes_restart: self.live_app(&source.app)?.volume_to_restart() == Some(volume),
+        };
+        self.put_move(&source.app, volume_move);
+        Ok(())
+    }
+
+    pub(crate) fn cancel_move(&mut self, id: &AppId) -> Result<(), Rejected> {
+        self.check_lock(&PathId::from(id))?;
+        if self.live_app(id)?.running_move().is_none() {
+            return conflict(format!("no volume of {id} is being moved"));
+        }
+        self.abort_move(id, MovePhase::Cancelled);
+        Ok(())
+    }
+
+    /// Applies a step that the leader chose in the phase that began at the entry `generation`.
+    pub(crate) fn step_move(&mut self, id: &AppId, generation: u64, step: MoveStep) -> Result<(), Rejected> {
+        let app = self.live_app(id)?;
+        let current = app.running_move().filter(|current| current.generation == generation);
+        let current = current.cloned().ok_or(Rejected::NoChange)?;
+        let source = self.state.reservations.get(&current.source).map(Arc::clone).ok_or(Rejected::NoChange)?;
+        match (step, &current.phase) {
+            (MoveStep::Stop, MovePhase::Copying) => {
+                let user = self.state.volume_user(&source).map(Arc::clone);
+                let owes_restart = current.owes_restart || user.is_some();
+                if let Some(instance) = user {
+                    self.stop(&instance, StopReason::Drained);
+                }
+                let stopped = VolumeMove { n_stops: current.n_stops + 1, owes_restart, ..current };
+                self.enter_phase(id, stopped, MovePhase::Finishing);
+            }
+            (MoveStep::Resume, MovePhase::Finishing) => self.enter_phase(id, current, MovePhase::Copying),
+            (MoveStep::Switch, MovePhase::Finishing) if source.holder.is_none() => self.switch(&source, current),
+            (MoveStep::Fail(failure), _) => self.abort_move(id, MovePhase::Failed(failure)),
+            _ => return Err(Rejected::NoChange),
+        }
+        Ok(())
+    }
+
+    fn switch(&mut self, source: &Reservation, current: VolumeMove) {
+        let target = current.target;
+        self.retain_volume(source.id, RetentionReason::Moved);
+        self.change_app(&source.app, |app| {
+            app.reservations.insert(target);
+        });
+        self.set_volume_role(target, source.role.clone());
+        self.enter_phase(&source.app, VolumeMove { owes_restart: false, ..current }, MovePhase::Succeeded);
+    }
+
+    /// Adapts the app's move to what this entry did to its source.
+    pub(crate) fn update_move(&mut self, id: &AppId) {
+        let Some(latest) = self.state.apps.get(id).and_then(|app| app.volume_move.clone()) else { return };
+        let source = self.state.reservations.get(&latest.source).filter(|source| source.is_attached());
+        let user = source.and_then(|source| self.state.volume_user(source));
+        if latest.is_running() && source.is_none_or(|source| source.app != *id) {
+            self.abort_move(id, MovePhase::Failed(MoveFailure::SourceReplaced));
+        } else if latest.phase == MovePhase::Finishing && user.is_some() {
+            // An adopted container may have written since the last copy began.
+            self.enter_phase(id, VolumeMove::clone(&latest), MovePhase::Copying);
+        } else if latest.owes_restart && user.is_some_and(|instance| instance.is_running()) {
+            self.put_move(id, VolumeMove { owes_restart: false, ..VolumeMove::clone(&latest) });
+        }
+    }
+
+    /// Fails the move that a volume is part of, because its node is being removed.
+    pub(crate) fn lose_moving_volume(&mut self, volume: &Reservation) {
+        let running = self.state.apps.get(&volume.app).and_then(|app| app.running_move());
+        if running.is_some_and(|current| [current.source, current.target].contains(&volume.id)) {
+            self.abort_move(&volume.app, MovePhase::Failed(MoveFailure::NodeRemoved));
+        }
+    }
+
+    /// Ends the app's running move, if it has one, and destroys the copy.
+    pub(crate) fn abort_move(&mut self, id: &AppId, phase: MovePhase) {
+        let Some(current) = self.state.apps.get(id).and_then(|app| app.running_move()).cloned() else { return };
+        self.mark_reservation_for_deletion(current.target);
+        self.enter_phase(id, current, phase);
+    }
+
+    fn enter_phase(&mut self, id: &AppId, current: VolumeMove, phase: MovePhase) {
+        self.put_move(id, VolumeMove { phase, generation: self.state.index, ..current });
+        self.launch_without_delay(id);
+    }
+
+    fn put_move(&mut self, id: &AppId, volume_move: VolumeMove) {
+        self.change_app(id, |app| app.volume_move = Some(Arc::new(volume_move)));
+    }
+}
+
+impl State {
+    /// Ends the moves of a backup. One may have finished since, so its copy is left on its node. The agent reports
+    /// the copy if the app has used it.
+    pub(crate) fn forget_moves(&mut self) {
+        let running = self.apps().filter_map(|app| Some((app.id.clone(), app.running_move()?.clone())));
+        for (id, current) in running.collect::<Vec<_>>() {
+            self.change_directly(|applier| {
+                applier.forget_reservation(current.target);
+                applier.enter_phase(&id, current, MovePhase::Failed(MoveFailure::ClusterRestored));
+            });
+        }
+    }
+
+    /// Checks that a volume can be moved now.
+    pub fn check_movable(&self, source: &Reservation) -> Result<(), Rejected> {
+        let (id, node) = (source.id, &source.node);
+        let Some(app) = self.live_app(&source.app).filter(|_| source.is_attached()) else {
+            return conflict(format!("volume {id} belongs to no app, and only an app's own volumes can be moved"));
+        };
+        Applier::check_no_import(app)?;
+        Applier::check_no_move(app)?;
+        if source.unused || source.has_disappeared {
+            return conflict(format!("volume {id} has no data to move; see `ekiden status {}`", app.id));
+        }
+        match self.node(node) {
+            Some(node) if node.is_lost() => conflict(format!(
+                "volume {id} is on node {}, which is lost; bring the node back, or see `ekiden status {}`",
+                node.id(),
+                app.id
+            )),
+            Some(node) if node.description.copies_volumes() => Ok(()),
+            _ => conflict(format!("the agent on {node} is too old to move volumes; upgrade it first")),
+        }
+    }
+
+    /// Checks that a node can receive a volume.
+    pub fn check_move_target(&self, source: &Reservation, to: &NodeId) -> Result<(), Rejected> {
+        let node = self.node(to).ok_or_else(|| Rejected::NoNode { node: to.clone() })?;
+        let (free, needed) = (node.free().disk_bytes, source.disk_bytes);
+        if source.node == *to {
+            conflict(format!("volume {} is already on node {to}", source.id))
+        } else if !node.is_schedulable() {
+            conflict(format!("node {to} accepts no new instances; see `ekiden node show {to}`"))
+        } else if !node.description.copies_volumes() {
+            conflict(format!("the agent on {to} is too old to move volumes; upgrade it first"))
+        } else if free < needed {
+            let (free, needed) = (free >> 20, needed >> 20);
+            conflict(format!("node {to} has {free} MiB of unreserved disk, and the volume needs {needed} MiB"))
+        } else {
+            Ok(())
+        }
+    }
+}

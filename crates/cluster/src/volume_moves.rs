@@ -1,0 +1,161 @@
+//! Decides where a volume moves, and what the leader does next for a running move.
+//!
+//! The state has a move's phase. What the leader has seen of the copies is in [`Attempts`], which a new leader starts
+//! afresh: the receiving agent remembers what it has, so a repeated pass copies only what has changed.
+
+use crate::command::Rejected;
+use crate::scheduling::place::PlacementRules;
+use crate::state::State;
+use model::{App, ClusterTime, MoveFailure, MovePhase, MoveStep, Node, NodeId, NodeStatus, Reservation, VolumeMove};
+
+/// The app is stopped once a pass takes no longer than this, since the last one takes about as long.
+const SHORT_PASS_MS: u64 = 2_000;
+
+/// The most passes while the app runs.
+const PASSES_MAX: usize = 10;
+
+/// The number of errors from agents at which a move fails.
+const ERRORS_MAX: u32 = 3;
+
+/// How often a move may stop its app.
+const STOPS_MAX: u32 = 3;
+
+/// What the leader has seen in the current phase of a move.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Attempts {
+    /// The completed passes, oldest first.
+    pub passes: Vec<Pass>,
+    /// The latest error that an agent reported.
+    pub error: Option<String>,
+    pub n_errors: u32,
+    /// A pass has lost its connection to an agent.
+    pub was_interrupted: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pass {
+    pub changed_bytes: u64,
+    pub duration_ms: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Nothing can be done for this reason. Earlier passes no longer show how much is left to copy.
+    Wait(String),
+    Copy {
+        from: NodeId,
+        to: NodeId,
+        is_final: bool,
+    },
+    Submit(MoveStep),
+}
+
+impl Attempts {
+    /// Returns whether another pass would not shorten the downtime much.
+    fn has_converged(&self) -> bool {
+        match self.passes[..] {
+            [.., last] if last.duration_ms <= SHORT_PASS_MS || self.passes.len() >= PASSES_MAX => true,
+            [.., previous, last] => last.changed_bytes >= previous.changed_bytes / 4 * 3,
+            [] | [_] => false,
+        }
+    }
+}
+
+/// Returns the next action for the app's move, or `None` if it has no running one.
+pub fn next_action(state: &State, app: &App, attempts: &Attempts, now: ClusterTime) -> Option<Action> {
+    let current = app.running_move()?;
+    let source = state.reservation(current.source)?;
+    let (from, to) = (state.node(&source.node)?, state.node(&state.reservation(current.target)?.node)?);
+    let is_final = current.phase == MovePhase::Finishing;
+    let fail = |failure| Some(Action::Submit(MoveStep::Fail(failure)));
+
+    if let Some(error) = attempts.error.as_ref().filter(|_| is_final || attempts.n_errors >= ERRORS_MAX) {
+        return fail(MoveFailure::Copy(error.clone()));
+    }
+    if is_final && (attempts.was_interrupted || to.status != NodeStatus::Ready) {
+        return Some(Action::Submit(resume(current)));
+    }
+    if let Some(lost) = [from, to].into_iter().find(|node| node.is_lost()) {
+        return Some(Action::Wait(format!("waiting for node {}, which is lost", lost.id())));
+    }
+    if is_final && source.holder.is_some() {
+        return Some(Action::Wait("stopping the instance".to_owned()));
+    }
+    if let Some(reason) = reason_not_to_stop(state, app, source, to).filter(|_| !is_final) {
+        return Some(Action::Wait(reason));
+    }
+    let has_copied = if is_final { !attempts.passes.is_empty() } else { attempts.has_converged() };
+    if !has_copied {
+        return Some(Action::Copy { from: from.id().clone(), to: to.id().clone(), is_final });
+    }
+    match obstacle(state, app, source, to, now) {
+        Some(reason) => fail(MoveFailure::NoRoom(reason)),
+        None => Some(Action::Submit(if is_final { MoveStep::Switch } else { MoveStep::Stop })),
+    }
+}
+
+const fn resume(current: &VolumeMove) -> MoveStep {
+    if current.n_stops >= STOPS_MAX { MoveStep::Fail(MoveFailure::Interrupted) } else { MoveStep::Resume }
+}
+
+fn reason_not_to_stop(state: &State, app: &App, source: &Reservation, to: &Node) -> Option<String> {
+    if let NodeStatus::Degraded { reason } = &to.status {
+        return Some(format!("waiting for node {}, which is degraded: {reason}", to.id()));
+    }
+    let user = state.volume_user(source)?;
+    if app.is_job() {
+        return Some("waiting for the job to finish".to_owned());
+    }
+    // A deployment that cannot finish may be the reason for the move.
+    if !app.is_instance_healthy(user) {
+        return None;
+    }
+    if app.deployment.is_some() {
+        return Some("waiting for the app's deployment".to_owned());
+    }
+    let mut others = state.instances_of(app).filter(|other| other.id != user.id && other.is_desired());
+    let is_another_starting = others.any(|other| !app.is_instance_healthy(other) && !state.is_unreachable(other));
+    is_another_starting.then(|| "waiting for the app's other instances to be healthy".to_owned())
+}
+
+/// Returns the state without the instance of `source`, which must not count against its own constraints.
+fn without_user(state: &State, source: &Reservation) -> State {
+    state.without_instances(source.holder.into_iter())
+}
+
+/// Returns why the instance of `source` could not run on a node that has its volume.
+fn obstacle(state: &State, app: &App, source: &Reservation, node: &Node, now: ClusterTime) -> Option<String> {
+    let after = without_user(state, source);
+    PlacementRules::of(&after, after.app(&app.id)?, now).move_obstacle(node)
+}
+
+/// Returns the node to move a volume to: `wanted` if it can take the volume and its instance, or else the best one.
+pub fn choose_target(
+    state: &State,
+    source: &Reservation,
+    wanted: Option<&NodeId>,
+    now: ClusterTime,
+) -> Result<NodeId, Rejected> {
+    state.check_movable(source)?;
+    let (id, after) = (&source.app, without_user(state, source));
+    let app = after.app(id).ok_or_else(|| Rejected::NoApp { app: id.clone() })?;
+    let rules = PlacementRules::of(&after, app, now);
+    let check = |node: &NodeId| {
+        state.check_move_target(source, node)?;
+        match after.node(node).and_then(|node| rules.move_obstacle(node)) {
+            Some(reason) => Err(Rejected::VolumeConflict(format!("node {node} cannot run {id}: {reason}"))),
+            None => Ok(()),
+        }
+    };
+    if let Some(node) = wanted {
+        return check(node).map(|()| node.clone());
+    }
+    let others = || after.nodes().filter(|node| *node.id() != source.node);
+    if let Some(best) = rules.best_node(others().map(AsRef::as_ref).filter(|node| check(node.id()).is_ok())) {
+        return Ok(best.id().clone());
+    }
+    let closest = others().max_by_key(|node| node.is_schedulable());
+    let example = closest.and_then(|node| check(node.id()).err());
+    let example = example.map_or_else(|| "the cluster has only one".to_owned(), |rejected| rejected.to_string());
+    Err(Rejected::VolumeConflict(format!("no other node can take volume {} of {id}: {example}", source.id)))
+}

@@ -1,0 +1,94 @@
+//! Volumes that move between hosts under continuous writes and faults, and an app that restores itself.
+
+use super::Drill;
+use crate::harness::cluster::{list, text};
+use crate::harness::{eventually, seconds};
+use crate::lab::{N, lab_command};
+
+#[test]
+#[ignore = "needs the lab hosts and disrupts them: make disaster"]
+fn moves_keep_every_row() {
+    Drill::run(|drill| {
+        drill.retire_and_reboot(drill.host_of(&drill.postgres));
+        drill.move_through_power_cuts();
+        drill.restore_without_an_operator();
+    });
+}
+
+impl Drill<'_> {
+    /// Empties a host, and reboots it while nothing needs it.
+    fn retire_and_reboot(&self, host: u64) {
+        self.operator.run(&format!("ekiden node drain machine-{host} --move-volumes"));
+        assert!(self.stores_on(host).is_empty());
+        lab_command(&format!("off {host}"));
+        self.stores().into_iter().for_each(|store| store.check(host % N + 1));
+        lab_command(&format!("on {host}"));
+        eventually("the host is uncordoned", seconds(60), || {
+            self.operator.attempt(&format!("ekiden node uncordon machine-{host}"))
+        });
+        self.check();
+    }
+
+    /// Cuts the power of the target, and then of the source, in the middle of a copy.
+    fn move_through_power_cuts(&self) {
+        let app = self.sqlite.app;
+        let (from, to) = (self.host_of(&self.sqlite), self.host_of(&self.sqlite) % N + 1);
+        let in_volume = |script: &str| {
+            let container = self.hosts.containers(app).remove(0);
+            let id = container.rsplit(' ').next().expect("a container ID");
+            self.hosts.lab.docker(self.host_of(&self.sqlite), &["exec", id, "python", "-c", script])
+        };
+        in_volume("import os; f = open('/data/large', 'wb'); f.write(os.urandom(40 << 20)); f.flush(); os.fsync(f)");
+        let checksum = "import hashlib; print(hashlib.sha256(open('/data/large', 'rb').read()).hexdigest())";
+        let before = in_volume(checksum);
+
+        // The delay keeps the copy running until the power is cut.
+        lab_command(&format!("delay {to} 100"));
+        self.operator.run(&format!("ekiden volume move {app} --to machine-{to} --detach"));
+        for host in [to, from] {
+            lab_command(&format!("off {host}"));
+            std::thread::sleep(seconds(3));
+            lab_command(&format!("on {host}"));
+            eventually("the host is back", seconds(120), || {
+                let node = self.operator.json(&format!("ekiden node show machine-{host}"));
+                if node["status"] == "ready" { Ok(()) } else { Err(node.to_string()) }
+            });
+        }
+        lab_command("pass");
+        self.operator.run(&format!("ekiden volume move {app} --to machine-{to}"));
+        self.check();
+        assert_eq!((self.host_of(&self.sqlite), in_volume(checksum)), (to, before));
+        eventually("the volume is measured", seconds(60), || {
+            let volumes = self.operator.json(&format!("ekiden volume list {app}"));
+            let used =
+                list(&volumes).find(|volume| volume["status"] == "in-use").and_then(|it| it["usedBytes"].as_u64());
+            used.filter(|bytes| *bytes >= 40 << 20).ok_or_else(|| volumes.to_string())
+        });
+    }
+
+    /// Loses the host of an app with `onNodeLoss: restore`, whose verified backup is from before its last move.
+    fn restore_without_an_operator(&self) {
+        let (app, host) = (self.sqlite.app, self.host_of(&self.sqlite));
+        for other in self.stores_on(host).into_iter().filter(|store| store.app != app) {
+            self.operator.run(&format!("ekiden volume move {}", other.app));
+        }
+        let labels = "labels.EKIDEN_ON_NODE_LOSS=restore labels.EKIDEN_RESTORE_AFTER=10";
+        self.operator.run(&format!("ekiden app update {app} {labels} --wait"));
+        let verified = eventually("a backup is verified", seconds(180), || {
+            let snapshots = self.operator.json("ekiden data list");
+            let passed = list(&snapshots).find(|it| it["app"] == app && it["verification"]["status"] == "passed");
+            passed.and_then(|it| wire::time::parse(text(&it["taken"]))).ok_or_else(|| snapshots.to_string())
+        });
+        self.sqlite.importing(verified.0, || {
+            lab_command(&format!("off {host}"));
+            eventually("the lost volume is set aside", seconds(180), || {
+                let volumes = self.operator.json(&format!("ekiden volume list {app}"));
+                let lost = list(&volumes).find(|volume| volume["reason"] == "node-lost");
+                lost.filter(|volume| volume["expiresAt"].is_null()).map(drop).ok_or_else(|| volumes.to_string())
+            });
+        });
+        self.sqlite.check(host % N + 1);
+        lab_command(&format!("on {host}"));
+        self.check();
+    }
+}
