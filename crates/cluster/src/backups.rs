@@ -280,6 +280,9 @@ impl Assessor<'_> {
         let verification = self.verification(source, last);
         let poll_at = verification.poll_ms(now).map_or(refresh, |it| now.plus_ms(it));
         let is_listed = source.is_some_and(|it| self.seen.stores.contains_key(it.node));
+        // A new leader looks before the agents have connected, and would miss a failure until the next refresh.
+        let is_expected = source.and_then(|it| self.state.node(it.node)).is_some_and(|node| !node.is_lost());
+        let poll_at = if is_expected && !is_listed { now.plus_ms(POLL_MS_MIN) } else { poll_at };
         let mut report = Report {
             status: if last.is_some() { Status::Ok } else { Status::Pending },
             reason: None,

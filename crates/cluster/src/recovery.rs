@@ -3,6 +3,7 @@
 use crate::state::State;
 use model::{
     App, AppId, AppSpec, DataSnapshot, FailureCode, InstanceId, MissingCause, MissingVolume, NodeId, Reservation,
+    RetentionReason, Timestamp,
 };
 
 /// A volume whose data an app needs and cannot use.
@@ -116,6 +117,30 @@ fn can_mount(app: &AppSpec, stored: &AppSpec) -> bool {
     let is_declared = |path: &str| app.persistent_volumes().any(|it| it.container_path == path);
     app.backing_service() == stored.backing_service()
         && stored.persistent_volumes().all(|it| is_declared(&it.container_path))
+}
+
+/// Returns a retained volume that has later data than `backup`, and when the app stopped using it: the volume from
+/// before a move, or the one that a user has replaced with an older volume that no longer exists.
+pub fn newer_copy<'a>(
+    state: &'a State,
+    app: &App,
+    loss: Loss<'_>,
+    backup: Option<&DataSnapshot>,
+) -> Option<(&'a Reservation, Timestamp)> {
+    // With several instances, a restore would also have to name the volume that it replaces.
+    if app.instance_count() > 1 || state.active_volumes(app).count() + app.missing.len() > 1 {
+        return None;
+    }
+    let copies = state.reservations().filter(|copy| copy.app == app.id && !copy.has_disappeared).filter_map(|copy| {
+        let retention = copy.retention()?;
+        let has_same_data = match retention.reason {
+            RetentionReason::Moved => copy.data_id() == loss.data_id(),
+            RetentionReason::Replaced => matches!(loss, Loss::Disappeared(_)) && copy.id > loss.volume(),
+            _ => false,
+        };
+        (has_same_data && !state.node(&copy.node)?.is_lost()).then_some((copy.as_ref(), retention.since))
+    });
+    copies.filter(|(_, since)| backup.is_none_or(|backup| backup.taken < *since)).max_by_key(|(_, since)| *since)
 }
 
 /// Returns the best of the `usable` snapshots to replace a lost volume: its newest one, or else the snapshot that was

@@ -3,8 +3,7 @@
 use cluster::node_loss;
 use cluster::recovery::{self, Loss, Remedy};
 use cluster::scheduling::launch_hold::describe_missing;
-use cluster::{App, DataSnapshot, ImportOutcome, MissingCause, PathId, Reservation, RetentionReason, State};
-use std::sync::Arc;
+use cluster::{App, DataSnapshot, ImportOutcome, MissingCause, PathId, Reservation, State};
 use wire::v3::RecoveryStep;
 
 /// Returns the steps for the apps at or under `path`. `usable` has the snapshots that can be imported.
@@ -75,7 +74,8 @@ fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) 
         Loss::Disappeared(_) => ("data-missing", format!("its volume has disappeared from node {node}")),
         Loss::Occupied(..) => ("data-unreachable", format!("an orphan on node {node} still runs on its volume")),
     };
-    let backup = recovery::last_good_backup(state, app, loss, usable).map(|it| it.id().to_string());
+    let snapshot = recovery::last_good_backup(state, app, loss, usable);
+    let backup = snapshot.map(|it| it.id().to_string());
     let (command, mut advice) = match recovery::remedy(state, app, loss) {
         Remedy::AdoptOrphan(orphan) => {
             run(format!("ekiden node orphan adopt {orphan}"), "keep the container that has it")
@@ -94,7 +94,7 @@ fn data_step(state: &State, app: &App, loss: Loss<'_>, usable: &[DataSnapshot]) 
             "copy the data, after you have stopped the apps that write to it",
         ),
         Remedy::RemoveApp => run(format!("ekiden app remove {id}"), "remove the app, which has no data any more"),
-        Remedy::Import => import_advice(state, app, loss, backup.as_deref()),
+        Remedy::Import => import_advice(state, app, loss, snapshot),
     };
     // No container has the volume, which is also how an app looks that was removed after the cluster's backup.
     if matches!(loss, Loss::Missing(missing) if missing.cause == MissingCause::Unconfirmed) && app.instances.is_empty()
@@ -131,21 +131,9 @@ fn run(command: String, purpose: &str) -> (Option<String>, String) {
     (Some(command), advice)
 }
 
-/// Advises to import the last good backup, unless the volume itself can come back.
-fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&str>) -> (Option<String>, String) {
+/// Advises the newest copy of the data, a backup or a retained volume, unless the volume itself can come back.
+fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&DataSnapshot>) -> (Option<String>, String) {
     let (id, node) = (&app.id, loss.node());
-    let is_successor = |it: &&Arc<Reservation>| {
-        it.app == *id
-            && it.id > loss.volume()
-            && it.retention().is_some_and(|it| it.reason == RetentionReason::Replaced)
-    };
-    // A user has restored a volume that no longer exists, in place of a newer one.
-    if matches!(loss, Loss::Disappeared(_))
-        && app.instance_count() <= 1
-        && let Some(newer) = state.reservations().filter(is_successor).max_by_key(|it| it.id)
-    {
-        return run(format!("ekiden volume restore {}", newer.id), "return to the volume that it used before");
-    }
     let mut flags = String::new();
     if state.active_volumes(app).count() + app.missing.len() > 1 {
         flags = format!(" --volume {}", loss.volume());
@@ -165,7 +153,12 @@ fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&str>)
         }
         _ => String::new(),
     };
-    let Some(backup) = backup else {
+    if let Some((copy, since)) = recovery::newer_copy(state, app, loss, backup) {
+        let purpose = format!("return to the volume that it used until {}", wire::time::print(since));
+        let (command, advice) = run(format!("ekiden volume restore {}{flags}", copy.id), &purpose);
+        return (command, first + &advice);
+    }
+    let Some(backup) = backup.map(|snapshot| snapshot.id().to_string()) else {
         let none = format!("no connected node has a backup of it, and `ekiden data clear {id}{flags}` starts it empty");
         return (None, first + &none);
     };

@@ -168,6 +168,33 @@ async fn recovery_leads_back_to_the_newer_volume_after_a_vanished_one_was_restor
 }
 
 #[tokio::test]
+async fn recovery_prefers_a_later_backup_and_the_vanished_volume_is_restored_only_by_force() {
+    let world = setup().await;
+    let restore = async |body: Value| world.call("POST /v3/volumes/restore", body).await;
+    world.call("POST /v3/imports/shop/db", json!({ "empty": true })).await;
+    world.fake.settle();
+    let vanished = volumes(&world).await[0]["id"].clone();
+    restore(json!({ "volumes": [vanished] })).await;
+    world.fake.settle();
+    let backup = world.call("POST /v3/data", json!({ "app": "/shop/db" })).await.json()["id"].clone();
+    fail_start(
+        &world,
+        &vanished,
+        format!(
+            "volume {} {VOLUME_DISAPPEARED}: /data is missing. If the node's disk is not mounted, mount it",
+            vanished.as_str().unwrap()
+        ),
+    );
+
+    let steps = world.call("GET /v3/recovery", Value::Null).await.json();
+    assert_eq!(steps["steps"][0]["command"], format!("ekiden data import /shop/db {}", backup.as_str().unwrap()));
+    world.call("POST /v3/imports/shop/db", json!({ "snapshot": backup })).await;
+    world.fake.settle();
+    assert!(restore(json!({ "volumes": [vanished] })).await.text.contains("had disappeared"));
+    assert_eq!(restore(json!({ "volumes": [vanished], "force": true })).await.status, 200);
+}
+
+#[tokio::test]
 async fn failed_import_is_reported_for_a_day() {
     let world = setup().await;
     let error = async || world.call("GET /v3/apps/shop/db", Value::Null).await.json()["importError"].clone();

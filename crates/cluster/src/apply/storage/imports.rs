@@ -49,6 +49,7 @@ impl Applier<'_> {
         }
         self.change_app(id, |app| app.missing.iter_mut().for_each(|it| it.is_being_replaced = is_chosen(it.id)));
         for old in &previous {
+            self.remember_disappearance(old);
             self.stop_volume_user(old);
             self.set_volume_role(old.id, VolumeRole::Fallback);
             // If the node accepts no instances, placement creates the new volume on another one.

@@ -7,8 +7,8 @@ use crate::state::format_version::MISSING_VOLUMES;
 use model::gateway::{Route, ingress};
 use model::protocol::Observation;
 use model::{
-    App, AppId, AppSpec, ImageReference, Instance, InstanceId, MissingCause, MissingVolume, NodeId, PathId,
-    Reservation, RetentionReason, VolumeRole,
+    App, AppId, AppSpec, FailureCode, ImageReference, Instance, InstanceId, MissingCause, MissingVolume, NodeId,
+    PathId, Reservation, RetentionReason, VolumeRole,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -54,6 +54,16 @@ impl Applier<'_> {
         let Some(volume) = self.state.outdated_volume(instance, observation) else { return false };
         self.put_volume(Reservation { has_disappeared: observation.volume_missing, ..Reservation::clone(volume) });
         true
+    }
+
+    /// Marks a volume whose last start found it missing, since the app's record of that failure is about to be reset.
+    pub(crate) fn remember_disappearance(&mut self, volume: &Reservation) {
+        let code = self.state.apps.get(&volume.app).and_then(|app| app.last_failure.as_ref()?.code.as_ref());
+        let has_failed = matches!(code, Some(FailureCode::VolumeDisappeared { volume: id, .. }) if *id == volume.id);
+        let is_running = volume.holder.and_then(|id| self.state.instances.get(&id)).is_some_and(|it| it.is_running());
+        if has_failed && !is_running {
+            self.put_volume(Reservation { has_disappeared: true, ..volume.clone() });
+        }
     }
 
     /// Gives a volume back to the app that waits for it, after its removed node has joined again.

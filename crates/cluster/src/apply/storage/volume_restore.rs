@@ -49,6 +49,12 @@ impl Applier<'_> {
         };
         for (volume, _) in &volumes {
             self.check_mounted(volume, &spec)?;
+            if volume.has_disappeared && !force {
+                let (id, node) = (volume.id, &volume.node);
+                return conflict(format!(
+                    "volume {id} had disappeared from node {node}; if you have put it back, add `--force`"
+                ));
+            }
         }
         let taken: Vec<Arc<Reservation>> =
             volumes.iter().map(|it| Arc::clone(&it.0)).filter(|it| it.is_active()).collect();

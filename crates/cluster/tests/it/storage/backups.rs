@@ -515,3 +515,12 @@ proptest! {
         prop_assert_eq!(stored, [1, 2, 3, 4]);
     }
 }
+
+#[test]
+fn store_is_listed_again_soon_until_its_node_responds_or_is_lost() {
+    let mut world = World::new(hourly(1));
+    world.seen.stores.clear();
+    assert_eq!(world.report(MINUTE).check_at, Timestamp(MINUTE + 1_000));
+    world.cluster.submit(Command::MarkLost { node: NodeId::new("n1") }).unwrap();
+    assert_eq!(world.report(MINUTE).check_at, Timestamp(6 * MINUTE));
+}

@@ -211,6 +211,22 @@ fn scale_down_keeps_the_oldest_data_after_it_has_moved() {
 }
 
 #[test]
+fn volume_from_before_the_move_is_advised_if_the_new_node_is_lost_before_a_backup() {
+    let (mut cluster, source) = copying();
+    finish(&mut cluster);
+    cluster.submit(Command::MarkLost { node: NodeId::new("n2") }).unwrap();
+    let loss = recovery::losses(&cluster.state, cluster.app(DB))[0];
+    assert_eq!(recovery::newer_copy(&cluster.state, cluster.app(DB), loss, None).unwrap().0.id, source);
+    change(
+        &mut cluster,
+        VolumeChange::Restore { volumes: vec![source], app: id(DB), replace: Vec::new(), force: true },
+    )
+    .unwrap();
+    cluster.settle();
+    assert_eq!(in_use(&cluster), [source]);
+}
+
+#[test]
 fn consolidation_frees_a_node_with_a_volume_only_if_it_may_move_it() {
     let cluster = running(database(1));
     for move_volumes in [false, true] {

@@ -125,7 +125,9 @@ impl ImportOptions {
         let losses = recovery::fetch(session, &app).await.unwrap_or_default();
         let loss = losses.iter().find(|step| step.id == app).map(|step| step.kind.as_str());
         if list.volumes.iter().any(|it| it.app == app && matches!(it.status.as_str(), "in-use" | "unused")) {
-            volume::notice::replaced(session, &app, list.retention_seconds);
+            if loss != Some("data-missing") {
+                volume::notice::replaced(session, &app, list.retention_seconds);
+            }
             if !self.yes {
                 session.confirm(&format!("Replace the data of {app}?"))?;
             }

@@ -24,7 +24,7 @@ pub struct Restore {
     /// Replace this volume, if the app uses several
     #[arg(long, value_name = "VOLUME", value_parser = text::id)]
     replace: Vec<String>,
-    /// Continue even if the old instance may still be running on a lost or degraded node
+    /// Continue even if the old instance may still be running on a lost or degraded node, or the volume had disappeared
     #[arg(long)]
     force: bool,
     /// Wait until the app is healthy on the restored volumes
