@@ -69,7 +69,7 @@ async fn classifies_exit_reasons() {
     let (scheduler, dir) = (Scheduler::new().await, tempfile::tempdir().unwrap());
     let _agent = RunningAgent::new(scheduler.args(dir.path()));
     let mut missing = app("true");
-    missing.run.image = "ekiden-no-such-image:1".into();
+    missing.run.image = "127.0.0.1:1/no-such-image:1".into();
     let taken = std::net::TcpListener::bind(("0.0.0.0", free_port())).unwrap();
     let mut bad_volume = app("true");
     bad_volume.run.volumes = vec![model::Volume::Host(model::HostVolume {
@@ -86,9 +86,9 @@ async fn classifies_exit_reasons() {
         (app("exit 0"), TerminationKind::Finished, "exited with code 0"),
         (app("exit 3"), TerminationKind::Failed, "exited with code 3"),
         (oom, TerminationKind::OutOfMemory, "killed by the kernel"),
-        (missing, TerminationKind::NotStarted, "image ekiden-no-such-image:1"),
+        (missing, TerminationKind::NotStarted, "image 127.0.0.1:1/no-such-image:1"),
         (app("sleep 1000"), TerminationKind::NotStarted, "address already in use"),
-        (bad_volume, TerminationKind::NotStarted, "volumes_allowed: none"),
+        (bad_volume, TerminationKind::NotStarted, "volume '/etc'"),
         (no_program, TerminationKind::NotStarted, "no such file or directory"),
     ];
     let mut launched = Vec::new();

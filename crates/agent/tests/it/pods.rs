@@ -114,14 +114,14 @@ async fn failed_pod_leaves_no_containers() {
         edit(&mut spec.run.pod.as_mut().unwrap().containers[1]);
         scheduler.launch(spec)
     };
-    let no_image = with(|it| it.image = "ekiden-no-such-image:1".into());
+    let no_image = with(|it| it.image = "127.0.0.1:1/no-such-image:1".into());
     let no_name = with(|it| it.image = String::new());
     let no_program = with(|it| {
         it.command = Some(PodCommand::Argv { argv: vec!["/bin/none".into()], override_entrypoint: true });
     });
     let no_volume = with(|it| it.mounts[0].volume = "none".into());
     for (it, message) in [
-        (&no_image, "image ekiden-no-such-image:1"),
+        (&no_image, "image 127.0.0.1:1/no-such-image:1"),
         (&no_name, "container side of pod /test/web has no image"),
         (&no_program, "container side: "),
         (&no_volume, "container 'side' mounts volume 'none'"),
