@@ -112,7 +112,7 @@ fn service() -> Value {
         "backup" | "place" => short(it),
         "env" => json!({ "type": "object" }),
         "cpus" => number(),
-        "version" | "mem" | "size" | "user" => text_or_number(),
+        "version" | "mem" | "size" | "user" | "restoreAfter" => text_or_number(),
         _ => text(),
     });
     either(&[text(), service, json!({ "type": "null" })])

@@ -85,6 +85,12 @@ pub enum Rejected {
         /// What would change.
         what: &'static str,
     },
+    /// A definition no longer declares a persistent volume that holds data, or changes its mode.
+    #[error(
+        "App '{app}' has data in its volume '{volume}', which the new definition drops or changes. To return to a \
+         version from before that volume, deploy its image with the volume still declared."
+    )]
+    DropsVolume { app: AppId, volume: String },
     /// Another app uses this non-shared external volume.
     #[error("External volume '{volume}' is already used by app '{app}' and is not shared.")]
     VolumeTaken {

@@ -151,11 +151,15 @@ pub fn choose_target(
         return check(node).map(|()| node.clone());
     }
     let others = || after.nodes().filter(|node| *node.id() != source.node);
-    if let Some(best) = rules.best_node(others().map(AsRef::as_ref).filter(|node| check(node.id()).is_ok())) {
+    let suitable = || others().map(AsRef::as_ref).filter(|node| check(node.id()).is_ok());
+    // The node of a failed move may lack rsync, the image or free space, none of which the state shows.
+    let failed = app.volume_move.as_ref().filter(|last| matches!(last.phase, MovePhase::Failed(_)));
+    let untried = suitable().filter(|node| failed.is_none_or(|last| last.to != *node.id()));
+    if let Some(best) = rules.best_node(untried).or_else(|| rules.best_node(suitable())) {
         return Ok(best.id().clone());
     }
     let closest = others().max_by_key(|node| node.is_schedulable());
     let example = closest.and_then(|node| check(node.id()).err());
     let example = example.map_or_else(|| "the cluster has only one".to_owned(), |rejected| rejected.to_string());
-    Err(Rejected::VolumeConflict(format!("no other node can take volume {} of {id}: {example}", source.id)))
+    Err(Rejected::VolumeConflict(format!("no other node can take the volume of {id}: {example}")))
 }

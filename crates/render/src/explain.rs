@@ -10,6 +10,7 @@ use cluster::scheduling::explain;
 use cluster::scheduling::explain::Waiting;
 use cluster::scheduling::launch_hold::LaunchHold;
 use cluster::scheduling::status::{self, StatusKind};
+use cluster::volume_moves::choose_target;
 use cluster::{
     App, AppVersion, ClusterTime, Condition, Constraint, Deployment, Failure, Goal, Health, Instance, InstanceId, Node,
     NodeId, NodeStatus, State, StopReason, Trust,
@@ -86,15 +87,23 @@ pub fn drain(state: &State, node: &NodeId, it: &DrainPreview) -> v3::Drain {
         to: to.iter().map(|(node, n)| (node.to_string(), *n)).collect(),
     });
     let stays = it.stays.iter().map(|Unmovable { app, n, why }| {
-        let has_volumes = *why == UnmovableReason::Volume;
+        let volumes = state.app(app).into_iter().flat_map(|app| state.active_volumes(app));
+        let mut here = volumes.filter(|volume| volume.node == *node && *why == UnmovableReason::Volume);
+        let is_moving = state.app(app).is_some_and(|app| app.running_move().is_some());
+        let obstacle =
+            here.find_map(|volume| choose_target(state, volume, None, state.moment()).err().filter(|_| !is_moving));
+        let can_move_volumes = *why == UnmovableReason::Volume && obstacle.is_none();
         let (why, remedies) = match why {
-            UnmovableReason::Volume => ("its volumes are on this node".to_owned(), &[][..]),
+            UnmovableReason::Volume => {
+                let obstacle = obstacle.map(|rejected| format!(", and {rejected}")).unwrap_or_default();
+                (format!("its volumes are on this node{obstacle}"), &[][..])
+            }
             UnmovableReason::Job => ("it is a job and runs to completion".to_owned(), &[][..]),
             UnmovableReason::NoCapacity(refused, remedies) => (placement_failure(refused, node), &remedies[..]),
         };
         let live = state.live_app(app);
         let suggestions = live.iter().flat_map(|app| remedies.iter().map(|it| suggestion(app, it))).collect();
-        v3::BlockedDrain { app: app.to_string(), instances: *n, why, has_volumes, suggestions }
+        v3::BlockedDrain { app: app.to_string(), instances: *n, why, can_move_volumes, suggestions }
     });
     v3::Drain { moves: moves.collect(), stays: stays.collect() }
 }

@@ -2402,8 +2402,8 @@ export interface Stay {
   instances: number;
   /** The reason. */
   why: string;
-  /** Whether they stay because of their volumes, which `POST /v3/moves` can move. */
-  has_volumes?: boolean;
+  /** Whether they stay only because of their volumes, which `POST /v3/moves` can move. */
+  can_move_volumes?: boolean;
   /** Definition changes that would let them move, smallest first. */
   suggestions?: Suggestion[];
 }

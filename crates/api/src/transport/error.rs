@@ -312,6 +312,7 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::Cyclic
         | Rejected::TooDeep { .. }
         | Rejected::Resident { .. }
+        | Rejected::DropsVolume { .. }
         | Rejected::ServiceTaken(_)
         | Rejected::RouteTaken { .. }
         | Rejected::OtherEnvironment(_)

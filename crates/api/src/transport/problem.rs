@@ -195,7 +195,7 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::KeyTaken { .. } => Code::KeyTaken,
         Rejected::Cyclic => Code::Cyclic,
         Rejected::TooDeep { .. } => Code::TooDeep,
-        Rejected::Resident { .. } => Code::Resident,
+        Rejected::Resident { .. } | Rejected::DropsVolume { .. } => Code::Resident,
         Rejected::VolumeTaken { .. } => Code::VolumeTaken,
         Rejected::NoVolume { .. } => Code::NoVolume,
         Rejected::VolumeConflict(_) => Code::VolumeConflict,

@@ -184,3 +184,10 @@ fn operators_add_types_and_override_images() {
     assert_eq!(apps["/shop/bus"]["container"]["docker"]["image"], "nats:2");
     assert_eq!(apps["/shop/web"]["env"]["NATS_URL"], "nats://bus");
 }
+
+#[test]
+fn service_can_restore_itself_after_a_node_loss() {
+    let used = "{ db: { type: postgres, backup: { schedule: '@daily' }, onNodeLoss: restore, restoreAfter: 2m } }";
+    let labels = &apps(&web(used))["/shop/db"]["labels"];
+    assert_eq!([&labels["EKIDEN_ON_NODE_LOSS"], &labels["EKIDEN_RESTORE_AFTER"]], ["restore", "120"]);
+}

@@ -140,9 +140,9 @@ pub struct BlockedDrain {
     pub instances: u32,
     /// The reason.
     pub why: String,
-    /// Whether they stay because of their volumes, which `POST /v3/moves` can move.
+    /// Whether they stay only because of their volumes, which `POST /v3/moves` can move.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_volumes: bool,
+    pub can_move_volumes: bool,
     /// Definition changes that would let them move, smallest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub suggestions: Vec<Suggestion>,

@@ -185,6 +185,8 @@ impl State {
         let (free, needed) = (node.free().disk_bytes, source.disk_bytes);
         if source.node == *to {
             conflict(format!("volume {} is already on node {to}", source.id))
+        } else if node.is_lost() {
+            conflict(format!("node {to} is lost"))
         } else if !node.is_schedulable() {
             conflict(format!("node {to} accepts no new instances; see `ekiden node show {to}`"))
         } else if !node.description.copies_volumes() {

@@ -23,8 +23,8 @@ impl Applier<'_> {
             if !may_resize {
                 return Err(Rejected::Resident { app: spec.id.clone(), what: "they" });
             }
-            if !keeps_volumes(stored, spec) {
-                return Err(Rejected::Resident { app: spec.id.clone(), what: "their names and modes" });
+            if let Some(dropped) = stored.persistent_volumes().find(|volume| !declares(spec, volume)) {
+                return Err(Rejected::DropsVolume { app: spec.id.clone(), volume: dropped.container_path.clone() });
             }
             for volume in self.state.volumes_with_disk(app) {
                 let needed = growth.entry(&volume.node).or_default();
@@ -69,9 +69,6 @@ impl State {
     }
 }
 
-fn keeps_volumes(before: &AppSpec, after: &AppSpec) -> bool {
-    let is_kept = |old: &PersistentVolume| {
-        after.persistent_volumes().any(|new| new.container_path == old.container_path && new.mode == old.mode)
-    };
-    before.persistent_volumes().all(is_kept)
+fn declares(spec: &AppSpec, volume: &PersistentVolume) -> bool {
+    spec.persistent_volumes().any(|own| own.container_path == volume.container_path && own.mode == volume.mode)
 }

@@ -154,6 +154,18 @@ fn unsuitable_targets_are_rejected_and_change_nothing() {
 }
 
 #[test]
+fn next_attempt_prefers_a_node_on_which_the_move_has_not_failed() {
+    let (mut cluster, source) = copying();
+    step(&mut cluster, MoveStep::Fail(MoveFailure::Copy("rsync is not installed".to_owned()))).unwrap();
+    let choose = |cluster: &Cluster| {
+        choose_target(&cluster.state, cluster.state.reservation(source).unwrap(), None, cluster.state.moment()).unwrap()
+    };
+    assert_eq!(choose(&cluster).as_str(), "n3");
+    cordon(&mut cluster, "n3");
+    assert_eq!(choose(&cluster).as_str(), "n2");
+}
+
+#[test]
 fn copies_until_the_rest_is_small_or_no_longer_shrinks() {
     let (cluster, _) = copying();
     for (passes, stops) in [

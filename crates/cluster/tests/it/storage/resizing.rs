@@ -30,7 +30,7 @@ fn app_keeps_its_volumes_and_reserves_their_new_size() {
 fn change_that_leaves_data_behind_or_does_not_fit_is_rejected() {
     let mut cluster = with_database(1, 2);
     for wanted in [&[][..], &[("/renamed", 100)]] {
-        assert!(matches!(cluster.put(with_volumes(wanted)), Err(Rejected::Resident { .. })), "{wanted:?}");
+        assert!(matches!(cluster.put(with_volumes(wanted)), Err(Rejected::DropsVolume { .. })), "{wanted:?}");
     }
     assert_conflict(cluster.put(with_volumes(&[("/data", 60_000)])), "ekiden volume move /db");
     assert_eq!(reserved_mib(&cluster), 200);

@@ -5,6 +5,7 @@ mod checks;
 mod isolation;
 mod local;
 mod routes;
+mod volumes;
 
 use crate::client::remote::Request;
 use crate::client::session::Session;
@@ -62,6 +63,7 @@ impl Doctor {
             seen.gateways = gateways.map(|it| it.0.gateways).unwrap_or_default();
             seen.apps = apps.map(|it| it.0.apps).unwrap_or_default();
             seen.data_backups = crate::commands::apps::data::backups::fetch_list(session, "/").await;
+            seen.volumes = crate::commands::apps::volume::fetch(session, "/").await.unwrap_or_default().volumes;
             match crate::commands::apps::data::recovery::fetch(session, "/").await {
                 Ok(steps) => seen.recovery = steps,
                 Err(err) => seen.unchecked.push(("recovery", err.message.into())),

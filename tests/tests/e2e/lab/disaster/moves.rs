@@ -1,7 +1,7 @@
 //! Volumes that move between hosts under continuous writes and faults, and an app that restores itself.
 
 use super::Drill;
-use crate::harness::cluster::{list, text};
+use crate::harness::cluster::list;
 use crate::harness::{eventually, seconds};
 use crate::lab::{N, lab_command};
 
@@ -9,13 +9,23 @@ use crate::lab::{N, lab_command};
 #[ignore = "needs the lab hosts and disrupts them: make disaster"]
 fn moves_keep_every_row() {
     Drill::run(|drill| {
+        let verified = drill.verify_last_backup();
         drill.retire_and_reboot(drill.host_of(&drill.postgres));
         drill.move_through_power_cuts();
-        drill.restore_without_an_operator();
+        drill.restore_without_an_operator(verified);
     });
 }
 
 impl Drill<'_> {
+    /// Verifies the newest backup of SQLite, and returns its time.
+    fn verify_last_backup(&self) -> u64 {
+        let taken = self.last_backup(&self.sqlite);
+        let verify = format!("ekiden data verify {}@{}", self.sqlite.app, model::Timestamp(taken));
+        // The node may still be verifying another app's first backup.
+        eventually("the backup is verified", seconds(180), || self.operator.attempt(&verify));
+        taken
+    }
+
     /// Empties a host, and reboots it while nothing needs it.
     fn retire_and_reboot(&self, host: u64) {
         self.operator.run(&format!("ekiden node drain machine-{host} --move-volumes"));
@@ -66,20 +76,15 @@ impl Drill<'_> {
         });
     }
 
-    /// Loses the host of an app with `onNodeLoss: restore`, whose verified backup is from before its last move.
-    fn restore_without_an_operator(&self) {
+    /// Loses the host of an app with `onNodeLoss: restore`, which has moved since the backup at `verified`.
+    fn restore_without_an_operator(&self, verified: u64) {
         let (app, host) = (self.sqlite.app, self.host_of(&self.sqlite));
         for other in self.stores_on(host).into_iter().filter(|store| store.app != app) {
             self.operator.run(&format!("ekiden volume move {}", other.app));
         }
         let labels = "labels.EKIDEN_ON_NODE_LOSS=restore labels.EKIDEN_RESTORE_AFTER=10";
         self.operator.run(&format!("ekiden app update {app} {labels} --wait"));
-        let verified = eventually("a backup is verified", seconds(180), || {
-            let snapshots = self.operator.json("ekiden data list");
-            let passed = list(&snapshots).find(|it| it["app"] == app && it["verification"]["status"] == "passed");
-            passed.and_then(|it| wire::time::parse(text(&it["taken"]))).ok_or_else(|| snapshots.to_string())
-        });
-        self.sqlite.importing(verified.0, || {
+        self.sqlite.importing(verified, || {
             lab_command(&format!("off {host}"));
             eventually("the lost volume is set aside", seconds(180), || {
                 let volumes = self.operator.json(&format!("ekiden volume list {app}"));

@@ -90,13 +90,13 @@ impl Drain {
             session.note(&format!("{}  moves to {}", it.app, to.collect::<Vec<_>>().join(", ")));
         }
         for it in &plan.stays {
-            if it.has_volumes && self.move_volumes {
+            if it.can_move_volumes && self.move_volumes {
                 session.note(&format!("{}  moves with its volumes", it.app));
                 continue;
             }
             let n = text::count(it.instances as usize, "instance");
             session.note_toned("! ", Tone::Busy, &format!("{}  {n} cannot move: {}", it.app, it.why));
-            if it.has_volumes {
+            if it.can_move_volumes {
                 session.note(&format!("   `ekiden node drain {} --move-volumes` moves them too", self.id));
             }
             if let Some(first) = it.suggestions.first() {

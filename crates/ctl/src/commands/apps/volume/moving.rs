@@ -75,7 +75,7 @@ pub(crate) async fn evacuate(session: &mut Session<'_>, node: &str) -> Result<()
     let mut volumes: Vec<&StoredVolume> = list.volumes.iter().filter(|volume| is_movable(volume)).collect();
     // An app moves one volume at a time.
     volumes.sort_by_key(|volume| volume.moving_to.is_none());
-    let mut first_error = None;
+    let mut failure = None;
     for volume in volumes {
         let result = match start(session, volume, None).await {
             Ok(started) => follow(session, started, None).await,
@@ -84,10 +84,12 @@ pub(crate) async fn evacuate(session: &mut Session<'_>, node: &str) -> Result<()
         };
         if let Err(error) = result {
             session.note_toned("! ", Tone::Busy, &format!("{}  {}", volume.app, error.message));
-            first_error.get_or_insert(error);
+            failure.get_or_insert(error.kind);
         }
     }
-    first_error.map_or(Ok(()), |error| Err(error.detail(format!("{node} stays cordoned"))))
+    let Some(kind) = failure else { return Ok(()) };
+    Err(Error::new(kind, format!("not all volumes have left {node}, which stays cordoned"))
+        .hint("fix the cause and run the command again"))
 }
 
 /// Returns whether a volume is one of an app's own.
@@ -135,6 +137,8 @@ async fn start(session: &mut Session<'_>, volume: &StoredVolume, to: Option<&str
 /// Waits until the move has ended and the app is healthy again.
 async fn follow(session: &mut Session<'_>, started: VolumeMove, timeout: Option<Duration>) -> Result<()> {
     let begun = Instant::now();
+    let cancel = format!("ekiden volume move {} --cancel", started.app);
+    session.note(&format!("the move continues if you interrupt this command; `{cancel}` cancels it"));
     let ended = poll(session, started, timeout).await?;
     let VolumeMove { app, from, to, .. } = &ended;
     if ended.status != "succeeded" {
@@ -142,13 +146,16 @@ async fn follow(session: &mut Session<'_>, started: VolumeMove, timeout: Option<
             Some(error) => Error::new(Kind::Failed, format!("the move of {app} to {to} failed: {error}")),
             None => Error::new(Kind::Superseded, format!("the move of {app} to {to} was cancelled")),
         };
-        return Err(error.detail("the app was not given the copy").hint(format!("run `ekiden status {app}`")));
+        let hint = "fix the cause and run the command again; without `--to`, it prefers another node";
+        let error = error.detail("the app was not given the copy");
+        return Err(if ended.error.is_some() { error.hint(hint) } else { error });
     }
     let (old, volumes) = (short(&ended.source), super::fetch(session, app).await?.volumes);
     let is_retained = volumes.iter().any(|volume| volume.id == ended.source && volume.status == "retained");
     if !super::wait_until_healthy(session, app, timeout.unwrap_or(START_TIMEOUT)).await? {
         let error = Error::new(Kind::TimedOut, format!("the volume is on {to}, but {app} is not healthy yet"));
-        return Err(error.hint(format!("run `ekiden explain {app}`")));
+        let back = format!("ekiden volume move {} --to {from}", short(&ended.target));
+        return Err(error.hint(format!("run `ekiden explain {app}`; `{back}` moves it back")));
     }
     session.note_toned("✓ ", Tone::Good, &format!("{app} has its volume on {to}  {}", text::duration(begun.elapsed())));
     if is_retained {
@@ -170,12 +177,16 @@ async fn poll(session: &mut Session<'_>, mut current: VolumeMove, timeout: Optio
             let hint = format!("`ekiden volume move {app}` follows it; `ekiden volume move {app} --cancel` cancels it");
             break Err(Error::new(Kind::TimedOut, what).hint(hint));
         }
-        progress.show(session, &[describe(&current)], &[]);
+        let line = describe(&current, session.draws_data_in_place());
+        progress.show(session, &[line], &[]);
         tokio::time::sleep(session.intervals().poll).await;
         match session.request::<VolumeMove>(Request::get(path(&app))).await {
             Ok((now, _)) if now.target == current.target => current = now,
             Ok(_) => break Err(Error::new(Kind::Superseded, format!("a newer move of {app} has started"))),
             Err(error) if matches!(error.kind, Kind::Unreachable | Kind::Temporary) => {}
+            Err(error) if error.kind == Kind::NotFound => {
+                break Err(Error::new(Kind::Superseded, format!("{app} was removed, which cancelled its move")));
+            }
             Err(error) => break Err(error),
         }
     };
@@ -183,12 +194,14 @@ async fn poll(session: &mut Session<'_>, mut current: VolumeMove, timeout: Optio
     result
 }
 
-fn describe(current: &VolumeMove) -> String {
+/// Describes the progress. In a log, where each change adds a line, it advances in tenths.
+fn describe(current: &VolumeMove, is_terminal: bool) -> String {
     let phase = if current.status == "finishing" { "copying the last changes" } else { "copying while the app runs" };
     match (&current.waiting, current.received_bytes.zip(current.changed_bytes)) {
         (Some(reason), _) => reason.clone(),
         (None, Some((received, changed))) if received > 0 => {
-            format!("{phase}: {} of {}", text::bytes(received.min(changed)), text::bytes(changed))
+            let step = if is_terminal { 1 } else { (changed / 10).max(1) };
+            format!("{phase}: {} of {}", text::bytes(received.min(changed) / step * step), text::bytes(changed))
         }
         _ => phase.to_owned(),
     }

@@ -42,6 +42,7 @@ pub(super) struct ClusterData {
     pub(super) routes: v3::RouteList,
     pub(super) gateways: Vec<v3::Gateway>,
     pub(super) data_backups: v3::BackupList,
+    pub(super) volumes: Vec<v3::StoredVolume>,
     pub(super) recovery: Vec<v3::RecoveryStep>,
     pub(super) certificates: Vec<v3::Certificate>,
     /// The isolated apps that publish ports, each with its environment or isolated group.
@@ -95,17 +96,17 @@ pub(super) struct Finding {
 }
 
 /// Collects the problems that one check finds.
-struct Check {
+pub(super) struct Check {
     name: &'static str,
-    findings: Vec<Finding>,
+    pub(super) findings: Vec<Finding>,
 }
 
 impl Check {
-    const fn new(name: &'static str) -> Self {
+    pub(super) const fn new(name: &'static str) -> Self {
         Self { name, findings: Vec::new() }
     }
 
-    fn add(&mut self, status: Severity, what: impl Into<String>, remedy: impl Into<String>) {
+    pub(super) fn add(&mut self, status: Severity, what: impl Into<String>, remedy: impl Into<String>) {
         let (check, what, remedy) = (self.name, what.into(), Some(remedy.into()));
         self.findings.push(Finding { check, status, what, remedy });
     }
@@ -204,6 +205,7 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     all.extend(seen.queue.iter().flat_map(|it| app_health(it, seen)));
     all.extend(certificates(seen));
     all.extend(data_backups(&seen.data_backups));
+    all.extend(super::volumes::volumes(&seen.volumes));
     all.extend(dropped_settings(seen));
     all.extend(isolation(seen));
     all.extend(route_health(seen));
