@@ -115,6 +115,15 @@ pub fn check(app: &App) -> Vec<Diagnostic> {
     }
 }
 
+/// Returns a server's warnings about the labels of a valid app, such as a misspelled setting. They are never errors,
+/// because earlier releases accept any label.
+pub fn label_warnings(app: &App) -> Vec<Diagnostic> {
+    let Value::Object(definition) = app.definition.to_json() else { return Vec::new() };
+    let warnings = definition::check(&definition).map(|(_, warnings)| warnings).unwrap_or_default();
+    let of_labels = warnings.iter().filter(|warning| !warning.has_no_effect && warning.path.contains("/labels/"));
+    of_labels.map(|warning| Diagnostic::new(app.definition.position_of(&warning.path), &warning.message)).collect()
+}
+
 impl App {
     /// Maps a server error at a definition path to its position in the file.
     pub fn diagnostic_at(&self, path: &str, error: &str) -> Diagnostic {

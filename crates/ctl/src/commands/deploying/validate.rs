@@ -32,6 +32,9 @@ impl Validate {
             let source = file::apps(session, &name, &self.reading)?;
             let faults: Vec<Diagnostic> = source.apps().iter().flat_map(appfile::check).collect();
             file::report_diagnostics(session, &source, faults, self.reading.care.lenient)?;
+            for warning in source.apps().iter().flat_map(appfile::label_warnings) {
+                session.note_toned("warning: ", Tone::Busy, &warning.line(&source.file));
+            }
             let builds = Builds::find(session, std::slice::from_ref(&source), |_| true)?;
             let ids: Vec<_> = source.apps().iter().map(|it| it.id.clone()).collect();
             let output = format!("{}  {}: {}", source.file, text::count(ids.len(), "app"), ids.join(", "));

@@ -57,6 +57,19 @@ error: no file given, and no ekiden.yaml in this directory
 }
 
 #[tokio::test]
+async fn validate_warns_about_a_misspelled_setting_label_of_an_app_or_a_port() {
+    for (fields, nearest) in [
+        ("labels: { EKIDEN_BACKUP_SCHEDUL: '@daily' }", "EKIDEN_BACKUP_SCHEDULE"),
+        ("ports: { http: { port: 80, labels: { EKIDEN_PUBLSH: 'false' } } }", "EKIDEN_PUBLISH"),
+    ] {
+        let (_dir, user) = user(&[("a.yaml", &format!("id: /demo/web\nimage: web\n{fields}\n"))]);
+        let seen = user.run("", "validate a.yaml").await;
+        assert!(seen.contains("warning: a.yaml:3:") && seen.contains(&format!("did you mean {nearest}?")), "{seen}");
+        assert!(seen.ends_with("-- exit 0\n"), "{seen}");
+    }
+}
+
+#[tokio::test]
 async fn unknown_field_is_an_error_unless_lenient() {
     let (_dir, user) = user(&[("a.yaml", "id: /demo/web\ncmd: x\ninstnaces: 3\n")]);
     for command in ["deploy", "validate", "convert", "app add"] {
