@@ -166,6 +166,10 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     crash["args"] = json!(["--exit-after-ms", "1"]);
     crash["healthChecks"] = json!([]);
     cluster.post("/v2/apps", &crash);
+    let mut files = web("/watch/files", 1);
+    files["container"]["volumes"] = json!([{ "containerPath": "data", "mode": "RW", "persistent": { "size": 16 } }]);
+    files.as_object_mut().expect("an app").remove("upgradeStrategy");
+    cluster.post("/v2/apps", &files);
     cluster.put("/watch/web", &json!({ "env": { "AGAIN": "1" } }));
 
     let all: BTreeMap<String, String> = DASHBOARDS.iter().flat_map(|it| queries(it)).collect();
