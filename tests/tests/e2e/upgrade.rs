@@ -5,11 +5,12 @@
 
 mod without_certificates;
 
-use crate::harness::cluster::Task;
+use crate::harness::cluster::{Cluster, Task};
 use crate::harness::process::run;
 use crate::harness::wait::print_measurement;
 use crate::harness::world::World;
-use crate::harness::{Tool, docker, have, http, web};
+use crate::harness::{Tool, docker, eventually, have, http, seconds, web};
+use serde_json::json;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
@@ -54,6 +55,7 @@ fn upgrade_and_downgrade_fail_no_request() {
         });
         let upgraded = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             world.upgrade_server(0, true);
+            write_until_states_agree(&members);
             world.upgrade_server(1, true);
             // A downgrade still works, because nothing has been written in a newer format yet.
             world.upgrade_server(1, false);
@@ -62,6 +64,10 @@ fn upgrade_and_downgrade_fail_no_request() {
             world.upgrade_agent(0);
             world.wait_for_nodes(1);
             members[2].deploy(&web("/later", 1));
+            // Servers compare at most once a minute, which a mere restart does not justify waiting for.
+            if std::env::var_os("EKIDEN_BEFORE").is_some() {
+                write_until_states_agree(&members);
+            }
         }));
         over.store(true, Ordering::Relaxed);
         let n_asked = prober.join().expect("every request succeeds");
@@ -71,6 +77,47 @@ fn upgrade_and_downgrade_fail_no_request() {
     print_measurement("requests served during an upgrade", n_asked);
     let after = docker::running(&world.id);
     assert!(containers.iter().all(|(id, since)| after.get(id) == Some(since)), "{containers:?} {after:?}");
+}
+
+/// Writes definitions with settings through every server, until the servers have compared checksums of a state that
+/// has some of them. Asserts that the checksums are equal.
+fn write_until_states_agree(members: &[Cluster; 3]) {
+    let read_state = || {
+        let response = http::get(members[0].http, "/v3/snapshot").map_err(|error| error.to_string())?;
+        control::snapshot::read(&response.body).map(|snapshot| snapshot.state).map_err(|error| error.to_string())
+    };
+    let mut n_written = 0;
+    let mut write = || {
+        for member in members.iter().cycle().take(12) {
+            n_written += 1;
+            let labels = json!({
+                "team": "shop",
+                "EKIDEN_INGRESS_0_HOST": "written.test",
+                "EKIDEN_INGRESS_0_TLS": "off",
+                "EKIDEN_DRAIN_TIMEOUT": format!("0{n_written}"),
+                "EKIDEN_AUTOSCALE_MAX": "3",
+                "EKIDEN_AUTOSCALE_CPU": "70",
+                "EKIDEN_MISSPELLED": "kept",
+            });
+            let mut app = web("/written", 0);
+            app["labels"] = labels;
+            member.put("/written?force=true", &app);
+        }
+    };
+    write();
+    let written_at = eventually("the state is read", seconds(30), read_state).index();
+    let sums = eventually("all servers report a checksum", seconds(120), || {
+        write();
+        std::thread::sleep(Duration::from_millis(500));
+        let last = read_state()?.comparison().clone();
+        if last.index > written_at && last.sums.len() == members.len() {
+            Ok(last.sums)
+        } else {
+            Err(format!("{last:?}"))
+        }
+    });
+    assert!(sums.values().all(|sum| Some(sum) == sums.values().next()), "{sums:?}");
+    print_measurement("servers with equal state checksums", sums.len());
 }
 
 /// Sends a request like a client with a server list, trying the next server if a connection is refused. A truncated or
