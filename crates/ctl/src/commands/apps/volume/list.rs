@@ -40,7 +40,7 @@ impl List {
 
 /// The table of `volume list` and `app show`.
 pub(crate) fn table(session: &Session<'_>, volumes: &[StoredVolume]) -> Table {
-    let mut table = Table::new(&["VOLUME", "APP", "NODE", "PATH", "SIZE", "USED", "STATUS", "INSTANCE", "EXPIRES"]);
+    let mut table = Table::new(&["VOLUME", "APP", "NODE", "PATH", "SIZE", "STATUS", "INSTANCE", "EXPIRES", "USED"]);
     let id = |id: &str| Cell::from(if session.is_wide() { id } else { short(id) });
     for it in volumes {
         let detail = it.reason.clone().or_else(|| Some(format!("moving to {}", it.moving_to.as_ref()?)));
@@ -52,10 +52,10 @@ pub(crate) fn table(session: &Session<'_>, volumes: &[StoredVolume]) -> Table {
             (&it.node).into(),
             it.paths.join(",").into(),
             text::mebibytes(it.size.0).into(),
-            it.used_bytes.map_or_else(|| "-".to_owned(), text::bytes).into(),
             status.into(),
             id(it.instance.as_deref().unwrap_or("-")),
             expires.into(),
+            it.used_bytes.map_or_else(|| "-".to_owned(), text::bytes).into(),
         ]);
     }
     table
