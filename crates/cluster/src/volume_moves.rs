@@ -1,7 +1,7 @@
 //! Decides where a volume moves, and what the leader does next for a running move.
 //!
 //! The state has a move's phase. What the leader has seen of the copies is in [`Attempts`], which a new leader starts
-//! afresh: the receiving agent remembers what it has, so a repeated pass copies only what has changed.
+//! empty. The receiving agent records the files that it has copied, so a repeated pass copies only the changes.
 
 use crate::command::Rejected;
 use crate::scheduling::place::PlacementRules;

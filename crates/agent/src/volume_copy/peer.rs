@@ -51,7 +51,7 @@ impl Peer {
         let read = async move {
             while let Ok(Ok(message)) = timeout(SILENCE_MAX, receiver.receive()).await {
                 if !matches!(message, CopyMessage::Progress(_)) {
-                    // After an error, nothing reads the messages that were under way.
+                    // After an error, nothing reads the messages that are still in flight.
                     let _ = incoming.send(message).await;
                 }
             }
