@@ -9,7 +9,7 @@ export PATH := $(TOOLS):$(PATH):/usr/sbin
 # Cuts the build time of tests to a third. An existing RUSTC_WRAPPER takes precedence.
 export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc
 # The setup groups that the tests need. With CI=true, a skipped test is a failure; see scripts/skip.
-TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk compose minio rsync nextest
+TESTED_WITH := build package docker consul prometheus python schemathesis dig curl jq openssl busybox chromium node openid registry rsyslog faketime pebble knot age wrk compose minio restic rsync nextest
 GATEWAY_TESTED_WITH := build lab docker curl openssl pebble wrk h2load traefik grpcurl autobahn echo
 # Builds the binary and every test. All test targets use this one build, because other options would select other features.
 BUILD_TESTS := cargo test --workspace --locked --no-run
@@ -70,7 +70,7 @@ chaos: build ## Inject faults into a lab cluster and check that it recovers: mak
 	MINUTES=$(MINUTES) SEED=$(SEED) FAULTS=$(FAULTS) QUIET=$(QUIET) STACK=$(STACK) scripts/with-docker scripts/lab chaos
 
 disaster: build ## Lose hosts and all servers under three databases, recover with the printed commands, and move their volumes
-	scripts/setup build lab docker rclone rsync
+	scripts/setup build lab docker rclone restic rsync
 	scripts/with-docker scripts/stack-images
 	EKIDEN_E2E=require scripts/with-docker scripts/lab disaster::printed disaster::moves
 

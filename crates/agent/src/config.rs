@@ -1,6 +1,7 @@
 //! Agent configuration: [`Args`] as written and [`Config`] after validation. `deploy/config/agent.toml` documents every
 //! key.
 
+mod data;
 mod image_gc;
 mod resources;
 
@@ -13,6 +14,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+pub use data::{DataArgs, SnapshotKeys};
 pub use image_gc::ImageGcConfig;
 pub use resources::{ReserveArgs, ResourceArgs};
 
@@ -63,7 +65,7 @@ pub struct Args {
     /// Settings for files that apps fetch before they start.
     pub fetch: FetchArgs,
     /// The store for app data snapshots.
-    pub data: store::Args,
+    pub data: DataArgs,
     /// Retention of failure diagnostics.
     #[serde(alias = "evidence")]
     pub diagnostics: DiagnosticsArgs,
@@ -200,6 +202,8 @@ pub struct Config {
     pub fetch: FetchConfig,
     /// The store for app data snapshots.
     pub data: store::Config,
+    /// The keys that encrypt snapshots of volumes.
+    pub snapshot_keys: SnapshotKeys,
     /// Retention of failure diagnostics.
     pub diagnostics: DiagnosticsConfig,
     /// The local Consul agent, if configured.
@@ -290,7 +294,7 @@ impl Args {
         }
         let disk_max_percent = self.docker.disk_max_percent.unwrap_or(85);
         let attributes = resources::with_profile(self.attributes, self.profile, self.price_per_hour)?;
-        let snapshots = data_dir.join("snapshots").display().to_string();
+        let (data, snapshot_keys) = self.data.check(&data_dir)?;
         Ok(Config {
             grants,
             log_max_mib: self.docker.log_max_mib,
@@ -303,7 +307,8 @@ impl Args {
             docker_config: self.docker.config.or_else(docker_config),
             drain: Duration::from_millis(self.consul.drain_ms.unwrap_or(250)),
             fetch: self.fetch.check()?,
-            data: self.data.check(&snapshots).map_err(|(key, why)| bad(format!("data.{key}"), why))?,
+            data,
+            snapshot_keys,
             diagnostics: self.diagnostics.check()?,
             consul: self.consul.check()?,
             name: NodeId::new(&name),
@@ -490,6 +495,7 @@ mod tests {
         assert!(fetch.max_mib.is_some() && fetch.timeout_s.is_some() && fetch.cache_mib.is_some());
         assert!(fetch.ca_file.is_some());
         assert!(all.data.store.is_some() && all.data.endpoint.is_some() && all.data.region.is_some());
+        assert!(all.data.key_file.is_some());
         assert!(all.data.access_key_id.is_some() && all.data.secret_access_key_file.is_some());
         assert!(all.diagnostics.retention_hours.is_some() && all.diagnostics.app_mib.is_some());
         assert!(all.consul.token_file.is_some() && all.consul.ca_file.is_some() && all.consul.drain_ms.is_some());

@@ -1,14 +1,21 @@
 //! Snapshots of app data: taking, storing and verifying them, and restoring them into new volumes.
 //!
-//! Volumes are archived while their container is paused. The result is what a power loss leaves, which databases can
-//! recover from. An app with a dump command is not paused; the command's output is stored instead.
+//! Volumes are stored with restic, or else archived, as they are while their container is paused. The result is what a
+//! power loss leaves, which databases can recover from. An app with a dump command is not paused; the command's output is stored instead.
 
 mod anonymize;
+mod changes;
 mod command;
 mod compress;
 mod damage;
 mod download;
+mod extract;
+mod incremental;
+mod keys;
 mod pack;
+mod prune;
+mod repository;
+mod restic;
 mod restore;
 mod snapshots;
 mod take;
@@ -19,6 +26,7 @@ mod verifications;
 mod verify;
 
 use crate::blocking_pool::BlockingPool;
+use crate::config::SnapshotKeys;
 use crate::dirs::Dirs;
 use crate::docker::Docker;
 use model::protocol::{DataQuery, DataResponse, DataState};
@@ -41,6 +49,10 @@ pub(crate) struct Data {
 struct Inner {
     config: store::Config,
     store: OnceLock<Store>,
+    keys: SnapshotKeys,
+    /// The version of restic, once a usable one has been found.
+    restic_version: OnceLock<restic::Version>,
+    prune_requested: tokio::sync::Notify,
     dirs: Dirs,
     pool: BlockingPool,
     attempts: Mutex<Attempts>,
@@ -50,12 +62,15 @@ struct Inner {
 }
 
 impl Data {
-    pub(crate) fn new(config: store::Config, dirs: Dirs, pool: BlockingPool) -> Self {
+    pub(crate) fn new(config: store::Config, keys: SnapshotKeys, dirs: Dirs, pool: BlockingPool) -> Self {
         let interrupted = Mutex::new(dirs.unfinished_restores().into_iter().collect());
         let verifications = verifications::Verifications::default();
         let inner = Inner {
             config,
             store: OnceLock::new(),
+            keys,
+            restic_version: OnceLock::new(),
+            prune_requested: tokio::sync::Notify::new(),
             dirs,
             pool,
             attempts: Mutex::default(),
@@ -106,6 +121,7 @@ impl Data {
         let attempts = self.attempts().clone();
         let verifications = self.inner.verifications.attempts();
         let mut stored = self.store()?.list(None).await?;
+        self.mark_inaccessible(&mut stored).await?;
         for (snapshot, _) in &mut stored {
             let attempt = verifications.iter().find(|it| it.snapshot == snapshot.id());
             snapshot.verification_attempt = attempt.map(|it| Box::new(it.verification.clone()));
@@ -123,6 +139,7 @@ impl Data {
         }
         self.store()?.remove(&name.name, taken).await?;
         self.attempts().remove(&key);
+        self.inner.prune_requested.notify_one();
         Ok(())
     }
 

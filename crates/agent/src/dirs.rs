@@ -16,6 +16,7 @@
 //! of the host out.
 
 mod copies;
+mod restic;
 mod restores;
 mod verifications;
 

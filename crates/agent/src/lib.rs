@@ -14,6 +14,7 @@
 //! | `probe`, `http_get`, `processes` | Health and readiness checks, and their HTTP client and host processes |
 //! | [`consul`], `gateway` | Service registration, and the connection to the node's gateway |
 //! | `dirs`, `data`, `fetch` | Sandboxes and volumes, data snapshots, and fetched files |
+//! | `programs` | The versions of rsync and restic |
 //! | `logs`, `capture`, `diagnostics` | Container logs, exact job output and failure diagnostics |
 //! | `stats`, `metrics` | Resource usage and Prometheus metrics |
 //! | `blocking_pool`, `clock` | Thread pools for disk work, and the time source |
@@ -43,6 +44,7 @@ mod logs;
 mod metrics;
 mod probe;
 mod processes;
+mod programs;
 mod query_handler;
 mod renewal;
 mod state;
@@ -142,7 +144,7 @@ pub async fn run(
     let agent = Agent::new(settings, saved);
     let dirs = Dirs::new(&config.data_dir);
     let (disk_pool, file_pool) = (BlockingPool::for_directories(), BlockingPool::for_files(config.fetch.timeout));
-    let data = Data::new(config.data.clone(), dirs.clone(), BlockingPool::for_data());
+    let data = Data::new(config.data.clone(), config.snapshot_keys.clone(), dirs.clone(), BlockingPool::for_data());
     let place = NodeContext {
         agent: dir.id,
         node: config.name.clone(),
@@ -196,13 +198,14 @@ pub async fn run(
     let (consul_requests, watched_orders) = watch::channel(None);
     let (description, watched_description) = watch::channel(description);
     let mut tasks = tokio::task::JoinSet::new();
-    tasks.spawn(driver::describe_docker(docker.clone(), description));
+    tasks.spawn(programs::describe_forever(description.clone(), driver::describe_docker(docker.clone(), description)));
     let disks = Disks::new(docker.clone(), config.containerd_root.clone());
     tasks.spawn(disks.clone().watch(config.disk_max_percent, events.clone()));
     tasks.spawn(diagnostics.clone().prune_forever());
     tasks.spawn(store.clone().run(docker.clone()));
     tasks.spawn(data.clean_up(docker.clone()));
     tasks.spawn(data.clone().sweep_verifications_forever(docker.clone()));
+    tasks.spawn(data.clone().prune_forever());
     let tidied = docker.clone();
     tasks.spawn(async move { tidied.kill_leftovers_forever().await });
     tasks.spawn(driver::watch_docker(docker.clone(), watched_cluster.clone(), events.clone()));

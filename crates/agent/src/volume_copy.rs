@@ -24,6 +24,8 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tokio::io::{AsyncRead, AsyncWrite};
 
+pub(crate) use scan::{TIMESTAMP_TICK, flush, is_gone};
+
 /// Why a pass failed.
 #[derive(Debug, thiserror::Error)]
 enum Error {

@@ -95,6 +95,7 @@ pub(crate) async fn run(
         ..config.allowed.into_agent()
     };
     agent.data.store = config.snapshot_store;
+    agent.data.key_file = config.snapshot_key_file;
     let mut agent = agent.check().context("invalid agent configuration")?;
 
     let mut warnings = listeners.as_ref().map(|it| it.warnings.clone()).unwrap_or_default();

@@ -12,8 +12,8 @@ mod volume_role;
 pub use backing_service::PASSWORD_SUFFIX;
 pub use backup::{BACKUP_CLOCK_SKEW_MS, BackupPolicy};
 pub use data::{
-    AmbiguousSnapshot, AssignedSnapshot, DataSnapshot, InitialData, ParseSnapshotNameError, SNAPSHOT_COMMAND,
-    SnapshotName, SnapshotOrigin, Verification, VerificationOutcome, select_snapshot,
+    AmbiguousSnapshot, AssignedSnapshot, DataSnapshot, InitialData, ParseSnapshotNameError, ResticSnapshot,
+    SNAPSHOT_COMMAND, SnapshotFormat, SnapshotName, SnapshotOrigin, Verification, VerificationOutcome, select_snapshot,
 };
 pub use import::{Baseline, Import, ImportOptions, ImportOutcome, ImportSource};
 pub use missing_volume::{MissingCause, MissingVolume};

@@ -2,12 +2,21 @@
 
 use cluster::backups::Report;
 use cluster::{App, ClusterId, DataSnapshot, SnapshotName, Verification};
+use model::SnapshotFormat;
 use model::protocol::DataState;
 use wire::render::mib;
 use wire::v3;
 
 /// Renders a snapshot stored on these nodes of `cluster`.
 pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>, cluster: ClusterId) -> v3::DataSnapshot {
+    // A snapshot whose description is unreadable has no size, and nothing is known about its format.
+    let is_described = state == DataState::Kept || matches!(state, DataState::Broken(_)) && it.bytes > 0;
+    let (format, archive_reason) = match &it.format {
+        SnapshotFormat::Restic(_) => ("incremental", None),
+        SnapshotFormat::Fallback { reason } => ("archive", Some(reason.as_str())),
+        SnapshotFormat::Compressed if it.volumes.is_empty() => ("dump", None),
+        SnapshotFormat::Compressed => ("archive", Some("it was taken before the cluster and the agent were upgraded")),
+    };
     let (status, reason) = match state {
         DataState::Kept => ("kept", None),
         DataState::Making => ("making", None),
@@ -23,6 +32,9 @@ pub fn data(it: &DataSnapshot, state: DataState, nodes: Vec<String>, cluster: Cl
         source_volume: it.origin.volume.map(|volume| volume.to_string()),
         size: mib(it.bytes),
         kept_size: mib(it.kept_bytes),
+        format: is_described.then(|| format.to_owned()),
+        archive_reason: archive_reason.filter(|_| is_described).map(str::to_owned),
+        key_file: it.restic().map(|stored| stored.key_file.clone()),
         status: status.to_owned(),
         reason,
         nodes,

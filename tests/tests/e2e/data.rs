@@ -1,4 +1,4 @@
-//! Data snapshots: taking them, importing them into previews, and rejecting truncated ones.
+//! Data snapshots: taking them, importing them into previews, and rejecting broken ones.
 
 use crate::harness::ekiden::{CliOutput, run_cli};
 use crate::harness::{Dev, Tool, docker, eventually, have, seconds};
@@ -23,8 +23,8 @@ apps:
 "#;
 
 #[test]
-fn preview_imports_snapshot_and_rejects_truncated_one() {
-    if !have(&[Tool::Docker]) {
+fn preview_imports_snapshot_and_rejects_broken_one() {
+    if !have(&[Tool::Docker, Tool::Restic]) {
         return;
     }
     docker::image_with_shell();
@@ -90,24 +90,23 @@ fn preview_imports_snapshot_and_rejects_truncated_one() {
     assert!(refused.err.contains("is for apps in /private"), "{refused:?}");
     has(app, "of-files");
 
-    // A truncated snapshot is never imported.
-    let store = dev.scratch.path("data/agent/snapshots/files");
-    let data = fs::read_dir(store).expect("the store").map(|it| it.expect("a file").path());
-    let data = data.filter(|it| it.extension().is_some_and(|it| it == "zst")).last().expect("its data");
-    let whole = fs::read(&data).expect("read snapshot");
-    fs::write(&data, &whole[..whole.len() - 7]).expect("write snapshot");
+    // A snapshot whose key is missing is never imported.
+    assert!(does(0, &["data", "list", "files"]).out.contains("incremental"));
+    let key_file = dev.scratch.path("data/agent/snapshot-key");
+    let key = fs::read(&key_file).expect("read key");
+    fs::remove_file(&key_file).expect("remove key");
     let refused = does(65, &["data", "reset", app, "--yes"]);
-    assert!(refused.err.contains("is truncated") && refused.err.contains("nothing was changed"), "{refused:?}");
+    assert!(refused.err.contains("lacks the key") && refused.err.contains("nothing was changed"), "{refused:?}");
     has(app, "of-files");
     let list = does(0, &["data", "list", "files"]).out;
     assert!(list.contains("broken"), "{list}");
     let new = ["preview", "up", "--pr", "8", "--base", "/staging", "--data"];
     does(0, &[&new[..], &[&format!("files={}", taken[0])]].concat());
-    eventually("explain reports the truncated snapshot", seconds(10), || {
+    eventually("explain reports the missing key", seconds(10), || {
         let why = does(0, &["explain", "/previews/pr-8/files"]);
-        if why.out.contains("is truncated") { Ok(()) } else { Err(why.out) }
+        if why.out.contains("lacks the key") { Ok(()) } else { Err(why.out) }
     });
-    fs::write(&data, &whole).expect("write snapshot");
+    fs::write(&key_file, key).expect("write key");
     does(0, &["app", "reset-backoff", "/previews/pr-8/files"]);
     cluster.settled("/previews/pr-8/files", 1);
     has("/previews/pr-8/files", "of-files");

@@ -3193,9 +3193,15 @@ export interface DataSnapshot {
   sourceVolume?: string;
   /** MiB of data. */
   size: Number;
-  /** MiB used in the store. */
+  /** MiB used in the store. For an incremental snapshot, the MiB that it added. */
   keptSize: Number;
-  /** `kept` (ready), `making` (in progress), `failed`, or `broken` (part of the stored data is missing). */
+  /** `incremental` (encrypted), `archive` or `dump`. Absent until the snapshot is stored. */
+  format?: string;
+  /** Why it is an archive and not incremental. */
+  archiveReason?: string;
+  /** The file with its encryption key, on the node that took it. */
+  keyFile?: string;
+  /** `kept` (ready), `making` (in progress), `failed`, or `broken` (part of the stored data, or its key, is missing). */
   status: string;
   /** Why the snapshot is unusable. */
   reason?: string;

@@ -3,9 +3,10 @@
 //! The error of the restore does not show the cause: the checksum is at the end, and the archive reader or the restore
 //! command may fail on the damaged part before that. So the snapshot is read again.
 
-use super::{Data, compress};
+use super::{Data, compress, restic};
 use model::{DataSnapshot, NodeId, Verification, VerificationOutcome};
 use std::time::{Duration, Instant, SystemTime};
+use tokio_util::sync::CancellationToken;
 
 /// How long the report of the failure waits for the check. The app is down until the report arrives.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -27,12 +28,23 @@ impl Data {
 
     pub(super) async fn record_damage(&self, snapshot: &DataSnapshot, node: NodeId) -> Result<(), String> {
         let (started, timer) = (SystemTime::now().into(), Instant::now());
-        let from = self.store()?.read(snapshot).await?;
-        let found =
-            self.inner.pool.run(move || compress::find_damage(from)).await.map_err(|error| error.to_string())?;
-        let Some(damage) = found.map_err(|error| error.to_string())? else { return Ok(()) };
+        let Some(damage) = self.find_damage(snapshot).await? else { return Ok(()) };
         let outcome = VerificationOutcome::Failed(format!("the snapshot is damaged: {damage}"));
         let result = Verification { started, duration_ms: timer.elapsed().as_millis() as u64, node, outcome };
         self.store()?.save_verification(snapshot, &result).await
+    }
+
+    async fn find_damage(&self, snapshot: &DataSnapshot) -> Result<Option<String>, String> {
+        if let Some(stored) = snapshot.restic() {
+            return match Box::pin(self.check(stored, &CancellationToken::new())).await {
+                Ok(()) => Ok(None),
+                Err(restic::Error::Damaged(damage)) => Ok(Some(damage)),
+                Err(error) => Err(error.to_string()),
+            };
+        }
+        let from = self.store()?.read(snapshot).await?;
+        let found =
+            self.inner.pool.run(move || compress::find_damage(from)).await.map_err(|error| error.to_string())?;
+        found.map_err(|error| error.to_string())
     }
 }

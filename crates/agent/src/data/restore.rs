@@ -4,6 +4,7 @@
 //! replaces the old volumes.
 
 use super::command::{self, Tail, WAITING_MAX};
+use super::restic::Supervision;
 use super::{Data, anonymize, compress, unpack};
 use crate::dirs::Dirs;
 use crate::docker::{self, Connectivity, Docker, StartListener};
@@ -161,6 +162,7 @@ impl Data {
         };
         let prepared = async {
             let snapshot = self.store()?.find(&name).await?;
+            self.require_access(&snapshot).await?;
             let restore = restore_command(&snapshot, spec)?;
             let anonymize = spec.policy.settings.data_anonymize.get().filter(|_| is_raw).cloned();
             if is_raw && anonymize.is_none() {
@@ -207,9 +209,25 @@ impl Data {
         progress: &Progress,
         abandoned: &CancellationToken,
     ) -> Result<(), String> {
+        let wanted: Vec<String> = volume_paths(spec).into_iter().map(dir_name).collect();
+        if let Some(stored) = snapshot.restic() {
+            let part = self.on_disk(move |dirs| dirs.new_part(reservation)).await?;
+            let watch = Supervision { cancelled: abandoned, bytes_written: &AtomicU64::new(0) };
+            let work = Box::pin(self.extract(stored, Some(&part), watch));
+            let extracted = with_progress(work, snapshot, watch.bytes_written, progress).await;
+            let is_complete = extracted.is_ok();
+            self.on_disk(move |dirs| {
+                if is_complete {
+                    return dirs.commit_part(reservation, &part, &wanted);
+                }
+                Dirs::discard_part(&part);
+                Ok(())
+            })
+            .await?;
+            return extracted.map_err(|error| error.to_string());
+        }
         let from = Source::new(self.store()?.read(snapshot).await?, abandoned.clone());
         let (dirs, bytes_read) = (self.inner.dirs.clone(), Arc::clone(&from.bytes_read));
-        let wanted: Vec<String> = volume_paths(spec).into_iter().map(dir_name).collect();
         let work = self.inner.pool.run(move || {
             let part = dirs.new_part(reservation).map_err(|it| it.to_string())?;
             if let Err(error) = unpack::unpack(from, &part) {
@@ -317,7 +335,8 @@ async fn with_progress<T>(
             (last_read, last_change) = (read, Instant::now());
         }
         if last_change.elapsed() < IDLE_MAX {
-            let (percent, seconds) = (read * 100 / snapshot.kept_bytes.max(1), started.elapsed().as_secs());
+            let total = if snapshot.restic().is_some() { snapshot.bytes } else { snapshot.kept_bytes };
+            let (percent, seconds) = ((read * 100 / total.max(1)).min(100), started.elapsed().as_secs());
             progress(format!("restoring {}: {percent}% read after {seconds} s", snapshot.id()));
         }
     }

@@ -2,13 +2,16 @@
 //!
 //! A snapshot is two objects, its data and its description. The description is written last, and the snapshot exists if
 //! the description does. An unreadable one makes the snapshot broken, not missing. A third object holds the result of its
-//! last verification, which therefore outlives the cluster.
+//! last verification, which therefore outlives the cluster. The data of an incremental snapshot is in a
+//! [`repository`] instead of an object.
 
-use super::download;
+use super::{download, incremental, repository};
 use agent_core::dir_name;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::protocol::{DataState, StoreLayout};
-use model::{AppId, DataSnapshot, PathId, SnapshotName, SnapshotOrigin, Timestamp, Verification, select_snapshot};
+use model::{
+    AppId, DataSnapshot, PathId, ResticSnapshot, SnapshotName, SnapshotOrigin, Timestamp, Verification, select_snapshot,
+};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{GetResult, GetResultPayload, ObjectStore, ObjectStoreExt as _};
@@ -37,10 +40,10 @@ const NETWORK_FILE_SYSTEMS: [u32; 7] =
 /// A snapshot store. Clones share the connection.
 #[derive(Clone, Debug)]
 pub(super) struct Store {
-    objects: Arc<dyn ObjectStore>,
+    pub(super) objects: Arc<dyn ObjectStore>,
     /// The same store, with time limits that suit large uploads.
     uploads: Arc<dyn ObjectStore>,
-    prefix: Path,
+    pub(super) prefix: Path,
     /// The directory or bucket, as configured.
     location: String,
 }
@@ -85,7 +88,7 @@ impl Store {
         !matches!(found, Ok(Ok(it)) if NETWORK_FILE_SYSTEMS.contains(&(it.f_type as u32)))
     }
 
-    fn failed(&self, action: &str, error: &dyn Error) -> String {
+    pub(super) fn failed(&self, action: &str, error: &dyn Error) -> String {
         format!("cannot {action} snapshot store {}: {}", self.location, store::describe(error))
     }
 
@@ -128,11 +131,24 @@ impl Store {
         file: &std::path::Path,
         layout: StoreLayout,
     ) -> Result<(), String> {
-        let result = self.write(snapshot, file, layout).await.map_err(|it| self.failed("write to", &*it));
-        if result.is_err() {
+        if let Err(error) = self.write(snapshot, file, layout).await {
             let _ = self.remove(&snapshot.name, snapshot.taken).await;
+            return Err(self.failed("write to", &*error));
         }
-        result
+        self.save_description(snapshot, layout).await
+    }
+
+    /// Stores the description of a snapshot whose data is stored. A failure removes the snapshot.
+    pub(super) async fn save_description(&self, snapshot: &DataSnapshot, layout: StoreLayout) -> Result<(), String> {
+        let path = self.path(&Key { name: snapshot.name.clone(), taken: snapshot.taken, layout }, DESCRIPTION);
+        let write = async {
+            self.objects.put(&path, serde_json::to_vec_pretty(snapshot)?.into()).await?;
+            Ok::<_, Box<dyn Error + Send + Sync>>(self.sync(&path).await?)
+        };
+        let Err(error) = write.await else { return Ok(()) };
+        let _ = self.discard(snapshot).await;
+        let _ = self.remove(&snapshot.name, snapshot.taken).await;
+        Err(self.failed("write to", &*error))
     }
 
     async fn write(
@@ -142,7 +158,7 @@ impl Store {
         layout: StoreLayout,
     ) -> Result<(), Box<dyn Error + Send + Sync>> {
         let key = Key { name: snapshot.name.clone(), taken: snapshot.taken, layout };
-        let [data, description] = [DATA, DESCRIPTION].map(|it| self.path(&key, it));
+        let data = self.path(&key, DATA);
         let mut from = tokio::fs::File::open(file).await?;
         let mut to = store::writer(Arc::clone(&self.uploads), data.clone(), snapshot.kept_bytes);
         if let Err(error) = tokio::io::copy(&mut from, &mut to).await {
@@ -151,15 +167,19 @@ impl Store {
             return Err(error.into());
         }
         to.shutdown().await?;
-        self.sync(&data).await?;
-        self.objects.put(&description, serde_json::to_vec_pretty(snapshot)?.into()).await?;
-        Ok(self.sync(&description).await?)
+        Ok(self.sync(&data).await?)
     }
 
     /// Stores the result of a verification next to its snapshot.
     pub(super) async fn save_verification(&self, snapshot: &DataSnapshot, result: &Verification) -> Result<(), String> {
         let write = async {
-            let (key, _) = self.open_data(snapshot).await?;
+            let [escaped, nested] = Key::all(&snapshot.name, snapshot.taken);
+            let key = match self.objects.head(&self.path(&nested, DESCRIPTION)).await {
+                Err(object_store::Error::NotFound { .. }) => {
+                    self.objects.head(&self.path(&escaped, DESCRIPTION)).await.map(|_| escaped)?
+                }
+                found => found.map(|_| nested)?,
+            };
             let path = self.path(&key, VERIFICATION);
             self.objects.put(&path, serde_json::to_vec_pretty(result)?.into()).await?;
             Ok::<_, Box<dyn Error + Send + Sync>>(self.sync(&path).await?)
@@ -168,7 +188,7 @@ impl Store {
     }
 
     /// Flushes a file and its parent directories in the store to disk, which `object_store` does not do.
-    async fn sync(&self, path: &Path) -> std::io::Result<()> {
+    pub(super) async fn sync(&self, path: &Path) -> std::io::Result<()> {
         if store::is_bucket(&self.location) {
             return Ok(());
         }
@@ -185,12 +205,7 @@ impl Store {
             // `object_store` lists a missing directory as empty, but its disk may have been unmounted.
             drop(tokio::fs::read_dir(&self.location).await.map_err(|it| self.failed("list", &it))?);
         }
-        let prefixes = LAYOUTS.map(|layout| name.map_or_else(|| self.prefix.clone(), |it| self.directory(it, layout)));
-        let mut sizes = Sizes::new();
-        for prefix in BTreeSet::from(prefixes) {
-            let objects = self.objects.list(Some(&prefix)).map_ok(|it| (it.location, it.size));
-            sizes.extend(objects.try_collect::<Sizes>().await.map_err(|it| self.failed("list", &it))?);
-        }
+        let sizes = self.sizes(name).await.map_err(|it| self.failed("list", &it))?;
         let mut reads = Vec::new();
         for key in sizes.keys().filter_map(|it| self.described_by(it)) {
             // The directory of a name also contains those of longer names.
@@ -202,6 +217,29 @@ impl Store {
         all.into_iter().flatten().collect()
     }
 
+    /// Lists the objects of all snapshots or of one name, but not the many objects of the repositories.
+    async fn sizes(&self, name: Option<&PathId>) -> object_store::Result<Sizes> {
+        let directories: BTreeSet<Path> = if let Some(name) = name {
+            LAYOUTS.map(|layout| self.directory(name, layout)).into()
+        } else {
+            let all = self.objects.list_with_delimiter(Some(&self.prefix)).await?.common_prefixes;
+            all.into_iter().filter(|directory| directory.filename() != Some(repository::ROOT)).collect()
+        };
+        let lists: Vec<_> = directories.iter().map(|directory| self.objects.list(Some(directory))).collect();
+        let objects = futures::stream::iter(lists).flatten_unordered(CONCURRENT_READS);
+        objects.map_ok(|object| (object.location, object.size)).try_collect().await
+    }
+
+    /// Returns why an incremental snapshot cannot be restored, as far as that shows without reading its data.
+    async fn repository_defect(&self, id: &SnapshotName, stored: &ResticSnapshot) -> Result<Option<String>, String> {
+        let repository = match self.repository(&stored.repository) {
+            Ok(repository) => repository,
+            Err(problem) => return Ok(Some(format!("the description of {id} is damaged: {problem}"))),
+        };
+        let is_present = repository.has_snapshot(&stored.id).await? && repository.exists().await?;
+        Ok((!is_present).then(|| format!("the data of {id} is missing from {}", repository.path())))
+    }
+
     /// Returns a snapshot and its state.
     async fn inspect(&self, key: Key, sizes: &Sizes) -> Option<Result<(DataSnapshot, DataState), String>> {
         let id = SnapshotName { name: key.name.clone(), taken: Some(key.taken) };
@@ -209,7 +247,14 @@ impl Store {
         let description = self.get(&self.path(&key, DESCRIPTION)).await;
         let problem = match description.map(|it| serde_json::from_slice::<DataSnapshot>(&it)) {
             Ok(Ok(mut snapshot)) if snapshot.id() == id => {
-                let state = defect(&snapshot, size).map_or(DataState::Kept, DataState::Broken);
+                let defect = match snapshot.restic() {
+                    Some(stored) => self.repository_defect(&id, stored).await,
+                    None => Ok(defect(&snapshot, size)),
+                };
+                let state = match defect {
+                    Ok(defect) => defect.map_or(DataState::Kept, DataState::Broken),
+                    Err(error) => return Some(Err(error)),
+                };
                 let path = self.path(&key, VERIFICATION);
                 if sizes.contains_key(&path) {
                     match self.get(&path).await {
@@ -239,11 +284,12 @@ impl Store {
             origin: SnapshotOrigin::default(),
             verification: None,
             verification_attempt: None,
+            format: model::SnapshotFormat::default(),
         };
         Some(Ok((snapshot, DataState::Broken(problem))))
     }
 
-    async fn get(&self, path: &Path) -> object_store::Result<bytes::Bytes> {
+    pub(super) async fn get(&self, path: &Path) -> object_store::Result<bytes::Bytes> {
         self.objects.get(path).await?.bytes().await
     }
 
@@ -278,18 +324,39 @@ impl Store {
     /// Removes a snapshot, its description first.
     pub(super) async fn remove(&self, name: &PathId, taken: Timestamp) -> Result<(), String> {
         let keys = Key::all(name, taken);
+        for key in &keys {
+            match self.get(&self.path(key, DESCRIPTION)).await.map(|json| serde_json::from_slice::<DataSnapshot>(&json))
+            {
+                Ok(Ok(snapshot)) if snapshot.name == *name && snapshot.taken == taken => {
+                    self.discard(&snapshot).await?;
+                }
+                Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(error) => return Err(self.failed("read from", &error)),
+            }
+        }
         let mut paths: Vec<Path> = Vec::new();
         for extension in [DESCRIPTION, DATA, VERIFICATION] {
             paths.extend(keys.iter().map(|key| self.path(key, extension)));
         }
         paths.dedup();
         for path in paths {
-            match self.objects.delete(&path).await {
-                Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
-                Err(error) => return Err(self.failed("delete from", &error)),
-            }
+            self.delete(&path).await?;
         }
         Ok(())
+    }
+
+    /// Leaves the data of an incremental snapshot to the next prune.
+    async fn discard(&self, snapshot: &DataSnapshot) -> Result<(), String> {
+        let Some(stored) = snapshot.restic() else { return Ok(()) };
+        let Ok(repository) = self.repository(&stored.repository) else { return Ok(()) };
+        repository.discard(&stored.id, incremental::now()).await
+    }
+
+    pub(super) async fn delete(&self, path: &Path) -> Result<(), String> {
+        match self.objects.delete(path).await {
+            Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
+            Err(error) => Err(self.failed("delete from", &error)),
+        }
     }
 }
 

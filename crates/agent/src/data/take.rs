@@ -1,10 +1,14 @@
 //! Taking a snapshot, and removing the older ones that it replaces.
 
+use super::changes::Survey;
 use super::command::{self, DumpOutput, Tail, WAITING_MAX};
-use super::{Data, compress, pack};
+use super::incremental::{Backup, Method};
+use super::{Data, compress, pack, restic};
 use crate::docker::Docker;
-use model::protocol::{DataState, FromExec, TakeSnapshotRequest, ToExec};
-use model::{BACKUP_CLOCK_SKEW_MS, DataSnapshot, InstanceId, SnapshotName, Stream, Timestamp, select_snapshot};
+use model::protocol::{DataState, FromExec, StoreLayout, TakeSnapshotRequest, ToExec};
+use model::{
+    BACKUP_CLOCK_SKEW_MS, DataSnapshot, InstanceId, SnapshotFormat, SnapshotName, Stream, Timestamp, select_snapshot,
+};
 use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -12,6 +16,9 @@ use tokio::sync::mpsc;
 
 /// The longest time for which a container is paused.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// How often the container is paused at most, if a prune has locked the repository each time.
+const PAUSES_MAX: u32 = 3;
 
 /// The number of failed attempts that stay in the list.
 const FAILURES_MAX: usize = 20;
@@ -43,7 +50,7 @@ impl Data {
                 return;
             }
             let started = Instant::now();
-            if let Err(reason) = data.take(&docker, &request, &mut snapshot).await {
+            if let Err(reason) = Box::pin(data.take(&docker, &request, &mut snapshot)).await {
                 tracing::warn!(snapshot = %snapshot.id(), app = %snapshot.app, reason, "snapshot failed");
                 data.attempts().insert(key, (snapshot, DataState::Failed(reason)));
                 return;
@@ -75,12 +82,27 @@ impl Data {
             return Err(format!("the volume is incomplete: the restore of {pending} has not finished"));
         }
         let id = request.reservation.or(request.instance).ok_or("the app has no volume and no running instance")?;
+        if request.dump.is_none() && request.layout == StoreLayout::Nested {
+            match self.begin_backup(snapshot.origin.volume.unwrap_or(id), self.volumes_dir(request)?).await? {
+                Method::Incremental(mut backup) => {
+                    let last_pass = match request.instance {
+                        Some(instance) => Box::pin(store_running(&mut backup, docker, instance)).await,
+                        None => Box::pin(backup.store_stopped()).await,
+                    };
+                    return backup.finish(last_pass, snapshot).await;
+                }
+                Method::Archive(reason) => {
+                    tracing::warn!(snapshot = %snapshot.id(), reason, "taking a full, unencrypted archive");
+                    snapshot.format = SnapshotFormat::Fallback { reason };
+                }
+            }
+        }
         let file = self.on_disk(move |dirs| dirs.snapshot_staging_path(id)).await?;
         let stored = async {
             (snapshot.bytes, snapshot.kept_bytes) = match (&request.dump, request.instance) {
                 (Some(line), Some(instance)) => self.dump(docker, instance, line, file.clone()).await?,
                 (Some(_), None) => return Err("the dump command needs a running instance".to_owned()),
-                (None, _) => self.archive(docker, request, file.clone()).await?,
+                (None, _) => self.archive(docker, request, &snapshot.format, file.clone()).await?,
             };
             snapshot.origin.node_local = self.store()?.is_node_local().await;
             self.store()?.save(snapshot, &file, request.layout).await
@@ -100,15 +122,30 @@ impl Data {
             let name = SnapshotName { name: request.name.clone(), taken: Some(taken) };
             if !self.inner.verifications.is_verifying(&name) {
                 store.remove(&request.name, taken).await?;
+                self.inner.prune_requested.notify_one();
             }
         }
         Ok(())
     }
 
-    /// Archives an app's volumes while its container is paused.
-    async fn archive(&self, docker: &Docker, request: &TakeSnapshotRequest, file: PathBuf) -> Result<Sizes, String> {
+    fn volumes_dir(&self, request: &TakeSnapshotRequest) -> Result<PathBuf, String> {
         let dir = request.reservation.map(|it| self.inner.dirs.reservation_dir(it)).filter(|it| it.is_dir());
-        let dir = dir.ok_or("the app has no dump command, and no volume on the disk of this node")?;
+        dir.ok_or_else(|| "the app has no dump command, and no volume on the disk of this node".to_owned())
+    }
+
+    /// Archives an app's volumes while its container is paused.
+    async fn archive(
+        &self,
+        docker: &Docker,
+        request: &TakeSnapshotRequest,
+        format: &SnapshotFormat,
+        file: PathBuf,
+    ) -> Result<Sizes, String> {
+        let dir = self.volumes_dir(request)?;
+        let limitation = match format {
+            SnapshotFormat::Fallback { reason } => reason,
+            _ => "the cluster's format version is below 12",
+        };
         let paused = match request.instance {
             Some(instance) => Some(docker.freeze(instance).await.map_err(|it| it.to_string())?),
             None => None,
@@ -130,7 +167,7 @@ impl Data {
         result.map_err(|it| it.to_string())?.map_err(|error| match error.kind() {
             io::ErrorKind::TimedOut if deadline.is_some() => format!(
                 "the volumes cannot be read within the {} s for which a container may be paused; stop the app first, \
-                 or give it a dump command",
+                 or give it a dump command. The snapshot is not incremental, because {limitation}",
                 PAUSE_MAX.as_secs()
             ),
             _ => error.to_string(),
@@ -161,6 +198,31 @@ impl Data {
             written.map_err(|it| format!("cannot write the dump to the node's disk: {it}"))?;
         command::check_exit("dump", exit, &stderr)?;
         bytes.map(|it| (it, kept_bytes)).map_err(|problem| stderr.append_to(problem))
+    }
+}
+
+/// Stores the volumes of a running instance, and pauses it only for the last changes.
+async fn store_running(backup: &mut Backup, docker: &Docker, instance: InstanceId) -> Result<Survey, restic::Error> {
+    let mut n_pauses = 0;
+    loop {
+        backup.store_drafts().await?;
+        let paused = docker.freeze(instance).await.map_err(|error| error.to_string())?;
+        let started = Instant::now();
+        let result = tokio::time::timeout(PAUSE_MAX, backup.store_paused()).await;
+        paused.resume().await;
+        n_pauses += 1;
+        tracing::info!(%instance, ms = started.elapsed().as_millis() as u64, "paused an instance for a snapshot");
+        match result {
+            Ok(Err(restic::Error::Locked(_))) if n_pauses < PAUSES_MAX => {}
+            Ok(result) => return result,
+            Err(_) => {
+                return Err(restic::Error::Other(format!(
+                    "the files that changed during the snapshot cannot be stored within the {} s for which a container \
+                     may be paused; stop the app first, or give it a dump command",
+                    PAUSE_MAX.as_secs()
+                )));
+            }
+        }
     }
 }
 

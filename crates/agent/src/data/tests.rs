@@ -1,5 +1,6 @@
-//! Tests of archives, dump commands and the snapshot store.
+//! Tests of archives, incremental snapshots, dump commands and the snapshot store.
 
 mod archives;
 mod commands;
+mod incremental;
 mod stores;

@@ -80,6 +80,7 @@ impl Data {
     ) -> Result<(), String> {
         let started = Instant::now();
         let snapshot = self.store()?.find(&request.snapshot).await?;
+        self.require_access(&snapshot).await?;
         let run =
             Run { data: self, docker, request, snapshot: &snapshot, cancelled, progress: watch::Sender::new(None) };
         let outcome = Box::pin(run.supervise()).await;
@@ -179,6 +180,9 @@ impl Run<'_> {
 
     /// Reads the whole snapshot, which checks its checksum.
     async fn read(&self) -> Result<(), String> {
+        if let Some(stored) = self.snapshot.restic() {
+            return Box::pin(self.data.check(stored, self.cancelled)).await.map_err(|error| error.to_string());
+        }
         let from = Source::new(self.data.store()?.read(self.snapshot).await?, self.cancelled.clone());
         let read = self.data.inner.pool.run(move || compress::read_chunks(from, |_| true)).await;
         read.map_err(|it| it.to_string())?.map_err(|it| it.to_string())

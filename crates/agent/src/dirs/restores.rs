@@ -28,7 +28,7 @@ impl Dirs {
     }
 
     /// Returns the staging path for a snapshot.
-    pub(crate) fn snapshot_staging_path(&self, of: InstanceId) -> Result<PathBuf, Error> {
+    pub(crate) fn snapshot_staging_path(&self, of: impl std::fmt::Display) -> Result<PathBuf, Error> {
         let dir = self.root.join(PACKED);
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&dir);
         made.map_err(|source| Error::Io { path: dir.clone(), source })?;

@@ -12,12 +12,12 @@ use std::time::{Duration, SystemTime};
 use walkdir::{DirEntry, WalkDir};
 
 /// A file that changed within this time may change again without getting another timestamp.
-pub(super) const TIMESTAMP_TICK: Duration = Duration::from_secs(2);
+pub(crate) const TIMESTAMP_TICK: Duration = Duration::from_secs(2);
 
 /// Flushes a directory's file system, and returns the time before which a file's change time identifies its contents.
 ///
 /// A write to a mapped page changes that time only if the page was clean.
-pub(super) fn flush(dir: &Path) -> io::Result<SystemTime> {
+pub(crate) fn flush(dir: &Path) -> io::Result<SystemTime> {
     let settled = SystemTime::now() - TIMESTAMP_TICK;
     rustix::fs::syncfs(File::open(dir)?)?;
     Ok(settled)
@@ -68,7 +68,8 @@ fn describe(entry: DirEntry) -> io::Result<(DirEntry, Metadata, Vec<u8>)> {
     Ok((entry, metadata, link.as_os_str().as_bytes().to_vec()))
 }
 
-fn is_gone(error: &io::Error) -> bool {
+/// Returns whether an entry has vanished during a walk.
+pub(crate) fn is_gone(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
 }
 

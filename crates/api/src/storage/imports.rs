@@ -190,6 +190,7 @@ mod tests {
                 origin: cluster::SnapshotOrigin::default(),
                 verification: None,
                 verification_attempt: None,
+                format: model::SnapshotFormat::default(),
             },
             state,
         )

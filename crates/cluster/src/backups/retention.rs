@@ -13,7 +13,10 @@ use std::collections::BTreeSet;
 pub fn expired(state: &State, app: &App, seen: &Observation, now: Timestamp) -> Vec<(NodeId, SnapshotName)> {
     let Some(policy) = BackupPolicy::of(&app.current.spec.policy.settings) else { return Vec::new() };
     let own = || seen.copies().filter(|it| it.1.origin.scheduled && is_backup_of(state, app, it.1, now));
-    let mut intact: Vec<&DataSnapshot> = own().filter(|it| *it.2 == DataState::Kept).map(|it| it.1).collect();
+    // A backup whose key a node lacks is not damaged.
+    let is_inaccessible = |snapshot: &DataSnapshot| snapshot.restic().is_some_and(|stored| stored.is_inaccessible);
+    let intact = own().filter(|it| *it.2 == DataState::Kept || is_inaccessible(it.1));
+    let mut intact: Vec<&DataSnapshot> = intact.map(|it| it.1).collect();
     intact.sort_by_key(|it| Reverse(it.taken));
     intact.dedup_by_key(|it| it.taken);
     // A changed policy removes nothing until a backup has succeeded under it.

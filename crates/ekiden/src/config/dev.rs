@@ -32,6 +32,9 @@ pub(crate) struct DevArgs {
     /// Store data snapshots in this directory or at s3://BUCKET/PREFIX [default: in the data directory]
     #[arg(long, env = "EKIDEN_SNAPSHOT_STORE", value_name = "STORE")]
     pub(crate) snapshot_store: Option<String>,
+    /// Encrypt volume snapshots with the key in this file [default: a generated key, or none with --snapshot-store]
+    #[arg(long, env = "EKIDEN_SNAPSHOT_KEY_FILE", value_name = "FILE")]
+    pub(crate) snapshot_key_file: Option<PathBuf>,
     /// Register healthy instances with this Consul agent, such as http://127.0.0.1:8500
     #[arg(long, env = "EKIDEN_CONSUL", value_name = "URL")]
     pub(crate) consul: Option<String>,
@@ -104,6 +107,7 @@ pub(crate) struct DevConfig {
     pub(crate) data_dir: Option<PathBuf>,
     /// Defaults to a directory in the data directory.
     pub(crate) snapshot_store: Option<String>,
+    pub(crate) snapshot_key_file: Option<PathBuf>,
     pub(crate) consul: Option<String>,
     /// Defaults to the standard local socket.
     pub(crate) docker: Option<String>,
@@ -185,6 +189,7 @@ impl DevArgs {
         // Report errors in the agent's settings before anything starts.
         let mut agent = agent::Args { servers: vec!["127.0.0.1:1".to_owned()], ..allowed.clone().into_agent() };
         agent.data.store.clone_from(&self.snapshot_store);
+        agent.data.key_file.clone_from(&self.snapshot_key_file);
         if let Err(agent::ConfigError::Invalid { key, problem }) = agent.check() {
             violations.add(&key, problem);
         }
@@ -194,6 +199,7 @@ impl DevArgs {
             gateway,
             data_dir,
             snapshot_store: self.snapshot_store,
+            snapshot_key_file: self.snapshot_key_file,
             consul,
             docker,
             ports,

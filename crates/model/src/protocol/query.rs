@@ -120,7 +120,7 @@ pub enum StoreLayout {
     /// One directory with escaped slashes, `shop%252fdb`. Earlier releases read only this.
     #[default]
     Escaped,
-    /// One directory for each part of the name, `shop/db`.
+    /// One directory for each part of the name, `shop/db`. Snapshots of volumes may be incremental.
     Nested,
 }
 
@@ -141,6 +141,7 @@ impl TakeSnapshotRequest {
                 node_local: false,
                 initial_data: self.initial_data,
             },
+            format: crate::SnapshotFormat::default(),
             verification: None,
             verification_attempt: None,
         }

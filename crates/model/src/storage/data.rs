@@ -78,17 +78,51 @@ pub struct DataSnapshot {
     pub volumes: Vec<String>,
     /// The uncompressed size.
     pub bytes: u64,
-    /// The compressed size.
+    /// The compressed size. For an incremental snapshot, that of the data which it added to the store.
     pub kept_bytes: u64,
     /// How and where it was taken.
     #[serde(default)]
     pub origin: SnapshotOrigin,
+    /// How its data is stored.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub format: SnapshotFormat,
     /// The result of its last verification.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Box<Verification>>,
     /// A verification that is running or was skipped. Only its agent knows of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification_attempt: Option<Box<Verification>>,
+}
+
+/// How a snapshot's data is stored.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum SnapshotFormat {
+    /// In one compressed object: a dump, or an archive of volumes from before format version 12.
+    #[default]
+    Compressed,
+    /// As a compressed archive of volumes, because an incremental snapshot was impossible.
+    Fallback { reason: String },
+    /// Incrementally and encrypted, in a restic repository.
+    Restic(Box<ResticSnapshot>),
+}
+
+/// The place of an incremental snapshot.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResticSnapshot {
+    /// The repository's directory among those of the store.
+    pub repository: String,
+    /// Restic's ID of the snapshot.
+    pub id: String,
+    /// The start of the SHA-256 hash of the repository's password.
+    pub key_id: String,
+    /// The file that had the password, on the node that took the snapshot.
+    pub key_file: String,
+    /// It has sparse files.
+    pub has_holes: bool,
+    /// The agent that lists it as broken only lacks its key, or restic.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_inaccessible: bool,
 }
 
 /// How and where a snapshot was taken. Earlier releases recorded none of this.
@@ -121,6 +155,14 @@ impl DataSnapshot {
     /// Returns the exact reference to this snapshot.
     pub fn id(&self) -> SnapshotName {
         SnapshotName { name: self.name.clone(), taken: Some(self.taken) }
+    }
+
+    /// Returns its place in a restic repository, if it is incremental.
+    pub fn restic(&self) -> Option<&ResticSnapshot> {
+        match &self.format {
+            SnapshotFormat::Restic(stored) => Some(stored),
+            SnapshotFormat::Compressed | SnapshotFormat::Fallback { .. } => None,
+        }
     }
 
     /// Returns whether a verification of it is running.

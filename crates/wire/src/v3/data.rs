@@ -34,9 +34,18 @@ pub struct DataSnapshot {
     pub source_volume: Option<String>,
     /// MiB of data.
     pub size: Number,
-    /// MiB used in the store.
+    /// MiB used in the store. For an incremental snapshot, the MiB that it added.
     pub kept_size: Number,
-    /// `kept` (ready), `making` (in progress), `failed`, or `broken` (part of the stored data is missing).
+    /// `incremental` (encrypted), `archive` or `dump`. Absent until the snapshot is stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format: Option<String>,
+    /// Why it is an archive and not incremental.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive_reason: Option<String>,
+    /// The file with its encryption key, on the node that took it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_file: Option<String>,
+    /// `kept` (ready), `making` (in progress), `failed`, or `broken` (part of the stored data, or its key, is missing).
     pub status: String,
     /// Why the snapshot is unusable.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -44,6 +44,7 @@ pub(crate) enum Tool {
     Grpcurl,
     /// Serves a directory as an S3 bucket.
     Rclone,
+    Restic,
     Rsync,
     /// `wstest` from the Autobahn WebSocket test suite.
     Autobahn,
@@ -99,6 +100,7 @@ impl Tool {
             Self::Traefik => "traefik",
             Self::Grpcurl => "grpcurl",
             Self::Rclone => "rclone",
+            Self::Restic => "restic",
             Self::Rsync => "rsync",
             Self::Autobahn => "wstest",
             Self::Echo => return Some(cache().join("echo")).filter(|it| it.exists()),

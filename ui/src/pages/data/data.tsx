@@ -52,6 +52,7 @@ export function DataPage() {
                 { title: "App", cell: (it) => <AppLink id={it.app} /> },
                 { title: "Created", class: "nowrap", cell: (it) => <span title={clock(it.taken)}><Ago time={it.taken} /></span> },
                 { title: "Size", class: "num", cell: (it) => (it.size < 1 ? "< 1 MiB" : mib(it.size)) },
+                { title: "Format", cell: (it) => <>{it.format ?? "–"}{it.archiveReason && <div class="hint">Full and unencrypted, because {it.archiveReason}</div>}</> },
                 { title: "Status", cell: (it) => <><Chip tone={TONES[it.status] ?? "mute"}>{labelOf(it.status)}</Chip>{it.reason && <div class="hint">{it.reason}</div>}</> },
                 { title: "Verification", cell: (it) => <SnapshotVerification of={it.verification} /> },
                 { title: "Nodes", cell: (it) => it.nodes.join(", ") || "–" },

@@ -1,6 +1,7 @@
 //! The snapshot store in a directory, in MinIO, and in a bucket that misbehaves.
 
 use crate::blocking_pool::BlockingPool;
+use crate::config::SnapshotKeys;
 use crate::data::snapshots::Store;
 use crate::data::take::evicted;
 use crate::data::{Data, compress, download};
@@ -20,7 +21,7 @@ use std::process::{Child, Command};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-fn snapshot(taken: u64, size: usize) -> DataSnapshot {
+pub(super) fn snapshot(taken: u64, size: usize) -> DataSnapshot {
     let (name, app) = (PathId::parse("/pay/db").unwrap(), AppId::parse("/staging/db").unwrap());
     let volumes = vec!["data".to_owned()];
     DataSnapshot {
@@ -33,6 +34,7 @@ fn snapshot(taken: u64, size: usize) -> DataSnapshot {
         origin: model::SnapshotOrigin::default(),
         verification: None,
         verification_attempt: None,
+        format: model::SnapshotFormat::default(),
     }
 }
 
@@ -41,7 +43,7 @@ fn passed() -> Verification {
     Verification { started: Timestamp(9), duration_ms: 1, node: NodeId::new("n1"), outcome }
 }
 
-fn directory(path: &Path) -> store::Config {
+pub(super) fn directory(path: &Path) -> store::Config {
     store::Config { store: path.display().to_string(), endpoint: None, region: None, key: None }
 }
 
@@ -98,7 +100,7 @@ async fn a_directory_is_a_store() {
 }
 
 /// A MinIO server with the bucket `snapshots`. It is killed on drop.
-struct Minio {
+pub(super) struct Minio {
     process: Child,
     port: u16,
     dir: tempfile::TempDir,
@@ -106,10 +108,10 @@ struct Minio {
 
 impl Minio {
     const USER: &str = "ekiden";
-    const PASSWORD: &str = "not-a-secret";
+    pub(super) const PASSWORD: &str = "not-a-secret";
 
     /// Returns `None` if MinIO is not installed.
-    fn start() -> Option<Self> {
+    pub(super) fn start() -> Option<Self> {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir_all(dir.path().join("data/snapshots")).unwrap();
         let log = fs::File::create(dir.path().join("log")).unwrap();
@@ -122,7 +124,7 @@ impl Minio {
         Some(Self { process: command.spawn().ok()?, port, dir })
     }
 
-    fn config(&self, password: &str) -> store::Config {
+    pub(super) fn config(&self, password: &str) -> store::Config {
         store::Config {
             store: "s3://snapshots/prod".to_owned(),
             endpoint: Some(format!("http://127.0.0.1:{}", self.port)),
@@ -131,7 +133,7 @@ impl Minio {
         }
     }
 
-    async fn wait_until_ready(&self) {
+    pub(super) async fn wait_until_ready(&self) {
         let store = Store::open(&self.config(Self::PASSWORD)).unwrap();
         let deadline = Instant::now() + Duration::from_mins(2);
         while let Err(error) = store.list(None).await {
@@ -347,7 +349,7 @@ async fn damage_anywhere_in_a_snapshot_replaces_its_passed_verification() {
         }
         keep(&store, &stored, &bytes).await;
         store.save_verification(&stored, &passed()).await.unwrap();
-        let data = Data::new(config, Dirs::new(temp.path()), BlockingPool::for_data());
+        let data = Data::new(config, SnapshotKeys::Missing, Dirs::new(temp.path()), BlockingPool::for_data());
         data.record_damage(&stored, NodeId::new("n1")).await.unwrap();
         assert_eq!(latest(&store).await.unwrap().has_failed_verification(), damaged_at.is_some(), "{damaged_at:?}");
     }

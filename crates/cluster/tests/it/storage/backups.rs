@@ -184,6 +184,20 @@ fn other_snapshots_neither_replace_a_backup_nor_expire() {
 }
 
 #[test]
+fn backups_whose_key_is_missing_count_as_intact() {
+    for (is_inaccessible, expected) in [(true, &[1][..]), (false, &[1, 2])] {
+        let mut world = World::new(hourly(1));
+        world.succeed(1..=3);
+        for (snapshot, state) in &mut world.store()[..2] {
+            let stored = model::ResticSnapshot { is_inaccessible, ..model::ResticSnapshot::default() };
+            snapshot.format = model::SnapshotFormat::Restic(Box::new(stored));
+            *state = DataState::Broken("unreadable".to_owned());
+        }
+        assert_eq!(world.expired(), expected);
+    }
+}
+
+#[test]
 fn backups_expire_only_after_a_newer_one_has_succeeded() {
     let mut world = World::new(hourly(1));
     world.succeed(1..=2);

@@ -70,6 +70,7 @@ fn only_a_verified_backup_of_the_same_volume_is_chosen() {
             Box::new(Verification { started: Timestamp(taken), duration_ms: 1, node: node.clone(), outcome })
         }),
         verification_attempt: None,
+        format: model::SnapshotFormat::default(),
     };
     let passed = || Some(VerificationOutcome::Passed);
     let stored = [

@@ -107,6 +107,7 @@ mod tests {
             },
             verification: None,
             verification_attempt: None,
+            format: crate::SnapshotFormat::default(),
         }
     }
 

@@ -8,6 +8,7 @@ use crate::error::{Error, Kind, Result};
 use crate::output::table::Cell;
 use crate::text;
 use clap::Args;
+use std::collections::BTreeSet;
 use wire::v3::{DataList, DataSnapshot};
 
 /// List data snapshots, newest first.
@@ -41,12 +42,18 @@ impl List {
                 origin(it).into(),
                 it.source_volume.as_deref().map_or("-", volume::short).into(),
                 it.verification.as_ref().map_or("-".to_owned(), |it| backups::describe(it, session.now_ms())).into(),
+                it.format.as_deref().unwrap_or("-").into(),
             ]
         };
-        let columns = ["SNAPSHOT", "APP|OF", "AGE", "SIZE", "STATUS", "NODES|ON", "ORIGIN", "VOLUME", "VERIFICATION"];
+        let columns =
+            ["SNAPSHOT", "APP|OF", "AGE", "SIZE", "STATUS", "NODES|ON", "ORIGIN", "VOLUME", "VERIFICATION", "FORMAT"];
         let rows = (&columns[..], row);
         let nothing = "No snapshots. Take one with `ekiden data snapshot APP`.";
         session.list((&list.snapshots, &value["snapshots"]), |_| true, rows, nothing)?;
+        let mut apps = BTreeSet::new();
+        for newest in list.snapshots.iter().filter(|snapshot| snapshot.format.is_some() && apps.insert(&snapshot.app)) {
+            note_if_archive(session, newest);
+        }
         for backup in backups::fetch(session, &self.name.as_deref().map_or("/".to_owned(), text::app_id)).await {
             let summary = backups::summary(&backup, session.now_ms());
             session.note(&match backups::problem(&backup) {
@@ -55,6 +62,13 @@ impl List {
             });
         }
         require_complete(&list)
+    }
+}
+
+/// Explains why a snapshot of volumes is not incremental.
+pub(super) fn note_if_archive(session: &mut Session<'_>, snapshot: &DataSnapshot) {
+    if let Some(reason) = &snapshot.archive_reason {
+        session.note(&format!("{} is a full, unencrypted archive, because {reason}", snapshot.id));
     }
 }
 

@@ -34,7 +34,7 @@ pub struct Snapshot {
 
 const AFTER_HELP: &str = "\
 If the app has a dump command (`data: { dump: \"pg_dump app\" }`), Ekiden runs it while the app keeps running. \
-Otherwise it pauses the container and copies its persistent volumes.
+Otherwise it stores what has changed in its persistent volumes, and pauses the container for the last changes.
 
 Any app in the same group as the snapshot's name, at any depth, can start from it. A name in the root group, such as \
 `--name staging-db`, is available to all apps.";
@@ -90,6 +90,13 @@ impl Snapshot {
         if !self.detach {
             let (size, took) = (text::mebibytes(it.size.0), text::duration(begun.elapsed()));
             session.note(&format!("{size} of {}  {took}", it.app));
+            super::list::note_if_archive(session, &it);
+            if let Some(file) = &it.key_file {
+                session.note(&format!(
+                    "added {} to the store, encrypted with the key in {file} on the app's node; keep a copy of that file",
+                    text::mebibytes(it.kept_size.0)
+                ));
+            }
         }
         Ok(())
     }

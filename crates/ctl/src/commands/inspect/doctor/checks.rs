@@ -206,6 +206,7 @@ pub(super) fn run_checks(seen: &ClusterData) -> Vec<Finding> {
     all.extend(certificates(seen));
     all.extend(data_backups(&seen.data_backups));
     all.extend(super::volumes::volumes(&seen.volumes));
+    all.extend(seen.nodes.iter().flat_map(|nodes| super::volumes::programs(nodes, &seen.volumes)));
     all.extend(dropped_settings(seen));
     all.extend(isolation(seen));
     all.extend(route_health(seen));

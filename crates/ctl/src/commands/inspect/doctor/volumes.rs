@@ -3,7 +3,28 @@
 use super::checks::{Check, Finding, Severity};
 use crate::commands::apps::volume::short;
 use crate::text;
-use wire::v3::StoredVolume;
+use std::collections::BTreeMap;
+use wire::v3::{Node, StoredVolume};
+
+/// The first protocol revision whose agents report the versions of [`PROGRAMS`].
+const REPORTS_PROGRAMS: u32 = 3;
+
+/// A program that nodes need for volumes.
+struct Program {
+    name: &'static str,
+    /// The oldest usable version, as its major and minor number.
+    oldest: [u32; 2],
+    consequence: &'static str,
+}
+
+const PROGRAMS: [Program; 2] = [
+    Program { name: "rsync", oldest: [3, 2], consequence: "volumes cannot move to or from it" },
+    Program {
+        name: "restic",
+        oldest: [0, 14],
+        consequence: "it can neither take nor restore incremental, encrypted snapshots",
+    },
+];
 
 /// Reports nothing unless a volume is nearly full, or has data that its app was restored without.
 pub(super) fn volumes(volumes: &[StoredVolume]) -> Vec<Finding> {
@@ -29,9 +50,43 @@ pub(super) fn volumes(volumes: &[StoredVolume]) -> Vec<Finding> {
     check.findings
 }
 
+/// Reports nothing unless the cluster has volumes and a node lacks a program for them.
+pub(super) fn programs(nodes: &[Node], volumes: &[StoredVolume]) -> Vec<Finding> {
+    let mut check = Check::new("volumes");
+    for node in nodes.iter().filter(|node| !volumes.is_empty() && node.status != "lost") {
+        for program in lacking(&node.versions) {
+            let Program { name, oldest: [major, minor], consequence } = program;
+            let what = format!("{} lacks {name} {major}.{minor} or later, so {consequence}", node.name);
+            check.add(Severity::Odd, what, format!("install {name} there; the agent finds it within a minute"));
+        }
+    }
+    check.findings
+}
+
+fn lacking(versions: &BTreeMap<String, String>) -> impl Iterator<Item = &'static Program> {
+    let is_below = |key: &str, oldest: &[u32]| {
+        let version = versions.get(key).map_or("", String::as_str);
+        version.split('.').map_while(|number| number.parse::<u32>().ok()).lt(oldest.iter().copied())
+    };
+    let is_known = !is_below("protocol", &[REPORTS_PROGRAMS]);
+    PROGRAMS.iter().filter(move |program| is_known && is_below(program.name, &program.oldest))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn finds_missing_and_outdated_programs() {
+        for (versions, expected) in [
+            (&[("protocol", "3"), ("rsync", "3.2.7"), ("restic", "0.14.0")][..], &[][..]),
+            (&[("protocol", "3"), ("restic", "0.9.6")], &["rsync", "restic"]),
+            (&[("protocol", "2")], &[]),
+        ] {
+            let versions = versions.iter().map(|(key, version)| ((*key).to_owned(), (*version).to_owned())).collect();
+            assert_eq!(lacking(&versions).map(|program| program.name).collect::<Vec<_>>(), expected);
+        }
+    }
 
     #[test]
     fn names_volumes_that_are_nearly_full_or_have_lost_writes() {

@@ -1,0 +1,280 @@
+//! Takes an incremental snapshot of volumes with restic.
+//!
+//! Draft passes store the data while the app runs. The last pass runs while it is paused, reads only the files that
+//! have changed since, and becomes the snapshot. A draft is inconsistent, so no description ever refers to one.
+
+use super::Data;
+use super::changes::{self, Survey};
+use super::repository::{Objects, Repository};
+use super::restic::{BackupRun, Error, Restic, Version};
+use crate::volume_copy::{TIMESTAMP_TICK, flush};
+use model::protocol::{DataState, StoreLayout};
+use model::{DataSnapshot, InstanceId, ResticSnapshot, SnapshotFormat, Timestamp};
+use std::ffi::OsString;
+use std::io;
+use std::path::PathBuf;
+use std::time::{Duration, Instant, SystemTime};
+use tokio::time::sleep;
+
+/// Another draft follows if the last one took longer than this, and at most half as long as the one before it.
+const SHORT_PASS: Duration = Duration::from_secs(10);
+
+/// How long a pass waits for a prune. The lock of a lost node becomes stale after 30 minutes.
+const LOCK_WAIT_MAX: Duration = Duration::from_mins(35);
+const LOCK_POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How long the data of an attempt stays if its agent crashes, and if it fails. A retry need not upload it again.
+const KEPT_AFTER_CRASH_MS: u64 = 24 * 60 * 60 * 1000;
+const KEPT_AFTER_FAILURE_MS: u64 = 60 * 60 * 1000;
+
+/// Stands for the data of a pass that does not finish, which has no snapshot ID.
+const UNFINISHED: &str = "unfinished";
+
+/// A restore that cannot keep holes needs disk space for them. This much is acceptable, however little data there is.
+const HOLE_BYTES_MAX: u64 = 1 << 30;
+
+/// The free space that a pass leaves in a directory store. Apps may share its disk, and a prune needs some too.
+const FREE_BYTES_MIN: u64 = 256 << 20;
+
+/// How a snapshot of volumes will be stored.
+pub(super) enum Method {
+    Incremental(Box<Backup>),
+    /// As an archive, for this reason.
+    Archive(String),
+}
+
+/// An incremental snapshot that is being taken.
+pub(super) struct Backup {
+    data: Data,
+    restic: Restic,
+    repository: Repository,
+    dir: PathBuf,
+    volumes: Vec<OsString>,
+    /// The volume's previous snapshot, and then the latest pass.
+    parent: Option<String>,
+    /// The snapshots that the passes have stored.
+    passes: Vec<String>,
+    /// The parent may lack changes of the files that have changed since this time.
+    unsettled_since: Option<SystemTime>,
+    /// The repository's data before the first pass.
+    earlier_packs: Objects,
+}
+
+impl Data {
+    /// Prepares an incremental snapshot of the volumes in `dir`, if this node can take one.
+    pub(super) async fn begin_backup(&self, volume: InstanceId, dir: PathBuf) -> Result<Method, String> {
+        let version = match Version::installed().await {
+            Ok(version) => version,
+            Err(reason) => return Ok(Method::Archive(reason)),
+        };
+        let Some(key) = self.encryption_key().await? else {
+            return Ok(Method::Archive("the agent has no `key_file` in its `[data]` section".to_owned()));
+        };
+        let surveyed = dir.clone();
+        if let Some(reason) = obstacle(&self.in_volumes(move || changes::survey(&surveyed, None)).await?, version) {
+            return Ok(Method::Archive(reason.to_owned()));
+        }
+        let listed = dir.clone();
+        let list = move || std::fs::read_dir(listed)?.map(|entry| Ok(entry?.file_name())).collect();
+        let volumes = self.in_volumes(list).await?;
+        let repository = self.store()?.repository_for(volume, &key.id()).await?;
+        let restic = self.restic(version, &repository, key);
+        if !repository.exists().await? {
+            restic.init().await.map_err(|error| error.to_string())?;
+            repository.sync().await?;
+        }
+        let stored = self.store()?.list(None).await?;
+        let intact = stored.iter().filter(|(_, state)| *state == DataState::Kept).map(|(snapshot, _)| snapshot);
+        let earlier = intact.filter(|snapshot| snapshot.restic().is_some_and(|own| own.repository == repository.name));
+        let parent = earlier.max_by_key(|snapshot| snapshot.taken).and_then(DataSnapshot::restic);
+        let parent = parent.map(|parent| parent.id.clone());
+        repository.discard(UNFINISHED, now().plus_ms(KEPT_AFTER_CRASH_MS)).await?;
+        let earlier_packs = repository.list("data").await?;
+        let (data, passes, unsettled_since) = (self.clone(), Vec::new(), None);
+        let backup = Backup { data, restic, repository, dir, volumes, parent, passes, unsettled_since, earlier_packs };
+        Ok(Method::Incremental(Box::new(backup)))
+    }
+
+    async fn in_volumes<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> Result<T, String> {
+        let result = self.inner.pool.run(work).await.map_err(|error| error.to_string())?;
+        result.map_err(|error| format!("cannot read the volumes: {error}"))
+    }
+}
+
+impl Backup {
+    /// Stores drafts until another one would not shorten the pause much.
+    pub(super) async fn store_drafts(&mut self) -> Result<(), Error> {
+        let mut previous = Duration::MAX;
+        loop {
+            if self.unsettled_since.is_some() {
+                self.survey(self.unsettled_since).await?;
+                // Otherwise the new change times would count as unsettled again.
+                sleep(TIMESTAMP_TICK).await;
+            }
+            let started = Instant::now();
+            self.unsettled_since = Some(self.flush().await?);
+            self.pass_when_unlocked(false).await?;
+            let duration = started.elapsed();
+            if duration <= SHORT_PASS || duration > previous / 2 {
+                // This leaves less for the flush in the pause.
+                return self.flush().await.map(drop);
+            }
+            previous = duration;
+        }
+    }
+
+    /// Stores the snapshot while the app is paused. It does not wait for a lock.
+    pub(super) async fn store_paused(&mut self) -> Result<Survey, Error> {
+        let survey = self.survey(self.unsettled_since).await?;
+        // After the flush, a write to a mapped page changes the file's times again, which the next snapshot relies on.
+        let (data, dir) = (self.data.clone(), self.dir.clone());
+        let flushed = tokio::spawn(async move { data.in_volumes(move || flush(&dir)).await });
+        let id = self.pass(true).await?;
+        self.passes.push(id);
+        flushed.await.map_err(|error| error.to_string())??;
+        Ok(survey)
+    }
+
+    /// Stores the snapshot of an app that is not running, and fails if it starts to write meanwhile.
+    pub(super) async fn store_stopped(&mut self) -> Result<Survey, Error> {
+        let unsettled_since = self.flush().await?;
+        self.survey(Some(unsettled_since)).await?;
+        let before = self.survey(None).await?;
+        self.pass_when_unlocked(true).await?;
+        if self.survey(None).await? != before {
+            return Err("the volumes changed while they were being read; take the snapshot again".to_owned().into());
+        }
+        Ok(before)
+    }
+
+    /// Describes the last pass as `snapshot`, if it has succeeded, and discards the other passes.
+    pub(super) async fn finish(
+        mut self,
+        last_pass: Result<Survey, Error>,
+        snapshot: &mut DataSnapshot,
+    ) -> Result<(), String> {
+        let result = match last_pass {
+            Ok(survey) => self.describe(&survey, snapshot).await,
+            Err(error) => Err(error.to_string()),
+        };
+        let kept_ms = if result.is_ok() { 0 } else { KEPT_AFTER_FAILURE_MS };
+        let drafts = self.passes.iter().map(|id| (id.as_str(), kept_ms));
+        for (id, kept_ms) in drafts.chain([(UNFINISHED, 0)]) {
+            if let Err(error) = self.repository.discard(id, now().plus_ms(kept_ms)).await {
+                tracing::warn!(snapshot = %snapshot.id(), error, "cannot discard the drafts of a snapshot");
+                break;
+            }
+        }
+        if result.is_err() {
+            self.data.inner.prune_requested.notify_one();
+        }
+        result
+    }
+
+    async fn describe(&mut self, survey: &Survey, snapshot: &mut DataSnapshot) -> Result<(), String> {
+        if let Some(reason) = obstacle(survey, self.restic.version) {
+            return Err(format!("{reason}; take the snapshot again"));
+        }
+        let packs = self.repository.list("data").await?;
+        let added = packs.iter().filter(|(name, _)| !self.earlier_packs.contains_key(*name));
+        (snapshot.bytes, snapshot.kept_bytes) = (survey.bytes, added.map(|(_, bytes)| bytes).sum());
+        // From here on it is not a draft: the description may be stored even if writing it fails.
+        let id = self.passes.pop().ok_or("no pass has finished")?;
+        snapshot.format = SnapshotFormat::Restic(Box::new(ResticSnapshot {
+            repository: self.repository.name.clone(),
+            id,
+            key_id: self.restic.key.id(),
+            key_file: self.restic.key.file.display().to_string(),
+            has_holes: survey.hole_bytes > 0,
+            is_inaccessible: false,
+        }));
+        let store = self.data.store()?;
+        snapshot.origin.node_local = store.is_node_local().await;
+        store.save_description(snapshot, StoreLayout::Nested).await
+    }
+
+    async fn pass_when_unlocked(&mut self, is_exact: bool) -> Result<(), Error> {
+        let started = Instant::now();
+        let id = loop {
+            match self.pass(is_exact).await {
+                Err(Error::Locked(lock)) if started.elapsed() < LOCK_WAIT_MAX => {
+                    tracing::info!(repository = self.repository.name, lock, "waiting for the lock of a repository");
+                    self.restic.remove_stale_locks().await?;
+                    sleep(LOCK_POLL_INTERVAL).await;
+                }
+                result => break result?,
+            }
+        };
+        self.passes.push(id.clone());
+        if !is_exact {
+            self.repository.discard(&id, now().plus_ms(KEPT_AFTER_CRASH_MS)).await?;
+        }
+        self.parent = Some(id);
+        Ok(())
+    }
+
+    /// Runs restic once, and returns the ID of its snapshot.
+    async fn pass(&self, is_exact: bool) -> Result<String, Error> {
+        let parent = match &self.parent {
+            // It may have been removed since.
+            Some(id) if self.repository.has_snapshot(id).await? => Some(id.as_str()),
+            _ => None,
+        };
+        let run = BackupRun { dir: &self.dir, volumes: &self.volumes, parent, is_exact };
+        let short_id = tokio::select! {
+            biased;
+            error = self.until_store_is_full() => return Err(error.into()),
+            stored = self.restic.backup(&run) => stored?,
+        };
+        let snapshots = self.repository.list("snapshots").await?;
+        match snapshots.keys().filter(|id| id.starts_with(&short_id)).collect::<Vec<_>>()[..] {
+            [id] => Ok(id.clone()),
+            _ => Err(Error::Restic(format!("the store does not list its snapshot {short_id}"))),
+        }
+    }
+
+    async fn until_store_is_full(&self) -> String {
+        let location = &self.restic.store.store;
+        if store::is_bucket(location) {
+            return std::future::pending().await;
+        }
+        loop {
+            let path = location.clone();
+            // Some network file systems report no size at all.
+            if let Ok(Ok(disk)) = tokio::task::spawn_blocking(move || rustix::fs::statvfs(path)).await
+                && disk.f_bavail.saturating_mul(disk.f_frsize)
+                    < FREE_BYTES_MIN.min(disk.f_blocks.saturating_mul(disk.f_frsize) / 4)
+            {
+                return format!("the disk of snapshot store {location} is nearly full");
+            }
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    async fn survey(&self, unsettled_since: Option<SystemTime>) -> Result<Survey, Error> {
+        let dir = self.dir.clone();
+        Ok(self.data.in_volumes(move || changes::survey(&dir, unsettled_since)).await?)
+    }
+
+    async fn flush(&self) -> Result<SystemTime, Error> {
+        let dir = self.dir.clone();
+        Ok(self.data.in_volumes(move || flush(&dir)).await?)
+    }
+}
+
+/// Returns why this version of restic could not restore the volumes as they are.
+pub(super) fn obstacle(survey: &Survey, version: Version) -> Option<&'static str> {
+    let data_bytes = survey.bytes.saturating_sub(survey.hole_bytes);
+    if survey.hole_bytes > HOLE_BYTES_MAX.max(data_bytes.saturating_mul(4)) && !version.restores_holes() {
+        return Some("the volumes have large sparse files, which need restic 0.15 or later");
+    }
+    (survey.has_raw_link && !version.keeps_raw_links())
+        .then_some("the target of a symbolic link is not UTF-8, which needs restic 0.17 or later")
+}
+
+pub(super) fn now() -> Timestamp {
+    SystemTime::now().into()
+}
