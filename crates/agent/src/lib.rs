@@ -17,7 +17,7 @@
 //! | `programs` | The versions of rsync and restic |
 //! | `logs`, `capture`, `diagnostics` | Container logs, exact job output and failure diagnostics |
 //! | `stats`, `metrics` | Resource usage and Prometheus metrics |
-//! | `blocking_pool`, `clock` | Thread pools for disk work, and the time source |
+//! | `blocking_pool`, `writeback`, `clock` | Thread pools for disk work, early flushes, and the time source |
 //!
 //! Containers keep running when the agent stops or restarts.
 
@@ -53,6 +53,7 @@ mod stats;
 mod test_wait;
 mod volume_copy;
 mod volume_usage;
+mod writeback;
 
 pub use config::{Args, Config, ConfigError, DiagnosticsConfig};
 pub use consul_agent::Config as ConsulConfig;

@@ -4,6 +4,7 @@ use super::Data;
 use super::keys::Key;
 use super::repository::Repository;
 use super::restic::{Error, Restic, Supervision, Version};
+use crate::writeback::while_flushing;
 use model::protocol::DataState;
 use model::{DataSnapshot, ResticSnapshot, SnapshotFormat};
 use rustix::fs::FallocateFlags;
@@ -110,9 +111,14 @@ impl Data {
         // The usual cache would hide damage in the store.
         let name = format!("cache-{}", RUNS.fetch_add(1, Ordering::Relaxed));
         restic.cache = self.on_disk(move |dirs| dirs.snapshot_staging_path(name)).await?;
-        let result = self.read_repository(&restic, &repository, snapshot, target, watch).await;
+        let read = Box::pin(self.read_repository(&restic, &repository, snapshot, target, watch));
+        let result = match target {
+            Some(target) => while_flushing(target, read).await,
+            None => Ok(read.await),
+        };
         let _ = tokio::fs::remove_dir_all(&restic.cache).await;
-        result?;
+        let unwritten = |error| format!("cannot write the restored files to disk: {error}");
+        result.map_err(unwritten)??;
         let Some(target) = target.map(Path::to_owned) else { return Ok(()) };
         let lacks_holes = snapshot.has_holes && !restic.version.restores_holes();
         let finish = self.inner.pool.run(move || {
@@ -122,7 +128,7 @@ impl Data {
             Ok::<_, io::Error>(rustix::fs::syncfs(File::open(&target)?)?)
         });
         let finished = finish.await.map_err(|error| error.to_string())?;
-        Ok(finished.map_err(|error| format!("cannot write the restored files to disk: {error}"))?)
+        Ok(finished.map_err(unwritten)?)
     }
 
     async fn read_repository(

@@ -4,6 +4,7 @@ use super::peer::Peer;
 use super::rsync::{self, Selection};
 use super::{Error, VolumeCopier, scan};
 use crate::dirs::Dirs;
+use crate::writeback::while_flushing;
 use model::InstanceId;
 use model::protocol::{CopyMessage, CopyQuery, TreeSummary};
 use std::cmp::Ordering;
@@ -48,7 +49,7 @@ impl VolumeCopier {
         drop(copied);
         for selection in [Selection::Listed(&list), Selection::Tree] {
             peer.send(CopyMessage::Connect).await?;
-            rsync::fetch(selection, &dir, is_final, peer).await?;
+            while_flushing(&dir, Box::pin(rsync::fetch(selection, &dir, is_final, peer))).await??;
         }
         self.on_disk(move |dirs| {
             if is_final {
