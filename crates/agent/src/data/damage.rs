@@ -5,6 +5,7 @@
 
 use super::{Data, compress, restic};
 use model::{DataSnapshot, NodeId, Verification, VerificationOutcome};
+use std::cmp::Reverse;
 use std::time::{Duration, Instant, SystemTime};
 use tokio_util::sync::CancellationToken;
 
@@ -27,11 +28,38 @@ impl Data {
     }
 
     pub(super) async fn record_damage(&self, snapshot: &DataSnapshot, node: NodeId) -> Result<(), String> {
+        if self.record_if_damaged(snapshot, node.clone()).await? {
+            self.record_shared_damage(snapshot, node).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks the other snapshots in a damaged repository, which may share the damaged data. It stops at the newest
+    /// intact one that has been verified, since neither advice nor an automatic restore goes back further.
+    pub(super) async fn record_shared_damage(&self, snapshot: &DataSnapshot, node: NodeId) -> Result<(), String> {
+        let Some(damaged) = snapshot.restic() else { return Ok(()) };
+        if !self.store()?.repository(&damaged.repository)?.is_damaged().await? {
+            return Ok(());
+        }
+        let mut others: Vec<DataSnapshot> =
+            self.store()?.list(None).await?.into_iter().map(|(other, _)| other).collect();
+        others.retain(|other| other.restic().is_some_and(|stored| stored.repository == damaged.repository));
+        others.retain(|other| !other.has_failed_verification());
+        others.sort_by_key(|other| Reverse(other.taken));
+        for other in others {
+            if !self.record_if_damaged(&other, node.clone()).await? && other.is_verified() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    async fn record_if_damaged(&self, snapshot: &DataSnapshot, node: NodeId) -> Result<bool, String> {
         let (started, timer) = (SystemTime::now().into(), Instant::now());
-        let Some(damage) = self.find_damage(snapshot).await? else { return Ok(()) };
+        let Some(damage) = self.find_damage(snapshot).await? else { return Ok(false) };
         let outcome = VerificationOutcome::Failed(format!("the snapshot is damaged: {damage}"));
         let result = Verification { started, duration_ms: timer.elapsed().as_millis() as u64, node, outcome };
-        self.store()?.save_verification(snapshot, &result).await
+        self.store()?.save_verification(snapshot, &result).await.map(|()| true)
     }
 
     async fn find_damage(&self, snapshot: &DataSnapshot) -> Result<Option<String>, String> {

@@ -305,7 +305,9 @@ impl ErrorOutput {
             let line = String::from_utf8_lossy(&line);
             let short: String = line.trim().chars().take(ERROR_CHARACTERS_MAX).collect();
             if stop_at_damage && shows_damage(&line, is_directory) {
-                self.damage = Some(short);
+                // The agent stops restic, so it does not retry.
+                let cause = short.split_once("retrying after").and_then(|(_, rest)| rest.split_once(": "));
+                self.damage = Some(cause.map_or(short.as_str(), |(_, cause)| cause).to_owned());
                 return;
             }
             if line.contains("repository is already locked") {

@@ -93,7 +93,16 @@ impl Data {
         }
         let (status, reason) = (result.outcome.name(), result.outcome.reason());
         tracing::info!(snapshot = %request.snapshot, status, reason, ms = result.duration_ms, "verification finished");
-        self.store()?.save_verification(&snapshot, &result).await
+        self.store()?.save_verification(&snapshot, &result).await?;
+        if matches!(result.outcome, Failed(_)) {
+            let data = self.clone();
+            tokio::spawn(async move {
+                if let Err(error) = data.record_shared_damage(&snapshot, result.node).await {
+                    tracing::warn!(snapshot = %snapshot.id(), error, "cannot check the snapshots that share its data");
+                }
+            });
+        }
+        Ok(())
     }
 
     /// Ends a running verification if the node's instances, which use `assigned`, need its resources.

@@ -183,7 +183,7 @@ async fn damage_is_recorded_and_does_not_reach_the_next_snapshot() {
     let store = tempfile::tempdir().unwrap();
     let node = Node::new(&directory(store.path()), keys(&["a"]));
     fs::write(node.file("rows"), random(100_000)).unwrap();
-    let damaged = node.take_stopped(1).await;
+    let (earlier, damaged) = (node.take_stopped(0).await, node.take_stopped(1).await);
     let pack = files(store.path()).into_iter().max_by_key(|file| file.metadata().unwrap().len()).unwrap();
     let mut bytes = fs::read(&pack).unwrap();
     bytes[500] ^= 1;
@@ -193,9 +193,12 @@ async fn damage_is_recorded_and_does_not_reach_the_next_snapshot() {
         assert!(matches!(restored, Err(Error::Damaged(_))), "{restored:?}");
     }
     node.data.record_damage(&damaged, NodeId::new("n1")).await.unwrap();
-    assert!(node.data.store().unwrap().find(&damaged.id()).await.unwrap().has_failed_verification());
+    for snapshot in [&damaged, &earlier] {
+        assert!(node.data.store().unwrap().find(&snapshot.id()).await.unwrap().has_failed_verification());
+    }
 
     let next = node.take_stopped(2).await;
+    node.remove(&earlier).await;
     node.remove(&damaged).await;
     assert!(fs::read(node.restore(&next).await.unwrap().join("rows")).unwrap() == fs::read(node.file("rows")).unwrap());
     let stored = next.restic().unwrap();

@@ -215,6 +215,11 @@ fn snapshot_advice(id: &str, snapshots: &[v3::DataSnapshot]) -> String {
     };
     let mut usable = snapshots.iter().filter(is_usable);
     match usable.find(|other| other.taken < damaged.taken && other.source_volume == damaged.source_volume) {
+        Some(older) if older.format.as_deref() == Some("incremental") => format!(
+            "{id} cannot be restored; the previous snapshot of the same volume may share its data, so run `ekiden data \
+             verify {}` before you import that",
+            older.id
+        ),
         Some(older) => format!("{id} cannot be restored; the previous snapshot of the same volume is {}", older.id),
         None => format!("{id} cannot be restored; `ekiden data list {}` shows the other snapshots", damaged.name),
     }
