@@ -56,6 +56,8 @@ tests:
       - { series: 'ekiden_app_backup_status{app="/db",status="failed"}', values: "_x6 1x4 stale" }
       - { series: 'ekiden_app_backup_status{app="/db",status="ok"}', values: "1x5 _x5 1x29" }
       - { series: 'ekiden_app_backup_node_local{app="/db"}', values: "0x40" }
+      # A standby rejoins within minutes.
+      - { series: 'ekiden_replicas_out_of_sync{app="/db"}', values: "0x20 1x5 0x13" }
       - { series: 'ekiden_volume_used_bytes{app="/db",volume="v",node="n1"}', values: "89x40" }
       - { series: 'ekiden_volume_size_bytes{app="/db",volume="v",node="n1"}', values: "100x40" }
       - { series: 'ekiden_volume_disk_free_bytes{node="n1"}', values: "110x40" }
@@ -99,6 +101,7 @@ tests:
       - { series: 'ekiden_app_backup_status{instance="m3",app="/db",status="failed"}', values: "_x37 1x3" }
       - { series: 'ekiden_app_backup_status{instance="m3",app="/files",status="late"}', values: "1x40" }
       - { series: 'ekiden_app_backup_node_local{instance="m3",app="/db"}', values: "1x40" }
+      - { series: 'ekiden_replicas_out_of_sync{instance="m3",app="/db"}', values: "1x40" }
       - { series: 'ekiden_volume_used_bytes{instance="m3",app="/db",volume="v",node="n1"}', values: "91x40" }
       - { series: 'ekiden_volume_size_bytes{instance="m3",app="/db",volume="v",node="n1"}', values: "100x40" }
       - { series: 'ekiden_volume_disk_free_bytes{instance="m3",node="n1"}', values: "90x40" }
@@ -176,6 +179,7 @@ tests:
           - { labels: '{alertname="EkidenDataBackupOnNode"}', value: 1 }
           - { labels: '{alertname="EkidenDataBackupVerificationFailed"}', value: 1 }
           - { labels: '{alertname="EkidenDataBackupUnverified"}', value: 1 }
+          - { labels: '{alertname="EkidenReplicaOutOfSync"}', value: 1 }
           - { labels: '{alertname="EkidenVolumeNearlyFull"}', value: 1 }
           - { labels: '{alertname="EkidenVolumeDiskNearlyFull"}', value: 1 }
 

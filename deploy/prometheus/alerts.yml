@@ -334,6 +334,15 @@ groups:
           description: Usually no node has room for the temporary instance. Backups continue.
           runbook: ekiden runbook EkidenDataBackupUnverified
 
+      - alert: EkidenReplicaOutOfSync
+        expr: max by (app) (last_over_time(ekiden_replicas_out_of_sync[2m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} of the replicas of {{ $labels.app }} are down or behind."
+          description: Without a synchronous standby, the service cannot fail over.
+          runbook: ekiden runbook EkidenReplicaOutOfSync
+
       - alert: EkidenVolumeNearlyFull
         expr: max by (app, node) (max_over_time(ekiden_volume_used_bytes[2m]) / max_over_time(ekiden_volume_size_bytes[2m])) > 0.9
         for: 10m

@@ -47,6 +47,7 @@ mod processes;
 mod programs;
 mod query_handler;
 mod renewal;
+mod replica;
 mod state;
 mod stats;
 #[cfg(test)]

@@ -5,6 +5,7 @@ use crate::docker::Docker;
 use crate::driver::Event;
 use crate::exec;
 use crate::logs::{self, LogStore};
+use crate::replica;
 use crate::stats::{BATCH_SIZE, Meter};
 use crate::volume_copy::VolumeCopier;
 use crate::volume_usage::VolumeMeter;
@@ -100,6 +101,10 @@ impl QueryHandler {
             AgentQuery::Copy(query) => {
                 Box::pin(self.volumes.copier.serve(&self.docker, &query, link)).await;
                 Ok(())
+            }
+            AgentQuery::Replica(query) => {
+                let response = replica::probe(&self.docker, *query).await;
+                timeout(SEND_TIMEOUT, link.send(&response)).await.map_err(|_| Error::TooSlow)?
             }
             AgentQuery::VolumeUsage => {
                 timeout(SEND_TIMEOUT, link.send(&self.volumes.meter.usage())).await.map_err(|_| Error::TooSlow)?

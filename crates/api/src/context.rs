@@ -24,6 +24,7 @@ use background::autoscaler::AutoscaleDecisions;
 use background::cluster_backups::Backups;
 use background::cost::CostMeter;
 use background::data_backups::DataBackups;
+use background::replication::Monitors;
 use background::volume_moves::MoveActivities;
 use background::volume_usage::VolumeUsages;
 use cluster::{Applied, Command, PathId, State};
@@ -131,6 +132,7 @@ pub struct Api {
     pub(crate) data_backups: DataBackups,
     pub(crate) moves: MoveActivities,
     pub(crate) volume_usages: VolumeUsages,
+    pub(crate) monitors: Monitors,
     /// The autoscaler's latest decisions, while this server is the leader.
     pub(crate) autoscale: AutoscaleDecisions,
     /// Resolves image names to digests.
@@ -159,6 +161,7 @@ impl Api {
             costs: CostMeter::new(unscoped, config.tasks.measurements.clone()),
             data_backups: config.tasks.data_backups.clone(),
             moves: config.tasks.moves.clone(),
+            monitors: config.tasks.monitors.clone(),
             volume_usages: config.tasks.volume_usages.clone(),
             autoscale: config.tasks.autoscale.clone(),
             images: ImageResolver::default(),

@@ -216,6 +216,8 @@ pub enum Endpoint {
     UiAsset,
     UiPage,
     RecoveryList,
+    ReplicaList,
+    Switchover,
     VolumeList,
     VolumeMoveCancel,
     VolumeMoveGet,

@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use cluster::autoscale::TrafficSample;
 use cluster::plan;
+use cluster::replication::{Outcome, Probe};
 use cluster::{
     AppId, AppSpec, Applied, CheckResult, Ciphertext, ClusterId, ClusterTime, Command, Condition, DataSnapshot, Entry,
     Goal, Health, Instance, NodeDescription, NodeId, PathId, Plaintext, PortRange, Principal, Rejected, Resources,
@@ -519,6 +520,10 @@ impl ControlPlane for FakeControlPlane {
     }
 
     /// Inverts the bits, which is enough to detect leaked plaintext.
+    async fn probe_replica(&self, _: &model::AppId, _: &Probe) -> Outcome {
+        Outcome::Unreachable("its agent is not connected".to_owned())
+    }
+
     fn encrypt_secret(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String> {
         if path.as_str() == "/unsealed" {
             return Err("it has no keys".to_owned());

@@ -36,3 +36,12 @@ app:
     grace: 30m
     maxFailures: 30
   data: { dump: . ./postgres-dump.sh, restore: . ./postgres-restore.sh }
+replicas:
+  minVersion: 13
+  url: postgresql://{user}:{password}@{host}:5432/app
+  readUrl: postgresql://{user}:{password}@{host}:5433/app
+  command: . ./postgres-replica.sh
+  app:
+    run: . ./postgres-replica-run.sh
+    # A standby may copy a large database for hours, and a failover replaces a primary that hangs.
+    health: { command: . ./postgres-replica-health.sh, maxFailures: 0 }

@@ -135,6 +135,8 @@ pub(super) const SERVICE: Table = Table::plain(
         ("version", "The image's tag, starting with the major version: `17` or `17.2-alpine`."),
         ("image", "An image to run instead of the template's. It must have the same major version."),
         ("variable", "The variable in which this app gets the address, instead of the type's usual one."),
+        ("replicas", "For PostgreSQL: the number of servers on different nodes, of which one is the primary."),
+        ("replaceAfter", "How long a standby's node must stay lost before another node gets a new standby: `10m`."),
         ("cpus", "The service's CPU share."),
         ("mem", "The service's memory limit: `1GiB`."),
         ("size", "The size of the service's volume: `10GiB`."),

@@ -111,8 +111,8 @@ fn service() -> Value {
     let service = object(names::SERVICE, &|it| match it {
         "backup" | "place" => short(it),
         "env" => json!({ "type": "object" }),
-        "cpus" => number(),
-        "version" | "mem" | "size" | "user" | "restoreAfter" => text_or_number(),
+        "cpus" | "replicas" => number(),
+        "version" | "mem" | "size" | "user" | "restoreAfter" | "replaceAfter" => text_or_number(),
         _ => text(),
     });
     either(&[text(), service, json!({ "type": "null" })])

@@ -1,6 +1,7 @@
 //! Expands `use`: connects each app to its backing services, and creates one app for each service.
 
 mod declaration;
+mod replicas;
 mod scripts;
 mod templates;
 mod variables;
@@ -123,8 +124,12 @@ fn bind(
             Diagnostic::new(node.at, "`variable` must be the name of an environment variable, such as CACHE_URL")
         })?,
     };
-    let url = template.url.replace("{host}", host).replace("{password}", &format!("${{secret.{secret}|url}}"));
-    if !insert_at(app, at, &["env", variable], Node::text(at, url)) {
+    let replicas = template.replicas.as_ref().filter(|_| entry.node.get("replicas").is_some_and(|it| !it.is_null()));
+    let with_user = |url: &str| url.replace("{user}", &format!("${{secret.{secret}|user}}"));
+    let fill =
+        |url: &str| with_user(url).replace("{host}", host).replace("{password}", &format!("${{secret.{secret}|url}}"));
+    let url = replicas.map_or(&template.url, |replicas| &replicas.url);
+    if !insert_at(app, at, &["env", variable], Node::text(at, fill(url))) {
         let what = format!("`{}` sets {variable}, which `env` or another service also sets", entry.name);
         return Err(Diagnostic::new(at, what).hint("remove that, or choose another name with `variable`"));
     }
@@ -137,7 +142,9 @@ fn bind(
     if let Some(Data::List(all)) = app.iter_mut().find(|it| it.name == "dependencies").map(|it| &mut it.node.data) {
         all.push(Node::text(at, service));
     }
-    Ok(variables::of(variable, &template.url, host, &secret, at))
+    let mut parts = variables::of(variable, &with_user(url), host, &secret, at);
+    parts.extend(replicas.map(|replicas| (variables::read_only(variable), Node::text(at, fill(&replicas.read_url)))));
+    Ok(parts)
 }
 
 #[cfg(test)]

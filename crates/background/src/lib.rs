@@ -7,6 +7,7 @@
 //! | [`data_backups`] | The leader | Takes, verifies and expires scheduled backups of apps' data |
 //! | [`volume_moves`] | The leader | Copies volumes between nodes, and advances their moves |
 //! | [`volume_usage`] | The leader | Collects the disk space that volumes use |
+//! | [`replication`] | The leader | Watches replicated services, and fails them over |
 //! | [`node_loss`] | The leader | Restores apps whose node stays lost, if they ask for it |
 //! | [`stale_registrations`] | The leader | Removes the Consul registrations of lost nodes |
 //! | [`annotations`] | Every server; only the leader posts | Posts finished deployments to Grafana |
@@ -26,6 +27,7 @@ pub mod data_backups;
 mod error;
 pub mod journal;
 pub mod node_loss;
+pub mod replication;
 pub mod runner;
 pub mod stale_registrations;
 pub mod volume_moves;
@@ -41,6 +43,7 @@ use control::ControlPlane;
 use cost::{CostMeter, CostRecorder, LatestMeasurements};
 use data_backups::{DataBackupTask, DataBackups};
 use node_loss::NodeLossTask;
+use replication::{Monitors, ReplicationTask};
 use runner::Runner;
 use stale_registrations::RegistrationCleaner;
 use std::path::PathBuf;
@@ -56,6 +59,7 @@ pub struct TaskResults {
     pub data_backups: DataBackups,
     pub moves: MoveActivities,
     pub volume_usages: VolumeUsages,
+    pub monitors: Monitors,
     /// This server's scheduled backups. If `None`, snapshots are only taken on request.
     pub cluster_backups: Option<Backups>,
 }
@@ -79,6 +83,7 @@ pub fn start(control: impl ControlPlane, config: Config, results: &TaskResults) 
     runner.spawn(DataBackupTask::new(handle(), results.data_backups.clone()));
     runner.spawn(VolumeMoveTask::new(handle(), results.moves.clone()));
     runner.spawn(VolumeUsageTask::new(handle(), results.volume_usages.clone()));
+    runner.spawn(ReplicationTask::new(handle(), results.monitors.clone()));
     runner.spawn(NodeLossTask::new(handle()));
     if let Some(consul) = config.consul {
         runner.spawn(RegistrationCleaner::new(handle(), consul));

@@ -181,7 +181,7 @@ pub fn sources<'a>(state: &'a State, app: &'a App) -> Vec<Source<'a>> {
             .into_iter()
             .collect();
     }
-    let volumes = state.active_volumes(app).filter(|it| !it.unused).map(|it| {
+    let volumes = state.active_volumes(app).filter(|it| !it.unused && !it.is_standby).map(|it| {
         let holder = it.holder.and_then(|it| state.instance(it)).filter(|it| !it.has_ended());
         Source {
             node: &it.node,

@@ -27,6 +27,10 @@ pub enum Event {
         /// The labels that the write left out.
         labels: Vec<String>,
     },
+    /// The roles of a replicated service changed.
+    ReplicationChanged { app: AppId },
+    /// A replicated service has a new primary on this node.
+    PrimaryChanged { app: AppId, node: NodeId, cause: model::PromotionCause },
     /// A deleted app's last instance stopped.
     AppRemoved { app: AppId },
     /// A deployment began.

@@ -23,6 +23,7 @@
 //! | [`node_loss`] | Restoring an app whose node stays lost |
 //! | [`backups`] | Scheduled backups of apps' data |
 //! | [`volume_moves`] | Where a volume moves, and the next step of a move |
+//! | [`replication`] | The roles of a replicated service, and its failovers |
 //! | [`release_stats`] | Release lead times |
 //! | `work` | Work counters for complexity tests |
 
@@ -43,6 +44,7 @@ pub mod node_loss;
 pub mod recovery;
 mod rejected;
 pub mod release_stats;
+pub mod replication;
 pub mod restored;
 pub mod routing_table;
 pub mod volume_moves;

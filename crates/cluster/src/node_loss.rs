@@ -10,7 +10,11 @@ pub fn restore_at(state: &State, app: &App, volume: &Reservation) -> Option<Clus
     let NodeStatus::Lost { since, moment } = state.node(&volume.node)?.status else { return None };
     // An import that failed or was cancelled leaves the decision to a user.
     let was_tried = app.import.as_ref().is_some_and(|last| last.started >= since && last.previous.contains(&volume.id));
-    let is_wanted = settings.on_node_loss() == OnNodeLoss::Restore && !app.removing && !volume.unused && !was_tried;
+    let is_wanted = settings.on_node_loss() == OnNodeLoss::Restore
+        && !app.removing
+        && !volume.unused
+        && !volume.is_standby
+        && !was_tried;
     (is_wanted && state.is_volume_needed(volume)).then(|| moment.plus_ms(settings.restore_after_s() * 1000))
 }
 

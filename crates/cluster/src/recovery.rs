@@ -1,10 +1,12 @@
 //! Finds the data that apps cannot reach, and chooses how to get it back (`docs/how-to/disaster-recovery.md`).
 
 use crate::state::State;
+use crate::state::replicas::is_up;
 use model::{
-    App, AppId, AppSpec, DataSnapshot, FailureCode, InstanceId, MissingCause, MissingVolume, NodeId, Reservation,
-    RetentionReason, Timestamp,
+    App, AppId, AppSpec, DataSnapshot, InstanceId, MissingCause, MissingVolume, NodeId, Replication, ReplicationPhase,
+    Reservation, RetentionReason, Timestamp,
 };
+use std::sync::Arc;
 
 /// A volume whose data an app needs and cannot use.
 #[derive(Clone, Copy, Debug)]
@@ -65,13 +67,17 @@ pub fn losses<'a>(state: &'a State, app: &'a App) -> Vec<Loss<'a>> {
     if app.removing || app.running_import().is_some() || (app.reservations.is_empty() && app.missing.is_empty()) {
         return Vec::new();
     }
+    // A replicated service fails over instead, or can be made to.
+    let can_promote = |roles: &Arc<Replication>| {
+        roles.phase != ReplicationPhase::Unconfirmed && roles.standbys.iter().any(|standby| is_up(state, app, *standby))
+    };
+    if app.replication.as_ref().is_some_and(can_promote) {
+        return Vec::new();
+    }
     let awaited = app.missing.iter().filter(|_| state.awaits_data(app));
     let mut losses: Vec<Loss<'a>> = awaited.map(Loss::Missing).collect();
-    for volume in state.active_volumes(app).filter(|it| !it.unused) {
+    for volume in state.active_volumes(app).filter(|it| !it.unused && !it.is_standby) {
         let is_running = state.volume_user(volume).is_some_and(|it| it.is_running());
-        let code = app.last_failure.as_ref().and_then(|failure| failure.code.as_ref());
-        let has_failed_to_start =
-            matches!(code, Some(FailureCode::VolumeDisappeared { volume: id, .. }) if *id == volume.id);
         let Some(node) = state.node(&volume.node) else { continue };
         let mut orphans =
             node.orphans.iter().filter(|(_, it)| it.running && !it.pending_removal && it.app == app.id.as_str());
@@ -79,7 +85,7 @@ pub fn losses<'a>(state: &'a State, app: &'a App) -> Vec<Loss<'a>> {
             losses.push(Loss::Unreachable(volume));
         } else if let Some((orphan, _)) = orphans.next().filter(|_| !is_running) {
             losses.push(Loss::Occupied(volume, *orphan));
-        } else if (volume.has_disappeared || (has_failed_to_start && !is_running)) && app.desired_count() > 0 {
+        } else if state.has_disappeared(app, volume) && app.desired_count() > 0 {
             losses.push(Loss::Disappeared(volume));
         }
     }
@@ -131,15 +137,18 @@ pub fn newer_copy<'a>(
     if app.instance_count() > 1 || state.active_volumes(app).count() + app.missing.len() > 1 {
         return None;
     }
-    let copies = state.reservations().filter(|copy| copy.app == app.id && !copy.has_disappeared).filter_map(|copy| {
-        let retention = copy.retention()?;
-        let has_same_data = match retention.reason {
-            RetentionReason::Moved => copy.data_id() == loss.data_id(),
-            RetentionReason::Replaced => matches!(loss, Loss::Disappeared(_)) && copy.id > loss.volume(),
-            _ => false,
-        };
-        (has_same_data && !state.node(&copy.node)?.is_lost()).then_some((copy.as_ref(), retention.since))
-    });
+    let copies = state
+        .reservations()
+        .filter(|copy| copy.app == app.id && !copy.has_disappeared && !copy.is_standby)
+        .filter_map(|copy| {
+            let retention = copy.retention()?;
+            let has_same_data = match retention.reason {
+                RetentionReason::Moved => copy.data_id() == loss.data_id(),
+                RetentionReason::Replaced => matches!(loss, Loss::Disappeared(_)) && copy.id > loss.volume(),
+                _ => false,
+            };
+            (has_same_data && !state.node(&copy.node)?.is_lost()).then_some((copy.as_ref(), retention.since))
+        });
     copies.filter(|(_, since)| backup.is_none_or(|backup| backup.taken < *since)).max_by_key(|(_, since)| *since)
 }
 
@@ -159,7 +168,7 @@ pub fn last_good_backup<'a>(
         readable().find(|it| it.id() == source)
     };
     // Another instance's backup would duplicate that instance's data.
-    let is_single = app.instance_count() <= 1;
+    let is_single = app.instance_count() <= 1 || app.is_replicated();
     let is_earlier = |it: &&DataSnapshot| {
         let is_ours = it.origin.cluster.is_none_or(|cluster| cluster == state.cluster());
         is_single && is_ours && it.app == app.id

@@ -269,6 +269,13 @@ pub enum Rejected {
         /// The service.
         app: AppId,
     },
+    /// A service cannot have the replicas that its definition asks for.
+    #[error("Service '{app}' cannot be replicated like this: {why}")]
+    Replicas {
+        app: AppId,
+        /// The problem and its fix.
+        why: String,
+    },
     /// An app would get other data while its old instance may still accept writes.
     #[error(
         "App '{app}' may still be running on node '{node}', which cannot confirm that it has stopped. Both instances \

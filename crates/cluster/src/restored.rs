@@ -58,6 +58,7 @@ impl State {
             unclaimed: BTreeMap::new(),
         }));
         self.forget_moves();
+        self.doubt_primaries();
         for deployment in self.active.clone() {
             let (time, moment, command) = (self.time, self.moment, Command::Pause { deployment });
             // Cannot fail: the deployment is active.

@@ -4,10 +4,11 @@
 //! depends on what changed, and a change that has no event cannot be missed.
 
 use crate::state::State;
+use crate::state::replicas::is_up;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
-use model::gateway::{AppProtocol, Endpoint, NodeEntry, Service, ServicePort, Table, service_port_numbers};
-use model::{App, AppId, Environment, Goal, Instance, Node, StopReason};
+use model::gateway::{AppProtocol, Endpoint, NodeEntry, Replicas, Service, ServicePort, Table, service_port_numbers};
+use model::{App, AppId, Environment, Goal, Instance, InstanceId, Node, ReplicationPhase, StopReason};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -43,8 +44,10 @@ pub fn service(state: &State, app: &App) -> Service {
         scope.search.retain(|it| environment.covers(it.as_str()));
         scope.bases.clear();
     }
+    let ports: Vec<ServicePort> = ports.collect();
     Service {
-        ports: ports.collect(),
+        replicas: ports.first().and_then(|first| replicas(state, app, first.number)),
+        ports,
         routes: state.routes_of(app),
         endpoints: endpoints(state, app),
         version: scope.environment.as_ref().map(|_| app.current.version).unwrap_or_default(),
@@ -53,14 +56,32 @@ pub fn service(state: &State, app: &App) -> Service {
     }
 }
 
+/// Returns the roles of a replicated service's instances. Its read-only port follows its `first_port`.
+fn replicas(state: &State, app: &App, first_port: u16) -> Option<Replicas> {
+    let nobody = Replicas { read_port: first_port.wrapping_add(1), ..Replicas::default() };
+    let Some(roles) = &app.replication else { return app.is_replicated().then_some(nobody) };
+    let holder = |volume: InstanceId| state.reservation(volume).filter(|volume| volume.is_active())?.holder;
+    // Clients would keep their connections to a primary that is still read-only.
+    let primary = holder(roles.primary).filter(|_| roles.phase != ReplicationPhase::Promoting);
+    let standbys = roles.synchronous.iter().copied().filter(|standby| is_up(state, app, *standby));
+    let mut readers: Vec<InstanceId> = standbys.filter_map(holder).collect();
+    if readers.is_empty() {
+        readers.extend(primary);
+    }
+    Some(Replicas { epoch: roles.epoch, primary, readers, ..nobody })
+}
+
 /// Returns the instances that may receive traffic.
 ///
 /// Stopping instances and those on lost nodes count only while no other does. Their own gateways know whether they
 /// still accept requests, and a lost node may have lost only its agent.
 pub fn endpoints(state: &State, app: &App) -> Vec<Endpoint> {
     let serving = state.instances_of(app).filter(|it| app.is_instance_healthy(it) && app.is_ready(it));
+    // No standby can stand in for a primary.
+    let is_primary =
+        |it: &Instance| app.replication.as_ref().is_some_and(|roles| Some(roles.primary) == it.reservation);
     let (mut chosen, others): (Vec<_>, Vec<_>) =
-        serving.partition(|it| it.goal == Goal::Run && !state.is_unreachable(it));
+        serving.partition(|it| (it.goal == Goal::Run && !state.is_unreachable(it)) || is_primary(it));
     if chosen.is_empty() && !others.is_empty() {
         let stands_in = may_use_replaced(state, app);
         let is_usable = |it: &&Arc<Instance>| {

@@ -7,5 +7,7 @@ pub mod place;
 pub mod plan;
 pub mod pull_first;
 pub mod replacement_throttle;
+pub mod replica_status;
+pub(crate) mod replica_stops;
 pub mod rollout;
 pub mod status;

@@ -17,6 +17,7 @@ pub(crate) mod missing_volumes;
 pub(crate) mod names;
 pub(crate) mod needed_images;
 pub(crate) mod release_jobs;
+pub mod replicas;
 pub mod restore;
 pub mod rollback;
 pub mod routes;
@@ -687,6 +688,7 @@ impl State {
             leave_after: policy.map_or(1, |it| self.deregister_after_failures(it)),
             reservation: instance.reservation,
             has_data: instance.reservation.and_then(|it| self.reservations.get(&it)).is_some_and(|it| it.has_data),
+            replica: instance.reservation.filter(|_| !stop).and_then(|_| self.replica_start(instance)),
             hints: if stop { Arc::default() } else { Arc::new(self.adoption_hints(instance)) },
             policy: followed.map_or_else(Version::default, |it| it.configured),
             spec: if stop { None } else { self.spec_of(instance).map(|it| self.with_initial_data(instance, it)) },

@@ -6,6 +6,7 @@
 use crate::command::Rejected;
 use crate::scheduling::place::PlacementRules;
 use crate::state::State;
+use crate::state::replicas::successors;
 use model::{App, ClusterTime, MoveFailure, MovePhase, MoveStep, Node, NodeId, NodeStatus, Reservation, VolumeMove};
 
 /// The app is stopped once a pass takes no longer than this, since the last one takes about as long.
@@ -109,6 +110,10 @@ fn reason_not_to_stop(state: &State, app: &App, source: &Reservation, to: &Node)
     // A deployment that cannot finish may be the reason for the move.
     if !app.is_instance_healthy(user) {
         return None;
+    }
+    let roles = app.replication.as_deref().filter(|roles| roles.primary == source.id);
+    if roles.is_some_and(|roles| successors(state, app, roles).next().is_some()) {
+        return Some("waiting for a switchover to a standby".to_owned());
     }
     if app.deployment.is_some() {
         return Some("waiting for the app's deployment".to_owned());

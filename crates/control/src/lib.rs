@@ -9,6 +9,7 @@ pub mod snapshot;
 use async_trait::async_trait;
 use cluster::Hash128;
 use cluster::autoscale::TrafficSample;
+use cluster::replication::{Outcome, Probe};
 use cluster::{
     AppSpec, Applied, Ciphertext, ClusterTime, Command, Event, NodeId, PathId, Plaintext, Principal, Rejected, State,
     Timestamp,
@@ -80,6 +81,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// # Errors
     /// Returns a user-facing reason if the agent does not respond.
     async fn volume_usage(&self, node: &NodeId) -> Result<VolumeUsage, String>;
+
+    /// Gives a replica of `service` its role and the service's newest password, and reads its state.
+    async fn probe_replica(&self, service: &AppId, probe: &Probe) -> Outcome;
 
     /// Encrypts a value for the secret at `path`. Only the encrypted form is submitted, stored or shown.
     ///

@@ -28,7 +28,7 @@ pub use messages::{
 pub use route::{AppProtocol, HttpRoute, Route, TcpRoute, Tls};
 pub use scope::{SEARCH_DOMAIN, SERVICE_DOMAIN, Scope, app_of_name, blocked_apps, service_name};
 pub use service::{BRIDGE_PREFIXES, ZONE_BRIDGE_PREFIX, hosts_in, is_docker_bridge, service_port_numbers};
-pub use table::{Challenge, Endpoint, NodeEntry, Service, ServicePort, Table, TableUpdate, TlsCertificate};
+pub use table::{Challenge, Endpoint, NodeEntry, Replicas, Service, ServicePort, Table, TableUpdate, TlsCertificate};
 pub use traffic::{LATENCY_BOUNDS_MS, Traffic};
 
 use crate::PathId;

@@ -8,6 +8,7 @@ mod messages;
 mod needed_images;
 mod pull;
 mod query;
+mod replica;
 mod secrets;
 mod timing;
 mod usage_history;
@@ -27,6 +28,9 @@ pub use query::{
     ImageResponse, InstanceUsage, LogLines, LogPosition, LogQuery, LogResponse, LogSkipped, LogSource, LoggedLine,
     OrphanResponse, SAMPLE_INTERVAL_MS, SAMPLES_RETAINED, StatsQuery, StatsResponse, StoreLayout, TakeSnapshotRequest,
     TerminalSize, ToExec, Usage, VerifyRequest, is_container_name,
+};
+pub use replica::{
+    Duty, ReplicaQuery, ReplicaReport, ReplicaRole, ReplicaStart, ServerReport, StandbyReport, replica_name,
 };
 pub use secrets::{Secrets, attach_secrets};
 pub use timing::{HeartbeatTiming, SLACK_MS};

@@ -107,6 +107,7 @@ pub fn assignment(instance: InstanceId, spec: AppSpec) -> Assignment {
         leave_after: 1,
         reservation: None,
         has_data: false,
+        replica: None,
         hints: Arc::default(),
         policy: Timestamp(1_000),
         spec: Some(Arc::new(spec)),

@@ -8,12 +8,13 @@ use wire::time;
 use wire::v3;
 
 /// The event types, in the order of `docs/how-to/monitoring.md`.
-pub const EVENT_TYPES: [&str; 44] = [
+pub const EVENT_TYPES: [&str; 45] = [
     "app-created",
     "app-changed",
     "app-autoscaled",
     "app-settings-dropped",
     "app-removed",
+    "primary-changed",
     "deployment-started",
     "deployment-stepped",
     "deployment-settled",
@@ -100,6 +101,11 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
         Event::SettingsDropped { app, labels } => v3::ClusterEvent {
             app: Some(app.to_string()),
             ..new_event("app-settings-dropped", format!("a write through /v2 removed {}", labels.join(", ")))
+        },
+        Event::PrimaryChanged { app, node, cause } => v3::ClusterEvent {
+            app: Some(app.to_string()),
+            node: Some(node.to_string()),
+            ..new_event("primary-changed", format!("the replica on {node} is the new primary ({})", cause.name()))
         },
         Event::PlacementFailed { app, reason } => {
             v3::ClusterEvent { app: Some(app.to_string()), ..new_event("placement-failed", &**reason) }
@@ -222,6 +228,7 @@ pub fn cluster_event(event: &Event) -> Option<v3::ClusterEvent> {
         }
         Event::GroupChanged { .. }
         | Event::ReservationChanged { .. }
+        | Event::ReplicationChanged { .. }
         | Event::InstanceReady { .. }
         | Event::InstanceReassigned { .. }
         | Event::BackoffReset { .. }
@@ -243,6 +250,8 @@ pub fn is_about(event: &Event, path: &PathId) -> bool {
         | Event::RunChanged { app, .. }
         | Event::AppAutoscaled { app, .. }
         | Event::SettingsDropped { app, .. }
+        | Event::ReplicationChanged { app }
+        | Event::PrimaryChanged { app, .. }
         | Event::PullRequested { app, .. }
         | Event::PullEnded { app }
         | Event::BackoffReset { app } => is_in(app),

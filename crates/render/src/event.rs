@@ -49,6 +49,8 @@ pub fn events(state: &State, principal: &Principal, event: &Event, light: bool) 
         | Event::PullRequested { .. }
         | Event::PullEnded { .. }
         | Event::AppAutoscaled { .. }
+        | Event::ReplicationChanged { .. }
+        | Event::PrimaryChanged { .. }
         | Event::SettingsDropped { .. }
         | Event::PlacementFailed { .. }
         | Event::LockTaken { .. }

@@ -94,6 +94,11 @@ pub fn drain(state: &State, node: &NodeId, it: &DrainPreview) -> v3::Drain {
             here.find_map(|volume| choose_target(state, volume, None, state.moment()).err().filter(|_| !is_moving));
         let can_move_volumes = *why == UnmovableReason::Volume && obstacle.is_none();
         let (why, remedies) = match why {
+            UnmovableReason::Volume
+                if state.app(app).is_some_and(|app| app.is_replicated() && app.desired_count() > 1) =>
+            {
+                (format!("the other replicas cannot do without it yet; see `ekiden service replicas {app}`"), &[][..])
+            }
             UnmovableReason::Volume => {
                 let obstacle = obstacle.map(|rejected| format!(", and {rejected}")).unwrap_or_default();
                 (format!("its volumes are on this node{obstacle}"), &[][..])
@@ -105,7 +110,11 @@ pub fn drain(state: &State, node: &NodeId, it: &DrainPreview) -> v3::Drain {
         let suggestions = live.iter().flat_map(|app| remedies.iter().map(|it| suggestion(app, it))).collect();
         v3::BlockedDrain { app: app.to_string(), instances: *n, why, can_move_volumes, suggestions }
     });
-    v3::Drain { moves: moves.collect(), stays: stays.collect() }
+    let here = state.node(node).into_iter().flat_map(|node| state.instances_on(node)).filter(|one| one.is_desired());
+    let replicated = here.filter_map(|one| state.app(&one.app)).filter(|app| app.replication.is_some());
+    let replicas =
+        replicated.filter(|app| it.stays.iter().all(|stay| stay.app != app.id)).map(|app| app.id.to_string());
+    v3::Drain { moves: moves.collect(), stays: stays.collect(), replicas: replicas.collect() }
 }
 
 /// Explains why no other node accepts an app, with one example node per reason.

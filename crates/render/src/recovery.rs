@@ -3,6 +3,7 @@
 use cluster::node_loss;
 use cluster::recovery::{self, Loss, Remedy};
 use cluster::scheduling::launch_hold::describe_missing;
+use cluster::scheduling::replica_status;
 use cluster::{App, DataSnapshot, ImportOutcome, MissingCause, PathId, Reservation, State};
 use wire::v3::RecoveryStep;
 
@@ -14,6 +15,15 @@ pub fn recovery_steps(state: &State, path: &PathId, usable: &[DataSnapshot]) -> 
     let mut steps = Vec::new();
     for app in state.app(&path.as_app()).into_iter().chain(state.apps_in(path)) {
         steps.extend(recovery::losses(state, app).into_iter().map(|loss| data_step(state, app, loss, usable)));
+        steps.extend(replica_status::impasse(state, app).map(|impasse| RecoveryStep {
+            kind: "primary-missing".to_owned(),
+            id: app.id.to_string(),
+            apps: vec![app.id.to_string()],
+            message: impasse.message,
+            backup: None,
+            advice: impasse.advice,
+            command: impasse.command,
+        }));
     }
     steps.extend(state.changed_secrets().filter_map(|secret| secret_step(state, path, secret)));
     steps
@@ -135,7 +145,7 @@ fn run(command: String, purpose: &str) -> (Option<String>, String) {
 fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&DataSnapshot>) -> (Option<String>, String) {
     let (id, node) = (&app.id, loss.node());
     let mut flags = String::new();
-    if state.active_volumes(app).count() + app.missing.len() > 1 {
+    if state.active_volumes(app).count() + app.missing.len() > 1 && !app.is_replicated() {
         flags = format!(" --volume {}", loss.volume());
     }
     if matches!(loss, Loss::Unreachable(volume) if state.unreachable_writer(volume).is_some()) {

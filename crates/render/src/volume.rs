@@ -34,6 +34,7 @@ pub fn volume(
         RetentionReason::NodeRejoined => "node-rejoined",
         RetentionReason::Moved => "moved",
         RetentionReason::NodeLost => "node-lost",
+        RetentionReason::ForcedSwitchover => "forced-switchover",
     });
     let outgoing = app.and_then(|app| app.running_move()).filter(|current| current.source == it.id);
     v3::StoredVolume {

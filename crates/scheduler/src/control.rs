@@ -6,6 +6,7 @@
 mod agent_queries;
 mod metrics;
 mod readiness;
+mod replicas;
 mod volume_copy;
 
 use crate::gateways::Publisher;
@@ -19,6 +20,7 @@ use crate::state_machine::payload;
 use agent_queries::AGENT_RESPONSE_TIMEOUT;
 use async_trait::async_trait;
 use cluster::autoscale::TrafficSample;
+use cluster::replication::{Outcome, Probe};
 use cluster::{
     AppId, AppSpec, Applied, Ciphertext, ClusterId, ClusterTime, Command, Member, NodeId, PathId, Plaintext, Principal,
     Rejected, Settings, State, Timestamp,
@@ -501,6 +503,10 @@ impl ControlPlane for Control {
         let mut link = self.hub().query(node, &AgentQuery::VolumeUsage).await?;
         let response = tokio::time::timeout(AGENT_RESPONSE_TIMEOUT, link.receive()).await;
         response.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    }
+
+    async fn probe_replica(&self, service: &model::AppId, probe: &Probe) -> Outcome {
+        self.ask_replica(service, probe).await
     }
 
     fn encrypt_secret(&self, path: &PathId, value: &Plaintext) -> Result<Ciphertext, String> {

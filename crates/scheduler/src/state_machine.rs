@@ -210,6 +210,8 @@ fn weight(event: &Event) -> usize {
             | Event::PullRequested { .. }
             | Event::PullEnded { .. }
             | Event::AppAutoscaled { .. }
+            | Event::ReplicationChanged { .. }
+            | Event::PrimaryChanged { .. }
             | Event::SettingsDropped { .. }
             | Event::MemberAdded { .. }
             | Event::MemberRemoved { .. }

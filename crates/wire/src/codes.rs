@@ -187,7 +187,7 @@ codes! {
     ForeignService = "E0242",
     /// The verification of a snapshot cannot start.
     NotVerifiable = "E0255",
-    /// A backing service would have several instances.
+    /// A backing service cannot have these instances.
     ServiceInstances = "E0270",
     /// The app's old instance may still accept writes.
     WriterMayRun = "E0271",

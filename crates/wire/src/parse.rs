@@ -60,7 +60,7 @@ pub use secrets::{SetSecretRequest, secret};
 pub use token::{device, login, session, token};
 pub use unsupported::KNOWN;
 pub use update::{Merge, Update, Updates, merge, one_update, scaled, updates};
-pub use volume_change::{ImportRequest, MoveRequest, RestoreRequest, import, volume_move, volume_restore};
+pub use volume_change::{ImportRequest, MoveRequest, RestoreRequest, import, switchover, volume_move, volume_restore};
 pub(crate) use volumes::{DRIVER, SIZE};
 
 use crate::limits::INSTANCES_MAX;

@@ -74,6 +74,10 @@ export const APP_LABELS = {
   backingService: "EKIDEN_BACKING_SERVICE",
   /** The command that starts a backing service's client in its container. */
   connectCommand: "EKIDEN_CONNECT_COMMAND",
+  /** Makes a service's instances replicas of one database: the command that gives each its role. */
+  replicaCommand: "EKIDEN_REPLICA_COMMAND",
+  /** How long a standby's node must stay lost before another node gets a new standby. */
+  replaceAfterS: "EKIDEN_REPLACE_AFTER",
 } as const;
 
 export const ROUTE_LABELS = {

@@ -1676,7 +1676,7 @@ export interface AutoscaleReading {
 
 /** Something that is missing, and how to get it back. */
 export interface RecoveryStep {
-  /** `data-missing`, `data-unreachable`, `secret-changed` or `cluster-restoring`. */
+  /** `data-missing`, `data-unreachable`, `primary-missing`, `secret-changed` or `cluster-restoring`. */
   kind: string;
   /** The app, the secret, or `/` for the cluster. */
   id: string;
@@ -2384,6 +2384,8 @@ export interface Drain {
   moves: Move[];
   /** Instances that cannot move, by app. */
   stays: Stay[];
+  /** The services whose replica on the node stops, after a switchover if it is the primary. */
+  replicas?: string[];
 }
 
 /** The destinations of an app's instances. */
@@ -3317,6 +3319,52 @@ export interface RecoveryList {
   steps: RecoveryStep[];
 }
 
+/** Response of `GET /v3/replicas`. */
+export interface ReplicatedServiceList {
+  /** The services, ordered by ID. */
+  services: ReplicatedService[];
+}
+
+/** A service with a primary and standbys. */
+export interface ReplicatedService {
+  /** The service. */
+  app: string;
+  /** `serving`, `switching`, `promoting`, or `unconfirmed` after a cluster restore. */
+  phase: string;
+  /** The primary, and then the standbys. */
+  replicas: Replica[];
+  /** Why the primary last changed: `failover`, `switchover` or `forced`. */
+  promotedBy?: string;
+  /** When the primary last changed. */
+  promotedAt?: string;
+}
+
+/** One replica of a service. */
+export interface Replica {
+  /** The id of its volume. */
+  volume: string;
+  /** Its node. */
+  node: string;
+  /** `primary`; `synchronous` for a standby that has every acknowledged commit; `asynchronous`; or `unknown`. */
+  role: string;
+  /** Its instance, if that runs on a node that is not lost. */
+  instance?: string;
+  /** The end of the WAL on its disk when it last reported, in bytes. */
+  position?: number;
+  /** The bytes of WAL that a streaming standby has not replayed. */
+  lagBytes?: number;
+  /** What it is busy with, or what is wrong with it. */
+  activity?: string;
+}
+
+/** Body of `POST /v3/switchovers/{id}`. */
+export interface SwitchoverRequest {
+  /** The node of the new primary. The default is the synchronous standby with the least lag. */
+  to?: string;
+  /** While the primary is down, promote a replica even if it may lack acknowledged commits. */
+  force: boolean;
+}
+
 /** Response of `GET /v3/volumes`. */
 export interface VolumeList {
   /** The volumes, sorted by app and then by age. */
@@ -3347,7 +3395,7 @@ export interface StoredVolume {
   instance?: string;
   /** Whether that instance is running and passes its health checks. */
   healthy?: boolean;
-  /** Why it is retained: `app-removed`, `replaced`, `import-failed`, `moved`, `cluster-restore`, `node-lost` or `node-rejoined`. */
+  /** Why it is retained: `app-removed`, `replaced`, `import-failed`, `moved`, `cluster-restore`, `node-lost`, `node-rejoined` or `forced-switchover`. */
   reason?: string;
   /** When it was retained. */
   retainedAt?: string;

@@ -16,7 +16,9 @@ use bollard::models::{
     ContainerCreateBody, DeviceMapping, HealthConfig, HostConfig, HostConfigLogConfig, PortBinding, ResourcesUlimits,
 };
 use model::catalog::format_agent_id;
-use model::protocol::{Assignment, PIDS_MAX, ParameterError, bytes, check_parameter, device, publish, task_id, ulimit};
+use model::protocol::{
+    Assignment, PIDS_MAX, ParameterError, ReplicaStart, bytes, check_parameter, device, publish, task_id, ulimit,
+};
 use model::{
     AppSpec, ClusterId, Fetch, Grants, HostVolume, Network, NodeId, Plaintext, Pod, PodCommand, PodContainer, Protocol,
     Resources, RunSpec, Volume,
@@ -568,6 +570,7 @@ fn environment(assignment: &Assignment, spec: &AppSpec, address: &str) -> Result
     env.extend(port_variables(assignment, spec));
     env.extend(own_variables(assignment, spec, &spec.run.env)?);
     env.extend(secret_variables(assignment, &spec.run.secret_env)?);
+    env.extend(assignment.replica.map(ReplicaStart::variable).map(|(name, value)| (name.to_owned(), value.to_owned())));
     Ok(env)
 }
 

@@ -95,6 +95,8 @@ impl PendingChanges {
             | Event::RunChanged { app, .. }
             | Event::AppAutoscaled { app, .. }
             | Event::SettingsDropped { app, .. }
+            | Event::ReplicationChanged { app }
+            | Event::PrimaryChanged { app, .. }
             | Event::PullRequested { app, .. }
             | Event::PullEnded { app }
             | Event::BackoffReset { app } => {

@@ -68,7 +68,11 @@ async fn gather_metrics(api: &Api) -> Vec<MetricFamily> {
         families.extend(autoscale.iter().flatten().flat_map(prometheus::core::Collector::collect));
         if api.control.leadership().leading {
             let reports = api.data_backups.reports(&state, &cluster::PathId::root(), api.control.now());
-            let gauges = [metrics::backups::gauges(&reports), metrics::volumes::gauges(&state, &api.volume_usages)];
+            let gauges = [
+                metrics::backups::gauges(&reports),
+                metrics::volumes::gauges(&state, &api.volume_usages),
+                metrics::replicas::gauges(&state, &api.monitors),
+            ];
             families.extend(gauges.iter().flatten().flatten().flat_map(prometheus::core::Collector::collect));
         }
     }

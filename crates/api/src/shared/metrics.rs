@@ -4,6 +4,7 @@ pub(crate) mod autoscale;
 pub(crate) mod backups;
 mod certificates;
 pub(crate) mod cost;
+pub(crate) mod replicas;
 #[cfg(feature = "testing")]
 pub mod samples;
 pub(crate) mod volumes;

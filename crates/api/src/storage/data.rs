@@ -149,14 +149,14 @@ fn data_source(state: &State, app: &Arc<App>, requested: &DataSnapshotRequest) -
     let runs = |it: &&Arc<Instance>| it.condition == Condition::Running;
     let named = requested.instance.as_deref().map(|it| find_instance(state, app, it)).transpose()?;
     let is_meant = |id: Option<InstanceId>| named.is_none_or(|it| Some(it) == id);
-    let kept = state.active_volumes(app).filter(|it| !it.unused);
+    let kept = state.active_volumes(app).filter(|it| !it.unused && !it.is_standby);
     let kept = kept.filter(|it| is_meant(it.holder)).map(|it| DataSource {
         node: it.node.clone(),
         instance: it.holder.and_then(|it| state.instance(it)).filter(runs).map(|it| it.id),
         reservation: Some(it.id),
     });
     let mut places: Vec<DataSource> = kept.collect();
-    if places.is_empty() {
+    if places.is_empty() && app.replication.is_none() {
         let running = state.instances_of(app).filter(runs).filter(|it| is_meant(Some(it.id)));
         places.extend(running.last().map(|it| DataSource {
             node: it.node.clone(),

@@ -33,10 +33,11 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
         ImportRequest::Reset => super::pinned_snapshots::reset_snapshot(app),
         ImportRequest::Empty => None,
     };
-    let replaced = state.active_volumes(app).filter(|it| options.volume.is_none_or(|chosen| chosen == it.id));
+    let loading = || state.active_volumes(app).filter(|volume| !volume.is_standby);
+    let replaced = loading().filter(|it| options.volume.is_none_or(|chosen| chosen == it.id));
     let nodes = replaced.filter_map(|it| state.node(&it.node)).filter(|it| it.is_schedulable());
     let nodes: Vec<NodeId> = nodes.map(|it| it.id().clone()).collect();
-    let active = state.active_volumes(app).map(|volume| (volume.id, volume.data_id()));
+    let active = loading().map(|volume| (volume.id, volume.data_id()));
     let missing = app.missing.iter().map(|volume| (volume.id, volume.first_id.unwrap_or(volume.id)));
     let volumes: BTreeMap<InstanceId, InstanceId> = active.chain(missing).collect();
     let base_ids: Vec<_> = state.base_ids(&id).collect();

@@ -1,6 +1,6 @@
 //! The routes for volumes and data snapshots.
 
-use super::{backups, data, imports, moves, recovery, verifications, volumes};
+use super::{backups, data, imports, moves, recovery, replicas, verifications, volumes};
 use crate::route::operation::{endpoint_spec, required, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
@@ -20,6 +20,8 @@ pub(crate) const ROUTES: &[Route] = &[
     MOVE_GET.at("GET", "/v3/moves/{id}"),
     MOVE_CANCEL.at("DELETE", "/v3/moves/{id}"),
     RECOVERY_LIST.at("GET", "/v3/recovery"),
+    REPLICA_LIST.at("GET", "/v3/replicas"),
+    SWITCHOVER.at("POST", "/v3/switchovers/{id}"),
     VOLUME_LIST.at("GET", "/v3/volumes"),
     VOLUME_RESTORE.at("POST", "/v3/volumes/restore"),
     VOLUME_REMOVE.at("DELETE", "/v3/volumes/{volume}"),
@@ -149,6 +151,30 @@ const MOVE_CANCEL: Action = Action {
     describe: || {
         endpoint_spec("Cancels an app's running volume move and destroys the copy")
             .responses(200, "The cancelled move.", Schema::of::<v3::VolumeMove>())
+            .errors(&[404, 409])
+    },
+};
+
+const REPLICA_LIST: Action = Action {
+    endpoint: Endpoint::ReplicaList,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(replicas::list(api, request)),
+    describe: || {
+        endpoint_spec("Lists the replicated services, with the role and lag of each replica")
+            .query(&[text("app", "Only this service, or the services in this group.")])
+            .responses(200, "The services.", Schema::of::<v3::ReplicatedServiceList>())
+            .errors(&[422])
+    },
+};
+
+const SWITCHOVER: Action = Action {
+    endpoint: Endpoint::Switchover,
+    access: Access::InScope(Role::Operator),
+    handler: |api, request| Box::pin(replicas::switch_over(api, request)),
+    describe: || {
+        endpoint_spec("Makes a standby the primary of a replicated service")
+            .request_body(Schema::of::<v3::SwitchoverRequest>())
+            .responses(202, "The switchover has started.", Schema::of::<v3::ReplicatedService>())
             .errors(&[404, 409])
     },
 };

@@ -326,6 +326,7 @@ fn rejection(rejected: &Rejected) -> (StatusCode, ErrorBody) {
         | Rejected::ReleaseCommand { .. }
         | Rejected::ServiceVersion { .. }
         | Rejected::ServiceInstances { .. }
+        | Rejected::Replicas { .. }
         | Rejected::PolicyViolations(_)
         | Rejected::UnresolvedServices(_)
         | Rejected::VolumeTaken { .. } => StatusCode::UNPROCESSABLE_ENTITY,

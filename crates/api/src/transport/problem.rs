@@ -169,7 +169,7 @@ fn rejection_code(rejected: &Rejected) -> Code {
         Rejected::SecretMissing { .. } => Code::SecretMissing,
         Rejected::SecretOutOfScope { .. } => Code::SecretOutOfScope,
         Rejected::RotationBlocked { .. } => Code::RotationBlocked,
-        Rejected::ServiceInstances { .. } => Code::ServiceInstances,
+        Rejected::ServiceInstances { .. } | Rejected::Replicas { .. } => Code::ServiceInstances,
         Rejected::WriterMayRun { .. } => Code::WriterMayRun,
         Rejected::SecretChanged { .. } => Code::SecretChanged,
         Rejected::ServiceVersion { .. } => Code::ServiceVersion,

@@ -19,10 +19,12 @@ sql <<'END'
 SELECT format('COPY (SELECT WHERE false) TO PROGRAM %L;', format('mkdir -p ''%s''', path))
 FROM pg_tablespace, pg_tablespace_location(oid) AS path WHERE path LIKE '/%'
 END
-# The role `app` exists wherever the dump is restored, and keeps the password that it has there.
+# The role `app` exists wherever the dump is restored, and keeps the password that it has there. The users of a
+# replicated service lose theirs, so that the original's password does not open a copy.
 pg_dumpall --clean --if-exists | {
     while IFS= read -r line && [ "$line" != '-- Databases' ]; do printf '%s\n' "$line"; done |
-        sed -E "/^(CREATE ROLE|DROP ROLE IF EXISTS) app;$/d; /^ALTER ROLE app WITH /s/ PASSWORD '[^']*'//"
+        sed -E "/^(CREATE ROLE|DROP ROLE IF EXISTS) app;$/d; /^ALTER ROLE app WITH /s/ PASSWORD '[^']*'//" |
+        sed -E 's/^(ALTER ROLE ekiden_[0-9a-f]{6} WITH) .*/\1 SUPERUSER NOLOGIN;/'
     cat
 }
 echo 'SET ekiden.complete = on;'

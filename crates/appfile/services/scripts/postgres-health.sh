@@ -1,6 +1,7 @@
 # shellcheck shell=sh source-path=SCRIPTDIR
 set -e
 . ./postgres-client.sh
+. ./postgres-user.sh
 pg_isready --host 127.0.0.1
 [ ! -e /tmp/password-set ] || exit 0
 # The image reads the password only on an empty volume, so the first check of each container sets it, through the
@@ -15,4 +16,9 @@ END
     ;;
 *) printf '%s\n' "$POSTGRES_PASSWORD" "$POSTGRES_PASSWORD" | sql --command '\password' ;;
 esac
+# A service that had replicas has a user for each password.
+sql --set "user=$(user_of "$POSTGRES_PASSWORD")" <<'END'
+SELECT format('ALTER ROLE %I NOLOGIN PASSWORD NULL', rolname) FROM pg_roles
+WHERE rolname ~ '^ekiden_[0-9a-f]{6}$' AND rolname <> :'user' AND rolcanlogin \gexec
+END
 touch /tmp/password-set

@@ -2,23 +2,5 @@
 set -e
 stop_signal=INT
 . ./supervise.sh
-. ./check-owner.sh
-is_set_up() { pg_isready --host 127.0.0.2; }
-
-check_owner "$PGDATA"
-# The server must own its directory, and a new volume belongs to root. Older volumes have the data at the top.
-if [ ! -d "$PGDATA/global" ]; then
-    data=$PGDATA/data
-    # The directory gets its name only when it is complete, so an interrupted first start begins again.
-    if [ ! -e "$data" ]; then
-        PGDATA=$data.unfinished
-        rm -rf "$PGDATA"
-        set_up is_set_up postgres -c listen_addresses=127.0.0.2
-        sync "$PGDATA"/*.conf
-        mv "$PGDATA" "$data"
-        sync "${data%/*}"
-    fi
-    PGDATA=$data
-    check_owner "$PGDATA"
-fi
+. ./postgres-prepare.sh
 supervise postgres

@@ -1,5 +1,6 @@
 //! One entry of `use`, and the app that it creates from a template.
 
+use super::replicas;
 use super::templates::{Template, Templates};
 use crate::diagnostic::{Diagnostic, Position};
 use crate::expand::{insert_at, unknown_field};
@@ -127,6 +128,10 @@ impl Declaration {
             }
         }
         let mut app = template.app.clone();
+        if let Some(replicas) = replicas::requested(&self.settings, kind, &major, template)? {
+            crate::settings::insert(&mut over, at, &AppSettings::DECLARED.replica_command, &replicas.command);
+            app = app.merged(replicas.app.clone());
+        }
         move_to(&mut app, at);
         let mut app = app.merged(Node::new(at, Data::Map(over)));
         // An invalid size is reported once, for `mem` itself.
@@ -145,6 +150,7 @@ impl Declaration {
         };
         Ok(Some(match setting.name.as_str() {
             "type" | "version" | "image" => return Ok(None),
+            "replicas" => vec!["instances"],
             "size" => vec!["volumes", volume()?, "size"],
             "data" => volume().map(|_| vec!["data", "snapshot"])?,
             "anonymize" => volume().map(|_| vec!["data", "anonymize"])?,

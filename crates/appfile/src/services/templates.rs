@@ -1,5 +1,6 @@
 //! The types of backing services. Each is a template file, built in or supplied by an operator.
 
+use super::replicas::ReplicaTemplate;
 use super::scripts;
 use crate::diagnostic::Diagnostic;
 use crate::expand::unknown_field;
@@ -16,7 +17,7 @@ const BUILT_IN: [(&str, &str); 6] = [
     ("valkey", include_str!("../../services/valkey.yaml")),
 ];
 
-const KEYS: [&str; 7] = ["version", "major", "image", "variable", "url", "connect", "app"];
+const KEYS: [&str; 8] = ["version", "major", "image", "variable", "url", "connect", "app", "replicas"];
 
 /// The templates by type. The default has the built-in ones.
 #[derive(Clone, Debug)]
@@ -39,6 +40,8 @@ pub(super) struct Template {
     pub(super) connect: Option<String>,
     /// The service's settings, as in an app file.
     pub(super) app: Node,
+    /// How a service with `replicas` differs, if the type has them.
+    pub(super) replicas: Option<ReplicaTemplate>,
     /// The whole file, which a later one may override.
     file: Node,
     /// Whether no operator's file has set `user`.
@@ -121,6 +124,7 @@ impl Template {
             url: text("url")?,
             connect: file.get("connect").map(|_| text("connect")).transpose()?,
             app,
+            replicas: file.get("replicas").filter(|node| !node.is_null()).map(ReplicaTemplate::parse).transpose()?,
             file,
             is_built_in_user,
         })
@@ -130,11 +134,16 @@ impl Template {
     /// file that replaces it starts as the image's user.
     fn inherited_by(&self, later: &Node) -> Node {
         let has_run = later.get("app").is_some_and(|app| app.get("run").is_some());
-        if !has_run || !self.is_built_in_user {
+        if !has_run {
             return self.file.clone();
         }
-        let app = Node::map(later.at, [("user", Node::new(later.at, Data::Null))]);
-        self.file.clone().merged(Node::map(later.at, [("app", app)]))
+        let null = || Node::new(later.at, Data::Null);
+        // Replicas would ignore the later command.
+        let file = self.file.clone().merged(Node::map(later.at, [("replicas", null())]));
+        if !self.is_built_in_user {
+            return file;
+        }
+        file.merged(Node::map(later.at, [("app", Node::map(later.at, [("user", null())]))]))
     }
 
     pub(super) fn has_password(&self) -> bool {

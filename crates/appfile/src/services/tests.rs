@@ -191,3 +191,30 @@ fn service_can_restore_itself_after_a_node_loss() {
     let labels = &apps(&web(used))["/shop/db"]["labels"];
     assert_eq!([&labels["EKIDEN_ON_NODE_LOSS"], &labels["EKIDEN_RESTORE_AFTER"]], ["restore", "120"]);
 }
+
+#[test]
+fn replicas_change_the_command_and_add_a_read_only_url() {
+    let apps = apps(&web("{ db: { type: postgres, replicas: 3, replaceAfter: 1m } }"));
+    let (db, env) = (&apps["/shop/db"], &apps["/shop/web"]["env"]);
+    assert_eq!((&db["instances"], &db["labels"]["EKIDEN_REPLACE_AFTER"]), (&json!(3), &json!("60")));
+    assert!(db["labels"]["EKIDEN_REPLICA_COMMAND"].is_string() && !db.to_string().contains(". ./"));
+    let url =
+        |port| json!(format!("postgresql://${{secret.db-password|user}}:${{secret.db-password|url}}@db:{port}/app"));
+    assert_eq!((&env["DATABASE_URL"], &env["DATABASE_READ_URL"]), (&url(5432), &url(5433)));
+    assert_eq!(env["DATABASE_USER"], "${secret.db-password|user}");
+}
+
+#[test]
+fn rejects_replicas_that_cannot_work() {
+    for (settings, error) in [
+        ("type: redis, replicas: 2", "redis has no replicas"),
+        ("type: postgres, replicas: 0", "from 1 to 5"),
+        ("type: postgres, replicas: 6", "from 1 to 5"),
+        ("type: postgres, replicas: two", "from 1 to 5"),
+        ("type: postgres, version: 12, replicas: 2", "postgres 13 or later"),
+        ("type: postgres, replicas: 2, user: root", "cannot run as root"),
+    ] {
+        let errors = errors(&web(&format!("{{ db: {{ {settings} }} }}")));
+        assert!(errors.contains(error), "{settings}: {errors}");
+    }
+}

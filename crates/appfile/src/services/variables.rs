@@ -15,7 +15,7 @@ pub(super) fn of(variable: &str, url: &str, host: &str, secret: &str, at: Positi
     let (port, database) = address.split_once('/').unwrap_or((address, ""));
     let port = port.strip_prefix(':').unwrap_or_default();
 
-    let prefix = SUFFIXES.iter().find_map(|suffix| variable.strip_suffix(suffix)).unwrap_or(variable);
+    let prefix = prefix(variable);
     let mut variables = Vec::new();
     for (name, value) in [("HOST", host), ("PORT", port), ("USER", user), ("NAME", database)] {
         if !value.is_empty() && !value.contains("{password}") {
@@ -26,4 +26,13 @@ pub(super) fn of(variable: &str, url: &str, host: &str, secret: &str, at: Positi
         variables.push((format!("{prefix}_PASSWORD"), Node::map(at, [("secret", Node::text(at, secret))])));
     }
     variables
+}
+
+/// Returns the variable for the URL of the standbys.
+pub(super) fn read_only(variable: &str) -> String {
+    format!("{}_READ_URL", prefix(variable))
+}
+
+fn prefix(variable: &str) -> &str {
+    SUFFIXES.iter().find_map(|suffix| variable.strip_suffix(suffix)).unwrap_or(variable)
 }

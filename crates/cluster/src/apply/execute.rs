@@ -8,6 +8,7 @@ use super::stored_text::StoredText;
 use crate::command::{Rejected, Step};
 use crate::event::Event;
 use crate::scheduling::pull_first;
+use crate::scheduling::replica_stops;
 use crate::scheduling::rollout::{self, HealthGate, MigrationLimits};
 use crate::state::capacity;
 use model::{
@@ -153,6 +154,7 @@ impl Applier<'_> {
                 has_disappeared: known.is_some_and(|it| it.has_disappeared),
                 role: VolumeRole::Active,
                 first_id: known.and_then(|it| it.first_id),
+                is_standby: known.is_some_and(|it| it.is_standby),
             };
             self.state.reservations.insert(reservation, Arc::new(record));
         }
@@ -210,9 +212,10 @@ impl Applier<'_> {
                 let it = self.state.reservations.get(&id)?;
                 let free = it.app == app.id && it.node == *node && it.holder.is_none() && it.is_active();
                 let is_moving = app.finishing_move().is_some_and(|current| current.source == id);
-                (free && !is_moving && aim.spec.is_resident()).then_some(0)
+                (free && !is_moving && aim.spec.can_run_on(it)).then_some(0)
             }
             None if !aim.spec.is_resident() => Some(0),
+            None if self.state.replica_nodes(app).any(|taken| taken == node) => None,
             None => (self.state.n_new_volumes(app, aim.spec.instances) > 0).then(|| aim.spec.volume_bytes()),
         }
     }
@@ -231,7 +234,11 @@ impl Applier<'_> {
             let counts = counts.entry(app.id.clone()).or_insert_with(|| self.counts(&app));
             let serves = self.is_verified(&app, &instance, &counts.proof);
             let is_up = self.is_up(&app, &instance);
+            let roles = app.replication.as_deref().filter(|_| !app.removing && replica_stops::decides(reason));
             let right = match reason {
+                _ if let Some(roles) = roles => {
+                    replica_stops::reason(self.state, &app, roles, &instance) == Some(reason)
+                }
                 StopReason::Replaced => {
                     app.is_rolling_out() && !app.is_current(&instance) && (!serves || counts.can_spare_one(&app))
                 }
@@ -250,7 +257,7 @@ impl Applier<'_> {
                 StopReason::Overdue => app.overdue_at(&instance).is_some_and(|it| it <= self.now()),
                 StopReason::Killed => false,
             };
-            let is_replaced = matches!(reason, StopReason::Replaced | StopReason::Drained);
+            let is_replaced = reason == StopReason::Replaced || (reason == StopReason::Drained && roles.is_none());
             if !right || (is_replaced && !self.can_start_replacement(&app, &instance, counts)) {
                 return false;
             }

@@ -7,6 +7,8 @@ pub(crate) mod imports;
 mod missing_volumes;
 mod moves;
 mod removed_copies;
+mod replica_volumes;
+mod replicas;
 mod resizing;
 pub(crate) mod volume_restore;
 pub(crate) mod volumes;

@@ -180,6 +180,7 @@ fn assignment(state: &State, app: &App, now: Timestamp) -> Assignment {
         leave_after: 1,
         reservation: Some(instance),
         has_data: false,
+        replica: None,
         hints: Arc::default(),
         policy: app.current.configured,
         spec: Some(Arc::new(spec)),

@@ -3,12 +3,14 @@
 
 use crate::command::{Applied, Command, Entry, Principal, Rejected, Step};
 use crate::event::Event;
+use crate::replication::expected_step;
 use crate::scheduling::plan::{WorkQueue, plan};
 use crate::state::State;
 use imbl::OrdMap;
 use model::protocol::{Observation, ObservedState, PullResult};
 use model::{
-    AppId, ClusterTime, Goal, Health, Instance, InstanceId, NodeId, Readiness, StopReason, Termination, TerminationKind,
+    App, AppId, ClusterTime, Goal, Health, Instance, InstanceId, NodeId, Readiness, StopReason, Termination,
+    TerminationKind, VolumeChange,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -128,7 +130,7 @@ impl DryRun {
                 return true;
             }
             let planned = !steps.is_empty() && self.submit(Principal::Leader, Command::Execute { steps }).is_ok();
-            if self.simulate_agents() || planned {
+            if self.simulate_agents() || self.simulate_replicas() || planned {
                 continue;
             }
             match self.queue.next_wake() {
@@ -165,6 +167,20 @@ impl DryRun {
         let instances = ids.into_iter().filter_map(|it| self.state.instance(it));
         let news = instances.filter_map(|it| Some((it.id, self.next_observation(it)?))).collect();
         self.report(news)
+    }
+
+    /// Takes the next step for each replicated service, whose standbys catch up at once. Returns whether there was one.
+    fn simulate_replicas(&mut self) -> bool {
+        let next = |app: &Arc<App>| {
+            let (generation, step) = (app.replication.as_ref()?.generation, expected_step(&self.state, app)?);
+            Some(VolumeChange::StepReplication { app: app.id.clone(), generation, step })
+        };
+        let changes: Vec<VolumeChange> = self.apps.keys().filter_map(|id| next(self.state.live_app(id)?)).collect();
+        let mut any = false;
+        for change in changes {
+            any |= self.submit(Principal::Leader, Command::ChangeVolumes { change }).is_ok();
+        }
+        any
     }
 
     /// Returns the next state that an agent would report for an instance, if any.

@@ -152,6 +152,7 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
         sentences.push(sentence(state, app, &waiting, now));
     }
     sentences.extend(pull_first::sentences(state, app, now));
+    sentences.extend(crate::scheduling::replica_status::sentences(state, app));
     let mut groups: BTreeMap<String, (u32, &Instance)> = BTreeMap::new();
     for instance in state.instances_of(app) {
         if let Some(wait) = self::instance(state, app, instance, now) {

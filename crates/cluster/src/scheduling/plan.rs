@@ -212,6 +212,8 @@ impl WorkQueue {
                 | Event::PullEnded { app }
                 | Event::AppAutoscaled { app, .. }
                 | Event::SettingsDropped { app, .. }
+                | Event::ReplicationChanged { app }
+                | Event::PrimaryChanged { app, .. }
                 | Event::RunChanged { app, .. }
                 | Event::DeploymentSettled { app, .. } => {
                     self.add(app.clone());

@@ -6,6 +6,8 @@
 //! [`max_running`](crate::UpgradeStrategy::max_running) exist.
 
 use crate::scheduling::launch_hold::LaunchHold;
+use crate::scheduling::replica_status;
+use crate::scheduling::replica_stops;
 use crate::state::State;
 use crate::state::instance_index::{HealthyTimes, KindInstances};
 use crate::work;
@@ -144,6 +146,11 @@ pub fn decide(state: &State, app: &App, now: ClusterTime) -> Decision {
         decision.stop.extend(left.map(|it| (it, StopReason::Removed)));
     } else {
         decide_counts(state, app, &proof, &sets, &mut decision);
+        if let Some(roles) = &app.replication {
+            decision.stop.retain(|(_, reason)| !replica_stops::decides(*reason));
+            let due = replica_stops::due(state, app, roles).into_iter();
+            decision.stop.extend(due.filter(|(id, _)| sets.gone.iter().all(|(gone, _)| gone != id)));
+        }
         apply_backoff(app, now, &mut decision);
         check_schedule(state, app, now, &mut decision);
     }
@@ -231,6 +238,7 @@ fn is_settled_with(state: &State, app: &App, proof: &HealthGate, sets: &Instance
     // Pending moves do not hold up a deployment.
     count_instances(&sets.new) + count_instances(&sets.moving) == wanted
         && sets.new.iter().chain(&sets.moving).all(done)
+        && replica_status::shortfall(app).is_none()
 }
 
 fn classify<'a>(state: &'a State, app: &App, now: ClusterTime) -> InstanceSets<'a> {

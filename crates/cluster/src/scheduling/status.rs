@@ -4,6 +4,7 @@
 
 use crate::scheduling::launch_hold::LaunchHold;
 use crate::scheduling::place::{PlacementRules, Reason};
+use crate::scheduling::replica_status;
 use crate::scheduling::{pull_first, rollout};
 use crate::state::{State, Tally};
 use model::{App, ClusterTime, Failure, Instance, StartFailureCause, Streak, TerminationKind, Timestamp};
@@ -130,9 +131,13 @@ pub const RULES: [Rule; 10] = [
     Rule { word: StatusKind::Idle, description: "it is a job with no run in progress", matches: |it| it.wanted == 0 },
     Rule {
         word: StatusKind::Degraded,
-        description: "fewer instances are healthy than desired, or one has lost its volume",
+        description: "fewer instances are healthy or in sync than desired, or one has lost its volume",
         // A job is not degraded while its instance starts.
-        matches: |it| (it.serving < it.wanted && !it.app.is_job()) || it.has_lost_volume(),
+        matches: |it| {
+            (it.serving < it.wanted && !it.app.is_job())
+                || it.has_lost_volume()
+                || replica_status::shortfall(it.app).is_some()
+        },
     },
     Rule { word: StatusKind::Running, description: "no other status applies", matches: |_| true },
 ];
@@ -281,6 +286,7 @@ impl<'a> Facts<'a> {
             StatusKind::Deploying if app.held.is_some() => "waiting for its turn".to_owned(),
             StatusKind::Deploying => format!("{} of {wanted}", self.state.tally(app).new.serving.min(*wanted)),
             StatusKind::Degraded if self.has_lost_volume() => "data missing".to_owned(),
+            StatusKind::Degraded if let Some(shortfall) = replica_status::shortfall(app) => shortfall,
             StatusKind::Degraded => format!("{serving} of {wanted}"),
             StatusKind::Suspended | StatusKind::Idle | StatusKind::Running => String::new(),
         }

@@ -187,6 +187,8 @@ impl State {
                     VolumeChange::Import { app: id, .. }
                     | VolumeChange::CancelImport { app: id }
                     | VolumeChange::CancelMove { app: id }
+                    | VolumeChange::Switchover { app: id, .. }
+                    | VolumeChange::StepReplication { app: id, .. }
                     | VolumeChange::StepMove { app: id, .. } => app(id),
                 }
             }
@@ -290,6 +292,8 @@ impl Event {
             | Self::PullRequested { app, .. }
             | Self::PullEnded { app }
             | Self::AppAutoscaled { app, .. }
+            | Self::ReplicationChanged { app }
+            | Self::PrimaryChanged { app, .. }
             | Self::SettingsDropped { app, .. }
             | Self::RunChanged { app, .. } => of_app(app),
             Self::DeploymentStarted { deployment } => {

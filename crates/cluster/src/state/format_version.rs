@@ -175,6 +175,9 @@ pub(crate) const DROPPED_SETTINGS: u32 = 12;
 /// Volumes can be moved, resized and added, and the leader replaces one whose node stays lost.
 pub(crate) const VOLUME_MOVES: u32 = 12;
 
+/// Adds replicated services.
+pub(crate) const REPLICAS: u32 = 12;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
@@ -219,6 +222,9 @@ impl Command {
                     | VolumeChange::CancelMove { .. }
                     | VolumeChange::StepMove { .. },
             } => VOLUME_MOVES,
+            Self::ChangeVolumes { change: VolumeChange::Switchover { .. } | VolumeChange::StepReplication { .. } } => {
+                REPLICAS
+            }
             Self::ChangeVolumes { .. } => VOLUMES,
             Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,

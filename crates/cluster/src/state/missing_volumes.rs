@@ -2,7 +2,7 @@
 
 use crate::state::State;
 use model::protocol::{Observation, ObservedState};
-use model::{App, Instance, InstanceId, NodeStatus, Reservation};
+use model::{App, FailureCode, Instance, InstanceId, NodeStatus, Reservation};
 
 impl State {
     /// Returns how many new volumes an app may get so that it has `wanted`. None takes the place of a missing volume,
@@ -21,6 +21,15 @@ impl State {
     pub fn awaits_data(&self, app: &App) -> bool {
         let is_waiting = app.missing.iter().any(|it| !it.is_being_replaced);
         is_waiting && self.active_volumes(app).count() < app.instance_count().max(1) as usize
+    }
+
+    /// Returns whether a volume's directory no longer exists, as its running instance or its last start has found.
+    pub(crate) fn has_disappeared(&self, app: &App, volume: &Reservation) -> bool {
+        let is_running = self.volume_user(volume).is_some_and(|it| it.is_running());
+        let code = app.last_failure.as_ref().and_then(|failure| failure.code.as_ref());
+        let has_failed_to_start =
+            matches!(code, Some(FailureCode::VolumeDisappeared { volume: id, .. }) if *id == volume.id);
+        volume.has_disappeared || (has_failed_to_start && !is_running)
     }
 
     /// Returns whether any app waits for this volume.

@@ -4,7 +4,7 @@ use crate::state::State;
 use crate::state::format_version::BACKING_SERVICES;
 use model::LOGIN_NAME;
 use model::protocol::Assignment;
-use model::{App, AppSpec, AppVersion, Ciphertext, PathId, Secret, Version};
+use model::{App, AppSpec, AppVersion, Ciphertext, Instance, PathId, Secret, Version};
 use std::sync::Arc;
 
 /// The last path segment of the default registry credentials secret, used by apps that may read it and name no other.
@@ -62,6 +62,15 @@ impl State {
     pub(crate) fn last_rotation(&self, spec: &AppSpec) -> Version {
         let passwords = spec.run.secrets.values().filter(|it| self.is_service_password(it));
         passwords.filter_map(|it| self.secret(it)).map(|it| it.newest()).max().unwrap_or_default()
+    }
+
+    /// Returns whether an instance that started before the last rotation of a service's password may still connect.
+    pub(crate) fn uses_earlier_password(&self, service: &App) -> bool {
+        let Some(secret) = service.current.spec.service_password().and_then(|path| self.secret(path)) else {
+            return false;
+        };
+        let is_earlier = |one: &Instance| one.run < secret.newest() && !one.has_ended() && !self.is_unreachable(one);
+        self.restarted_for(&secret.path).into_iter().any(|app| self.kinds(&app.id).any(|(_, _, one)| is_earlier(one)))
     }
 
     /// Returns the version of a secret that an app's instances use, if it is not the newest.

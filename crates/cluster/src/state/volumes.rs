@@ -2,7 +2,8 @@
 
 use crate::state::State;
 use crate::state::format_version::VOLUMES;
-use model::{App, AppSpec, Instance, InstanceId, PathId, Reservation, VolumeRole};
+use model::protocol::ReplicaStart;
+use model::{App, AppSpec, Instance, InstanceId, NodeId, PathId, Reservation, VolumeRole};
 use std::sync::Arc;
 
 impl State {
@@ -14,6 +15,21 @@ impl State {
     /// The volumes of an app's desired instances, oldest first.
     pub fn active_volumes<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a Arc<Reservation>> {
         self.volumes_of(app).filter(|it| it.is_active())
+    }
+
+    /// The nodes that have a replica of a replicated service, or are receiving one. None for other apps.
+    pub(crate) fn replica_nodes<'a>(&'a self, app: &'a App) -> impl Iterator<Item = &'a NodeId> {
+        let incoming = app.running_move().and_then(|current| self.reservations.get(&current.target));
+        self.active_volumes(app).chain(incoming).filter(|_| app.is_replicated()).map(|volume| &volume.node)
+    }
+
+    /// How an instance starts, if it is a replica.
+    pub(crate) fn replica_start(&self, instance: &Instance) -> Option<ReplicaStart> {
+        let app = self.apps.get(&instance.app)?;
+        app.replica_command(instance)?;
+        let is_new =
+            app.replication.as_ref().is_some_and(|roles| roles.is_new && Some(roles.primary) == instance.reservation);
+        Some(if is_new { ReplicaStart::New } else { ReplicaStart::Member })
     }
 
     /// The [`Reservation::data_id`] of a volume, or its own ID if it is not on record.
@@ -57,6 +73,12 @@ impl State {
         if let Some(import) = import {
             let snapshot = import.source.as_ref().map(|source| source.snapshot().clone());
             Arc::make_mut(&mut spec).policy.settings.data_snapshot = snapshot.into();
+        }
+        // A standby gets its data from the primary.
+        if spec.policy.settings.data_snapshot.is_set()
+            && instance.reservation.and_then(|id| self.reservations.get(&id)).is_some_and(|volume| volume.is_standby)
+        {
+            Arc::make_mut(&mut spec).policy.settings.data_snapshot.clear();
         }
         let settings = &spec.policy.settings;
         let is_preview = || self.environment_of(&PathId::from(&instance.app)).is_some_and(|it| it.base.is_some());

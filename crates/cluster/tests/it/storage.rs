@@ -5,6 +5,7 @@ mod backups;
 pub(crate) mod imports;
 mod moves;
 mod node_loss;
+mod replicas;
 pub(crate) mod residents;
 mod resizing;
 pub(crate) mod volumes;

@@ -3,6 +3,7 @@
 use super::call::{Call, Hop, Port};
 use super::load::Load;
 use super::node::Node;
+use super::signal::Flag;
 use model::gateway::{AppProtocol, ServicePort};
 use model::{AppId, InstanceId, Version};
 use std::net::{IpAddr, SocketAddr};
@@ -19,6 +20,24 @@ pub(crate) struct App {
     pub(crate) backends: Vec<Backend>,
     /// Rotates the starting point, so that equally busy instances take turns.
     pub(crate) turn: AtomicUsize,
+    /// The epoch of a replicated service.
+    pub(crate) epoch: Option<Arc<Epoch>>,
+}
+
+/// The time during which a replicated service has one primary.
+pub(crate) struct Epoch {
+    pub(crate) number: u64,
+    /// The service has another primary, so the connections of this epoch must close.
+    pub(crate) ended: Flag,
+}
+
+/// The connections that a replica gets.
+#[derive(Clone, Copy)]
+pub(crate) struct Role {
+    pub(crate) is_primary: bool,
+    pub(crate) is_reader: bool,
+    /// The number of the read-only port at the service address.
+    pub(crate) read_port: u16,
 }
 
 /// An instance that may receive traffic.
@@ -29,6 +48,8 @@ pub(crate) struct Backend {
     pub(crate) version: Version,
     pub(crate) place: Place,
     pub(crate) load: Arc<Load>,
+    /// Its role, if it is a replica.
+    pub(crate) role: Option<Role>,
 }
 
 /// Where an instance runs.
@@ -76,6 +97,14 @@ impl App {
         }
     }
 
+    /// Returns when a replicated service gets another primary. Never returns for other apps.
+    pub(crate) async fn epoch_ended(&self) {
+        match &self.epoch {
+            Some(epoch) => epoch.ended.wait().await,
+            None => std::future::pending().await,
+        }
+    }
+
     pub(crate) fn backend(&self, key: u64) -> Option<&Backend> {
         self.backends.iter().find(|it| it.key == key)
     }
@@ -109,10 +138,22 @@ impl Backend {
     pub(crate) fn new(instance: InstanceId, version: Version, place: Place, load: Arc<Load>) -> Self {
         // FNV-1a, because every gateway of every version must derive the same key.
         let step = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-        Self { instance, key: instance.to_string().bytes().fold(0xcbf2_9ce4_8422_2325, step), version, place, load }
+        Self {
+            instance,
+            key: instance.to_string().bytes().fold(0xcbf2_9ce4_8422_2325, step),
+            version,
+            place,
+            load,
+            role: None,
+        }
     }
 
     pub(crate) fn address(&self, port: Port) -> Option<Address<'_>> {
+        let port = match self.role {
+            Some(role) if port == Port::Number(role.read_port) => role.is_reader.then_some(Port::Declared(0))?,
+            Some(role) => role.is_primary.then_some(port)?,
+            None => port,
+        };
         match (&self.place, port) {
             (Place::Local { ports, .. }, Port::Declared(index)) => ports.get(index).copied().map(Address::Local),
             (Place::Local { ip, .. }, Port::Number(number)) => ip.map(|ip| Address::Local((ip, number).into())),
@@ -153,7 +194,7 @@ mod tests {
             Backend::new(InstanceId::derive(ClusterId(1), 1, n), Timestamp(1), place, Arc::default())
         };
         let backends = (0..count).map(backend).collect();
-        App { id: AppId::parse("/web").unwrap(), ports: Vec::new(), backends, turn: AtomicUsize::new(0) }
+        App { id: AppId::parse("/web").unwrap(), ports: Vec::new(), backends, turn: AtomicUsize::new(0), epoch: None }
     }
 
     fn choices<const N: usize>(app: &App, call: &Call) -> [Option<usize>; N] {

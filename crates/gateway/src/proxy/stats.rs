@@ -95,7 +95,7 @@ mod tests {
     use model::Timestamp;
 
     fn app() -> App {
-        App { id: AppId::parse("/web").unwrap(), ports: Vec::new(), backends: Vec::new(), turn: 0.into() }
+        App { id: AppId::parse("/web").unwrap(), ports: Vec::new(), backends: Vec::new(), turn: 0.into(), epoch: None }
     }
 
     #[test]

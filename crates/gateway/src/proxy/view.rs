@@ -1,14 +1,14 @@
 //! Turns the table and the local instances into the immutable view that workers read.
 
-use super::balance::{App, Backend, Place};
+use super::balance::{App, Backend, Epoch, Place, Role};
 use super::load::Load;
 use super::node::Node;
 use super::router::Router;
-use super::signal::now_ms;
+use super::signal::{Flag, now_ms};
 use super::stats::RouteStats;
 use arc_swap::ArcSwapOption;
 use identity::Identity;
-use model::gateway::{InstanceState, LocalInstance, NodeEntry, Route, Service, Table, TableUpdate};
+use model::gateway::{InstanceState, LocalInstance, NodeEntry, Replicas, Route, Service, Table, TableUpdate};
 use model::{AppId, InstanceId, NodeId};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -152,8 +152,12 @@ impl ViewBuilder {
     fn rebuild(&mut self, id: &AppId) {
         let old = self.view.apps.remove(id.as_str()).unwrap_or_default();
         if let Some(service) = self.view.table.services.get(id).cloned() {
-            let backends = self.backends(id, &service, old.first().map_or(&[], |it| &it.app.backends));
-            let app = Arc::new(App { id: id.clone(), ports: service.ports.clone(), backends, turn: 0.into() });
+            let mut backends = self.backends(id, &service, old.first().map_or(&[], |it| &it.app.backends));
+            let epoch = service.replicas.as_ref().map(|replicas| {
+                assign_roles(&mut backends, replicas);
+                next_epoch(old.first().and_then(|it| it.app.epoch.as_ref()), replicas.epoch)
+            });
+            let app = Arc::new(App { id: id.clone(), ports: service.ports.clone(), backends, turn: 0.into(), epoch });
             let stats: HashMap<&str, &Arc<RouteStats>> = old.iter().map(|it| (it.name.as_str(), &it.stats)).collect();
             let target = |route: Option<&Route>| {
                 let name = route.map(Route::name).unwrap_or_default();
@@ -212,4 +216,24 @@ impl ViewBuilder {
         });
         local.chain(remote).collect()
     }
+}
+
+fn assign_roles(backends: &mut [Backend], replicas: &Replicas) {
+    for backend in backends {
+        backend.role = Some(Role {
+            is_primary: replicas.primary == Some(backend.instance),
+            is_reader: replicas.readers.contains(&backend.instance),
+            read_port: replicas.read_port,
+        });
+    }
+}
+
+/// Returns the epoch with this number, and ends the current one if it has another.
+fn next_epoch(current: Option<&Arc<Epoch>>, number: u64) -> Arc<Epoch> {
+    match current {
+        Some(current) if current.number == number => return Arc::clone(current),
+        Some(former) => former.ended.set(),
+        None => {}
+    }
+    Arc::new(Epoch { number, ended: Flag::default() })
 }

@@ -4,9 +4,12 @@ use crate::app::{App, tcp_app};
 use crate::client::{Client, finish, get};
 use crate::cluster::{Cluster, EDGE, FAR, PORT};
 use model::PathId;
-use model::gateway::AppProtocol;
+use model::gateway::{AppProtocol, Replicas};
 use serde_json::json;
+use std::net::SocketAddr;
 use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
 
 #[tokio::test]
 async fn balances_http_per_request_and_leaves_headers_alone() {
@@ -100,5 +103,44 @@ async fn a_revoked_certificate_is_refused_at_either_end() {
 
         cluster.readmit(node, 7);
         crate::eventually(async || get(cluster.http, "a.test/").await.status == 200).await;
+    }
+}
+
+/// Returns a server that sends its name, and then keeps the connection open.
+async fn named_server(name: &'static str) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        let mut open = Vec::new();
+        while let Ok((mut stream, _)) = listener.accept().await {
+            stream.write_all(name.as_bytes()).await.unwrap();
+            open.push(stream);
+        }
+    });
+    address
+}
+
+#[tokio::test]
+async fn connections_follow_the_roles_of_replicas() {
+    let mut cluster = Cluster::start();
+    cluster.define("db", AppProtocol::Tcp, Vec::new());
+    let (near, far) =
+        (cluster.run("db", EDGE, named_server("n").await), cluster.run("db", FAR, named_server("f").await));
+    let roles = |epoch, primary, reader| Some(Replicas { epoch, primary, read_port: PORT + 1, readers: vec![reader] });
+    for (epoch, (primary, reader, names)) in (1..).step_by(2).zip([(near, far, *b"nf"), (far, near, *b"fn")]) {
+        // A connection waits while there is no primary.
+        cluster.service("db").replicas = roles(epoch, None, reader);
+        cluster.publish();
+        let mut writer = cluster.call(None, "db", PORT).await;
+        for _ in 0..3 {
+            assert_eq!(cluster.call(None, "db", PORT + 1).await.read_u8().await.unwrap(), names[1]);
+        }
+        cluster.service("db").replicas = roles(epoch, Some(primary), reader);
+        cluster.publish();
+        assert_eq!(writer.read_u8().await.unwrap(), names[0]);
+
+        cluster.service("db").replicas = roles(epoch + 1, None, reader);
+        cluster.publish();
+        assert!(writer.read_u8().await.is_err(), "the connection to the former primary is closed");
     }
 }

@@ -41,6 +41,9 @@ pub struct App {
     /// The latest move of one of its volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume_move: Option<Arc<crate::VolumeMove>>,
+    /// The roles of its volumes, if it is a replicated service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<Arc<crate::Replication>>,
     /// The deployment that is changing and locking it, if any.
     pub deployment: Option<DeploymentId>,
     /// Set while its deployment has not reached it yet or is paused.

@@ -137,6 +137,10 @@ declare! {
         backing_service: String { label: "EKIDEN_BACKING_SERVICE", kind: Kind::Text, requires: 11 },
         /// The command that starts a backing service's client in its container.
         connect_command: String { label: "EKIDEN_CONNECT_COMMAND", kind: Kind::Text },
+        /// Makes a service's instances replicas of one database: the command that gives each its role.
+        replica_command: String { label: "EKIDEN_REPLICA_COMMAND", kind: Kind::Command, requires: 12 },
+        /// How long a standby's node must stay lost before another node gets a new standby.
+        replace_after_s: u64 { key: "replaceAfter", label: "EKIDEN_REPLACE_AFTER", kind: ANY_SECONDS, default: "600" },
     }
     with {
         /// The routes, by the number in their labels.

@@ -51,6 +51,21 @@ pub struct Service {
     pub aliases: Vec<String>,
     /// The desired version of an app in an environment. A newer local instance shows that the table is out of date.
     pub version: Version,
+    /// The roles of its instances, if it is a replicated service.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replicas: Option<Replicas>,
+}
+
+/// Where the connections to a replicated service go.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replicas {
+    /// When it changes, gateways close the service's connections, since they lead to a former primary.
+    pub epoch: u64,
+    /// The instance that gets the connections to the service's own ports.
+    pub primary: Option<InstanceId>,
+    /// An additional port of the service address, which leads to the first port of `readers`.
+    pub read_port: u16,
+    pub readers: Vec<InstanceId>,
 }
 
 /// A port of an app.

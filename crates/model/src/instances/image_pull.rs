@@ -94,6 +94,11 @@ impl NodeDescription {
         self.protocol_revision() >= 3
     }
 
+    /// Returns whether its agent can run the replicas of a service.
+    pub fn runs_replicas(&self) -> bool {
+        self.protocol_revision() >= 3
+    }
+
     fn protocol_revision(&self) -> u32 {
         self.versions.get(PROTOCOL_REVISION_KEY).and_then(|text| text.parse().ok()).unwrap_or(1)
     }

@@ -46,6 +46,9 @@ pub struct Assignment {
     /// An instance has run on those volumes. If they are not on the node, the start fails instead of creating them.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub has_data: bool,
+    /// How it starts, if it is a replica of a service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replica: Option<super::ReplicaStart>,
     /// What the cluster needs to adopt it, should the cluster lose its record.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub hints: Arc<AdoptionHints>,

@@ -33,6 +33,8 @@ pub enum AgentQuery {
     Copy(Box<super::CopyQuery>),
     /// Read the disk space that volumes use. One [`super::VolumeUsage`] follows.
     VolumeUsage,
+    /// Give a replica its role and read its state. One `Result<String, String>` follows.
+    Replica(Box<super::ReplicaQuery>),
 }
 
 /// A request about data snapshots.

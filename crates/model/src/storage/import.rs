@@ -24,6 +24,9 @@ pub struct Import {
     /// The leader started it because a node stayed lost.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub is_automatic: bool,
+    /// The roles of the previous volumes of a replicated service, which it gets back if the import fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<std::sync::Arc<crate::Replication>>,
 }
 
 /// The snapshot that an import loads.

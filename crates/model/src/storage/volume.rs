@@ -132,7 +132,10 @@ pub struct Reservation {
     /// The role of its volumes.
     #[serde(default, skip_serializing_if = "VolumeRole::is_active")]
     pub role: VolumeRole,
-    /// The ID that its data had before it was first moved.
+    /// The ID that its data had before it was first moved, or copied to a standby.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_id: Option<InstanceId>,
+    /// It is or last was a standby of a replicated service, so another volume may have newer data.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_standby: bool,
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     App, AppId, AppSpec, ClusterTime, ImportOptions, ImportSource, InstanceId, MoveStep, NodeId, PersistentVolume,
-    Reservation, Timestamp, Volume,
+    ReplicationStep, Reservation, Timestamp, Volume,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -60,12 +60,14 @@ pub enum RetentionReason {
     Moved,
     /// Its node stayed lost, and the leader replaced it with a backup. It does not expire.
     NodeLost,
+    /// A user promoted another replica that may lack some of its commits. It does not expire.
+    ForcedSwitchover,
 }
 
 impl RetentionReason {
     /// Whether the volume is destroyed after the retention time. It is not if no user chose to give it up.
     pub const fn expires(self) -> bool {
-        !matches!(self, Self::ClusterRestore | Self::NodeRejoined | Self::NodeLost)
+        !matches!(self, Self::ClusterRestore | Self::NodeRejoined | Self::NodeLost | Self::ForcedSwitchover)
     }
 }
 
@@ -111,6 +113,10 @@ pub enum VolumeChange {
     CancelMove { app: AppId },
     /// The leader's next step in the phase of a move that has this [`crate::VolumeMove::generation`].
     StepMove { app: AppId, generation: u64, step: MoveStep },
+    /// Makes another replica of a service its primary.
+    Switchover { app: AppId, to: InstanceId, force: bool },
+    /// The leader's next step for the roles that have this [`crate::Replication::generation`].
+    StepReplication { app: AppId, generation: u64, step: ReplicationStep },
 }
 
 impl VolumeRole {

@@ -72,6 +72,22 @@ pub fn volume_move(body: &Map<String, Value>) -> Result<MoveRequest, Problems> {
     strict_result(problems, MoveRequest { volume, to })
 }
 
+/// Parses the body of `POST /v3/switchovers/{id}`.
+///
+/// # Errors
+/// Returns every problem found, including unknown fields.
+pub fn switchover(body: &Map<String, Value>) -> Result<crate::v3::SwitchoverRequest, Problems> {
+    let mut problems = Problems::default();
+    let object = Object::root(body);
+    object.check_known(&mut problems, &["to", "force"]);
+    let to = object.text(&mut problems, "to").map(str::to_owned);
+    let force = object.boolean(&mut problems, "force").unwrap_or_default();
+    if force && to.is_none() {
+        problems.invalid("/to", "must name a node if `force` is set");
+    }
+    strict_result(problems, crate::v3::SwitchoverRequest { to, force })
+}
+
 fn ids(problems: &mut Problems, object: &Object<'_>, name: &str) -> Vec<InstanceId> {
     let texts = object.texts(problems, name).unwrap_or_default();
     let ids: Vec<InstanceId> = texts.iter().filter_map(|it| it.parse().ok()).collect();

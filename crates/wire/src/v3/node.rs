@@ -119,6 +119,9 @@ pub struct Drain {
     pub moves: Vec<Move>,
     /// Instances that cannot move, by app.
     pub stays: Vec<BlockedDrain>,
+    /// The services whose replica on the node stops, after a switchover if it is the primary.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replicas: Vec<String>,
 }
 
 /// The destinations of an app's instances.

@@ -13,7 +13,7 @@ pub struct RecoveryList {
 /// Something that is missing, and how to get it back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RecoveryStep {
-    /// `data-missing`, `data-unreachable`, `secret-changed` or `cluster-restoring`.
+    /// `data-missing`, `data-unreachable`, `primary-missing`, `secret-changed` or `cluster-restoring`.
     pub kind: String,
     /// The app, the secret, or `/` for the cluster.
     pub id: String,

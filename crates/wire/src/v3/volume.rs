@@ -42,8 +42,8 @@ pub struct StoredVolume {
     /// Whether that instance is running and passes its health checks.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub healthy: bool,
-    /// Why it is retained: `app-removed`, `replaced`, `import-failed`, `moved`, `cluster-restore`, `node-lost` or
-    /// `node-rejoined`.
+    /// Why it is retained: `app-removed`, `replaced`, `import-failed`, `moved`, `cluster-restore`, `node-lost`,
+    /// `node-rejoined` or `forced-switchover`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// When it was retained.

@@ -1,6 +1,7 @@
 //! Placeholder samples for the metrics reference. Prometheus omits a labelled metric until it has a sample.
 
 use super::{certificates, flow, instances, nodes, render};
+use background::replication::Monitors;
 use background::volume_usage::VolumeUsages;
 use cluster::State;
 use prometheus::core::{Collector, MetricVec, MetricVecBuilder};
@@ -21,6 +22,9 @@ pub fn state_gauges() -> prometheus::Result<String> {
         families.extend(sample(&gauge));
     }
     for gauge in super::volumes::gauges(&state, &VolumeUsages::default())? {
+        families.extend(sample(&gauge));
+    }
+    for gauge in super::replicas::gauges(&state, &Monitors::default())? {
         families.extend(sample(&gauge));
     }
     for gauge in super::autoscale::gauges(&state, |_| None)? {

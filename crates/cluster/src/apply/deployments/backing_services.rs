@@ -55,7 +55,7 @@ impl Applier<'_> {
         }
     }
 
-    /// Rejects a second instance of a service. One that an earlier release scaled up may keep its instances.
+    /// Rejects a second instance of a service without replicas. One that an earlier release scaled up may keep its instances.
     pub(crate) fn check_service_instances(&self, targets: &Targets) -> Result<(), Rejected> {
         if self.state.format_version() < MISSING_VOLUMES {
             return Ok(());
@@ -68,8 +68,9 @@ impl Applier<'_> {
                 (Target::Scaled(_, instances), Some(spec)) => (spec, *instances),
                 _ => continue,
             };
-            let before = stored.filter(|it| it.backing_service().is_some()).map_or(1, |it| most(it, it.instances));
-            if spec.backing_service().is_some() && most(spec, instances) > before.max(1) {
+            let is_single = |spec: &AppSpec| spec.backing_service().is_some() && !spec.is_replicated();
+            let before = stored.filter(|it| is_single(it)).map_or(1, |it| most(it, it.instances));
+            if is_single(spec) && most(spec, instances) > before.max(1) {
                 return Err(Rejected::ServiceInstances { app: spec.id.clone() });
             }
         }

@@ -96,6 +96,7 @@ impl Applier<'_> {
             self.check_changed_secrets(&targets)?;
         }
         self.check_service_instances(&targets)?;
+        self.check_replicas(&targets)?;
         self.check_external_volumes(&targets)?;
         self.check_secrets(&targets)?;
         self.check_run_policies(&targets)?;

@@ -125,6 +125,7 @@ impl Applier<'_> {
                 missing: Vec::new(),
                 import: None,
                 volume_move: None,
+                replication: None,
                 deployment: Some(deployment),
                 held: Some(held),
                 removing: false,

@@ -117,7 +117,8 @@ impl Applier<'_> {
         let last = orphans().max_by_key(|it| it.seen.instance);
         // An instance that was replaced while its node was unreachable may still run beside its successor.
         let mut most = last.and_then(|it| it.hints.instances).unwrap_or(u32::MAX);
-        if newest.spec.backing_service().is_some() && self.state.format_version() >= MISSING_VOLUMES {
+        let is_single = newest.spec.backing_service().is_some() && !newest.spec.is_replicated();
+        if is_single && self.state.format_version() >= MISSING_VOLUMES {
             most = 1;
         }
         let (n, last) = (orphans().count(), last.map(|it| it.seen.instance));

@@ -35,6 +35,8 @@ impl Applier<'_> {
         if !app.current.spec.is_resident() {
             return Err(Rejected::VolumeConflict(format!("{id} has no persistent volume")));
         }
+        // Replicas have the same data, so an import replaces them all.
+        let options = ImportOptions { volume: options.volume.filter(|_| app.replication.is_none()), ..options };
         let is_chosen = |volume: InstanceId| options.volume.is_none_or(|it| it == volume);
         let previous = self.state.active_volumes(&app).filter(|it| is_chosen(it.id));
         let previous: Vec<Arc<Reservation>> = previous.map(Arc::clone).collect();
@@ -66,7 +68,9 @@ impl Applier<'_> {
             outcome: None,
             baseline: app.import.as_ref().and_then(|it| it.baseline.clone()),
             is_automatic: false,
+            replication: app.replication.clone(),
         };
+        self.put_replication(id, None);
         self.put_import(id, import);
         self.launch_without_delay(id);
         Ok(())
@@ -133,6 +137,9 @@ impl Applier<'_> {
         for instance in changed.filter(|it| it.app == *id).chain(holders) {
             let is_loading = |it: &InstanceId| before.loads(*it) && !before.loaded.contains(it);
             let Some(volume) = instance.reservation.filter(is_loading) else { continue };
+            if app.replication.as_ref().is_some_and(|roles| roles.primary != volume) {
+                continue;
+            }
             match progress(&app, instance) {
                 Progress::Pending => {}
                 Progress::Loaded => {
@@ -149,7 +156,11 @@ impl Applier<'_> {
             self.state.active_volumes(&app).map(|it| it.id).filter(|it| import.loads(*it)).collect();
         let n_awaited = app.missing.iter().filter(|it| !it.is_being_replaced).count();
         let is_complete = self.state.active_volumes(&app).count() + n_awaited >= app.desired_count() as usize;
-        if is_complete && !new.is_empty() && new.iter().all(|it| import.loaded.contains(it)) {
+        if let Some(roles) = app.replication.as_ref().filter(|roles| import.loaded.contains(&roles.primary)) {
+            // The standbys copy the primary, and the service accepts writes without them.
+            import.loaded.extend(&roles.standbys);
+            self.commit_import(&app, import);
+        } else if is_complete && !new.is_empty() && new.iter().all(|it| import.loaded.contains(it)) {
             self.commit_import(&app, import);
         } else if import != *before {
             self.put_import(id, import);
@@ -177,7 +188,7 @@ impl Applier<'_> {
         };
         self.put_import(
             &app.id,
-            Import { outcome: Some(ImportOutcome::Succeeded), baseline: Some(baseline), ..import },
+            Import { outcome: Some(ImportOutcome::Succeeded), baseline: Some(baseline), replication: None, ..import },
         );
     }
 
@@ -193,7 +204,8 @@ impl Applier<'_> {
             }
         }
         self.change_app(id, |app| app.missing.iter_mut().for_each(|it| it.is_being_replaced = false));
-        self.put_import(id, Import { outcome: Some(outcome), ..import.clone() });
+        self.put_import(id, Import { outcome: Some(outcome), replication: None, ..import.clone() });
+        self.put_replication(id, import.replication.as_deref().cloned());
         self.match_volumes_to_instances(id);
         self.launch_without_delay(id);
     }

@@ -101,6 +101,7 @@ impl Applier<'_> {
             has_disappeared: false,
             role: VolumeRole::Active,
             first_id: None,
+            is_standby: false,
         });
     }
 
@@ -118,7 +119,7 @@ impl Applier<'_> {
 
     /// Rejects the replacement of a volume whose instance may still be running, since both would accept writes.
     pub(crate) fn check_no_writer(&self, volumes: &[Arc<Reservation>]) -> Result<(), Rejected> {
-        match volumes.iter().find(|it| self.state.unreachable_writer(it).is_some()) {
+        match volumes.iter().find(|it| !it.is_standby && self.state.unreachable_writer(it).is_some()) {
             Some(volume) if self.state.format_version() >= MISSING_VOLUMES => {
                 Err(Rejected::WriterMayRun { app: volume.app.clone(), node: volume.node.clone() })
             }

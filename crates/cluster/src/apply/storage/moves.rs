@@ -101,6 +101,7 @@ impl Applier<'_> {
             app.reservations.insert(target);
         });
         self.set_volume_role(target, source.role.clone());
+        self.move_primary(&source.app, source.id, target);
         self.enter_phase(&source.app, VolumeMove { owes_restart: false, ..current }, MovePhase::Succeeded);
     }
 
@@ -185,6 +186,8 @@ impl State {
         let (free, needed) = (node.free().disk_bytes, source.disk_bytes);
         if source.node == *to {
             conflict(format!("volume {} is already on node {to}", source.id))
+        } else if self.live_app(&source.app).is_some_and(|app| self.replica_nodes(app).any(|taken| taken == to)) {
+            conflict(format!("node {to} already has a replica of {}", source.app))
         } else if node.is_lost() {
             conflict(format!("node {to} is lost"))
         } else if !node.is_schedulable() {

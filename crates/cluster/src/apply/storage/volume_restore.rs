@@ -5,7 +5,8 @@ use crate::apply::targets::{Target, Targets};
 use crate::command::Rejected;
 use crate::state::format_version::MISSING_VOLUMES;
 use model::{
-    App, AppId, AppSpec, Deployment, InstanceId, MissingCause, NodeId, PathId, Reservation, RetentionReason, VolumeRole,
+    App, AppId, AppSpec, Deployment, InstanceId, MissingCause, NodeId, PathId, ReplicationPhase, Reservation,
+    RetentionReason, VolumeRole,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,7 +44,8 @@ impl Applier<'_> {
             None => {
                 let last = first.retention().map(|it| &it.definition).filter(|it| it.id == *id && replace.is_empty());
                 let last = last.ok_or_else(|| Rejected::NoApp { app: id.clone() })?;
-                let instances = if last.instances == 0 { 0 } else { n_active as u32 };
+                let instances =
+                    if last.instances == 0 || last.is_replicated() { last.instances } else { n_active as u32 };
                 (AppSpec { instances, ..last.clone() }, Vec::new())
             }
         };
@@ -55,6 +57,14 @@ impl Applier<'_> {
                     "volume {id} had disappeared from node {node}; if you have put it back, add `--force`"
                 ));
             }
+        }
+        let is_in_doubt = app.as_ref().is_some_and(|app| has_doubtful_roles(app));
+        let are_standbys = !is_in_doubt && volumes.iter().all(|it| it.0.is_standby);
+        if are_standbys && (!force || volumes.len() > 1) {
+            return conflict(format!(
+                "volume {} was a standby, which may lack commits; restore the primary's volume, or one standby's with `--force`",
+                first.id
+            ));
         }
         let taken: Vec<Arc<Reservation>> =
             volumes.iter().map(|it| Arc::clone(&it.0)).filter(|it| it.is_active()).collect();
@@ -77,6 +87,13 @@ impl Applier<'_> {
         let restored: Vec<InstanceId> = volumes.iter().map(|it| it.0.id).collect();
         self.attach(volumes, id, bytes);
         self.stop_awaiting(id, &restored);
+        if are_standbys && let Some(volume) = self.state.reservations.get(&restored[0]) {
+            self.put_volume(Reservation { is_standby: false, ..Reservation::clone(volume) });
+        }
+        if !is_in_doubt {
+            // The restored volume becomes the primary of a replicated service.
+            self.put_replication(id, None);
+        }
         Ok(())
     }
 
@@ -137,6 +154,9 @@ impl Applier<'_> {
         let mut active: Vec<Arc<Reservation>> = self.state.active_volumes(app).map(Arc::clone).collect();
         if let Some(other) = named.iter().find(|id| active.iter().all(|it| it.id != **id)) {
             return conflict(format!("volume {other} cannot be replaced: {} does not use it", app.id));
+        }
+        if app.replication.is_some() && !has_doubtful_roles(app) {
+            return Ok(active);
         }
         let n_active = active.len();
         let slots = (app.current.spec.instances as usize).max(n_active);
@@ -200,6 +220,10 @@ impl Applier<'_> {
             self.put_volume(Reservation { app: app.clone(), role, disk_bytes, ..Reservation::clone(&volume) });
         }
     }
+}
+
+fn has_doubtful_roles(app: &App) -> bool {
+    app.replication.as_ref().is_some_and(|roles| roles.phase == ReplicationPhase::Unconfirmed)
 }
 
 /// Volumes that were spare when their app was removed become spare again, unless only such volumes are restored.

@@ -38,21 +38,25 @@ impl Applier<'_> {
             VolumeChange::Move { volume, to } => self.start_move(volume, &to),
             VolumeChange::CancelMove { app } => self.cancel_move(&app),
             VolumeChange::StepMove { app, generation, step } => self.step_move(&app, generation, step),
+            VolumeChange::Switchover { app, to, force } => self.switch_over(&app, to, force),
+            VolumeChange::StepReplication { app, generation, step } => self.step_replication(&app, generation, step),
         }
     }
 
-    /// Updates the volume roles, sizes, imports and moves of the apps that this entry changed.
+    /// Updates the volume roles, replicas, sizes, imports and moves of the apps that this entry changed.
     pub(crate) fn update_volumes(&mut self) {
         if self.state.format_version() < VOLUMES {
             return;
         }
         let has_volumes = |id: &&AppId| {
-            let is_busy = |app: &App| app.running_import().is_some() || app.running_move().is_some();
+            let is_busy =
+                |app: &App| app.running_import().is_some() || app.running_move().is_some() || app.replication.is_some();
             self.state.apps.get(*id).is_some_and(|app| !app.reservations.is_empty() || is_busy(app))
         };
         let apps: Vec<AppId> = self.touched.iter().filter(has_volumes).cloned().collect();
         for app in apps {
             self.match_volumes_to_instances(&app);
+            self.update_replication(&app);
             self.advance_import(&app);
             self.update_move(&app);
             self.resize_volumes(&app);
@@ -81,6 +85,7 @@ impl Applier<'_> {
         let mut changes = Vec::new();
         if n_active > desired {
             let mut free: Vec<_> = self.state.active_volumes(&app).filter(|it| !is_held(it)).collect();
+            free.retain(|volume| app.replication.as_ref().is_none_or(|roles| roles.primary != volume.id));
             free.sort_by_key(|volume| volume.data_id());
             let roles = (desired + 1..=n_active).rev().map(|from_instances| VolumeRole::Spare { from_instances });
             changes.extend(free.into_iter().rev().map(|volume| volume.id).zip(roles));
@@ -207,7 +212,7 @@ impl Applier<'_> {
             let created = after.saturating_sub(before.max(existing));
             // A stopped app that starts on its own volumes needs no explanation.
             let reused = if before == 0 { 0 } else { after.min(existing).saturating_sub(before) };
-            let is_news = created + reused > 0 && before.max(existing) > 0;
+            let is_news = created + reused > 0 && before.max(existing) > 0 && !app.current.spec.is_replicated();
             is_news.then(|| (id.clone(), VolumeNotice::ScaledUp { created, reused }))
         });
         let notices: Vec<_> = notices.collect();

@@ -29,6 +29,8 @@ pub struct PlacementRules<'a> {
     pub(super) free_reservations: BTreeMap<NodeId, Vec<InstanceId>>,
     /// The nodes on which an instance holds one of the app's volumes.
     held_reservations: BTreeSet<&'a NodeId>,
+    /// For a replicated service: the nodes that have a replica, and so get no other.
+    replica_nodes: Option<BTreeSet<&'a NodeId>>,
     pub(super) needed_on_reservation: Resources,
     /// The node on which a move has stopped an instance that must start again, even if the node is cordoned.
     restart_node: Option<&'a NodeId>,
@@ -91,7 +93,9 @@ impl<'a> PlacementRules<'a> {
         needed.disk_bytes = needed.disk_bytes.saturating_add(spec.volume_bytes());
         let mut homes: BTreeMap<NodeId, Vec<InstanceId>> = BTreeMap::new();
         let moving = app.finishing_move().map(|current| current.source);
-        for reservation in state.active_volumes(app).filter(|it| it.holder.is_none() && Some(it.id) != moving) {
+        for reservation in
+            state.active_volumes(app).filter(|it| it.holder.is_none() && Some(it.id) != moving && spec.can_run_on(it))
+        {
             homes.entry(reservation.node.clone()).or_default().push(reservation.id);
         }
         let held = state.active_volumes(app).filter(|volume| volume.holder.is_some());
@@ -104,6 +108,7 @@ impl<'a> PlacementRules<'a> {
             needed,
             free_reservations: if resident { homes } else { BTreeMap::new() },
             held_reservations: held.map(|volume| &volume.node).collect(),
+            replica_nodes: spec.is_replicated().then(|| state.replica_nodes(app).collect()),
             needed_on_reservation: spec.run.resources,
             restart_node: app.volume_to_restart().and_then(|id| state.reservation(id)).map(|volume| &volume.node),
             n_new_reservations: resident.then(|| state.n_new_volumes(app, n_volumes)),
@@ -156,9 +161,27 @@ impl<'a> PlacementRules<'a> {
             Some(Reason::UnfulfilledConstraint)
         } else if self.n_new_reservations == Some(0) {
             Some(Reason::NoCorrespondingReservationFound)
+        } else if self.replica_obstacle(node).is_some() {
+            Some(Reason::UnfulfilledConstraint)
         } else {
             self.lacks(node, &self.needed)
         }
+    }
+
+    /// Returns whether a node could run an instance on a new volume, if the app lacked one.
+    pub(crate) fn fits_new_volume(&self, node: &Node) -> bool {
+        self.has_role(node)
+            && self.constraints.iter().all(|rule| rule.is_satisfied_by(node))
+            && self.replica_obstacle(node).is_none()
+            && self.lacks(node, &self.needed).is_none()
+    }
+
+    /// Returns why a node cannot get a new replica of a replicated service.
+    fn replica_obstacle(&self, node: &Node) -> Option<&'static str> {
+        if self.replica_nodes.as_ref()?.contains(node.id()) || self.placed.contains_key(node.id()) {
+            return Some("it already has a replica of the service");
+        }
+        (!node.description.runs_replicas()).then_some("its agent is too old to run replicas")
     }
 
     /// Returns why a node could not run an instance whose volume is moved to it.
@@ -255,7 +278,12 @@ impl<'a> PlacementRules<'a> {
                          'name')"
                     ))
                 };
-                broken.map(|it| it.describe_violation(node)).or_else(denied).or_else(named).unwrap_or_default()
+                broken
+                    .map(|it| it.describe_violation(node))
+                    .or_else(denied)
+                    .or_else(named)
+                    .or_else(|| self.replica_obstacle(node).map(str::to_owned))
+                    .unwrap_or_default()
             }
             Reason::NoCorrespondingReservationFound if self.held_reservations.contains(node.id()) => {
                 "another instance still holds the app's volume on this node".to_owned()

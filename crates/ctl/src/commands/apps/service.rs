@@ -4,7 +4,9 @@ mod catalog;
 mod connect;
 mod list;
 mod remove;
+mod replicas;
 mod rotate;
+mod switchover;
 
 use crate::client::session::Session;
 use crate::error::Result;
@@ -18,6 +20,10 @@ pub enum Service {
     List(list::List),
     /// Open a service's client, such as psql
     Connect(connect::Connect),
+    /// Show the primary and the standbys of a replicated service
+    Replicas(replicas::Replicas),
+    /// Make a standby the primary
+    Switchover(switchover::Switchover),
     /// Give a service a new password
     Rotate(rotate::Rotate),
     /// Remove a service that no app uses
@@ -30,6 +36,8 @@ impl Service {
         match self {
             Self::List(_) => list::List::run(session).await,
             Self::Connect(it) => it.run(session).await,
+            Self::Replicas(it) => it.run(session).await,
+            Self::Switchover(it) => it.run(session).await,
             Self::Rotate(it) => it.run(session).await,
             Self::Remove(it) => it.run(session).await,
         }
@@ -40,6 +48,8 @@ impl Service {
         match self {
             Self::List(_) => None,
             Self::Connect(it) => Some(&mut it.id),
+            Self::Replicas(it) => Some(&mut it.id),
+            Self::Switchover(it) => Some(&mut it.id),
             Self::Rotate(it) => Some(&mut it.id),
             Self::Remove(it) => Some(&mut it.id),
         }

@@ -41,7 +41,7 @@ const PAGES: &[Page] = pages! {
     EkidenMemoryNearLimit EkidenCpuShort EkidenBudgetSpent EkidenBudgetForecast
     EkidenRouteCertificateExpiring EkidenRouteCertificateFailing
     EkidenDataBackupFailing EkidenDataBackupOnNode EkidenDataBackupVerificationFailed EkidenDataBackupUnverified
-    EkidenVolumeNearlyFull EkidenVolumeDiskNearlyFull
+    EkidenVolumeNearlyFull EkidenVolumeDiskNearlyFull EkidenReplicaOutOfSync
 };
 
 impl Page {

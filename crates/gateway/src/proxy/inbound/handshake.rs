@@ -208,10 +208,19 @@ async fn serve_tcp(
     record.set_target(target);
     record.entry = client.filter(|_| worker.shared.logger.is_some()).map(|it| Entry::new(it, "TCP", None));
     let opened = Box::pin(exchange::open(worker, target, call)).await;
-    record.count_connection(opened.as_ref().ok().map(|it| it.2));
-    match opened {
-        Ok((mut app, _lease, _)) => record.log_bytes(relay(&mut io, &mut app, None::<std::future::Pending<()>>).await),
-        Err(failure) => record.log_error(failure.describe().1),
+    record.count_connection(opened.as_ref().ok().map(|stream| stream.served));
+    let mut stream = match opened {
+        Ok(stream) => stream,
+        Err(failure) => return record.log_error(failure.describe().1),
+    };
+    let relayed = relay(&mut io, &mut stream.io, None::<std::future::Pending<()>>);
+    match &stream.replicated {
+        None => record.log_bytes(relayed.await),
+        Some(app) => tokio::select! {
+            biased;
+            () = app.epoch_ended() => record.log_error("the service has a new primary"),
+            sent = relayed => record.log_bytes(sent),
+        },
     }
 }
 

@@ -150,10 +150,11 @@ async fn open_tunnel(mut plan: Plan, active: Active) -> Response<ResponseBody> {
     let Some(upgrade) = plan.upgrade.take() else {
         return respond(LocalResponse::Fail(Failure::Unreachable), false, active);
     };
-    let (app, lease, served) = match exchange::open(&active.client.worker, &plan.target, &plan.call).await {
-        Ok(opened) => opened,
-        Err(failure) => return respond(LocalResponse::Fail(failure), false, active),
-    };
+    let exchange::Stream { io: app, lease, served, .. } =
+        match exchange::open(&active.client.worker, &plan.target, &plan.call).await {
+            Ok(opened) => opened,
+            Err(failure) => return respond(LocalResponse::Fail(failure), false, active),
+        };
     tokio::task::spawn_local(tunnel(upgrade, app, lease, false, active));
     let mut response = Response::new(ResponseBody::text("", None));
     *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;

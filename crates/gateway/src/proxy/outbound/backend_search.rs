@@ -14,6 +14,8 @@ use std::sync::Arc;
 const PAUSE_MS: u64 = 100;
 /// How long after the first failure further instances are tried, when each takes long to fail.
 const RETRY_MS: u64 = 10_000;
+/// How long a connection to a replicated service waits for a primary, which covers a failover.
+const FAILOVER_WAIT_MS: u64 = 15_000;
 /// How often a request may reach apps without a response. It may be the request that crashes them.
 const SENT_MAX: u32 = 3;
 /// How often a request is repeated at once because its connection was closing.
@@ -110,7 +112,8 @@ impl<'a> Search<'a> {
         let shared = self.shared;
         let is_retry = self.since_ms.is_some();
         let since_ms = *self.since_ms.get_or_insert_with(now_ms);
-        let wait_until = since_ms + shared.config.limits.endpoint_wait.as_millis() as u64;
+        let wait_ms = shared.config.limits.endpoint_wait.as_millis() as u64;
+        let wait_until = since_ms + if self.app.epoch.is_some() { wait_ms.max(FAILOVER_WAIT_MS) } else { wait_ms };
         while now_ms() < wait_until + RETRY_MS {
             let changed = shared.view_changed.notified();
             if !self.refresh(&shared.view.load()) {

@@ -20,6 +20,7 @@ use model::gateway::AppProtocol;
 use model::{InstanceId, Version};
 use std::future::poll_fn;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -45,6 +46,15 @@ pub(crate) struct Reply {
     pub(crate) link: Link,
     pub(crate) lease: Lease,
     pub(crate) served: Served,
+}
+
+/// A plain TCP stream to an instance.
+pub(crate) struct Stream {
+    pub(crate) io: Box<dyn Io>,
+    pub(crate) lease: Lease,
+    pub(crate) served: Served,
+    /// The app as of the connection, if it is a replicated service.
+    pub(crate) replicated: Option<Arc<App>>,
 }
 
 /// A request in the form of HTTP/1.1.
@@ -93,18 +103,21 @@ pub(crate) async fn send(
 }
 
 /// Opens a plain TCP stream.
-pub(crate) async fn open(
-    worker: &Worker,
-    target: &Target,
-    call: &Call,
-) -> Result<(Box<dyn Io>, Lease, Served), Failure> {
+pub(crate) async fn open(worker: &Worker, target: &Target, call: &Call) -> Result<Stream, Failure> {
     let mut search = Search::new(&worker.shared, target, call);
     loop {
         let (choice, lease) = search.next().await?;
-        match Attempt::new(worker, &search, choice)?.open().await {
+        let attempt = Attempt::new(worker, &search, choice)?;
+        let opened = tokio::select! {
+            biased;
+            () = search.app.epoch_ended() => Err(Failure::Unreachable),
+            opened = attempt.open() => opened,
+        };
+        match opened {
             Ok((io, served)) => {
                 lease.load.record_success(search.call.port);
-                return Ok((io, lease.into_stream(), served));
+                let replicated = search.app.epoch.is_some().then(|| Arc::clone(&search.app));
+                return Ok(Stream { io, lease: lease.into_stream(), served, replicated });
             }
             // None of the client's bytes were sent yet.
             Err(failure) if failure.is_unsent() => search.record(choice, failure, false)?,

@@ -63,7 +63,7 @@ impl Drain {
         if self.dry_run {
             return Ok(());
         }
-        if n_moving > 0 || !plan.stays.is_empty() {
+        if n_moving > 0 || !plan.stays.is_empty() || !plan.replicas.is_empty() {
             session.confirm(&format!("Drain {}?", self.id))?;
         }
         self.terms.cordon(session, &self.id, true).await?;
@@ -82,8 +82,11 @@ impl Drain {
     }
 
     fn print_plan(&self, session: &mut Session<'_>, plan: &v3::Drain) {
-        if plan.moves.is_empty() && plan.stays.is_empty() {
+        if plan.moves.is_empty() && plan.stays.is_empty() && plan.replicas.is_empty() {
             session.note(&format!("{} has no instances to move", self.id));
+        }
+        for service in &plan.replicas {
+            session.note(&format!("{service}  stops its replica here, after a switchover if that is the primary"));
         }
         for it in &plan.moves {
             let to = it.to.iter().map(|(node, n)| if *n == 1 { node.clone() } else { format!("{node} ({n})") });

@@ -7,6 +7,7 @@ use crate::text;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use wire::definition::PASSWORD_SUFFIX;
+use wire::v3::ReplicatedService;
 
 /// A backing service.
 #[derive(Debug, Serialize)]
@@ -19,6 +20,9 @@ pub(super) struct BackingService {
     pub(super) secret: Option<String>,
     /// The apps that depend on it.
     pub(super) apps: Vec<String>,
+    /// The primary and the standbys, if it is replicated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) replication: Option<ReplicatedService>,
     #[serde(skip)]
     pub(super) connect: Option<String>,
 }
@@ -52,6 +56,10 @@ pub(super) async fn all(session: &Session<'_>) -> Result<Vec<BackingService>> {
             users.entry(dependency).or_default().push(app.id.clone());
         }
     }
+    // Servers of earlier releases lack the route.
+    let is_replicated = |app: &Definition| wire::settings::from_labels(&app.labels).replica_command.is_set();
+    let replicated =
+        if apps.iter().any(is_replicated) { super::replicas::fetch(session, "/").await? } else { Vec::new() };
     let service = |app: &Definition| {
         let secret = format!("{}{PASSWORD_SUFFIX}", app.id);
         let settings = wire::settings::from_labels(&app.labels);
@@ -60,6 +68,7 @@ pub(super) async fn all(session: &Session<'_>) -> Result<Vec<BackingService>> {
             id: app.id.clone(),
             secret: app.secrets.values().any(|it| text::app_id(&it.source) == secret).then_some(secret),
             apps: users.get(app.id.as_str()).cloned().unwrap_or_default(),
+            replication: replicated.iter().find(|service| service.app == app.id).cloned(),
             connect: settings.connect_command.get().cloned(),
         })
     };

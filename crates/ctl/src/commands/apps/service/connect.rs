@@ -1,6 +1,6 @@
 //! `ekiden service connect`.
 
-use super::catalog;
+use super::{catalog, replicas};
 use crate::client::session::Session;
 use crate::commands::inspect::exec::Exec;
 use crate::error::{Error, Kind, Result};
@@ -36,6 +36,15 @@ impl Connect {
         };
         // The shell passes the arguments on without interpreting them.
         let shell = ["/bin/sh", "-c", &format!("{} \"$@\"", client.trim_end()), "sh"].map(str::to_owned);
-        Exec::of(service.id, [&shell[..], &self.arguments].concat()).run(session).await
+        let target = match &service.replication {
+            Some(replicated) => {
+                replicas::primary(replicated).and_then(|primary| primary.instance.clone()).ok_or_else(|| {
+                    Error::new(Kind::NotFound, format!("the primary of {} is not running", service.id))
+                        .hint(format!("run `ekiden service replicas {}`", service.id))
+                })?
+            }
+            None => service.id,
+        };
+        Exec::of(target, [&shell[..], &self.arguments].concat()).run(session).await
     }
 }

@@ -26,8 +26,8 @@ pub struct Rotate {
 }
 
 const AFTER_HELP: &str = "\
-An app cannot connect from the time the service restarts until the app has restarted too. The rotation is one \
-deployment, which continues if this command or a server is interrupted.";
+With `replicas`, the old password works until all apps have restarted. Without, an app cannot connect from the time \
+the service restarts until the app has restarted too. The rotation is one deployment, which continues if this command or a server is interrupted.";
 
 impl Rotate {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {

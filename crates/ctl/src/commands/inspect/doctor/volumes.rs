@@ -38,7 +38,7 @@ pub(super) fn volumes(volumes: &[StoredVolume]) -> Vec<Finding> {
             let what = format!("{app} uses {used} of the {size} that its volume on {node} reserves");
             check.add(Severity::Odd, what, "raise its `size`; see `ekiden runbook EkidenVolumeNearlyFull`");
         }
-        if matches!(volume.reason.as_deref(), Some("node-lost" | "node-rejoined")) {
+        if matches!(volume.reason.as_deref(), Some("node-lost" | "node-rejoined" | "forced-switchover")) {
             let what = format!("{app} was given other data while {node} was gone, and lacks the last writes to {id}");
             let remedy = format!(
                 "once {node} is back, `ekiden volume restore {id}` switches to that volume and retains the current one; \
