@@ -25,7 +25,7 @@ export const STATUSES: Record<string, { tone: Tone; word: string; hint?: string 
   destroying: { tone: "bad", word: "destroying" },
 };
 
-const REASONS: Record<string, string> = { "app-removed": "The app was deleted.", replaced: "It was replaced.", moved: "Its data was moved to another node.", "node-lost": "Its node stayed lost, and the app was restored from a backup.", "import-failed": "The import failed.", "cluster-restore": "It was set aside when the cluster was restored.", "node-rejoined": "Its node joined again after the app had been given other data." };
+const REASONS: Record<string, string> = { "app-removed": "The app was deleted.", replaced: "It was replaced.", moved: "Its data was moved to another node.", "node-lost": "Its node stayed lost, and the app was restored from a backup.", "forced-switchover": "Another replica was forced to become the primary.", "import-failed": "The import failed.", "cluster-restore": "It was set aside when the cluster was restored.", "node-rejoined": "Its node joined again after the app had been given other data." };
 
 export const VolumeTable = ({ of, showsApp }: { of: Volume[]; showsApp: boolean }) => (
   <Scroll label="Persistent volumes">

@@ -9,6 +9,7 @@ import { type Service, backingServices } from "../../lib/services.ts";
 import { Ask, open } from "../../parts/actions.tsx";
 import { Act, Card, Cli, StatusChip } from "../../parts/parts.tsx";
 import { hasSetting, setting } from "../../lib/settings.ts";
+import { ReplicaTable } from "./replicas.tsx";
 
 /** The request returns every app's definition. */
 const PACE_MS = 15_000;
@@ -36,7 +37,11 @@ export function RotatePassword({ of: { app, secret, users } }: { of: Service }) 
       }}
     >
       <p>This sets a new random password and restarts the service{users.length > 0 && `, then ${users.join(", ")}`}.</p>
-      {users.length > 0 && <p class="muted">An app cannot connect from the time the service restarts until the app has restarted too.</p>}
+      {users.length > 0 && (
+        <p class="muted">
+          {hasSetting(app, "replicaCommand") ? "The old password works until all apps have restarted." : "An app cannot connect from the time the service restarts until the app has restarted too."}
+        </p>
+      )}
     </Ask>
   ));
   return <Act class="small" aria-label={`Rotate password of ${app.id}`} onClick={confirm}>Rotate password</Act>;
@@ -52,6 +57,7 @@ export function ServiceCard({ app }: { app: App }) {
         <dt>Type</dt><dd><code>{service.type}</code></dd>
         <dt>Used by</dt><dd><Users of={service} /></dd>
       </dl>
+      {hasSetting(app, "replicaCommand") && <ReplicaTable app={app.id} />}
       {hasSetting(app, "connectCommand") && <Cli line={`ekiden service connect ${word(app.id)}`} />}
     </Card>
   );

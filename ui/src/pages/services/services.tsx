@@ -9,10 +9,13 @@ import { hasPersistentVolume } from "../../parts/data-loss.tsx";
 import { Act, Card, Cli, Heading, StatusChip } from "../../parts/parts.tsx";
 import { BackupChip, LastBackup, useBackups } from "../data/backups.tsx";
 import { RotatePassword, Users, useServices } from "./parts.tsx";
+import { ReplicaSummary, useReplicatedServices } from "./replicas.tsx";
 
 export function ServicesPage() {
   const { value, error } = useServices();
   const backups = useBackups().value;
+  const replicated = useReplicatedServices().value ?? [];
+  const replicas = { title: "Replicas", cell: ({ app }: Service) => <ReplicaSummary of={replicated.find((it) => it.app === app.id)} /> };
   const backupOf = ({ app }: Service) => {
     const backup = backups?.find((it) => it.app === app.id);
     if (backup) return <><BackupChip of={backup} /> {backup.lastTaken && <LastBackup of={backup} />}</>;
@@ -34,6 +37,7 @@ export function ServicesPage() {
             { title: "Service", cell: (it) => <AppLink id={it.app.id} /> },
             { title: "Type", cell: (it) => <code class="nowrap">{it.type}</code> },
             { title: "Status", cell: (it) => { const how = summary(it.app.id)?.value; return how && <StatusChip of={how} />; } },
+            ...(replicated.length > 0 ? [replicas] : []),
             { title: "Used by", cell: (it) => <Users of={it} /> },
             { title: "Backups", cell: backupOf },
             { title: "", cell: (it) => (
