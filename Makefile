@@ -1,7 +1,7 @@
 # Development commands. Each target installs its prerequisites first.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo clean-demo tools build test test-all chaos disaster failover node-loss gateway services engine earlier upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
+.PHONY: help demo clean-demo tools build test test-all chaos disaster replicas replica-bench failover node-loss gateway services engine earlier upgrade lint fmt release deb deb-test bench sim fuzz ui screenshots
 
 # The directory into which scripts/setup installs test tools.
 TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ekiden/bin
@@ -73,6 +73,18 @@ disaster: build ## Lose hosts and all servers under three databases, recover wit
 	scripts/setup build lab docker rclone restic rsync
 	scripts/with-docker scripts/stack-images
 	EKIDEN_E2E=require scripts/with-docker scripts/lab disaster::printed disaster::moves
+
+replicas: build ## Take a replicated PostgreSQL through its life cycle, and through random faults: make replicas ROUNDS=10 SEED=1
+	scripts/setup build lab docker rclone rsync patroni
+	scripts/with-docker scripts/stack-images
+	cargo test --workspace --locked --test it -- --ignored storage::replicas
+	EKIDEN_E2E=require DISK_SIZE=4G ROUNDS=$(ROUNDS) SEED=$(SEED) \
+		scripts/with-docker scripts/lab disaster::replicas::life_cycle disaster::replicas::faults
+
+replica-bench: build ## Measure PostgreSQL failover against Patroni, and pgbench against replication behind HAProxy
+	scripts/setup build lab docker rclone rsync patroni
+	scripts/with-docker scripts/stack-images
+	EKIDEN_E2E=require scripts/with-docker scripts/lab disaster::replicas::benchmark
 
 failover: build ## Measure node and leader failover times against Docker Swarm: make failover ROUNDS=10
 	scripts/setup build lab docker consul faketime

@@ -7,6 +7,7 @@ mod clients;
 mod hosts;
 mod moves;
 mod operator;
+mod replicas;
 
 use super::{N, StopOnDrop, address, lab_command};
 use crate::databases::project::{build_images, image_id, write_templates};

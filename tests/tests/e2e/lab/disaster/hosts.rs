@@ -88,9 +88,14 @@ fn configure(lab: &Lab, n: u64, program: &str) {
          [data]\nstore = \"s3://backups/lab\"\nendpoint = \"http://{STORE}\"\nregion = \"lab\"\n\
          access_key_id = \"lab\"\nsecret_access_key_file = \"{own}/s3-secret\"\n"
     );
-    // The host's disk is too small for databases, so the agent's directory is mounted from outside it.
+    // The host's disk is too small for databases unless it was enlarged, so the agent's directory is mounted from outside.
+    let mount = if std::env::var_os("DISK_SIZE").is_some() {
+        String::new()
+    } else {
+        format!("mount --bind {own}/agent {disk}/agent")
+    };
     let boot = format!(
-        "#!/bin/bash\nmkdir -p {disk}/agent && mount --bind {own}/agent {disk}/agent\n\
+        "#!/bin/bash\nmkdir -p {disk}/agent\n{mount}\n\
          run() {{ echo $BASHPID >{own}/$1.pid; [ $1 != gateway ] || {program} gateway setup --config {own}/$1.toml\n\
          exec {program} $1 --config {own}/$1.toml; }}\n\
          keep() {{ while :; do [ ! -e {disk}/$1.ready ] || (run $1) >>{own}/$1.log 2>&1; sleep 0.5; done; }}\n\
