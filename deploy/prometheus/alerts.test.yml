@@ -41,6 +41,7 @@ tests:
       - { series: 'ekiden_node_status{node="n1",status="lost"}', values: "0x10 1x3 0x26" }
       - { series: 'ekiden_node_status{node="n1",status="degraded"}', values: "0x40" }
       - { series: 'ekiden_breaker_open{instance="m1"}', values: "0x40" }
+      - { series: 'ekiden_agent_wal_archive_failing{instance="a1",app="/db"}', values: "0x10 1x1 0x28" }
       - { series: 'ekiden_node_condition{node="n1",condition="disk-pressure"}', values: "0x10 1x3 0x26" }
       - { series: 'ekiden_agent_docker_seconds_count{instance="a1",operation="list",result="ok"}', values: "0+5x40" }
       - { series: 'ekiden_agent_consul_requests_total{instance="a1",operation="list",result="ok"}', values: "0+5x40" }
@@ -101,6 +102,7 @@ tests:
       - { series: 'ekiden_app_backup_status{instance="m3",app="/db",status="failed"}', values: "_x37 1x3" }
       - { series: 'ekiden_app_backup_status{instance="m3",app="/files",status="late"}', values: "1x40" }
       - { series: 'ekiden_app_backup_node_local{instance="m3",app="/db"}', values: "1x40" }
+      - { series: 'ekiden_agent_wal_archive_failing{instance="a1",app="/db"}', values: "1x40" }
       - { series: 'ekiden_replicas_out_of_sync{instance="m3",app="/db"}', values: "1x40" }
       - { series: 'ekiden_volume_used_bytes{instance="m3",app="/db",volume="v",node="n1"}', values: "91x40" }
       - { series: 'ekiden_volume_size_bytes{instance="m3",app="/db",volume="v",node="n1"}', values: "100x40" }
@@ -176,6 +178,7 @@ tests:
           - { labels: '{alertname="EkidenRouteCertificateExpiring"}', value: 2 }
           - { labels: '{alertname="EkidenRouteCertificateFailing"}', value: 1 }
           - { labels: '{alertname="EkidenDataBackupFailing"}', value: 2 }
+          - { labels: '{alertname="EkidenWalArchiveFailing"}', value: 1 }
           - { labels: '{alertname="EkidenDataBackupOnNode"}', value: 1 }
           - { labels: '{alertname="EkidenDataBackupVerificationFailed"}', value: 1 }
           - { labels: '{alertname="EkidenDataBackupUnverified"}', value: 1 }

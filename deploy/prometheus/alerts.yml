@@ -305,6 +305,15 @@ groups:
           description: If its volume is lost, so are the changes since the last backup. Earlier backups are kept.
           runbook: ekiden runbook EkidenDataBackupFailing
 
+      - alert: EkidenWalArchiveFailing
+        expr: max by (app) (max_over_time(ekiden_agent_wal_archive_failing[2m])) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The continuous backup of {{ $labels.app }} is failing.
+          description: Its latest commits are not backed up, and their WAL accumulates on the node's disk.
+          runbook: ekiden runbook EkidenWalArchiveFailing
+
       - alert: EkidenDataBackupOnNode
         expr: max by (app) (max_over_time(ekiden_app_backup_node_local[2m])) > 0
         for: 30m

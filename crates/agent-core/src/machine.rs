@@ -290,6 +290,12 @@ impl Agent {
         })
     }
 
+    /// Returns the definitions of the instances that run and are not stopping.
+    pub fn running_specs(&self) -> impl Iterator<Item = (InstanceId, &model::AppSpec)> {
+        let running = self.instances.values().filter(|instance| instance.is_running());
+        running.filter_map(|instance| Some((instance.id(), instance.assignment.spec.as_deref()?)))
+    }
+
     /// Returns the resources of the instances that run or are about to.
     pub fn assigned_resources(&self) -> model::Resources {
         let specs = self.instances.values().filter_map(|instance| instance.assignment.spec.as_ref());

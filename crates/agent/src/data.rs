@@ -24,6 +24,7 @@ mod tests;
 mod unpack;
 mod verifications;
 mod verify;
+mod wal;
 
 use crate::blocking_pool::BlockingPool;
 use crate::config::SnapshotKeys;
@@ -59,6 +60,7 @@ struct Inner {
     /// Instances whose restore command did not finish, and whose containers may still be running.
     interrupted: Mutex<BTreeSet<InstanceId>>,
     verifications: verifications::Verifications,
+    archivers: wal::Archivers,
 }
 
 impl Data {
@@ -76,6 +78,7 @@ impl Data {
             attempts: Mutex::default(),
             interrupted,
             verifications,
+            archivers: wal::Archivers::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -110,6 +113,12 @@ impl Data {
     pub(crate) async fn handle(&self, docker: &Docker, query: DataQuery) -> Result<Vec<DataResponse>, String> {
         match query {
             DataQuery::List => self.list().await,
+            DataQuery::ListWindows => self.list_windows().await,
+            DataQuery::ListArchivers => Ok(self.archiver_statuses()),
+            DataQuery::FlushWal(app) => {
+                self.flush_wal(&app).await;
+                Ok(Vec::new())
+            }
             DataQuery::Take(request) => self.start_snapshot(docker.clone(), *request).map(|()| Vec::new()),
             DataQuery::Remove(name) => self.remove(&name).await.map(|()| Vec::new()),
             DataQuery::Verify(request) => self.start_verification(docker.clone(), *request).map(|()| Vec::new()),

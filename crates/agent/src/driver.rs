@@ -160,6 +160,7 @@ impl Driver {
                     self.check_pools();
                     self.publish_running();
                     self.data.make_room(|| self.agent.assigned_resources());
+                    self.data.update_archivers(&self.docker, &self.metrics, self.agent.running_specs());
                 }
                 // Checks must not pile up behind a hung disk.
                 _ = volume_checks.tick(), if !self.is_stalled => self.check_volumes(),

@@ -311,6 +311,7 @@ pub async fn run(
         is_stalled: false,
     };
     driver.run(shutdown).await;
+    data.stop_archivers();
     data.stop_verification().await;
     tasks.shutdown().await;
     // A hung disk must not prevent the exit.

@@ -1,6 +1,7 @@
 //! The agent's metrics. None are labelled by instance.
 
 use agent_core::{Counts, ProbeOutcome};
+use model::{AppId, ArchiverStatus};
 use prometheus::{
     HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, exponential_buckets,
 };
@@ -18,6 +19,8 @@ pub(crate) struct Metrics {
     certificate_until: IntGauge,
     authorities: IntGauge,
     reports: IntCounter,
+    wal_failing: IntGaugeVec,
+    wal_backlog: IntGaugeVec,
 }
 
 impl Metrics {
@@ -54,6 +57,20 @@ impl Metrics {
                 "Number of CAs that the agent trusts; more than one during a CA rotation.",
             )?,
             reports: IntCounter::new("ekiden_agent_reports_total", "Reports sent to the cluster.")?,
+            wal_failing: IntGaugeVec::new(
+                Opts::new(
+                    "ekiden_agent_wal_archive_failing",
+                    "Whether the last attempt at a continuous backup failed.",
+                ),
+                &["app"],
+            )?,
+            wal_backlog: IntGaugeVec::new(
+                Opts::new(
+                    "ekiden_agent_wal_backlog_bytes",
+                    "WAL that a database keeps because it is not archived yet.",
+                ),
+                &["app"],
+            )?,
         };
         registry.register(Box::new(metrics.docker.clone()))?;
         registry.register(Box::new(metrics.instances.clone()))?;
@@ -64,7 +81,21 @@ impl Metrics {
         registry.register(Box::new(metrics.certificate_until.clone()))?;
         registry.register(Box::new(metrics.authorities.clone()))?;
         registry.register(Box::new(metrics.reports.clone()))?;
+        registry.register(Box::new(metrics.wal_failing.clone()))?;
+        registry.register(Box::new(metrics.wal_backlog.clone()))?;
         Ok(metrics)
+    }
+
+    pub(crate) fn archiver(&self, status: &ArchiverStatus) {
+        let labels = [status.app.as_str()];
+        self.wal_failing.with_label_values(&labels).set(status.error.is_some().into());
+        self.wal_backlog.with_label_values(&labels).set(status.backlog_bytes as i64);
+    }
+
+    pub(crate) fn forget_archiver(&self, app: &AppId) {
+        for gauge in [&self.wal_failing, &self.wal_backlog] {
+            let _ = gauge.remove_label_values(&[app.as_str()]);
+        }
     }
 
     /// Records the duration of a Docker call.

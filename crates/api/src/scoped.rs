@@ -175,7 +175,8 @@ impl Scoped {
         let Some(part) = self.filter.clone() else { return self.inner.data(node, query) };
         // The scoped state already restricts the source app, so only the snapshot's name is checked here.
         let name = match &query {
-            DataQuery::List => None,
+            DataQuery::List | DataQuery::ListWindows | DataQuery::ListArchivers => None,
+            DataQuery::FlushWal(app) => Some(app),
             DataQuery::Take(it) => Some(&it.name),
             DataQuery::Remove(it) => Some(&it.name),
             DataQuery::Verify(it) => Some(&it.snapshot.name),
@@ -186,6 +187,8 @@ impl Scoped {
         }
         let is_seen = move |it: &DataResponse| match it {
             DataResponse::Snapshot(it, _) => part.scope.covers(it.name.as_str()),
+            DataResponse::Window(window) => part.scope.covers(window.app.as_str()),
+            DataResponse::Archiver(status) => part.scope.covers(status.app.as_str()),
             DataResponse::End | DataResponse::Failed { .. } => true,
         };
         self.inner.data(node, query).filter(move |it| ready(is_seen(it))).boxed()

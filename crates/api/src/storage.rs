@@ -6,6 +6,7 @@ pub(crate) mod imports;
 mod moves;
 pub(crate) mod pinned_snapshots;
 pub(crate) mod recovery;
+mod recovery_windows;
 mod replicas;
 pub(crate) mod routes;
 pub(crate) mod verifications;

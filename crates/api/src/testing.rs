@@ -511,6 +511,7 @@ impl ControlPlane for FakeControlPlane {
                 }
                 Vec::new()
             }
+            DataQuery::ListWindows | DataQuery::ListArchivers | DataQuery::FlushWal(_) => Vec::new(),
             DataQuery::Remove(it) => {
                 kept.retain(|of| of.id() != it);
                 Vec::new()

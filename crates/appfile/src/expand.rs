@@ -632,7 +632,7 @@ impl Expander<'_> {
         if matches!(backup.node.data, Data::Map(_)) {
             self.block(&backup, names::BACKUP);
         }
-        if backup.node.get("schedule").is_none_or(Node::is_null) {
+        if ["schedule", "continuous"].iter().all(|key| backup.node.get(key).is_none_or(Node::is_null)) {
             let hint = "write `backup: { schedule: \"30 3 * * *\", keep: 7 }`";
             self.faults.push(Diagnostic::new(backup.at, "`backup` needs a `schedule`").hint(hint));
         }

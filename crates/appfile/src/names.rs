@@ -144,7 +144,7 @@ pub(super) const SERVICE: Table = Table::plain(
         ("place", "The service's placement constraints."),
         ("env", "More environment variables for the service's container."),
         ("data", "The data snapshot that a new volume starts from."),
-        ("backup", "Takes snapshots of the service's data on a schedule."),
+        ("backup", "Backs up the service's data on a schedule, or continuously."),
         ("onNodeLoss", "`restore` starts the service from its last verified backup if its node stays lost."),
         ("restoreAfter", "How long the node must stay lost before that: `10m`."),
         ("anonymize", "A shell command that removes sensitive data from a preview's copy."),

@@ -98,14 +98,32 @@ pub async fn query_store(
     node: &NodeId,
     query: DataQuery,
 ) -> Result<Vec<(DataSnapshot, DataState)>, String> {
+    let snapshots =
+        query_store_responses(agents, node, query).await?.into_iter().filter_map(|response| match response {
+            DataResponse::Snapshot(snapshot, state) => Some((snapshot, state)),
+            _ => None,
+        });
+    Ok(snapshots.collect())
+}
+
+/// Like [`query_store`], for queries that return something other than snapshots.
+///
+/// # Errors
+///
+/// Returns the reason that the agent gave, or that it did not respond.
+pub async fn query_store_responses(
+    agents: &impl Agents,
+    node: &NodeId,
+    query: DataQuery,
+) -> Result<Vec<DataResponse>, String> {
     let mut responses = agents.query_data(node, query);
     let all = async {
         let mut all = Vec::new();
         while let Some(response) = responses.next().await {
             match response {
-                DataResponse::Snapshot(it, state) => all.push((it, state)),
                 DataResponse::End => break,
                 DataResponse::Failed { reason } => return Err(reason),
+                other => all.push(other),
             }
         }
         Ok(all)

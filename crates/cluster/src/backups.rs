@@ -215,13 +215,14 @@ pub fn assess(state: &State, app: &App, seen: &Observation, now: Timestamp) -> O
     Some(merged.unwrap_or_else(|| context.report(None)))
 }
 
-/// Returns the apps that have data and no backup schedule. Previews hold only copies, so they are left out.
+/// Returns the apps that have data and no backups set up. Previews hold only copies, so they are left out.
 pub fn unscheduled_apps(state: &State) -> impl Iterator<Item = &App> {
     state.apps().map(|it| &**it).filter(|app| {
         let settings = &app.current.spec.policy.settings;
         let has_data = app.current.spec.is_resident() || settings.data_dump.is_set();
         let is_preview = || state.environment_of(&PathId::from(&app.id)).is_some_and(|it| it.base.is_some());
-        has_data && !app.removing && !settings.backup_schedule.is_set() && !is_preview()
+        let has_backups = settings.backup_schedule.is_set() || app.current.spec.has_continuous_backup();
+        has_data && !app.removing && !has_backups && !is_preview()
     })
 }
 

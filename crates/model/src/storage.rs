@@ -5,6 +5,7 @@ mod backup;
 mod data;
 mod import;
 mod missing_volume;
+mod recovery_window;
 mod replication;
 mod volume;
 mod volume_move;
@@ -18,6 +19,7 @@ pub use data::{
 };
 pub use import::{Baseline, Import, ImportOptions, ImportOutcome, ImportSource};
 pub use missing_volume::{MissingCause, MissingVolume};
+pub use recovery_window::{ArchiveId, ArchiverStatus, NoWindow, RecoveryWindow, select_window};
 pub use replication::{Promotion, PromotionCause, REPLICAS_MAX, Replication, ReplicationPhase, ReplicationStep};
 pub use volume::{ExternalVolume, Fetch, HostVolume, PersistentVolume, Reservation, SecretVolume, Volume, VolumeMode};
 pub use volume_move::{MoveFailure, MovePhase, MoveStep, VolumeMove};

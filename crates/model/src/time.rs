@@ -47,6 +47,11 @@ impl From<std::time::SystemTime> for Timestamp {
 }
 
 impl Timestamp {
+    /// Parses a time with any UTC offset, as in RFC 3339 or as `psql` prints it. Rounds down to a millisecond.
+    pub fn parse_with_offset(text: &str) -> Option<Self> {
+        u64::try_from(text.parse::<jiff::Timestamp>().ok()?.as_millisecond()).ok().map(Self)
+    }
+
     /// Returns the start of its calendar month in UTC, and the start of the next.
     pub fn month(self) -> (Self, Self) {
         const DAY_MS: u64 = 24 * 3_600_000;
@@ -128,6 +133,14 @@ mod tests {
         for (text, ms) in [("", 0), (".2", 200), (".22", 220), (".225", 225)] {
             assert_eq!(format!("2015-08-26T22:33:24{text}Z").parse(), Ok(Timestamp(1_440_628_404_000 + ms)));
         }
+    }
+
+    #[test]
+    fn a_time_that_a_user_types_needs_an_offset() {
+        for text in ["2015-08-26T22:33:24.225Z", "2015-08-26 22:33:24.225999+00", "2015-08-27T00:33:24.225+02:00"] {
+            assert_eq!(Timestamp::parse_with_offset(text), Some(Timestamp(1_440_628_404_225)), "{text}");
+        }
+        assert_eq!(Timestamp::parse_with_offset("2015-08-26 22:33:24"), None);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Renders data snapshots.
 
 use cluster::backups::Report;
-use cluster::{App, ClusterId, DataSnapshot, SnapshotName, Verification};
+use cluster::{App, AppId, ArchiverStatus, ClusterId, DataSnapshot, RecoveryWindow, SnapshotName, Verification};
 use model::SnapshotFormat;
 use model::protocol::DataState;
 use wire::render::mib;
@@ -85,5 +85,38 @@ pub fn backup(app: &App, report: &Report) -> v3::AppBackup {
             reason: report.verification.reason.clone(),
             last: report.verification.last.as_ref().map(|last| verification(&last.snapshot, &last.verification)),
         }),
+    }
+}
+
+/// Renders a recovery window in the stores of these nodes of `cluster`.
+pub fn recovery_window(window: &RecoveryWindow, nodes: Vec<String>, cluster: ClusterId) -> v3::RecoveryWindow {
+    v3::RecoveryWindow {
+        app: window.app.to_string(),
+        source: window.source().to_string(),
+        from: window.from.to_string(),
+        until: window.until.to_string(),
+        nodes,
+        other_cluster: window.cluster != cluster,
+    }
+}
+
+/// Renders the status of an app's continuous backup from what the agents of its instances report.
+pub fn continuous_backup(app: &AppId, instances: &[&ArchiverStatus], is_running: bool) -> v3::ContinuousBackup {
+    let until = instances.iter().filter_map(|instance| instance.until).max();
+    let (status, reason) = match instances.iter().find_map(|instance| instance.error.clone()) {
+        Some(error) => ("failed", Some(error)),
+        None if !is_running => ("paused", None),
+        None if instances.is_empty() => {
+            ("unknown", Some("its agent is not connected, or is too old to archive WAL".to_owned()))
+        }
+        None if until.is_none() => ("pending", None),
+        None => ("ok", None),
+    };
+    v3::ContinuousBackup {
+        app: app.to_string(),
+        status: status.to_owned(),
+        reason,
+        until: until.map(|time| time.to_string()),
+        backlog_bytes: instances.iter().map(|instance| instance.backlog_bytes).max().unwrap_or_default(),
     }
 }

@@ -39,7 +39,7 @@ pub use certificate::certificates;
 pub use cluster_event::{DEPLOYMENT_ENDED, EVENT_TYPES, cluster_event, is_about};
 pub use consolidation::consolidation;
 pub use cost::{budget_warnings, cost_history, cost_report, plan_cost};
-pub use data::{backup, data, unprotected, verification};
+pub use data::{backup, continuous_backup, data, recovery_window, unprotected, verification};
 pub use deployment::{deployment, plan, steps};
 pub use directory::{apply_plan, drift};
 pub use dry_run::dry_run_plan;

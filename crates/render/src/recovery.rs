@@ -168,6 +168,7 @@ fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&DataS
         let (command, advice) = run(format!("ekiden volume restore {}{flags}", copy.id), &purpose);
         return (command, first + &advice);
     }
+    let can_be_verified = backup.is_some_and(|snapshot| !snapshot.origin.is_moment);
     let Some(backup) = backup.map(|snapshot| snapshot.id().to_string()) else {
         let none = format!("no connected node has a backup of it, and `ekiden data clear {id}{flags}` starts it empty");
         return (None, first + &none);
@@ -177,7 +178,7 @@ fn import_advice(state: &State, app: &App, loss: Loss<'_>, backup: Option<&DataS
         let is_same = import.source.as_ref().is_some_and(|source| source.snapshot().to_string() == backup);
         is_same && matches!(import.outcome, Some(ImportOutcome::Failed(_)))
     });
-    if has_failed {
+    if has_failed && can_be_verified {
         let verify =
             format!("if `ekiden data verify {backup}` cannot restore it either, an older backup is advised instead");
         return (command, format!("{first}{advice}; its last import failed, and {verify}"));

@@ -19,6 +19,11 @@ pub fn parse(text: &str) -> Option<Timestamp> {
     text.parse().ok()
 }
 
+/// Converts a time with any UTC offset to the format of [`print()`].
+pub fn normalize(typed: &str) -> Option<String> {
+    Timestamp::parse_with_offset(typed).map(print)
+}
+
 const NANOS_PER_MILLI: u64 = 1_000_000;
 
 /// Formats a Unix time in nanoseconds, with nine decimals.

@@ -50,8 +50,8 @@ pub use conversion::{
 };
 pub use cost::{BudgetReport, CostHistory, CostLine, CostPeriod, CostReport, PlanCost};
 pub use data::{
-    AppBackup, BackupList, BackupVerification, DataList, DataRequest, DataSnapshot, UnprotectedApp, UnreachableStore,
-    Verification, VerificationRequest,
+    AppBackup, BackupList, BackupVerification, ContinuousBackup, DataList, DataRequest, DataSnapshot, RecoveryWindow,
+    UnprotectedApp, UnreachableStore, Verification, VerificationRequest,
 };
 pub use deployment::{Change, DeployResponse, Deployment, DeploymentList, InstanceCounts, Pause};
 pub use diagnostics::{FailedHealthCheck, FailureDiagnostics, LogLine};

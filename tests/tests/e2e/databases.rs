@@ -4,6 +4,7 @@ mod applied;
 mod backups;
 mod documented;
 mod interrupted;
+mod point_in_time;
 pub(crate) mod project;
 mod restores;
 mod services;

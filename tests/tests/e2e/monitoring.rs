@@ -206,6 +206,7 @@ fn dashboard_queries_return_data_and_alerts_evaluate() {
     // Nor these, because there is no backup schedule or budget. The metrics reference lists them.
     printed.extend(["app_backup_node_local", "app_backup_status", "budget"].map(|it| format!("ekiden_{it}")));
     printed.extend(["status", "duration_seconds"].map(|it| format!("ekiden_app_backup_verification_{it}")));
+    printed.insert("ekiden_agent_wal_archive_failing".to_owned());
     // Nor this, because no service is replicated.
     printed.insert("ekiden_replicas_out_of_sync".to_owned());
     // Retry, because a new instance has no measurements yet.

@@ -66,6 +66,10 @@ export const APP_LABELS = {
   backupVerify: "EKIDEN_BACKUP_VERIFY",
   /** A shell command that checks the restored data in a test restore, instead of the health checks. */
   backupCheck: "EKIDEN_BACKUP_CHECK",
+  /** Archives the WAL of a PostgreSQL service, so that it can be restored to any time in `window`. */
+  backupContinuous: "EKIDEN_BACKUP_CONTINUOUS",
+  /** How far back a continuous backup reaches. */
+  backupWindowS: "EKIDEN_BACKUP_WINDOW",
   /** `restore` starts the app from its last verified backup if the node with its volume stays lost. */
   onNodeLoss: "EKIDEN_ON_NODE_LOSS",
   /** How long the node must stay lost before `onNodeLoss: restore` acts. */

@@ -3105,6 +3105,8 @@ export interface CommandRequest {
 export interface BackupList {
   /** One entry for each app that has a backup schedule, sorted by app. */
   backups: AppBackup[];
+  /** The apps with continuous backups. */
+  continuous?: ContinuousBackup[];
   /** The apps that have data and no backup, apart from previews. */
   unprotected?: UnprotectedApp[];
 }
@@ -3161,6 +3163,20 @@ export interface Verification {
   node: string;
 }
 
+/** The status of an app's continuous backup. */
+export interface ContinuousBackup {
+  /** The database. */
+  app: string;
+  /** `ok`, `pending` (it is starting, or has no base backup yet), `paused` (it is not running), `unknown` or `failed`. */
+  status: string;
+  /** The cause of `unknown` and `failed`. */
+  reason?: string;
+  /** The latest time that can be restored. */
+  until?: string;
+  /** The WAL that the database keeps because it is not archived yet. */
+  backlogBytes: number;
+}
+
 /** An app that has data and no backup. */
 export interface UnprotectedApp {
   /** The app. */
@@ -3175,6 +3191,8 @@ export interface UnprotectedApp {
 export interface DataList {
   /** The snapshots, newest first. */
   snapshots: DataSnapshot[];
+  /** The periods to which continuous backups can be restored, newest first. */
+  windows?: RecoveryWindow[];
   /** Nodes whose snapshot stores could not be queried. */
   unreachable?: SilentStore[];
 }
@@ -3215,6 +3233,22 @@ export interface DataSnapshot {
   otherCluster?: boolean;
   /** Its most recent verification. */
   verification?: Verification | null;
+}
+
+/** A period to any time of which a database can be restored. */
+export interface RecoveryWindow {
+  /** The database. */
+  app: string;
+  /** The name that selects this database among those that have had the app's ID, such as `/shop/db.5f0c2a9e`. */
+  source: string;
+  /** The earliest time. */
+  from: string;
+  /** The latest time. */
+  until: string;
+  /** The nodes whose stores have it. */
+  nodes: string[];
+  /** Whether another cluster that uses the same store wrote it. */
+  otherCluster?: boolean;
 }
 
 /** A node whose snapshot store could not be queried. */
@@ -3269,6 +3303,8 @@ export interface Import {
 export interface ImportRequest {
   /** The snapshot to load: `/staging-db` for the latest, or `/staging-db@2026-12-24T13:05:00.000Z`. */
   snapshot?: string;
+  /** Restore a continuous backup to this time, such as `2026-12-24T13:05:00Z`. `snapshot` then names its source, which defaults to the app, or to the original of a preview's app. */
+  at?: string;
   /** Load the snapshot that was last imported, or else the one that the app's definition names. */
   reset?: boolean;
   /** Give the app empty volumes. */

@@ -28,6 +28,9 @@ impl Data {
     }
 
     pub(super) async fn record_damage(&self, snapshot: &DataSnapshot, node: NodeId) -> Result<(), String> {
+        if snapshot.origin.is_moment {
+            return self.record_damaged_wal(snapshot).await;
+        }
         if self.record_if_damaged(snapshot, node.clone()).await? {
             self.record_shared_damage(snapshot, node).await?;
         }

@@ -161,7 +161,7 @@ impl Data {
             return Ok(None);
         };
         let prepared = async {
-            let snapshot = self.store()?.find(&name).await?;
+            let snapshot = self.find_snapshot_or_moment(&name).await?;
             self.require_access(&snapshot).await?;
             let restore = restore_command(&snapshot, spec)?;
             let anonymize = spec.policy.settings.data_anonymize.get().filter(|_| is_raw).cloned();
@@ -250,7 +250,7 @@ impl Data {
     ) -> Result<(), String> {
         let stop = CancellationToken::new();
         let _stop_when_dropped = stop.clone().drop_guard();
-        let from = Source::new(self.store()?.read(snapshot).await?, stop.clone());
+        let from = Source::new(self.read_dump_or_moment(snapshot).await?, stop.clone());
         let bytes_read = Arc::clone(&from.bytes_read);
         let (input, input_receiver) = mpsc::channel(WAITING_MAX);
         let (output_sender, mut output) = mpsc::channel(WAITING_MAX);
@@ -305,6 +305,9 @@ fn volume_paths(spec: &AppSpec) -> Vec<&str> {
 
 /// Checks that an app can use a snapshot. Returns the restore command if the snapshot is a dump.
 pub(super) fn restore_command(snapshot: &DataSnapshot, spec: &AppSpec) -> Result<Option<String>, String> {
+    if snapshot.origin.is_moment {
+        return Ok(Some(super::wal::recover_command()));
+    }
     if snapshot.volumes.is_empty() {
         let command = spec.policy.settings.data_restore.get().cloned();
         return command.map(Some).ok_or_else(|| "it is a dump, and the app has no `data.restore` command".to_owned());
@@ -334,7 +337,8 @@ async fn with_progress<T>(
         if read != last_read {
             (last_read, last_change) = (read, Instant::now());
         }
-        if last_change.elapsed() < IDLE_MAX {
+        // WAL is replayed only after all of it has been read.
+        if last_change.elapsed() < IDLE_MAX || snapshot.origin.is_moment {
             let total = if snapshot.restic().is_some() { snapshot.bytes } else { snapshot.kept_bytes };
             let (percent, seconds) = ((read * 100 / total.max(1)).min(100), started.elapsed().as_secs());
             progress(format!("restoring {}: {percent}% read after {seconds} s", snapshot.id()));

@@ -42,10 +42,10 @@ const NETWORK_FILE_SYSTEMS: [u32; 7] =
 pub(super) struct Store {
     pub(super) objects: Arc<dyn ObjectStore>,
     /// The same store, with time limits that suit large uploads.
-    uploads: Arc<dyn ObjectStore>,
+    pub(super) uploads: Arc<dyn ObjectStore>,
     pub(super) prefix: Path,
     /// The directory or bucket, as configured.
-    location: String,
+    pub(super) location: String,
 }
 
 /// The size of each object in bytes.
@@ -223,7 +223,8 @@ impl Store {
             LAYOUTS.map(|layout| self.directory(name, layout)).into()
         } else {
             let all = self.objects.list_with_delimiter(Some(&self.prefix)).await?.common_prefixes;
-            all.into_iter().filter(|directory| directory.filename() != Some(repository::ROOT)).collect()
+            let has_no_descriptions = [Some(repository::ROOT), Some(super::wal::ROOT)];
+            all.into_iter().filter(|directory| !has_no_descriptions.contains(&directory.filename())).collect()
         };
         let lists: Vec<_> = directories.iter().map(|directory| self.objects.list(Some(directory))).collect();
         let objects = futures::stream::iter(lists).flatten_unordered(CONCURRENT_READS);

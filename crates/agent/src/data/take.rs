@@ -175,7 +175,13 @@ impl Data {
     }
 
     /// Writes the output of a dump command to a file.
-    async fn dump(&self, docker: &Docker, instance: InstanceId, line: &str, file: PathBuf) -> Result<Sizes, String> {
+    pub(super) async fn dump(
+        &self,
+        docker: &Docker,
+        instance: InstanceId,
+        line: &str,
+        file: PathBuf,
+    ) -> Result<Sizes, String> {
         let (input, input_receiver) = mpsc::channel(1);
         let (output_sender, mut output) = mpsc::channel(WAITING_MAX);
         let _ = input.send(ToExec::InputEnds).await;

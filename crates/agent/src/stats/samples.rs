@@ -19,6 +19,7 @@ pub fn sample_metrics() -> prometheus::Result<String> {
 
     let instances = InstanceMetrics::new("sample", &registry)?;
     let app = AppId::parse("/sample").expect("the ID is valid");
+    agent.archiver(&model::ArchiverStatus { app: app.clone(), error: None, backlog_bytes: 0, until: None });
     instances.occupy_slot(&app, 0, 0);
     instances.record_usage(&app, 0, Usage::<u64>::default().map(Some), Some(0), Some(0));
     TextEncoder::new().encode_to_string(&registry.gather())

@@ -1,5 +1,6 @@
 //! Lists, takes and removes snapshots of app data. Agents store them, and the server only forwards requests.
 
+use super::recovery_windows::Windows;
 use crate::context::Api;
 use crate::transport::error::{Error, json};
 use crate::transport::request::Request;
@@ -29,7 +30,8 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let name = name.map_err(|err| Error::Argument(format!("parameter 'name' {err}")))?;
     let mut all: BTreeMap<_, (DataSnapshot, DataState, Vec<String>)> = BTreeMap::new();
     let (mut queried, mut unreachable) = (BTreeSet::new(), Vec::new());
-    for (node, responses) in query_all_agents(api, &DataQuery::List).await {
+    let (stores, windows) = futures::join!(query_all_agents(api, &DataQuery::List), Windows::list(api));
+    for (node, responses) in stores {
         let snapshots = responses.unwrap_or_else(|reason| {
             unreachable.push(v3::UnreachableStore { node: node.to_string(), reason });
             Vec::new()
@@ -54,7 +56,8 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     }
     let state = api.local_state().await?;
     // A disconnected node may have the snapshot in its own store, so "there is none" would be a guess.
-    if all.is_empty() {
+    let windows = windows.render(&state, name.as_ref().map(|name| &name.name));
+    if all.is_empty() && windows.is_empty() {
         let disconnected = state.nodes().filter(|it| !queried.contains(it.id()));
         let reason = "its agent is not connected";
         unreachable
@@ -63,7 +66,7 @@ pub(crate) async fn list(api: &Api, request: &Request) -> Result<Response, Error
     let cluster = state.cluster();
     let snapshots =
         all.into_values().rev().map(|(it, state, nodes)| render::data(&it, state, nodes, cluster)).collect();
-    ok(&v3::DataList { snapshots, unreachable })
+    ok(&v3::DataList { snapshots, windows, unreachable })
 }
 
 /// Decides which state is shown when nodes disagree. A shared store lists a snapshot before its agent has finished.

@@ -1,12 +1,15 @@
 //! Imports: the snapshot is validated here, before any instance is stopped for it.
 
 use super::data::{self, Stores};
+use super::recovery_windows::Windows;
 use crate::context::Api;
 use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use crate::transport::response::ok;
 use axum::response::Response;
-use cluster::{AppId, AppSpec, Command, DataSnapshot, ImportSource, InstanceId, NodeId, SnapshotName, VolumeChange};
+use cluster::{
+    AppId, AppSpec, Command, DataSnapshot, ImportSource, InstanceId, NodeId, PathId, SnapshotName, VolumeChange,
+};
 use http::StatusCode;
 use model::protocol::{DataQuery, DataState};
 use std::collections::BTreeMap;
@@ -28,7 +31,17 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
     if !spec.is_resident() {
         return Err(Error::NotImportable(format!("{id} has no persistent volume; add one under `volumes` first")));
     }
+    let own_names: Vec<PathId> =
+        std::iter::once(id.clone()).chain(state.base_ids(&id)).map(|id| PathId::from(&id)).collect();
+    let mut windows = None;
     let name = match requested {
+        ImportRequest::Moment { source, at } => {
+            // By default, a preview is restored from the app that it is a copy of.
+            let sources = source.map_or(own_names, |source| vec![source]);
+            let listed = windows.insert(Windows::list_flushed(api, &sources).await?);
+            let name = sources.iter().find(|source| listed.has(source)).unwrap_or(&sources[0]);
+            Some(SnapshotName { name: name.clone(), taken: Some(at) })
+        }
         ImportRequest::Snapshot(name) => Some(name),
         ImportRequest::Reset => super::pinned_snapshots::reset_snapshot(app),
         ImportRequest::Empty => None,
@@ -49,10 +62,13 @@ pub(crate) async fn start(api: &Api, request: &Request) -> Result<Response, Erro
                 "snapshot {name} is for apps in {group}; take one with a name in a group that contains {id}"
             )));
         }
+        Some(SnapshotName { name, taken: Some(at) }) if windows.is_some() => {
+            windows.map(|windows| windows.validate(&name, at, &spec, &nodes)).transpose()?
+        }
         Some(name) => {
             let stores = data::query_all_agents(api, &DataQuery::List).await;
             check_one_instance(&name, &id, &volumes, options.volume, &stores)?;
-            Some(validate(name, &spec, &nodes, &stores)?)
+            Some(validate_snapshot_or_moment(api, name, &spec, &nodes, &stores).await?)
         }
         None => None,
     };
@@ -117,6 +133,23 @@ fn check_one_instance(
     )))
 }
 
+/// A name with a time at which no snapshot was taken refers to that moment of a continuous backup, as after `--at`.
+async fn validate_snapshot_or_moment(
+    api: &Api,
+    name: SnapshotName,
+    spec: &AppSpec,
+    nodes: &[NodeId],
+    stores: &Stores,
+) -> Result<ImportSource, Error> {
+    if let (Some(at), None) = (name.taken, data::select(&name, stores)?) {
+        let windows = Windows::list(api).await;
+        if windows.has(&name.name) {
+            return windows.validate(&name.name, at, spec, nodes);
+        }
+    }
+    validate(name, spec, nodes, stores)
+}
+
 /// Finds the snapshot and checks that the app can load it on each of `nodes`.
 fn validate(name: SnapshotName, spec: &AppSpec, nodes: &[NodeId], stores: &Stores) -> Result<ImportSource, Error> {
     let selected = data::select(&name, stores)?.map(DataSnapshot::id);
@@ -175,7 +208,7 @@ fn mismatch(snapshot: &DataSnapshot, spec: &AppSpec) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::{PathId, PersistentVolume, Timestamp, Volume, VolumeMode};
+    use cluster::{PersistentVolume, Timestamp, Volume, VolumeMode};
 
     fn snapshot(taken: u64, volumes: &[&str], state: DataState) -> (DataSnapshot, DataState) {
         let (name, app) = (PathId::parse("/db").unwrap(), AppId::parse("/db").unwrap());

@@ -1,6 +1,7 @@
 //! `GET /v3/recovery`: what is missing after a failure, and the commands that get it back.
 
 use super::data::query_all_agents;
+use super::recovery_windows::Windows;
 use crate::context::Api;
 use crate::transport::error::Error;
 use crate::transport::request::Request;
@@ -24,13 +25,13 @@ pub(crate) async fn steps(api: &Api, state: &State, path: &PathId) -> Vec<v3::Re
         let mut apps = state.app(&path.as_app()).into_iter().chain(state.apps_in(path));
         apps.any(|app| !recovery::losses(state, app).is_empty())
     };
-    let usable = if needs_backup { usable_snapshots(api).await } else { Vec::new() };
+    let usable = if needs_backup { usable_snapshots(api, state).await } else { Vec::new() };
     render::recovery_steps(state, path, &usable)
 }
 
-async fn usable_snapshots(api: &Api) -> Vec<DataSnapshot> {
-    let stores = query_all_agents(api, &DataQuery::List).await;
+async fn usable_snapshots(api: &Api, state: &State) -> Vec<DataSnapshot> {
+    let (stores, windows) = futures::join!(query_all_agents(api, &DataQuery::List), Windows::list(api));
     let listed = stores.into_iter().flat_map(|(_, snapshots)| snapshots.unwrap_or_default());
     let intact = listed.filter(|(_, state)| *state == DataState::Kept).map(|(snapshot, _)| snapshot);
-    intact.filter(|snapshot| !snapshot.has_failed_verification()).collect()
+    intact.filter(|snapshot| !snapshot.has_failed_verification()).chain(windows.last_moments(state)).collect()
 }

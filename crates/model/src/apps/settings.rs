@@ -124,6 +124,15 @@ declare! {
         backup_verify: Verify { key: "backup.verify", label: "EKIDEN_BACKUP_VERIFY", kind: Kind::Text, default: "7d" },
         /// A shell command that checks the restored data in a test restore, instead of the health checks.
         backup_check: String { key: "backup.check", label: "EKIDEN_BACKUP_CHECK", kind: Kind::Command },
+        /// Archives the WAL of a PostgreSQL service, so that it can be restored to any time in `window`.
+        backup_continuous: bool {
+            key: "backup.continuous", label: "EKIDEN_BACKUP_CONTINUOUS", kind: Kind::Flag, requires: 12
+        },
+        /// How far back a continuous backup reaches.
+        backup_window_s: u64 {
+            key: "backup.window", label: "EKIDEN_BACKUP_WINDOW",
+            kind: Kind::Seconds { min: 3_600, max: SECONDS_MAX }, default: "604800"
+        },
 
         /// `restore` starts the app from its last verified backup if the node with its volume stays lost.
         on_node_loss: OnNodeLoss {

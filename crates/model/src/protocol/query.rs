@@ -49,6 +49,12 @@ pub enum DataQuery {
     /// Verify a snapshot. The agent responds once it has started; [`Self::List`] shows the result. Older agents close
     /// the connection.
     Verify(Box<VerifyRequest>),
+    /// List the recovery windows in the store. On this and the next two, older agents close the connection.
+    ListWindows,
+    /// List the status of the instances whose WAL the agent archives.
+    ListArchivers,
+    /// Archive an app's latest commits now.
+    FlushWal(PathId),
 }
 
 /// A request to restore a snapshot into a temporary instance without a network, and to check it.
@@ -141,6 +147,7 @@ impl TakeSnapshotRequest {
                 cluster: self.cluster,
                 volume: self.data_id.or(self.reservation),
                 node_local: false,
+                is_moment: false,
                 initial_data: self.initial_data,
             },
             format: crate::SnapshotFormat::default(),
@@ -155,6 +162,10 @@ impl TakeSnapshotRequest {
 pub enum DataResponse {
     /// A snapshot and its state.
     Snapshot(DataSnapshot, DataState),
+    /// A recovery window.
+    Window(crate::RecoveryWindow),
+    /// The status of an instance's WAL archiving.
+    Archiver(crate::ArchiverStatus),
     /// End of the response.
     End,
     /// The request failed.

@@ -1,7 +1,7 @@
 //! An app's backup schedule.
 
-use crate::Schedule;
 use crate::settings::{AppSettings, SettingsTable, Verify};
+use crate::{AppSpec, Schedule};
 
 /// A backup dated further ahead than this was taken with a wrong clock. It must not suppress backups until then.
 pub const BACKUP_CLOCK_SKEW_MS: u64 = 60 * 1000;
@@ -33,11 +33,25 @@ impl BackupPolicy {
         Some(Self { schedule, keep: settings.backup_keep(), verify_interval_ms })
     }
 
-    /// Turns scheduled backups off.
+    /// Turns scheduled and continuous backups off.
     pub fn clear(settings: &mut AppSettings) {
         settings.backup_schedule.clear();
         settings.backup_zone.clear();
         settings.backup_keep.clear();
+        settings.backup_continuous.clear();
+        settings.backup_window_s.clear();
         settings.on_node_loss.clear();
+    }
+}
+
+impl AppSpec {
+    /// Returns whether the app is a PostgreSQL service.
+    pub fn is_postgres(&self) -> bool {
+        self.backing_service().is_some_and(|service| service.starts_with("postgres:"))
+    }
+
+    /// Returns whether agents archive the app's WAL.
+    pub fn has_continuous_backup(&self) -> bool {
+        self.is_postgres() && self.policy.settings.backup_continuous.value() == Some(true)
     }
 }

@@ -140,6 +140,9 @@ pub struct SnapshotOrigin {
     /// Where the volume got its first data. `None` if it started empty, or if that is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub initial_data: Option<InitialData>,
+    /// It is not stored, but stands for a time in a WAL archive while an agent restores that.
+    #[serde(skip)]
+    pub is_moment: bool,
 }
 
 /// Where a volume got its first data.

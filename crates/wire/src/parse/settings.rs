@@ -109,6 +109,16 @@ pub(super) fn check_data(problems: &mut Problems, spec: &AppSpec, base_ids: &[Ap
             invalid(problems, stray, format!("requires the label {}", declared.backup_schedule.label));
         }
     }
+    if settings.backup_continuous.value() == Some(true) && !spec.is_postgres() {
+        invalid(problems, &declared.backup_continuous, "is available only for a `postgres` service under `use`");
+    }
+    if settings.backup_window_s.is_set() && !settings.backup_continuous.is_set() {
+        invalid(
+            problems,
+            &declared.backup_window_s,
+            format!("requires the label {}", declared.backup_continuous.label),
+        );
+    }
     let is_verified = BackupPolicy::of(settings).is_some_and(|policy| policy.verify_interval_ms.is_some());
     if settings.on_node_loss() == OnNodeLoss::Restore && !(keeps_data && is_verified) {
         let why = "needs a persistent volume and a backup schedule whose backups are verified";

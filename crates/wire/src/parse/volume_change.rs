@@ -3,7 +3,7 @@
 use super::Problems;
 use super::lock::strict_result;
 use super::read::Object;
-use model::{AppId, ImportOptions, InstanceId, NodeId, SnapshotName};
+use model::{AppId, ImportOptions, InstanceId, NodeId, PathId, SnapshotName, Timestamp};
 use serde_json::{Map, Value};
 
 /// The body of `POST /v3/volumes/restore`.
@@ -24,6 +24,8 @@ pub struct RestoreRequest {
 pub enum ImportRequest {
     /// Load this snapshot.
     Snapshot(SnapshotName),
+    /// Restore a continuous backup to a time. The default source is the app itself.
+    Moment { source: Option<PathId>, at: Timestamp },
     /// Load the app's initial snapshot.
     Reset,
     /// Load nothing.
@@ -104,7 +106,7 @@ fn ids(problems: &mut Problems, object: &Object<'_>, name: &str) -> Vec<Instance
 pub fn import(body: &Map<String, Value>) -> Result<(ImportRequest, ImportOptions), Problems> {
     let mut problems = Problems::default();
     let object = Object::root(body);
-    object.check_known(&mut problems, &["snapshot", "reset", "empty", "volume", "force"]);
+    object.check_known(&mut problems, &["snapshot", "at", "reset", "empty", "volume", "force"]);
     let volume = object.text(&mut problems, "volume").map(str::parse::<InstanceId>);
     if matches!(volume, Some(Err(_))) {
         problems.invalid("/volume", "must be a volume id, as `GET /v3/volumes` lists them");
@@ -113,6 +115,21 @@ pub fn import(body: &Map<String, Value>) -> Result<(ImportRequest, ImportOptions
     let options = ImportOptions { volume: volume.and_then(Result::ok), force };
     let snapshot = object.text(&mut problems, "snapshot").map(str::parse::<SnapshotName>);
     let (reset, empty) = (object.boolean(&mut problems, "reset"), object.boolean(&mut problems, "empty"));
+    if let Some(at) = object.text(&mut problems, "at") {
+        let source = snapshot.transpose().ok().filter(|name| name.as_ref().is_none_or(|name| name.taken.is_none()));
+        match (Timestamp::parse_with_offset(at), source) {
+            _ if reset == Some(true) || empty == Some(true) => problems.invalid("/at", "excludes 'reset' and 'empty'"),
+            (Some(at), Some(source)) => {
+                let source = source.map(|source| source.name);
+                return strict_result(problems, (ImportRequest::Moment { source, at }, options));
+            }
+            (None, _) => problems.invalid("/at", "must be a time with its UTC offset, such as 2026-12-24T13:05:00Z"),
+            (_, None) => {
+                problems.invalid("/snapshot", "must be a name without a time if 'at' is set, such as /shop/db");
+            }
+        }
+        return Err(problems);
+    }
     match (snapshot, reset == Some(true), empty == Some(true)) {
         (Some(Ok(name)), false, false) => return strict_result(problems, (ImportRequest::Snapshot(name), options)),
         (None, true, false) => return strict_result(problems, (ImportRequest::Reset, options)),

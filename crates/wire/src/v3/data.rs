@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 pub struct DataList {
     /// The snapshots, newest first.
     pub snapshots: Vec<DataSnapshot>,
+    /// The periods to which continuous backups can be restored, newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub windows: Vec<RecoveryWindow>,
     /// Nodes whose snapshot stores could not be queried.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreachable: Vec<UnreachableStore>,
@@ -120,6 +123,9 @@ pub struct UnprotectedApp {
 pub struct BackupList {
     /// One entry for each app that has a backup schedule, sorted by app.
     pub backups: Vec<AppBackup>,
+    /// The apps with continuous backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub continuous: Vec<ContinuousBackup>,
     /// The apps that have data and no backup, apart from previews.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unprotected: Vec<UnprotectedApp>,
@@ -185,4 +191,41 @@ pub struct DataRequest {
     /// Number of snapshots with this name to retain, from 1 to 1000. Default: 5.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep: Option<u32>,
+}
+
+/// A period to any time of which a database can be restored.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RecoveryWindow {
+    /// The database.
+    pub app: String,
+    /// The name that selects this database among those that have had the app's ID, such as `/shop/db.5f0c2a9e`.
+    pub source: String,
+    /// The earliest time.
+    pub from: String,
+    /// The latest time.
+    pub until: String,
+    /// The nodes whose stores have it.
+    pub nodes: Vec<String>,
+    /// Whether another cluster that uses the same store wrote it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub other_cluster: bool,
+}
+
+/// The status of an app's continuous backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ContinuousBackup {
+    /// The database.
+    pub app: String,
+    /// `ok`, `pending` (it is starting, or has no base backup yet), `paused` (it is not running), `unknown` or `failed`.
+    pub status: String,
+    /// The cause of `unknown` and `failed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The latest time that can be restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
+    /// The WAL that the database keeps because it is not archived yet.
+    pub backlog_bytes: u64,
 }

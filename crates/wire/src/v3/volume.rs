@@ -139,6 +139,10 @@ pub struct ImportRequest {
     /// The snapshot to load: `/staging-db` for the latest, or `/staging-db@2026-12-24T13:05:00.000Z`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<String>,
+    /// Restore a continuous backup to this time, such as `2026-12-24T13:05:00Z`. `snapshot` then names its source,
+    /// which defaults to the app, or to the original of a preview's app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
     /// Load the snapshot that was last imported, or else the one that the app's definition names.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reset: bool,

@@ -40,7 +40,8 @@ const PAGES: &[Page] = pages! {
     EkidenAppDown EkidenAppCrashLooping EkidenAppWaiting EkidenAppDegraded EkidenDeploymentFailed EkidenOutOfMemory
     EkidenMemoryNearLimit EkidenCpuShort EkidenBudgetSpent EkidenBudgetForecast
     EkidenRouteCertificateExpiring EkidenRouteCertificateFailing
-    EkidenDataBackupFailing EkidenDataBackupOnNode EkidenDataBackupVerificationFailed EkidenDataBackupUnverified
+    EkidenDataBackupFailing EkidenWalArchiveFailing EkidenDataBackupOnNode
+    EkidenDataBackupVerificationFailed EkidenDataBackupUnverified
     EkidenVolumeNearlyFull EkidenVolumeDiskNearlyFull EkidenReplicaOutOfSync
 };
 

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use wire::v2::LeaderInfo;
-use wire::v3::{AppBackup, AppStatus, AppSummary, AppSummaryList, Member, MemberList, Node, NodeList, RecoveryStep};
+use wire::v3::{AppStatus, AppSummary, AppSummaryList, Member, MemberList, Node, NodeList, RecoveryStep};
 
 /// Further problems are only counted, unless the output is wide.
 const LISTED_MAX: usize = 30;
@@ -99,9 +99,9 @@ impl<'a> AttentionItem<'a> {
         })
     }
 
-    fn of_backup(it: &'a AppBackup) -> Option<Self> {
-        let backups::Problem { status, message, next, .. } = backups::problem(it)?;
-        Some(Self { id: &it.app, status, status_text: message, since: None, restarts: 0, next: Some(next) })
+    fn of_backup(app: &'a str, problem: backups::Problem) -> Self {
+        let backups::Problem { status, message, next, .. } = problem;
+        Self { id: app, status, status_text: message, since: None, restarts: 0, next: Some(next) }
     }
 
     fn of_recovery(it: &'a RecoveryStep) -> Self {
@@ -129,8 +129,8 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     // The first release does not list its servers.
     let servers = session.request::<MemberList>(Request::get("/v3/members")).await.ok();
     troubles.extend(servers.iter().flat_map(|(list, _)| &list.members).filter_map(AttentionItem::of_server));
-    let backups = backups::fetch(session, group).await;
-    troubles.extend(backups.iter().filter_map(AttentionItem::of_backup));
+    let backups = backups::fetch_list(session, group).await;
+    troubles.extend(backups::problems(&backups).map(|(app, problem)| AttentionItem::of_backup(app, problem)));
     if session.is_json() {
         let attention =
             troubles.iter().map(|it| json!({ "id": it.id, "status": it.status, "next": it.explain_command() }));
@@ -232,8 +232,12 @@ async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -
     if let Some(deployment) = &app.deployment {
         field("deployment", deployment.clone());
     }
-    for backup in backups::fetch(session, &app.id).await {
-        field("backup", backups::summary(&backup, now_ms));
+    let backups = backups::fetch_list(session, &app.id).await;
+    for backup in &backups.backups {
+        field("backup", backups::summary(backup, now_ms));
+    }
+    for backup in &backups.continuous {
+        field("WAL archive", backups::continuous_summary(backup, now_ms));
     }
     if let Some(failure) = &app.last_failure {
         let age = text::age(now_ms, &failure.at);

@@ -4,7 +4,7 @@ use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::text;
 use std::time::Duration;
-use wire::v3::{AppBackup, BackupList, BackupVerification, Verification};
+use wire::v3::{AppBackup, BackupList, BackupVerification, ContinuousBackup, Verification};
 
 /// Something wrong with an app's backups.
 #[derive(Debug, PartialEq, Eq)]
@@ -19,11 +19,6 @@ pub(crate) struct Problem {
 }
 
 /// Returns the backup status of the apps at or under `path`. Older servers have none.
-pub(crate) async fn fetch(session: &Session<'_>, path: &str) -> Vec<AppBackup> {
-    fetch_list(session, path).await.backups
-}
-
-/// Like [`fetch`], but also returns the apps that have no backup.
 pub(crate) async fn fetch_list(session: &Session<'_>, path: &str) -> BackupList {
     let list = session.request::<BackupList>(Request::get("/v3/backups").with("app", path)).await;
     list.map(|it| it.0).unwrap_or_default()
@@ -33,6 +28,34 @@ pub(crate) async fn fetch_list(session: &Session<'_>, path: &str) -> BackupList 
 pub(crate) fn problem(backup: &AppBackup) -> Option<Problem> {
     let problems = [missing_backup(backup), backup.verification.as_ref().and_then(unverified), on_node(backup)];
     problems.into_iter().flatten().min_by_key(|problem| !problem.is_severe)
+}
+
+/// Returns the problem of an app's continuous backup.
+pub(crate) fn continuous_problem(backup: &ContinuousBackup) -> Option<Problem> {
+    let (status, what) = match backup.status.as_str() {
+        "failed" => (
+            "backup-failed",
+            format!("continuous backup failed, and {} of WAL wait", text::bytes(backup.backlog_bytes)),
+        ),
+        "unknown" => ("backup-unknown", "continuous backup status is unknown".to_owned()),
+        _ => return None,
+    };
+    let (message, next) =
+        (with_reason(&what, backup.reason.as_deref()), "ekiden cluster runbook EkidenWalArchiveFailing");
+    Some(Problem { status, message, next, is_severe: backup.status == "failed" })
+}
+
+/// Returns each app's problems with scheduled and continuous backups.
+pub(crate) fn problems(list: &BackupList) -> impl Iterator<Item = (&String, Problem)> {
+    let scheduled = list.backups.iter().filter_map(|backup| Some((&backup.app, problem(backup)?)));
+    scheduled.chain(list.continuous.iter().filter_map(|backup| Some((&backup.app, continuous_problem(backup)?))))
+}
+
+/// Describes an app's continuous backup in one line: `ok; archived until 12s ago`.
+pub(crate) fn continuous_summary(backup: &ContinuousBackup, now_ms: u64) -> String {
+    let status = with_reason(&backup.status, backup.reason.as_deref());
+    let until = backup.until.as_ref().map(|until| format!("; archived until {} ago", text::age(now_ms, until)));
+    format!("{status}{}", until.unwrap_or_default())
 }
 
 fn missing_backup(backup: &AppBackup) -> Option<Problem> {

@@ -17,13 +17,19 @@ use wire::v3::{self, ImportRequest};
 /// How long to wait, after an import has finished, for the app to be on the right volumes only.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Replace an app's data with a snapshot. If that fails, the app returns to its previous data.
+/// Replace an app's data with a snapshot, or with its state at a time. If that fails, the app returns to its previous data.
 #[derive(Clone, Debug, Args)]
 pub struct Import {
     #[command(flatten)]
     pub(in crate::commands) options: ImportOptions,
     /// The snapshot: /staging-db for the latest of that name, or /staging-db@2026-12-24T13:05:00.000Z
-    snapshot: String,
+    ///
+    /// With --at, the database whose continuous backup to restore [default: the app, or a preview's original]
+    #[arg(required_unless_present = "at")]
+    snapshot: Option<String>,
+    /// Restore a continuous backup to this time, such as 2026-12-24T13:05:00Z or '2026-12-24 14:05:00+01'
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    at: Option<String>,
 }
 
 /// Replace an app's data with the last imported snapshot, or the one in its definition, or else an empty volume.
@@ -76,9 +82,9 @@ pub(in crate::commands) struct ImportOptions {
 
 impl Import {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        self.options
-            .run(session, ImportRequest { snapshot: Some(self.snapshot.clone()), ..ImportRequest::default() })
-            .await
+        let request =
+            ImportRequest { snapshot: self.snapshot.clone(), at: self.at.clone(), ..ImportRequest::default() };
+        self.options.run(session, request).await
     }
 }
 
@@ -146,12 +152,13 @@ impl ImportOptions {
         }
         let import = self.follow(session, import).await?;
         if import.status != "succeeded" && loss.is_some() {
-            let error = outcome_error(session, &import).await.detail(format!("{app} still waits for its data"));
+            let error =
+                outcome_error(session, &import, &request).await.detail(format!("{app} still waits for its data"));
             return Err(error.hint(format!("run `ekiden status {app}`")));
         }
         let is_healthy = volume::wait_until_healthy(session, &app, SETTLE_TIMEOUT.min(self.timeout)).await;
         if import.status != "succeeded" {
-            let error = outcome_error(session, &import).await;
+            let error = outcome_error(session, &import, &request).await;
             return Err(with_app_state(error, &import, is_healthy.unwrap_or(false)));
         }
         session.note_toned("✓ ", Tone::Good, &format!("{app} runs on {data}  {}", text::duration(started.elapsed())));
@@ -191,7 +198,7 @@ impl ImportOptions {
 }
 
 /// Returns the error for an import that failed or was cancelled.
-async fn outcome_error(session: &Session<'_>, import: &v3::Import) -> Error {
+async fn outcome_error(session: &Session<'_>, import: &v3::Import, request: &ImportRequest) -> Error {
     let app = &import.app;
     match &import.error {
         Some(error) => {
@@ -199,7 +206,11 @@ async fn outcome_error(session: &Session<'_>, import: &v3::Import) -> Error {
             let Some(id) = &import.snapshot else { return failed };
             let name = id.split_once('@').map_or(id.as_str(), |(name, _)| name);
             let list = session.request::<v3::DataList>(Request::get("/v3/data").with("name", name)).await;
-            failed.detail(snapshot_advice(id, &list.map(|(list, _)| list.snapshots).unwrap_or_default()))
+            let list = list.map(|(list, _)| list).unwrap_or_default();
+            if request.at.is_some() || list.snapshots.is_empty() && !list.windows.is_empty() {
+                return failed.detail("`ekiden data list` shows the times that can be restored");
+            }
+            failed.detail(snapshot_advice(id, &list.snapshots))
         }
         None => Error::new(Kind::Superseded, format!("the import into {app} was cancelled")),
     }
@@ -235,6 +246,10 @@ fn with_app_state(error: Error, import: &v3::Import, is_healthy: bool) -> Error 
             .detail(format!("{app} has its previous data again, but is not healthy yet"))
             .hint(format!("run `ekiden explain {app}`")),
     }
+}
+
+fn time(typed: &str) -> Result<String, &'static str> {
+    wire::time::normalize(typed).ok_or("use a time with its UTC offset, such as 2026-12-24T13:05:00Z")
 }
 
 fn path(app: &str) -> String {

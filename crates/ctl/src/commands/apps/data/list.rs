@@ -9,7 +9,7 @@ use crate::output::table::Cell;
 use crate::text;
 use clap::Args;
 use std::collections::BTreeSet;
-use wire::v3::{DataList, DataSnapshot};
+use wire::v3::{DataList, DataSnapshot, RecoveryWindow};
 
 /// List data snapshots, newest first.
 #[derive(Clone, Debug, Args)]
@@ -27,7 +27,7 @@ impl List {
             None => request,
         };
         let (list, value) = session.request::<DataList>(request).await?;
-        if list.snapshots.is_empty() {
+        if list.snapshots.is_empty() && list.windows.is_empty() {
             require_complete(&list)?;
         }
         let row = |session: &Session<'_>, it: &DataSnapshot| -> Vec<Cell> {
@@ -54,7 +54,18 @@ impl List {
         for newest in list.snapshots.iter().filter(|snapshot| snapshot.format.is_some() && apps.insert(&snapshot.app)) {
             note_if_archive(session, newest);
         }
-        for backup in backups::fetch(session, &self.name.as_deref().map_or("/".to_owned(), text::app_id)).await {
+        for window in &list.windows {
+            session.note(&describe_window(window));
+        }
+        let status = backups::fetch_list(session, &self.name.as_deref().map_or("/".to_owned(), text::app_id)).await;
+        for backup in &status.continuous {
+            let (app, summary) = (&backup.app, backups::continuous_summary(backup, session.now_ms()));
+            session.note(&match backups::continuous_problem(backup) {
+                Some(problem) => format!("warning: {app}: {}; see `{}`", problem.message, problem.next),
+                None => format!("continuous backup of {app}: {summary}"),
+            });
+        }
+        for backup in status.backups {
             let summary = backups::summary(&backup, session.now_ms());
             session.note(&match backups::problem(&backup) {
                 Some(it) => format!("warning: backups of {}: {summary}; see `{}`", backup.app, it.next),
@@ -70,6 +81,12 @@ pub(super) fn note_if_archive(session: &mut Session<'_>, snapshot: &DataSnapshot
     if let Some(reason) = &snapshot.archive_reason {
         session.note(&format!("{} is a full, unencrypted archive, because {reason}", snapshot.id));
     }
+}
+
+fn describe_window(window: &RecoveryWindow) -> String {
+    let RecoveryWindow { app, source, from, until, .. } = window;
+    let cluster = if window.other_cluster { ", other cluster" } else { "" };
+    format!("{app} can be restored to any time from {from} to {until} (source {source}{cluster})")
 }
 
 const fn origin(snapshot: &DataSnapshot) -> &'static str {

@@ -3,7 +3,7 @@
 use super::apps;
 use super::routes;
 use crate::commands::apps::cert;
-use crate::commands::apps::data::backups::problem;
+use crate::commands::apps::data::backups::problems;
 use crate::follow::declines_everywhere;
 use crate::text;
 use serde::Serialize;
@@ -156,7 +156,7 @@ fn isolation(seen: &ClusterData) -> Vec<Finding> {
 /// Checks the backups of apps' data. Reports nothing unless an app has data.
 fn data_backups(list: &v3::BackupList) -> Vec<Finding> {
     let mut check = Check::new("data");
-    for (app, it) in list.backups.iter().filter_map(|it| Some((&it.app, problem(it)?))) {
+    for (app, it) in problems(list) {
         let severity = if it.is_severe { Severity::Wrong } else { Severity::Odd };
         check.add(severity, format!("{app}: {}", it.message), format!("see `{}`", it.next));
     }
