@@ -55,11 +55,16 @@ impl Hosts {
         self.lab.copy_images(&IMAGES);
     }
 
-    /// Kills a host's server and deletes its data.
-    pub(super) fn destroy_server(&self, n: u64) {
+    /// Kills a host's server, which stays down until it is marked ready again.
+    pub(super) fn stop_server(&self, n: u64) {
         lab_command(&format!("in {n} rm {}/server.ready", self.lab.disk(n)));
         let pid = fs::read_to_string(format!("{}/server.pid", self.lab.host_dir(n))).expect("a pid file");
         lab_command(&format!("in {n} kill -KILL {}", pid.trim()));
+    }
+
+    /// Kills a host's server and deletes its data.
+    pub(super) fn destroy_server(&self, n: u64) {
+        self.stop_server(n);
         lab_command(&format!("in {n} rm -r {}", self.server_dir(n)));
     }
 

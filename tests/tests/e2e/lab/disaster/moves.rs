@@ -10,7 +10,9 @@ use crate::lab::{N, lab_command};
 fn moves_keep_every_row() {
     Drill::run(|drill| {
         let verified = drill.verify_last_backup();
-        drill.retire_and_reboot(drill.host_of(&drill.postgres));
+        let emptied = drill.host_of(&drill.postgres);
+        drill.retire_and_reboot(emptied);
+        drill.refuse_a_full_disk(emptied);
         drill.move_through_power_cuts();
         drill.restore_without_an_operator(verified);
     });
@@ -36,6 +38,19 @@ impl Drill<'_> {
         eventually("the host is uncordoned", seconds(60), || {
             self.operator.attempt(&format!("ekiden node uncordon machine-{host}"))
         });
+        self.check();
+    }
+
+    /// A move to a host whose disk has no room fails, and leaves the app where it is.
+    fn refuse_a_full_disk(&self, host: u64) {
+        let (app, volumes) = (self.postgres.app, format!("{}/agent/volumes", self.hosts.lab.disk(host)));
+        let containers = self.hosts.containers(app);
+        lab_command(&format!("in {host} mount -t tmpfs -o size=1m tmpfs {volumes}"));
+        let refusal =
+            self.operator.attempt(&format!("ekiden volume move {app} --to machine-{host} --yes")).unwrap_err();
+        lab_command(&format!("in {host} umount --lazy {volumes}"));
+        assert!(refusal.contains("MiB") && refusal.contains("free"), "{refusal}");
+        assert_eq!(self.hosts.containers(app), containers);
         self.check();
     }
 

@@ -1,5 +1,6 @@
 //! What an operator does with a replicated service, under continuous writes.
 
+use super::super::clients::now_ms;
 use super::commits::{Clients, query};
 use super::{DB, Shop, url};
 use crate::harness::process::Scratch;
@@ -24,6 +25,7 @@ fn operations_keep_every_row() {
     step("first standby", &|| shop.deploy(json!({ "replicas": 2, "replaceAfter": "5s" }), 1));
     shop.read_from_the_standby();
     step("switchover", &|| shop.switch_over());
+    step("no servers", &|| shop.stop_all_servers(&clients));
     step("lost standby", &|| shop.replace_a_lost_standby());
     step("change of mem", &|| shop.change_mem_and_settings());
     step("second standby", &|| shop.deploy(json!({ "replicas": 3, "mem": "600MiB" }), 1));
@@ -57,6 +59,16 @@ impl Shop<'_> {
         assert_eq!(self.primary(), standby);
         self.await_standbys(1);
         assert!(self.operator.run("ekiden service list").contains(&format!("machine-{standby} (primary)")));
+    }
+
+    /// Commits continue without the servers, and their return changes no role.
+    fn stop_all_servers(&self, clients: &Clients) {
+        let primary = self.primary();
+        (1..=N).for_each(|host| self.hosts.stop_server(host));
+        clients.await_commit(now_ms() + 15_000);
+        (1..=N).for_each(|host| self.hosts.lab.mark_ready(host, "server"));
+        self.await_standbys(1);
+        assert_eq!(self.primary(), primary);
     }
 
     fn replace_a_lost_standby(&self) {
