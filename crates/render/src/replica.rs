@@ -28,7 +28,7 @@ pub fn replicated_service(state: &State, app: &App, monitor: &Monitor) -> Option
             node: replica_status::node_of(state, app, volume),
             role: role.to_owned(),
             instance: instance.map(|instance| instance.id.to_string()),
-            position: instance.and_then(|_| monitor.position(volume)),
+            position: instance.and_then(|_| monitor.position(roles, volume)),
             lag_bytes: instance.and_then(|_| monitor.lag_bytes(roles, volume)),
             activity: activity.map(str::to_owned),
         }

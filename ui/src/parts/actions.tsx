@@ -165,11 +165,13 @@ function Hit({ tasks, verb }: { tasks: Task[]; verb: string }) {
 export const scale = (it: App): void => open(() => <Scale app={it} />);
 
 function Scale({ app }: { app: App }) {
-  const [text, setText] = useState(String(app.instances || 1));
+  const isReplicated = hasSetting(app, "replicaCommand");
+  // Starting a replicated service with one instance would drop its standbys.
+  const [text, setText] = useState(String(app.instances || (isReplicated ? "" : 1)));
   const to = /^\d+$/.test(text) ? Number(text) : NaN;
   const tasks = app.tasks ?? [];
   const fewer = app.instances - to;
-  const isSecondWriter = hasSetting(app, "backingService") && to > Math.max(app.instances, 1);
+  const isSecondWriter = hasSetting(app, "backingService") && !isReplicated && to > Math.max(app.instances, 1);
   return (
     <Ask
       title={`Scale ${app.id}`}

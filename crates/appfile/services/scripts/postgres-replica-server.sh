@@ -63,7 +63,8 @@ configure() {
             [ "$needed" -le "$(postgres -C "${limit%:*}")" ] || set -- "$@" -c "${limit%:*}=$needed"
         done
     fi
-    PGPASSWORD=$POSTGRES_PASSWORD "$entrypoint" postgres "$@" &
+    # A reload must not kill a server that has not set up its signal handlers yet.
+    (trap '' HUP && PGPASSWORD=$POSTGRES_PASSWORD exec "$entrypoint" postgres "$@") &
     server=$!
 }
 

@@ -31,10 +31,10 @@ follow() {
     if [ "$system" = 0 ]; then
         note 'waiting for the primary'
         return 1
-    elif [ ! -s "$PGDATA/PG_VERSION" ] || [ -e "$volume/rewinding" ]; then
+    elif [ ! -s "$PGDATA/PG_VERSION" ] || [ ! -s "$PGDATA/global/pg_control" ] || [ -e "$volume/rewinding" ]; then
         repair=copy
     elif ! has_data; then
-        note 'its volume has the data of another database'
+        note "its volume has another database; 'ekiden task kill --wipe' replaces it"
         return 1
     elif ! is_running && [ "$(grep -sc '' "$volume/crashes")" -ge 3 ] 2>/dev/null && reach_primary; then
         repair=copy
@@ -127,7 +127,11 @@ watch_standby() {
     # Replay pauses when the primary has raised a limit.
     restart) stop_server && is_applied='' && return ;;
     # A server that does not accept connections may be in a long recovery.
-    '') progress=$(control_data 'Minimum recovery ending location') patience=300 ;;
+    '')
+        progress=$(control_data 'Minimum recovery ending location') patience=300
+        # One that is past its recovery and still fails them is damaged.
+        ! pg_isready --quiet --host 127.0.0.1 || last_repair=rewind patience=5
+        ;;
     *) patience=3 ;;
     esac
     if [ "$progress" = "${last_progress:-}" ] && reach_primary; then stalls=$((stalls + 1)); else stalls=0; fi

@@ -41,9 +41,10 @@ user=
 [ -z "$NEW_PASSWORD" ] || user=$(user_of "$NEW_PASSWORD")
 read -r known_user 2>/dev/null <"$runtime/user" || :
 export NEW_PASSWORD
+errors=$runtime/errors.$$
 # A replication connection does not count toward max_connections, which the apps may have used up.
 sql --dbname 'dbname=postgres replication=database' --field-separator ' ' --set "user=$user" --set "known=${known_user:-}" \
-    --set "passwords=$passwords" --set "runtime=$runtime" 2>/dev/null <<'END' || :
+    --set "passwords=$passwords" --set "runtime=$runtime" 2>"$errors" <<'END' ||
 \set system 'mod(system_identifier + 18446744073709551616, 18446744073709551616)'
 SET statement_timeout = '3s';
 SET synchronous_commit = local;
@@ -73,4 +74,6 @@ SELECT NOT pg_is_in_recovery() AS is_primary, :'user' <> '' AND (:'user' <> :'kn
         FROM pg_control_system();
 \endif
 END
+    [ -n "${activity:-}" ] || sed -n 's/.*\(FATAL\|ERROR\): */activity /p' "$errors"
+rm "$errors"
 echo end

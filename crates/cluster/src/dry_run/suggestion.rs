@@ -106,7 +106,8 @@ pub fn for_missing(state: &State, app: &App, missing: u32, now: ClusterTime) -> 
         tried.push(Suggestion { fixes: vec![Fix::StopFirst], spec: stop_first });
     }
     let there = spec.instances.saturating_sub(missing);
-    if there > 0 {
+    // Fewer replicas would hide that a service cannot fail over.
+    if there > 0 && !spec.is_replicated() {
         let fewer = AppSpec { instances: there, ..spec.clone() };
         tried.push(Suggestion { fixes: vec![Fix::Instances(there, spec.instances)], spec: fewer });
     }

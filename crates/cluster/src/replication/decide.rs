@@ -20,7 +20,7 @@ const RESTART_MS: u64 = 12_000;
 /// How long after a failover the next one takes [`RESTART_MS`], unless the node is lost.
 const CALM_MS: u64 = 60_000;
 
-/// A primary on a lost node has failed after this long even if standbys hear from it, since clients may not reach it.
+/// A silent primary has failed after this long even if standbys hear from it, since clients may not reach it.
 /// It is also how long a switchover waits for the primary to shut down.
 const UNREACHABLE_MS: u64 = 30_000;
 
@@ -108,8 +108,9 @@ impl Monitor {
             .promotion
             .is_some_and(|last| last.cause == PromotionCause::Failover && now.since_ms(last.moment) < CALM_MS);
         let patience_ms = match (is_heard, is_lost) {
-            (true, false) => return None,
-            (true, true) => UNREACHABLE_MS,
+            // Its walsenders work, but it refuses the probe's connection, and so those of clients.
+            (true, false) if is_restarting && !is_repeated => RESTART_MS,
+            (true, _) => UNREACHABLE_MS,
             (false, false) if is_restarting || is_repeated => RESTART_MS,
             (false, false) => FAILOVER_MS,
             (false, true) => 0,

@@ -141,9 +141,10 @@ impl Monitor {
         Some(self.primary_server(replication)?.position.saturating_sub(replayed))
     }
 
-    /// Returns the end of the WAL on a replica's disk, if its server runs.
-    pub fn position(&self, volume: InstanceId) -> Option<u64> {
-        Some(self.report(volume)?.1.server.as_ref()?.position)
+    /// Returns the end of the WAL on a replica's disk, if its server runs. The primary reports more often than a standby.
+    pub fn position(&self, replication: &Replication, volume: InstanceId) -> Option<u64> {
+        let own = || Some(self.report(volume)?.1.server.as_ref()?.position);
+        self.standby(replication, volume).map(|standby| standby.flushed).or_else(own)
     }
 
     /// Returns what a replica is busy with, or why it has not reported.

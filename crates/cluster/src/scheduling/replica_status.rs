@@ -48,9 +48,20 @@ pub(crate) fn sentences(state: &State, app: &App) -> Vec<String> {
     }
     let behind = replication.standbys.difference(&replication.synchronous);
     let sentence = |standby: &InstanceId| {
-        format!("{id}: the standby on {} is not synchronous yet; see `ekiden service replicas {id}`", node(*standby))
+        let node = state.node(&state.reservation(*standby)?.node)?;
+        let name = node.id();
+        if running_instance(state, *standby).is_some() && !node.is_lost() {
+            return Some(format!(
+                "{id}: the standby on {name} is not synchronous yet; see `ekiden service replicas {id}`"
+            ));
+        }
+        node.cordon
+            .as_ref()
+            .map(|_| format!("{id}: the standby on {name} starts again after `ekiden node uncordon {name}`"))
     };
-    behind.filter(|standby| running_instance(state, **standby).is_some()).map(sentence).collect()
+    let is_serving = is_up(state, app, replication.primary);
+    let serving = is_serving.then(|| format!("{id}: the primary on {} accepts writes", node(replication.primary)));
+    serving.into_iter().chain(behind.filter_map(sentence)).collect()
 }
 
 /// Returns why the service waits for an operator, if it does.

@@ -69,6 +69,15 @@ fn primary_stays_while_its_standby_hears_from_it() {
 }
 
 #[test]
+fn primary_that_refuses_connections_is_replaced_although_it_streams() {
+    let mut world = with_replicas(2);
+    let primary = world.roles().primary;
+    world.databases.get_mut(&primary).unwrap().1.is_refusing = true;
+    let ms = world.run_until(|world| world.roles().primary != primary).unwrap();
+    assert!((9_000..15_000).contains(&ms), "{ms}");
+}
+
+#[test]
 fn lost_standby_stops_blocking_writes_and_is_replaced_on_a_free_node() {
     let mut world = with_replicas(2);
     let lost = standby(&world);

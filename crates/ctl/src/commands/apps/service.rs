@@ -4,7 +4,7 @@ mod catalog;
 mod connect;
 mod list;
 mod remove;
-mod replicas;
+pub(super) mod replicas;
 mod rotate;
 mod switchover;
 

@@ -87,10 +87,21 @@ async fn destroy(session: &mut Session<'_>, volume: &StoredVolume) -> Result<()>
 
 /// Waits until the app is healthy on its volumes and has left all others. Returns false on timeout.
 pub(crate) async fn wait_until_healthy(session: &mut Session<'_>, app: &str, timeout: Duration) -> Result<bool> {
+    wait_until_healthy_on(session, app, timeout, |_| true).await
+}
+
+/// The same for only some of the app's volumes.
+async fn wait_until_healthy_on(
+    session: &mut Session<'_>,
+    app: &str,
+    timeout: Duration,
+    matters: impl Fn(&StoredVolume) -> bool,
+) -> Result<bool> {
     let started = Instant::now();
     let mut progress = Progress::new(session, false);
     loop {
-        let volumes = fetch(session, app).await?.volumes;
+        let mut volumes = fetch(session, app).await?.volumes;
+        volumes.retain(&matters);
         let is_ready = |it: &StoredVolume| if it.status == "in-use" { it.healthy } else { it.instance.is_none() };
         let is_done = volumes.iter().all(is_ready);
         if is_done || started.elapsed() > timeout {

@@ -29,6 +29,8 @@ pub(super) struct Database {
     pub(super) bug: Option<Bug>,
     /// The commits on its disk. `None` until it has created or copied the database.
     pub(super) wal: Option<Vec<u64>>,
+    /// Its server fails every new connection, while the open ones go on.
+    pub(super) is_refusing: bool,
     /// The role in its volume, and the one before.
     role: Option<ReplicaRole>,
     previous_role: Option<ReplicaRole>,
@@ -121,7 +123,7 @@ impl Database {
 
     pub(super) fn report(&self, now: u64) -> ReplicaReport {
         let running = self.running.as_ref().filter(|(role, _)| role.duty != Duty::Stopped && self.wal.is_some());
-        let server = running.map(|(role, _)| {
+        let server = running.filter(|_| !self.is_refusing).map(|(role, _)| {
             let connected = self.flushed.iter().filter(|(_, (_, at))| now - at < TIMEOUT_MS);
             let standbys = connected.map(|(name, (position, _))| {
                 let flushed = *position as u64;

@@ -2,6 +2,7 @@
 
 use super::scale;
 use crate::client::session::Session;
+use crate::commands::apps::service::replicas;
 use crate::commands::change::{self, Accepted, Wait};
 use crate::error::Result;
 use crate::text;
@@ -14,9 +15,9 @@ pub struct Start {
     /// The app, such as /demo/web
     #[arg(value_parser = text::id)]
     pub(in crate::commands) id: String,
-    /// The desired number of instances
-    #[arg(default_value_t = 1, value_parser = text::instances, allow_negative_numbers = true)]
-    instances: u32,
+    /// The desired number of instances [default: 1, or all replicas of a service]
+    #[arg(value_parser = text::instances, allow_negative_numbers = true)]
+    instances: Option<u32>,
     /// Override a running deployment
     #[arg(long)]
     force: bool,
@@ -33,6 +34,11 @@ impl Start {
             let unchanged = Accepted::unchanged(info.app.id, result, in_progress);
             return change::finish(session, vec![unchanged], &self.wait).await;
         }
-        scale::scale_to(session, &self.id, self.instances, self.force, &self.wait).await
+        let is_replicated = wire::settings::from_labels(&info.app.labels).replica_command.is_set();
+        let instances = match self.instances {
+            None if is_replicated => replicas::count(session, &info.app.id).await?,
+            given => given.unwrap_or(1),
+        };
+        scale::scale_to(session, &self.id, instances, self.force, &self.wait).await
     }
 }

@@ -60,6 +60,12 @@ pub(super) async fn find(session: &Session<'_>, typed: &str) -> Result<Replicate
     })
 }
 
+/// Returns how many replicas a service has, or had when it was stopped.
+pub(crate) async fn count(session: &Session<'_>, id: &str) -> Result<u32> {
+    let service = fetch(session, id).await?.into_iter().find(|service| service.app == id);
+    Ok(service.map_or(1, |service| service.replicas.len() as u32))
+}
+
 pub(super) fn primary(service: &ReplicatedService) -> Option<&Replica> {
     service.replicas.iter().find(|replica| replica.role == "primary")
 }

@@ -8,6 +8,7 @@ use crate::harness::wait::print_measurement;
 use crate::harness::{eventually, seconds};
 use crate::lab::{N, lab_command};
 use serde_json::json;
+use std::ops::RangeInclusive;
 
 #[test]
 #[ignore = "needs the lab hosts and disrupts them: make replicas"]
@@ -27,6 +28,8 @@ fn operations_keep_every_row() {
     step("switchover", &|| shop.switch_over());
     step("no servers", &|| shop.stop_all_servers(&clients));
     step("lost standby", &|| shop.replace_a_lost_standby());
+    step("damaged primary", &|| shop.damage_the_primary());
+    step("stop and start", &|| shop.stop_and_start());
     step("change of mem", &|| shop.change_mem_and_settings());
     step("second standby", &|| shop.deploy(json!({ "replicas": 3, "mem": "600MiB" }), 1));
     step("patching all hosts", &|| (1..=N).for_each(|host| shop.patch(host)));
@@ -79,6 +82,20 @@ impl Shop<'_> {
         });
         lab_command(&format!("on {lost}"));
         self.await_standbys(1);
+    }
+
+    /// The server keeps running and streaming, but fails every new connection.
+    fn damage_the_primary(&self) {
+        let host = self.primary();
+        self.in_container(DB, &["rm", "-r", "/pgdata/data/base", "/pgdata/data/global"], host..=host);
+        eventually("a standby takes over", seconds(60), || (self.primary() != host).then_some(()).ok_or("not yet"));
+        self.await_standbys(1);
+    }
+
+    fn stop_and_start(&self) {
+        self.operator.run(&format!("ekiden app stop {DB} --wait"));
+        self.operator.run(&format!("ekiden app start {DB} --wait"));
+        assert_eq!(self.hosts_of("synchronous").len(), 1);
     }
 
     /// A standby must get the primary's settings, and start although its own limits were lower.
@@ -150,13 +167,18 @@ impl Shop<'_> {
         self.read_from_the_standby();
     }
 
-    /// Runs a command in the app's container.
     fn in_web(&self, command: &[&str]) -> String {
+        self.in_container("/shop/web", command, 1..=N)
+    }
+
+    /// Runs a command in an app's container on one of these hosts.
+    fn in_container(&self, app: &str, command: &[&str], hosts: RangeInclusive<u64>) -> String {
         let find = |host| {
-            let ids = self.hosts.lab.docker(host, &["ps", "--quiet", "--filter", "label=ekiden.app=/shop/web"]);
+            let ids = self.hosts.lab.docker(host, &["ps", "--quiet", "--filter", &format!("label=ekiden.app={app}")]);
             Some((host, ids.lines().next()?.to_owned()))
         };
-        let (host, container) = eventually("the app runs", seconds(60), || (1..=N).find_map(find).ok_or("it does not"));
+        let (host, container) =
+            eventually("the app runs", seconds(60), || hosts.clone().find_map(find).ok_or("it does not"));
         self.hosts.lab.docker(host, &[&["exec", container.as_str()], command].concat()).trim().to_owned()
     }
 }
