@@ -2,7 +2,7 @@
 
 use crate::state::State;
 use crate::state::replicas::{is_up, running_instance};
-use model::{App, InstanceId, Replication, ReplicationPhase};
+use model::{App, Health, InstanceId, Replication, ReplicationPhase};
 
 /// Why a service has no primary, if the leader cannot choose one without risking acknowledged commits.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +50,13 @@ pub(crate) fn sentences(state: &State, app: &App) -> Vec<String> {
     let sentence = |standby: &InstanceId| {
         let node = state.node(&state.reservation(*standby)?.node)?;
         let name = node.id();
-        if running_instance(state, *standby).is_some() && !node.is_lost() {
+        if node.is_lost() {
+            let delay_s = app.current.spec.policy.settings.replace_after_s();
+            return Some(format!(
+                "{id}: the standby on {name} is replaced on a free node once {name} has been lost for {delay_s} s"
+            ));
+        }
+        if running_instance(state, *standby).is_some() {
             return Some(format!(
                 "{id}: the standby on {name} is not synchronous yet; see `ekiden service replicas {id}`"
             ));
@@ -98,5 +104,7 @@ fn is_primary_gone(state: &State, app: &App, replication: &Replication) -> bool 
     let Some(volume) = state.reservation(replication.primary).filter(|volume| volume.is_active()) else { return true };
     let cannot_start =
         |node: &model::Node| node.is_lost() || (!node.is_schedulable() && state.volume_user(volume).is_none());
-    state.node(&volume.node).is_none_or(|node| cannot_start(node)) || state.has_disappeared(app, volume)
+    state.node(&volume.node).is_none_or(|node| cannot_start(node))
+        || state.has_disappeared(app, volume)
+        || state.volume_user(volume).is_some_and(|instance| instance.health == Health::Unhealthy)
 }

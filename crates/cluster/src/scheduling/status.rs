@@ -6,6 +6,7 @@ use crate::scheduling::launch_hold::LaunchHold;
 use crate::scheduling::place::{PlacementRules, Reason};
 use crate::scheduling::replica_status;
 use crate::scheduling::{pull_first, rollout};
+use crate::state::replicas::is_up;
 use crate::state::{State, Tally};
 use model::{App, ClusterTime, Failure, Instance, StartFailureCause, Streak, TerminationKind, Timestamp};
 use std::collections::BTreeMap;
@@ -89,7 +90,8 @@ pub const RULES: [Rule; 10] = [
     Rule {
         word: StatusKind::Lost,
         description: "fewer instances are healthy than desired, and some are on lost nodes",
-        matches: |it| it.serving < it.wanted && it.n_lost > 0,
+        // A replicated service whose primary runs is only degraded.
+        matches: |it| it.serving < it.wanted && it.n_lost > 0 && !it.has_primary(),
     },
     Rule {
         word: StatusKind::CrashLooping,
@@ -210,6 +212,10 @@ impl<'a> Facts<'a> {
             failing: app.status_history.failing(now).filter(|_| wanted > 0),
             delayed_until: is_delayed.then_some(app.backoff.until),
         }
+    }
+
+    fn has_primary(&self) -> bool {
+        self.app.replication.as_ref().is_some_and(|roles| is_up(self.state, self.app, roles.primary))
     }
 
     fn has_lost_volume(&self) -> bool {

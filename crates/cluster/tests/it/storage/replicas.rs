@@ -83,6 +83,9 @@ fn lost_standby_stops_blocking_writes_and_is_replaced_on_a_free_node() {
     let lost = standby(&world);
     world.cut_power(world.host_of(lost));
     assert!(time_to_commit(&mut world).unwrap() < 8_000);
+    world.run(6_000);
+    let status = scheduling::status::of(&world.cluster.state, world.cluster.app(DB), world.cluster.state.moment());
+    assert_eq!((status.word.name(), &*status.reason), ("degraded", "1 of 2 in sync"));
     world.settle();
     assert!(standby(&world) != lost && retained(&world.cluster) == [lost]);
     let data_id = |volume| world.cluster.state.data_id(volume);

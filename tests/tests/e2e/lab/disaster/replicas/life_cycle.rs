@@ -38,6 +38,7 @@ fn operations_keep_every_row() {
     drop(clients);
     shop.import_a_snapshot();
     shop.force_a_standby_that_is_behind();
+    shop.restore_across_a_failover();
     shop.rotate_without_a_gap();
     shop.await_green_status();
 }
@@ -149,6 +150,27 @@ impl Shop<'_> {
         lab_command(&format!("on {primary}"));
         self.await_standbys(1);
         assert!(self.operator.run(&format!("ekiden volume list {DB} -o json")).contains("forced-switchover"));
+    }
+
+    /// The only base backup is from the host that crashes, so the restore must follow two timelines.
+    fn restore_across_a_failover(&self) {
+        self.deploy(json!({ "replicas": 2, "backup": { "continuous": true } }), 1);
+        eventually("the window opens", seconds(120), || {
+            let listed = self.operator.read(&format!("ekiden data list {DB} 2>&1"));
+            if listed.contains("any time from") { Ok(()) } else { Err(listed) }
+        });
+        let (clients, lost) = (Clients::start(), self.primary());
+        lab_command(&format!("crash {lost}"));
+        clients.check();
+        drop(clients);
+        let sql = |sql: &str| query(&url(self.primary()), sql).unwrap();
+        let before = sql("SELECT count(*) FROM commits");
+        sql("SELECT pg_sleep(1.1)");
+        let dropped = sql("DROP TABLE commits; SELECT now() - interval '1 s'");
+        self.operator.run(&format!("ekiden data import {DB} --at '{}'", dropped.lines().last().expect("a time")));
+        assert_eq!(sql("SELECT count(*) FROM commits"), before);
+        lab_command(&format!("on {lost}"));
+        self.await_standbys(1);
     }
 
     fn rotate_without_a_gap(&self) {
