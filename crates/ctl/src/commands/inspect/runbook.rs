@@ -42,7 +42,7 @@ const PAGES: &[Page] = pages! {
     EkidenRouteCertificateExpiring EkidenRouteCertificateFailing
     EkidenDataBackupFailing EkidenWalArchiveFailing EkidenDataBackupOnNode
     EkidenDataBackupVerificationFailed EkidenDataBackupUnverified
-    EkidenVolumeNearlyFull EkidenVolumeDiskNearlyFull EkidenReplicaOutOfSync
+    EkidenReplicaOutOfSync EkidenVolumeNearlyFull EkidenVolumeDiskNearlyFull
 };
 
 impl Page {
