@@ -84,7 +84,9 @@ impl Clients {
     pub(super) fn check(&self) -> (usize, usize) {
         self.await_commit(now_ms());
         let commits = self.all();
-        let read = || (1..=N).find_map(|host| query(&url(host), "SELECT key FROM commits").ok());
+        // The insert cannot commit on a former primary, which may still respond to reads.
+        let sql = "INSERT INTO commits VALUES (gen_random_uuid()); SELECT key FROM commits";
+        let read = || (1..=N).find_map(|host| query(&url(host), sql).ok());
         let rows = eventually("the rows are read", seconds(60), || read().ok_or("no host responds"));
         let stored: BTreeSet<&str> = rows.lines().collect();
         let lost: Vec<&Commit> = commits.iter().filter(|commit| !stored.contains(commit.key.as_str())).collect();
