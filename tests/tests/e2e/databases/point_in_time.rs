@@ -131,4 +131,13 @@ fn a_dropped_table_is_restored_to_the_second_before() {
     deploy(&other, true);
     other.exits(0, &["data", "import", DB, "--at", &during_outage, "--yes"]);
     assert_eq!(sql(&other, DB, "SELECT count(*) FROM later"), "1");
+
+    // An emptied store, such as an unmounted share, gets a new base backup.
+    wait_for_status(&other, "ok");
+    fs::rename(&archives, &away).expect("empty the store");
+    sql(&other, DB, "INSERT INTO later DEFAULT VALUES; SELECT pg_switch_wal()");
+    eventually("the store has a base backup", seconds(60), || {
+        let bases = stdout_of("find", &[options[1], "-ignore_readdir_race", "-path", "*/_wal/*.tar.zst"]);
+        if bases.is_empty() { Err("it has none") } else { Ok(()) }
+    });
 }

@@ -74,6 +74,17 @@ struct Known {
     listed: Instant,
     /// When the window must be extended again.
     due: Instant,
+    /// The time of the summary that it saved last.
+    saved: Option<Timestamp>,
+}
+
+impl Known {
+    /// Returns whether the store lacks the last summary, as one that was emptied or replaced does.
+    async fn is_outdated(&self) -> Result<bool, String> {
+        let Some(saved) = self.saved else { return Ok(false) };
+        let summaries = self.archive.summaries_of_app().await?;
+        Ok(!summaries.iter().any(|summary| summary.archive == self.archive.id && summary.updated == saved))
+    }
 }
 
 struct BaseFailure {
@@ -237,6 +248,9 @@ impl Archiver {
             self.known = Some(known);
             return Ok(Round::Done);
         }
+        if known.is_outdated().await? {
+            return Ok(Round::Unfinished);
+        }
         let has_caught_up = current.number.saturating_sub(first) <= SEGMENTS_PER_ROUND;
         let mut next = current.number.min(first + SEGMENTS_PER_ROUND);
         let mut copied = self.copy_segments(&mut known, first..next, None).await?;
@@ -270,6 +284,7 @@ impl Archiver {
             spans: known.catalog.spans(idle),
         };
         known.archive.save_summary(&summary).await?;
+        known.saved = Some(summary.updated);
         self.server.release(summary.position).await?;
         self.status.send_modify(|own| {
             own.backlog_bytes = status.position.saturating_sub(summary.position);
@@ -303,7 +318,7 @@ impl Archiver {
             archive.put(&object, history.text.as_bytes()).await?;
             catalog.history = history;
         }
-        Ok(Some(Known { archive, catalog, listed: Instant::now(), due: Instant::now() }))
+        Ok(Some(Known { archive, catalog, listed: Instant::now(), due: Instant::now(), saved: None }))
     }
 
     /// Starts a new archive for data that has diverged from its own, as when a user returns to an older copy of a
