@@ -249,9 +249,24 @@ fn with_app_state(error: Error, import: &v3::Import, is_healthy: bool) -> Error 
 }
 
 fn time(typed: &str) -> Result<String, &'static str> {
-    wire::time::normalize(typed).ok_or("use a time with its UTC offset, such as 2026-12-24T13:05:00Z")
+    // PostgreSQL's log and Git put a space before the offset.
+    let joined = typed.replace(" UTC", "Z").replace(" +", "+").replace(" -", "-");
+    wire::time::normalize(&joined).ok_or("use a time with its UTC offset, such as 2026-12-24T13:05:00Z")
 }
 
 fn path(app: &str) -> String {
     format!("/v3/imports{app}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::time;
+
+    #[test]
+    fn a_time_is_accepted_as_other_programs_print_it() {
+        for typed in ["2026-12-24 13:05:00 UTC", "2026-12-24 15:05:00 +0200", "2026-12-24 08:05:00 -05:00"] {
+            assert_eq!(time(typed).as_deref(), Ok("2026-12-24T13:05:00.000Z"), "{typed}");
+        }
+        assert!(time("2026-12-24 13:05:00").is_err());
+    }
 }
