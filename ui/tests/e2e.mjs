@@ -503,7 +503,7 @@ await test("snapshots are listed, and one can be removed", async () => {
   await takeSnapshot("/kept/db", "kept-db");
   const { id } = (await api("GET", "/v3/data")).json.snapshots[0];
   await page.reload();
-  await page.getByRole("row", { name: /^\/kept-db manual \/kept\/db \d+ s ago .* MiB ready / }).waitFor();
+  await page.getByRole("row", { name: /^\/kept-db manual \/kept\/db \d+ s ago .* MiB incremental ready / }).waitFor();
   await page.getByRole("link", { name: "/kept/db" }).click();
   await status(page, "Running");
   await page.getByRole("link", { name: "Snapshots of this app" }).click();

@@ -6,7 +6,10 @@ use model::InstanceId;
 use model::catalog::format_agent_id;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use tokio::time::Instant;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Paused instances (`None`) and recently resumed ones, with the time of resumption.
 #[derive(Debug, Default)]
@@ -39,7 +42,7 @@ impl PausedContainer<'_> {
         let Self { docker, instance, name } = self;
         while let Err(error) = docker.thaw(&name).await {
             tracing::warn!(%instance, %error, "cannot unpause container; retrying");
-            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+            sleep(RETRY_DELAY).await;
         }
         docker.inner.paused.lock().insert(instance, Some(Instant::now()));
     }
@@ -64,6 +67,21 @@ impl Docker {
     /// Returns whether an instance was paused at any time since `begun`, which invalidates a check result.
     pub(crate) fn was_paused_since(&self, instance: InstanceId, begun: Instant) -> bool {
         self.inner.paused.lock().get(&instance).is_some_and(|it| it.is_none_or(|it| it >= begun))
+    }
+
+    /// Repeats a request that Docker refuses while a snapshot pauses the instance.
+    pub(super) async fn between_pauses<T, F: Future<Output = Result<T, Error>>>(
+        &self,
+        instance: InstanceId,
+        request: impl Fn() -> F,
+    ) -> Result<T, Error> {
+        loop {
+            let begun = Instant::now();
+            match request().await {
+                Err(Error::Refused { .. }) if self.was_paused_since(instance, begun) => sleep(RETRY_DELAY).await,
+                result => return result,
+            }
+        }
     }
 
     /// Unpauses all containers that an earlier process of this agent left paused.

@@ -2,6 +2,7 @@
 
 use super::project::Project;
 use crate::harness::cluster::{list, text};
+use crate::harness::ekiden::run_cli_in;
 use crate::harness::{eventually, seconds};
 use serde_json::Value;
 
@@ -89,7 +90,12 @@ fn keeps_its_data(client: &Client) {
 
     project.deploy(0, &file(""));
     let connect = [&["service", "connect", "store", "--"], client.connect].concat();
-    assert_eq!(project.exits(0, &connect).out.trim(), "42", "dropping `use` keeps the data");
+    // A backup can pause the container just as Docker starts the command.
+    eventually("dropping `use` keeps the data", seconds(60), || {
+        let attempt = run_cli_in(&project.dev.cluster(), &project.dev.scratch.path(""), &connect);
+        assert!(!attempt.err.contains("unpause the container"), "the command waits for a backup: {attempt:?}");
+        if attempt.out.trim() == "42" { Ok(()) } else { Err(format!("{attempt:?}")) }
+    });
     project.run("service remove store --destroy-data --yes --wait --timeout 3m");
     project.deploy(0, &file_with(client.kind, ""));
     assert_eq!(project.shell(CLIENT, &client.read), "");
