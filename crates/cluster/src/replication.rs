@@ -46,7 +46,7 @@ pub fn role(app: &App, replication: &Replication, volume: InstanceId) -> Option<
     Some(role)
 }
 
-/// Returns the step that the leader would take if every replica that is up did at once what it is told.
+/// Returns the step that the leader would take if every running replica applied its role immediately.
 pub(crate) fn expected_step(state: &State, app: &App) -> Option<ReplicationStep> {
     let replication = app.replication.as_deref().filter(|roles| is_up(state, app, roles.primary))?;
     match replication.phase {

@@ -58,8 +58,8 @@ pub fn service(state: &State, app: &App) -> Service {
 
 /// Returns the roles of a replicated service's instances. Its read-only port follows its `first_port`.
 fn replicas(state: &State, app: &App, first_port: u16) -> Option<Replicas> {
-    let nobody = Replicas { read_port: first_port.wrapping_add(1), ..Replicas::default() };
-    let Some(roles) = &app.replication else { return app.is_replicated().then_some(nobody) };
+    let unassigned = Replicas { read_port: first_port.wrapping_add(1), ..Replicas::default() };
+    let Some(roles) = &app.replication else { return app.is_replicated().then_some(unassigned) };
     let holder = |volume: InstanceId| state.reservation(volume).filter(|volume| volume.is_active())?.holder;
     // Clients would keep their connections to a primary that is still read-only.
     let primary = holder(roles.primary).filter(|_| roles.phase != ReplicationPhase::Promoting);
@@ -68,7 +68,7 @@ fn replicas(state: &State, app: &App, first_port: u16) -> Option<Replicas> {
     if readers.is_empty() {
         readers.extend(primary);
     }
-    Some(Replicas { epoch: roles.epoch, primary, readers, ..nobody })
+    Some(Replicas { epoch: roles.epoch, primary, readers, ..unassigned })
 }
 
 /// Returns the instances that may receive traffic.

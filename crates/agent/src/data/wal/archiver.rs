@@ -41,7 +41,7 @@ const STANDBY_BYTES_MAX: u64 = 1 << 30;
 
 pub(super) const FLUSHES_MAX: usize = 16;
 
-/// A request for a round, which is answered after it.
+/// A request for a round. It gets its response when the round ends.
 pub(super) type Flush = oneshot::Sender<()>;
 
 /// The settings of an app with continuous backups.
