@@ -12,7 +12,7 @@ mod values;
 pub use declaration::{Declaration, Entry, Kind, Setting, SettingProblem, SettingsTable};
 pub use dropped::{DROPPED_REPORTED_MS, Dropped, removed_labels};
 pub use labels::{LABEL_PREFIX, Labels, ROUTE_LABEL_PREFIX, ROUTES_MAX, Target, route_label, split_numbered};
-pub use values::{OnNodeLoss, SettingValue, TlsMode, Verify, Words};
+pub use values::{OnNodeLoss, RuntimeEnv, SettingValue, TlsMode, Verify, Words};
 
 use crate::gateway::AppProtocol;
 use crate::{AppId, CronExpression, SnapshotName, Zone};
@@ -41,6 +41,12 @@ declare! {
         drain_timeout_s: u64 { key: "drainTimeout", label: "EKIDEN_DRAIN_TIMEOUT", kind: DRAIN_SECONDS, default: "30" },
         /// How long to wait before the stop signal, so that another proxy notices.
         stop_delay_s: u64 { key: "stopDelay", label: "EKIDEN_STOP_DELAY", kind: DRAIN_SECONDS, default: "0" },
+        /// `port` sets `PORT` to the first container port, `marathon` sets `HOST` and `PORT` to the node's address and
+        /// port, and `none` sets neither. Defaults to `port` in a version 2 file, and otherwise to `marathon`.
+        runtime_env: RuntimeEnv {
+            key: "runtimeEnv", label: "EKIDEN_RUNTIME_ENV",
+            kind: Kind::Choice(&["port", "marathon", "none"]), requires: 12
+        },
 
         /// The deployment fails if it makes no progress for this long; 0 disables the deadline.
         deadline_s: u64 { key: "update.deadline", label: "EKIDEN_DEPLOYMENT_DEADLINE", kind: ANY_SECONDS },

@@ -100,6 +100,38 @@ impl SettingValue for OnNodeLoss {
     }
 }
 
+/// What an instance gets in the variables `HOST` and `PORT`, unless its definition sets them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum RuntimeEnv {
+    /// The node's address and the first port on the node.
+    #[default]
+    Marathon,
+    /// The first port in the container, and no `HOST`.
+    Port,
+    /// Neither, so the image's values apply.
+    None,
+}
+
+impl SettingValue for RuntimeEnv {
+    fn parse(text: &str) -> Result<Self, String> {
+        match text {
+            "marathon" => Ok(Self::Marathon),
+            "port" => Ok(Self::Port),
+            "none" => Ok(Self::None),
+            _ => Err("must be 'port', 'marathon' or 'none'".to_owned()),
+        }
+    }
+
+    fn format(&self) -> String {
+        match self {
+            Self::Marathon => "marathon",
+            Self::Port => "port",
+            Self::None => "none",
+        }
+        .to_owned()
+    }
+}
+
 /// How often backups are verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verify {
