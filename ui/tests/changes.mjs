@@ -217,7 +217,7 @@ browserTest("unsaved edits survive navigation and a concurrent change, and a rel
   assert.equal(await field(page, "Environment").inputValue(), 'A="not closed yet');
   await append(field(page, "Environment"), '"');
 
-  await page.getByRole("link", { name: "Nodes" }).click();
+  await page.getByRole("link", { name: "Cluster" }).click();
   const asked = page.waitForEvent("dialog").then((it) => it.dismiss().then(() => it.type()));
   await page.evaluate(() => void setTimeout(() => location.reload()));
   assert.equal(await asked, "beforeunload");
@@ -395,6 +395,10 @@ browserTest("volumes are listed, retained after a delete, restored, and destroye
   await dialog.getByText("is kept for 7 days").waitFor();
   await assertAccessible(page);
   await confirm("Delete");
+  const deleted = page.locator(".deed", { hasText: `Delete ${id}: succeeded` });
+  await deleted.waitFor();
+  // A notice expires by itself.
+  await deleted.waitFor({ state: "detached" });
   await page.getByRole("link", { name: "Volumes", exact: true }).click();
   await row("retained").getByRole("button", { name: /^Restore/ }).click();
   await dialog.getByText(`${id} is created again`).waitFor();
@@ -408,6 +412,6 @@ browserTest("volumes are listed, retained after a delete, restored, and destroye
   await dialog.getByLabel("Destroy the data now").check();
   await dialog.getByText("The data in 1 volume is destroyed immediately").waitFor();
   await confirm("Delete and destroy data");
-  await page.locator(".deed", { hasText: `Delete ${id}: succeeded` }).nth(1).waitFor();
+  await deleted.waitFor();
   assert.deepEqual(await volumes(), []);
 });

@@ -17,7 +17,9 @@ const app = (fields = {}) => ({ id: "/a", instances: 2, tasksStaged: 0, tasksRun
 
 test("instances of one deployment are told apart by their short names", () => {
   const three = [0, 1, 2].map((n) => it.short(`shop_web.11cf932e-3248-8000-8000-0000a000000${n}`));
-  assert.deepEqual(three, ["…a0000000", "…a0000001", "…a0000002"]);
+  assert.deepEqual(three, ["a0-0", "a0-1", "a0-2"]);
+  assert.equal(it.short("8eeaf970-a8be-8000-8000-000290000000"), "290-0");
+  assert.equal(it.short("0123456789abcdef0123"), "…89abcdef0123");
 });
 
 test("what the server says of an app does not name it again on its own page", () => {
@@ -184,7 +186,7 @@ test("measurements become lines with gaps, and what is not counted none", () => 
   assert.deepEqual([cores.title, cores.times.length, cores.lines[0].values], ["CPU cores", 4, [0.5, null, null, 1]]);
   assert.deepEqual(memory.lines.map((line) => [line.name, line.isBound, line.values[0]]), [["used", false, 32 << 20], ["limit", true, 64 << 20]]);
   assert.deepEqual(others, []);
-  assert.deepEqual(it.charts(stats, true).map((one) => one.lines.map((line) => [line.name, line.values])), [[["…10000001 on n1", [null, null, null, 0.25]]]]);
+  assert.deepEqual(it.charts(stats, true).map((one) => one.lines.map((line) => [line.name, line.values])), [[["10-1 on n1", [null, null, null, 0.25]]]]);
   assert.deepEqual(it.failures(stats).map((mark) => mark.what), ["out of memory"]);
   assert.equal(it.gist(stats), "2 instances use 1 of 2 reserved cores and 64 MiB of memory.");
   assert.equal(it.gist({ ...stats, total: [] }), "No measurements in this period.");

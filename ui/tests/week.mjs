@@ -244,7 +244,8 @@ const steps = {
     await notice("Deploy 2 apps: succeeded");
     await logged("/shop/worker", "url=redis://");
 
-    await menu("Services");
+    await menu("Apps");
+    await tab("Services");
     await row(/^\/shop\/cache redis:7 Running \/shop\/worker not scheduled/).waitFor();
     await click(page, "Rotate password of /shop/cache");
     await confirm("Rotate");
@@ -254,13 +255,15 @@ const steps = {
   },
 
   async "a scheduled job is created and run"() {
-    await menu("Jobs");
+    await menu("Apps");
+    await tab("Jobs");
     await follow(page, "New job");
     await field(page, "Schedule").waitFor();
     await fill({ ID: "/shop/report", Image: IMAGE, Command: "echo a report", Schedule: "30 3 1 1 *", CPUs: "0.01", "Memory, MiB": "16" });
     await click(page, "Create /shop/report");
     await notice("Create /shop/report: succeeded");
-    await menu("Jobs");
+    await menu("Apps");
+    await tab("Jobs");
     await click(page, "Run now: /shop/report");
     await click(dialog, "Run now");
     await notice("Run /shop/report now: succeeded");
@@ -280,7 +283,7 @@ const steps = {
     await logged("/shop/db", "rows=1");
     await click(page, "Take snapshot");
     await confirm("Take snapshot");
-    await notice("Take a snapshot of /shop/db: started");
+    await notice("Take a snapshot of /shop/db: succeeded");
     await row(/^\/shop\/db .* ready/).waitFor();
     assert.equal(await page.getByRole("button", { name: /^Remove/ }).count(), 0, "only operators can remove snapshots");
 
@@ -290,6 +293,7 @@ const steps = {
     await click(page, /^Restore \/shop\/db/);
     await dialog.getByLabel("To confirm, type").fill("/shop/db");
     await confirm("Replace data");
+    await notice("Restore /shop/db: succeeded");
     await page.getByText("Restore succeeded").waitFor();
     await row(/retained/).waitFor();
     const [{ id }] = (await stored("/shop/db")).tasks;

@@ -53,8 +53,11 @@ export const figure = (it: number): string => (it >= 100 ? Math.round(it) : Math
 /** `1 instance`, `2 instances`. */
 export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`;
 
-/** The end of an id, by which people tell ids apart: its last block holds which entry of the log made it, and which of many. */
-export const short = (id: string): string => `…${id.slice(-12).replace(/^0+/, "")}`;
+/** Shortens an ID to its last block, without the padding: `…-000934000001` becomes `934-1`. IDs of other forms keep their end. */
+export function short(id: string): string {
+  const block = /-([0-9a-f]{6})([0-9a-f]{6})$/.exec(id);
+  return block ? block.slice(1).map((it) => it.replace(/^0+(?=.)/, "")).join("-") : `…${id.slice(-12)}`;
+}
 
 /** A server message with its amounts in the units that the UI uses, and its placement filters in words. */
 export const withUnits = (text: string): string => text

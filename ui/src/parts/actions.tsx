@@ -17,25 +17,35 @@ import { ScalingNote, VolumeFate, hasPersistentVolume } from "./data-loss.tsx";
 import { TextInput } from "./input.tsx";
 import { Cli, Dialog } from "./parts.tsx";
 import { hasSetting, setting } from "../lib/settings.ts";
+import type { Outcome } from "../lib/notices.ts";
 
 /** Something that was done, and how it goes on. */
 export interface Deed {
   key: number;
   what: string;
   deployment?: string;
-  /** What came of it where no deployment tells. */
-  said?: string;
+  /** The result of an action that has no deployment. */
+  result?: Outcome;
+  /** Reads the outcome of an action that continues without a deployment. */
+  follow?: () => Promise<Outcome>;
 }
 
 /** What was done on this page. */
 export const deeds = signal<Deed[]>([]);
 let n = 0;
 
-/** Tells of something that was done. */
-export function done(what: string, deployment?: string, said?: string): void {
-  const deed: Deed = { key: ++n, what, ...(deployment === undefined ? {} : { deployment }), ...(said === undefined ? {} : { said }) };
-  deeds.value = [...deeds.value.slice(-3), deed];
+/** The page follows at most this many actions. */
+const DEEDS_MAX = 4;
+
+function notify(deed: Omit<Deed, "key">): void {
+  deeds.value = [...deeds.value, { ...deed, key: ++n }].slice(-DEEDS_MAX);
 }
+
+/** Reports an action that started a deployment, or that has finished with the result `said`. */
+export const done = (what: string, deployment?: string, said = "done"): void => notify(deployment === undefined ? { what, result: { tone: "ok", word: said } } : { what, deployment });
+
+/** Reports an action that failed outside a dialog. */
+export const failed = (what: string, error: unknown): void => notify({ what, result: { tone: "bad", word: error instanceof ApiError ? summarize(error) : `${error}` } });
 
 /** Takes a notice away. */
 export function dismiss(key: number): void {
@@ -65,6 +75,8 @@ interface Asked {
   dismiss?: string;
   /** What the notice says if no deployment follows. */
   result?: string;
+  /** Reads the outcome, if the action continues without a deployment. */
+  follow?: () => Promise<Outcome>;
   danger?: boolean;
   line: (force: boolean) => string;
   run: (force: boolean) => Promise<string | undefined>;
@@ -73,7 +85,7 @@ interface Asked {
 }
 
 /** Asks, does it, and says what went wrong beside what was asked. */
-export function Ask({ title, verb, dismiss = "Cancel", result = "done", danger, line, run, ready = true, children }: Asked) {
+export function Ask({ title, verb, dismiss = "Cancel", result, follow, danger, line, run, ready = true, children }: Asked) {
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError>();
   const held = (error?.deployments.length ?? 0) > 0;
@@ -84,7 +96,8 @@ export function Ask({ title, verb, dismiss = "Cancel", result = "done", danger, 
     try {
       const deployment = await run(held);
       close();
-      done(title, deployment, deployment === undefined ? result : undefined);
+      if (follow) notify({ what: title, follow });
+      else done(title, deployment, result);
     } catch (caught) {
       if (!(caught instanceof ApiError)) throw caught;
       setError(caught);
@@ -355,7 +368,7 @@ export async function resetDelay(id: string): Promise<void> {
     done(`Retry ${id}`, undefined, "backoff reset");
     touch(id);
   } catch (error) {
-    if (error instanceof ApiError) done(`Retry ${id}`, undefined, error.message);
+    if (error instanceof ApiError) failed(`Retry ${id}`, error);
     else throw error;
   }
 }
@@ -382,7 +395,7 @@ const whole = async (id: string): Promise<App> => app(id) ?? (await ask<AppSingl
 /** What can be done to an app now, in the CLI's words. */
 export function verbs({ id, instances, job }: AppSummary): { name: string; line: string; run: () => void }[] {
   const on = (act: (it: App) => void) => (): void => {
-    whole(id).then(act, (error: unknown) => done(id, undefined, `${error instanceof Error ? error.message : error}`));
+    whole(id).then(act, (error: unknown) => failed(id, error));
   };
   return [
     ...(job ? [] : [{ name: "Scale", line: cli.scale(id, "N"), run: on(scale) }, { name: "Restart", line: cli.restart(id), run: on(restart) }]),

@@ -6,34 +6,15 @@ import type { AppInstances } from "../api/types.ts";
 import { type Said, type Tone, said, tone } from "../status.ts";
 import { brief, type Difference } from "../lib/diff.ts";
 import { ago } from "../lib/format.ts";
+import { Icon, type IconName } from "../kit/icon.tsx";
 
-const PATHS: Record<string, string> = {
-  ok: "M3 8.500 6.500 12 13 4.500",
-  bad: "M4 4l8 8M12 4l-8 8",
-  warn: "M8 3v6M8 12v.5",
-  info: "M13 8a5 5 0 1 1-1.500-3.500M13 2v3h-3",
-  wait: "M8 4v4l2.500 2M8 1.500a6.500 6.500 0 1 1 0 13 6.500 6.500 0 0 1 0-13",
-  mute: "M5.500 3v10M10.500 3v10",
-  down: "M8 2v9M4 8l4 4 4-4",
-  search: "M7 2.500a4.500 4.500 0 1 1 0 9 4.500 4.500 0 0 1 0-9M10.500 10.500 14 14",
-  right: "M6 3l5 5-5 5",
-  menu: "M2.500 4h11M2.500 8h11M2.500 12h11",
-  user: "M8 2.500a2.750 2.750 0 1 1 0 5.500 2.750 2.750 0 0 1 0-5.500M2.750 14a5.250 4 0 0 1 10.500 0",
-  lock: "M4 7.500h8v6H4zM5.500 7.500V5a2.500 2.500 0 0 1 5 0v2.500",
-};
-
-/** A sign; the word beside it says the same. */
-export const Icon = ({ name }: { name: string }) => (
-  <svg class="icon" width="14" height="14" viewBox="0 0 16 16" aria-hidden="true" focusable="false">
-    <path d={PATHS[name] ?? ""} fill="none" stroke="currentColor" stroke-width="1.8" stroke-linecap="round" stroke-linejoin="round" />
-  </svg>
-);
+export { Icon };
 
 /** A state: colour, sign and word. */
-export const Chip = ({ tone, icon, children }: { tone: Tone; icon?: string; children: ComponentChildren }) => (
+export const Chip = ({ tone, icon, children }: { tone: Tone; icon?: IconName; children: ComponentChildren }) => (
   <span class={`chip ${tone}`}>
     <Icon name={icon ?? tone} />
-    {children}
+    <span>{children}</span>
   </span>
 );
 
@@ -95,7 +76,7 @@ export function Copy({ text, what }: { text: string; what: string }) {
   }, [said]);
   const copy = async (): Promise<void> => say((await toClipboard(text)) ? "Copied" : "Select and copy");
   return (
-    <button type="button" class="small" aria-label={said === "Copy" ? `Copy ${what}` : said} onClick={() => void copy()}>
+    <button type="button" class="small quiet" aria-label={said === "Copy" ? `Copy ${what}` : said} onClick={() => void copy()}>
       {said}
     </button>
   );
@@ -115,11 +96,13 @@ async function toClipboard(text: string): Promise<boolean> {
   return done;
 }
 
+/** Text that wraps between words, and within a word only if it is longer than a line. */
+export const Words = ({ text }: { text: string }) => <>{text.split(/(\S*[-/]\S*)/).map((it, n) => (n % 2 ? <span key={n} class="word">{it}</span> : it))}</>;
+
 /** The same on the command line. */
 export const Cli = ({ line }: { line: string }) => (
   <p class="cli">
-    {/* A line must not break at the hyphens of a flag. */}
-    <code>{line.split(/(?<= )(--?[a-z][a-z-]{0,27})/).map((it, n) => (n % 2 ? <span key={n} class="nowrap">{it}</span> : it))}</code>
+    <code><Words text={line} /></code>
     <Copy text={line} what="the command" />
   </p>
 );
@@ -212,7 +195,7 @@ export function Dialog({ title, onClose, wide, isSticky = false, children }: {
       <div class="dialog">
         <div class="row">
           <h2 id={id}>{title}</h2>
-          <button type="button" class="small end" onClick={onClose}>Close</button>
+          <button type="button" class="small square quiet end" aria-label="Close" onClick={onClose}><Icon name="close" /></button>
         </div>
         {children}
       </div>

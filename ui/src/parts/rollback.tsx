@@ -8,7 +8,7 @@ import { cli } from "../lib/cli.ts";
 import { definition, differences } from "../lib/diff.ts";
 import { clock, count, short } from "../lib/format.ts";
 import { usePolled } from "../lib/poll.ts";
-import { Ask, done, open } from "./actions.tsx";
+import { Ask, failed, open } from "./actions.tsx";
 import { VolumesOfDeleted } from "./data-loss.tsx";
 import { TextInput } from "./input.tsx";
 import { Act, Differences } from "./parts.tsx";
@@ -134,7 +134,7 @@ async function undo(of: Deployment, pinned: string[], reason: string): Promise<s
       await ask("POST", "/v3/locks", { path: app, kind: "pin", ...(reason !== "" && { reason }) });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      done(`Pin ${app}`, undefined, `failed: ${error.message}`);
+      failed(`Pin ${app}`, error);
     }
   }
   return rollback.id;

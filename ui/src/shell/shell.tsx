@@ -4,9 +4,9 @@ import { useEffect } from "preact/hooks";
 import { heardAt } from "../api/client.ts";
 import { link, tryNow } from "../api/live.ts";
 import { isStranger, may } from "../api/session.ts";
-import { active, refresh, trouble, waiting } from "../api/store.ts";
-import { clock, now, span, withUnits } from "../lib/format.ts";
-import { deeds, dialog, dismiss, lastingDialog, outcome } from "../parts/actions.tsx";
+import { refresh, trouble } from "../api/store.ts";
+import { clock, now, span } from "../lib/format.ts";
+import { dialog, lastingDialog } from "../parts/actions.tsx";
 import { later } from "../parts/later.tsx";
 import { Chip, Heading, Icon } from "../parts/parts.tsx";
 import { UnsavedEdits } from "../parts/unsaved.tsx";
@@ -16,6 +16,8 @@ import { LocksPage } from "../pages/locks/locks.tsx";
 import logo from "../icon.svg";
 import { AccountButton } from "./account.tsx";
 import { Login } from "./login.tsx";
+import { Navigation, isMenuOpen } from "./navigation.tsx";
+import { Notices } from "./notices.tsx";
 import { Palette, isPaletteOpen } from "./palette.tsx";
 import { PLACES } from "./places.ts";
 import { go, href, path } from "./router.ts";
@@ -53,9 +55,6 @@ const DataPage = later("Data snapshots", () => together().then((it) => it.DataPa
 const BackupsPage = later("Backups", () => together().then((it) => it.BackupsPage));
 const VolumesPage = later("Volumes", () => together().then((it) => it.VolumesPage));
 
-/** Whether the navigation is shown in a narrow window. */
-const isMenuOpen = signal(false);
-
 export function Shell() {
   useKeys();
   theme.value;
@@ -68,7 +67,7 @@ function Frame() {
       <a class="skip" href="#main">Skip to content</a>
       <div class="frame">
         <header>
-          <button type="button" class="narrow-only" aria-label="Menu" aria-expanded={isMenuOpen.value} aria-controls="menu" onClick={() => (isMenuOpen.value = !isMenuOpen.value)}><Icon name="menu" /></button>
+          <button type="button" class="narrow-only square quiet" aria-label="Menu" aria-expanded={isMenuOpen.value} aria-controls="menu" onClick={() => (isMenuOpen.value = !isMenuOpen.value)}><Icon name="menu" /></button>
           <a class="brand" href={href("/cluster")}><img src={logo} alt="" width={24} height={24} class="wide-only" />Ekiden</a>
           <span class="end" />
           <button type="button" class="find" aria-keyshortcuts="Control+K" aria-haspopup="dialog" onClick={() => (isPaletteOpen.value = true)}>
@@ -84,35 +83,11 @@ function Frame() {
           <Page />
         </main>
       </div>
-      <Deeds />
+      <Notices />
       {dialog.value?.()}
       {isPaletteOpen.value && <Palette />}
       {isHelpOpen.value && <Help />}
     </>
-  );
-}
-
-function Navigation() {
-  const here = path.value;
-  const counts: Record<string, number> = { Waiting: waiting.value.length, Deployments: active.value.size };
-  return (
-    <nav aria-label="Main" id="menu" class={isMenuOpen.value ? "open" : ""}>
-      <ul>
-        {PLACES.map((it, at) => {
-          const isHere = it.of.some((part) => here === part || (part.length > 1 && part.endsWith("/") && here.startsWith(part)));
-          const n = counts[it.name] ?? 0;
-          return [
-            it.section && it.section !== PLACES[at - 1]?.section && <li key={`${it.section}:`} class="section" aria-hidden="true">{it.section}</li>,
-            <li key={it.name}>
-              <a href={href(it.page)} onClick={() => (isMenuOpen.value = false)} aria-current={isHere ? "page" : undefined}>
-                {it.name}
-                {n > 0 && <span class="badge">{n}</span>}
-              </a>
-            </li>,
-          ];
-        })}
-      </ul>
-    </nav>
   );
 }
 
@@ -188,49 +163,20 @@ function Banner() {
   );
 }
 
-const ENDS: Record<string, { tone: "ok" | "bad" | "warn" | "info"; word: string }> = {
-  running: { tone: "info", word: "in progress" },
-  succeeded: { tone: "ok", word: "succeeded" },
-  failed: { tone: "bad", word: "failed" },
-  "rolled-back": { tone: "warn", word: "rolled back" },
-  superseded: { tone: "warn", word: "superseded" },
-  cancelled: { tone: "warn", word: "cancelled" },
-};
-
-/** What was done, and how it goes on. */
-function Deeds() {
-  return (
-    <section class="deeds" aria-label="Recent actions" aria-live="polite">
-      {deeds.value.map((deed) => {
-        const found = outcome(deed);
-        const end = deed.said !== undefined ? { tone: "info" as const, word: deed.said } : (ENDS[found?.status ?? "running"] ?? ENDS.running!);
-        return (
-          <div class={`deed ${end.tone}`} key={deed.key}>
-            <Icon name={end.tone} />
-            <p>
-              {deed.deployment ? <a href={href(`/deployment/${deed.deployment}`)}>{deed.what}</a> : deed.what}: {end.word}
-              {found?.status === "running" && found.waiting[0] && <span class="muted"> – {withUnits(found.waiting[0])}</span>}
-            </p>
-            <button type="button" class="small" aria-label={`Dismiss: ${deed.what}`} onClick={() => dismiss(deed.key)}><Icon name="bad" /></button>
-          </div>
-        );
-      })}
-    </section>
-  );
-}
-
 const beganWithG = signal(0);
 
 /** Keys of every page. Single letters can be turned off: about. */
 function useKeys(): void {
   useEffect(() => {
     const press = (event: KeyboardEvent): void => {
+      if (event.defaultPrevented) return;
       if ((event.ctrlKey || event.metaKey) && event.key.toLowerCase() === "k") {
         event.preventDefault();
         isPaletteOpen.value = !isPaletteOpen.value;
         return;
       }
-      const target = event.target as HTMLElement;
+      // The code editor is in a shadow root, which hides it from `event.target`.
+      const target = event.composedPath()[0] as HTMLElement;
       const types = /^(INPUT|TEXTAREA|SELECT)$/.test(target.tagName) || target.isContentEditable;
       if (!areKeysOn.value || types || event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
       if (Date.now() - beganWithG.value < 1500) {

@@ -11,6 +11,7 @@ import { absolute, treeOrder } from "../../lib/paths.ts";
 import { later } from "../../parts/later.tsx";
 import { Ago, Card, Cli, Empty, HealthBar, Heading, Icon, Scroll, StatusChip } from "../../parts/parts.tsx";
 import { LockChips } from "../../parts/locks.tsx";
+import { SectionTabs } from "../../shell/navigation.tsx";
 import { appHref, href, parameter, setParameters } from "../../shell/router.ts";
 import { WORDS, capital, tone } from "../../status.ts";
 
@@ -56,6 +57,7 @@ export function AppsPage() {
         )}
         {may("deployer") && <a class="button primary" href={href("/new")}>New app</a>}
       </Heading>
+      <SectionTabs page="/apps" />
       {failing > 0 && !filter && <div class="notice"><Icon name="warn" /><p>{count(failing, "app")} {failing === 1 ? "needs" : "need"} attention. <a href={href("/cluster")}>Show the causes</a></p></div>}
       {all > 0 && (
         <div class="row" role="search">

@@ -8,6 +8,7 @@ import { failing } from "../../lib/attention.ts";
 import { count, figure, mib } from "../../lib/format.ts";
 import { Message } from "../../parts/actions.tsx";
 import { Bar, Card, Chip, Cli, Empty, Heading, Icon } from "../../parts/parts.tsx";
+import { SectionTabs } from "../../shell/navigation.tsx";
 import { href } from "../../shell/router.ts";
 import { BackupChip, BackupProblem, LastBackup, isBackupFailing, useBackups } from "../data/backups.tsx";
 import { RecoveryAdvice, useRecovery } from "../data/recovery.tsx";
@@ -71,6 +72,7 @@ export function ClusterPage() {
   return (
     <>
       <Heading title="Cluster" />
+      <SectionTabs page="/cluster" />
       {problems.length === 0 ? <p class="all-well"><Icon name="ok" /> Nothing needs attention.</p> : (
         <Card title="Needs attention" tone="evidence">
           <ul class="problems">{problems}</ul>

@@ -1,9 +1,9 @@
 // The dialogs that take, restore and remove data snapshots, and the progress of a restore.
-import { useState } from "preact/hooks";
-import { encodeId } from "../../api/client.ts";
+import { useRef, useState } from "preact/hooks";
+import { ask, encodeId } from "../../api/client.ts";
 import { mutate, useResource } from "../../api/resource.ts";
 import { everything, ids, touch } from "../../api/store.ts";
-import type { DataSnapshot, Import, VolumeList } from "../../api/types.ts";
+import type { DataList, DataSnapshot, Import, VolumeList } from "../../api/types.ts";
 import { Check, Choice, Field } from "../../kit/fields.tsx";
 import { Loading } from "../../kit/loading.tsx";
 import { word } from "../../lib/cli.ts";
@@ -15,6 +15,7 @@ import { Act, Ago, Chip } from "../../parts/parts.tsx";
 import { appHref, go, href } from "../../shell/router.ts";
 import { useRecovery } from "./recovery.tsx";
 import { type SettingName, hasSetting } from "../../lib/settings.ts";
+import { type Outcome, outcomeOf } from "../../lib/notices.ts";
 
 const importPath = (app: string): string => `/v3/imports${encodeId(app)}`;
 
@@ -38,15 +39,20 @@ function Take({ given }: { given: string }) {
   const app = chosen || (apps.length === 1 ? apps[0]! : "");
   const volumes = value?.volumes.filter((it) => it.app === app && it.status === "in-use") ?? [];
   const isKeepValid = /^[1-9]\d{0,3}$/.test(keep);
+  const started = useRef<DataSnapshot>(undefined);
+  const follow = async (): Promise<Outcome> => {
+    const it = (await ask<DataList>("GET", "/v3/data")).snapshots.find(({ id }) => id === started.current?.id);
+    return outcomeOf(it?.status ?? "cancelled", it?.reason);
+  };
   return (
     <Ask
       title={app ? `Take a snapshot of ${app}` : "Take a snapshot"}
       verb="Take snapshot"
-      result="started"
+      follow={follow}
       ready={app !== "" && isKeepValid && (volumes.length < 2 || instance !== "")}
       line={() => `ekiden data snapshot ${word(app || "APP")}${name && ` --name ${word(name)}`} --keep ${word(keep)}${instance && ` --instance ${word(instance)}`}`}
       run={async () => {
-        await mutate("POST", "/v3/data", { app, keep: Number(keep), ...(name && { name: absolute(name) }), ...(instance && { instance }) });
+        started.current = await mutate<DataSnapshot>("POST", "/v3/data", { app, keep: Number(keep), ...(name && { name: absolute(name) }), ...(instance && { instance }) });
         go(href("/data"));
         return undefined;
       }}
@@ -80,7 +86,7 @@ function Restore({ snapshot }: { snapshot: DataSnapshot }) {
     <Ask
       title={`Restore ${snapshot.name}`}
       verb="Replace data"
-      result="started"
+      follow={() => ask<Import>("GET", importPath(app)).then((it) => outcomeOf(it.status, it.error))}
       danger
       ready={app !== "" && typed === app}
       line={() => `ekiden data import ${word(app || "APP")} ${word(snapshot.id)}${force ? " --force" : ""}`}

@@ -8,6 +8,7 @@ import { displayStatus } from "../../lib/history.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { Card, Cli, Empty, Heading } from "../../parts/parts.tsx";
 import { RESULTS } from "../../parts/steps.tsx";
+import { SectionTabs } from "../../shell/navigation.tsx";
 import { parameter, setParameters } from "../../shell/router.ts";
 import { DeploymentTable } from "./table.tsx";
 
@@ -36,6 +37,7 @@ export function DeploymentsPage() {
   return (
     <>
       <Heading title="Deployments" aside={`${active.value.size} in progress`} />
+      <SectionTabs page="/deployments" />
       <Card title="In progress">
         {live.length === 0 ? <Empty>No deployments in progress.</Empty> : <DeploymentTable of={live} />}
       </Card>

@@ -9,6 +9,7 @@ import { clock, withUnits } from "../../lib/format.ts";
 import { eventLabel } from "../../lib/labels.ts";
 import { Message } from "../../parts/actions.tsx";
 import { Card, Cli, Empty, Heading } from "../../parts/parts.tsx";
+import { SectionTabs } from "../../shell/navigation.tsx";
 import { parameter, setParameters } from "../../shell/router.ts";
 
 /** So many are kept here, and so many shown at once: the newest. */
@@ -74,6 +75,7 @@ export function EventsPage() {
         <label>Type <select value={kind} onChange={(event) => setParameters({ type: event.currentTarget.value })}><option value="">all</option>{kinds.map((it) => <option key={it} value={it}>{eventLabel(it)}</option>)}</select></label>
         <button type="button" aria-pressed={!isHeld} onClick={() => setParameters({ follow: isHeld ? "" : "off" })}>Follow</button>
       </Heading>
+      <SectionTabs page="/events" />
       {held && lines.length > held.length && <p class="muted" role="status">Paused. New events: {lines.length - held.length}</p>}
       <Card title="Newest first">
         {shown.length === 0 ? <Empty>{isReading ? <span aria-busy="true">Loading…</span> : all.length === 0 ? "No events." : "No events match the filter."}</Empty> : (

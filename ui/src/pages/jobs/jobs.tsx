@@ -7,6 +7,7 @@ import { Table } from "../../kit/table.tsx";
 import { clock, timeZone } from "../../lib/format.ts";
 import { verbs } from "../../parts/actions.tsx";
 import { Act, Ago, Card, Cli, Heading, StatusChip } from "../../parts/parts.tsx";
+import { SectionTabs } from "../../shell/navigation.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { runCommand } from "./command.tsx";
 
@@ -20,6 +21,7 @@ export function JobsPage() {
         <Act onClick={() => runCommand()}>Run a command</Act>
         {may("deployer") && <a class="button primary" href={href("/new", { kind: "job" })}>New job</a>}
       </Heading>
+      <SectionTabs page="/jobs" />
       {!isLoaded.value ? <Loading error={undefined} />
       : jobs.length === 0 ? <Card title="No jobs"><p class="muted">A job runs to completion, on a schedule or each time you deploy it. Use one for reports, cleanups and migrations.</p></Card>
       : (

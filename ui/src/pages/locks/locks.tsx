@@ -4,6 +4,7 @@ import { cli } from "../../lib/cli.ts";
 import { clock, span, now } from "../../lib/format.ts";
 import { Link, lock, unlock } from "../../parts/locks.tsx";
 import { Act, Ago, Card, Chip, Cli, Heading, Scroll } from "../../parts/parts.tsx";
+import { SectionTabs } from "../../shell/navigation.tsx";
 import { appHref, href } from "../../shell/router.ts";
 
 export function LocksPage() {
@@ -13,6 +14,7 @@ export function LocksPage() {
       <Heading title="Locks" aside={all && all.length > 0 && `${all.length}`}>
         <Act class="primary" onClick={() => lock()}>Lock…</Act>
       </Heading>
+      <SectionTabs page="/locks" />
       {!all ? <p class="muted" aria-busy="true">Loading…</p>
       : all.length === 0 ? (
         <Card title="No locks or pins">

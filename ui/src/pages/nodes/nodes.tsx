@@ -11,6 +11,7 @@ import { labelOf } from "../../lib/labels.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { removeOrphan } from "../../parts/actions.tsx";
 import { Act, Bar, Card, Chip, Cli, Empty, Heading, Scroll } from "../../parts/parts.tsx";
+import { SectionTabs } from "../../shell/navigation.tsx";
 import { appHref, href, parameter, setParameters } from "../../shell/router.ts";
 import type { Tone } from "../../status.ts";
 import { adopt } from "./adopt.tsx";
@@ -43,6 +44,7 @@ export function NodesPage() {
           <button type="button" aria-pressed={isTable} onClick={() => setParameters({ view: "table" })}>Table</button>
         </span>
       </Heading>
+      <SectionTabs page="/nodes" />
       {breaker?.open && <Silent of={breaker} />}
       {!all ? <p class="muted" aria-busy="true">Loading…</p>
       : all.length === 0 ? <Card title="No nodes yet"><p>To add a node, run an agent on it: <code>ekiden agent --config agent.toml</code>.</p></Card>

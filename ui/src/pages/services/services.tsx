@@ -10,6 +10,7 @@ import { Act, Card, Cli, Heading, StatusChip } from "../../parts/parts.tsx";
 import { BackupChip, LastBackup, useBackups } from "../data/backups.tsx";
 import { RotatePassword, Users, useServices } from "./parts.tsx";
 import { ReplicaSummary, useReplicatedServices } from "./replicas.tsx";
+import { SectionTabs } from "../../shell/navigation.tsx";
 
 export function ServicesPage() {
   const { value, error } = useServices();
@@ -24,6 +25,7 @@ export function ServicesPage() {
   return (
     <>
       <Heading title="Services" aside={value && value.length > 0 && `${value.length}`} />
+      <SectionTabs page="/services" />
       {!value ? <Loading error={error} />
       : value.length === 0 ? (
         <Card title="No services">

@@ -8,6 +8,7 @@ import { usePolled } from "../../lib/poll.ts";
 import { resetDelay } from "../../parts/actions.tsx";
 import { Act, Card, Cli, Empty, Heading, StatusChip } from "../../parts/parts.tsx";
 import { Reasons } from "../../parts/reasons.tsx";
+import { SectionTabs } from "../../shell/navigation.tsx";
 import { appHref } from "../../shell/router.ts";
 
 export function WaitingPage() {
@@ -15,6 +16,7 @@ export function WaitingPage() {
   return (
     <>
       <Heading title="Waiting" aside={all.length > 0 && `${count(all.reduce((sum, it) => sum + it.instances.missing, 0), "instance")} of ${count(all.length, "app")}`} />
+      <SectionTabs page="/waiting" />
       {all.length === 0 && <Card title="No apps are waiting"><p class="muted">This page lists apps that cannot be placed or are being retried after failures, with the reason for each node.</p></Card>}
       {all.map((it) => <Waits key={it.id} it={it} />)}
       <Cli line={cli.queue()} />
