@@ -6,7 +6,7 @@
 //! | `interpolate`, `dotenv`, `variables` | expand `${NAME:-x}` and read env files |
 //! | `environment`, `secrets` | decide which values become secrets |
 //! | `extend` | resolves `extends` |
-//! | `service` | converts each key, with `build`, `process`, `network`, `mounts` and `deploy` |
+//! | `service` | converts each key, with `build`, `process`, `privileges`, `network`, `mounts` and `deploy` |
 //! | `log` | records the outcome for each key |
 //! | `write` | writes the app file, with comments where the user must decide |
 //!
@@ -23,6 +23,7 @@ mod interpolate;
 mod log;
 mod mounts;
 mod network;
+mod privileges;
 mod process;
 mod scalar;
 mod secrets;
@@ -93,6 +94,14 @@ pub struct Import {
     pub secrets: Vec<Secret>,
     /// Validation errors in the generated app file.
     pub diagnostics: Vec<Diagnostic>,
+}
+
+impl Import {
+    /// Returns an error for each key of the Compose file that cannot work.
+    pub fn blockers(&self) -> Vec<Diagnostic> {
+        let blocked = self.remarks.iter().filter(|it| it.outcome == KeyOutcome::Blocked);
+        blocked.map(|it| Diagnostic::new(it.at, format!("{}: {}", it.key, it.message))).collect()
+    }
 }
 
 const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
@@ -248,8 +257,8 @@ fn check_top_level(root: &Node, log: &mut ImportLog) {
         let inside = || key.node.fields().unwrap_or_default().iter();
         match key.name.as_str() {
             name if name.starts_with("x-") => {}
-            "include" => log.skipped(key.at, "merge the files with `docker compose config` and import the result"),
-            "models" => log.skipped(key.at, "run the model as a separate app and pass its address in `env`"),
+            "include" => log.blocked(key.at, "merge the files with `docker compose config` and import the result"),
+            "models" => log.blocked(key.at, "run the model as a separate app and pass its address in `env`"),
             "name" | "services" | "version" | "secrets" | "configs" => log.imported(key),
             "networks" => {
                 log.imported(key);
@@ -265,7 +274,10 @@ fn check_top_level(root: &Node, log: &mut ImportLog) {
                     match it.name.as_str() {
                         "driver" => log.imported(it),
                         "driver_opts" => {
-                            log.skipped(it.at, "create the volume on each node first, with `docker volume create`");
+                            log.blocked(
+                                it.at,
+                                "volumes have no driver options; mount the storage on the nodes and use a bind mount",
+                            );
                         }
                         _ => {
                             log.differs(

@@ -101,8 +101,12 @@ pub fn compose(request: &ComposeRequest) -> GeneratedAppFile {
         Ok(import) => import,
         Err(faults) => return GeneratedAppFile { errors: report(&faults), ..GeneratedAppFile::default() },
     };
+    let blockers = import.blockers();
+    if !blockers.is_empty() {
+        return GeneratedAppFile { errors: report(&blockers), ..GeneratedAppFile::default() };
+    }
     let remarks = import.remarks.iter().filter_map(|it| match it.outcome {
-        KeyOutcome::Imported => None,
+        KeyOutcome::Imported | KeyOutcome::Blocked => None,
         KeyOutcome::Differs => Some(Diagnostic::new(it.at, format!("{}: {}", it.key, it.message))),
         KeyOutcome::Skipped => Some(Diagnostic::new(it.at, format!("{} was skipped: {}", it.key, it.message))),
     });

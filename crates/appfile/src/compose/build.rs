@@ -16,7 +16,7 @@ impl AppBuilder<'_> {
             if service.get("image").is_none() {
                 self.put("image", format!("{}-{}", self.project.compose_name, self.service));
             }
-            return self.skip(key, "it needs a local directory with a Dockerfile; create one and set `build` to it");
+            return self.block(key, "it needs a local directory with a Dockerfile; create one and set `build` to it");
         }
         let mut build = Map::from_iter([("context".to_owned(), self.build_path(context).into())]);
         for it in node.fields().unwrap_or_default().iter().filter(|it| !it.node.is_null() && !it.name.starts_with("x-"))
@@ -30,6 +30,10 @@ impl AppBuilder<'_> {
                 "target" => text("target").map(Value::from),
                 "args" => Some(self.build_args(&it.node)),
                 "secrets" => Some(self.build_secrets(it)),
+                "additional_contexts" | "ssh" | "privileged" | "entitlements" => {
+                    self.block(it, "`build` does not support it; build the image with Docker and set `image`");
+                    None
+                }
                 _ => {
                     self.skip(
                         it,
@@ -91,7 +95,7 @@ impl AppBuilder<'_> {
                 (Some(path), _) => json!({ "file": self.build_path(path) }),
                 (None, Some(variable)) => json!({ "env": variable }),
                 (None, None) => {
-                    self.log.skipped(it.at, "a build secret must be declared with `file` or `environment`");
+                    self.log.blocked(it.at, "a build secret must be declared with `file` or `environment`");
                     continue;
                 }
             };

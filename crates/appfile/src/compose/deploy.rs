@@ -57,7 +57,7 @@ impl AppBuilder<'_> {
                     ("devices" | "generic_resources", _) => {
                         let what = "devices are not scheduled; restrict the app to nodes that have them with `place: { \
                          only: { gpu: … } }`";
-                        self.skip(key, what);
+                        self.block(key, what);
                     }
                     _ => self.invalid_value(key),
                 }

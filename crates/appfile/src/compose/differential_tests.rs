@@ -146,7 +146,7 @@ fn run_importer(dir: &Path, bytes: &[u8]) -> Option<Import> {
         read: &|path| std::fs::read(path),
     };
     let import = import(&input::decode(bytes).text, &around).ok()?;
-    import.remarks.iter().all(|it| it.outcome != KeyOutcome::Skipped).then_some(import)
+    import.remarks.iter().all(|it| it.outcome < KeyOutcome::Skipped).then_some(import)
 }
 
 fn run_compose(program: &Path, dir: &Path, bytes: &[u8]) -> Result<Value, String> {

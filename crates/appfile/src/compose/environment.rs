@@ -95,7 +95,7 @@ impl AppBuilder<'_> {
                 Err(err) if err.kind() != ErrorKind::NotFound => Err(format!("cannot read {path}: {err}")),
                 Err(_) if is_required => {
                     let key = Field { name: "env_file".to_owned(), at: item.at, node: item.clone() };
-                    self.skip(
+                    self.block(
                         &key,
                         format!("{path} does not exist; create it and import again, or add its variables to `env`"),
                     );

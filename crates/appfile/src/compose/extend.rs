@@ -32,7 +32,7 @@ impl Resolver<'_> {
         let mut current = &service.node;
         while let Some(extends) = current.fields().unwrap_or_default().iter().find(|it| it.name == "extends") {
             if extends.node.get("file").is_some() {
-                log.skipped(
+                log.blocked(
                     extends.at,
                     "it refers to another file; merge the files with `docker compose config` and import the result",
                 );
@@ -40,7 +40,7 @@ impl Resolver<'_> {
             }
             let name = extends.node.get("service").unwrap_or(&extends.node).as_written().unwrap_or_default();
             let Some(base) = self.services.get(name).filter(|_| chain.iter().all(|it| it.0 != name)) else {
-                log.skipped(extends.at, "the service does not exist, or the references form a cycle");
+                log.blocked(extends.at, "the service does not exist, or the references form a cycle");
                 break;
             };
             if chain.len() > MAX_DEPTH {

@@ -12,8 +12,10 @@ pub enum KeyOutcome {
     Imported,
     /// Imported, but behaves differently.
     Differs,
-    /// Not imported.
+    /// Not imported, and the service is expected to work without it.
     Skipped,
+    /// Not imported, and the service cannot work without it. The import fails unless the user accepts that.
+    Blocked,
 }
 
 /// The report entry for a key.
@@ -53,6 +55,11 @@ impl ImportLog {
     /// Records a skipped key and its alternative.
     pub(super) fn skipped(&mut self, at: Position, instead: impl Into<String>) {
         self.add(at, KeyOutcome::Skipped, instead);
+    }
+
+    /// Records a key that a service needs and cannot have, with the cause and the fix.
+    pub(super) fn blocked(&mut self, at: Position, cause_and_fix: impl Into<String>) {
+        self.add(at, KeyOutcome::Blocked, cause_and_fix);
     }
 
     /// Records that the value of an outside variable is in the app file.

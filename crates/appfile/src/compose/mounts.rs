@@ -138,7 +138,7 @@ impl AppBuilder<'_> {
     fn bind_mount(&mut self, mount: &Mount, source: &str) {
         if source.ends_with("/docker.sock") {
             let key = Field { name: source.to_owned(), at: mount.at, node: Node::text(mount.at, source) };
-            return self.skip(&key, DOCKER_SOCKET_WARNING);
+            return self.block(&key, DOCKER_SOCKET_WARNING);
         }
         let path = self.project.path(source);
         let what = format!(

@@ -51,9 +51,9 @@ impl AppBuilder<'_> {
     fn mode(&mut self, key: &Field) {
         match key.node.as_written().unwrap_or_default() {
             "bridge" | "default" => {}
-            "host" => self.skip(key, "set `network: host` to use the host network, where `ports` are host ports"),
+            "host" => self.block(key, "set `network: host` to use the host network, where `ports` are host ports"),
             "none" => self.skip(key, "every app has a network; omit `ports` to keep it unreachable"),
-            _ => self.skip(key, "containers that share a network namespace must be in one pod; see `ekiden help pod`"),
+            _ => self.block(key, "containers that share a network namespace must be in one pod; see `ekiden help pod`"),
         }
     }
 

@@ -22,7 +22,7 @@ impl AppBuilder<'_> {
             if run.first().is_some_and(|it| !it.is_empty()) {
                 self.parameters.push(("entrypoint", run.remove(0)));
             } else {
-                self.skip(
+                self.block(
                     key,
                     "the image's entrypoint is not cleared, because there is no `command` to run in its place",
                 );
@@ -52,7 +52,7 @@ impl AppBuilder<'_> {
             split.map(|it| it.words)
         };
         if words.is_none() {
-            self.skip(
+            self.block(
                 key,
                 "expected a list of strings, or one string with balanced quotes and no unquoted parentheses",
             );

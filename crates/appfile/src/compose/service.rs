@@ -3,7 +3,7 @@
 use super::ImportContext;
 use super::expansion_limits::Budget;
 use super::forms::normalize_path;
-use super::forms::{amount, boolean, duration, hosts, is_true, items, name, pairs, seconds, texts};
+use super::forms::{amount, boolean, duration, hosts, is_true, items, name, pairs, seconds};
 use super::log::ImportLog;
 use super::secrets::Secrets;
 use super::variables::{Lookup, Variable};
@@ -65,8 +65,7 @@ pub(super) struct AppBuilder<'a> {
 }
 
 /// Keys that map to a repeatable Docker parameter.
-const OPTIONS: [(&str, &str); 7] = [
-    ("cap_drop", "cap-drop"),
+const OPTIONS: [(&str, &str); 6] = [
     ("dns", "dns"),
     ("dns_opt", "dns-option"),
     ("dns_search", "dns-search"),
@@ -78,11 +77,23 @@ const OPTIONS: [(&str, &str); 7] = [
 /// Keys that do not affect how an app runs.
 const IGNORED_KEYS: [&str; 5] = ["attach", "develop", "extends", "profiles", "version"];
 
-/// Unsupported keys, with an alternative for each.
-const UNSUPPORTED_KEYS: [(&str, &str); 32] = [
+/// Unsupported keys without which a service cannot work, with an alternative for each.
+const BLOCKING_KEYS: [(&str, &str); 9] = [
+    ("cgroup", "each container has its own cgroup"),
+    ("device_cgroup_rules", "list the individual devices instead"),
+    ("external_links", "use the app's full name, such as `db.shop.ekiden.internal`"),
+    ("gpus", "GPUs are not scheduled; restrict the app to nodes that have one with `place: { only: { gpu: … } }`"),
+    ("models", "run the model as a separate app and pass its address in `env`"),
+    ("post_start", "run it as part of the command, before the main program"),
+    ("provider", "Docker does not run this service; run it separately and pass its address in `env`"),
+    ("runtime", "set `default-runtime` in daemon.json on some nodes, and select them with `place`"),
+    ("volumes_from", "give both apps the same `driver` volume, or run them in one pod"),
+];
+
+/// Unsupported keys without which a service still works, with an alternative for each.
+const UNSUPPORTED_KEYS: [(&str, &str); 23] = [
     ("annotations", "use `labels` instead"),
     ("blkio_config", "use `place` to run disk-heavy apps on dedicated nodes"),
-    ("cgroup", "each container has its own cgroup"),
     ("cgroup_parent", "the agent chooses the parent cgroup"),
     ("cpu_count", "use `cpus` instead"),
     ("cpu_percent", "use `cpus` instead"),
@@ -93,10 +104,7 @@ const UNSUPPORTED_KEYS: [(&str, &str); 32] = [
     ("cpu_shares", "use `cpus` instead, which is already a share"),
     ("cpuset", "use `cpus` instead; instances are not pinned to CPUs"),
     ("credential_spec", "it applies only to Windows"),
-    ("device_cgroup_rules", "list the individual devices instead"),
     ("domainname", "put the fully qualified name in the `hostname` parameter"),
-    ("external_links", "use the app's full name, such as `db.shop.ekiden.internal`"),
-    ("gpus", "GPUs are not scheduled; restrict the app to nodes that have one with `place: { only: { gpu: … } }`"),
     ("isolation", "it applies only to Windows"),
     ("label_file", "copy its content to `labels`"),
     (
@@ -105,16 +113,11 @@ const UNSUPPORTED_KEYS: [(&str, &str); 32] = [
     ),
     ("mac_address", "Docker assigns the MAC address"),
     ("mem_swappiness", "set `vm.swappiness` on the nodes"),
-    ("models", "run the model as a separate app and pass its address in `env`"),
     ("oom_kill_disable", "raise `mem` instead; an instance that exceeds it is killed and restarted"),
-    ("post_start", "run it as part of the command, before the main program"),
     ("pre_stop", "handle SIGTERM in the program instead"),
-    ("provider", "Docker does not run this service; run it separately and pass its address in `env`"),
-    ("runtime", "set `default-runtime` in daemon.json on some nodes, and select them with `place`"),
     ("storage_opt", "set it in daemon.json on the nodes"),
     ("userns_mode", "set `userns-remap` in daemon.json on the nodes"),
     ("uts", "each container has its own host name"),
-    ("volumes_from", "give both apps the same `driver` volume, or run them in one pod"),
 ];
 
 /// Supported keys, for suggesting corrections.
@@ -169,10 +172,6 @@ const KNOWN: [&str; 48] = [
     "working_dir",
 ];
 
-/// Keys that weaken isolation, with the Docker parameter that an operator must allow.
-const PRIVILEGED_KEYS: [(&str, &str); 3] =
-    [("cap_add", "cap-add"), ("devices", "device"), ("security_opt", "security-opt")];
-
 impl<'a> AppBuilder<'a> {
     /// Converts a service whose `extends` is already resolved.
     pub(super) fn read(service: &'a Field, node: &Node, project: &'a Project<'a>, log: &'a mut ImportLog) -> Self {
@@ -188,7 +187,7 @@ impl<'a> AppBuilder<'a> {
             if !key.name.starts_with("x-") {
                 app.log.imported(key);
                 app.key(key, node);
-                if UNSUPPORTED_KEYS.iter().all(|it| it.0 != key.name) {
+                if UNSUPPORTED_KEYS.iter().chain(&BLOCKING_KEYS).all(|it| it.0 != key.name) {
                     app.report_values(&key.name, &key.node);
                 }
             }
@@ -239,7 +238,7 @@ impl<'a> AppBuilder<'a> {
                 None => self.invalid_value(key),
             },
             "working_dir" => self.option("workdir", node),
-            "init" | "read_only" | "privileged" if !is_true(node) => {}
+            "init" | "read_only" | "privileged" | "use_api_socket" if !is_true(node) => {}
             "init" => self.parameters.push(("init", "true".to_owned())),
             "read_only" => self.parameters.push(("read-only", "true".to_owned())),
             "shm_size" | "memswap_limit" => self.size(key),
@@ -267,20 +266,11 @@ impl<'a> AppBuilder<'a> {
             "stdin_open" => self.log.differs(key.at, "nothing is attached to stdin; use `ekiden exec` for a shell"),
             "platform" => self.log.differs(key.at, "images run on the node's platform; select nodes with `place`"),
             "pull_policy" | "pull_refresh_after" => self.pull(key),
-            "privileged" => {
-                self.skip(
-                    key,
-                    "it gives full control of the node; if an operator allows `privileged`, set `container: { \
-                         docker: { privileged: true } }`",
-                );
-            }
-            "pid" | "ipc" => {
-                self.skip(
-                    key,
-                    "each container has its own namespace; run programs that must see each other in one pod",
-                );
-            }
-            "use_api_socket" => self.skip(key, DOCKER_SOCKET_WARNING),
+            "privileged" | "cap_add" | "devices" | "security_opt" | "pid" | "ipc" => self.privilege(key),
+            "cap_drop" => self.dropped_capabilities(node, service),
+            "cgroup" if node.as_written() == Some("private") => {}
+            "runtime" if node.as_written() == Some("runc") => {}
+            "use_api_socket" => self.block(key, DOCKER_SOCKET_WARNING),
             name if IGNORED_KEYS.contains(&name) => {}
             name => self.other(name, key),
         }
@@ -293,19 +283,13 @@ impl<'a> AppBuilder<'a> {
             for it in items(&key.node) {
                 self.option(option, &it);
             }
-        } else if let Some(option) = known(&PRIVILEGED_KEYS) {
-            let value = texts(&key.node).into_iter().next().unwrap_or_else(|| "…".to_owned());
-            self.skip(
-                key,
-                format!(
-                    "it weakens container isolation; if an operator allows `{option}`, set it as a Docker parameter: \
-                     `container: {{ docker: {{ parameters: [{{ key: {option}, value: \"{value}\" }}] }} }}`"
-                ),
-            );
+        } else if let Some(instead) = known(&BLOCKING_KEYS) {
+            self.block(key, instead);
         } else if let Some(instead) = known(&UNSUPPORTED_KEYS) {
             self.skip(key, instead);
         } else {
-            let known: Vec<&str> = KNOWN.iter().copied().chain(UNSUPPORTED_KEYS.iter().map(|it| it.0)).collect();
+            let unsupported = UNSUPPORTED_KEYS.iter().chain(&BLOCKING_KEYS).map(|it| it.0);
+            let known: Vec<&str> = KNOWN.iter().copied().chain(unsupported).collect();
             let meant = nearest(name, &known).map(|it| format!("; did you mean `{it}`?")).unwrap_or_default();
             self.log.skipped(key.at, format!("not a Compose key{meant}"));
         }
@@ -339,7 +323,7 @@ impl<'a> AppBuilder<'a> {
         for at in wrong {
             let message = "expected `NAME: value` in a map or `NAME=value` in a list";
             self.comments.push(("", format!("An entry of `{name}` was skipped: {message}.")));
-            self.log.skipped(at, message);
+            self.log.blocked(at, message);
         }
         valid
     }
@@ -360,6 +344,13 @@ impl<'a> AppBuilder<'a> {
         self.log.skipped(key.at, instead);
     }
 
+    /// Records a key without which the service cannot work. The message gives the cause and the fix.
+    pub(super) fn block(&mut self, key: &Field, cause_and_fix: impl Into<String>) {
+        let message = cause_and_fix.into();
+        self.comments.push(("", format!("`{}` was skipped: {message}.", key.name)));
+        self.log.blocked(key.at, message);
+    }
+
     /// Flags a field for review, in the report and as a comment in the app file.
     pub(super) fn flag_for_review(&mut self, at: Position, field: &'static str, what: impl Into<String>) {
         let what = what.into();
@@ -373,7 +364,7 @@ impl<'a> AppBuilder<'a> {
 
     pub(super) fn invalid_value(&mut self, key: &Field) {
         let what = format!("invalid value `{}`", key.node.as_written().unwrap_or(key.node.kind()));
-        self.skip(key, what);
+        self.block(key, what);
     }
 
     fn dependencies(&mut self, node: &Node) {

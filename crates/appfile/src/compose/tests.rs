@@ -70,7 +70,7 @@ fn secrets(import: &Import) -> Vec<String> {
 const UNSUPPORTED_KEYS: &str = "annotations blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota \
     cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices domainname external_links gpus \
     ipc isolation label_file links mac_address mem_swappiness models network_mode oom_kill_disable pid post_start pre_stop \
-    privileged provider runtime security_opt storage_opt use_api_socket userns_mode uts volumes_from";
+    privileged provider security_opt storage_opt use_api_socket userns_mode uts volumes_from";
 
 #[test]
 fn every_compose_key_is_imported_or_reported_with_its_line() {
@@ -93,7 +93,7 @@ fn every_compose_key_is_imported_or_reported_with_its_line() {
                 it.outcome == KeyOutcome::Imported,
                 "`{key}` needs advice exactly if it is not imported as is"
             );
-            left.extend((it.outcome == KeyOutcome::Skipped).then_some(key));
+            left.extend((it.outcome >= KeyOutcome::Skipped).then_some(key));
         }
     }
     assert_eq!(left, UNSUPPORTED_KEYS.split_whitespace().collect::<Vec<_>>());
@@ -329,6 +329,46 @@ fn differences_are_reported_with_their_line() {
         let output = remark_lines(&imported(&format!("services:\n  web:\n    image: x\n    {key}\n"), &[], &[]));
         assert!(output.iter().any(|it| it.starts_with("4:") && it.contains(expected)), "{key}: {output:#?}");
     }
+}
+
+#[test]
+fn only_what_a_service_needs_blocks_the_import() {
+    for (key, is_blocked) in [
+        ("privileged: true", true),
+        ("privileged: false", false),
+        ("cap_add: [NET_ADMIN]", true),
+        ("cap_add: [cap_chown, SYS_NICE]", false),
+        ("devices: [{ source: /dev/dri, target: /dev/dri }]", true),
+        ("devices: []", false),
+        ("security_opt: ['seccomp=unconfined']", true),
+        ("security_opt: ['no-new-privileges:true', 'label:disable']", false),
+        ("pid: host", true),
+        ("ipc: 'service:db'", true),
+        ("ipc: shareable", false),
+        ("network_mode: 'service:vpn'", true),
+        ("network_mode: none", false),
+        ("gpus: all", true),
+        ("runtime: nvidia", true),
+        ("runtime: runc", false),
+        ("volumes: ['/var/run/docker.sock:/var/run/docker.sock']", true),
+        ("env_file: gone.env", true),
+        ("extends: { file: base.yaml, service: web }", true),
+        ("ports: ['10000-20000:10000-20000/udp']", true),
+        ("cpu_shares: 73", false),
+    ] {
+        let blockers = imported(&format!("services:\n  web:\n    image: x\n    {key}\n"), &[], &[]).blockers();
+        assert_eq!(blockers.iter().map(|it| it.at.line).collect::<Vec<_>>(), vec![4; is_blocked.into()], "{key}");
+    }
+}
+
+#[test]
+fn capabilities_that_are_added_again_are_not_dropped() {
+    let kept = "CHOWN, DAC_OVERRIDE, FOWNER, FSETID, KILL, NET_BIND_SERVICE, SETGID, SETPCAP, SETUID, CAP_SETFCAP";
+    check(
+        &format!("cap_drop: [all]\ncap_add: [{kept}]"),
+        &json!({ "parameters": ["cap-drop=AUDIT_WRITE", "cap-drop=MKNOD", "cap-drop=SYS_CHROOT"] }),
+    );
+    check("cap_drop: [ALL]", &json!({ "parameters": ["cap-drop=ALL"] }));
 }
 
 #[test]

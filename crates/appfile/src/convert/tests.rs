@@ -109,10 +109,11 @@ fn compose_import_reads_no_files_or_variables() {
          SEARCH: ${{PATH:-unset}}\nsecrets:\n  key:\n    file: {0}\n",
         env_file.display()
     );
-    let found = compose(&ComposeRequest { text });
+    let found = compose(&ComposeRequest { text: text.clone() });
     let all = serde_json::to_string(&found).unwrap();
     assert!(!all.contains("from-the-server"), "{all}");
-    assert!(found.warnings.iter().any(|it| it.message.contains("env_file")), "{all}");
+    assert!(found.text.is_none() && found.errors[0].message.contains("env_file"), "{all}");
+    let found = compose(&ComposeRequest { text: text.replace("env_file:", "x-env_file:") });
     assert_eq!(found.secrets, ["/shop/key"]);
     assert_eq!(read(&found.text.unwrap()).definitions[0]["env"]["SEARCH"], "unset");
 }

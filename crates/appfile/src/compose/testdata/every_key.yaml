@@ -90,7 +90,7 @@ services:
     runtime: runc
     scale: 2
     secrets: [key]
-    security_opt: [no-new-privileges]
+    security_opt: ["seccomp=unconfined"]
     shm_size: 64m
     stdin_open: true
     stop_grace_period: 10s

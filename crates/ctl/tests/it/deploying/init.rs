@@ -22,7 +22,6 @@ services:
   web:
     image: ekiden-demo:1
     ports: [8080]
-    privileged: true
 ";
 
 #[tokio::test]
@@ -33,7 +32,6 @@ async fn imports_and_deploys_compose_file() {
         "
 -- stderr
 ! compose.yaml:5:13: services.web.ports.0: `PORT` is set to 8080, the first container port; Compose does not set it, and Ekiden would otherwise set it to the node's port
-✗ compose.yaml:6:5: services.web.privileged was skipped: it gives full control of the node; if an operator allows `privileged`, set `container: { docker: { privileged: true } }`
 wrote ekiden.yaml with 1 app; deploy it with `ekiden deploy --wait`
 -- exit 0
 ",
@@ -50,6 +48,25 @@ POST /v3/deploy?strict=true {"apps":[{"id":"/demo/web","cpus":0.1,"mem":512,"env
     );
     let again = user.run("", "init --from compose.yaml").await;
     assert!(again.contains("ekiden.yaml already exists") && again.ends_with("-- exit 6\n"), "{again}");
+}
+
+#[tokio::test]
+async fn what_cannot_work_fails_the_import_unless_it_is_skipped() {
+    let (dir, user) = user(&format!("{COMPOSE}    privileged: true\n    gpus: all\n"));
+    let seen = user.run("", "init --from compose.yaml").await;
+    for expected in [
+        "compose.yaml cannot run on Ekiden because of 2 problems; nothing was written",
+        "compose.yaml:6:5: services.web.privileged: it gives full control of the node; if an operator",
+        "compose.yaml:7:5: services.web.gpus: GPUs are not scheduled",
+        "--skip-unsupported",
+        "-- exit 65\n",
+    ] {
+        assert!(seen.contains(expected), "{seen}");
+    }
+    assert!(!dir.path().join("ekiden.yaml").exists());
+    let seen = user.run("", "init --from compose.yaml --skip-unsupported").await;
+    assert!(seen.contains("✗ compose.yaml:6:5: services.web.privileged was skipped"), "{seen}");
+    assert!(fs::read_to_string(dir.path().join("ekiden.yaml")).unwrap().contains("# `gpus` was skipped"));
 }
 
 #[tokio::test]

@@ -3,10 +3,10 @@
 use super::Init;
 use super::project::{ComposeOptions, ComposeProject};
 use crate::client::session::Session;
-use crate::error::Result;
+use crate::error::{Error, Kind, Result};
 use crate::output::table::Tone;
 use crate::text;
-use appfile::compose::{KeyOutcome, Remark};
+use appfile::compose::{Import, KeyOutcome, Remark};
 use clap::Args;
 
 /// The options for importing a Compose file.
@@ -17,6 +17,9 @@ pub(super) struct Compose {
     pub(super) from: Option<String>,
     #[command(flatten)]
     options: ComposeOptions,
+    /// With --from: write the app file without the keys that cannot work, instead of failing
+    #[arg(long, requires = "from")]
+    skip_unsupported: bool,
 }
 
 impl Compose {
@@ -24,6 +27,9 @@ impl Compose {
         let project =
             ComposeProject { file: from, name: init.name.as_deref(), app_file: &init.file, options: &self.options };
         let import = project.load(session)?;
+        if !self.skip_unsupported {
+            check(from, &import)?;
+        }
         let is_written = init.save(session, &import.text)?;
         // When only printing, also list the keys that were imported unchanged.
         for it in import.remarks.iter().filter(|it| !is_written || it.outcome != KeyOutcome::Imported) {
@@ -54,12 +60,28 @@ impl Compose {
     }
 }
 
+/// Fails with every reason why the imported apps could not work.
+fn check(from: &str, import: &Import) -> Result<()> {
+    let mut problems: Vec<String> = import.blockers().iter().map(|it| it.line(from)).collect();
+    problems.extend(import.diagnostics.iter().map(|it| format!("the app file would be invalid: {}", it.message)));
+    if problems.is_empty() {
+        return Ok(());
+    }
+    let count = text::count(problems.len(), "problem");
+    let error =
+        Error::new(Kind::Invalid, format!("{from} cannot run on Ekiden because of {count}; nothing was written"));
+    let hint =
+        "change the Compose file, or use `--skip-unsupported` to import the rest and finish the app file by hand";
+    Err(problems.into_iter().fold(error, Error::detail).hint(hint))
+}
+
 fn print_remark(session: &mut Session<'_>, file: &str, it: &Remark) {
     let place = format!("{file}:{}:{}: {}", it.at.line, it.at.column, it.key);
     let (mark, tone, output) = match it.outcome {
         KeyOutcome::Imported => ("✓ ", Tone::Good, place),
         KeyOutcome::Differs => ("! ", Tone::Busy, format!("{place}: {}", it.message)),
-        KeyOutcome::Skipped => ("✗ ", Tone::Bad, format!("{place} was skipped: {}", it.message)),
+        KeyOutcome::Skipped => ("! ", Tone::Busy, format!("{place} was skipped: {}", it.message)),
+        KeyOutcome::Blocked => ("✗ ", Tone::Bad, format!("{place} was skipped: {}", it.message)),
     };
     session.note_toned(mark, tone, &output);
 }
