@@ -205,6 +205,7 @@ pub enum Endpoint {
     SecretRemove,
     SecretSet,
     SchemaApp,
+    SchemaAppFile,
     SchemaGroup,
     SessionBegin,
     SessionEnd,

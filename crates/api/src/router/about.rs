@@ -45,6 +45,11 @@ pub(crate) fn group_schema() -> Response {
     json(StatusCode::OK, &openapi::group_schema())
 }
 
+/// `GET /v3/schemas/app-file`
+pub(crate) fn app_file_schema() -> Response {
+    json(StatusCode::OK, &appfile::schema())
+}
+
 /// `GET /`: serves the web UI to browsers and redirects other clients to it.
 pub(crate) fn root(api: &Api, request: &Request) -> Response {
     if request.preference(&["text/html", "application/xhtml+xml"]).is_some() {

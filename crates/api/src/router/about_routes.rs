@@ -13,6 +13,7 @@ pub(crate) const ROUTES: &[Route] = &[
     UI_PAGE.at("GET", "/ui/{page}"),
     SCHEMA_APP.at("GET", "/v2/schemas/app"),
     SCHEMA_GROUP.at("GET", "/v2/schemas/group"),
+    SCHEMA_APP_FILE.at("GET", "/v3/schemas/app-file"),
     ERROR_PAGE.at("GET", "/v3/errors/{code}"),
 ];
 
@@ -77,6 +78,19 @@ const SCHEMA_GROUP: Action = Action {
     handler: |_, _| Box::pin(async { Ok(about::group_schema()) }),
     describe: || {
         endpoint_spec("Returns the JSON Schema (draft 4) of a group").local().responses(
+            200,
+            "The schema.",
+            Schema::Object,
+        )
+    },
+};
+
+const SCHEMA_APP_FILE: Action = Action {
+    endpoint: Endpoint::SchemaAppFile,
+    access: Access::Public,
+    handler: |_, _| Box::pin(async { Ok(about::app_file_schema()) }),
+    describe: || {
+        endpoint_spec("Returns the JSON Schema (draft 7) of an app file").local().responses(
             200,
             "The schema.",
             Schema::Object,

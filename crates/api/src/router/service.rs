@@ -462,6 +462,7 @@ fn is_local(endpoint: Endpoint) -> bool {
                 | Endpoint::Ready
                 | Endpoint::Root
                 | Endpoint::SchemaApp
+                | Endpoint::SchemaAppFile
                 | Endpoint::SchemaGroup
                 | Endpoint::SessionBegin
                 | Endpoint::SessionGet

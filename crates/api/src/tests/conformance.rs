@@ -104,6 +104,7 @@ async fn serves_schemas_and_route_list() {
     let group = world.call("GET /v2/schemas/group", Value::Null).await.json();
     assert_eq!(group["properties"]["groups"]["items"], json!({ "$ref": "#" }));
     assert_eq!(group["definitions"]["app"]["properties"]["id"]["type"], "string");
+    assert_eq!(world.call("GET /v3/schemas/app-file", Value::Null).await.json(), appfile::schema());
 
     let help = world.send("GET /help", &[("accept", "text/html")], "").await;
     assert_eq!((help.status, help.header("content-type")), (200, "text/html; charset=utf-8"));

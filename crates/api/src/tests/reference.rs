@@ -26,7 +26,7 @@ const SECTIONS: [(&str, &[&str]); 15] = [
     ("Nodes", &["nodes", "orphans", "rebalance", "breaker", "settings"]),
     ("Servers and backups", &["members", "snapshot"]),
     ("Authentication", &["session", "login", "tokens", "audit"]),
-    ("API description", &["openapi.json", "errors"]),
+    ("API description", &["openapi.json", "schemas", "errors"]),
 ];
 
 /// The page's introduction explains these query parameters and statuses, so the tables do not repeat them.
