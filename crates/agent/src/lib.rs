@@ -188,10 +188,7 @@ pub async fn run(
         capacity: config.capacity,
         ports: config.ports,
         attributes: config.attributes.clone(),
-        versions: BTreeMap::from([
-            ("agent".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
-            (model::PROTOCOL_REVISION_KEY.to_owned(), model::PROTOCOL_REVISION.to_string()),
-        ]),
+        versions: node_versions(config.consul.is_some()),
         grants: config.grants.clone(),
     };
     if let Some(reason) = description.validation_error() {
@@ -326,4 +323,14 @@ pub async fn run(
     let _ = tokio::time::timeout(Duration::from_secs(2), usage_saver).await;
     tracing::info!("agent stopped; its containers keep running");
     Ok(())
+}
+
+/// The node's versions at startup. The web UI shows Consul names only if a node has the entry `consul`.
+fn node_versions(uses_consul: bool) -> BTreeMap<String, String> {
+    let mut versions = BTreeMap::from([
+        ("agent".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
+        (model::PROTOCOL_REVISION_KEY.to_owned(), model::PROTOCOL_REVISION.to_string()),
+    ]);
+    versions.extend(uses_consul.then(|| ("consul".to_owned(), "enabled".to_owned())));
+    versions
 }
