@@ -63,6 +63,37 @@ export async function open(browser, { theme = "light", width = 1280, height = 90
   return context;
 }
 
+/** @typedef {import("playwright-core").Locator} Locator */
+
+/** Returns the text of a code editor by copying it, because only its visible lines are in the page. @type {(editor: Locator) => Promise<string>} */
+export async function copyAll(editor) {
+  await editor.press("Control+a");
+  return copySelection(editor);
+}
+
+/** @type {(editor: Locator) => Promise<string>} */
+export const copySelection = (editor) => editor.evaluate((it) => {
+  const clipboardData = new DataTransfer();
+  it.dispatchEvent(new ClipboardEvent("copy", { clipboardData, bubbles: true, cancelable: true }));
+  return clipboardData.getData("text/plain");
+});
+
+/** Replaces the text of a code editor. @type {(editor: Locator, text: string) => Promise<void>} */
+export async function pasteAll(editor, text) {
+  await editor.press("Control+a");
+  await editor.evaluate((it, pasted) => {
+    const clipboardData = new DataTransfer();
+    clipboardData.setData("text/plain", pasted);
+    it.dispatchEvent(new ClipboardEvent("paste", { clipboardData, bubbles: true, cancelable: true }));
+  }, text);
+}
+
+/** Chooses an action from the menu in an app's header. @type {(page: import("playwright-core").Page, name: string) => Promise<void>} */
+export async function chooseAction(page, name) {
+  await page.getByRole("button", { name: "More actions" }).click();
+  await page.getByRole("menuitem", { name, exact: true }).click();
+}
+
 /** Sends an API request. */
 export async function api(method, path, body) {
   const response = await fetch(`${BASE}${path}`, {

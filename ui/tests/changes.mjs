@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { BASE, api, eventually, launch, open, pageErrors } from "./browser.mjs";
+import { BASE, api, chooseAction, copyAll, eventually, launch, open, pageErrors, pasteAll } from "./browser.mjs";
 
 /** Any image with a shell and `sleep`. */
 const IMAGE = process.env.EKIDEN_TEST_IMAGE ?? "ekiden-demo-shell:1";
@@ -142,15 +142,15 @@ browserTest("editing the app file changes only what was typed", async (page, dia
   const before = await definitionOf("/file/web");
   await page.goto(`${BASE}/ui/app/file/web?tab=configuration`);
   const file = page.getByRole("textbox", { name: "App file" });
-  const text = await file.inputValue();
-  await file.fill(text.replace("  web:", "  other:"));
+  const text = await copyAll(file);
+  await pasteAll(file, text.replace("  web:", "  other:"));
   await page.getByText("the file must define /file/web").waitFor();
-  await file.fill(text.replace("mem: 16MiB", "mem: 1GiB"));
+  await pasteAll(file, text.replace("mem: 16MiB", "mem: 1GiB"));
   await button(page, "Form").click();
   assert.equal(await field(page, "Memory, MiB").inputValue(), "1024");
   await field(page, "CPUs").fill("0.03");
   await button(page, "YAML").click();
-  assert.equal(await file.inputValue(), text.replace("mem: 16MiB", "mem: 1GiB").replace("cpus: 0.02", "cpus: 0.03"));
+  assert.equal(await copyAll(file), text.replace("mem: 16MiB", "mem: 1GiB").replace("cpus: 0.02", "cpus: 0.03"));
   await button(page, "Review changes").click();
   await button(page, "Save").click();
   await page.locator(".deed", { hasText: "Change /file/web: succeeded" }).waitFor();
@@ -158,11 +158,118 @@ browserTest("editing the app file changes only what was typed", async (page, dia
   assert.deepEqual(now, { ...before, version: now.version, versionInfo: now.versionInfo, mem: 1024, cpus: 0.03 });
 
   // A service is another app, which the form could not keep.
-  await file.fill(`${text}    use: { cache: memcached }\n`);
+  await pasteAll(file, `${text}    use: { cache: memcached }\n`);
   await button(page, "Review and deploy…").click();
   await dialog.getByText("/file/cache", { exact: true }).waitFor();
   await button(dialog, "Cancel").click();
   assert.ok(await button(page, "Form").isDisabled());
+  await button(page, "Undo changes").click();
+});
+
+browserTest("the app file editor numbers, colours and completes its text, and does not trap the keyboard", async (page) => {
+  await deploy(app("/typed/web", { instances: 0 }));
+  await page.goto(`${BASE}/ui/app/typed/web?tab=configuration`);
+  const file = page.getByRole("textbox", { name: "App file" });
+  await pasteAll(file, `project: typed\napps:\n  web:\n    image: ${IMAGE}`);
+  await page.locator(".cm-lineNumbers").getByText("4", { exact: true }).waitFor();
+  const colour = (text) => text.evaluate((it) => getComputedStyle(it).color);
+  assert.notEqual(await colour(file.getByText("image", { exact: true })), await colour(file));
+  await file.press("Enter");
+  // The letter c is also a shortcut of the page.
+  await file.pressSequentially("autosc");
+  const choose = async (name) => {
+    await page.getByRole("option", { name, exact: true }).waitFor();
+    await assertAccessible(page);
+    await page.getByRole("option", { name, exact: true }).click();
+  };
+  await choose("autoscale");
+  await file.pressSequentially("{ ma");
+  await choose("max");
+  await file.pressSequentially("3, cpu: 50% }");
+  assert.match(await copyAll(file), /\n {4}autoscale: \{ max: 3, cpu: 50% \}$/);
+  await file.press("Tab");
+  assert.ok(!(await file.evaluate((it) => it.matches(":focus"))));
+  await button(page, "Undo changes").click();
+  await eventually("the stored definition is shown again", async () => !(await copyAll(file)).includes("autoscale"));
+});
+
+browserTest("variables are added, changed, removed, pasted and made secret in one reviewed change", async (page, dialog) => {
+  const id = "/vars/web";
+  await request("PUT", "/v3/secrets/vars/web-token", { value: "another app's" });
+  await request("PUT", "/v3/secrets/vars/old", { value: "canary" });
+  const env = { KEPT: "a\r\nb", LEVEL: "info", GONE: "1", TOKEN: "t0ken", OLD: { secret: "old" } };
+  await deploy(app(id, { cmd: 'echo "$TOKEN $KEY"; trap exit TERM; sleep 999 & wait', env, secrets: { old: { source: "/vars/old" } }, labels: { EKIDEN_MIN_LIVE: "0", EKIDEN_RELEASE_COMMAND: "true" } }));
+  await page.goto(`${BASE}/ui/app${id}`);
+  await button(page, "Edit LEVEL").click();
+  await field(page, "Value").fill("debug");
+  await assertAccessible(page);
+  await page.keyboard.press("Enter");
+  await button(page, "Edit LEVEL").and(page.locator(":focus")).waitFor();
+  for (const name of ["Remove GONE", "Remove OLD", "Remove KEPT", "Undo the change to KEPT", "Make TOKEN a secret", "Add variable"]) await button(page, name).click();
+  await field(page, "Name").fill("LEVEL");
+  await page.getByText("LEVEL is already set.").waitFor();
+  await field(page, "Name").fill("KEY");
+  await field(page, "Value").fill("s3cret");
+  await field(page, "Store as a secret").check();
+  await button(page, "Add").click();
+  await button(page, "Paste .env").click();
+  await field(dialog, "Variables").fill('# pasted\nexport PEM="one\ntwo"');
+  await assertAccessible(page);
+  await button(dialog, "Add 1 variable").click();
+  await tab(page, "Logs");
+  await page.getByRole("link", { name: "Continue editing" }).click();
+  await page.getByText("6 unsaved changes").waitFor();
+
+  const secrets = async () => (await request("GET", "/v3/secrets")).secrets.map((it) => it.path).filter((it) => it.startsWith("/vars/"));
+  await button(page, "Review and save…").click();
+  await dialog.locator(".diff").getByText("new secret /vars/web-token-2").first().waitFor();
+  await dialog.getByText(`Runs the release command of ${id}`).waitFor();
+  assert.doesNotMatch(await page.locator("body").innerText(), /s3cret/);
+  await assertAccessible(page);
+  // A change that is rejected leaves no secret behind.
+  const pin = await request("POST", "/v3/locks", { path: id, kind: "pin" });
+  await button(dialog, "Save").click();
+  await dialog.getByRole("alert").getByText(/pinned/).waitFor();
+  assert.deepEqual(await secrets(), ["/vars/old", "/vars/web-token"]);
+  await request("DELETE", `/v3/locks/${pin.id}`);
+  await button(dialog, "Save").click();
+  await page.locator(".deed", { hasText: `Change the variables of ${id}: succeeded` }).waitFor();
+  const saved = await stored(id);
+  assert.deepEqual(saved.env, { KEPT: env.KEPT, LEVEL: "debug", PEM: "one\ntwo", TOKEN: { secret: "web-token-2" }, KEY: { secret: "web-key" } });
+  assert.deepEqual(Object.keys(saved.secrets), ["web-key", "web-token-2"]);
+  await eventually("the app has the values", async () => (await (await fetch(`${BASE}/v3/logs?app=${id}`)).text()).includes("t0ken s3cret"));
+  await button(page, "Rotate /vars/web-key").waitFor();
+  assert.equal(await page.getByText("unsaved change").count(), 0);
+});
+
+browserTest("the header resumes with the previous count, and rolls back to the previous definition", async (page, dialog) => {
+  const id = "/header/web";
+  await deploy(app(id, { instances: 2, env: { V: "1" } }));
+  await page.goto(`${BASE}/ui/app${id}`);
+  await button(page, "More actions").press("Enter");
+  for (const key of ["End", "ArrowUp", "Enter"]) await page.keyboard.press(key);
+  await button(dialog, "Suspend").click();
+  await page.locator(".deed", { hasText: `Suspend ${id}: succeeded` }).waitFor();
+  await button(page, "Resume").click();
+  assert.equal(await dialog.getByLabel("Instances").inputValue(), "2");
+  await button(dialog, "Cancel").click();
+  assert.equal(await button(page, "Roll back").count(), 0, "the app has had one definition");
+
+  await deploy({ id, env: { V: "2" } });
+  await request("POST", `/v2/apps${id}/restart`);
+  await settled(id);
+  await button(page, "Roll back").click();
+  await dialog.locator(".diff", { hasText: "env.V" }).waitFor();
+  await button(dialog, "Roll back").click();
+  await page.getByRole("note").getByText(/^Pinned/).waitFor();
+  assert.deepEqual((await stored(id)).env, { V: "1" });
+
+  await openForm(page, id);
+  await field(page, "CPUs").fill("0.03");
+  await button(page, "Review 1 change").click();
+  await page.getByText("This change would be rejected").waitFor();
+  await button(page, "Save").and(page.locator(":disabled")).waitFor();
+  assert.doesNotMatch(await page.locator(".review").innerText(), /`/);
   await button(page, "Undo changes").click();
 });
 
@@ -240,7 +347,7 @@ browserTest("unsaved edits survive navigation and a concurrent change, and a rel
 browserTest("a dialog keeps its input, and allows a base migration only when asked to", async (page, dialog) => {
   await deploy(app("/base/web", { instances: 0 }));
   await page.goto(`${BASE}/ui/app/base/web`);
-  await button(page, "Lock").click();
+  await chooseAction(page, "Lock");
   const reason = dialog.getByLabel("Reason");
   await reason.pressSequentially("load ");
   // This renders the dialog again.
@@ -391,7 +498,7 @@ browserTest("volumes are listed, retained after a delete, restored, and destroye
   await confirm("Destroy data");
   assert.deepEqual((await volumes()).map((it) => it.id), [original.id]);
 
-  await button(page, "Delete").click();
+  await chooseAction(page, "Delete");
   await dialog.getByText("is kept for 7 days").waitFor();
   await assertAccessible(page);
   await confirm("Delete");
@@ -408,7 +515,7 @@ browserTest("volumes are listed, retained after a delete, restored, and destroye
   await settled(id);
   assert.deepEqual((await volumes()).map((it) => [it.id, it.status]), [[original.id, "in-use"]]);
 
-  await button(page, "Delete").click();
+  await chooseAction(page, "Delete");
   await dialog.getByLabel("Destroy the data now").check();
   await dialog.getByText("The data in 1 volume is destroyed immediately").waitFor();
   await confirm("Delete and destroy data");

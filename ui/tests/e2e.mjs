@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { print } from "../scripts/types.mjs";
-import { BASE, THEMES, TIMEOUT_MS, api, eventually, launch, open, pageErrors, server, tolerated, web } from "./browser.mjs";
+import { BASE, THEMES, TIMEOUT_MS, api, chooseAction, copyAll, eventually, launch, open, pageErrors, pasteAll, server, tolerated, web } from "./browser.mjs";
 
 const AXE = readFileSync(new URL("../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 /** The axe rule sets to check. */
@@ -109,8 +109,8 @@ await test("create, scale, edit, break, diagnose, roll back and delete an app", 
   await page.getByRole("link", { name: "Configuration" }).click();
   await page.getByRole("button", { name: "JSON", exact: true }).click();
   const text = page.getByRole("textbox", { name: "Definition" });
-  const given = await text.inputValue();
-  await text.fill(given.replace('"cpus": 0.01', '"cpus": -1'));
+  const given = await copyAll(text);
+  await pasteAll(text, given.replace('"cpus": 0.01', '"cpus": -1'));
   await page.getByRole("button", { name: "Review 1 change" }).click();
   const line = given.slice(0, given.indexOf('"cpus"')).split("\n").length;
   await page.getByRole("button", { name: `Line ${line}, column` }).waitFor();
@@ -158,7 +158,7 @@ await test("create, scale, edit, break, diagnose, roll back and delete an app", 
   await page.locator("dialog").getByRole("button", { name: "Unpin" }).click();
   await page.getByRole("note").waitFor({ state: "detached" });
 
-  await page.getByRole("button", { name: "Delete" }).click();
+  await chooseAction(page, "Delete");
   await page.locator("dialog").getByText("3 instances are stopped:").waitFor();
   assert.ok(await page.locator("dialog").getByRole("button", { name: "Delete" }).isDisabled(), "the name must be typed first");
   await page.locator("dialog").getByLabel("To confirm, type").fill("/mouse/web");
@@ -176,7 +176,7 @@ await test("manage an app with only the keyboard", async () => {
   const tabTo = async (locator) => {
     const wanted = await locator.first().elementHandle();
     for (let n = 0; n < 150; n++) {
-      if (await wanted.evaluate((it) => it === document.activeElement)) return;
+      if (await wanted.evaluate((it) => it.matches(":focus"))) return;
       await keys.press("Tab");
     }
     assert.fail(`Tab does not lead to ${locator}`);
@@ -327,8 +327,7 @@ await test("create, inspect, update, extend and delete a preview", async () => {
   await page.getByRole("heading", { name: "/previews/pr-7" }).waitFor();
   await lead(page, /^Runs 1 app; the rest come from \/base\. Expires .*, in (2 d 23 h|3 d)\.$/);
   await page.getByRole("row", { name: /^api Running ekiden-demo-shell:1 .*\S+:\d+/ }).waitFor();
-  await page.getByText("Consul names").click();
-  await page.getByText("api-pr-7-previews.service.consul").waitFor();
+  assert.equal(await page.getByText("Consul names").count(), 0, "the cluster has no Consul");
 
   // The app's page shows that it belongs to a preview.
   await page.getByRole("link", { name: "api", exact: true }).click();
@@ -393,7 +392,7 @@ await test("a job shows its last and next run and can be run manually", async ()
   await page.getByRole("row", { name: /^1 succeeded / }).getByRole("link", { name: "Logs of run 1" }).click();
   await page.getByRole("log").locator(".said", { hasText: "a report" }).waitFor();
 
-  await page.getByRole("button", { name: "Suspend" }).click();
+  await chooseAction(page, "Suspend");
   await dialog.getByRole("button", { name: "Suspend" }).click();
   await lead(page, "The job does not run until you resume it.");
   await page.getByRole("button", { name: "Resume" }).click();
@@ -544,10 +543,10 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
     ["/ui/app/seen/web", "web"], ["/ui/app/seen/large", "large"], ["/ui/app/seen/missing", "missing"], ["/ui/app/seen/crash", "crash"], ["/ui/app/none", "/none"],
     ["/ui/app/seen/web?tab=instances", "web"], ["/ui/app/seen/web?tab=logs", "web"], ["/ui/app/seen/web?tab=logs&grep=GET", "web"], ["/ui/app/seen/web?tab=terminal", "web"], ["/ui/app/seen/web?tab=metrics", "web"], ["/ui/app/seen/web?tab=deployments", "web"], ["/ui/app/seen/web?tab=configuration", "web"],
     ["/ui/app/seen/web?tab=configuration", "web", click("Form")], ["/ui/app/seen/web?tab=versions", "web"],
-    ["/ui/app/seen/web", "web", click("Delete")], ["/ui/app/seen/web", "web", click("Scale")],
+    ["/ui/app/seen/web", "web", click("More actions")], ["/ui/app/seen/web", "web", (page) => chooseAction(page, "Delete")], ["/ui/app/seen/web", "web", click("Scale")],
     ["/ui/deployments", "Deployments"], [`/ui/deployment/${deployment}`, /Deployment of/], ["/ui/waiting", "Waiting"],
     ["/ui/nodes", "Nodes"], ["/ui/nodes?view=table", "Nodes"], [`/ui/node/${node}`, node], ["/ui/events", "Events"], ["/ui/about", "About"],
-    ["/ui/locks", "Locks"], ["/ui/locks", "Locks", click("Lock…")], ["/ui/locks", "Locks", click("Unlock /seen")], ["/ui/app/seen/web", "web", click("Lock")],
+    ["/ui/locks", "Locks"], ["/ui/locks", "Locks", click("Lock…")], ["/ui/locks", "Locks", click("Unlock /seen")], ["/ui/app/seen/web", "web", (page) => chooseAction(page, "Lock")],
     ["/ui/secrets", "Secrets"], ["/ui/app/seen/job", "job"], ["/ui/app/seen/job", "job", click("Run now")],
     ["/ui/environments", "Environments"], ["/ui/environments", "Environments", click("New preview…")],
     ["/ui/environment/previews/seen", "/previews/seen"], ["/ui/environment/previews/seen", "/previews/seen", click("Delete")],
@@ -555,7 +554,7 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
     ["/ui/releases", "Releases"], ["/ui/release/seen/1.0.0", "1.0.0"], ["/ui/release/seen/1.0.0", "1.0.0", click("Promote…")], ["/ui/release/none", "none"],
     ["/ui/flow", "Release stats"], ["/ui/flow?view=table", "Release stats"], ["/ui/flow?to=none", "Release stats"],
     ["/ui/performance", "Performance"], ["/ui/performance/seen/web", "/seen/web"], ["/ui/performance/seen/web?view=table", "/seen/web"], ["/ui/performance/none", "/none"],
-    ["/ui/cost", "Cost", (page) => page.getByRole("img", { name: /^Apps and idle capacity, now: Apps \d/ }).waitFor()], ["/ui/cost?by=label&group=/seen", "Cost"],
+    ["/ui/cost", "Cost", (page) => page.getByRole("region", { name: "Per month" }).getByText("$70.08").waitFor()], ["/ui/cost?by=label&group=/seen", "Cost"],
     ["/ui/cluster", "Cluster"], ["/ui/jobs", "Jobs"], ["/ui/data", "Data snapshots"], ["/ui/volumes", "Volumes"], ["/ui/services", "Services"], ["/ui/backups", "Backups"],
     ["/ui/none", "Page not found"], ["/ui/apps", "Apps", async (page) => page.keyboard.press("Control+k")],
   ];
@@ -623,6 +622,8 @@ await test("follow, search, pause and download logs, and reach a crash's logs in
   assert.deepEqual(order, ["hello-0", "hello-1", "hello-2", "hello-3"], "lines of both instances are merged by time");
   await write("live-0");
   await logLine("live-0").waitFor();
+  const { y, height } = await log.boundingBox();
+  assert.ok(height > 400 && y + height <= page.viewportSize().height, `the logs fill the window: from ${y} px, ${height} px high`);
   await page.getByLabel("Find").fill("hello-[12]");
   await logLine("hello-0").waitFor({ state: "detached" });
   await logLine("hello-2").waitFor();
@@ -859,7 +860,7 @@ await test("a token shows only the apps and actions that it allows", async () =>
   await page.locator("tbody").getByRole("link", { name: "web" }).click();
   await status(page, "Running");
   assert.equal(await page.getByText("yours").count(), 0, "apps outside the scope are hidden");
-  for (const name of ["Scale", "Restart", "Suspend", "Lock", "Delete"]) {
+  for (const name of ["Scale", "More actions", "Add variable"]) {
     assert.equal(await page.getByRole("button", { name, exact: true }).count(), 0, name);
   }
   assert.equal(await page.getByRole("link", { name: "Terminal" }).count(), 0);

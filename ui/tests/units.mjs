@@ -22,6 +22,98 @@ test("instances of one deployment are told apart by their short names", () => {
   assert.equal(it.short("0123456789abcdef0123"), "…89abcdef0123");
 });
 
+test("the editor suggests what the schema allows at the cursor", () => {
+  const port = { properties: { host: { type: "number" }, protocol: { enum: ["tcp", "udp"] } } };
+  const health = { anyOf: [{ type: "string" }, { properties: { http: {}, interval: {} } }] };
+  const properties = { image: { description: "The image" }, env: { additionalProperties: {} }, ports: { additionalProperties: port }, health: { anyOf: [health, { items: health }] }, job: { type: "boolean" } };
+  const schema = { properties: { project: {}, apps: { additionalProperties: { $ref: "#/definitions/app" } } }, definitions: { app: { properties } } };
+  const at = (text) => it.suggest(schema, text.replace("^", ""), text.indexOf("^"));
+  for (const [text, expected] of [
+    ["^", "project apps"],
+    ["apps:\n  ^", ""],
+    ["apps:\n  web:\n    image: a\n\n    # comment\n    ^\n    job: true\n  api:\n    env: {}", "env ports health"],
+    ["\uFEFFapps:\r\n  constructor:\r\n    job: true\r\npro^", "project"],
+    ["apps:\n  web:\n    job: t^", "true false"],
+    ["apps:\n  web:\n    ports:\n      http:\n        protocol: ^", "tcp udp"],
+    ["apps:\n  web:\n    ports: { a: { host: 1 }, b: { host: 2, ^ } }", "protocol"],
+    ['apps:\n  web: { "image": "a, {b", ports: { a: { protocol: u^', "tcp udp"],
+    ["apps:\n  web:\n    health:\n    - http: /\n      ^", "interval"],
+    ["apps:\n  web:\n    health:\n      - http: /\n      - ^", "http interval"],
+    ["apps:\n  web:\n    health: [{ ^", "http interval"],
+    ["apps:\n  web:\n    health:\n    - http: /\n    ^", "image env ports job"],
+    ["apps:\n  web:\n    image: |\n      ports:\n        a:\n          ^", ""],
+    ["apps:\n  web:\n    # im^", ""],
+    ["apps:\n  web:\n    job: true # t^", ""],
+    ['apps:\n  web:\n    job: "t^', ""],
+    ["apps:\n  web:\n    env:\n      ^", ""],
+  ]) assert.equal(at(text).options.map(({ label }) => label).join(" "), expected, text);
+  assert.deepEqual([at("apps:\n  web:\n    im^").from, at("apps:\n  web:\n    im^").options[0]], [17, { label: "image", apply: "image: ", info: "The image" }]);
+  assert.equal(at("pro^: a").options[0].apply, "project");
+});
+
+test("edits of variables become a patch without the values of secrets", () => {
+  const secrets = { db: { source: "/shop/db" }, old: { source: "/shop/old" }, spare: { source: "/shop/spare" } };
+  const web = { id: "/shop/web", secrets, env: { A: "1", API_KEY: "k", DB: { secret: "db" }, OLD: { secret: "old" }, URL: `db://\${secret.db|url}` } };
+  const plain = (value) => ({ value, isSecret: false });
+  const edits = it.withEdits(web, new Map([["NEW", plain("x")]]), [
+    ["A", plain("1")], ["NEW", null], ["constructor", plain("")], ["DB", null], ["OLD", null], ["API_KEY", { value: "k", isSecret: true }], ["api.key", { value: "l", isSecret: true }],
+  ]);
+  assert.deepEqual(it.variables(web, edits).map(({ name, change }) => `${name} ${change ?? "-"}`), ["A -", "API_KEY changed", "DB removed", "OLD removed", "URL -", "api.key added", "constructor added"]);
+  const created = it.newSecrets(web, edits, ["/shop/web-api-key"]);
+  assert.deepEqual(it.variablesPatch(web, edits, created), {
+    env: { constructor: "", DB: null, OLD: null, API_KEY: { secret: "web-api-key-2" }, "api.key": { secret: "web-api-key-3" } },
+    secrets: { old: null, "web-api-key-2": { source: "/shop/web-api-key-2" }, "web-api-key-3": { source: "/shop/web-api-key-3" } },
+  });
+  assert.equal(it.variablesPatch(web, it.withStandIns(edits, created), []).env.API_KEY, "(new secret /shop/web-api-key-2)");
+  assert.deepEqual(it.detachPatch(web, { kind: "env", target: "DB", key: "db" }), { env: { DB: null } }, "URL still needs the declaration");
+
+  const secretOnes = (all) => it.pastedEdits(it.variables(web, new Map()), [["A", "2"], ["DB", "p"], ["E", ""], ["URL", web.env.URL]], all).filter(([, one]) => one.isSecret).map(([name]) => name);
+  assert.deepEqual([secretOnes(false), secretOnes(true)], [["DB"], ["A", "DB"]]);
+});
+
+test("versions are named, and give the targets of a rollback and of a resume", () => {
+  const deployment = "8eeaf970-a8be-8000-8000-000290000000";
+  const git = { sha: "9f31c2e0aa" };
+  assert.deepEqual([{ release: "/pay/1.4.0", git, deployment }, { git, deployment }, { deployment }].map(it.versionName), ["1.4.0", "9f31c2e0", "Deployment 290-0"]);
+  const versions = [{ version: "5", instances: 0 }, { version: "4", instances: 3 }, { version: "3", status: "failed" }, { version: "2", status: "succeeded" }, { version: "1" }];
+  assert.deepEqual([it.rollbackCandidates(versions, "4"), it.rollbackCandidates(versions, "1")], [["2", "1"], []]);
+  assert.equal(it.countBeforeSuspension(versions), 3);
+  const range = it.autoscaleRange({ labels: { EKIDEN_AUTOSCALE_MIN: "2", EKIDEN_AUTOSCALE_MAX: "3" } });
+  assert.deepEqual([it.withinRange(1, range), it.withinRange(4, range), it.withinRange(4, it.autoscaleRange({}))], [2, 3, 4]);
+});
+
+test("a review names the release command and fields, and tells a takeover from a rejection", () => {
+  const planned = (id) => ({ id, launches: 1, atOnce: 1, ends: 0, stays: 0, nodes: { n1: 1 } });
+  const plan = { apps: ["/web-release", "/web", "/report"].map(planned) };
+  assert.deepEqual(plan.apps.map((one) => it.effect(one, plan, one.id !== "/web")), ["Runs the release command of /web before its instances are replaced.", "Starts 1 instance: n1 ×1.", "Runs the job once."]);
+  assert.deepEqual([{}, { refused: { deployments: [{}] } }, { refused: {} }].map(it.verdict), ["accepted", "takeover", "rejected"]);
+  assert.deepEqual(["/apps(0)/healthChecks(0)/timeoutSeconds", "/apps(0)/set/env/A", "/instances", "/"].map((path) => it.fieldMessage(path, "is wrong")),
+    ["`healthChecks[0].timeoutSeconds` is wrong", "`env.A` is wrong", "`instances` is wrong", "is wrong"]);
+});
+
+test("a notice gives the reason of a failure, and shows it for longer than a success", () => {
+  assert.deepEqual([["making"], ["kept"], ["failed", "the disk is full"]].map((given) => it.outcomeOf(...given).word), ["in progress", "succeeded", "failed: the disk is full"]);
+  assert.ok(it.lifetimeMs(it.outcomeOf("succeeded")) < it.lifetimeMs(it.outcomeOf("failed")));
+});
+
+test("an app opens at a route that works, or else at its HTTP port", () => {
+  const portMappings = [{ containerPort: 1, name: "admin" }, { containerPort: 2, hostPort: 0, name: "http" }];
+  const web = { id: "/a", container: { portMappings }, tasks: [{ state: "TASK_RUNNING", host: "n1", ports: [31000] }] };
+  const routes = [{ app: "/a", url: "https://*.a.example" }, { app: "/a/b", url: "https://b.example" }, { app: "/a", url: "https://new.example", warning: "no certificate" }, { app: "/a", url: "https://a.example" }];
+  assert.deepEqual([it.openUrl(web, routes), it.openUrl(web, routes.slice(0, 2)), it.openUrl({ ...web, tasks: [] }, [])], ["https://a.example", "http://n1:31000/", undefined]);
+  assert.deepEqual(it.urlParts("https://shop.example/store/"), ["https://shop", ".example", "/store/"]);
+  assert.deepEqual(["library/nginx:1@sha256:00", "registry.example:5000/shop/web:1.4"].map(it.imageName), ["library/nginx:1", "…/web:1.4"]);
+  assert.equal(it.serviceName("/shop/db.v2"), "db_v2.shop.ekiden.internal");
+});
+
+test("amounts have a currency, scheduled runs their own zone, and pages their menu entry", () => {
+  assert.deepEqual([[], [{ attributes: { currency: "euros" } }, { attributes: { currency: "eur" } }]].map(it.currencyOf), ["USD", "EUR"]);
+  assert.match(it.printMoney(1.5, "EUR"), /€/);
+  assert.match(it.nextRun("2026-12-30T02:30:00Z", "Europe/Berlin"), /03.30/);
+  assert.match(it.nextRun("2026-12-30T02:30:00Z", "Not/Known"), /02.30/);
+  assert.deepEqual(["/node/n1", "/jobs", "/backups", "/none"].map((path) => it.entryOf(path)?.name), ["Cluster", "Apps", "Volumes", undefined]);
+});
+
 test("what the server says of an app does not name it again on its own page", () => {
   assert.equal(it.sentence("/a: no node takes one: vm: is full", "/a"), "No node takes one: vm: is full.");
   assert.equal(it.sentence("/a/b: 1 to launch", "/a"), "/a/b: 1 to launch.");
@@ -482,7 +574,7 @@ test("cost charts show monthly rates, so that a partly recorded day does not loo
   const day = (date, hours) => ({ start: `2026-11-${date}T00:00:00.000Z`, hours, apps: hours / 2, reserved: hours / 4, used: hours / 8 });
   const [cost, use] = it.costCharts([day("19", 0), day("20", 24), day("21", 2)], "days");
   assert.deepEqual([...cost.lines, ...use.lines].map((line) => [line.name, ...line.values]), [["Apps", 365, 365], ["Reserved", 182.5, 182.5], ["Used", 91.25, 91.25]]);
-  assert.deepEqual(it.costCharts([], "days"), []);
+  assert.deepEqual(it.costCharts([day("19", 0), day("20", 24)], "days"), [], "one point makes no line");
 });
 
 test("the policy form keeps, changes and removes a budget", () => {

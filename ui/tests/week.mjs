@@ -3,7 +3,7 @@
 // `tests/tests/e2e/browser.rs` runs this against its own server, which it names in EKIDEN_URL. The steps build on each other.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { BASE, eventually, launch, open, pageErrors } from "./browser.mjs";
+import { BASE, chooseAction, copyAll, copySelection, eventually, launch, open, pageErrors, pasteAll } from "./browser.mjs";
 
 const AXE = readFileSync(new URL("../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 const IMAGE = "ekiden-demo-shell:1";
@@ -155,13 +155,13 @@ const steps = {
 
   async "a YAML edit breaks the app, the overview names the cause, and a rollback fixes it"() {
     await tab("Configuration");
-    const yaml = await appFile.inputValue();
+    const yaml = await copyAll(appFile);
     assert.match(yaml, /^project: shop\napps:\n {2}web:\n {4}image: /);
-    await appFile.fill(yaml.replace("cpus:", "cpsu:"));
+    await pasteAll(appFile, yaml.replace("cpus:", "cpsu:"));
     await page.getByRole("listitem").filter({ hasText: "did you mean cpus?" }).getByRole("button", { name: /^Line \d+, column 5$/ }).click();
-    assert.equal(await appFile.evaluate((it) => it.value.slice(it.selectionStart, it.selectionEnd)), "cpsu");
+    assert.equal(await copySelection(appFile), "cpsu");
     await assertAccessible();
-    await appFile.fill(yaml.replace(/run: .*/, `run: 'echo "panic: missing STRIPE_KEY"; echo shutting down; exit 2'`).replace("minHealthyTime: 0s", "minHealthyTime: 10m"));
+    await pasteAll(appFile, yaml.replace(/run: .*/, `run: 'echo "panic: missing STRIPE_KEY"; echo shutting down; exit 2'`).replace("minHealthyTime: 0s", "minHealthyTime: 10m"));
     await click(page, "Review changes");
     await page.locator(".review .diff").waitFor();
     assert.deepEqual(await page.locator(".review .diff .field").allInnerTexts(), ["run", "update.minHealthyTime"]);
@@ -176,8 +176,8 @@ const steps = {
     await click(page, "Roll back");
     await dialog.getByLabel("Pin the app").uncheck();
     await click(dialog, "Roll back");
-    await notice("Roll back /shop/web: succeeded");
     await notice("Change /shop/web: rolled back");
+    await notice("Roll back /shop/web: succeeded");
     await tab("Deployments");
     await row(/rolled back replace \/shop\/web cmd changed.* ben/).waitFor();
     await tab("Versions");
@@ -186,7 +186,7 @@ const steps = {
   },
 
   async "a one-off command runs with the app's secret, and leaves nothing behind"() {
-    await click(page, "Run command");
+    await chooseAction(page, "Run command");
     await fill({ Command: `sh -c 'echo "<b>$API_KEY"; exit 3'` });
     await confirm("Run");
     await dialog.getByText(/exited with code 3/).waitFor();
@@ -234,10 +234,10 @@ const steps = {
     await dialog.getByRole("textbox").fill(`name: shop\nservices:\n  worker:\n    image: ${IMAGE}\n    cap_drop: [ALL]\n    gpus: all\n`);
     await confirm("Import");
     await page.locator(".notice", { hasText: "gpus was skipped" }).waitFor();
-    assert.match(await appFile.inputValue(), /^ {2}worker:$/m);
+    assert.match(await copyAll(appFile), /^ {2}worker:$/m);
     const use = { cache: { type: "redis", image: "ekiden-test-redis:1", cpus: 0.01, mem: 64 } };
     const worker = { image: IMAGE, run: `echo "url=$REDIS_URL"; ${IDLE}`, cpus: 0.01, mem: 16, update: { minHealthyTime: "0s" }, use };
-    await appFile.fill(`project: shop\napps:\n  worker: ${JSON.stringify(worker)}\n`);
+    await pasteAll(appFile, `project: shop\napps:\n  worker: ${JSON.stringify(worker)}\n`);
     await click(page, "Review and deploy…");
     await dialog.getByText("/shop/cache", { exact: true }).waitFor();
     await confirm("Deploy");

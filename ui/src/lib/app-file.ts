@@ -1,7 +1,7 @@
 // Interprets the server's expansion of an app file.
 import type { Expansion, FileDiagnostic } from "../api/types.ts";
 
-/** The start and end of a diagnostic in `text`. The server counts characters, and a text area UTF-16 code units. */
+/** The start and end of a diagnostic in `text`. The server counts characters, and the editor UTF-16 code units. */
 export function rangeOf(text: string, { line, column, length }: FileDiagnostic): [number, number] {
   const lines = text.split("\n");
   const characters = [...(lines[line - 1] ?? "")];

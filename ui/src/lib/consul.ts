@@ -1,7 +1,11 @@
 // Under which names instances stand in Consul: docs/how-to/consul.md.
 import type { App } from "../api/store.ts";
+import type { Node } from "../api/types.ts";
 
 const LABEL_MAX = 63;
+
+/** Whether any agent registers its instances in Consul. */
+export const usesConsul = (nodes: Pick<Node, "versions">[]): boolean => nodes.some((it) => "consul" in it.versions);
 
 /** The app's service, and those of its named further ports; none where a label keeps it out. A name that is too long for DNS is cut by the agent, and not guessed here. */
 export function services(app: App): { name: string; port: string }[] {

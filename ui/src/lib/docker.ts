@@ -113,7 +113,7 @@ function mapping(given: string, n: number, notes: string[]): Json {
   const inside = Number(parts.at(-1));
   const host = parts.length > 1 ? Number(parts.at(-2)) : 0;
   if (!Number.isInteger(inside)) throw new Error(`-p ${given}: port ranges are not supported.`);
-  if (host > 0) notes.push(`-p ${given}: the host port is assigned dynamically so that several instances can share a node. Find it in Consul or on the app's page.`);
+  if (host > 0) notes.push(`-p ${given}: the host port is assigned dynamically so that several instances can share a node. Find it on the app's page.`);
   return { containerPort: inside, hostPort: 0, protocol, name: n === 0 ? "http" : `port-${inside}` };
 }
 

@@ -3,6 +3,7 @@ import { computed, signal } from "@preact/signals";
 import type { App } from "../api/store.ts";
 import type { Expansion } from "../api/types.ts";
 import type { FieldTexts } from "./form.ts";
+import type { VariableEdits } from "./variables.ts";
 
 /** The content of the editor. */
 export interface Edit {
@@ -44,9 +45,16 @@ export function discardDraft(key: string): void {
   drafts.value = new Map([...drafts.peek()].filter(([it]) => it !== key));
 }
 
+/** The unsaved edits of variables, by app. */
+export const variableEdits = signal<ReadonlyMap<string, VariableEdits>>(new Map());
+
+export function keepVariableEdits(app: string, edits: VariableEdits): void {
+  variableEdits.value = new Map([...new Map(variableEdits.peek()).set(app, edits)].filter(([, it]) => it.size > 0));
+}
+
 /** Makes the browser ask before a reload, or before it closes the tab, while there are unsaved edits. */
 export function guardDrafts(): void {
   addEventListener("beforeunload", (event) => {
-    if (unsaved.peek().length > 0) event.preventDefault();
+    if (unsaved.peek().length + variableEdits.peek().size > 0) event.preventDefault();
   });
 }

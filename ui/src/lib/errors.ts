@@ -19,10 +19,19 @@ export function fieldError(path: string, message: string): string {
   return TYPES.get(message.replace(/^error\.expected\./, "")) ?? message;
 }
 
+/** Writes `/apps(0)/healthChecks(0)/path` as `healthChecks[0].path`. */
+export const fieldName = (path: string): string => path.replace(/^(\/apps\(\d+\)(\/set(?=\/|$))?)?\/?/, "").replaceAll("/", ".").replace(/\((\d+)\)/g, "[$1]");
+
+/** A message about a field, with the field's name as code. */
+export const fieldMessage = (path: string, message: string): string => (fieldName(path) ? `\`${fieldName(path)}\` ${message}` : message);
+
+/** A message with its timestamps in local time. One in a command is an argument, and stays as it is. */
+export const withLocalTimes = (message: string): string =>
+  message.replace(/`[^`]*`|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g, (it) => (it.startsWith("`") ? it : clock(it)));
+
 /** The headline of an error, with timestamps in local time. */
 export function summarize({ status, message }: { status: number; message: string }): string {
   if (status === 401) return "Authentication failed: the token or login is invalid, expired or revoked.";
   if (message === "Object is not valid") return "Some fields are invalid.";
-  // A timestamp in a command is an argument, and stays as it is.
-  return message.replace(/`[^`]*`|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g, (it) => (it.startsWith("`") ? it : clock(it)));
+  return withLocalTimes(message);
 }

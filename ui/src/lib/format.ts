@@ -41,6 +41,17 @@ export function clock(time: string | number): string {
   return date.toDateString() === new Date(now.peek()).toDateString() ? clockForm.format(date) : dayForm.format(date);
 }
 
+/** The time of a scheduled run in the schedule's own zone, so that the two agree: `Dec 30, 03:30 GMT+1`. */
+export function nextRun(time: string, zone = "UTC"): string {
+  const print = (timeZone: string): string => new Date(time).toLocaleString(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZone, timeZoneName: "short" });
+  try {
+    return print(zone);
+  } catch {
+    // The browser may not know a recent zone.
+    return print("UTC");
+  }
+}
+
 /** MiB in a unit that suits. */
 export function mib(amount: number): string {
   if (amount >= 1024 * 1024) return `${figure(amount / 1024 / 1024)} TiB`;
@@ -49,6 +60,12 @@ export function mib(amount: number): string {
 
 /** At most two digits behind the point, and none that say nothing. */
 export const figure = (it: number): string => (it >= 100 ? Math.round(it) : Math.round(it * 100) / 100).toString();
+
+/** An image without its digest. A long name loses its registry and directories, so that its tag stays visible. */
+export function imageName(image: string): string {
+  const name = image.split("@")[0]!;
+  return name.length > 22 ? name.replace(/^.*\//, "…/") : name;
+}
 
 /** `1 instance`, `2 instances`. */
 export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`;

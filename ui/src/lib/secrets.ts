@@ -28,15 +28,27 @@ export function secretUses(app: App): SecretUse[] {
   ];
 }
 
-/** A merge patch that gives the app a secret. It replaces a plain variable of the same name. */
-export function attachPatch(app: App, source: string, kind: "env" | "file", target: string): object {
-  const declared = Object.entries(app.secrets ?? {});
+/** Whether a variable's text inserts the secret that is declared as `key`. */
+const isInserted = (app: App, key: string): boolean =>
+  Object.values(app.env ?? {}).some((it) => typeof it === "string" && ["}", "|"].some((end) => it.includes(`\${secret.${key}${end}`)));
+
+export const isReferenced = (app: App, key: string): boolean => isInserted(app, key) || secretUses(app).some((it) => it.key === key);
+
+/** The key under which the secret is declared, or else an unused one. */
+export function secretKey(secrets: App["secrets"], source: string): string {
+  const declared = Object.entries(secrets ?? {});
   const name = source.slice(source.lastIndexOf("/") + 1);
   let key = declared.find(([, it]) => absolute(it.source) === source)?.[0];
   for (let n = 1; key === undefined; n++) {
     const candidate = n === 1 ? name : `${name}-${n}`;
     if (!declared.some(([it]) => it === candidate)) key = candidate;
   }
+  return key;
+}
+
+/** A merge patch that gives the app a secret. It replaces a plain variable of the same name. */
+export function attachPatch(app: App, source: string, kind: "env" | "file", target: string): object {
+  const key = secretKey(app.secrets, source);
   const secrets = { [key]: { source } };
   if (kind === "env") return { secrets, env: { [target]: { secret: key } } };
   return { secrets, container: { volumes: [...(app.container?.volumes ?? []), { containerPath: target, secret: key }] } };
@@ -44,7 +56,7 @@ export function attachPatch(app: App, source: string, kind: "env" | "file", targ
 
 /** A merge patch that removes one use of a secret, and its declaration if nothing else uses it. */
 export function detachPatch(app: App, { kind, target, key }: SecretUse): object {
-  const isLast = secretUses(app).filter((it) => it.key === key).length === 1;
+  const isLast = secretUses(app).filter((it) => it.key === key).length === 1 && !isInserted(app, key);
   const removal = kind === "env" ? { env: { [target]: null } }
     : kind === "file" ? { container: { volumes: (app.container?.volumes ?? []).filter((it) => !it.secret || it.containerPath !== target) } }
     : { container: { docker: { pullConfig: null } } };

@@ -18,6 +18,17 @@ export const setting = (app: Labelled | undefined, name: SettingName): string | 
 
 export const hasSetting = (app: Labelled | undefined, name: SettingName): boolean => setting(app, name) !== undefined;
 
+export interface InstanceRange {
+  min: number;
+  max: number;
+}
+
+/** The numbers of instances that an autoscaled app can have, apart from 0. */
+export const autoscaleRange = (app: Labelled): InstanceRange | undefined =>
+  hasSetting(app, "autoscaleMax") ? { min: Number(setting(app, "autoscaleMin") ?? 1), max: Number(setting(app, "autoscaleMax")) } : undefined;
+
+export const withinRange = (n: number, range: InstanceRange | undefined): number => (range ? Math.min(range.max, Math.max(range.min, n)) : n);
+
 export const portSetting = (port: Labelled, name: keyof typeof PORT_LABELS): string | undefined => labelOf(port, PORT_LABELS[name]);
 
 /** Returns the labels that represent settings. */

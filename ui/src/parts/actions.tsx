@@ -3,20 +3,21 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { appPath, ask, encodeId } from "../api/client.ts";
+import { appPath, ask, encodeId, summaryPath } from "../api/client.ts";
 import { ApiError } from "../api/refusal.ts";
 import { type App, type Deployment, active, app, deployments, touch } from "../api/store.ts";
-import type { AppSingle, AppSummary, DeploymentResult, Job, Suggestion, Task } from "../api/types.ts";
+import type { AppSingle, AppSummary, DeploymentResult, Job, Suggestion, Task, VersionList2 as VersionList } from "../api/types.ts";
 import { destroyVolume, readVolumes, useVolumes, volumesOf } from "../api/volumes.ts";
 import { cli } from "../lib/cli.ts";
-import { discardDraft } from "../lib/drafts.ts";
-import { summarize } from "../lib/errors.ts";
+import { discardDraft, keepVariableEdits } from "../lib/drafts.ts";
+import { fieldMessage, summarize, withLocalTimes } from "../lib/errors.ts";
 import { clock, count, short, withUnits } from "../lib/format.ts";
 import { go, href } from "../shell/router.ts";
 import { ScalingNote, VolumeFate, hasPersistentVolume } from "./data-loss.tsx";
 import { TextInput } from "./input.tsx";
 import { Cli, Dialog } from "./parts.tsx";
-import { hasSetting, setting } from "../lib/settings.ts";
+import { autoscaleRange, hasSetting, withinRange } from "../lib/settings.ts";
+import { countBeforeSuspension } from "../lib/versions.ts";
 import type { Outcome } from "../lib/notices.ts";
 
 /** Something that was done, and how it goes on. */
@@ -81,14 +82,16 @@ interface Asked {
   line: (force: boolean) => string;
   run: (force: boolean) => Promise<string | undefined>;
   ready?: boolean;
+  /** Whether a deployment in progress is known to block the action. */
+  takesOver?: boolean;
   children: ComponentChildren;
 }
 
 /** Asks, does it, and says what went wrong beside what was asked. */
-export function Ask({ title, verb, dismiss = "Cancel", result, follow, danger, line, run, ready = true, children }: Asked) {
+export function Ask({ title, verb, dismiss = "Cancel", result, follow, danger, line, run, ready = true, takesOver = false, children }: Asked) {
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<ApiError>();
-  const held = (error?.deployments.length ?? 0) > 0;
+  const held = takesOver || (error?.deployments.length ?? 0) > 0;
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (busy || !ready) return;
@@ -137,7 +140,7 @@ export function Failure({ error }: { error: ApiError }) {
       <p><strong>{held ? "Another deployment is in progress." : <Message text={summarize(error)} />}</strong>{error.isUnclear && " The change may have been applied. Check before you retry."}</p>
       {error.details.length > 0 && (
         <ul>
-          {error.details.map((it) => <li key={it.path}><code>{it.path}</code> {it.errors.join("; ")}</li>)}
+          {error.details.map((it) => <li key={it.path}><Message text={fieldMessage(it.path, it.errors.join("; "))} /></li>)}
         </ul>
       )}
       {error.deployments.map((it) => (
@@ -146,7 +149,7 @@ export function Failure({ error }: { error: ApiError }) {
           {it.waiting && it.waiting.length > 0 ? `: ${withUnits(it.waiting.join("; "))}` : ""}. Taking over cancels it without undoing its changes.
         </p>
       ))}
-      {hint && <p><Message text={hint} /></p>}
+      {hint && <p><Message text={withLocalTimes(hint)} /></p>}
       {error.code && <p><a href={`/v3/errors/${error.code}`} target="_blank" rel="noreferrer">More about {error.code}</a></p>}
     </div>
   );
@@ -177,19 +180,28 @@ function Hit({ tasks, verb }: { tasks: Task[]; verb: string }) {
 
 export const scale = (it: App): void => open(() => <Scale app={it} />);
 
-function Scale({ app }: { app: App }) {
+/** Proposes the number of instances that the app had before it was suspended. */
+export function resumeApp(it: App): void {
+  const show = (versions: VersionList["versions"]): void => open(() => <Scale app={it} proposed={countBeforeSuspension(versions)} />);
+  ask<VersionList>("GET", `${summaryPath(it.id)}/versions`).then((list) => show(list.versions), () => show([]));
+}
+
+function Scale({ app, proposed }: { app: App; proposed?: number }) {
   const isReplicated = hasSetting(app, "replicaCommand");
+  const range = autoscaleRange(app);
   // Starting a replicated service with one instance would drop its standbys.
-  const [text, setText] = useState(String(app.instances || (isReplicated ? "" : 1)));
+  const [text, setText] = useState(String(app.instances || (isReplicated && !proposed ? "" : withinRange(proposed ?? 1, range))));
+  const verb = app.instances === 0 ? "Resume" : "Scale";
   const to = /^\d+$/.test(text) ? Number(text) : NaN;
   const tasks = app.tasks ?? [];
   const fewer = app.instances - to;
+  const isOutOfRange = to > 0 && withinRange(to, range) !== to;
   const isSecondWriter = hasSetting(app, "backingService") && !isReplicated && to > Math.max(app.instances, 1);
   return (
     <Ask
-      title={`Scale ${app.id}`}
-      verb="Scale"
-      ready={Number.isInteger(to) && to !== app.instances && !isSecondWriter}
+      title={`${verb} ${app.id}`}
+      verb={verb}
+      ready={Number.isInteger(to) && to !== app.instances && !isSecondWriter && !isOutOfRange}
       danger={to === 0}
       line={(force) => cli.scale(app.id, Number.isNaN(to) ? "N" : to, force)}
       run={(force) => change("PUT", withForce(appPath(app.id), force), app.id, { instances: to })}
@@ -198,10 +210,12 @@ function Scale({ app }: { app: App }) {
       <p>
         <label>Instances <TextInput name="instances" inputMode="numeric" autofocus value={text} size={6} onValue={setText} /></label>
       </p>
-      <p aria-live="polite" class="muted">
-        {Number.isNaN(to) ? "Enter a whole number, 0 or more." : fewer > 0 ? `${count(fewer, "instance")} will be stopped.` : fewer < 0 ? `${count(-fewer, "instance")} will be started.` : "No change."}
+      <p aria-live="polite" class={isOutOfRange ? "wrong" : "muted"}>
+        {Number.isNaN(to) ? "Enter a whole number, 0 or more."
+        : isOutOfRange ? `Enter a number from ${range?.min} to ${range?.max}, or change autoscale on the Configuration tab.`
+        : fewer > 0 ? `${count(fewer, "instance")} will be stopped.` : fewer < 0 ? `${count(-fewer, "instance")} will be started.` : "No change."}
       </p>
-      {hasSetting(app, "autoscaleMax") && <p class="hint">This app is autoscaled between {setting(app, "autoscaleMin") ?? 1} and {setting(app, "autoscaleMax")} instances. The autoscaler continues from the new count; 0 stops the app.</p>}
+      {range && <p class="hint">This app is autoscaled between {range.min} and {range.max} instances. The autoscaler continues from the new count; 0 stops the app.</p>}
       {isSecondWriter ? <p class="wrong">A service has one instance. A second one would have its own data behind the same name.</p> : hasPersistentVolume(app) && <ScalingNote app={app} added={-fewer} />}
     </Ask>
   );
@@ -295,6 +309,7 @@ function Remove({ app }: { app: App }) {
       run={async (force) => {
         deleted.current ??= { deployment: await change("DELETE", withForce(appPath(app.id), force), app.id) };
         discardDraft(app.id);
+        keepVariableEdits(app.id, new Map());
         try {
           if (destroysData) for (const it of volumesOf(app.id, await readVolumes({ app: app.id }))) await destroyVolume(it.id);
         } catch (caught) {
@@ -398,10 +413,10 @@ export function verbs({ id, instances, job }: AppSummary): { name: string; line:
     whole(id).then(act, (error: unknown) => failed(id, error));
   };
   return [
-    ...(job ? [] : [{ name: "Scale", line: cli.scale(id, "N"), run: on(scale) }, { name: "Restart", line: cli.restart(id), run: on(restart) }]),
+    ...(job || instances.wanted === 0 ? [] : [{ name: "Scale", line: cli.scale(id, "N"), run: on(scale) }, { name: "Restart", line: cli.restart(id), run: on(restart) }]),
     ...(instances.wanted > 0
       ? [...(job ? [{ name: "Run now", line: cli.run(id), run: on((it) => run(it, job)) }] : []), { name: "Suspend", line: cli.stop(id), run: on(suspend) }]
-      : job ? [{ name: "Resume", line: cli.start(id, 1), run: on((it) => resume(it, job)) }] : []),
+      : [{ name: "Resume", line: job ? cli.start(id, 1) : cli.scale(id, "N"), run: on((it) => (job ? resume(it, job) : resumeApp(it))) }]),
     { name: "Delete", line: cli.remove(id), run: on(remove) },
   ];
 }

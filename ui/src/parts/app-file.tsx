@@ -1,5 +1,5 @@
 // Shows and edits definitions as app files.
-import { useEffect, useId, useRef, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { expandAppFile, useAppFile } from "../api/conversions.ts";
 import { ApiError } from "../api/refusal.ts";
 import type { Expansion, FileDiagnostic } from "../api/types.ts";
@@ -8,22 +8,12 @@ import { rangeOf } from "../lib/app-file.ts";
 import { type Difference, type Json, differences, isObject } from "../lib/diff.ts";
 import type { Edit } from "../lib/drafts.ts";
 import { readYaml } from "../lib/yaml.ts";
-import { Message } from "./actions.tsx";
+import { Code, type Finding } from "./code.tsx";
 import { Differences } from "./parts.tsx";
 
 /** The text is checked once the user has stopped typing for this long. */
 const TYPING_MS = 250;
 const RETRY_MS = 2000;
-
-/** Selects a part of a text area's text, and scrolls to it. */
-export function reveal(area: HTMLTextAreaElement | null, [from, to]: [number, number]): void {
-  if (!area) return;
-  area.focus();
-  area.setSelectionRange(from, to);
-  // Browsers scroll to a selection only when the user makes it.
-  const line = area.value.slice(0, from).split("\n").length;
-  area.scrollTop = Math.max(0, (line - 4) * (area.scrollHeight / area.value.split("\n").length));
-}
 
 interface Props {
   edit: Edit;
@@ -35,8 +25,6 @@ interface Props {
 }
 
 export function AppFileEditor({ edit: { yaml, environment, expansion }, initial, strict, onChange, onExpanded }: Props) {
-  const id = useId();
-  const area = useRef<HTMLTextAreaElement>(null);
   const written = useAppFile(yaml === undefined ? initial : undefined);
   const failure = useExpansion(yaml, environment, strict, onExpanded);
   // The previous findings stay while the next check runs.
@@ -45,24 +33,15 @@ export function AppFileEditor({ edit: { yaml, environment, expansion }, initial,
   const { errors = [], warnings = [], environments = [] } = last.current ?? {};
   const text = yaml ?? written.value;
   if (text === undefined) return <div class="source"><Loading error={written.error} /></div>;
-  const finding = (tone: string) => (it: FileDiagnostic) => (
-    <li key={`${it.line}:${it.column} ${it.message}`} class={tone}>
-      {it.line > 0 && <button type="button" class="small" onClick={() => reveal(area.current, rangeOf(text, it))}>Line {it.line}, column {it.column}</button>}
-      <span><Message text={it.message} /></span>
-    </li>
-  );
+  const finding = (it: FileDiagnostic, isWarning: boolean): Finding => ({ isWarning, message: it.message, range: it.line > 0 ? rangeOf(text, it) : undefined });
+  const findings = [
+    ...(failure ? [{ message: `Cannot check the file. ${failure.message}` }] : []),
+    ...errors.map((it) => finding(it, false)),
+    ...warnings.map((it) => finding(it, true)),
+  ];
   return (
     <div>
-      <label class="field-label" for={id}>App file</label>
-      <textarea
-        id={id} ref={area} class="source" rows={text.split("\n").length + 1} spellcheck={false} autocomplete="off" autocapitalize="off" value={text}
-        aria-invalid={errors.length > 0} aria-describedby={`${id}-findings`} onInput={(event) => onChange(event.currentTarget.value, environment)}
-      />
-      <ul class="findings" id={`${id}-findings`} aria-live="polite">
-        {failure && <li class="wrong">Cannot check the file. {failure.message}</li>}
-        {errors.map(finding("wrong"))}
-        {warnings.map(finding("caution"))}
-      </ul>
+      <Code label="App file" language="yaml" text={text} onText={(it) => onChange(it, environment)} findings={findings} hint={<><kbd>Ctrl Space</kbd> suggests keys and values</>} />
       {(environments.length > 0 || environment) && (
         <p>
           <label>

@@ -9,16 +9,20 @@ import type { Deployed, Plan } from "../api/types.ts";
 import { Loading } from "../kit/loading.tsx";
 import { word } from "../lib/cli.ts";
 import type { Difference } from "../lib/diff.ts";
-import { count, withUnits } from "../lib/format.ts";
-import { instances } from "../lib/plan.ts";
+import { fieldName } from "../lib/errors.ts";
+import { count } from "../lib/format.ts";
+import { verdict } from "../lib/plan.ts";
 import { usePolled } from "../lib/poll.ts";
-import { Ask, Message, open } from "./actions.tsx";
+import { Ask, open } from "./actions.tsx";
 import { Chip, Differences } from "./parts.tsx";
-import { CostChange } from "./plan.tsx";
+import { PlanNotes, effectOf, isReleaseJob } from "./plan.tsx";
 
 export interface Review {
   plan: Plan | undefined;
   error: ApiError | undefined;
+  /** Whether the dry run has finished, and nothing but a deployment in progress blocks the change. */
+  canDeploy: boolean;
+  takesOver: boolean;
   /** Deploys the reviewed plan with further options, and returns the deployment's ID. */
   deploy: (options: DeployBody) => Promise<string>;
 }
@@ -38,11 +42,9 @@ export function useReview(body: DeployBody | undefined, strict: boolean): Review
       throw caught;
     }
   };
-  return { plan, error, deploy };
+  const expected = plan && verdict(plan);
+  return { plan, error, deploy, canDeploy: expected === "accepted" || expected === "takeover", takesOver: expected === "takeover" };
 }
-
-/** Writes `/healthChecks(0)/path` as `healthChecks[0].path`. */
-const dotted = (path: string): string => path.replace(/^\//, "").replaceAll("/", ".").replace(/\((\d+)\)/g, "[$1]");
 
 /** A digest that comes or goes with its image needs no line of its own. */
 const isNews = (it: { path: string; before?: unknown; after?: unknown }, _: number, all: { path: string }[]): boolean =>
@@ -52,23 +54,19 @@ const isDigest = (it: { path: string }): boolean => it.path.startsWith("/digests
 
 export function PlanSummary({ of: { plan, error } }: { of: Review }) {
   if (!plan) return <Loading error={error} />;
-  const warnings = [...plan.apps.flatMap((app) => app.warnings?.map((it) => `${app.id}: ${it}`) ?? []), ...(plan.warnings ?? []).map((it) => `${it.path}: ${it.message}`)];
   return (
     <>
       <ul class="planned" aria-label="Planned changes">
         {plan.apps.map((app) => (
           <li key={app.id}>
             <div class="row"><strong>{app.id}</strong><Chip tone={app.action === "create" ? "ok" : "info"}>{app.action}</Chip></div>
-            {app.action !== "create" && app.diff && <Differences of={app.diff.filter(isNews).map((it) => ({ ...it, path: dotted(it.path) }) as Difference)} />}
-            <p class="muted">{instances(app)}</p>
+            {app.action !== "create" && !isReleaseJob(app, plan) && app.diff && <Differences of={app.diff.filter(isNews).map((it) => ({ ...it, path: fieldName(it.path) }) as Difference)} />}
+            <p class="muted">{effectOf(app, plan)}</p>
           </li>
         ))}
         {plan.unchanged && <li class="muted">Unchanged: {plan.unchanged.join(", ")}</li>}
       </ul>
-      <CostChange of={plan} />
-      {plan.refused && <p class="wrong">This change would be rejected: <Message text={plan.refused.detail} /></p>}
-      {plan.waiting?.map((it) => <p key={it} class="wrong">The deployment would wait: {withUnits(it)}</p>)}
-      {warnings.length > 0 && <div class="notice warn"><ul class="plain">{warnings.map((it) => <li key={it}><Message text={it} /></li>)}</ul></div>}
+      <PlanNotes of={plan} />
     </>
   );
 }
@@ -89,7 +87,8 @@ function DeployAppFile({ body, strict, onDeployed }: FileProps) {
     <Ask
       title={`Deploy ${count(Array.isArray(body.apps) ? body.apps.length : 0, "app")}`}
       verb="Deploy"
-      ready={review.plan !== undefined}
+      ready={review.canDeploy}
+      takesOver={review.takesOver}
       line={(force) => `ekiden deploy ekiden.yaml${environment}${strict ? "" : " --lenient"}${force ? " --force" : ""}`}
       run={async (force) => {
         const deployment = await review.deploy({ force });

@@ -1,13 +1,15 @@
 // Edits an app definition as a form, as an app file or as JSON.
-import { useEffect, useId, useRef } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import type { DeployBody } from "../api/conversions.ts";
 import type { ErrorDetail, Expansion } from "../api/types.ts";
 import { needsDeploy, requireApp } from "../lib/app-file.ts";
 import { type Json, isObject } from "../lib/diff.ts";
 import { type Edit, discardDraft, drafts } from "../lib/drafts.ts";
+import { fieldMessage } from "../lib/errors.ts";
 import { type Definition, type FormResult, applyForm } from "../lib/form.ts";
-import { place, position, read } from "../lib/json.ts";
-import { AppFileEditor, reveal } from "./app-file.tsx";
+import { place, read } from "../lib/json.ts";
+import { AppFileEditor } from "./app-file.tsx";
+import { Code, type Finding } from "./code.tsx";
 import { Form } from "./form.tsx";
 
 /** The fields that users edit most come first. */
@@ -94,31 +96,9 @@ export function Editor({ edit, onEdit, errors, id, strict }: { edit: Edit; onEdi
 }
 
 function Text({ text, onText, errors }: { text: string; onText: (text: string) => void; errors: ErrorDetail[] }) {
-  const area = useRef<HTMLTextAreaElement>(null);
-  const id = useId();
   const found = read(text);
-  const wrong = !found.ok
-    ? [{ path: "", why: found.why, range: [found.at, found.at + 1] as [number, number] }]
-    : !isObject(found.value as Json) ? [{ path: "", why: "expected a JSON object that defines one app", range: place(found.places, "/") }]
-    : errors.map((it) => ({ path: it.path, why: it.errors.join("; "), range: place(found.places, it.path) }));
-  return (
-    <div>
-      <label class="field-label" for={id}>Definition</label>
-      <textarea
-        id={id} ref={area} class="tall" spellcheck={false} autocomplete="off" autocapitalize="off" value={text}
-        aria-invalid={wrong.length > 0} aria-describedby={`${id}-wrong`} onInput={(event) => onText(event.currentTarget.value)}
-      />
-      <ul class="findings" id={`${id}-wrong`} aria-live="polite">
-        {wrong.map((it) => {
-          const { line, column } = position(text, it.range[0]);
-          return (
-            <li key={it.path + it.why} class="wrong">
-              <button type="button" class="small" onClick={() => reveal(area.current, it.range)}>Line {line}, column {column}</button>{" "}
-              <span>{it.path && <code>{it.path}</code>} {it.why}</span>
-            </li>
-          );
-        })}
-      </ul>
-    </div>
-  );
+  const findings: Finding[] = !found.ok ? [{ message: found.why, range: [found.at, found.at + 1] }]
+    : !isObject(found.value as Json) ? [{ message: "expected a JSON object that defines one app", range: place(found.places, "/") }]
+    : errors.map((it) => ({ message: fieldMessage(it.path, it.errors.join("; ")), range: place(found.places, it.path) }));
+  return <Code label="Definition" language="json" text={text} onText={onText} findings={findings} />;
 }

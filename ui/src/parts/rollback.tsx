@@ -19,21 +19,23 @@ const DIFFS_MAX = 10;
 /** Opens the dialog that restores a stored version of an app. */
 export const rollBackApp = (app: string, version: string): void => open(() => <RollBackApp app={app} version={version} />);
 
-/** The actions of a running deployment. They are the same wherever it is shown. */
-export function DeploymentActions({ of, size = "" }: { of: Deployment; size?: string }) {
+/** Opens the dialog that undoes a running deployment. */
+export async function rollBackRunning(of: Deployment): Promise<void> {
   const only = onlyChange(of);
-  const rollBack = async (): Promise<void> => {
-    if (!only?.from || only.from === only.to || !isRedefined(only)) return open(() => <RollBackDeployment of={of} />);
-    // The app's dialog also works if the deployment fails before the user confirms.
-    rollBackApp(only.app, await lastGoodVersion(only.app, only.from));
-  };
-  return (
-    <>
-      <Act class={size} onClick={() => void rollBack()}>Roll back</Act>
-      <Act class={`${size} danger`} onClick={() => open(() => <Stop of={of} />)}>Cancel</Act>
-    </>
-  );
+  if (!only?.from || only.from === only.to || !isRedefined(only)) return open(() => <RollBackDeployment of={of} />);
+  // The app's dialog also works if the deployment fails before the user confirms.
+  rollBackApp(only.app, await lastGoodVersion(only.app, only.from));
 }
+
+export const CancelDeployment = ({ of, size = "" }: { of: Deployment; size?: string }) => <Act class={`${size} danger`} onClick={() => open(() => <Stop of={of} />)}>Cancel</Act>;
+
+/** The actions of a running deployment. */
+export const DeploymentActions = ({ of, size = "" }: { of: Deployment; size?: string }) => (
+  <>
+    <Act class={size} onClick={() => void rollBackRunning(of)}>Roll back</Act>
+    <CancelDeployment of={of} size={size} />
+  </>
+);
 
 /** The newest version up to `limit` that was deployed successfully, or `limit` if none is known. */
 async function lastGoodVersion(app: string, limit: string): Promise<string> {

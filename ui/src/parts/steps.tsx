@@ -5,7 +5,7 @@ import { sentence, withUnits } from "../lib/format.ts";
 import { failedApps, failedFirst, isRollback } from "../lib/history.ts";
 import { appHref } from "../shell/router.ts";
 import type { Tone } from "../status.ts";
-import { Chip, Icon } from "./parts.tsx";
+import { Chip, Icon, Words } from "./parts.tsx";
 
 /** How deployments end, in words. */
 export const RESULTS: Record<string, { tone: Tone; word: string }> = {
@@ -33,7 +33,7 @@ export function Steps({ of }: { of: Deployment }) {
       {of.waiting.length > 0 && (
         <>
           <h3>{of.status === "running" ? "Waiting for" : "Reason"}</h3>
-          <ul class="plain">{of.waiting.map((it) => <li key={it}>{waits(of, it)}</li>)}</ul>
+          <ul class="plain">{of.waiting.map((it) => <li key={it}><Words text={waits(of, it)} /></li>)}</ul>
         </>
       )}
     </>

@@ -2,10 +2,13 @@
 import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { environments, readEnvironments } from "../api/environments.ts";
+import { useResource } from "../api/resource.ts";
 import { may, mayEverywhere } from "../api/session.ts";
-import { ids, nodes, summary, waiting } from "../api/store.ts";
+import { deployments, ids, nodes, summary, waiting } from "../api/store.ts";
+import type { Route, RouteList, Secret, SecretList } from "../api/types.ts";
 import { cli } from "../lib/cli.ts";
 import { usePolled } from "../lib/poll.ts";
+import { firstVersions } from "../lib/versions.ts";
 import { resetDelay, verbs } from "../parts/actions.tsx";
 import { end, environmentHref, extend, preview } from "../parts/environments.tsx";
 import { lock } from "../parts/locks.tsx";
@@ -24,19 +27,20 @@ interface Entry {
   run: () => void;
 }
 
-function entries(): Entry[] {
+function entries(routes: Route[], secrets: Secret[]): Entry[] {
   const here = path.peek();
   const current = here.startsWith("/app/") ? summary(decodeURIComponent(here.slice(4)))?.peek() : undefined;
   const lines: Record<string, string> = {
     Cluster: "ekiden cluster doctor", Jobs: "ekiden job list", Services: "ekiden service list", Routes: "ekiden route list", Apps: cli.apps(), Deployments: cli.deployments(), Releases: cli.releases(), Waiting: cli.queue(), Nodes: cli.nodes(), Volumes: cli.volumes(), Environments: cli.environments(), Locks: cli.locks(), Secrets: cli.secrets(), Events: cli.events(), About: cli.version(),
   };
   const all = ids.value.flatMap((id) => summary(id)?.peek() ?? []);
+  const created = firstVersions(deployments.peek());
   const acts = may("deployer");
   const does = (it: typeof all) => (acts ? it : []).flatMap((one) => verbs(one).map((verb) => ({ name: `${verb.name} ${one.id}`, line: verb.line, run: verb.run })));
-  const opens = (it: typeof all) => it.flatMap(({ id }) => [
+  const opens = (it: typeof all) => it.flatMap(({ id, configuredAt }) => [
     { name: `Logs of ${id}`, line: cli.logs(id), run: () => go(appHref(id, "logs")) },
     ...(acts ? [
-      { name: `Roll back ${id}`, line: `ekiden rollback ${id}`, run: () => go(appHref(id, "versions")) },
+      ...(created.has(`${id} ${configuredAt}`) ? [] : [{ name: `Roll back ${id}`, line: `ekiden rollback ${id}`, run: () => void import("../parts/previous-version.ts").then((it) => it.rollBackLastChange(id)) }]),
       { name: `Run a command in ${id}`, line: `ekiden run ${id} -- COMMAND`, run: () => void import("../pages/jobs/command.tsx").then((it) => it.runCommand(id)) },
       { name: `Edit ${id}`, line: cli.edit(id), run: () => go(appHref(id, "configuration")) },
     ] : []),
@@ -62,6 +66,8 @@ function entries(): Entry[] {
       { name: it.path, line: cli.environment(it.path), run: () => go(environmentHref(it.path)) },
       ...(acts ? [{ name: `Extend ${it.path}`, line: cli.extend(it.path, "72h"), run: () => extend(it) }, { name: `Delete ${it.path}`, line: cli.end(it.path), run: () => end(it) }] : []),
     ]),
+    ...routes.map((it) => ({ name: `${it.name} → ${it.app}`, line: "ekiden route list", run: () => go(appHref(it.app)) })),
+    ...secrets.map((it) => ({ name: `secret ${it.path}`, line: cli.secrets(), run: () => go(href("/secrets", { filter: it.path })) })),
     ...(nodes.value ?? []).map((it) => ({ name: `node ${it.name}`, line: cli.nodes(), run: () => go(href(`/node/${encodeURIComponent(it.name)}`)) })),
     ...does(all.filter((it) => it !== current)),
     ...opens(all.filter((it) => it !== current)),
@@ -86,7 +92,9 @@ export function Palette() {
   const [typed, setTyped] = useState("");
   const [at, setAt] = useState(0);
   const list = useRef<HTMLUListElement>(null);
-  const ranked = entries().flatMap((it, n) => {
+  const routes = useResource<RouteList>("/v3/routes").value?.routes ?? [];
+  const secrets = useResource<SecretList>("/v3/secrets").value?.secrets ?? [];
+  const ranked = entries(routes, secrets).flatMap((it, n) => {
     const rank = fits(`${it.name} ${it.line.replace(/^ekiden /, "")}`, typed);
     const own = fits(it.name, typed);
     return rank === undefined ? [] : [{ it, rank: typed ? (own ?? rank + 2) : n / 1000 }];
@@ -124,7 +132,7 @@ export function Palette() {
         autocomplete="off"
         spellcheck={false}
         autofocus
-        placeholder="/pay/api, scale, nodes…"
+        placeholder="Search apps, hosts, secrets, pages and actions"
         value={typed}
         onInput={(event) => (setTyped(event.currentTarget.value), setAt(0))}
         onKeyDown={press}

@@ -8,15 +8,14 @@ import type { AppSingle, AppSummary, Evidence, Explanation } from "../../api/typ
 import { watch } from "../../api/store.ts";
 import { likelyCause } from "../../lib/attention.ts";
 import { usePolled } from "../../lib/poll.ts";
-import { changing, remove, restart, resume, run, scale, suspend } from "../../parts/actions.tsx";
-import { Act, Empty, Heading, StatusChip, showCurrent } from "../../parts/parts.tsx";
+import { changing } from "../../parts/actions.tsx";
+import { Empty, Heading, StatusChip, showCurrent } from "../../parts/parts.tsx";
 import { Inside } from "../../parts/environments.tsx";
 import { later } from "../../parts/later.tsx";
-import { Held, lock } from "../../parts/locks.tsx";
+import { Held } from "../../parts/locks.tsx";
 import { AppVolumes } from "../../parts/volumes.tsx";
 import { appHref, href, parameter } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
-import { runCommand } from "../jobs/command.tsx";
 import { AppDeployments } from "./history.tsx";
 import { headline } from "./headline.ts";
 import { Instances } from "./instances.tsx";
@@ -24,6 +23,7 @@ import { Logs } from "./logs.tsx";
 import { Metrics } from "./metrics.tsx";
 import { Overview } from "./overview.tsx";
 import { Shells } from "./terminal.tsx";
+import { Toolbar } from "./toolbar.tsx";
 import { Versions } from "./versions.tsx";
 
 /** What the tabs get. */
@@ -75,7 +75,6 @@ export function AppPage({ id }: { id: string }) {
   const cause = why?.evidence && (how.status === "crash-looping" || how.status === "delayed" || how.status === "failed") ? likelyCause(why.evidence) : undefined;
   const tab = TABS.find((part) => part.tab === parameter("tab")) ?? TABS[0]!;
   const groups = id.split("/").slice(1, -1);
-  const { job } = how;
   return (
     <>
       <p class="crumb">
@@ -85,18 +84,7 @@ export function AppPage({ id }: { id: string }) {
       <div class="row head-row">
         <Heading title={id.slice(id.lastIndexOf("/") + 1)} />
         <span role="status"><StatusChip of={how} /></span>
-        <span class="row end toolbar">
-          {job ? <Act class="primary" onClick={() => run(shown, job)} disabled={shown.instances === 0}>Run now</Act> : (
-            <>
-              <Act onClick={() => scale(shown)}>Scale</Act>
-              <Act onClick={() => restart(shown)} disabled={shown.instances === 0}>Restart</Act>
-              <Act onClick={() => runCommand(id)}><span>Run<span class="wide-only"> command</span></span></Act>
-            </>
-          )}
-          {shown.instances === 0 ? <Act onClick={() => (job ? resume(shown, job) : scale(shown))}>Resume</Act> : <Act onClick={() => suspend(shown)}>Suspend</Act>}
-          <Act onClick={() => lock(id)}>Lock</Act>
-          <Act class="danger" onClick={() => remove(shown)}>Delete</Act>
-        </span>
+        <Toolbar app={shown} how={how} />
       </div>
       <p class="lead">{headline(how, why)}</p>
       {cause && <p class="cause"><code>{cause}</code></p>}

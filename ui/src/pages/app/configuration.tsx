@@ -4,10 +4,11 @@ import { appPath, ask } from "../../api/client.ts";
 import { ApiError } from "../../api/refusal.ts";
 import { may } from "../../api/session.ts";
 import { type App, touch } from "../../api/store.ts";
-import type { AppSingle, DeploymentResult } from "../../api/types.ts";
+import type { AppSingle, DeploymentResult, Plan } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { definition, differences, merge } from "../../lib/diff.ts";
 import { type Edit, discardDraft, drafts, keepDraft } from "../../lib/drafts.ts";
+import { verdict } from "../../lib/plan.ts";
 import { AppFileDifferences, AppFileView } from "../../parts/app-file.tsx";
 import { deployAppFile } from "../../parts/deploy.tsx";
 import { Editor, evaluate, modeOf, print, useDraftCleanup } from "../../parts/editor.tsx";
@@ -33,7 +34,9 @@ export function Configuration({ app }: Part) {
   const isYaml = modeOf(edit) === "YAML";
   const changes = wanted ? differences(definition(base), wanted) : [];
   const theirs = latest.version === base.version ? [] : differences(definition(base), definition(latest));
-  const held = (error?.deployments.length ?? 0) > 0;
+  const [plan, setPlan] = useState<Plan>();
+  const expected = isReviewing && plan ? verdict(plan) : undefined;
+  const held = (error?.deployments.length ?? 0) > 0 || expected === "takeover";
 
   const change = (next: Edit, from = base): void => {
     const { wanted: after, text: textAfter, deploy: more } = evaluate(next);
@@ -104,14 +107,14 @@ export function Configuration({ app }: Part) {
           <div role="region" aria-label="Review changes" class="review">
             <h3>Review changes</h3>
             {isYaml ? <AppFileDifferences before={definition(base)} after={wanted} fallback={changes} /> : <Differences of={changes} />}
-            {changes.length > 0 && <Planned wanted={{ ...wanted, id: app.id }} strict={strict} onError={fail} />}
+            {changes.length > 0 && <Planned wanted={{ ...wanted, id: app.id }} strict={strict} onError={fail} onPlan={setPlan} />}
           </div>
         )}
         <p><label><input type="checkbox" checked={strict} onChange={(event) => setStrict(event.currentTarget.checked)} /> Reject unknown or unsupported fields</label></p>
         <div class="row buttons">
           {deploy ? <Act class="primary" disabled={theirs.length > 0} onClick={() => deployAppFile({ body: deploy, strict, onDeployed: discard })}>Review and deploy…</Act>
             : isReviewing && changes.length > 0
-            ? <Act class="primary" disabled={busy || theirs.length > 0} onClick={() => void save()}>{busy ? "Saving…" : held ? "Take over and save" : "Save"}</Act>
+            ? <Act class="primary" disabled={busy || theirs.length > 0 || expected === "rejected"} onClick={() => void save()}>{busy ? "Saving…" : held ? "Take over and save" : "Save"}</Act>
             : <Act class="primary" disabled={!wanted || changes.length === 0 || theirs.length > 0} onClick={() => setReviewing(true)}>Review {changes.length > 0 && !isYaml ? (changes.length === 1 ? "1 change" : `${changes.length} changes`) : "changes"}</Act>}
           <button type="button" disabled={!draft?.hasChanges} onClick={discard}>Undo changes</button>
         </div>

@@ -1,6 +1,6 @@
 // How an app is, in a sentence or two.
 import type { AppSummary, Explanation, Job } from "../../api/types.ts";
-import { ago, clock, count, now, sentence, span, timeZone } from "../../lib/format.ts";
+import { ago, count, nextRun, now, sentence, span } from "../../lib/format.ts";
 import { REASONS, type Word, there } from "../../status.ts";
 
 /** The sentences over an app's page. */
@@ -33,8 +33,7 @@ export function headline(it: AppSummary, why: Explanation | undefined): string {
 
 /** How a job ran last, or runs, and when it will. */
 export function job({ run, runs: [last], schedule, nextRunAt, timeZone: own }: Job): string {
-  const zone = own === undefined || own === timeZone ? "" : ` ${timeZone}`;
-  const next = nextRunAt ? ` Next run at ${clock(nextRunAt)}${zone}, in ${span(Date.parse(nextRunAt) - now.value)}.` : schedule ? "" : " The job runs when you deploy it or start it manually.";
+  const next = nextRunAt ? ` Next run at ${nextRun(nextRunAt, own)}, in ${span(Date.parse(nextRunAt) - now.value)}.` : schedule ? "" : " The job runs when you deploy it or start it manually.";
   if (run) return `Run ${run.number} has been in progress for ${span(now.value - Date.parse(run.startedAt))}.${run.failures > 0 ? ` ${count(run.failures, "attempt")} failed.` : ""}`;
   if (!last) return `No runs yet.${next}`;
   const how = last.result === "succeeded" || last.result === "failed" ? last.result : `was ${last.result}`;

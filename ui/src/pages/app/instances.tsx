@@ -41,7 +41,7 @@ export function Cards({ app }: { app: App }) {
         return (
           <li key={it.id} class={`inst ${tone}`}>
             <span class="row"><a href={appHref(app.id, "logs", it.id)} title={`Show the logs of ${it.id}`}><code>{short(it.id)}</code></a><span class="end"><Chip tone={tone}>{word}</Chip></span></span>
-            <span class="muted">{it.slaveId ?? it.host}{(it.ports ?? []).length > 0 ? `:${it.ports![0]}` : ""}, {isOutdated(app.id, it.version) ? "older version, " : ""}{it.startedAt ? `up ${ago(it.startedAt).replace(" ago", "")}` : "not started yet"}</span>
+            <span class="muted"><span class="word">{it.slaveId ?? it.host}{(it.ports ?? []).length > 0 ? `:${it.ports![0]}` : ""},</span> {isOutdated(app.id, it.version) ? "older version, " : ""}<span class="nowrap">{it.startedAt ? `up ${ago(it.startedAt).replace(" ago", "")}` : "not started yet"}</span></span>
             {why && <span class="hint">{why}</span>}
           </li>
         );

@@ -8,7 +8,7 @@ import { colorRuns } from "../../lib/ansi.ts";
 import { cli } from "../../lib/cli.ts";
 import { clock, short } from "../../lib/format.ts";
 import { type Piece, marked, plain } from "../../lib/lines.ts";
-import { Card, Cli } from "../../parts/parts.tsx";
+import { Cli } from "../../parts/parts.tsx";
 import { parameter, setParameters } from "../../shell/router.ts";
 import type { Part } from "./app.tsx";
 
@@ -52,6 +52,17 @@ export function Logs({ app }: Part) {
   useEffect(() => {
     if (!isHeld) release.current();
   }, [isHeld]);
+  // The list takes the space that the page leaves, so a notice above it must not push the newest line out of view.
+  useEffect(() => {
+    const box = list.current!;
+    let height = box.clientHeight;
+    const observer = new ResizeObserver(() => {
+      box.scrollTop += Math.max(0, height - box.clientHeight);
+      height = box.clientHeight;
+    });
+    observer.observe(box);
+    return () => observer.disconnect();
+  }, []);
 
   useEffect(() => {
     const box = list.current!;
@@ -136,13 +147,7 @@ export function Logs({ app }: Part) {
   const instances = [...new Set([...(app.tasks ?? []).map((it) => it.id), ...(asked.instance ? [asked.instance] : [])])];
   const file = (kind: string): string => `/v3/logs?${key}&download=${kind}`;
   return (
-    <Card title="Logs" aside={<span class="wide-only">including stopped instances, oldest first</span>} actions={
-      <>
-        <button type="button" class="small" aria-pressed={!isHeld} onClick={() => setParameters({ follow: isHeld ? "" : "off" })}>Follow</button>
-        <button type="button" class="small" aria-pressed={isWrapped} onClick={() => setParameters({ wrap: isWrapped ? "off" : "" })}>Wrap</button>
-        {document.fullscreenEnabled && <button type="button" class="small" onClick={() => void list.current?.requestFullscreen().catch(() => {})}>Full screen</button>}
-      </>
-    }>
+    <section class="logs" aria-label="Logs">
       <div class={`row fields ${hasOptions ? "open" : ""}`}>
         <Search />
         <button type="button" class="narrow-only" aria-expanded={hasOptions} onClick={() => setOptions(!hasOptions)}>Options</button>
@@ -162,9 +167,15 @@ export function Logs({ app }: Part) {
       {state && !refusal && <p key="state" class="muted" role="status">{state}</p>}
       {isHeld && held > 0 && <p key="held" class="muted" role="status">Paused. New lines: {held === KEPT ? `${held} or more` : held}</p>}
       <div key="lines" class={`log lines ${isWrapped ? "" : "unwrapped"}`} ref={list} tabIndex={0} role="log" aria-live="off" aria-label={`Logs of ${app.id}`} />
-      <p class="row"><a href={file("plain")} download>Download</a> <a href={file("gz")} download>Download compressed</a> <span class="muted">Downloads include all matching lines.</span></p>
-      <Cli line={cli.logs(app.id, asked)} />
-    </Card>
+      <div class="row">
+        <Cli line={cli.logs(app.id, asked)} />
+        <button type="button" class="small" aria-pressed={!isHeld} onClick={() => setParameters({ follow: isHeld ? "" : "off" })}>Follow</button>
+        <button type="button" class="small" aria-pressed={isWrapped} onClick={() => setParameters({ wrap: isWrapped ? "off" : "" })}>Wrap</button>
+        {document.fullscreenEnabled && <button type="button" class="small" onClick={() => void list.current?.requestFullscreen().catch(() => {})}>Full screen</button>}
+        <a class="button small" href={file("plain")} download title="All matching lines">Download</a>
+        <a class="button small wide-only" href={file("gz")} download title="All matching lines, compressed">Download .gz</a>
+      </div>
+    </section>
   );
 }
 
@@ -172,7 +183,7 @@ export function Logs({ app }: Part) {
 function Search() {
   const timer = useRef<number>(undefined);
   return (
-    <label>Find <input type="search" data-filter size={18} defaultValue={parameter("grep")} placeholder="error|warn" spellcheck={false} onInput={(event) => {
+    <label>Find <input type="search" data-filter size={22} defaultValue={parameter("grep")} placeholder="error|warn" spellcheck={false} onInput={(event) => {
       const { value } = event.currentTarget;
       clearTimeout(timer.current);
       timer.current = setTimeout(() => setParameters({ grep: value }), TYPING);

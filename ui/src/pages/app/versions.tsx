@@ -6,9 +6,10 @@ import type { VersionList2 as VersionList } from "../../api/types.ts";
 import { requester } from "../../lib/attention.ts";
 import { cli } from "../../lib/cli.ts";
 import { definition, differences, type Json } from "../../lib/diff.ts";
-import { clock, short } from "../../lib/format.ts";
+import { clock } from "../../lib/format.ts";
 import { wasRolledBack } from "../../lib/history.ts";
 import { usePolled } from "../../lib/poll.ts";
+import { versionName } from "../../lib/versions.ts";
 import { Act, Ago, Card, Chip, Cli, Differences, Scroll } from "../../parts/parts.tsx";
 import { rollBackApp } from "../../parts/rollback.tsx";
 import { RESULTS } from "../../parts/steps.tsx";
@@ -27,7 +28,7 @@ export function Versions({ app, how }: Part) {
   const to = parameter("to") || app.version;
   const describe = (version: string): string => {
     const info = versions.find((it) => it.version === version);
-    return info ? `${clock(version)} by ${requester(info)}` : clock(version);
+    return info ? `${[...new Set([versionName(info), clock(version)])].join(", ")} by ${requester(info)}` : clock(version);
   };
   const pinned = locksOver(app.id).find((it) => it.kind === "pin")?.version;
   return (
@@ -36,21 +37,21 @@ export function Versions({ app, how }: Part) {
         {error && <p role="alert">{error.message}</p>}
         <Scroll label={`Versions of ${app.id}`}>
           <table>
-            <thead><tr><th scope="col">Created</th><th scope="col">Result</th><th scope="col">Change</th><th scope="col">By</th><th scope="col">Deployment</th><td /></tr></thead>
+            <thead><tr><th scope="col">Version</th><th scope="col">Result</th><th scope="col">Change</th><th scope="col">By</th><td /></tr></thead>
             <tbody>
               {all.map((version, n) => {
                 // The app's own result: it may have succeeded in a deployment that failed for another app.
                 const info = versions.find((it) => it.version === version);
                 const { status = "", deployment } = info ?? {};
+                const name = versionName(info ?? { version });
                 const isUndone = wasRolledBack(app.id, version, deployments.value);
                 const result = RESULTS[isUndone && status === "superseded" ? "rolled-back" : status];
                 return (
                   <tr key={version}>
-                    <th scope="row"><span class="nowrap">{clock(version)}</span><div class="hint nowrap"><Ago time={version} /></div>{version === pinned && <> <Chip tone="warn" icon="lock">pinned</Chip></>}</th>
+                    <th scope="row">{deployment ? <a class="nowrap" href={href(`/deployment/${deployment}`)}>{name}</a> : <span class="nowrap">{name}</span>}<div class="hint nowrap">{clock(version)}, <Ago time={version} /></div>{version === pinned && <> <Chip tone="warn" icon="lock">pinned</Chip></>}</th>
                     <td>{result ? <Chip tone={result.tone}>{result.word}</Chip> : <span class="muted">–</span>}{isUndone && result !== RESULTS["rolled-back"] && <span class="muted"> then rolled back</span>}</td>
                     <td class="changes"><code>{info?.image}</code>{n < DETAILED_ROWS && all[n + 1] && <ChangedFields app={app.id} from={all[n + 1]!} to={version} />}</td>
                     <td>{info ? requester(info) : "–"}<div class="hint">{info?.comment ?? info?.git?.subject}</div></td>
-                    <td>{deployment ? <a class="nowrap" href={href(`/deployment/${deployment}`)}>{short(deployment)}</a> : "–"}</td>
                     <td>
                       <span class="actions">
                         {version === app.version ? <Chip tone="mute" icon="ok">current</Chip> : (

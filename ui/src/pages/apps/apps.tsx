@@ -6,7 +6,7 @@ import { appsChanged, everything, ids, isLoaded, summary } from "../../api/store
 import { needsAttention } from "../../lib/attention.ts";
 import { cli } from "../../lib/cli.ts";
 import { passes, toggleStatus } from "../../lib/filter.ts";
-import { clock, count, figure, mib } from "../../lib/format.ts";
+import { count, figure, imageName, mib, nextRun } from "../../lib/format.ts";
 import { absolute, treeOrder } from "../../lib/paths.ts";
 import { later } from "../../parts/later.tsx";
 import { Ago, Card, Cli, Empty, HealthBar, Heading, Icon, Scroll, StatusChip } from "../../parts/parts.tsx";
@@ -20,6 +20,9 @@ const Pods = later(undefined, () => import("./group.tsx").then((it) => it.Pods))
 
 /** So many rows are drawn at once; more come as they are scrolled to. */
 const ROWS = 120;
+
+/** A longer reason is shown below the status, where it can wrap. */
+const REASON_CHARS_MAX = 16;
 
 /** The word of every app. */
 const words = computed(() => {
@@ -140,22 +143,22 @@ function Table({ rows, closed }: { rows: Row[]; closed: Set<string> }) {
         <table class="bare" aria-rowcount={rows.length + 1}>
           <thead>
             <tr>
-              <th scope="col">App</th><th scope="col">Status</th><th scope="col" class="opt">Health</th><th scope="col" class="num">Instances</th>
-              <th scope="col" class="num opt" title="Reserved for all instances">Reserved<br />CPUs</th><th scope="col" class="num opt" title="Reserved for all instances">Reserved<br />memory</th><th scope="col" class="opt">Image</th><th scope="col" class="opt">Changed</th>
+              <th scope="col">App</th><th scope="col">Status</th><th scope="col">Instances</th>
+              <th scope="col" class="num opt" title="CPUs and memory, for all instances">Reserved</th><th scope="col" class="opt">Image</th><th scope="col" class="opt">Changed</th>
             </tr>
           </thead>
           <tbody>
             {rows.slice(0, n).map((row) =>
               "app" in row ? <AppRow key={row.app} id={row.app} depth={row.depth} /> : (
                 <tr key={`${row.group}/`} class="group">
-                  <th scope="row" colSpan={8} style={{ "--depth": row.depth }} class="indented">
+                  <th scope="row" colSpan={6} style={{ "--depth": row.depth }} class="indented">
                     <button type="button" class="twist" aria-expanded={row.isOpen} aria-label={`Group ${row.group}`} onClick={() => toggle(row.group)}><Icon name="right" /></button>
-                    <a href={href("/apps", { filter: `group:${row.group}` })}><code>{row.group}</code></a> <span class="muted">{row.n}</span>
+                    <a href={href("/apps", { filter: `group:${row.group}` })}>{row.group}</a> <span class="hint">{row.n}</span>
                   </th>
                 </tr>
               ),
             )}
-            {rows.length > n && <tr ref={end}><td colSpan={8} class="muted">{rows.length - n} more…</td></tr>}
+            {rows.length > n && <tr ref={end}><td colSpan={6} class="muted">{rows.length - n} more…</td></tr>}
           </tbody>
         </table>
       </Scroll>
@@ -166,6 +169,7 @@ function Table({ rows, closed }: { rows: Row[]; closed: Set<string> }) {
 function AppRow({ id, depth }: { id: string; depth: number }) {
   const it = summary(id)?.value;
   if (!it) return null;
+  const isLong = (it.reason?.length ?? 0) > REASON_CHARS_MAX;
   const isBad = it.status === "crash-looping" || it.status === "delayed" || it.status === "degraded";
   return (
     <tr>
@@ -173,19 +177,16 @@ function AppRow({ id, depth }: { id: string; depth: number }) {
         <a href={appHref(id)}>{depth > 0 ? id.slice(id.lastIndexOf("/") + 1) : id}</a>
       </th>
       <td>
-        <span class="row"><StatusChip of={it} /><LockChips id={id} /></span>
-        {isBad && it.lastFailure && !/^exited with code \d+$/.test(it.lastFailure.message) && <div class="hint opt">{clip(it.lastFailure.message)}</div>}
+        <span class="row"><StatusChip of={isLong ? { status: it.status } : it} /><LockChips id={id} /></span>
+        {isLong && <div class="hint reason" title={it.reason}>{clip(it.reason ?? "")}</div>}
+        {isBad && it.lastFailure && !/^exited with code \d+$/.test(it.lastFailure.message) && <div class="hint reason opt">{clip(it.lastFailure.message)}</div>}
       </td>
-      {it.job && !it.job.run ? <td colSpan={2} class="muted">{it.job.nextRunAt ? `next run ${clock(it.job.nextRunAt)}` : it.status === "suspended" ? "not scheduled" : "runs when deployed"}</td> : (
-        <>
-          <td class="opt"><HealthBar of={it.instances} /></td>
-          <td class="num">{`${it.instances.running} / ${it.instances.wanted}`}</td>
-        </>
-      )}
-      <td class="num opt">{figure(it.cpus * it.instances.wanted)}</td>
-      <td class="num opt">{mib(it.mem * it.instances.wanted)}</td>
-      <td class="opt image"><code>{clip(it.image ?? "no image", 40)}</code>{it.runningImages && <div class="hint">running: {it.runningImages.map((image) => clip(image, 40)).join(", ")}</div>}</td>
-      <td class="opt muted nowrap"><Ago time={it.configuredAt} /></td>
+      {it.job && !it.job.run
+        ? <td class="hint">{it.job.nextRunAt ? <>next run <span class="nowrap">{nextRun(it.job.nextRunAt, it.job.timeZone)}</span></> : it.status === "suspended" ? "not scheduled" : "runs when deployed"}</td>
+        : <td class="nowrap"><span class="opt"><HealthBar of={it.instances} /> </span>{`${it.instances.running} / ${it.instances.wanted}`}</td>}
+      <td class="num opt hint">{figure(it.cpus * it.instances.wanted)} CPU<br />{mib(it.mem * it.instances.wanted)}</td>
+      <td class="opt image"><code class="clipped" title={it.image}>{imageName(it.image ?? "no image")}</code>{it.runningImages && <div class="hint clipped" title={it.runningImages.join(", ")}>running: {it.runningImages.map(imageName).join(", ")}</div>}</td>
+      <td class="opt hint nowrap"><Ago time={it.configuredAt} /></td>
     </tr>
   );
 }

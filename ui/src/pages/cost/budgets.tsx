@@ -1,10 +1,10 @@
 // The groups' spending against their budgets.
 import type { BudgetReport } from "../../api/types.ts";
 import { Table } from "../../kit/table.tsx";
-import { money } from "../../lib/cost.ts";
 import { Bar, Card, Chip } from "../../parts/parts.tsx";
 import { href } from "../../shell/router.ts";
 import type { Tone } from "../../status.ts";
+import { money } from "../../parts/money.ts";
 
 const STATUSES: Record<string, [Tone, string]> = {
   ok: ["ok", "Within budget"],

@@ -5,10 +5,11 @@ import type { CostHistory, CostLine, CostReport } from "../../api/types.ts";
 import { Loading } from "../../kit/loading.tsx";
 import { Table } from "../../kit/table.tsx";
 import { word } from "../../lib/cli.ts";
-import { costCharts, money } from "../../lib/cost.ts";
+import { costCharts } from "../../lib/cost.ts";
 import { count, figure, mib } from "../../lib/format.ts";
 import { Drawn } from "../../parts/charts.tsx";
 import { TextInput } from "../../parts/input.tsx";
+import { currency, money } from "../../parts/money.ts";
 import { Bar, Card, Cli, Empty, Heading, Icon } from "../../parts/parts.tsx";
 import { appHref, href, parameter, setParameters } from "../../shell/router.ts";
 import { Budgets } from "./budgets.tsx";
@@ -37,8 +38,8 @@ export function CostPage() {
         <>
           <Totals of={report} />
           {report.budgets.length > 0 && <Budgets all={report.budgets} />}
-          <History group={report.group} />
           <Breakdown of={report} grouping={grouping} />
+          <History group={report.group} />
           <Recommendations group={report.group} />
         </>
       )}
@@ -56,7 +57,7 @@ function Totals({ of: { apps, idle, nodes, notices } }: { of: CostReport }) {
   ];
   if (nodes != null) tiles.unshift(["Nodes", nodes, "apps plus idle"]);
   return (
-    <Card title="Per month" aside="730 hours at the current rate">
+    <Card title="Per month" aside={<span title="The node attribute currency sets the unit.">730 hours at the current rate, in {currency.value}</span>}>
       <ul class="tiles">
         {tiles.map(([title, amount, hint]) => <li key={title}><span class="muted">{title}</span><strong>{money(amount)}</strong><span class="hint">{hint}</span></li>)}
       </ul>
@@ -73,7 +74,8 @@ function Totals({ of: { apps, idle, nodes, notices } }: { of: CostReport }) {
 function History({ group }: { group: string }) {
   const unit = parameter("period") === "months" ? "months" : "days";
   const { value, error } = useResource<CostHistory>(`/v3/cost/history?${new URLSearchParams({ group })}`, PACE_MS);
-  const charts = value && costCharts(value[unit], unit);
+  const charts = value && costCharts(value[unit], unit, money);
+  if (value && costCharts(value.days, "days", money).length === 0) return null;
   const actions = (
     // biome-ignore lint/a11y/useSemanticElements: these are toggle buttons, not form fields.
     <span class="seg" role="group" aria-label="Period">
@@ -83,9 +85,8 @@ function History({ group }: { group: string }) {
   );
   return (
     <Card title="Over time" aside="as a monthly rate; days end at midnight UTC" actions={actions}>
-      {charts?.[0]?.times.length === 1 && <p class="muted">The history starts {unit === "days" ? "today, and gains a point every day" : "this month, and gains a point every month"}.</p>}
       {!charts ? <Loading error={error} />
-      : charts.length === 0 ? <Empty>No history yet. Recording starts once a node has a price.</Empty>
+      : charts.length === 0 ? <Empty>The history covers less than two months.</Empty>
       : <div class="grid">{charts.map((it) => <Drawn key={`${unit} ${it.title}`} chart={it} marks={[]} />)}</div>}
     </Card>
   );
@@ -125,6 +126,7 @@ function Breakdown({ of: report, grouping }: { of: CostReport; grouping: Groupin
 const cores = (it: number): string => (it > 0 && it < 0.01 ? "< 0.01" : figure(it));
 
 function Use({ used, of, print }: { used: number | null | undefined; of: number; print: (it: number) => string }) {
+  if (of === 0 && !used) return <span class="muted">–</span>;
   const text = `${used == null ? "unknown" : print(used)} of ${print(of)}`;
   return <><span class="nowrap">{text}</span>{used != null && <Bar used={used} of={of} label={text} />}</>;
 }

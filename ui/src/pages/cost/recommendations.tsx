@@ -4,11 +4,11 @@ import type { Recommendation, RecommendationList } from "../../api/types.ts";
 import { Loading } from "../../kit/loading.tsx";
 import { Table } from "../../kit/table.tsx";
 import { word } from "../../lib/cli.ts";
-import { money } from "../../lib/cost.ts";
 import { count, figure, mib, span } from "../../lib/format.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { Card, Cli } from "../../parts/parts.tsx";
 import { appHref } from "../../shell/router.ts";
+import { money } from "../../parts/money.ts";
 
 export function Recommendations({ group }: { group: string }) {
   // The request queries every agent, so it is not repeated.

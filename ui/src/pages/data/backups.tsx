@@ -9,7 +9,7 @@ import { Choice, Field } from "../../kit/fields.tsx";
 import { Loading } from "../../kit/loading.tsx";
 import { Table } from "../../kit/table.tsx";
 import { word } from "../../lib/cli.ts";
-import { clock, count, sentence, timeZone } from "../../lib/format.ts";
+import { clock, count, nextRun, sentence, timeZone } from "../../lib/format.ts";
 import { Ask, Message, open } from "../../parts/actions.tsx";
 import { Act, Ago, Card, Chip, Cli, Heading, Icon } from "../../parts/parts.tsx";
 import { href } from "../../shell/router.ts";
@@ -69,7 +69,7 @@ export function BackupsPage() {
             { title: "Schedule", cell: (it) => <><Schedule of={it} /><div class="hint">{it.zone}, keeps {it.keep}</div></> },
             { title: "Last backup", cell: (it) => <><LastBackup of={it} />{it.onlyOnNode && <div class="caution">only on {it.onlyOnNode}</div>}</> },
             { title: "Verification", cell: (it) => <BackupsVerification of={it.verification} /> },
-            { title: `Next (${timeZone})`, cell: (it) => (it.next ? clock(it.next) : "–") },
+            { title: "Next", cell: (it) => (it.next ? nextRun(it.next, it.zone) : "–") },
             { title: "", cell: (it) => <Act class="small" aria-label={`Change the backups of ${it.app}`} onClick={() => scheduleBackups(it.app)}>Change</Act> },
           ]} />
         </div>
@@ -93,7 +93,7 @@ export function AppBackups({ id }: { id: string }) {
             <dt>Last backup</dt><dd><LastBackup of={backup} /></dd>
             <dt>Verification</dt><dd><BackupsVerification of={backup.verification} /></dd>
             <dt>Schedule</dt><dd><Schedule of={backup} /> ({backup.zone}), keeping {count(backup.keep, "backup")}</dd>
-            {backup.next && <><dt>Next</dt><dd>{clock(backup.next)} ({timeZone})</dd></>}
+            {backup.next && <><dt>Next</dt><dd>{nextRun(backup.next, backup.zone)}</dd></>}
           </dl>
           {backup.onlyOnNode && (
             <div class="notice"><Icon name="warn" /><p>The last backup is stored only on {backup.onlyOnNode}, so losing that node loses both the data and its backup. Configure a shared snapshot store.</p></div>

@@ -21,9 +21,13 @@ function describe({ path, before, after }: Difference): string {
 /** Shows nothing if a version is no longer stored. */
 export function ChangedFields({ app, from, to }: { app: string; from: string; to: string }) {
   // The API omits empty maps, which would hide the name of the first entry.
-  const load = async (version: string) => ({ env: {}, secrets: {}, ...definition(await ask<App>("GET", `${appPath(app)}/versions/${version}`)) });
-  const { value } = usePolled(`${app} ${from} ${to}`, async () => differences(...(await Promise.all([load(from), load(to)]))), false);
-  if (!value) return null;
+  const fields = (it: App) => ({ env: {}, secrets: {}, ...definition(it) });
+  const load = (version: string): Promise<App> => ask<App>("GET", `${appPath(app)}/versions/${version}`);
+  const versions = usePolled(`${app} ${from} ${to}`, () => Promise.all([load(from), load(to)]), false).value;
+  if (!versions) return null;
+  const value = differences(fields(versions[0]), fields(versions[1]));
+  // An autoscaled app's definition does not store its number of instances.
+  const isScaled = versions[0].versionInfo?.lastConfigChangeAt === versions[1].versionInfo?.lastConfigChangeAt;
   const rest = value.length - FIELDS_MAX;
-  return <div class="hint">{value.slice(0, FIELDS_MAX).map(describe).join(", ") || "restart with the same definition"}{rest > 0 && ` and ${rest} more`}</div>;
+  return <div class="hint">{value.slice(0, FIELDS_MAX).map(describe).join(", ") || (isScaled ? "number of instances changed" : "restart with the same definition")}{rest > 0 && ` and ${rest} more`}</div>;
 }

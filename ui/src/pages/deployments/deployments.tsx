@@ -38,9 +38,7 @@ export function DeploymentsPage() {
     <>
       <Heading title="Deployments" aside={`${active.value.size} in progress`} />
       <SectionTabs page="/deployments" />
-      <Card title="In progress">
-        {live.length === 0 ? <Empty>No deployments in progress.</Empty> : <DeploymentTable of={live} />}
-      </Card>
+      {live.length > 0 && <Card title="In progress"><DeploymentTable of={live} /></Card>}
       <Card title="History" aside={`${shown.length} of ${past.length + older.length}`}
         actions={<>
           <label>App <input type="search" data-filter size={14} value={text} spellcheck={false} onInput={(event) => setParameters({ app: event.currentTarget.value })} /></label>

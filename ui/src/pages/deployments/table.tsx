@@ -3,7 +3,7 @@ import { type Deployment, deployments } from "../../api/store.ts";
 import { requester } from "../../lib/attention.ts";
 import { ago, clock, count, span } from "../../lib/format.ts";
 import { displayStatus, isRollback, wasRolledBack } from "../../lib/history.ts";
-import { Ago, Chip, Scroll } from "../../parts/parts.tsx";
+import { Ago, Chip, Scroll, Words } from "../../parts/parts.tsx";
 import { DeploymentActions } from "../../parts/rollback.tsx";
 import { RESULTS, waits } from "../../parts/steps.tsx";
 import { appHref, href } from "../../shell/router.ts";
@@ -32,8 +32,8 @@ export function DeploymentTable({ of, app }: { of: Deployment[]; app?: string })
                   {shown.map((change) => <div key={change.app}>{undoes && change.from && change.to ? "roll back" : DONE[change.action] ?? change.action} <a href={appHref(change.app)}>{change.app}</a></div>)}
                   {n < DETAILED_ROWS && shown.length === 1 && shown[0]!.from && shown[0]!.to && <ChangedFields app={shown[0]!.app} from={shown[0]!.from} to={shown[0]!.to} />}
                   {it.changes.length === 0 && <span class="muted">no changes</span>}
-                  {!app && it.changes.length > 3 && <span class="muted">and {count(it.changes.length - 3, "app")} more</span>}
-                  {(it.status === "failed" || it.status === "running") && it.waiting[0] && <div class="hint">{waits(it, it.waiting[0])}</div>}
+                  {!app && it.changes.length > 3 && <span class="muted">and {count(it.changes.length - 3, "more app")}</span>}
+                  {(it.status === "failed" || it.status === "running") && it.waiting[0] && <div class="hint"><Words text={waits(it, it.waiting[0])} /></div>}
                 </td>
                 <td>{requester(it)}<div class="hint">{it.release ? `release ${it.release}${it.environment ? ` to ${it.environment}` : ""}` : (it.comment ?? it.git?.subject)}</div></td>
                 <td class="num">{it.endedAt ? span(Date.parse(it.endedAt) - Date.parse(it.version)) : ago(it.version).replace(" ago", "")}</td>

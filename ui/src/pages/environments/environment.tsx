@@ -1,6 +1,6 @@
 // One environment: what is in it, in whose stead, and where that answers.
 import { environments, readEnvironments } from "../../api/environments.ts";
-import { summary } from "../../api/store.ts";
+import { nodes, summary } from "../../api/store.ts";
 import type { Environment, EnvironmentApp } from "../../api/types.ts";
 import { Url } from "../../kit/url.tsx";
 import { cli } from "../../lib/cli.ts";
@@ -11,6 +11,7 @@ import { end, extend, lasts, rest, swap } from "../../parts/environments.tsx";
 import { Link } from "../../parts/locks.tsx";
 import { Act, Card, Cli, Copy, Empty, Heading, Scroll, StatusChip } from "../../parts/parts.tsx";
 import { appHref, href } from "../../shell/router.ts";
+import { usesConsul } from "../../lib/consul.ts";
 
 export function EnvironmentPage({ path }: { path: string }) {
   const { error } = usePolled("environments", readEnvironments, true);
@@ -67,7 +68,7 @@ function Row({ of, app: { id, status, image, services, serviceAddress, addresses
         {urls?.map((it) => <div key={it}><Url of={it} /></div>)}
         {addresses.filter((it) => /:\d+$/.test(it)).map((it) => <div key={it}><a href={`http://${it}/`} target="_blank" rel="noreferrer noopener"><code>{it}</code></a></div>)}
         {serviceAddress && <div><code>{serviceAddress}</code> <Copy text={serviceAddress} what={serviceAddress} /></div>}
-        {services.length > 0 && <details><summary>Consul names</summary>{services.map((it) => <div key={it}><code>{it}</code> <Copy text={it} what={it} /></div>)}</details>}
+        {services.length > 0 && usesConsul(nodes.value ?? []) && <details><summary>Consul names</summary>{services.map((it) => <div key={it}><code>{it}</code> <Copy text={it} what={it} /></div>)}</details>}
       </td>
       <td>{first && summary(first) && <Act class="small" aria-label={`Change image of ${name}`} onClick={() => swap(of, name, image)}>Change image</Act>}</td>
     </tr>

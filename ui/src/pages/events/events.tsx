@@ -5,6 +5,7 @@ import { stream } from "../../api/sse.ts";
 import type { ClusterEvent } from "../../api/types.ts";
 import { AppLink } from "../../kit/app-link.tsx";
 import { cli } from "../../lib/cli.ts";
+import { withLocalTimes } from "../../lib/errors.ts";
 import { clock, withUnits } from "../../lib/format.ts";
 import { eventLabel } from "../../lib/labels.ts";
 import { Message } from "../../parts/actions.tsx";
@@ -85,7 +86,7 @@ export function EventsPage() {
                 <time dateTime={it.at}>{clock(it.at)}</time>
                 <span class={(BAD.test(it.type) && !EXPECTED.test(it.message)) || it.message.startsWith("failed") ? "bad" : "kind"}>{eventLabel(it.type)}</span>
                 <span>{it.app && <AppLink id={it.app} />}</span>
-                <span class="said"><Message text={[withUnits(it.message.replace(`${it.app}: `, "")), it.node && `on ${it.node}`, it.by && `by ${it.by}`].filter(Boolean).join(", ")} /></span>
+                <span class="said"><Message text={[withLocalTimes(withUnits(it.message.replace(`${it.app}: `, ""))), it.node && `on ${it.node}`, it.by && `by ${it.by}`].filter(Boolean).join(", ")} /></span>
               </li>
             ))}
           </ol>

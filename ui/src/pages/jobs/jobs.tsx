@@ -4,7 +4,7 @@ import { everything, isLoaded } from "../../api/store.ts";
 import type { AppSummary, Job } from "../../api/types.ts";
 import { Loading } from "../../kit/loading.tsx";
 import { Table } from "../../kit/table.tsx";
-import { clock, timeZone } from "../../lib/format.ts";
+import { nextRun, now, span } from "../../lib/format.ts";
 import { verbs } from "../../parts/actions.tsx";
 import { Act, Ago, Card, Cli, Heading, StatusChip } from "../../parts/parts.tsx";
 import { SectionTabs } from "../../shell/navigation.tsx";
@@ -31,7 +31,7 @@ export function JobsPage() {
             { title: "Status", cell: (it) => <StatusChip of={it} /> },
             { title: "Schedule", cell: ({ job }) => (job.schedule ? <><code class="nowrap">{job.schedule}</code><div class="hint">{job.timeZone ?? "UTC"}</div></> : <span class="muted">on each deployment</span>) },
             { title: "Last run", cell: (it) => <LastRun id={it.id} job={it.job} /> },
-            { title: `Next run (${timeZone})`, cell: ({ job }) => (job.nextRunAt ? clock(job.nextRunAt) : "–") },
+            { title: "Next run", class: "nowrap", cell: ({ job }) => (job.nextRunAt ? <>{nextRun(job.nextRunAt, job.timeZone)}<div class="hint">in {span(Date.parse(job.nextRunAt) - now.value)}</div></> : "–") },
             { title: "", cell: (it) => verbs(it).filter(({ name }) => name !== "Delete").map(({ name, run }) => <Act key={name} class="small" aria-label={`${name}: ${it.id}`} onClick={run}>{name}</Act>) },
           ]} />
         </div>
@@ -47,7 +47,7 @@ function LastRun({ id, job }: { id: string; job: Job }) {
   return (
     <>
       {run.result ?? "started"} <span class="nowrap"><Ago time={run.endedAt ?? run.startedAt} /></span>
-      {run.task && <> · <a href={appHref(id, "logs", run.task)} aria-label={`Logs of ${id}`}>Logs</a></>}
+      {run.task && <div class="hint"><a href={appHref(id, "logs", run.task)} aria-label={`Logs of ${id}`}>Logs</a></div>}
     </>
   );
 }

@@ -38,7 +38,8 @@ function Promote({ id, given }: { id: string; given: string }) {
     <Ask
       title={to ? `Promote ${id} to ${to}` : `Promote ${id}`}
       verb="Promote"
-      ready={review.plan !== undefined}
+      ready={review.canDeploy}
+      takesOver={review.takesOver}
       line={(force) => `${cli.promote(id, to)}${rollback ? " --rollback" : ""}${force ? " --force" : ""}`}
       run={(force) => review.deploy({ force, ...(rollback && { rollback }) })}
     >
