@@ -23,6 +23,7 @@ pub fn app(id: &str, n_ports: usize) -> AppSpec {
             args: Vec::new(),
             user: None,
             env: BTreeMap::new(),
+            runtime_env: crate::settings::RuntimeEnv::Marathon,
             secrets: BTreeMap::new(),
             secret_env: BTreeMap::new(),
             pull_secret: None,

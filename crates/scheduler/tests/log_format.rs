@@ -65,6 +65,7 @@ fn spec() -> AppSpec {
             args: vec!["-v".to_owned()],
             user: Some("nobody".to_owned()),
             env: map("A", "b"),
+            runtime_env: model::settings::RuntimeEnv::Marathon,
             secrets: BTreeMap::new(),
             secret_env: BTreeMap::new(),
             pull_secret: None,

@@ -128,6 +128,7 @@ fn app_in(
         args,
         user: object.text(&mut problems, "user").filter(|it| !it.is_empty()).map(str::to_owned),
         env,
+        runtime_env: policy.settings.runtime_env.value().unwrap_or_default(),
         secrets,
         secret_env,
         pull_secret: container.pull_secret,

@@ -19,6 +19,7 @@ use model::catalog::format_agent_id;
 use model::protocol::{
     Assignment, PIDS_MAX, ParameterError, ReplicaStart, bytes, check_parameter, device, publish, task_id, ulimit,
 };
+use model::settings::RuntimeEnv;
 use model::{
     AppSpec, ClusterId, Fetch, Grants, HostVolume, Network, NodeId, Plaintext, Pod, PodCommand, PodContainer, Protocol,
     Resources, RunSpec, Volume,
@@ -568,10 +569,23 @@ fn environment(assignment: &Assignment, spec: &AppSpec, address: &str) -> Result
     env.insert("MARATHON_APP_ENFORCE_GROUP_ROLE".to_owned(), "FALSE".to_owned());
     env.extend(label_variables(spec.policy.marathon_labels().iter()));
     env.extend(port_variables(assignment, spec));
+    select_address_variables(&mut env, assignment, spec);
     env.extend(own_variables(assignment, spec, &spec.run.env)?);
     env.extend(secret_variables(assignment, &spec.run.secret_env)?);
     env.extend(assignment.replica.map(ReplicaStart::variable).map(|(name, value)| (name.to_owned(), value.to_owned())));
     Ok(env)
+}
+
+/// Applies `runtimeEnv` to `HOST` and `PORT`, on which many programs listen.
+fn select_address_variables(env: &mut BTreeMap<String, String>, assignment: &Assignment, spec: &AppSpec) {
+    let port = match spec.run.runtime_env {
+        RuntimeEnv::Marathon => return,
+        RuntimeEnv::Port => spec.port_inside(0, &assignment.ports),
+        RuntimeEnv::None => None,
+    };
+    env.remove("HOST");
+    env.remove("PORT");
+    env.extend(port.map(|port| ("PORT".to_owned(), port.to_string())));
 }
 
 /// Returns the value of one of the app's secrets.
@@ -618,6 +632,7 @@ fn member_environment(
     labels.extend(container.labels.clone());
     env.extend(label_variables(labels.iter()));
     env.extend(endpoint_variables(assignment, spec));
+    select_address_variables(&mut env, assignment, spec);
     env.extend(own_variables(assignment, spec, &spec.run.env)?);
     env.extend(secret_variables(assignment, &spec.run.secret_env)?);
     env.extend(own_variables(assignment, spec, &container.env)?);

@@ -245,6 +245,27 @@ fn maps_ports_only_on_bridge_network() {
 }
 
 #[test]
+fn runtime_env_selects_host_and_port_unless_the_app_sets_them() {
+    use model::settings::RuntimeEnv;
+    for (runtime_env, own, expect) in [
+        (RuntimeEnv::Marathon, None, vec!["HOST=10.0.0.1", "PORT=31001"]),
+        (RuntimeEnv::Port, None, vec!["PORT=8080"]),
+        (RuntimeEnv::Port, Some(("PORT", "1")), vec!["PORT=1"]),
+        (RuntimeEnv::None, None, vec![]),
+        (RuntimeEnv::None, Some(("HOST", "mine")), vec!["HOST=mine"]),
+    ] {
+        let mut spec = spec();
+        spec.run.ports = vec![port(8080, Protocol::Tcp, None)];
+        spec.run.runtime_env = runtime_env;
+        spec.run.env = own.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
+        let made = build_one(spec, &[31_001]).unwrap();
+        let variables = made["Env"].as_array().unwrap().iter().map(|it| it.as_str().unwrap());
+        let found: Vec<&str> = variables.filter(|it| it.starts_with("HOST=") || it.starts_with("PORT=")).collect();
+        assert_eq!(found, expect, "{runtime_env:?}");
+    }
+}
+
+#[test]
 fn sets_marathon_env_and_user_values_override() {
     let mut spec = spec();
     spec.run.ports = vec![port(8080, Protocol::Tcp, Some("http-api")), port(0, Protocol::Tcp, None)];

@@ -2,7 +2,7 @@
 
 use crate::autoscale::Autoscaled;
 use crate::pattern::Patterns;
-use crate::settings::{AppSettings, PortSettings, PreviewRecord};
+use crate::settings::{AppSettings, PortSettings, PreviewRecord, RuntimeEnv};
 use crate::{
     AppId, CheckPort, Constraint, DeploymentId, Diagnostics, Fetch, HealthCheck, HealthKind, InstanceId,
     TerminationKind, VersionOrigin,
@@ -139,6 +139,9 @@ pub struct RunSpec {
     pub user: Option<String>,
     /// Environment variables. They override those that Ekiden injects.
     pub env: BTreeMap<String, String>,
+    /// The setting of this name. It is repeated here so that a change replaces the instances.
+    #[serde(default, skip_serializing_if = "RuntimeEnv::is_marathon")]
+    pub runtime_env: RuntimeEnv,
     /// The secrets that it may use, by local name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, PathId>,

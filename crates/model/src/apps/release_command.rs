@@ -48,7 +48,7 @@ impl ReleaseCommand {
     pub fn of_generated_job(job: &AppSpec, app: &AppSpec) -> Option<Self> {
         let policy = &job.policy;
         let has_labels = !policy.labels.is_empty() || policy.preview != PreviewRecord::default();
-        if has_labels || policy.settings != AppSettings::plain_job() {
+        if has_labels || policy.settings != app.policy.settings.for_release_job() {
             return None;
         }
         let entrypoint = job.run.parameters.iter().find(|(key, _)| key == "entrypoint").map(|(_, value)| value);
@@ -69,7 +69,7 @@ impl ReleaseCommand {
         let id = app.id.release_job()?;
         let mut policy = (*app.policy).clone();
         policy.labels.clear();
-        policy.settings = AppSettings::plain_job();
+        policy.settings = policy.settings.for_release_job();
         policy.preview = PreviewRecord::default();
         policy.health_checks.clear();
         policy.readiness_checks.clear();

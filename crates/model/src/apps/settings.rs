@@ -222,6 +222,12 @@ impl AppSettings {
         Self { job: true.into(), ..Self::default() }
     }
 
+    /// Returns the settings of the job that runs this app's release command.
+    #[must_use]
+    pub fn for_release_job(&self) -> Self {
+        Self { runtime_env: self.runtime_env.clone(), ..Self::plain_job() }
+    }
+
     /// Returns whether the app is a job. A schedule implies that.
     pub fn is_job(&self) -> bool {
         self.job.value() == Some(true) || self.job_schedule.is_set()

@@ -112,6 +112,7 @@ pub fn pod(
         args: Vec::new(),
         user: user(&mut problems, &object),
         env,
+        runtime_env: policy.settings.runtime_env.value().unwrap_or_default(),
         secrets,
         secret_env,
         pull_secret: None,

@@ -1,6 +1,7 @@
 //! The types of settings, and how each is written as text.
 
 use crate::AppId;
+use serde::{Deserialize, Serialize};
 
 /// The type of a setting.
 pub trait SettingValue: Sized {
@@ -101,7 +102,7 @@ impl SettingValue for OnNodeLoss {
 }
 
 /// What an instance gets in the variables `HOST` and `PORT`, unless its definition sets them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RuntimeEnv {
     /// The node's address and the first port on the node.
     #[default]
@@ -110,6 +111,13 @@ pub enum RuntimeEnv {
     Port,
     /// Neither, so the image's values apply.
     None,
+}
+
+impl RuntimeEnv {
+    /// Returns whether the variables have their Marathon meaning.
+    pub const fn is_marathon(&self) -> bool {
+        matches!(self, Self::Marathon)
+    }
 }
 
 impl SettingValue for RuntimeEnv {
