@@ -77,7 +77,7 @@ pub fn release(request: &PromotionRequest) -> Expansion {
 pub fn definition(request: &SingleDefinition) -> GeneratedAppFile {
     let mut app = request.app.clone();
     app.retain(|name, _| !definition::READ_ONLY_FIELDS.contains(&name.as_str()));
-    let short = limits::can_shorten(&app).then(|| crate::shorten(&app).ok()).flatten();
+    let short = limits::can_shorten(&app).then(|| crate::export(&app).ok()).flatten();
     let id = short.as_ref().and_then(|it| it.get("id")?.as_str()).map(str::to_owned);
     let file = id.zip(short).map_or(Value::Object(app), |named| build_app_file(vec![named]));
     GeneratedAppFile { text: Some(crate::to_yaml(&file)), ..GeneratedAppFile::default() }

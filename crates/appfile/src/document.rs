@@ -6,8 +6,10 @@ use super::expand::{expand, unsupported_field};
 use super::names;
 use super::ports::unpublished;
 use super::release::release;
+use super::secrets;
 use super::services::{self, Declaration, Services, Templates};
 use super::tree::{Data, Field, Node, Position};
+use super::version::Version;
 use crate::text;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -18,6 +20,8 @@ use wire::definition::{READ_ONLY_FIELDS, nearest};
 pub struct App {
     /// The app ID, with a leading slash.
     pub id: String,
+    /// The version of its file.
+    pub version: Version,
     /// The definition, with source positions.
     pub definition: Node,
     /// Valid settings that probably do not do what the user expects.
@@ -43,6 +47,7 @@ pub struct Overrides {
 
 /// Returns the apps in a file, and collects the errors that need no server-side rules.
 pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -> Vec<App> {
+    let version = Version::of(&root, faults);
     let named = named_apps(root, requested, faults);
     let mut apps: Vec<App> = Vec::new();
     let mut ids = BTreeSet::new();
@@ -67,11 +72,14 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         }
         services.connect(&mut app, &id, &group, faults);
         let build = build::take(&mut app, &id, faults);
-        let warnings = unpublished(&app);
+        let mut warnings = unpublished(&app, version);
+        secrets::check_declarations(&app, faults);
+        (if version == Version::V1 { &mut warnings } else { &mut *faults }).extend(secrets::undeclared(&app));
+        version.add_defaults(&mut app);
         let mut definition = expand(app, faults);
         set_id(&mut definition, &id);
         releases.extend(release.filter(|it| !it.node.is_null()).map(|it| (apps.len(), it)));
-        apps.push(App { id, definition, warnings, build, source: None, service: None });
+        apps.push(App { id, version, definition, warnings, build, source: None, service: None });
     }
     share_builds(&mut apps);
     for app in &mut apps {
@@ -86,7 +94,8 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         }
         let mut definition = expand(app, faults);
         set_id(&mut definition, &id);
-        apps.push(App { id, definition, warnings: Vec::new(), build: None, source: None, service: Some(service) });
+        let (warnings, service) = (Vec::new(), Some(service));
+        apps.push(App { id, version, definition, warnings, build: None, source: None, service });
     }
     for (app, image) in &requested.images {
         choose_image(&mut apps, app.as_deref(), image, faults);
@@ -100,7 +109,7 @@ pub(super) fn apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnosti
         let mut definition = release(&mut apps[n].definition, &id, &field, faults);
         set_id(&mut definition, &id);
         let build = apps[n].build.clone().map(|it| Build { is_release_job: true, ..it });
-        apps.push(App { id, definition, warnings: Vec::new(), build, source: None, service: None });
+        apps.push(App { id, version, definition, warnings: Vec::new(), build, source: None, service: None });
     }
     apps
 }
@@ -154,7 +163,7 @@ fn named_apps(root: Node, requested: &Overrides, faults: &mut Vec<Diagnostic>) -
         Some(Data::Map(_)) if !has("apps") && fields.len() == 1 => {
             root.get("app").cloned().into_iter().flat_map(alone).collect()
         }
-        _ if has("id") || !fields.iter().any(|it| names::FILE.names().contains(&it.name.as_str())) => alone(root),
+        _ if has("id") || !names::FILE.names().into_iter().any(|name| name != "version" && has(name)) => alone(root),
         _ => project(root, requested, faults),
     }
 }
@@ -213,6 +222,10 @@ fn with_environment(root: Node, requested: &Overrides, faults: &mut Vec<Diagnost
     let environments = root.get("environments").and_then(Node::fields).unwrap_or_default();
     if let Some(it) = environments.iter().find(|it| it.name == *name) {
         let over = it.node.clone();
+        if let Some(version) = over.get("version") {
+            let fault = Diagnostic::new(version.at, "an environment cannot have its own `version`");
+            faults.push(fault.hint("set it at the top of the file").ignorable());
+        }
         return if over.is_null() { root } else { root.merged(over) };
     }
     let known: Vec<&str> = environments.iter().map(|it| it.name.as_str()).collect();

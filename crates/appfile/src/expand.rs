@@ -5,6 +5,7 @@ mod autoscale;
 mod ingress;
 
 use super::diagnostic::Diagnostic;
+use super::foreign_keys;
 use super::names::{self, Table};
 use super::ports::{add_setting, is_on_named_network, keep_unpublished};
 use super::settings;
@@ -221,9 +222,7 @@ impl Expander<'_> {
         {
             if let Some(list) = self.get("ports").map(|it| it.at) {
                 let hint = "write `ports: { http: 8080 }`";
-                self.faults.push(
-                    Diagnostic::new(list, "`ports` must be a map of named ports when `image` is used").hint(hint),
-                );
+                self.faults.push(Diagnostic::new(list, "`ports` must be a map of container ports by name").hint(hint));
             }
             self.put("image", image.at, &["container", "docker", "image"], name);
             if self.get("container").and_then(|it| it.get("type")).is_none() {
@@ -700,8 +699,9 @@ pub(super) fn unsupported_field(field: &Field, known: &[&str]) -> Diagnostic {
 /// Reports an unknown field, suggesting the closest match.
 pub(super) fn unknown_field(field: &Field, known: &[&str]) -> Diagnostic {
     let fault = Diagnostic::new(field.at, format!("unknown field `{}`", field.name)).ignorable();
-    match nearest(&field.name, known) {
-        Some(it) => fault.hint(format!("did you mean `{it}`?")),
+    let similar = || nearest(&field.name, known).map(|it| format!("did you mean `{it}`?"));
+    match foreign_keys::hint(&field.name, known).map(str::to_owned).or_else(similar) {
+        Some(hint) => fault.hint(hint),
         None => fault,
     }
 }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `tree` | parses text into a tree with source positions |
 //! | `document` | file layouts, defaults and environments |
+//! | `version` | adds the defaults of version 2, and upgrades files |
 //! | `expand` | expands short forms |
 //! | `settings` | reads, writes and describes the settings that `wire::settings` declares |
 //! | `build` | parses `build` |
@@ -13,6 +14,9 @@
 //! | `services` | expands `use` |
 //! | `shorten` | converts a definition to short forms |
 //! | `patch` | edits keys in place, as a diff |
+//! | `text_edit` | sets a key in a file's text |
+//! | `foreign_keys` | hints for the keys of other tools |
+//! | `secrets` | checks how an app declares and uses secrets |
 //! | `names` | lists and describes the keys |
 //! | `units` | sizes, durations and percentages |
 //! | `diagnostic` | formats errors |
@@ -34,18 +38,22 @@ mod build;
 mod diagnostic;
 mod document;
 mod expand;
+mod foreign_keys;
 mod names;
 mod patch;
 mod ports;
 mod release;
 mod report;
 mod schema;
+mod secrets;
 mod services;
 mod settings;
 mod shorten;
 mod sources;
+mod text_edit;
 mod tree;
 mod units;
+mod version;
 
 pub use build::{Build, BuildArg, BuildSecret, LOCAL_REGISTRY, Recipe, is_remote_context, local_repository};
 pub use diagnostic::Diagnostic;
@@ -56,10 +64,12 @@ pub use report::{FileError, diagnostics_error, in_file_terms};
 pub use schema::schema;
 pub use services::{Declaration, Templates};
 pub use settings::key_path;
-pub use shorten::{build_app_file, in_order, shorten, size, to_yaml};
+pub use shorten::{build_app_file, export, in_order, shorten, size, to_yaml};
 pub use sources::BuildSources;
 pub use tree::{Data, Field, Node, Position, parse};
 pub use units::{mebibytes, time};
+pub use version::Version;
+pub use version::upgrade::upgrade_file;
 
 use serde_json::Value;
 use std::time::Duration;

@@ -75,6 +75,10 @@ impl Table {
 pub(super) const FILE: Table = Table::plain(
     "Top level:",
     &[
+        (
+            "version",
+            "`2` selects the current defaults. Without it, Marathon's apply; `ekiden convert` upgrades a file.",
+        ),
         ("project", "The group that contains the apps: with `project: pay`, the app `api` is `/pay/api`."),
         ("defaults", "Default settings for every app."),
         ("apps", "The apps, by name."),
@@ -82,9 +86,27 @@ pub(super) const FILE: Table = Table::plain(
     ],
 );
 
+/// The Marathon fields that most apps need.
+const BASICS: Table = Table::plain(
+    "An app's basic keys:",
+    &[
+        ("instances", "The number of containers to run. Defaults to 1."),
+        ("cpus", "The cores reserved for each instance, which may use more. Defaults to 0.1, or 1 without `version`."),
+        ("mem", "The memory limit of each instance: `512MiB`. Defaults to `128MiB`."),
+        (
+            "env",
+            "Variables by name: `LOG_LEVEL: info`, `API_KEY: { secret: key }`, or text with `${secret.key}` in it.",
+        ),
+        ("secrets", "The secrets that `env` and `volumes` may use, by local name: `key: { source: /shop/api-key }`."),
+        ("dependencies", "The apps that must be healthy before this one is deployed: `[api]`."),
+        ("user", "The user that the container runs as."),
+        ("labels", "Your own labels, by name."),
+    ],
+);
+
 /// An app's short forms. `ports` is one only as a map, and `mem` and `disk` only with a unit.
 pub(super) const APP: Table = Table::declared::<AppSettings>(
-    "An app:",
+    "An app's other keys:",
     None,
     &[
         ("image", "The container image. The app uses bridge networking unless `network` is set."),
@@ -157,7 +179,7 @@ pub(super) const PORT: Table = Table::declared::<PortSettings>(
     None,
     &[
         ("port", "The container port."),
-        ("host", "The host port: 0 for any free port, `false` to keep it unpublished on a named network."),
+        ("host", "Publishes the port on the node: a number, or 0 for any free port. Routes do not need it."),
         ("protocol", "`tcp`, `udp` or `udp,tcp`."),
         ("service", "The service port for load balancers."),
         ("labels", "The port's labels."),
@@ -241,8 +263,9 @@ pub(super) const BACKUP: Table = Table::block("`backup`:", "backup", &[]);
 pub(super) const JOB: Table = Table::block("`job`:", "job", &[]);
 
 /// Every table, in the order of the help.
-pub const TABLES: [Table; 16] = [
-    FILE, APP, BUILD, SERVICE, PORT, INGRESS, TLS, AUTOSCALE, HEALTH, VOLUME, PLACE, UPDATE, RESTART, DATA, BACKUP, JOB,
+pub const TABLES: [Table; 17] = [
+    FILE, BASICS, APP, BUILD, SERVICE, PORT, INGRESS, TLS, AUTOSCALE, HEALTH, VOLUME, PLACE, UPDATE, RESTART, DATA,
+    BACKUP, JOB,
 ];
 
 /// Renamed keys, as short form, current name and former name. Former names are accepted but never suggested.

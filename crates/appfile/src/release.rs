@@ -48,6 +48,10 @@ pub(super) fn job(app: &Node, command: &Field, faults: &mut Vec<Diagnostic>) -> 
     let at = command.at;
     let Data::Map(mut fields) = app.data.clone() else { return app.clone() };
     fields.retain(|it| !APP_ONLY_FIELDS.contains(&it.name.as_str()));
+    let runtime_env = &AppSettings::DECLARED.runtime_env;
+    if let Some(text) = app.get("labels").and_then(|labels| labels.get(runtime_env.label)?.as_text()) {
+        settings::insert(&mut fields, at, runtime_env, text);
+    }
     if let Some(container) = nested_fields(&mut fields, "container") {
         for it in container {
             match it.name.as_str() {

@@ -13,6 +13,7 @@ pub fn schema() -> Value {
     let app = app();
     let apps = json!({ "type": "object", "additionalProperties": { "$ref": "#/definitions/app" } });
     let mut file = object(names::FILE, &|name| match name {
+        "version" => json!({ "enum": [1, 2] }),
         "project" => text(),
         "defaults" => json!({ "$ref": "#/definitions/app" }),
         "apps" => apps.clone(),
@@ -21,6 +22,7 @@ pub fn schema() -> Value {
     let mut environment = file.clone();
     if let Some(fields) = environment["properties"].as_object_mut() {
         fields.remove("environments");
+        fields.remove("version");
     }
     file["$schema"] = DRAFT.into();
     file["title"] = "Ekiden app file".into();

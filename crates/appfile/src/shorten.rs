@@ -9,6 +9,8 @@ use super::expand::expand;
 use super::ports::unpublished;
 use super::tree::{Node, Position};
 use super::units::time;
+use super::version::Version;
+use super::version::upgrade::upgrade_app;
 use serde::ser::{Serialize, SerializeMap as _, SerializeSeq as _, Serializer};
 use serde_json::{Map, Value, json};
 use serde_saphyr::{FlowMap, FlowSeq};
@@ -54,7 +56,16 @@ const ORDER: [&str; 28] = [
 /// Fields whose entries have no defaults to prune.
 const UNPRUNED_FIELDS: [&str; 3] = ["args", "env", "labels"];
 
-/// Converts a definition to short forms, keeping its ID.
+/// Converts a definition to an entry for [`build_app_file`], keeping its ID.
+///
+/// # Errors
+///
+/// Fails if the definition is invalid.
+pub fn export(definition: &Fields) -> Result<Fields, Problems> {
+    shorten(definition).map(upgrade_app)
+}
+
+/// Converts a definition to the short forms of version 1, keeping its ID.
 ///
 /// # Errors
 ///
@@ -63,7 +74,7 @@ pub fn shorten(definition: &Fields) -> Result<Fields, Problems> {
     let (meant, _) = definition::check(definition)?;
     let Ok(Value::Object(mut app)) = serde_json::to_value(&meant) else { return Ok(definition.clone()) };
     app.shift_remove("version");
-    let means_the_same = |it: &Fields| read(it).as_ref() == Some(&meant) && !has_warnings(it);
+    let means_the_same = |it: &Fields| read(it, Version::V1).as_ref() == Some(&meant) && !has_warnings(it);
     if !means_the_same(&app) {
         return Ok(definition.clone());
     }
@@ -82,9 +93,12 @@ pub fn shorten(definition: &Fields) -> Result<Fields, Problems> {
     Ok(in_order(app))
 }
 
-fn read(app: &Fields) -> Option<v2::App> {
+/// Returns the definition that an entry means, with all defaults filled in.
+pub(super) fn read(app: &Fields, version: Version) -> Option<v2::App> {
     let mut faults = Vec::new();
-    let app = expand(Node::from_json(Position::default(), &Value::Object(app.clone())), &mut faults);
+    let mut app = Node::from_json(Position::default(), &Value::Object(app.clone()));
+    version.add_defaults(&mut app);
+    let app = expand(app, &mut faults);
     let Value::Object(app) = app.to_json() else { return None };
     if faults.is_empty() { definition::check(&app).ok().map(|it| it.0) } else { None }
 }
@@ -96,7 +110,7 @@ pub fn in_order(mut app: Fields) -> Fields {
 }
 
 /// Removes fields that have their default value, at any depth.
-fn prune(app: &mut Fields, means_the_same: &impl Fn(&Fields) -> bool) {
+pub(super) fn prune(app: &mut Fields, means_the_same: &impl Fn(&Fields) -> bool) {
     for path in paths(&Value::Object(app.clone()), "") {
         let mut shorter = Value::Object(app.clone());
         let (parent, name) = path.rsplit_once('/').unwrap_or_default();
@@ -132,7 +146,8 @@ fn paths(value: &Value, at: &str) -> Vec<String> {
 /// Returns whether deploying this app would print a warning.
 fn has_warnings(app: &Fields) -> bool {
     let has_short_ports = app.get("ports").is_some_and(Value::is_object);
-    has_short_ports && !unpublished(&Node::from_json(Position::default(), &Value::Object(app.clone()))).is_empty()
+    let app = || Node::from_json(Position::default(), &Value::Object(app.clone()));
+    has_short_ports && !unpublished(&app(), Version::V1).is_empty()
 }
 
 /// Shortens the image, network and ports, which depend on each other.
@@ -423,7 +438,7 @@ impl Serialize for YamlValue<'_> {
     }
 }
 
-/// Builds an app file from shortened apps. If they share a group, it becomes the project.
+/// Builds an app file from exported apps. If they share a group, it becomes the project.
 pub fn build_app_file(apps: Vec<(String, Fields)>) -> Value {
     let group = |id: &str| id.rsplit_once('/').map(|it| it.0.to_owned()).unwrap_or_default();
     let first = apps.first().map(|it| group(&it.0)).unwrap_or_default();
@@ -434,5 +449,9 @@ pub fn build_app_file(apps: Vec<(String, Fields)>) -> Value {
         (name, Value::Object(app))
     });
     let apps: Fields = named.collect();
-    if is_project { json!({ "project": first.trim_start_matches('/'), "apps": apps }) } else { json!({ "apps": apps }) }
+    if is_project {
+        json!({ "version": 2, "project": first.trim_start_matches('/'), "apps": apps })
+    } else {
+        json!({ "version": 2, "apps": apps })
+    }
 }

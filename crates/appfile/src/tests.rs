@@ -286,7 +286,7 @@ fn errors_have_position_and_suggestion() {
         ),
         (
             "apps: { web: { image: x, ports: [80] } }",
-            "f:1:33: `ports` must be a map of named ports when `image` is used; write `ports: { http: 8080 }`",
+            "f:1:33: `ports` must be a map of container ports by name; write `ports: { http: 8080 }`",
         ),
         ("apps: { web: { image: x, mem: 512M } }", "f:1:31: `512M` is ambiguous (1000 or 1024); write 512MiB"),
         ("apps: { web: { image: x, env: { A: } } }", "f:1:33: `A` has no value; write \"\" for an empty value"),

@@ -1,5 +1,6 @@
 # The app file. Apply it with `ekiden deploy` and check it with `ekiden validate`. `ekiden help app-file` lists all
 # settings.
+version: 2
 apps:
   [= name =]:
     # `ekiden deploy` builds this directory with Docker. CI passes its own image with `ekiden deploy --image …`.

@@ -34,7 +34,7 @@ fn definition_survives_a_round_trip_through_an_app_file() {
     let mut served = stored.clone();
     served.insert("tasksRunning".to_owned(), json!(1));
     let text = write(&served);
-    assert!(text.starts_with("project: shop\napps:\n  web:\n") && text.contains("mem: 1GiB"), "{text}");
+    assert!(text.starts_with("version: 2\nproject: shop\napps:\n  web:\n") && text.contains("mem: 1GiB"), "{text}");
     assert_eq!(read(&text).definitions, [stored]);
 }
 

@@ -213,7 +213,8 @@ pub(crate) fn report_diagnostics(
         return Ok(());
     }
     let err = Error::in_file(&source.file, &source.text, &wrong);
-    let is_void = wrong.iter().all(|it| it.is_ignorable);
+    // A field that has a suggestion was meant to have an effect, so ignoring it is no fix.
+    let is_void = wrong.iter().all(|it| it.is_ignorable && it.hint.is_none());
     Err(if is_void { err.hint("use `--lenient` to ignore fields that have no effect") } else { err })
 }
 

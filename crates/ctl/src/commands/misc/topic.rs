@@ -28,8 +28,8 @@ pub(crate) fn global_options() -> String {
 
 /// Returns the text of `ekiden help app-file`.
 pub(crate) fn app_file() -> String {
-    let mut text = "An app file defines apps in YAML or JSON. It accepts every Marathon app field, plus these short \
-             forms:\n\n"
+    let mut text = "An app file defines apps in YAML or JSON. It accepts these keys, and every Marathon app \
+             field:\n\n"
         .to_owned();
     for table in appfile::TABLES {
         writeln!(text, "{}", table.heading).expect("writing to a String cannot fail");
@@ -38,6 +38,6 @@ pub(crate) fn app_file() -> String {
         }
         text.push('\n');
     }
-    text + "`ekiden init` creates an app file, `ekiden validate` checks one, `ekiden convert` prints its expanded \
-             form,\nand `ekiden schema` prints the JSON Schema for editor completion.\n"
+    text + "`ekiden init` creates an app file, `ekiden validate` checks one, `ekiden convert` upgrades or \
+             expands one,\nand `ekiden schema` prints the JSON Schema for editor completion.\n"
 }

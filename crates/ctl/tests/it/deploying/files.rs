@@ -150,15 +150,30 @@ async fn converts_between_formats() {
         &back.run("", "convert").await,
         "
 -- stdout
+version: 2
 project: demo
 apps:
   web:
     image: ekiden-demo:1
     instances: 3
-    ports: {http: 8080}
+    cpus: 1
+    ports:
+      http: {port: 8080, host: 0}
+    runtimeEnv: marathon
 -- exit 0
 ",
     );
+}
+
+#[tokio::test]
+async fn upgrades_a_file_in_place_once() {
+    let (dir, user) = user(&[("ekiden.yaml", "# Ours.\napps:\n  web: { image: x, cpus: 2 }\n")]);
+    let upgraded = "# Ours.\nversion: 2\ndefaults: { runtimeEnv: marathon }\napps:\n  web: { image: x, cpus: 2 }\n";
+    for expect in ["upgraded ekiden.yaml to version 2", "ekiden.yaml already has version 2"] {
+        let output = user.run("", "convert ekiden.yaml --write").await;
+        assert!(output.contains(expect) && output.ends_with("-- exit 0\n"), "{output}");
+        assert_eq!(fs::read_to_string(dir.path().join("ekiden.yaml")).unwrap(), upgraded);
+    }
 }
 
 #[tokio::test]

@@ -35,7 +35,7 @@ pub(super) fn write(session: &mut Session<'_>, dir: &str, services: &[Service]) 
 }
 
 fn content(it: &Service) -> (&'static str, String) {
-    let short = if it.is_pod || !it.errors.is_empty() { None } else { appfile::shorten(&it.definition).ok() };
+    let short = if it.is_pod || !it.errors.is_empty() { None } else { appfile::export(&it.definition).ok() };
     let Some(short) = short else {
         let json = Value::Object(it.definition.clone());
         return (if it.is_pod { ".pod.json" } else { ".json" }, format!("{json:#}\n"));
