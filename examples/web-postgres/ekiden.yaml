@@ -1,8 +1,8 @@
+version: 2
 project: notes
 
 defaults:
   build: .
-  cpus: 0.1
   mem: 256MiB
   # Every app gets DATABASE_URL and REDIS_URL, with generated passwords.
   use:
@@ -14,7 +14,7 @@ apps:
     instances: 2
     ports: { http: 8000 }
     ingress: notes.localhost
-    health: { http: /healthz, interval: 5s, delay: 1s }
+    health: /healthz
     # Runs before each new version. If it fails, the old version keeps running.
     release: [python, migrate.py]
   worker:

@@ -15,7 +15,7 @@ fn quickstart_runs_as_written() {
     if !(have_tools() && build_images()) {
         return;
     }
-    let [api] = free_ports();
+    let [api, https] = free_ports();
     let built = "docker images --format '{{.Repository}}:{{.Tag}}' 'ekiden.localhost/notes-*'";
     let mut shell = Shell::new(api, format!("docker rmi --no-prune $({built})"));
 
@@ -30,10 +30,35 @@ fn quickstart_runs_as_written() {
     // The minimum healthy time has its own tests and would only slow this one down.
     let environment = format!(
         "export EKIDEN_URL=http://127.0.0.1:{api} EKIDEN_LISTEN=127.0.0.1:{api} EKIDEN_PORTS={first}-{last} \
-         EKIDEN_MIN_HEALTHY_TIME=0s\n"
+         EKIDEN_MIN_HEALTHY_TIME=0s EKIDEN_GATEWAY_TLS_LISTEN=127.0.0.1:{https}\n"
     );
-    let output = shell.run(&(environment + &commands("quickstart")));
+    let output = shell.run(&(environment + &replace(&commands("quickstart"), ":8443", &format!(":{https}"))));
     assert!(output.contains("1 notes, "), "the report does not count the saved note:\n{output}");
+}
+
+#[test]
+fn readme_example_runs_on_two_cores() {
+    if !have_tools() {
+        return;
+    }
+    docker::images();
+    let [api, https] = free_ports();
+    let mut shell = Shell::new(api, String::new());
+    let readme = fs::read_to_string(repository("README.md")).expect("the README exists");
+    let example = readme.split("```").find_map(|it| it.strip_prefix("yaml\n")).expect("the README has an app file");
+    // The demo app listens on $PORT.
+    shell.scratch.write("ekiden.yaml", replace(example, "nginx", &format!("'{}'", image_id("ekiden-demo:1"))));
+    let (first, last) = port_range();
+    shell.run(&format!(
+        "export EKIDEN_URL=http://127.0.0.1:{api} EKIDEN_LISTEN=127.0.0.1:{api} EKIDEN_PORTS={first}-{last}
+         ekiden dev --data-dir data --min-healthy-time 0s --gateway-tls-listen 127.0.0.1:{https} >dev.log 2>&1 &
+         until ekiden node list | grep -i ready; do sleep 1; done
+         ekiden deploy --wait --timeout 2m
+         curl -fsS --cacert data/local-ca/ca.pem https://shop.localhost:{https}/
+         ekiden app restart shop/web --wait --timeout 2m
+         ekiden group remove shop --yes --wait
+         kill $!"
+    ));
 }
 
 #[test]
