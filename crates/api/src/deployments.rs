@@ -5,4 +5,5 @@ pub(crate) mod deploy;
 pub(crate) mod locks;
 pub(crate) mod manage;
 pub(crate) mod plan;
+mod rollback;
 pub(crate) mod routes;

@@ -244,6 +244,15 @@ impl Scoped {
         activity
     }
 
+    pub(crate) fn traffic_history(
+        &self,
+        app: &cluster::AppId,
+        from: Timestamp,
+        now: Timestamp,
+    ) -> Option<control::TrafficHistory> {
+        self.scope().covers(app.as_str()).then(|| self.inner.traffic_history(app, from, now)).flatten()
+    }
+
     pub(crate) fn leadership(&self) -> Leadership {
         self.inner.leadership()
     }

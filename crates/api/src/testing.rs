@@ -78,6 +78,7 @@ struct Inner {
     data: Vec<DataSnapshot>,
     held: Option<OpenBreaker>,
     gateways: control::GatewayActivity,
+    traffic_history: Option<control::TrafficHistory>,
     blobs: blobs::Disks,
 }
 
@@ -129,6 +130,7 @@ impl FakeControlPlane {
             data: Vec::new(),
             held: None,
             gateways: control::GatewayActivity::default(),
+            traffic_history: None,
         })));
         let _ = fake.apply(Principal::Leader, Command::Bootstrap { cluster: ClusterId(0x00e1_de40_e1de) });
         // Deployments pile up because agents act only on demand, and the clock does not advance, so no minimum healthy
@@ -233,6 +235,11 @@ impl FakeControlPlane {
         let mut inner = self.inner();
         inner.held =
             Some(OpenBreaker { unresponsive: silent.iter().map(|it| NodeId::new(it)).collect(), since: inner.now });
+    }
+
+    /// Sets the traffic history of every app.
+    pub fn set_traffic_history(&self, history: control::TrafficHistory) {
+        self.inner().traffic_history = Some(history);
     }
 
     /// Sets what the gateways have reported.
@@ -582,6 +589,12 @@ impl ControlPlane for FakeControlPlane {
 
     fn open_breaker(&self) -> Option<OpenBreaker> {
         self.inner().held.clone()
+    }
+
+    fn traffic_history(&self, _app: &AppId, from: Timestamp, _now: Timestamp) -> Option<control::TrafficHistory> {
+        let mut history = self.inner().traffic_history.clone()?;
+        history.periods.retain(|it| it.start >= from);
+        Some(history)
     }
 
     fn traffic_samples(&self, _state: &State, apps: Vec<(AppId, u64)>) -> Vec<(AppId, TrafficSample)> {

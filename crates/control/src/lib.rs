@@ -16,7 +16,7 @@ use cluster::{
 };
 use futures::stream::BoxStream;
 use hyper_util::client::legacy::connect::{Connected, Connection};
-use model::gateway::Traffic;
+use model::gateway::{LATENCY_BOUNDS_MS, Traffic};
 use model::protocol::{
     BlobRequest, BlobResponse, CopyProgress, DataQuery, DataResponse, ExecQuery, FromExec, ImageResponse, LogQuery,
     LogResponse, OrphanResponse, StatsQuery, StatsResponse, ToExec, TunnelQuery, UsageHistoryResponse, VolumeUsage,
@@ -122,6 +122,9 @@ pub trait ControlPlane: Send + Sync + 'static {
     /// Returns each app's traffic over its period in milliseconds. Only the leader receives the gateways' reports.
     fn traffic_samples(&self, state: &State, apps: Vec<(AppId, u64)>) -> Vec<(AppId, TrafficSample)>;
 
+    /// Returns an app's traffic from `from` until `now`. `None` unless this leader records it.
+    fn traffic_history(&self, app: &AppId, from: Timestamp, now: Timestamp) -> Option<TrafficHistory>;
+
     /// Returns the current term if this server is its leader.
     fn leader_term(&self) -> Option<u64>;
 
@@ -208,6 +211,28 @@ pub struct GatewayActivity {
     pub traffic: BTreeMap<(AppId, String), Traffic>,
     /// The time that `traffic` covers, in milliseconds.
     pub window_ms: u64,
+}
+
+/// An app's past traffic, summed over its routes and service address and over all gateways.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TrafficHistory {
+    /// When the leader began to record.
+    pub since: Timestamp,
+    /// The length of a period.
+    pub step_ms: u64,
+    /// Consecutive periods, oldest first.
+    pub periods: Vec<TrafficPeriod>,
+}
+
+/// The sum of the [`Traffic`] reports of one period.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TrafficPeriod {
+    pub start: Timestamp,
+    /// How much of the period was recorded. Only the first and the last can be incomplete.
+    pub covered_ms: u64,
+    pub requests: u64,
+    pub errors: u64,
+    pub latency: [u64; LATENCY_BOUNDS_MS.len() + 1],
 }
 
 /// A byte stream that carries HTTP requests.

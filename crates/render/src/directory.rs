@@ -91,6 +91,23 @@ pub fn drift(state: &State, directory: &Directory) -> v3::Drift {
     v3::Drift { objects: state.applied_from(directory).count() as u32, changes: all, unmanaged, scope: None }
 }
 
+/// Renders a directory with its apps and the objects that have drifted.
+pub fn applied_directory(state: &State, directory: &Directory) -> v3::AppliedDirectory {
+    let apps = state.applied_from(directory).filter(|it| it.0.kind == ObjectKind::App);
+    // Like `drift`, this ignores what the control plane changes by itself.
+    let is_visible = |drift: &Drift| match drift {
+        Drift::App { applied, changes } => !changed_fields(applied, changes).is_empty(),
+        _ => true,
+    };
+    let drifted = state.drift(directory).into_iter().filter(|it| is_visible(&it.1));
+    v3::AppliedDirectory {
+        name: directory.name.clone(),
+        environment: Some(directory.environment.clone()).filter(|it| !it.is_empty()),
+        apps: apps.map(|(object, record)| (object.path.to_string(), record.file.name.clone())).collect(),
+        drifted: drifted.map(|it| it.0.path.to_string()).collect(),
+    }
+}
+
 /// Returns the fields that differ from the applied version, each with the last change that touched it.
 fn changed_fields<'a>(applied: &AppVersion, changes: &'a [AppChange]) -> Vec<(FieldChange, &'a AppChange)> {
     let fields = |it: &AppVersion| {

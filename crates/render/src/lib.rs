@@ -41,7 +41,7 @@ pub use consolidation::consolidation;
 pub use cost::{budget_warnings, cost_history, cost_report, plan_cost};
 pub use data::{backup, continuous_backup, data, recovery_window, unprotected, verification};
 pub use deployment::{deployment, plan, steps};
-pub use directory::{apply_plan, drift};
+pub use directory::{applied_directory, apply_plan, drift};
 pub use dry_run::dry_run_plan;
 pub use environment::environment;
 pub use event::events;

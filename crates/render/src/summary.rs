@@ -40,6 +40,10 @@ pub fn summary(state: &State, it: &App, now: ClusterTime, in_list: bool) -> v3::
         running_images: running_images(state, it),
         digest: image(run).and_then(|it| run.digests.get(it)).cloned(),
         deployment: it.deployment.map(|it| it.to_string()),
+        blocked_by: it.awaited_jobs().into_iter().flatten().map(ToString::to_string).collect(),
+        fallback_version: it.gate.fallback.filter(|_| it.is_blocked()).map(time::print),
+        environment: it.origins.values().rev().map(|it| &it.provenance.environment).find(|it| !it.is_empty()).cloned(),
+        release: release(it),
         last_failure: it.last_failure.as_ref().map(|failure| short_failure(&it.id, failure)),
         import_error: import_error(state, it, now).map(shorten),
         job: it.is_job().then(|| job(state, it, now, in_list)),
@@ -62,6 +66,13 @@ pub fn app_status(it: &Status) -> v3::AppStatus {
         restarts: it.restarts,
         waits: it.word.is_queued(),
     }
+}
+
+/// The last release with the app's current definition. Undoing a later edit makes the app run that release again.
+fn release(app: &App) -> Option<String> {
+    let mut released = app.origins.iter().rev().filter(|(_, it)| !it.provenance.release.is_empty());
+    let same = released.find(|it| app.versions.get(it.0).is_some_and(|it| it.has_definition_of(&app.current)));
+    same.map(|(_, it)| it.provenance.release.clone())
 }
 
 /// The launch versions of the instances, and of the last failed one, that a deployment would replace.

@@ -571,6 +571,10 @@ impl ControlPlane for Control {
         self.publisher().activity()
     }
 
+    fn traffic_history(&self, app: &AppId, from: Timestamp, now: Timestamp) -> Option<control::TrafficHistory> {
+        self.publisher().history(app, from, now)
+    }
+
     fn traffic_samples(&self, state: &State, apps: Vec<(AppId, u64)>) -> Vec<(AppId, TrafficSample)> {
         self.publisher().load(state, apps)
     }

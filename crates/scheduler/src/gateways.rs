@@ -2,6 +2,7 @@
 
 mod connection;
 mod feed;
+mod history;
 mod load;
 mod parts;
 mod publisher;

@@ -51,7 +51,7 @@ pub use environment::{EnvironmentRequest, check_copy, environment};
 pub use grants::check_granted;
 pub use group::{GroupChange, check_scaled, group, group_patch, group_path};
 pub use limits::ChangeSize;
-pub use lock::{LockRequest, RollbackRequest, lock, rollback_request};
+pub use lock::{BatchRollbackRequest, LockRequest, RollbackRequest, batch_rollback_request, lock, rollback_request};
 pub use perf_reports::{perf_content, perf_report};
 pub use pod::{pod, pod_instance_ids};
 pub use problems::{Problems, Warning};

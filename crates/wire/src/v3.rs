@@ -57,7 +57,9 @@ pub use data::{
 };
 pub use deployment::{Change, DeployResponse, Deployment, DeploymentList, InstanceCounts, Pause};
 pub use diagnostics::{FailedHealthCheck, FailureDiagnostics, LogLine};
-pub use directory::{ApplyPlan, Drift, DriftChange, DroppedObject, PlannedObject};
+pub use directory::{
+    AppliedDirectory, AppliedDirectoryList, ApplyPlan, Drift, DriftChange, DroppedObject, PlannedObject,
+};
 pub use environment::{CopyRequest, Environment, EnvironmentApp, EnvironmentList, EnvironmentRequest};
 pub use event::{ClusterEvent, StreamUpdate};
 pub use exec::{ExecResult, TerminalSize};
@@ -81,13 +83,16 @@ pub use recommendation::{InstanceSize, ObservedUsage, Recommendation, Recommenda
 pub use recovery::{RecoveryList, RecoveryStep};
 pub use release::{Release, ReleaseContent, ReleaseList, ReleaseRequest, ReleaseStats, ReleaseTimeline, Stage};
 pub use replica::{Replica, ReplicatedService, ReplicatedServiceList, SwitchoverRequest};
-pub use route::{Gateway, GatewayList, Route, RouteList, RouteProblem, RouteTraffic};
+pub use route::{Gateway, GatewayList, Route, RouteList, RouteProblem, RouteTraffic, TrafficHistory, TrafficPoint};
 pub use run_policy::{Quota, RunPolicy, RunPolicyList};
 pub use secret::{Secret, SecretList, SecretRequest, SecretUser, SecretVersion};
 pub use settings::{ClusterSettings, ClusterSettingsChange, NodeSettings, SnapshotStore};
 pub use token::{Audit, AuditEntry, Token, TokenList, TokenRequest};
 pub use usage::{InstanceUsage, Usage, UsageNotice, UsagePoint};
-pub use version::{Rollback, RollbackRequest, RolledBackApp, VersionInfo, VersionList};
+pub use version::{
+    BatchRollbackRequest, Rollback, RollbackPlan, RollbackRequest, RollbackTarget, RolledBackApp, VersionInfo,
+    VersionList,
+};
 pub use volume::{
     Import, ImportRequest, StoredVolume, VolumeList, VolumeMove, VolumeMoveRequest, VolumeRestore, VolumeRestoreRequest,
 };

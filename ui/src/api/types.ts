@@ -1322,6 +1322,14 @@ export interface AppSummary {
   digest?: string;
   /** The active deployment. */
   deployment?: string;
+  /** The jobs, such as its release job, that must succeed before the desired version starts. */
+  blockedBy?: string[];
+  /** The version that runs while the desired one is blocked, if there is one. */
+  fallbackVersion?: string;
+  /** The app file's environment, such as `production`, of the last deployment that named one. */
+  environment?: string;
+  /** The last release that gave the app the definition that it has now, such as `/pay/1.4.0`. */
+  release?: string;
   /** The last instance failure. */
   lastFailure?: ShortFailure | null;
   /** Why its last import failed, truncated to 200 bytes. Absent after a day, or once its definition has changed. */
@@ -2076,6 +2084,24 @@ export interface DroppedObject {
   kept?: string;
 }
 
+/** Response of `GET /v3/directories`. */
+export interface AppliedDirectoryList {
+  /** The directories, sorted by name and environment. */
+  directories: AppliedDirectory[];
+}
+
+/** A directory that `ekiden apply` has applied for one environment. */
+export interface AppliedDirectory {
+  /** Its name, such as `git.example/shop//deploy`. */
+  name: string;
+  /** The environment that it was applied with, if any. */
+  environment?: string;
+  /** The apps that it defines, each with its file within the directory, or an empty string if that is unknown. */
+  apps: Record<string, string>;
+  /** The paths of its apps, secrets and policies that have changed since. `GET /v3/drift` has the details. */
+  drifted: string[];
+}
+
 /** Response of `GET /v3/drift`. */
 export interface Drift {
   /** The number of objects that the directory has applied. */
@@ -2142,6 +2168,42 @@ export interface RollbackRequest {
   for?: string;
   /** A related URL. */
   link?: string;
+}
+
+/** Body of `POST /v3/rollback` and of its dry run. */
+export interface BatchRollbackRequest {
+  /** The apps or groups to roll back. */
+  apps: RollbackTarget[];
+  /** Whether to pin the apps at the restored versions. Default: true. */
+  pin?: boolean;
+  /** The reason, shown to users who are blocked by a pin. */
+  reason?: string;
+  /** Duration of the pins, such as `90m`. Default: no expiry. */
+  for?: string;
+  /** A related URL. */
+  link?: string;
+}
+
+/** An app or group to roll back. */
+export interface RollbackTarget {
+  /** Its path. */
+  id: string;
+  /** The version to restore. Default: an app's last working version with a different definition, or a group's state before its last change. */
+  to?: string;
+}
+
+/** Response of `POST /v3/rollback/plan`. */
+export interface RollbackPlan {
+  /** The versions that would be restored. Send them as `apps` to restore exactly these. */
+  apps: RolledBackApp[];
+  /** The apps that would stay as they are because they have no earlier version to return to. */
+  kept: string[];
+  /** The changes in deployment order, including those of release jobs. */
+  changes: PlannedApp[];
+  /** Messages that explain what would block the deployment indefinitely. */
+  waiting: string[];
+  /** The error that the rollback would return now, such as a lock conflict. The rest of the plan ignores it. */
+  refused?: Problem | null;
 }
 
 /** Response of `GET /v3/locks`. */
@@ -2216,6 +2278,34 @@ export interface RouteProblem {
   app: string;
   /** The problem and the fix. */
   message: string;
+}
+
+/** Response of `GET /v3/traffic`: what the gateways carried to an app, from outside and from other apps. */
+export interface TrafficHistory {
+  /** When the leader began to record, in memory. Absent if no gateway reports to it, or if it already records 2,000 other apps. */
+  recordedSince?: string;
+  /** Seconds per point: 20 for the last hour, 600 for the last day, and otherwise 3600. Zero if nothing is recorded. */
+  step: number;
+  /** One point per step, oldest first. */
+  points: TrafficPoint[];
+}
+
+/** An app's traffic during one step. For plain TCP, a request is a connection. */
+export interface TrafficPoint {
+  /** The start of the step. */
+  time: string;
+  /** Number of requests. */
+  requests: number;
+  /** Number of 5xx responses, and of connections that reached no instance. */
+  errors: number;
+  /** Requests per second. */
+  requestRate: number;
+  /** The estimated median time to the response headers, in milliseconds. Absent without responses. */
+  p50Ms?: number;
+  /** The estimated 95th percentile of that time. */
+  p95Ms?: number;
+  /** The estimated 99th percentile of that time. */
+  p99Ms?: number;
 }
 
 /** Response of `GET /v3/gateways`. */

@@ -106,6 +106,13 @@ pub(crate) async fn drift(api: &Api, request: &Request) -> Result<Response, Erro
     ok(&v3::Drift { scope, ..render::drift(&state, &directory) })
 }
 
+/// `GET /v3/directories`
+pub(crate) async fn directories(api: &Api) -> Result<Response, Error> {
+    let state = api.state().await?;
+    let directories = state.directories().into_iter().map(|it| render::applied_directory(&state, it)).collect();
+    ok(&v3::AppliedDirectoryList { directories })
+}
+
 /// A parsed apply or plan request.
 struct ParsedApply {
     deploy: ParsedDeploy,

@@ -1,6 +1,6 @@
 //! The routes for deployments, dry runs and locks.
 
-use super::{apply, deploy, locks, manage, plan};
+use super::{apply, deploy, locks, manage, plan, rollback};
 use crate::route::operation::{DEPLOYMENT, FORCE, LOCATION, STRICT, endpoint_spec, flag, text};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
@@ -21,8 +21,11 @@ pub(crate) const ROUTES: &[Route] = &[
     PLAN.at("POST", "/v3/plan"),
     APPLY.at("POST", "/v3/apply"),
     APPLY_PLAN.at("POST", "/v3/apply/plan"),
+    DIRECTORY_LIST.at("GET", "/v3/directories"),
     DRIFT.at("GET", "/v3/drift"),
     APP_ROLL_BACK.at("POST", "/v3/apps/{id}/rollback"),
+    ROLLBACK.at("POST", "/v3/rollback"),
+    ROLLBACK_PLAN.at("POST", "/v3/rollback/plan"),
     LOCK_LIST.at("GET", "/v3/locks"),
     LOCK_ADD.at("POST", "/v3/locks"),
     LOCK_GET.at("GET", "/v3/locks/{lock}"),
@@ -183,6 +186,19 @@ const APPLY_PLAN: Action = Action {
     },
 };
 
+const DIRECTORY_LIST: Action = Action {
+    endpoint: Endpoint::DirectoryList,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, _| Box::pin(apply::directories(api)),
+    describe: || {
+        endpoint_spec("Lists the applied directories, with their apps and the objects that have drifted").responses(
+            200,
+            "The directories.",
+            Schema::of::<v3::AppliedDirectoryList>(),
+        )
+    },
+};
+
 const DRIFT: Action = Action {
     endpoint: Endpoint::Drift,
     access: Access::InScope(Role::Viewer),
@@ -201,7 +217,7 @@ const DRIFT: Action = Action {
 const APP_ROLL_BACK: Action = Action {
     endpoint: Endpoint::AppRollBack,
     access: Access::InScope(Role::Deployer),
-    handler: |api, request| Box::pin(locks::roll_back(api, request)),
+    handler: |api, request| Box::pin(rollback::roll_back(api, request)),
     describe: || {
         endpoint_spec("Rolls an app, or all apps of a group, back to an earlier version and pins them there")
             .query(&[FORCE])
@@ -212,6 +228,36 @@ const APP_ROLL_BACK: Action = Action {
                 Schema::of::<v3::Rollback>(),
                 &[DEPLOYMENT, LOCATION],
             )
+            .errors(&[404, 409])
+    },
+};
+
+const ROLLBACK: Action = Action {
+    endpoint: Endpoint::Rollback,
+    access: Access::InScope(Role::Deployer),
+    handler: |api, request| Box::pin(rollback::roll_back_many(api, request)),
+    describe: || {
+        endpoint_spec("Rolls several apps or groups back in one deployment and pins them there")
+            .query(&[FORCE])
+            .request_body(Schema::of::<v3::BatchRollbackRequest>())
+            .response_with_headers(
+                202,
+                "The rollback is accepted.",
+                Schema::of::<v3::Rollback>(),
+                &[DEPLOYMENT, LOCATION],
+            )
+            .errors(&[404, 409])
+    },
+};
+
+const ROLLBACK_PLAN: Action = Action {
+    endpoint: Endpoint::RollbackPlan,
+    access: Access::InScope(Role::Deployer),
+    handler: |api, request| Box::pin(rollback::plan(api, request)),
+    describe: || {
+        endpoint_spec("Performs a dry run of a rollback")
+            .request_body(Schema::of::<v3::BatchRollbackRequest>())
+            .responses(200, "The plan.", Schema::of::<v3::RollbackPlan>())
             .errors(&[404, 409])
     },
 };

@@ -1,7 +1,7 @@
 //! The API routes for apps' routes and for gateways.
 
-use super::{gateways, listing};
-use crate::route::operation::{endpoint_spec, text, texts};
+use super::{gateways, listing, traffic};
+use crate::route::operation::{endpoint_spec, required, text, texts};
 use crate::route::{Access, Action, Endpoint, Route};
 use ::cluster::Role;
 use wire::schemas::Schema;
@@ -9,6 +9,7 @@ use wire::v3;
 
 pub(crate) const ROUTES: &[Route] = &[
     ROUTE_LIST.at("GET", "/v3/routes"),
+    TRAFFIC.at("GET", "/v3/traffic"),
     GATEWAY_LIST.at("GET", "/v3/gateways"),
     GATEWAY_REMOVE.at("DELETE", "/v3/gateways/{node}"),
     EDGE_APPROVE.at("PUT", "/v3/gateways/{node}/approval"),
@@ -28,6 +29,21 @@ const ROUTE_LIST: Action = Action {
             ])
             .responses(200, "The routes.", Schema::of::<v3::RouteList>())
             .errors(&[400])
+    },
+};
+
+const TRAFFIC: Action = Action {
+    endpoint: Endpoint::Traffic,
+    access: Access::InScope(Role::Viewer),
+    handler: |api, request| Box::pin(traffic::history(api, request)),
+    describe: || {
+        endpoint_spec("Returns an app's requests, errors and latency for up to a week, since the last leader election")
+            .query(&[
+                required("app", "The app or pod."),
+                text("since", "The start, as a timestamp or a duration such as `6h`. Default: `1h`."),
+            ])
+            .responses(200, "The traffic.", Schema::of::<v3::TrafficHistory>())
+            .errors(&[404, 422])
     },
 };
 

@@ -1,11 +1,38 @@
-//! Turns a route's counters into rates and percentiles.
+//! Turns traffic counters into rates and percentiles, and serves `GET /v3/traffic`.
 
+use crate::context::Api;
+use crate::observability::logs::parse_time_ns;
+use crate::transport::error::Error;
+use crate::transport::request::Request;
+use crate::transport::response::ok;
+use axum::response::Response;
+use cluster::{AppId, Timestamp};
+use control::TrafficPeriod;
 use model::gateway::{LATENCY_BOUNDS_MS, Traffic};
-use wire::v3::RouteTraffic;
+use wire::time;
+use wire::v3::{RouteTraffic, TrafficHistory, TrafficPoint};
+
+/// `GET /v3/traffic?app=&since=`
+pub(super) async fn history(api: &Api, request: &Request) -> Result<Response, Error> {
+    let app = request.query.first("app").ok_or_else(|| Error::Argument("parameter 'app' is required".to_owned()))?;
+    let app = AppId::parse(app).map_err(|error| Error::Argument(format!("parameter 'app': {error}")))?;
+    let (since, now) = (request.query.first("since").unwrap_or("1h"), api.control.now());
+    let from_ns = parse_time_ns(since, now.0.saturating_mul(1_000_000)).ok_or_else(|| {
+        Error::Argument(format!(
+            "parameter 'since' must be a timestamp such as 2026-11-28T12:00:00Z or a duration such as 6h, got '{since}'"
+        ))
+    })?;
+    api.state().await?.live_app(&app).ok_or_else(|| Error::no_app(&app))?;
+    let history = api.control.traffic_history(&app, Timestamp(from_ns / 1_000_000), now);
+    ok(&history.map_or_else(TrafficHistory::default, |it| TrafficHistory {
+        recorded_since: Some(time::print(it.since)),
+        step: it.step_ms / 1_000,
+        points: it.periods.iter().map(point).collect(),
+    }))
+}
 
 /// Summarizes the traffic of the last `window_ms` milliseconds.
 pub(super) fn summarize(traffic: &Traffic, window_ms: u64) -> RouteTraffic {
-    let ratio = |part: f64, whole: u64| if whole == 0 { 0.0 } else { part / whole as f64 };
     RouteTraffic {
         request_rate: ratio(traffic.requests as f64 * 1000.0, window_ms),
         error_rate: ratio(traffic.errors as f64, traffic.requests).min(1.0),
@@ -13,6 +40,22 @@ pub(super) fn summarize(traffic: &Traffic, window_ms: u64) -> RouteTraffic {
         p99_ms: percentile(&traffic.latency, 0.99),
         active: traffic.active,
     }
+}
+
+fn point(period: &TrafficPeriod) -> TrafficPoint {
+    TrafficPoint {
+        time: time::print(period.start),
+        requests: period.requests,
+        errors: period.errors,
+        request_rate: ratio(period.requests as f64 * 1000.0, period.covered_ms),
+        p50_ms: percentile(&period.latency, 0.5),
+        p95_ms: percentile(&period.latency, 0.95),
+        p99_ms: percentile(&period.latency, 0.99),
+    }
+}
+
+fn ratio(part: f64, whole: u64) -> f64 {
+    if whole == 0 { 0.0 } else { part / whole as f64 }
 }
 
 /// Interpolates within the bucket that holds the percentile. Beyond the last bound, it returns that bound.

@@ -406,7 +406,14 @@ struct Head {
 /// Returns whether a request is audited: writes, exec sessions and snapshot downloads.
 fn is_audited(endpoint: Endpoint, method: &Method) -> bool {
     let is_question = is_conversion(endpoint)
-        || matches!(endpoint, Endpoint::LoginBegin | Endpoint::LoginOfDevice | Endpoint::Plan | Endpoint::ApplyPlan);
+        || matches!(
+            endpoint,
+            Endpoint::LoginBegin
+                | Endpoint::LoginOfDevice
+                | Endpoint::Plan
+                | Endpoint::ApplyPlan
+                | Endpoint::RollbackPlan
+        );
     endpoint.is_web_socket() || endpoint == Endpoint::SnapshotGet || (!method.is_safe() && !is_question)
 }
 
@@ -505,6 +512,7 @@ fn is_expensive(endpoint: Endpoint) -> bool {
                 | Endpoint::OrphanAdoptPlan
                 | Endpoint::Plan
                 | Endpoint::RebalancePlan
+                | Endpoint::RollbackPlan
         )
 }
 

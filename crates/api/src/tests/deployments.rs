@@ -6,6 +6,7 @@ mod directories;
 pub(crate) mod environments;
 pub(crate) mod locks;
 pub(crate) mod planning;
+mod rollback;
 pub(crate) mod waiting;
 
 use super::harness::{TestApi, app};

@@ -157,3 +157,30 @@ async fn routes_warn_about_missing_certificates_and_closed_ports() {
     assert!(warning(2).starts_with("the gateway on n1 cannot listen on port 5000"), "{list}");
     assert_eq!((warning(1), warning(3)), ("", ""));
 }
+
+#[tokio::test]
+async fn traffic_history_has_rates_and_percentiles_within_the_scope() {
+    let api = api();
+    api.run(app("/pay/api", 1)).await;
+    assert_eq!(get(&api, "/v3/traffic?app=/pay/api").await, json!({ "step": 0, "points": [] }));
+    let now = control::ControlPlane::now(&api.fake);
+    let (since, mut latency) = (cluster::Timestamp(now.0 - 7_200_000), [0; _]);
+    latency[0] = 100;
+    let period = |start| control::TrafficPeriod { start, covered_ms: 50_000, requests: 100, errors: 5, latency };
+    let periods = vec![period(since), period(now)];
+    api.fake.set_traffic_history(control::TrafficHistory { since, step_ms: 600_000, periods });
+
+    let time = wire::time::print(now);
+    let point = json!({
+        "time": time, "requests": 100, "errors": 5, "requestRate": 2.0, "p50Ms": 0.5, "p95Ms": 0.95, "p99Ms": 0.99,
+    });
+    let expect = json!({ "recordedSince": wire::time::print(since), "step": 600, "points": [point] });
+    assert_eq!(get(&api, "/v3/traffic?app=/pay/api").await, expect);
+    assert_eq!(get(&api, "/v3/traffic?app=/pay/api&since=7d").await["points"].as_array().unwrap().len(), 2);
+    for (query, status) in [("", 422), ("app=/pay/api&since=soon", 422), ("app=/other", 404)] {
+        assert_eq!(api.call(&format!("GET /v3/traffic?{query}"), Value::Null).await.status, status, "{query}");
+    }
+    let scoped =
+        crate::scoped::Scoped::new(std::sync::Arc::new(api.fake.clone())).within(PathId::parse("/shop").unwrap());
+    assert_eq!(scoped.traffic_history(&AppId::parse("/pay/api").unwrap(), since, now), None);
+}

@@ -13,8 +13,11 @@ const END: &str = "<!-- END GENERATED -->\n";
 /// The page's sections, each with the OpenAPI tags that it covers.
 const SECTIONS: [(&str, &[&str]); 15] = [
     ("Apps and instances", &["apps", "instances"]),
-    ("Deployments", &["deploy", "plan", "apply", "drift", "convert", "deployments", "images"]),
-    ("Routes, gateways and certificates", &["routes", "gateways", "certificates"]),
+    (
+        "Deployments",
+        &["deploy", "plan", "apply", "directories", "drift", "rollback", "convert", "deployments", "images"],
+    ),
+    ("Routes, gateways and certificates", &["routes", "traffic", "gateways", "certificates"]),
     ("Locks", &["locks"]),
     ("Environments, releases and performance reports", &["environments", "releases", "flow", "perf"]),
     ("Secrets and run policies", &["secrets", "policies"]),

@@ -1,18 +1,19 @@
 //! The state that all gateway connections share.
 
 use super::feed::Feed;
+use super::history::History;
 use super::load::Load;
 use super::traffic::{self, Window};
 use crate::replica::Handle;
 use cluster::autoscale::TrafficSample;
-use cluster::{AppId, State};
-use control::GatewayActivity;
+use cluster::{AppId, State, Timestamp};
+use control::{GatewayActivity, TrafficHistory};
 use imbl::OrdMap;
 use model::gateway::{Challenge, TlsCertificate, Traffic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::watch;
 
 /// How long edges have to apply a challenge. A dead one is disconnected sooner.
@@ -42,6 +43,7 @@ struct Inner {
     gateways: watch::Sender<BTreeMap<u64, Connected>>,
     next_id: AtomicU64,
     window: Mutex<Window>,
+    history: Mutex<History>,
 }
 
 /// The part of the table that only edges receive.
@@ -80,6 +82,7 @@ impl Publisher {
             gateways: watch::Sender::default(),
             next_id: AtomicU64::new(0),
             window: Mutex::default(),
+            history: Mutex::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -164,6 +167,12 @@ impl Publisher {
         apps.into_iter().map(sum).collect()
     }
 
+    /// Returns an app's traffic from `from` until `now`, as far as this leader term covers it.
+    pub(crate) fn history(&self, app: &AppId, from: Timestamp, now: Timestamp) -> Option<TrafficHistory> {
+        let term = self.inner.replica.status().term;
+        lock(&self.inner.history).read(term, app, from.0, now.0)
+    }
+
     pub(crate) fn replica(&self) -> &Handle<State> {
         &self.inner.replica
     }
@@ -211,13 +220,15 @@ impl Subscription {
         self.change(|it| it.applied = generation);
     }
 
-    /// Records a report. Only the traffic of current routes is kept.
+    /// Records a report. The history includes calls between apps; the window has only current routes.
     pub(super) fn report(&self, mut traffic: Vec<Traffic>, problems: &[String], mut closed_ports: Vec<u16>) {
         let state = self.publisher.replica().local();
         if state.has_autoscaled_apps() {
             let autoscaled = traffic.iter().filter(|it| state.is_autoscaled(&it.app));
             self.change(|it| it.load.record(autoscaled, self.publisher.now_ms()));
         }
+        let now = Timestamp::from(SystemTime::now());
+        lock(&self.publisher.inner.history).record(self.feed.term, &traffic, now.0, |it| state.app(it).is_some());
         traffic.retain(|it| state.served_routes(&it.app).any(|(_, route)| route.name() == it.route));
         lock(&self.publisher.inner.window).record(&traffic, self.publisher.now_ms());
         let active = traffic.into_iter().filter(|it| it.active > 0);

@@ -4,8 +4,9 @@
 use super::Problems;
 use super::read::Object;
 use crate::time;
-use model::{LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LockOptions, PathId, Version};
+use model::{AppId, LOCK_MS_MAX, LOCK_TEXT_BYTES_MAX, LockOptions, PathId, Version};
 use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 
 /// A `POST /v3/locks` request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +25,15 @@ pub struct RollbackRequest {
     /// The target version. Defaults to the last successful one.
     pub to: Option<Version>,
     /// The pin to place on that version, if any.
+    pub pin: Option<LockOptions>,
+}
+
+/// A `POST /v3/rollback` request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BatchRollbackRequest {
+    /// The apps or groups, each with its target version if one is given.
+    pub targets: Vec<(AppId, Option<Version>)>,
+    /// The pin to place on each restored version, if any.
     pub pin: Option<LockOptions>,
 }
 
@@ -52,19 +62,52 @@ pub fn rollback_request(body: &Map<String, Value>) -> Result<RollbackRequest, Pr
     let mut problems = Problems::default();
     let object = Object::root(body);
     object.check_known(&mut problems, &["to", "pin", "reason", "for", "link"]);
-    let to = object.text(&mut problems, "to").and_then(|it| {
-        let version = time::parse(it);
-        if version.is_none() {
-            problems.invalid("/to", format!("must be a version such as 2026-11-21T08:00:00.000Z; got '{it}'"));
+    let request = RollbackRequest { to: target_version(&mut problems, &object), pin: pin(&mut problems, &object) };
+    strict_result(problems, request)
+}
+
+/// Parses the body of `POST /v3/rollback`.
+///
+/// # Errors
+/// Returns all validation errors.
+pub fn batch_rollback_request(body: &Map<String, Value>) -> Result<BatchRollbackRequest, Problems> {
+    let mut problems = Problems::default();
+    let object = Object::root(body);
+    object.check_known(&mut problems, &["apps", "pin", "reason", "for", "link"]);
+    let (mut targets, mut seen) = (Vec::new(), BTreeSet::new());
+    for item in object.objects(&mut problems, "apps").unwrap_or_default() {
+        item.check_known(&mut problems, &["id", "to"]);
+        let to = target_version(&mut problems, &item);
+        match item.required_text(&mut problems, "id").map(AppId::parse) {
+            Some(Ok(id)) if !seen.insert(id.clone()) => problems.invalid(&item.at("id"), "is listed twice"),
+            Some(Ok(id)) => targets.push((id, to)),
+            Some(Err(error)) => problems.invalid(&item.at("id"), error.to_string()),
+            None => {}
         }
-        version
-    });
-    let pins = object.boolean(&mut problems, "pin").unwrap_or(true);
-    let options = lock_options(&mut problems, &object);
+    }
+    if targets.is_empty() && problems.is_empty() {
+        problems.invalid("/apps", "must name at least one app or group");
+    }
+    let request = BatchRollbackRequest { targets, pin: pin(&mut problems, &object) };
+    strict_result(problems, request)
+}
+
+fn target_version(problems: &mut Problems, object: &Object<'_>) -> Option<Version> {
+    let text = object.text(problems, "to")?;
+    let version = time::parse(text);
+    if version.is_none() {
+        problems.invalid(&object.at("to"), format!("must be a version such as 2026-11-21T08:00:00.000Z; got '{text}'"));
+    }
+    version
+}
+
+fn pin(problems: &mut Problems, object: &Object<'_>) -> Option<LockOptions> {
+    let pins = object.boolean(problems, "pin").unwrap_or(true);
+    let options = lock_options(problems, object);
     if !pins && options != LockOptions::default() {
         problems.invalid("/pin", "must not be false when 'reason', 'link' or 'for' is set");
     }
-    strict_result(problems, RollbackRequest { to, pin: pins.then_some(options) })
+    pins.then_some(options)
 }
 
 fn lock_options(problems: &mut Problems, object: &Object<'_>) -> LockOptions {

@@ -71,6 +71,18 @@ pub struct AppSummary {
     /// The active deployment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deployment: Option<String>,
+    /// The jobs, such as its release job, that must succeed before the desired version starts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blocked_by: Vec<String>,
+    /// The version that runs while the desired one is blocked, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fallback_version: Option<String>,
+    /// The app file's environment, such as `production`, of the last deployment that named one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
+    /// The last release that gave the app the definition that it has now, such as `/pay/1.4.0`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<String>,
     /// The last instance failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<FailureSummary>,

@@ -3,6 +3,7 @@
 use super::{FieldChange, Plan, Requester};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Response of `POST /v3/apply/plan`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -83,4 +84,25 @@ pub struct DriftChange {
     /// The comment given with the change.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub comment: String,
+}
+
+/// Response of `GET /v3/directories`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AppliedDirectoryList {
+    /// The directories, sorted by name and environment.
+    pub directories: Vec<AppliedDirectory>,
+}
+
+/// A directory that `ekiden apply` has applied for one environment.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AppliedDirectory {
+    /// Its name, such as `git.example/shop//deploy`.
+    pub name: String,
+    /// The environment that it was applied with, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
+    /// The apps that it defines, each with its file within the directory, or an empty string if that is unknown.
+    pub apps: BTreeMap<String, String>,
+    /// The paths of its apps, secrets and policies that have changed since. `GET /v3/drift` has the details.
+    pub drifted: Vec<String>,
 }

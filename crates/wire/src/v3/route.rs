@@ -59,6 +59,43 @@ pub struct RouteTraffic {
     pub active: u64,
 }
 
+/// Response of `GET /v3/traffic`: what the gateways carried to an app, from outside and from other apps.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct TrafficHistory {
+    /// When the leader began to record, in memory. Absent if no gateway reports to it, or if it already records 2,000
+    /// other apps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded_since: Option<String>,
+    /// Seconds per point: 20 for the last hour, 600 for the last day, and otherwise 3600. Zero if nothing is recorded.
+    pub step: u64,
+    /// One point per step, oldest first.
+    pub points: Vec<TrafficPoint>,
+}
+
+/// An app's traffic during one step. For plain TCP, a request is a connection.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct TrafficPoint {
+    /// The start of the step.
+    pub time: String,
+    /// Number of requests.
+    pub requests: u64,
+    /// Number of 5xx responses, and of connections that reached no instance.
+    pub errors: u64,
+    /// Requests per second.
+    pub request_rate: f64,
+    /// The estimated median time to the response headers, in milliseconds. Absent without responses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub p50_ms: Option<f64>,
+    /// The estimated 95th percentile of that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub p95_ms: Option<f64>,
+    /// The estimated 99th percentile of that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub p99_ms: Option<f64>,
+}
+
 /// A problem with an app's routes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RouteProblem {

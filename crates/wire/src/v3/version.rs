@@ -1,6 +1,6 @@
 //! App versions and rollbacks.
 
-use super::{Lock, Provenance};
+use super::{Lock, PlannedApp, Problem, Provenance};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -86,4 +86,50 @@ pub struct RolledBackApp {
     pub id: String,
     /// The version whose definition was restored.
     pub to: String,
+}
+
+/// Body of `POST /v3/rollback` and of its dry run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct BatchRollbackRequest {
+    /// The apps or groups to roll back.
+    pub apps: Vec<RollbackTarget>,
+    /// Whether to pin the apps at the restored versions. Default: true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pin: Option<bool>,
+    /// The reason, shown to users who are blocked by a pin.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// Duration of the pins, such as `90m`. Default: no expiry.
+    #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasts: Option<String>,
+    /// A related URL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub link: Option<String>,
+}
+
+/// An app or group to roll back.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RollbackTarget {
+    /// Its path.
+    pub id: String,
+    /// The version to restore. Default: an app's last working version with a different definition, or a group's state
+    /// before its last change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+}
+
+/// Response of `POST /v3/rollback/plan`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct RollbackPlan {
+    /// The versions that would be restored. Send them as `apps` to restore exactly these.
+    pub apps: Vec<RolledBackApp>,
+    /// The apps that would stay as they are because they have no earlier version to return to.
+    pub kept: Vec<String>,
+    /// The changes in deployment order, including those of release jobs.
+    pub changes: Vec<PlannedApp>,
+    /// Messages that explain what would block the deployment indefinitely.
+    pub waiting: Vec<String>,
+    /// The error that the rollback would return now, such as a lock conflict. The rest of the plan ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refused: Option<Problem>,
 }

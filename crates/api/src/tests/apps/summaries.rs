@@ -179,5 +179,26 @@ async fn an_app_blocked_by_its_release_command_reports_the_previous_image() {
 
     let blocked = summary().await;
     assert!(blocked["reason"].as_str().unwrap().contains("has not succeeded"), "{blocked}");
+    assert_eq!(blocked["blockedBy"], json!(["/web-release"]));
+    assert!(blocked["fallbackVersion"].as_str().unwrap() < blocked["version"].as_str().unwrap());
     assert_eq!((&blocked["runningImages"], &blocked["instances"]["outdated"]), (&json!(["nginx:1.25"]), &json!(1)));
+}
+
+#[tokio::test]
+async fn an_app_has_its_release_again_once_an_edit_is_undone() {
+    let world = TestApi::new();
+    let format_version = cluster::state::format_version::FORMAT_VERSION;
+    world.fake.apply(cluster::Principal::Leader, cluster::Command::RaiseFormatVersion { format_version }).unwrap();
+    let deploy = json!({ "apps": [app("/pay/api", 1)], "release": "/pay/1.4.0", "environment": "staging" });
+    for (line, body, release) in [
+        ("POST /v3/deploy", deploy, json!("/pay/1.4.0")),
+        ("PUT /v2/apps/pay/api", json!({ "env": { "A": "1" } }), Value::Null),
+        ("POST /v3/apps/pay/api/rollback", json!({}), json!("/pay/1.4.0")),
+    ] {
+        let response = world.call(line, body).await;
+        assert!(response.status < 300, "{line}: {}", response.text);
+        world.fake.settle();
+        let summary = world.call("GET /v3/apps/pay/api", Value::Null).await.json();
+        assert_eq!((&summary["release"], &summary["environment"]), (&release, &json!("staging")), "{line}");
+    }
 }

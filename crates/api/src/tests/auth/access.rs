@@ -70,7 +70,7 @@ fn request(world: &TestApi, route: &Route, group: &str) -> (String, Value) {
     let path =
         path.replace("{version}", version).replace("{lock}", &task).replace("{page}", "x").replace("{asset}", "x");
     let query = match route.action.endpoint {
-        Endpoint::Logs | Endpoint::Stats | Endpoint::ImageUpload => format!("?app=/{app}"),
+        Endpoint::Logs | Endpoint::Stats | Endpoint::Traffic | Endpoint::ImageUpload => format!("?app=/{app}"),
         Endpoint::Happenings => "?tail=1000".to_owned(),
         Endpoint::AppPutMany | Endpoint::AppPut | Endpoint::AppPatch | Endpoint::AppPatchMany | Endpoint::AppDelete => {
             "?force=true".to_owned()
@@ -85,6 +85,7 @@ fn request(world: &TestApi, route: &Route, group: &str) -> (String, Value) {
         Endpoint::GroupCreate | Endpoint::GroupPut | Endpoint::GroupPatch => json!({ "id": format!("/{group}") }),
         Endpoint::Deploy | Endpoint::Plan => json!({ "apps": [{ "id": id, "instances": 2 }] }),
         Endpoint::Apply | Endpoint::ApplyPlan => json!({ "directory": "d", "apps": [{ "id": id, "instances": 2 }] }),
+        Endpoint::Rollback | Endpoint::RollbackPlan => json!({ "apps": [{ "id": id }] }),
         Endpoint::LockAdd => json!({ "path": id, "reason": "test" }),
         Endpoint::SecretSet => json!({ "value": "x" }),
         Endpoint::TasksDelete => json!({ "ids": [task] }),

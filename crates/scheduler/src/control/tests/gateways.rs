@@ -77,6 +77,8 @@ async fn relayed_gateway_follows_the_table_until_the_leader_changes() {
     tokio::time::timeout(TIMEOUT, reported).await.expect("the report arrives");
     assert_eq!(leader.gateway_activity().traffic.into_values().collect::<Vec<_>>(), [traffic]);
     assert_eq!(leader.gateway_activity().closed_ports[&81], [7]);
+    let history = leader.traffic_history(&app, model::Timestamp(0), leader.now().plus_ms(60_000));
+    assert!(history.is_some_and(|it| it.since <= leader.now() && it.periods.len() >= 2));
 
     leader.submit(Principal::anonymous("test"), Command::RemoveApp { app, force: true }).await.unwrap();
     gateway.wait_for(|it| it.services.is_empty()).await;

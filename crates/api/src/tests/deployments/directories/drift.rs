@@ -86,3 +86,12 @@ async fn unknown_directory_is_an_error_that_names_the_known_ones() {
     let response = world.call("GET /v3/drift?directory=shop&environment=production", Value::Null).await;
     assert!(response.status == 404 && response.text.contains("include 'shop'"), "{}", response.text);
 }
+
+#[tokio::test]
+async fn lists_directories_with_their_apps_and_drifted_objects() {
+    let world = cluster();
+    apply(&world, &shop("one")).await;
+    change(&world, "ops", "PUT /v2/apps/shop/web", json!({ "mem": 64 })).await;
+    let expect = json!({ "name": "shop", "apps": { "/shop/web": "", "/shop/worker": "" }, "drifted": ["/shop/web"] });
+    assert_eq!(world.call("GET /v3/directories", Value::Null).await.json()["directories"], json!([expect]));
+}
