@@ -23,7 +23,10 @@ export const isAtRest = (word: string): boolean => word === "running" || word ==
 export const capital = (word: string): string => `${word.slice(0, 1).toUpperCase()}${word.slice(1)}`;
 
 /** What says how an app is: a summary and an explanation do. */
-export type Said = Pick<AppSummary, "status" | "reason">;
+export type Said = Pick<AppSummary, "status" | "reason" | "blockedBy">;
+
+/** Whether the app still runs its previous version only because a job, such as its migration, has not succeeded. */
+export const isBlocked = (it: Said): boolean => !!it.blockedBy?.length && (it.status === "running" || it.status === "idle");
 
 /** `Waiting: memory`. */
 export const said = (it: Said): string => capital(it.status) + (it.reason === undefined ? "" : `: ${it.reason}`);

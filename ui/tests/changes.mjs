@@ -3,6 +3,7 @@
 // `tests/tests/e2e/browser.rs` runs this against its own server, which it names in EKIDEN_URL.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { get } from "node:http";
 import { after, test } from "node:test";
 import { BASE, api, chooseAction, copyAll, eventually, launch, open, pageErrors, pasteAll } from "./browser.mjs";
 
@@ -456,6 +457,81 @@ browserTest("a deployment that waits for its release command is rolled back with
   assert.equal((await stored("/migrated/web")).env?.DELAY, undefined);
   const { locks } = await request("GET", "/v3/locks");
   assert.deepEqual(locks.map((it) => it.path).filter((it) => it.startsWith("/migrated/")), ["/migrated/web"]);
+});
+
+browserTest("a project's rollback shows and restores only what the last change touched", async (page, dialog) => {
+  for (const id of ["/pay/db", "/pay/api", "/pay/invoices", "/staging/pay/api", "/alone"]) await deploy(app(id, { instances: 0, env: { V: "old" } }));
+  for (const id of ["/pay/invoices", "/pay/api"]) await deploy({ id, env: { V: "new" } });
+  await page.goto(BASE);
+  await page.getByRole("region", { name: "Apps outside projects" }).getByRole("link", { name: "alone" }).waitFor();
+  await page.getByRole("link", { name: "pay", exact: true }).click();
+  await page.getByRole("navigation", { name: "Environments of pay" }).getByRole("link", { name: "staging" }).waitFor();
+  await button(page, "Roll back").click();
+  await dialog.locator(".diff").waitFor();
+  assert.deepEqual(await dialog.locator(".planned > li > strong").allInnerTexts(), ["/pay/api"]);
+  assert.deepEqual([await dialog.locator("del").allTextContents(), await dialog.locator("ins").allTextContents()], [["was new"], ["becomes old"]]);
+  await assertAccessible(page);
+  await button(dialog, "Roll back").click();
+  await page.getByRole("region", { name: "Last deploy" }).getByText("Roll back api").waitFor();
+  assert.deepEqual([(await stored("/pay/api")).env.V, (await stored("/pay/invoices")).env.V], ["old", "new"]);
+});
+
+browserTest("an app that a directory manages says so, warns before a save, and shows its drift", async (page) => {
+  const files = [{ name: "ekiden.yaml", apps: ["/applied/web"] }];
+  await request("POST", "/v3/apply", { directory: "git.example/applied", environment: "production", files, apps: [app("/applied/web", { instances: 0 })] });
+  await settled("/applied/web");
+  await page.goto(`${BASE}/ui/app/applied/web?tab=configuration`);
+  await page.getByRole("note").filter({ hasText: "Managed by ekiden apply --env production" }).getByText("In sync").waitFor();
+  await button(page, "Form").click();
+  await field(page, "CPUs").fill("0.03");
+  await button(page, /^Review/).click();
+  await page.getByRole("region", { name: "Review changes" }).getByText("The next apply undoes this change").waitFor();
+  await button(page, "Save").click();
+  await page.getByText("Drifted", { exact: true }).waitFor();
+  await page.goto(`${BASE}/ui/project/applied`);
+  await page.locator(".drift li", { hasText: "/applied/web" }).locator("ins", { hasText: "0.03" }).waitFor();
+  await assertAccessible(page);
+});
+
+browserTest("a failed migration is a failure everywhere, and one rollback undoes its deployment", async (page, dialog) => {
+  const labels = { EKIDEN_MIN_LIVE: "0", EKIDEN_RELEASE_COMMAND: "[ $SCHEMA = 1 ] || { echo no such column; exit 1; }" };
+  const apps = (SCHEMA, mem) => [app("/schema/web", { labels, mem, env: { SCHEMA } }), app("/schema/worker", { instances: 0, env: { SCHEMA } })];
+  await request("POST", "/v3/deploy", { apps: apps("1", 16) });
+  for (const id of ["/schema/web", "/schema/worker"]) await settled(id);
+  const { id } = await request("POST", "/v3/deploy", { apps: apps("2", 24) });
+  await page.goto(`${BASE}/ui/app/schema/web`);
+  await page.getByRole("region", { name: "Release command failed" }).getByText("no such column").waitFor();
+  await page.locator(".head-row .chip.bad", { hasText: "Update blocked" }).waitFor();
+  await page.getByRole("region", { name: "Definition" }).getByText("16 MiB").waitFor();
+  await assertAccessible(page);
+  await page.goto(BASE);
+  await page.locator(".project-card.bad").getByRole("link", { name: "schema", exact: true }).click();
+  await page.getByRole("region", { name: "Last deploy" }).getByText("no such column").waitFor();
+  await assertAccessible(page);
+  await page.goto(`${BASE}/ui/deployment/${id}`);
+  await button(page, "Roll back").click();
+  await dialog.getByText("2 apps").waitFor();
+  await button(dialog, "Roll back").click();
+  await page.locator(".deed", { hasText: /^Roll back .*: succeeded/ }).waitFor();
+  assert.deepEqual([(await stored("/schema/web")).env.SCHEMA, (await stored("/schema/worker")).env.SCHEMA], ["1", "1"]);
+});
+
+browserTest("requests through the gateway appear in the app's charts", async (page) => {
+  const container = { type: "DOCKER", docker: { image: IMAGE }, portMappings: [{ containerPort: 8080, hostPort: 0 }] };
+  const labels = { EKIDEN_INGRESS_0_HOST: "charted.localhost", EKIDEN_INGRESS_0_TLS: "off" };
+  // Without instances, the gateway responds with an error.
+  await deploy(app("/charted/web", { instances: 0, container, labels, networks: [{ mode: "container/bridge" }], portDefinitions: undefined }));
+  const { port } = new URL((await request("GET", "/v3/routes?app=/charted")).routes[0].url);
+  const send = () => new Promise((done, fail) => get({ host: "127.0.0.1", port, headers: { Host: "charted.localhost" } }, (it) => done(it.resume().statusCode)).on("error", fail));
+  await eventually("the gateway has the route", async () => (await send()) === 503);
+  await page.goto(`${BASE}/ui/app/charted/web?tab=metrics`);
+  await button(page, "7d").click();
+  const traffic = page.getByRole("region", { name: "Traffic" });
+  await traffic.getByText("1 request, 1 failed (100 %).").waitFor();
+  await traffic.getByText(/^Data starts at/).waitFor();
+  assert.deepEqual(await traffic.getByRole("heading", { level: 3 }).allInnerTexts(), ["Requests", "Errors", "Latency"]);
+  await traffic.locator("canvas").nth(2).waitFor();
+  await assertAccessible(page);
 });
 
 browserTest("the job that failed a deployment is marked and comes first", async (page) => {

@@ -188,7 +188,7 @@ await test("manage an app with only the keyboard", async () => {
     await page.getByRole("option", { name: new RegExp(text.replaceAll("/", "\\/"), "i") }).first().waitFor();
     await keys.press("Enter");
   };
-  await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
+  await page.getByRole("heading", { name: "Projects", exact: true }).waitFor();
   await keys.press("c");
   await page.getByRole("heading", { name: "New app" }).waitFor();
   await tabTo(page.getByRole("button", { name: /Paste/ }));
@@ -311,7 +311,7 @@ await test("create, inspect, update, extend and delete a preview", async () => {
   const page = await (await open(browser)).newPage();
   const dialog = page.locator("dialog");
   await page.goto(BASE);
-  await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
+  await page.getByRole("heading", { name: "Projects", exact: true }).waitFor();
   await page.keyboard.press("g");
   await page.keyboard.press("p");
   await page.getByRole("heading", { name: "No previews" }).waitFor();
@@ -408,7 +408,7 @@ await test("a job shows its last and next run and can be run manually", async ()
 await test("a release shows its notes, its promote command and its lead time as a chart and a table", async () => {
   const page = await (await open(browser)).newPage();
   await page.goto(BASE);
-  await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
+  await page.getByRole("heading", { name: "Projects", exact: true }).waitFor();
   await page.keyboard.press("g");
   await page.keyboard.press("r");
   await page.getByRole("heading", { name: "No releases" }).waitFor();
@@ -457,7 +457,7 @@ await test("performance regressions are shown with earlier reports, as plots and
   const page = await (await open(browser)).newPage();
   const { keyboard: keys } = page;
   await page.goto(BASE);
-  await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
+  await page.getByRole("heading", { name: "Projects", exact: true }).waitFor();
   await keys.press("Control+k");
   await keys.type("performance");
   await page.getByRole("option", { name: /^Performance/ }).waitFor();
@@ -538,7 +538,8 @@ await test("axe finds nothing on any page, in both themes, wide and narrow", asy
   const node = (await api("GET", "/v3/nodes")).json.nodes[0].name;
   const click = (name) => async (page) => page.getByRole("button", { name, exact: true }).first().click();
   const pages = [
-    ["/", "Apps"], ["/ui/apps?view=flat&filter=status:waiting", "Apps"], ["/ui/apps?filter=none-such", "Apps"], ["/ui/new", "New app"],
+    ["/", "Projects"], ["/ui/project/seen", "seen"], ["/ui/project/previews/seen", "seen"], ["/ui/project/none", "none"], ["/ui/?filter=seen", "Apps"],
+    ["/ui/apps", "Apps"], ["/ui/apps?view=flat&filter=status:waiting", "Apps"], ["/ui/apps?filter=none-such", "Apps"], ["/ui/new", "New app"],
     ["/ui/new", "New app", click("JSON")], ["/ui/new", "New app", click("Paste a definition…")],
     ["/ui/app/seen/web", "web"], ["/ui/app/seen/large", "large"], ["/ui/app/seen/missing", "missing"], ["/ui/app/seen/crash", "crash"], ["/ui/app/none", "/none"],
     ["/ui/app/seen/web?tab=instances", "web"], ["/ui/app/seen/web?tab=logs", "web"], ["/ui/app/seen/web?tab=logs&grep=GET", "web"], ["/ui/app/seen/web?tab=terminal", "web"], ["/ui/app/seen/web?tab=metrics", "web"], ["/ui/app/seen/web?tab=deployments", "web"], ["/ui/app/seen/web?tab=configuration", "web"],
@@ -856,8 +857,10 @@ await test("a token shows only the apps and actions that it allows", async () =>
   const { violations } = await page.evaluate((tags) => globalThis.axe.run({ runOnly: tags }), TAGS);
   assert.deepEqual(violations.map((it) => it.id), []);
   await logIn(anna);
-  await page.getByRole("heading", { name: "Apps", exact: true }).waitFor();
-  await page.locator("tbody").getByRole("link", { name: "web" }).click();
+  await page.getByRole("link", { name: "mine", exact: true }).waitFor();
+  assert.equal(await page.getByText("yours").count(), 0, "projects outside the scope are hidden");
+  await page.getByRole("link", { name: "mine", exact: true }).click();
+  await page.getByRole("link", { name: "web", exact: true }).click();
   await status(page, "Running");
   assert.equal(await page.getByText("yours").count(), 0, "apps outside the scope are hidden");
   for (const name of ["Scale", "More actions", "Add variable"]) {

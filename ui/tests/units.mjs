@@ -530,6 +530,93 @@ test("an environment runs the last release that was not rolled back", () => {
   assert.deepEqual(it.placements(history).map((one) => `${one.environment} ${one.release}`), ["live /pay/2", "test /pay/3"]);
 });
 
+test("an environment differs from its release only while an app has another definition", () => {
+  const promoted = (name, version, ...apps) => ({ release: `/pay/${name}`, environment: "live", status: "succeeded", version, changes: apps.map((id) => ({ app: id, to: version })) });
+  const history = [promoted("2", "2", "/live/api"), promoted("1", "1", "/live/api", "/live/web")];
+  const differing = (api, web) => it.deviations(it.placements(history)[0], history, [{ id: "/live/api", ...api }, { id: "/live/web", ...web }]).map((one) => one.id);
+  const [api, web] = [{ configuredAt: "2", release: "/pay/2" }, { configuredAt: "1", release: "/pay/1" }];
+  assert.deepEqual(differing(api, web), []);
+  assert.deepEqual(differing(api, { configuredAt: "3" }), ["/live/web"], "edited");
+  assert.deepEqual(differing(api, { ...web, configuredAt: "4" }), [], "the edit was rolled back");
+  assert.deepEqual(differing({ configuredAt: "4", release: "/pay/1" }, web), ["/live/api"], "rolled back to the previous release");
+});
+
+const summaryOf = (id, fields = {}) => ({ id, status: "running", configuredAt: "1", labels: {}, ...fields });
+const arranged = (apps, more = {}) => it.arrange({ apps: apps.map((one) => (typeof one === "string" ? summaryOf(one) : one)), deployments: [], previews: [], directories: [], ...more });
+const outline = ({ projects }) => projects.map((one) => `${one.path}: ${one.environments.map((env) => `${it.environmentLabel(one, env)}=${env.group}(${env.apps.length})`).join(" ")}`);
+
+test("the usual ways to name an environment's group lead to one project", () => {
+  for (const [group, declared, project, name] of [
+    ["/shop", "", "/shop", ""], ["/shop", "production", "/shop", "production"], ["/staging/shop", "", "/shop", "staging"], ["/shop/staging", "", "/shop", "staging"],
+    ["/shop-staging", "", "/shop", "staging"], ["/shop-eu", "eu", "/shop", "eu"], ["/prod/shop", "production", "/shop", "production"],
+    ["/load-test", "", "/load-test", ""], ["/staging", "", "/staging", ""],
+  ]) assert.deepEqual(it.splitGroup(group, declared), { project, name }, group);
+});
+
+test("apps are arranged by project and environment, and none is lost", () => {
+  const directories = [{ environment: "production", apps: { "/shop/web": "ekiden.yaml" } }];
+  const previews = [{ path: "/previews/pr-7", base: "/staging" }, { path: "/shop/run-1", networkOf: "/shop/web" }];
+  const all = arranged(["/previews/pr-7/shop/web", "/staging/shop/web", "/shop/web", "/shop/workers/mail", "/shop/run-1/job", "/blog/web", "/blog/staging/web", "/loose"], { directories, previews });
+  assert.deepEqual(outline(all), ["/blog: default=/blog(1) staging=/blog/staging(1)", "/shop: production=/shop(2) staging=/staging/shop(1) pr-7=/previews/pr-7/shop(1)"]);
+  assert.deepEqual(all.others.map((one) => one.id), ["/loose"]);
+  const found = (path) => it.locate(all.projects, path)?.environment.group;
+  assert.deepEqual(["/staging/shop", "/shop/workers", "/shop/none", "/none"].map(found), ["/staging/shop", "/shop", undefined, undefined]);
+});
+
+test("groups that get the same releases are one project", () => {
+  const deployments = ["/eu/store/web", "/staging/shop/web"].map((id) => ({ release: "/staging/shop/1.0", changes: [{ app: id }] }));
+  const all = arranged([summaryOf("/eu/store/web", { environment: "production" }), "/staging/shop/web"], { deployments });
+  assert.deepEqual(outline(all), ["/shop: production=/eu/store(1) staging=/staging/shop(1)"]);
+  assert.equal(it.locate(all.projects, "/shop").environment.group, "/eu/store");
+});
+
+test("failing projects come first, and a failed migration blocks an update", () => {
+  const migrated = [summaryOf("/z/web", { blockedBy: ["/z/web-release"] }), summaryOf("/z/web-release", { status: "failed", job: {} })];
+  const apps = ["/a/web", summaryOf("/previews/1/web", { status: "crash-looping" }), summaryOf("/m/web", { status: "waiting" }), summaryOf("/b/web", { status: "suspended" }), ...migrated];
+  assert.deepEqual(arranged(apps, { previews: [{ path: "/previews/1", base: "/a" }] }).projects.map((one) => one.path), ["/z", "/m", "/a", "/b"]);
+  assert.deepEqual(it.health(migrated), { tone: "bad", text: "Update blocked" });
+  assert.deepEqual(it.health([...migrated, summaryOf("/z/api", { status: "crash-looping" })]), { tone: "bad", text: "1 app failing" });
+  assert.equal(it.health([summaryOf("/z/web", { status: "deploying", blockedBy: ["/z/web-release"] })]).text, "Deploying");
+});
+
+test("scaling is not a project's last deploy", () => {
+  const deployed = (id, app, action) => ({ id, changes: [{ app, action, to: id }] });
+  const history = [deployed("4", "/b/web", "replace"), deployed("3", "/a/web", "scale"), deployed("2", "/a/web", "scale"), deployed("1", "/a/web", "create")];
+  assert.deepEqual(it.deploysOf([summaryOf("/a/web", { configuredAt: "2" })], history).map((one) => one.id), ["2", "1"]);
+});
+
+test("a deploy is named by the best text that it has", () => {
+  const changes = ["/a/web", "/a/web-release"].map((id) => ({ app: id, action: "replace" }));
+  const git = { subject: "Fix totals" };
+  const titles = [{}, { git }, { git, comment: "hotfix" }, { git, comment: "release 1.4", release: "/a/1.4" }].map((more) => it.titleOf({ changes, ...more }, false));
+  assert.deepEqual([...titles, it.titleOf({ changes, git }, true)], ["Update web", "Fix totals", "hotfix", "Release 1.4: Fix totals", "Roll back web"]);
+});
+
+test("a rollback leaves out new apps, release jobs, later changes and nested environments", () => {
+  const apps = [summaryOf("/a/web", { configuredAt: "2" }), summaryOf("/a/web-release", { configuredAt: "2", job: {} }), summaryOf("/a/new", { configuredAt: "2" }), summaryOf("/a/api", { configuredAt: "3" })];
+  const deployment = { changes: apps.map(({ id }) => ({ app: id, to: "2", ...(id !== "/a/new" && { from: "1" }) })) };
+  assert.deepEqual(it.undoableApps(deployment, apps), [{ id: "/a/web" }]);
+  assert.deepEqual(it.environmentTargets({ group: "/a", apps }, [...apps, summaryOf("/ab/web")], deployment), [{ id: "/a" }]);
+  assert.deepEqual(it.environmentTargets({ group: "/a", apps }, [...apps, summaryOf("/a/staging/web")], deployment), [{ id: "/a/web" }]);
+  assert.equal(it.rollbackCommand([{ id: "/a" }], true, "too slow", true), "ekiden rollback /a --reason 'too slow' --force");
+  assert.equal(it.rollbackCommand([{ id: "/a" }, { id: "/b" }], false, "", false), "ekiden rollback /a --no-pin && ekiden rollback /b --no-pin");
+  assert.deepEqual(it.fieldDifferences({ path: "/env", before: { A: "1" } }), [{ path: "env.A", before: "1" }]);
+  assert.deepEqual(it.fieldDifferences({ path: "/healthChecks(0)/path", before: "/a", after: "/b" }), [{ path: "healthChecks[0].path", before: "/a", after: "/b" }]);
+});
+
+test("traffic charts have gaps where there was no request, and markers for deploys", () => {
+  const point = (second, requests, errors, p50Ms) => ({ time: new Date(second * 1000).toISOString(), requests, errors, requestRate: requests / 20, p50Ms });
+  const history = { points: [point(0, 1200, 6, 1500), point(20, 0, 0)] };
+  const charts = it.trafficCharts(history);
+  assert.deepEqual(charts.map((one) => [one.title, ...one.lines[0].values.map((value) => (value === null ? null : one.print(value)))]), [["Requests", "60/s", "0/s"], ["Errors", "0.5 %", null], ["Latency", "1.5 s", null]]);
+  assert.equal(it.trafficTotals(history), "1,200 requests, 6 failed (0.5 %).");
+  assert.deepEqual(it.trafficCharts({ points: [point(0, 0, 0)] }), []);
+  assert.deepEqual(it.trafficCharts({ points: [point(0, 1, 0)] }).map((one) => one.title), ["Requests", "Errors"]);
+  const deployed = (second, fields) => ({ version: new Date(second * 1000).toISOString(), changes: [{ app: "/a", action: "replace" }], ...fields });
+  const marks = it.deployMarks("/a", [deployed(9, { isRollback: true }), deployed(5, { changes: [] }), deployed(1, { release: "/a/1.4", status: "failed", endedAt: new Date(3000).toISOString() })]);
+  assert.deepEqual(marks.map((one) => `${one.at} ${one.what}`), ["1 deploy: 1.4", "3 deploy failed", "9 rollback"]);
+});
+
 test("invalid YAML has no data", () => {
   assert.deepEqual(it.readYaml("a:\n  - b: 12\n"), { a: [{ b: 12 }] });
   for (const text of ["a: 1\na: 2", "a: !env B", "a: &x [*x]", "a: *x"]) assert.equal(it.readYaml(text), undefined, text);

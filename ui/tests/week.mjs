@@ -206,7 +206,7 @@ const steps = {
     await dialog.getByRole("listitem").filter({ hasText: "/shop/live/api" }).getByText("create").waitFor();
     await confirm("Promote");
     await notice("to production: succeeded");
-    await row(/^production \/shop\/staging 1\.0\.0 succeeded/).waitFor();
+    await row(/^production \/shop\/live 1\.0\.0 succeeded/).waitFor();
 
     await page.getByRole("link", { name: "1.1.0", exact: true }).click();
     await page.getByRole("region", { name: "Changes" }).getByText("images.api").waitFor();
@@ -223,7 +223,7 @@ const steps = {
     const { container, cpus, mem, env } = await stored("/shop/live/api");
     assert.deepEqual([container.docker.image, cpus, mem, env?.HOTFIX], [IMAGE, 0.02, 64, undefined]);
     await menu("Environments");
-    await row(/^production \/shop\/staging 1\.1\.0 succeeded .* by ben/).waitFor();
+    await row(/^production \/shop\/live 1\.1\.0 succeeded .* by ben/).waitFor();
     await assertAccessible();
   },
 

@@ -1,13 +1,15 @@
 // Decides which apps need attention, and says why.
 import type { AppSummary, Asker, Build, Evidence } from "../api/types.ts";
-import { WORDS, type Word, isAtRest } from "../status.ts";
+import { WORDS, type Word, isAtRest, isBlocked } from "../status.ts";
 import { plain } from "./lines.ts";
 
 export const needsAttention = (status: string): boolean => !isAtRest(status) && status !== "deploying";
 
+const severity = (it: AppSummary): number => WORDS.indexOf(isBlocked(it) ? "failed" : (it.status as Word));
+
 /** The apps and pods that fail or wait, the most severe first. */
 export const failing = (all: AppSummary[]): AppSummary[] =>
-  all.filter((it) => needsAttention(it.status)).sort((a, b) => WORDS.indexOf(a.status as Word) - WORDS.indexOf(b.status as Word) || a.id.localeCompare(b.id));
+  all.filter((it) => needsAttention(it.status) || isBlocked(it)).sort((a, b) => severity(a) - severity(b) || a.id.localeCompare(b.id));
 
 /** The log line that most likely names the cause of a failure: the last one that reads like an error, or else the last one. */
 export function likelyCause({ lines }: Pick<Evidence, "lines">): string | undefined {

@@ -9,6 +9,8 @@ export interface Line {
   values: (number | null)[];
   /** It is what there may be, and not what was used. */
   isBound: boolean;
+  /** The token of its colour, if that has a meaning. */
+  colour?: string;
 }
 
 /** A chart: lines over times, seconds since 1970. */
@@ -29,6 +31,8 @@ export interface Mark {
   at: number;
   what: string;
   tone: "info" | "bad" | "ok";
+  /** A word to draw at its line. */
+  label?: string;
 }
 
 const bytes = (it: number): string => (it < 1024 ? `${Math.round(it)} B` : it < 1024 * 1024 ? `${figure(it / 1024)} KiB` : mib(it / 1024 / 1024));

@@ -16,9 +16,24 @@ const PACE = 5000;
 const RANGES = ["5m", "15m", "1h"];
 const dark = matchMedia("(prefers-color-scheme: dark)");
 
-/** What the instances of an app or of a node used; `of` is the question, `marks` what else happened. */
-export function Charts({ of, marks = [] }: { of: Record<string, string>; marks?: Mark[] }) {
-  const range = RANGES.includes(parameter("range")) ? parameter("range") : "15m";
+export const RangeChoice = ({ of, range }: { of: string[]; range: string }) => (
+  <span class="seg" role="group" aria-label="Time range">
+    {of.map((it) => <button key={it} type="button" class="small" aria-pressed={it === range} onClick={() => setParameters({ range: it })}>{it}</button>)}
+  </span>
+);
+
+export const Marks = ({ of }: { of: Mark[] }) =>
+  of.length === 0 ? null : (
+    <details>
+      <summary>{count(of.length, "annotation")} in the charts: solid red lines are failures, dashed lines are deployments</summary>
+      <ul class="plain">{of.map((it, n) => <li key={n}>{clock(it.at * 1000)} {it.what}</li>)}</ul>
+    </details>
+  );
+
+/** What the instances of an app or of a node used. `of` is the query, and `pageRange` the time range if the page chooses it. */
+export function Charts({ of, marks = [], pageRange }: { of: Record<string, string>; marks?: Mark[]; pageRange?: string }) {
+  const isTooLong = pageRange !== undefined && !RANGES.includes(pageRange);
+  const range = isTooLong ? "1h" : RANGES.includes(parameter("range")) ? parameter("range") : "15m";
   const isEach = parameter("each") === "on";
   const query = new URLSearchParams({ ...of, since: range }).toString();
   const { value, error } = usePolled(query, () => ask<Usage>("GET", `/v3/stats?${query}`), true, PACE);
@@ -29,11 +44,10 @@ export function Charts({ of, marks = [] }: { of: Record<string, string>; marks?:
   return (
     <Card
       title="Resource usage"
+      aside={isTooLong && "Agents keep only the last hour."}
       actions={
         <>
-          <span class="seg" role="group" aria-label="Time range">
-            {RANGES.map((it) => <button key={it} type="button" class="small" aria-pressed={it === range} onClick={() => setParameters({ range: it })}>{it}</button>)}
-          </span>
+          {pageRange === undefined && <RangeChoice of={RANGES} range={range} />}
           <span class="seg" role="group" aria-label="Instances">
             <button type="button" class="small" aria-pressed={!isEach} onClick={() => setParameters({ each: "" })}>Total</button>
             <button type="button" class="small" aria-pressed={isEach} onClick={() => setParameters({ each: "on" })}>Per instance</button>
@@ -48,12 +62,7 @@ export function Charts({ of, marks = [] }: { of: Record<string, string>; marks?:
           {drawn.length === 0 ? <Empty>Agents collect metrics every five seconds and keep them for an hour.</Empty> : (
             <div class="grid">{drawn.map((it) => <Drawn key={`${it.title} ${it.lines.map((line) => line.name)}`} chart={it} marks={seen} />)}</div>
           )}
-          {seen.length > 0 && (
-            <details>
-              <summary>{count(seen.length, "annotation")} in the charts: solid red lines are failures, dashed lines are deployments</summary>
-              <ul class="plain">{seen.map((it, n) => <li key={n}>{clock(it.at * 1000)} {it.what}</li>)}</ul>
-            </details>
-          )}
+          <Marks of={seen} />
         </>
       )}
     </Card>

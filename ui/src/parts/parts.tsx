@@ -3,7 +3,7 @@ import type { ButtonHTMLAttributes, ComponentChildren } from "preact";
 import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Role, may } from "../api/session.ts";
 import type { AppInstances } from "../api/types.ts";
-import { type Said, type Tone, said, tone } from "../status.ts";
+import { type Said, type Tone, isBlocked, said, tone } from "../status.ts";
 import { brief, type Difference } from "../lib/diff.ts";
 import { ago } from "../lib/format.ts";
 import { Icon, type IconName } from "../kit/icon.tsx";
@@ -19,7 +19,7 @@ export const Chip = ({ tone, icon, children }: { tone: Tone; icon?: IconName; ch
 );
 
 /** How an app is, in the server's words. */
-export const StatusChip = ({ of }: { of: Said }) => <Chip tone={tone(of.status)}>{said(of)}</Chip>;
+export const StatusChip = ({ of }: { of: Said }) => (isBlocked(of) ? <Chip tone="bad">Update blocked</Chip> : <Chip tone={tone(of.status)}>{said(of)}</Chip>);
 
 /** How long ago something was. It goes on by itself: what stands around it is not drawn anew each second. */
 export const Ago = ({ time }: { time: string }) => <>{ago(time)}</>;

@@ -8,6 +8,7 @@ import { fieldMessage, withLocalTimes } from "../lib/errors.ts";
 import { withUnits } from "../lib/format.ts";
 import { effect, verdict } from "../lib/plan.ts";
 import { Message } from "./actions.tsx";
+import { ManagedWarning } from "./managed.tsx";
 import { money } from "./money.ts";
 
 const CostChange = ({ of: { cost } }: { of: Plan }) =>
@@ -27,6 +28,7 @@ export function PlanNotes({ of: plan }: { of: Plan }) {
   ];
   return (
     <>
+      <ManagedWarning ids={plan.apps.map((it) => it.id)} />
       <CostChange of={plan} />
       {plan.refused && (verdict(plan) === "takeover"
         ? <p class="caution">Another deployment is in progress. Taking over cancels it without undoing its changes.</p>

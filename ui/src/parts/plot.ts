@@ -35,7 +35,11 @@ export function plot(box: HTMLElement, chart: Chart, marks: Mark[]): Plot {
     const { ctx, bbox } = it;
     ctx.save();
     ctx.lineWidth = devicePixelRatio;
-    for (const { at, tone } of shown) {
+    ctx.font = font.replace("12px", `${11 * devicePixelRatio}px`);
+    ctx.textAlign = "center";
+    ctx.textBaseline = "bottom";
+    let labelledUpTo = 0;
+    for (const { at, tone, label } of shown) {
       const x = Math.round(it.valToPos(at, "x", true));
       if (x < bbox.left || x > bbox.left + bbox.width) continue;
       ctx.strokeStyle = token(`--${tone}`);
@@ -44,6 +48,11 @@ export function plot(box: HTMLElement, chart: Chart, marks: Mark[]): Plot {
       ctx.moveTo(x, bbox.top);
       ctx.lineTo(x, bbox.top + bbox.height);
       ctx.stroke();
+      const half = label ? ctx.measureText(label).width / 2 + 2 * devicePixelRatio : 0;
+      if (!label || x - half < labelledUpTo) continue;
+      ctx.fillStyle = ctx.strokeStyle;
+      ctx.fillText(label, x, bbox.top - 2 * devicePixelRatio);
+      labelledUpTo = x + half;
     }
     ctx.restore();
   };
@@ -57,17 +66,17 @@ export function plot(box: HTMLElement, chart: Chart, marks: Mark[]): Plot {
       width: box.clientWidth,
       height: HEIGHT,
       cursor: { sync: { key: "ekiden" }, drag: { x: false, y: false }, points: { size: 6 } },
-      scales: { y: { range: (_, __, most) => [0, Math.max(most * 1.1, Number.MIN_VALUE) || 1] } },
-      padding: [8, 28, 0, 0],
+      scales: { y: { range: (_, __, most) => [0, most > 0 ? most * 1.1 : 1] } },
+      padding: [18, 28, 0, 0],
       axes: [{ ...axis, space: 90, size: 30, values: (_, ticks) => ticks.map((it) => clock(it * 1000).replace(ticks.every((at) => at % 60 === 0) ? /:00$/ : /^$/, "")), ...periods }, { ...axis, size: 76, ...(chart.isBinary && { incrs: POWERS_OF_TWO }), values: (_, ticks) => ticks.map((it) => print(it)) }],
       series: [
         { value: (self, it) => (printPeriod ?? ((at) => clock(at * 1000)))(it ?? self.data[0].at(-1) ?? 0) },
         ...chart.lines.map((line, n) => ({
           label: line.name,
-          stroke: line.isBound ? text : token(COLOURS[n % COLOURS.length]!),
+          stroke: line.isBound ? text : token(line.colour ?? COLOURS[n % COLOURS.length]!),
           width: line.isBound ? 1 : 2,
           dash: line.isBound ? [8, 5] : n >= COLOURS.length ? [2, 3] : [],
-          points: { show: chart.times.length < 3 },
+          points: { show: false, filter: isolated },
           value,
         })),
       ],
@@ -91,6 +100,12 @@ export function plot(box: HTMLElement, chart: Chart, marks: Mark[]): Plot {
       made.destroy();
     },
   };
+}
+
+/** The values without a neighbour, which a line would not show. */
+function isolated(self: uPlot, line: number): number[] {
+  const values = self.data[line] ?? [];
+  return Array.from(values).flatMap((it, n) => (it != null && values[n - 1] == null && values[n + 1] == null ? [n] : []));
 }
 
 const data = (chart: Chart): uPlot.AlignedData => [chart.times, ...chart.lines.map((it) => it.values)];

@@ -58,7 +58,7 @@ function onlyChange(of: Deployment): Change | undefined {
 /** Whether the change does more than scale the app. */
 const isRedefined = (it: Change): boolean => !!it.from && !!it.to && (it.action === "replace" || summary(it.app)?.peek().configuredAt === it.to);
 
-interface Pin {
+export interface Pin {
   isOn: boolean;
   reason: string;
 }
@@ -153,7 +153,7 @@ function Restored({ app, version, keepsInstances }: { app: string; version: stri
   return changes.length > 0 ? <Differences of={changes} /> : <p class="muted">This version has the same definition as the current one.</p>;
 }
 
-const PinFields = ({ pin, onPin, what }: { pin: Pin; onPin: (pin: Pin) => void; what: string }) => (
+export const PinFields = ({ pin, onPin, what }: { pin: Pin; onPin: (pin: Pin) => void; what: string }) => (
   <>
     <p><label><input type="checkbox" checked={pin.isOn} onChange={(event) => onPin({ ...pin, isOn: event.currentTarget.checked })} /> Pin {what}: reject further deployments, such as those from CI, until the pin is removed</label></p>
     {pin.isOn && <p><label>Reason <TextInput name="reason" autocomplete="off" value={pin.reason} onValue={(reason) => onPin({ ...pin, reason })} /></label></p>}

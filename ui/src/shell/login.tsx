@@ -33,7 +33,7 @@ export async function meet(): Promise<void> {
 /** Ends a login that was begun at the provider's, and goes on where it was wanted. */
 async function arrive(): Promise<void> {
   const given = new URLSearchParams(location.search);
-  const wanted = sessionStorage.getItem(WANTED) ?? href("/apps");
+  const wanted = sessionStorage.getItem(WANTED) ?? href("/projects");
   // What stands in the address is good once.
   history.replaceState(null, "", wanted);
   try {

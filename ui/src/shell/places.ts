@@ -20,7 +20,8 @@ interface Entry extends Place {
 
 /** The entries of the navigation, in order. */
 export const ENTRIES: Entry[] = [
-  { section: "", icon: "apps", name: "Apps", page: "/apps", key: "a", of: ["/", "/apps", "/app/", "/new"], tabs: [
+  { section: "", icon: "projects", name: "Projects", page: "/projects", key: "h", of: ["/", "/projects", "/project/"] },
+  { section: "", icon: "apps", name: "Apps", page: "/apps", key: "a", of: ["/apps", "/app/", "/new"], tabs: [
     { name: "Jobs", page: "/jobs", key: "j", of: ["/jobs"] },
     { name: "Services", page: "/services", key: "b", of: ["/services"] },
     { name: "Waiting", page: "/waiting", key: "w", of: ["/waiting"] },

@@ -20,6 +20,9 @@ export function href(page: string, parameters: Record<string, string | undefined
 export const appHref = (id: string, tab?: string, instance?: string): string =>
   href(`/app${id.split("/").map(encodeURIComponent).join("/")}`, { tab, instance });
 
+/** The page of a project, by the group of one of its environments. */
+export const projectHref = (group: string): string => href(`/project${group.split("/").map(encodeURIComponent).join("/")}`);
+
 /** The page of a release, by its project and name: `/pay/1.4.0`. */
 export const releaseHref = (id: string): string => href(`/release${id.split("/").map(encodeURIComponent).join("/")}`);
 
@@ -54,7 +57,7 @@ function arrive(): void {
 
 /** Follows links of the UI without loading anything. */
 export function start(): void {
-  if (!location.pathname.startsWith(BASE)) history.replaceState(null, "", `${BASE}/apps`);
+  if (!location.pathname.startsWith(BASE)) history.replaceState(null, "", `${BASE}/projects`);
   arrive();
   addEventListener("popstate", arrive);
   document.addEventListener("click", (event) => {

@@ -20,13 +20,16 @@ import { Navigation, isMenuOpen } from "./navigation.tsx";
 import { Notices } from "./notices.tsx";
 import { Palette, isPaletteOpen } from "./palette.tsx";
 import { PLACES } from "./places.ts";
-import { go, href, path } from "./router.ts";
+import { go, href, path, url } from "./router.ts";
 import { areKeysOn, Help, isHelpOpen } from "./keys.tsx";
 import { theme } from "./theme.ts";
 
 const CreatePage = later("New app", () => import("../pages/editing.ts").then((it) => it.CreatePage));
 const CostPage = later("Cost", () => import("../pages/cost/cost.tsx").then((it) => it.CostPage));
 const AppPage = later("App", () => import("../pages/app/app.tsx").then((it) => it.AppPage));
+const projects = () => import("../pages/projects.ts");
+const ProjectsPage = later("Projects", () => projects().then((it) => it.ProjectsPage));
+const ProjectPage = later("Project", () => projects().then((it) => it.ProjectPage));
 const operations = () => import("../pages/operations.ts");
 const ClusterPage = later("Cluster", () => operations().then((it) => it.ClusterPage));
 const DeploymentPage = later("Deployment", () => operations().then((it) => it.DeploymentPage));
@@ -68,7 +71,7 @@ function Frame() {
       <div class="frame">
         <header>
           <button type="button" class="narrow-only square quiet" aria-label="Menu" aria-expanded={isMenuOpen.value} aria-controls="menu" onClick={() => (isMenuOpen.value = !isMenuOpen.value)}><Icon name="menu" /></button>
-          <a class="brand" href={href("/cluster")}><img src={logo} alt="" width={24} height={24} class="wide-only" />Ekiden</a>
+          <a class="brand" href={href("/projects")}><img src={logo} alt="" width={24} height={24} class="wide-only" />Ekiden</a>
           <span class="end" />
           <button type="button" class="find" aria-keyshortcuts="Control+K" aria-haspopup="dialog" onClick={() => (isPaletteOpen.value = true)}>
             <Icon name="search" /> <span class="wide-only">Search or run… </span><kbd class="wide-only">Ctrl K</kbd><span class="vh narrow-only">Search or run</span>
@@ -93,7 +96,10 @@ function Frame() {
 
 function Page() {
   const here = path.value;
-  if (here === "/" || here === "/apps") return <AppsPage />;
+  if (here === "/projects" || (here === "/" && url.value.search === "")) return <ProjectsPage />;
+  if (here.startsWith("/project/")) return <ProjectPage path={decodeURIComponent(here.slice("/project".length))} />;
+  // Older links to the list of apps have no path, only a filter.
+  if (here === "/apps" || here === "/") return <AppsPage />;
   if (here === "/cluster") return <ClusterPage />;
   if (here === "/jobs") return <JobsPage />;
   if (here === "/services") return <ServicesPage />;

@@ -7,14 +7,16 @@ import { type App, app, summary } from "../../api/store.ts";
 import type { AppSingle, AppSummary, Evidence, Explanation } from "../../api/types.ts";
 import { watch } from "../../api/store.ts";
 import { likelyCause } from "../../lib/attention.ts";
+import { parentOf } from "../../lib/paths.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { changing } from "../../parts/actions.tsx";
 import { Empty, Heading, StatusChip, showCurrent } from "../../parts/parts.tsx";
 import { Inside } from "../../parts/environments.tsx";
 import { later } from "../../parts/later.tsx";
 import { Held } from "../../parts/locks.tsx";
+import { ManagedApp } from "../../parts/managed.tsx";
 import { AppVolumes } from "../../parts/volumes.tsx";
-import { appHref, href, parameter } from "../../shell/router.ts";
+import { appHref, href, parameter, projectHref } from "../../shell/router.ts";
 import { isAtRest } from "../../status.ts";
 import { AppDeployments } from "./history.tsx";
 import { headline } from "./headline.ts";
@@ -74,12 +76,11 @@ export function AppPage({ id }: { id: string }) {
   const why = isCurrent && explained.value ? { ...explained.value, evidence: evidence && lastLogged.current } : undefined;
   const cause = why?.evidence && (how.status === "crash-looping" || how.status === "delayed" || how.status === "failed") ? likelyCause(why.evidence) : undefined;
   const tab = TABS.find((part) => part.tab === parameter("tab")) ?? TABS[0]!;
-  const groups = id.split("/").slice(1, -1);
+  const group = parentOf(id);
   return (
     <>
       <p class="crumb">
-        <a href={href("/apps")}>Apps</a>
-        {groups.map((name, n) => <> / <a href={href("/apps", { filter: `group:/${groups.slice(0, n + 1).join("/")}` })}>{name}</a></>)} /
+        {group === "/" ? <a href={href("/apps")}>Apps</a> : <><a href={href("/projects")}>Projects</a> / <a href={projectHref(group)}>{group.slice(1)}</a></>} /
       </p>
       <div class="row head-row">
         <Heading title={id.slice(id.lastIndexOf("/") + 1)} />
@@ -90,6 +91,7 @@ export function AppPage({ id }: { id: string }) {
       {cause && <p class="cause"><code>{cause}</code></p>}
       <Inside id={id} />
       <Held id={id} />
+      <ManagedApp id={id} />
       <nav aria-label={`Sections of ${id}`}>
         <ul class="tabs" ref={strip}>
           {TABS.filter((part) => part.tab !== "terminal" || may("operator")).map((part) => (

@@ -1,7 +1,7 @@
 // How an app is, in a sentence or two.
 import type { AppSummary, Explanation, Job } from "../../api/types.ts";
 import { ago, count, nextRun, now, sentence, span } from "../../lib/format.ts";
-import { REASONS, type Word, there } from "../../status.ts";
+import { REASONS, type Word, isBlocked, there } from "../../status.ts";
 
 /** The sentences over an app's page. */
 export function headline(it: AppSummary, why: Explanation | undefined): string {
@@ -10,6 +10,7 @@ export function headline(it: AppSummary, why: Explanation | undefined): string {
   const next = it.nextRetryAt ? ` Next retry in ${span(Date.parse(it.nextRetryAt) - now.value)}.` : " Retrying now.";
   const since = span(now.value - Date.parse(it.since));
   const says = why?.waiting[0] === undefined ? "" : ` ${sentence(why.waiting[0], it.id)}`;
+  if (isBlocked(it) && !it.job) return `${there(it)} on the previous version. The update waits for ${it.blockedBy?.join(", ")}.`;
   if (it.job && !it.waits && it.status !== "suspended") return job(it.job) + (it.status === "deploying" && !it.job.run ? says : "");
   switch (it.status as Word) {
     case "lost":

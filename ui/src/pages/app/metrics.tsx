@@ -1,22 +1,48 @@
-// What an app's instances use and used, beside what was done to it.
+// An app's traffic and resource usage, with its deployments.
+import { useResource } from "../../api/resource.ts";
 import { deployments } from "../../api/store.ts";
+import type { TrafficHistory } from "../../api/types.ts";
+import { Loading } from "../../kit/loading.tsx";
 import { cli } from "../../lib/cli.ts";
+import { clock } from "../../lib/format.ts";
 import type { Mark } from "../../lib/stats.ts";
-import { Charts } from "../../parts/charts.tsx";
-import { Cli } from "../../parts/parts.tsx";
+import { RANGES, deployMarks, trafficCharts, trafficTotals } from "../../lib/traffic.ts";
+import { Charts, Drawn, Marks, RangeChoice } from "../../parts/charts.tsx";
+import { Card, Cli } from "../../parts/parts.tsx";
+import { parameter } from "../../shell/router.ts";
 import type { Part } from "./app.tsx";
+import "./metrics.css";
 
-export function Metrics({ app }: Part) {
-  const own = deployments.value.filter((it) => it.changes.some((change) => change.app === app.id));
-  const marks = own.flatMap((it): Mark[] => {
-    const began: Mark = { at: Date.parse(it.version) / 1000, what: "deployment started", tone: "info" };
-    if (!it.endedAt) return [began];
-    return [began, { at: Date.parse(it.endedAt) / 1000, what: `deployment ${it.status.replace("-", " ")}`, tone: it.status === "succeeded" ? "ok" : "bad" }];
-  });
+/** The server adds a point every 20 seconds. */
+const PACE_MS = 10_000;
+
+export function Metrics({ app, how }: Part) {
+  const marks = deployMarks(app.id, deployments.value);
+  const range = Object.hasOwn(RANGES, parameter("range")) ? parameter("range") : "15m";
   return (
     <>
-      <Charts of={{ app: app.id }} marks={marks} />
+      {!how.job && <div class="row"><RangeChoice of={Object.keys(RANGES)} range={range} /></div>}
+      {!how.job && <Traffic app={app.id} range={range} marks={marks} />}
+      <Charts of={{ app: app.id }} marks={marks} pageRange={how.job ? undefined : range} />
       <Cli line={cli.top(app.id)} />
     </>
+  );
+}
+
+function Traffic({ app, range, marks }: { app: string; range: string; marks: Mark[] }) {
+  const { value, error } = useResource<TrafficHistory>(`/v3/traffic?${new URLSearchParams({ app, since: range })}`, PACE_MS);
+  if (!value) return <Card title="Traffic"><Loading error={error} /></Card>;
+  const { recordedSince: since } = value;
+  if (!since) return <Card title="Traffic"><p class="muted">No traffic is recorded for this app. Recording needs a running gateway, and covers up to 2,000 apps.</p></Card>;
+  const charts = trafficCharts(value);
+  const seen = marks.filter((it) => it.at >= (charts[0]?.times[0] ?? Infinity));
+  return (
+    <Card title="Traffic" aside={charts.length > 0 && trafficTotals(value)}>
+      {charts.length === 0
+        ? <p class="muted">No requests in this period. Gateways count requests to the app's routes and service name, but not to its host ports.</p>
+        : <div class="grid traffic">{charts.map((it) => <Drawn key={it.title} chart={it} marks={seen} />)}</div>}
+      <Marks of={seen} />
+      {Date.parse(since) > Date.now() - RANGES[range]! * 1000 && <p class="hint">Data starts at {clock(since)}. The leader keeps it in memory, so a restart or an election clears it.</p>}
+    </Card>
   );
 }

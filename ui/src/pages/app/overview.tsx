@@ -8,6 +8,7 @@ import { ago, clock, count, figure, mib, short } from "../../lib/format.ts";
 import { plain } from "../../lib/lines.ts";
 import { usePolled } from "../../lib/poll.ts";
 import { changing, resetDelay } from "../../parts/actions.tsx";
+import { Blocked, useRunningDefinition } from "../../parts/blocked.tsx";
 import { hasPersistentVolume } from "../../parts/data-loss.tsx";
 import { Act, Card, Cli, Copy, Words } from "../../parts/parts.tsx";
 import { Reasons } from "../../parts/reasons.tsx";
@@ -33,16 +34,18 @@ import { versionName } from "../../lib/versions.ts";
 export function Overview({ app, why, how }: Part) {
   const isWell = isAtRest(how.status);
   const deployment = changing(app);
-  const command = app.cmd || (app.args ?? []).map(word).join(" ");
+  const running = useRunningDefinition(app, how);
+  const command = running.cmd || (running.args ?? []).map(word).join(" ");
   const hasData = hasPersistentVolume(app) || hasSetting(app, "dataDump");
   const versions = usePolled(`${app.id} ${app.version}`, () => ask<VersionList>("GET", `${summaryPath(app.id)}/versions`), false).value?.versions;
-  const labels = Object.entries(app.labels);
+  const labels = Object.entries(running.labels);
   const isFailing = how.status === "crash-looping" || how.status === "delayed";
   const failure = app.lastTaskFailure && !(how.job && isWell) && <LastFailure app={app} hasEarlier={versions?.some((it) => it.version < how.configuredAt) ?? false} isOver={isWell} left={why?.evidence?.version === app.lastTaskFailure.version ? why.evidence : undefined} />;
   return (
     <div class="two">
       <div class="col">
         <AppRecovery id={app.id} />
+        <Blocked how={how} />
         {isFailing && failure}
         {why && how.waits && (
           <Card title={isFailing ? "Retries" : "Waiting for placement"} tone="held" aside={`${why.missing > 0 ? `${count(why.missing, "instance")} missing ` : ""}since ${clock(how.since)}${how.restarts > 0 ? `, ${count(how.restarts, "restart")}` : ""}`}
@@ -81,12 +84,12 @@ export function Overview({ app, why, how }: Part) {
         <ServiceCard app={app} />
         <UsedServices app={app} />
         {!how.job && <Endpoints app={app} />}
-        <Card title="Definition">
+        <Card title="Definition" aside={running !== app && "of the running version"}>
           <dl class="kv">
-            <dt>Image</dt><dd><code>{app.container?.docker?.image ?? "–"}</code>{how.digest && <div class="hint" title={`All instances use ${how.digest}, even if the tag has moved.`}><code>{how.digest.slice(0, 19)}…</code></div>}</dd>
-            <dt>Per instance</dt><dd>{figure(app.cpus)} CPU, {mib(app.mem)}</dd>
-            <dt>Version</dt><dd><a href={appHref(app.id, "versions")} title={app.version}>{versionName(versions?.find((it) => it.version === app.version) ?? app)}</a> <span class="muted nowrap">{ago(app.version)}</span></dd>
-            {!how.job && <><dt>Health check</dt><dd>{(app.healthChecks ?? []).map((it) => `${it.command ? "A command" : it.protocol.replace("MESOS_", "")} ${it.path ?? ""} every ${it.intervalSeconds} s`).join("; ") || "none"}</dd></>}
+            <dt>Image</dt><dd><code>{running.container?.docker?.image ?? "–"}</code>{how.digest && running === app && <div class="hint" title={`All instances use ${how.digest}, even if the tag has moved.`}><code>{how.digest.slice(0, 19)}…</code></div>}</dd>
+            <dt>Per instance</dt><dd>{figure(running.cpus)} CPU, {mib(running.mem)}</dd>
+            <dt>Version</dt><dd><a href={appHref(app.id, "versions")} title={running.version}>{versionName(versions?.find((it) => it.version === running.version) ?? running)}</a> <span class="muted nowrap">{ago(running.version)}</span></dd>
+            {!how.job && <><dt>Health check</dt><dd>{(running.healthChecks ?? []).map((it) => `${it.command ? "A command" : it.protocol.replace("MESOS_", "")} ${it.path ?? ""} every ${it.intervalSeconds} s`).join("; ") || "none"}</dd></>}
           </dl>
           {command && <><h3>Command</h3><Command line={command} /></>}
           {labels.some(isOwn) && <><h3>Labels</h3><Labels of={labels.filter(isOwn)} /></>}

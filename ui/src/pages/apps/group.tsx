@@ -1,15 +1,15 @@
 // Actions on a whole group, and the list of pods.
 import { useState } from "preact/hooks";
-import { ask, encodeId, summaryPath } from "../../api/client.ts";
+import { ask, encodeId } from "../../api/client.ts";
 import { everything } from "../../api/store.ts";
-import type { AppSummary, DeploymentResult, Rollback } from "../../api/types.ts";
-import { Check, Field } from "../../kit/fields.tsx";
+import type { AppSummary, DeploymentResult } from "../../api/types.ts";
+import { Field } from "../../kit/fields.tsx";
 import { Table } from "../../kit/table.tsx";
 import { word } from "../../lib/cli.ts";
 import { scaledText } from "../../lib/group-scale.ts";
 import { count } from "../../lib/format.ts";
 import { isWithin } from "../../lib/paths.ts";
-import { Ask, Typed, done, open } from "../../parts/actions.tsx";
+import { Ask, Typed, open } from "../../parts/actions.tsx";
 import { VolumesOfDeleted } from "../../parts/data-loss.tsx";
 import { lock } from "../../parts/locks.tsx";
 import { Act, Card, Cli, HealthBar, StatusChip } from "../../parts/parts.tsx";
@@ -28,7 +28,7 @@ export const GroupActions = ({ group }: { group: string }) => (
     <span>Group <strong>{group}</strong> <span class="muted">{count(membersOf(group).length, "app")}</span></span>
     <span class="row end">
       <Act class="small" onClick={() => open(() => <Scale group={group} />)}>Scale group</Act>
-      <Act class="small" onClick={() => open(() => <RollBack group={group} />)}>Roll back group</Act>
+      <Act class="small" onClick={() => void import("../../parts/planned-rollback.tsx").then((it) => it.rollBack(`Roll back group ${group}`, [{ id: group }]))}>Roll back group</Act>
       <Act class="small" onClick={() => lock(group)}>Lock group</Act>
       <Act class="small danger" onClick={() => open(() => <Delete group={group} />)}>Delete group</Act>
     </span>
@@ -57,25 +57,6 @@ function Scale({ group }: { group: string }) {
       <Field label="Factor" value={text} onValue={setText} hint="2 doubles, 0.5 halves and 0 stops all instances. Counts are rounded up." error={text && factor === undefined ? "Enter a number, such as 2 or 0.5." : undefined} />
       <Members group={group} text={(app) => scaledText(app, factor ?? 1)} />
       <p class="hint">Instances do not share persistent volumes. Each new instance of an app with a volume starts empty.</p>
-    </Ask>
-  );
-}
-
-function RollBack({ group }: { group: string }) {
-  const [pin, setPin] = useState(true);
-  return (
-    <Ask
-      title={`Roll back group ${group}`} verb="Roll back" danger
-      line={(force) => `ekiden rollback ${word(group)}${pin ? "" : " --no-pin"}${forced(force)}`}
-      run={async (force) => {
-        const { deploymentId, kept } = await ask<Rollback>("POST", `${summaryPath(group)}/rollback?force=${force}`, { pin });
-        if (kept?.length) done(kept.join(", "), undefined, "not rolled back, because there is no earlier version");
-        return deploymentId;
-      }}
-    >
-      <p>Each app returns to its last successful version that has a different definition, however old that is.</p>
-      <Members group={group} text={(it) => it.image ?? "no image"} />
-      <Check label="Pin the apps: reject further deployments until the pins are removed" checked={pin} onChecked={setPin} />
     </Ask>
   );
 }

@@ -1,16 +1,18 @@
 // One deployment: its steps, what it waits for, what it changes.
 import { ask } from "../../api/client.ts";
-import { type Deployment, active, deployments, summary } from "../../api/store.ts";
+import { type Deployment, active, deployments, everything } from "../../api/store.ts";
 import type { Evidence } from "../../api/types.ts";
 import { cli } from "../../lib/cli.ts";
 import { ago, clock, short, span } from "../../lib/format.ts";
 import { displayStatus, failedApps, failedFirst, isRollback } from "../../lib/history.ts";
 import { usePolled } from "../../lib/poll.ts";
+import { undoableApps } from "../../lib/rollback.ts";
 import { pause } from "../../parts/actions.tsx";
 import { Left } from "../../parts/evidence.tsx";
 import { Origin } from "../../parts/origin.tsx";
 import { Act, Card, Chip, Cli, Empty, Heading } from "../../parts/parts.tsx";
-import { DeploymentActions, rollBackApp } from "../../parts/rollback.tsx";
+import { rollBack } from "../../parts/planned-rollback.tsx";
+import { DeploymentActions } from "../../parts/rollback.tsx";
 import { RESULTS, Steps } from "../../parts/steps.tsx";
 import { appHref, href } from "../../shell/router.ts";
 import { Compared } from "../app/versions.tsx";
@@ -46,6 +48,8 @@ export function DeploymentPage({ id }: { id: string }) {
   }
   const status = displayStatus(it, deployments.value);
   const failed = failedApps(it);
+  const undoable = undoableApps(it, everything.value);
+  const isUndoable = it.status !== "running" && undoable.length > 0;
   const evidence = it.evidence ?? [];
   const kind = isRollback(it, deployments.value) ? "Rollback" : "Deployment";
   const result = RESULTS[status] ?? { tone: "mute" as const, word: it.status };
@@ -57,6 +61,7 @@ export function DeploymentPage({ id }: { id: string }) {
       <div class="row head-row">
         <Heading title={title} />
         <Chip tone={it.paused ? "warn" : result.tone}>{it.paused ? "paused" : result.word}</Chip>
+        {isUndoable && <Act class="end" onClick={() => rollBack(`Roll back deployment ${short(it.id)}`, undoable)}>Roll back</Act>}
         {it.status === "running" && (
           <span class="row end">
             <Act onClick={() => pause(it)}>{it.paused ? "Resume" : "Pause"}</Act>
@@ -77,8 +82,7 @@ export function DeploymentPage({ id }: { id: string }) {
         {evidence.filter((left) => !failed.includes(left.app)).map((left) => <FailureCard key={left.app} app={left.app} evidence={left} />)}
         <Origin of={it} />
         {failedFirst(it.changes, failed).slice(0, CARDS_MAX).map((change) => (
-          <Card key={change.app} title={<a href={appHref(change.app)}>{change.app}</a>}
-            actions={change.from && change.to && change.from !== change.to && change.from < (summary(change.app)?.value.configuredAt ?? "") && it.status !== "running" && <Act class="small" onClick={() => rollBackApp(change.app, change.from!)}>Roll back</Act>}>
+          <Card key={change.app} title={<a href={appHref(change.app)}>{change.app}</a>}>
             <dl class="kv">
               {change.from && <><dt>Before</dt><dd>{clock(change.from)}</dd></>}
               {change.to && <><dt>After</dt><dd>{clock(change.to)}</dd></>}

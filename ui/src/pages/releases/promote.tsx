@@ -3,14 +3,14 @@ import { useState } from "preact/hooks";
 import { encodeId } from "../../api/client.ts";
 import { expandRelease } from "../../api/conversions.ts";
 import { useResource } from "../../api/resource.ts";
-import { deployments } from "../../api/store.ts";
+import { deployments, everything } from "../../api/store.ts";
 import type { Release } from "../../api/types.ts";
 import { Check, Choice, Field } from "../../kit/fields.tsx";
 import { Loading } from "../../kit/loading.tsx";
 import { cli } from "../../lib/cli.ts";
 import { count } from "../../lib/format.ts";
 import { usePolled } from "../../lib/poll.ts";
-import { changesSince, environmentsOf, placements } from "../../lib/promotion.ts";
+import { deviations, environmentsOf, placements } from "../../lib/promotion.ts";
 import { Ask, Message, open } from "../../parts/actions.tsx";
 import { PlanSummary, useReview } from "../../parts/deploy.tsx";
 
@@ -33,7 +33,7 @@ function Promote({ id, given }: { id: string; given: string }) {
   const expansion = usePolled(`${content ? id : ""} ${to}`, async () => (content && to ? expandRelease({ content, environment: to }) : undefined), false);
   const request = expansion.value?.request;
   const review = useReview(request && { ...request, release: id, comment: `release ${release?.name}`, git: release?.git ?? undefined, ci: release?.ci ?? undefined }, false);
-  const edits = placement ? changesSince(placement, deployments.value).length : 0;
+  const edits = placement ? deviations(placement, deployments.value, everything.value).length : 0;
   return (
     <Ask
       title={to ? `Promote ${id} to ${to}` : `Promote ${id}`}
@@ -50,7 +50,7 @@ function Promote({ id, given }: { id: string; given: string }) {
         <p>
           {to} runs <strong>{placement.release}</strong>.
           {release && current && current.at > release.at && " That release is newer, so this is a rollback."}
-          {edits > 0 && ` Promoting replaces the settings from ${count(edits, "later change")}.`}
+          {edits > 0 && ` Promoting replaces the later changes to ${count(edits, "app")}.`}
         </p>
       )}
       {release && to && !expansion.value && <Loading error={expansion.error} />}
