@@ -374,6 +374,8 @@ pub enum Probe {
         get: HttpGet,
         /// Ignore 1xx responses.
         ignore_1xx: bool,
+        /// The container port that Docker forwards to, if the request goes to a published port of the node.
+        forwarded_to: Option<u16>,
         /// The instance uses the host network. See [`Output::ProbeReadiness`].
         host_network: bool,
     },

@@ -13,7 +13,7 @@ use agent_core::{FailedResponse as Failed, HttpGet, Probe, ProbeOutcome};
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, StatusCode};
 use link::causes::with_causes;
-use model::{InstanceId, ReadinessResponse, Redactor};
+use model::{ClosedPort, InstanceId, ReadinessResponse, Redactor};
 use std::time::Duration;
 use tcp::TcpCheck;
 use tokio::net::{TcpStream, lookup_host};
@@ -78,12 +78,17 @@ impl Prober {
         redactor: Option<&Redactor>,
     ) -> ProbeOutcome {
         match probe {
-            Probe::Http { get, ignore_1xx, host_network } => {
-                let ProbeResponse { status, body, .. } =
-                    match self.get(get, MAX_FAILED_BODY, is_failure, deadline).await {
-                        Ok(response) => response,
-                        Err(silence) => return silence.into(),
-                    };
+            Probe::Http { get, ignore_1xx, forwarded_to, host_network } => {
+                let ProbeResponse { status, body, .. } = match self
+                    .get(get, MAX_FAILED_BODY, is_failure, deadline)
+                    .await
+                {
+                    Ok(response) => response,
+                    Err(error) if *host_network || error.message == timeout_message(deadline) => return error.into(),
+                    Err(error) => {
+                        return explain(docker, instance, forwarded_to.unwrap_or(get.port), error.into()).await;
+                    }
+                };
                 if !is_failure(status) {
                     return ProbeOutcome::Success;
                 }
@@ -96,11 +101,15 @@ impl Prober {
             }
             Probe::Tcp { host, port, forwarded_to, host_network } => {
                 let check = TcpCheck { docker, instance, host, port: *port, timeout: deadline };
-                match forwarded_to {
+                let outcome = match forwarded_to {
                     Some(container_port) => check.published(*container_port).await,
-                    None if *host_network => check.on_host_network().await,
+                    None if *host_network => return check.on_host_network().await,
                     None => check.direct().await,
+                };
+                if matches!(outcome, ProbeOutcome::Refused(_)) {
+                    return explain(docker, instance, forwarded_to.unwrap_or(*port), outcome).await;
                 }
+                outcome
             }
             Probe::Command { container, command } => {
                 docker.run_check_command(instance, container, command, deadline, redactor).await
@@ -164,6 +173,16 @@ impl Prober {
         let response = http_get::get(stream, &GetRequest { tls, host, authority: &authority, target: path }).await;
         let scheme = if get.tls { "https" } else { "http" };
         response.map_err(|it| format!("GET {scheme}://{authority}{path}: {}", with_causes(&it)).into())
+    }
+}
+
+/// Replaces the cause of a failed connection with where the container listens, if its port is closed.
+async fn explain(docker: &Docker, instance: InstanceId, container_port: u16, outcome: ProbeOutcome) -> ProbeOutcome {
+    let listening = tcp::look_up(docker, instance, listeners::addresses).await.flatten();
+    match (outcome, listening.and_then(|it| ClosedPort::of(container_port, &it))) {
+        (ProbeOutcome::Refused(_), Some(closed)) => ProbeOutcome::Refused(closed.to_string()),
+        (ProbeOutcome::Failure(_), Some(closed)) => ProbeOutcome::Failure(closed.to_string()),
+        (outcome, _) => outcome,
     }
 }
 

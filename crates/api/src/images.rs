@@ -159,12 +159,11 @@ fn warning(name: &str, reason: &str, refreshed: bool) -> Warning {
     const REASON_MAX: usize = 500;
     let reason: String = reason.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(REASON_MAX).collect();
     let effect = if refreshed {
-        "apps keep the digest they have, if any"
+        "Apps keep the digest they have, if any"
     } else {
-        "instances may run different images if the tag moves"
+        "Check the image's name and its registry; if it starts anyway, instances follow the tag"
     };
-    let message =
-        format!("cannot pin the tag to a digest ({reason}), so {effect}. Run `ekiden deploy --refresh` to try again");
+    let message = format!("cannot pin the tag to a digest ({reason}). {effect}");
     Warning { path: name.to_owned(), message, has_no_effect: false }
 }
 

@@ -1,6 +1,8 @@
 //! Decides which instances to start and stop, and on which nodes.
 
+pub mod diagnosis;
 pub mod explain;
+pub mod failing;
 pub mod launch_hold;
 pub mod move_benefit;
 pub mod place;

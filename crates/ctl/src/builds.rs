@@ -102,6 +102,11 @@ impl Builds {
         self.jobs.is_empty()
     }
 
+    /// Returns whether a deploy would build this app's image.
+    pub(crate) fn includes(&self, app: &str) -> bool {
+        self.targets().any(|it| it.app == app)
+    }
+
     /// Prints what a deploy would build.
     pub(crate) fn describe(&self, session: &mut Session<'_>) {
         for job in &self.jobs {
@@ -359,8 +364,13 @@ fn locate(build: &Build, dir: &Path) -> Result<Recipe, Diagnostic> {
     let mut recipe = build.recipe.clone();
     recipe.context = find(context, Path::is_dir)
         .ok_or_else(|| missing(format!("the build context `{}` is not a directory", context.display())))?;
-    recipe.dockerfile = find(dockerfile, Path::is_file)
-        .ok_or_else(|| missing(format!("the Dockerfile `{}` does not exist", dockerfile.display())))?;
+    recipe.dockerfile = find(dockerfile, Path::is_file).ok_or_else(|| {
+        let fault = missing(format!("the Dockerfile `{}` does not exist", dockerfile.display()));
+        if *dockerfile == context.join("Dockerfile") {
+            return fault.hint("run `ekiden init` in that directory to write one, or replace `build` with `image`");
+        }
+        fault
+    })?;
     for secret in recipe.secrets.values_mut() {
         if let BuildSecret::File(path) = secret {
             *path = dir.join(&*path).components().collect();

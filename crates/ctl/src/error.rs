@@ -73,7 +73,7 @@ impl Kind {
             Self::ClosedPipe => "success, or nothing to change",
             Self::Unexpected => "unexpected error; for doctor, problems were found",
             Self::HasChanges => "plan --detailed-exit-code, drift: there are changes",
-            Self::Failed => "the deployment failed; with --fail-fast, an instance failed",
+            Self::Failed => "the deployment failed or cannot succeed; with --fail-fast, an instance failed",
             Self::TimedOut => "--timeout expired; the deployment continues",
             Self::RolledBack => "the deployment failed or was abandoned, and was rolled back",
             Self::Locked => "locked by another deployment, modified concurrently, or already exists",

@@ -1,14 +1,19 @@
 //! Watches deployments until they finish or the wait times out.
 
+mod failures;
+
+pub(crate) use failures::{diagnosis_lines, failure_lines, repeats};
+
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
-use crate::progress::{Progress, SeenReasons};
+use crate::progress::Progress;
 use clap::Args;
+use failures::{FailureLog, has_details};
 use std::time::Duration;
 use tokio::time::Instant;
 use wire::v2::{AppInfo, AppSingle, PodStatus, Queue, QueueItem};
-use wire::v3::{Change, FailureDiagnostics, InstanceCounts};
+use wire::v3::{Change, Diagnosis, FailureDiagnostics, InstanceCounts};
 
 /// Options for waiting for a deployment.
 #[derive(Clone, Debug, Default, Args)]
@@ -25,6 +30,18 @@ pub(crate) struct Wait {
     /// Report only slow steps, because the deployment is part of a larger command.
     #[arg(skip)]
     pub(crate) is_terse: bool,
+    #[arg(skip)]
+    pub(crate) on_certain_failure: OnCertainFailure,
+}
+
+/// What a wait does when an app is not expected to recover without a change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum OnCertainFailure {
+    /// Keeps waiting, and mentions `--fail-fast`.
+    #[default]
+    Unspecified,
+    Stop,
+    KeepWaiting,
 }
 
 /// The outcome of watching a deployment.
@@ -44,6 +61,8 @@ pub(crate) enum WatchOutcome {
     CannotPlace,
     /// Still running, but an instance failed and `--fail-fast` is set.
     InstanceFailed,
+    /// Still running, but an app is not expected to recover without a change.
+    CertainFailure,
 }
 
 impl WatchOutcome {
@@ -57,13 +76,13 @@ impl WatchOutcome {
             Self::Cancelled => "cancelled",
             Self::TimedOut => "timed_out",
             Self::CannotPlace => "cannot_place",
-            Self::InstanceFailed => "instance_failed",
+            Self::InstanceFailed | Self::CertainFailure => "instance_failed",
         }
     }
 
     /// Returns whether the deployment is still running.
     pub(crate) const fn is_in_progress(&self) -> bool {
-        matches!(self, Self::TimedOut | Self::CannotPlace | Self::InstanceFailed)
+        matches!(self, Self::TimedOut | Self::CannotPlace | Self::InstanceFailed | Self::CertainFailure)
     }
 }
 
@@ -80,6 +99,10 @@ pub(crate) struct WatchResult {
     pub(crate) reasons: Vec<String>,
     /// Diagnostics of failed instances.
     pub(crate) evidence: Vec<FailureDiagnostics>,
+    /// The tasks in `evidence` whose kind of failure was printed during the wait.
+    pub(crate) printed: Vec<String>,
+    /// The causes and fixes of the failing apps.
+    pub(crate) diagnoses: Vec<Diagnosis>,
     /// The time since the first poll.
     pub(crate) elapsed: Duration,
 }
@@ -95,7 +118,7 @@ pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &W
     let mut progress = Progress::new(session, wait.is_terse);
     let mut watched: Vec<Watched> = ids.into_iter().map(Watched::new).collect();
     let mut look = session.intervals().poll;
-    let mut crashes = SeenReasons::default();
+    let mut failures = FailureLog::default();
     loop {
         session.set_following(watched.iter().filter(|it| it.outcome.is_none()).map(|it| it.id.clone()));
         for it in watched.iter_mut().filter(|it| it.outcome.is_none()) {
@@ -111,8 +134,8 @@ pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &W
             watched.iter_mut().filter(|it| it.outcome.is_none()).for_each(|it| it.time_out(&queue));
             break;
         }
-        if !wait.fail_fast {
-            show_crashes(session, &mut progress, &watched, &mut crashes);
+        for it in watched.iter().filter(|it| it.is_running && it.outcome.is_none() && !wait.fail_fast) {
+            failures.print(session, &mut progress, (&it.evidence, &it.diagnoses), wait);
         }
         show(session, &mut progress, &watched);
         tokio::time::sleep(look.min(left)).await;
@@ -124,28 +147,15 @@ pub(crate) async fn follow(session: &mut Session<'_>, ids: Vec<String>, wait: &W
     }
     progress.clear(session);
     session.set_following([]);
-    Ok(watched.into_iter().map(Watched::end).collect())
+    Ok(watched.into_iter().map(|it| it.end(&failures)).collect())
 }
 
 fn show(session: &mut Session<'_>, progress: &mut Progress, watched: &[Watched]) {
     let apps: Vec<&AppProgress> = watched.iter().flat_map(|it| &it.apps).collect();
     let line = |it: &&AppProgress| if apps.len() == 1 { it.count.clone() } else { format!("{}  {}", it.id, it.count) };
     let lines: Vec<String> = apps.iter().filter(|it| !it.count.is_empty()).map(line).collect();
-    let reasons: Vec<String> = watched.iter().flat_map(|it| it.reasons.iter().chain(&it.poll_error)).cloned().collect();
+    let reasons: Vec<String> = watched.iter().flat_map(Watched::progress_reasons).cloned().collect();
     progress.show(session, &lines, &reasons);
-}
-
-/// Prints how instances failed, once for each app and cause, while their deployment keeps trying.
-fn show_crashes(session: &mut Session<'_>, progress: &mut Progress, watched: &[Watched], printed: &mut SeenReasons) {
-    let running = watched.iter().filter(|it| it.is_running && it.outcome.is_none());
-    for crash in running.flat_map(|it| &it.evidence).filter(|it| has_details(it)) {
-        if !printed.filter_new(&[format!("{} {}", crash.app, crash.message)]).is_empty() {
-            progress.clear(session);
-            for line in failure_lines(crash) {
-                session.note(&line);
-            }
-        }
-    }
 }
 
 async fn queue(session: &Session<'_>) -> Queue {
@@ -164,6 +174,9 @@ struct Watched {
     /// Whether the server last reported the deployment as in progress.
     is_running: bool,
     evidence: Vec<FailureDiagnostics>,
+    diagnoses: Vec<Diagnosis>,
+    /// The tasks that had failed before the first poll.
+    earlier_failures: Option<Vec<String>>,
     /// The remaining extra polls for diagnostics.
     polls_left: u32,
     elapsed: Duration,
@@ -183,9 +196,28 @@ struct AppProgress {
 impl Watched {
     fn new(id: String) -> Self {
         let (version, poll_error, outcome) = (String::new(), None, None);
-        let (apps, reasons, evidence) = (Vec::new(), Vec::new(), Vec::new());
+        let (apps, reasons, evidence, diagnoses) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         let (polls_left, elapsed) = (DIAGNOSTICS_POLLS, Duration::ZERO);
-        Self { id, version, apps, reasons, poll_error, outcome, is_running: true, evidence, polls_left, elapsed }
+        Self {
+            id,
+            version,
+            apps,
+            reasons,
+            poll_error,
+            outcome,
+            is_running: true,
+            evidence,
+            diagnoses,
+            earlier_failures: None,
+            polls_left,
+            elapsed,
+        }
+    }
+
+    /// Returns the reasons for the wait, without the failures that are printed with their diagnoses.
+    fn progress_reasons(&self) -> impl Iterator<Item = &String> {
+        let diagnosed = || self.evidence.iter().filter(|it| self.diagnoses.iter().any(|other| other.app == it.app));
+        self.reasons.iter().filter(move |reason| !diagnosed().any(|it| repeats(reason, it))).chain(&self.poll_error)
     }
 
     /// Polls the deployment. Temporary failures, such as during a leader election, are retried on the next poll.
@@ -215,8 +247,13 @@ impl Watched {
         self.apps = apps;
         self.version = seen.version;
         self.evidence = seen.evidence;
+        self.diagnoses = seen.diagnoses;
         self.is_running = seen.status == "running";
         self.outcome = verdict(&seen.status, seen.by);
+        let is_certain = self.is_running && seen.paused.is_none() && self.has_certain_failure();
+        if is_certain && wait.on_certain_failure == OnCertainFailure::Stop {
+            self.outcome = Some(WatchOutcome::CertainFailure);
+        }
         if wait.fail_fast && self.outcome.is_none() {
             if self.apps.iter().any(|it| it.failure.is_some()) {
                 self.outcome = Some(WatchOutcome::InstanceFailed);
@@ -225,11 +262,22 @@ impl Watched {
             }
         }
         let has_failed = seen.status == "failed" || self.outcome == Some(WatchOutcome::InstanceFailed);
+        let has_failed =
+            has_failed || (self.outcome == Some(WatchOutcome::CertainFailure) && !self.evidence.is_empty());
         if has_failed && !self.evidence.iter().any(has_details) && self.polls_left > 0 {
             self.polls_left -= 1;
             self.outcome = None;
         }
         Ok(())
+    }
+
+    /// Returns whether an app cannot recover. It gets one more attempt after the wait begins, because the user may just
+    /// have fixed the cause, as by pushing the image.
+    fn has_certain_failure(&mut self) -> bool {
+        let evidence = &self.evidence;
+        let earlier = self.earlier_failures.get_or_insert_with(|| evidence.iter().map(|it| it.task.clone()).collect());
+        let is_earlier = |app: &str| evidence.iter().any(|it| it.app == app && earlier.contains(&it.task));
+        self.diagnoses.iter().any(|it| it.certain && !is_earlier(&it.app))
     }
 
     fn time_out(&mut self, queue: &Queue) {
@@ -242,7 +290,7 @@ impl Watched {
         ours.filter(|it| it.delay.overdue).any(declines_everywhere)
     }
 
-    fn end(self) -> WatchResult {
+    fn end(self, log: &FailureLog) -> WatchResult {
         let outcome = self.outcome.unwrap_or(WatchOutcome::TimedOut);
         let failures = self.apps.iter().filter_map(|it| it.failure.clone());
         let failures = failures.filter(|_| self.reasons.is_empty() && outcome.is_in_progress());
@@ -254,6 +302,7 @@ impl Watched {
         });
         let apps = apps.collect();
         let evidence = if outcome == WatchOutcome::Succeeded { Vec::new() } else { self.evidence };
+        let printed = evidence.iter().filter(|it| log.has_printed(it)).map(|it| it.task.clone()).collect();
         WatchResult {
             deployment: self.id,
             version: self.version,
@@ -261,6 +310,8 @@ impl Watched {
             apps,
             reasons,
             evidence,
+            printed,
+            diagnoses: self.diagnoses,
             elapsed: self.elapsed,
         }
     }
@@ -273,11 +324,6 @@ fn without_name(sentence: &str, app: &str) -> String {
 
 fn add_not_found_hint(err: Error) -> Error {
     if err.kind == Kind::NotFound { err.hint("list deployments with `ekiden deployment list --all`") } else { err }
-}
-
-/// Returns whether any details of the failure are available.
-fn has_details(it: &FailureDiagnostics) -> bool {
-    !it.lines.is_empty() || it.exit_code.is_some() || it.missing.is_some()
 }
 
 /// Maps a status to an outcome, or `None` while the deployment is running.
@@ -361,34 +407,4 @@ pub(crate) fn declines_everywhere(item: &QueueItem) -> bool {
     let summary = &item.processed_offers_summary;
     let declined: u32 = summary.reject_summary_last_offers.iter().flatten().map(|it| it.declined).sum();
     f64::from(declined) >= summary.processed_offers_count.0
-}
-
-/// Formats an instance's failure and its last log lines.
-pub(crate) fn failure_lines(it: &FailureDiagnostics) -> Vec<String> {
-    let mut lines = vec![format!("last failure of {} on {}: {}", it.app, it.node, it.message)];
-    let mut facts = Vec::new();
-    facts.extend(it.container.as_ref().map(|it| format!("container {it}")));
-    facts.extend(it.exit_code.map(|it| format!("exit code {it}")));
-    facts.extend(it.signal.as_ref().map(|it| format!("signal {it}")));
-    facts.extend(it.out_of_memory.then(|| "out of memory".to_owned()));
-    if !facts.is_empty() {
-        lines.push(format!("  {}", facts.join(", ")));
-    }
-    lines.extend(it.error.as_ref().map(|it| format!("  Docker: {it}")));
-    if let Some(health) = &it.health {
-        let body = health.body.as_ref().map(|it| format!(": {}", it.trim_end())).unwrap_or_default();
-        lines.push(format!("  last health check: {}{body}", health.cause));
-    }
-    lines.extend(it.missing.as_ref().map(|it| format!("  {it}")));
-    if !it.lines.is_empty() {
-        let (n, all) = (it.lines.len(), it.lines.len() + it.more_lines as usize);
-        lines.push(format!("  last lines of {} ({n} of {all}):", it.task));
-        lines.extend(it.lines.iter().map(|it| format!("    {}  {}", time_of_day(&it.at), it.text)));
-    }
-    lines
-}
-
-/// Returns the time of day of a timestamp: `2026-11-28T06:12:01.123456789Z` gives `06:12:01`.
-fn time_of_day(at: &str) -> &str {
-    at.split_once('T').and_then(|(_, it)| it.get(..8)).unwrap_or(at)
 }

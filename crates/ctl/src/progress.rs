@@ -114,6 +114,11 @@ impl SeenReasons {
     pub(crate) fn filter_new<'a>(&mut self, reasons: &'a [String]) -> Vec<&'a String> {
         reasons.iter().filter(|it| self.0.insert(pattern(it))).collect()
     }
+
+    /// Returns whether a reason like this one has been printed.
+    pub(crate) fn contains(&self, reason: &str) -> bool {
+        self.0.contains(&pattern(reason))
+    }
 }
 
 /// Strips the parts of a reason that change over time: counts, seconds, addresses, IDs, and the health check that

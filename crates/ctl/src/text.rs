@@ -47,8 +47,11 @@ pub(crate) fn number(it: f64) -> String {
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
-/// Formats MiB as `512M` or `1.5G`.
+/// Formats MiB as `3K`, `512M` or `1.5G`.
 pub(crate) fn mebibytes(it: f64) -> String {
+    if it > 0.0 && it < 1.0 {
+        return format!("{}K", number((it * 1024.0).ceil()));
+    }
     if it >= 1024.0 { format!("{}G", number((it / 1024.0 * 10.0).round() / 10.0)) } else { format!("{}M", number(it)) }
 }
 
@@ -137,5 +140,6 @@ mod tests {
         assert_eq!(clock(1_795_238_692_000), "05:24:52Z");
         assert_eq!([number(0.5), number(3.0), number(0.1)], ["0.5", "3", "0.1"]);
         assert_eq!([mebibytes(32.0), mebibytes(1536.0), mebibytes(16_000.0)], ["32M", "1.5G", "15.6G"]);
+        assert_eq!([mebibytes(0.0), mebibytes(0.0029)], ["0M", "3K"]);
     }
 }

@@ -1,5 +1,6 @@
 //! Explains the status of apps, deployments, instances and nodes, and suggests commands to run next.
 
+use super::diagnosis::{diagnosis, failed_job};
 use super::native::{BREAKER_OPEN_REASON, deployment_report, failure_diagnostics, instance_counts, is_held_by_breaker};
 use super::summary::import_error;
 use super::{app_map, app_status, pod, task_id};
@@ -55,6 +56,7 @@ pub fn explanation(state: &State, app: &App, now: ClusterTime) -> v3::Explanatio
         None => explain::sentences(state, app, now),
     };
     sentences.extend(import_error(state, app, now).map(|error| format!("{}: its last import failed: {error}", app.id)));
+    let failed = failed_job(state, app).unwrap_or(app);
     v3::Explanation {
         app: app.id.to_string(),
         how: app_status(&how),
@@ -69,11 +71,12 @@ pub fn explanation(state: &State, app: &App, now: ClusterTime) -> v3::Explanatio
             lacks: it.failed_filters.iter().map(cluster::scheduling::place::PlacementFilter::shortfall).collect(),
         }),
         suggestions: suggestions.iter().map(|it| suggestion(app, it)).collect(),
-        evidence: app
+        evidence: failed
             .last_failure
             .as_ref()
             .filter(|it| state.node(&it.node).is_some())
-            .map(|it| failure_diagnostics(&app.id, it)),
+            .map(|it| failure_diagnostics(&failed.id, it)),
+        diagnosis: diagnosis(state, app, now),
         certificates: Vec::new(),
         autoscaling: None,
         recovery: Vec::new(),
@@ -211,7 +214,7 @@ fn describe_fix(fix: &Fix) -> String {
 /// Explains what a deployment is waiting for, or its outcome.
 pub fn explain_deployment(state: &State, it: &Deployment, now: ClusterTime) -> v3::StatusExplanation {
     let report = deployment_report(state, it, now);
-    let because = match report.status.as_str() {
+    let mut because = match report.status.as_str() {
         "succeeded" => vec!["all changes are complete".to_owned()],
         "superseded" => vec![format!("superseded by deployment {}", report.by.unwrap_or_default())],
         "rolled-back" => vec![format!("rolled back on request by deployment {}", report.by.unwrap_or_default())],
@@ -223,6 +226,7 @@ pub fn explain_deployment(state: &State, it: &Deployment, now: ClusterTime) -> v
         _ if report.waiting.is_empty() => vec!["in progress".to_owned()],
         _ => report.waiting,
     };
+    because.extend(report.diagnoses.iter().map(|it| format!("{}: {}; {}", it.app, it.cause, it.fix)));
     let open = it.changes.iter().filter(|(_, it)| !it.settled).filter_map(|(app, _)| state.live_app(app));
     let is_troubled =
         |it: &&Arc<App>| !matches!(status::of(state, it, now).word, StatusKind::Deploying | StatusKind::Running);

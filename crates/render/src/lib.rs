@@ -9,6 +9,7 @@ mod consolidation;
 mod cost;
 mod data;
 mod deployment;
+mod diagnosis;
 mod directory;
 mod dry_run;
 mod environment;

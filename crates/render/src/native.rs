@@ -1,5 +1,6 @@
 //! Renders nodes, deployments, diagnostics and locks for `/v3`.
 
+use super::diagnosis::diagnosis;
 use super::{is_listed, task};
 use cluster::scheduling::explain;
 use cluster::{
@@ -141,7 +142,18 @@ pub fn deployment_report(state: &State, it: &Deployment, now: ClusterTime) -> v3
             _ => explain::deployment(state, it, now),
         },
         evidence: deployment_diagnostics(state, it),
+        diagnoses: deployment_diagnoses(state, it, now),
     }
+}
+
+/// Diagnoses the apps that an active or failed deployment has reached and not finished, unless they have changed since.
+fn deployment_diagnoses(state: &State, it: &Deployment, now: ClusterTime) -> Vec<v3::Diagnosis> {
+    if !matches!(it.outcome, None | Some(Outcome::Failed { .. })) {
+        return Vec::new();
+    }
+    let open = it.changes.iter().filter(|(_, change)| !change.settled && change.step <= it.step);
+    let apps = open.filter_map(|(id, change)| state.live_app(id).filter(|app| change.to == Some(app.current.version)));
+    apps.filter_map(|app| diagnosis(state, app, now)).take(FAILURES_KEPT).collect()
 }
 
 /// Returns a deployment's status name.

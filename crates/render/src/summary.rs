@@ -1,5 +1,6 @@
 //! Renders summaries and statuses of apps and pods.
 
+use super::diagnosis::diagnosis;
 use super::task_id;
 use cluster::scheduling::rollout;
 use cluster::scheduling::status::{self, Status};
@@ -45,6 +46,7 @@ pub fn summary(state: &State, it: &App, now: ClusterTime, in_list: bool) -> v3::
         environment: it.origins.values().rev().map(|it| &it.provenance.environment).find(|it| !it.is_empty()).cloned(),
         release: release(it),
         last_failure: it.last_failure.as_ref().map(|failure| short_failure(&it.id, failure)),
+        diagnosis: diagnosis(state, it, now),
         import_error: import_error(state, it, now).map(shorten),
         job: it.is_job().then(|| job(state, it, now, in_list)),
         dropped_settings: it

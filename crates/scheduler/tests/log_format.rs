@@ -295,7 +295,12 @@ fn deploy_order() -> DeployCommand {
         apps: vec![(spec(), Expect::Version(Timestamp(5)))],
         force: true,
         once: Some(IdempotencyKey { key: Hash128(1, 2), body: Hash128(3, 4) }),
-        options: DeploymentOptions { deadline_ms: Some(600_000), rolls_back: Some(true), provenance },
+        options: DeploymentOptions {
+            deadline_ms: Some(600_000),
+            rolls_back: Some(true),
+            provenance,
+            takes_over: false,
+        },
         passwords: Vec::new(),
     }
 }

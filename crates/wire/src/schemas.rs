@@ -225,6 +225,7 @@ fn deploy(app: &Value, update: &Value, git: &Value, ci: &Value) -> Value {
             "deadline": text("Fail if there is no progress for this duration, such as `30s` or `10m`. `0` disables the \
                      deadline."),
             "rollback": { "type": "boolean", "description": "Roll back automatically on failure." },
+            "takeOver": { "type": "boolean", "description": "Supersede a failing deployment of the same apps." },
             "plan": text("A plan token. The request is rejected if the plan is stale."),
             "git": { "allOf": [git], "description": "The source commit." },
             "ci": { "allOf": [ci], "description": "The CI build." },

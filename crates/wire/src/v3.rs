@@ -56,7 +56,7 @@ pub use data::{
     UnprotectedApp, UnreachableStore, Verification, VerificationRequest,
 };
 pub use deployment::{Change, DeployResponse, Deployment, DeploymentList, InstanceCounts, Pause};
-pub use diagnostics::{FailedHealthCheck, FailureDiagnostics, LogLine};
+pub use diagnostics::{Diagnosis, FailedHealthCheck, FailureDiagnostics, LogLine};
 pub use directory::{
     AppliedDirectory, AppliedDirectoryList, ApplyPlan, Drift, DriftChange, DroppedObject, PlannedObject,
 };

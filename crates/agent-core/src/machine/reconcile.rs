@@ -57,15 +57,15 @@ impl ProbeRoute<'_> {
         } else {
             spec.check_port(check, host_ports).and_then(|it| self.resolve(it))
         };
+        let is_published = matches!(spec.check_port(check, host_ports), Some(CheckTarget::Host(_)));
+        let is_forwarded = is_published && !self.is_on_host && !check.ipv6;
+        let forwarded_to = own_port(spec, check, host_ports).filter(|_| is_forwarded);
         match (&check.kind, target) {
             (HealthKind::Http { path, ignore_1xx, tls, .. }, Some((host, port))) => {
                 let get = HttpGet { host, port, path: path.clone(), tls: *tls };
-                Ok(Probe::Http { get, ignore_1xx: *ignore_1xx, host_network: self.is_on_host })
+                Ok(Probe::Http { get, ignore_1xx: *ignore_1xx, forwarded_to, host_network: self.is_on_host })
             }
             (HealthKind::Tcp { .. }, Some((host, port))) => {
-                let is_published = matches!(spec.check_port(check, host_ports), Some(CheckTarget::Host(_)));
-                let is_forwarded = is_published && !self.is_on_host && !check.ipv6;
-                let forwarded_to = own_port(spec, check, host_ports).filter(|_| is_forwarded);
                 Ok(Probe::Tcp { host, port, forwarded_to, host_network: self.is_on_host })
             }
             (HealthKind::Command { value }, _) => {

@@ -103,6 +103,7 @@ fn health_checks_target_the_right_address() {
     let get_in = |host_network, host: &str, port| Probe::Http {
         get: HttpGet { host: host.into(), port, path: "/ok".into(), tls: true },
         ignore_1xx: false,
+        forwarded_to: (port == 31_000 && !host_network).then_some(8080),
         host_network,
     };
     let get = |host: &str, port| get_in(false, host, port);

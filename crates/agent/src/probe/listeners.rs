@@ -36,14 +36,19 @@ impl Socket {
     }
 }
 
+/// The listening addresses in the network namespace that the containers share, if the agent can see them.
+pub(super) fn addresses(containers: &[(String, i32)]) -> Option<Vec<SocketAddr>> {
+    let sockets = containers.iter().filter(|it| is_visible(it)).find_map(|it| listening(&it.1.to_string()).ok())?;
+    Some(sockets.iter().map(|it| it.address).collect())
+}
+
 /// Who listens on `port` in the network namespace that the containers share.
 pub(super) fn in_container(containers: &[(String, i32)], port: u16) -> Listener {
-    let sockets = containers.iter().filter(|it| is_visible(it)).find_map(|it| listening(&it.1.to_string()).ok());
-    let Some(mut sockets) = sockets else { return Listener::Unknown };
-    sockets.retain(|it| it.address.port() == port);
+    let Some(mut sockets) = addresses(containers) else { return Listener::Unknown };
+    sockets.retain(|it| it.port() == port);
     if sockets.is_empty() {
         Listener::Absent
-    } else if sockets.iter().all(|it| it.address.ip().to_canonical().is_loopback()) {
+    } else if sockets.iter().all(|it| it.ip().to_canonical().is_loopback()) {
         Listener::Loopback
     } else {
         Listener::Container

@@ -8,7 +8,7 @@
 use super::listeners::{self, Listener};
 use crate::docker::Docker;
 use agent_core::ProbeOutcome;
-use model::InstanceId;
+use model::{ClosedPort, InstanceId};
 use std::io::ErrorKind;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -43,13 +43,14 @@ impl TcpCheck<'_> {
     /// Checks a port of the node that Docker forwards to `container_port`.
     pub(super) async fn published(&self, container_port: u16) -> ProbeOutcome {
         // This comes first because a server may stop listening while it serves the check's connection.
-        let listener = self.look_up(move |containers| listeners::in_container(containers, container_port)).await;
+        let listener =
+            look_up(self.docker, self.instance, move |containers| listeners::in_container(containers, container_port))
+                .await;
         let started = Instant::now();
         match self.connect().await {
             Ok(stream) => {
                 confirm(stream, listener, container_port, self.timeout.saturating_sub(started.elapsed())).await
             }
-            Err(ProbeOutcome::Refused(_)) if listener == Some(Listener::Loopback) => loopback_only(container_port),
             Err(outcome) => outcome,
         }
     }
@@ -58,7 +59,8 @@ impl TcpCheck<'_> {
     pub(super) async fn on_host_network(&self) -> ProbeOutcome {
         let resolved = timeout(LOOKUP_TIMEOUT, lookup_host((self.host, self.port))).await;
         let addresses: Vec<_> = resolved.into_iter().flatten().flatten().collect();
-        let listener = self.look_up(move |containers| listeners::on_host(containers, &addresses)).await;
+        let listener =
+            look_up(self.docker, self.instance, move |containers| listeners::on_host(containers, &addresses)).await;
         match self.connect().await {
             Ok(_) if listener == Some(Listener::OtherProcess) => ProbeOutcome::Refused(format!(
                 "port {} is open, but it belongs to another process on the node, not to the container",
@@ -83,15 +85,19 @@ impl TcpCheck<'_> {
             }
         })
     }
+}
 
-    /// Runs `find` on the instance's containers. Returns `None` if Docker does not respond.
-    async fn look_up(&self, find: impl FnOnce(&[(String, i32)]) -> Listener + Send + 'static) -> Option<Listener> {
-        let lookup = async {
-            let containers = self.docker.main_pids(self.instance).await.ok()?;
-            tokio::task::spawn_blocking(move || find(&containers)).await.ok()
-        };
-        timeout(LOOKUP_TIMEOUT, lookup).await.ok()?
-    }
+/// Runs `find` on the instance's containers. Returns `None` if Docker does not respond.
+pub(super) async fn look_up<T: Send + 'static>(
+    docker: &Docker,
+    instance: InstanceId,
+    find: impl FnOnce(&[(String, i32)]) -> T + Send + 'static,
+) -> Option<T> {
+    let lookup = async {
+        let containers = docker.main_pids(instance).await.ok()?;
+        tokio::task::spawn_blocking(move || find(&containers)).await.ok()
+    };
+    timeout(LOOKUP_TIMEOUT, lookup).await.ok()?
 }
 
 /// Decides whether an open connection to a published port reached the container.
@@ -111,13 +117,8 @@ async fn confirm(
         _ if !is_closed => ProbeOutcome::Success,
         // Some servers close every connection immediately. An unavailable daemon must not get them killed.
         None => ProbeOutcome::Ignored,
-        Some(Listener::Loopback) => loopback_only(container_port),
-        Some(_) => ProbeOutcome::Refused(format!("nothing in the container listens on port {container_port}")),
+        Some(_) => ProbeOutcome::Refused(ClosedPort::Unused { port: container_port, others: Vec::new() }.to_string()),
     }
-}
-
-fn loopback_only(port: u16) -> ProbeOutcome {
-    ProbeOutcome::Refused(format!("the container listens on port {port} only on loopback; make it listen on 0.0.0.0"))
 }
 
 #[cfg(test)]
@@ -133,8 +134,8 @@ mod tests {
         for (listener, peer, expect) in [
             (Some(Listener::Container), "closes", ProbeOutcome::Success),
             (Some(Listener::Absent), "closes", nothing.clone()),
-            (Some(Listener::Unknown), "closes", nothing),
-            (Some(Listener::Loopback), "closes", loopback_only(80)),
+            (Some(Listener::Unknown), "closes", nothing.clone()),
+            (Some(Listener::Loopback), "closes", nothing),
             (None, "closes", ProbeOutcome::Ignored),
             (Some(Listener::Absent), "greets", ProbeOutcome::Success),
             (Some(Listener::Absent), "waits", ProbeOutcome::Success),

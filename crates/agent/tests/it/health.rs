@@ -57,8 +57,13 @@ async fn a_tcp_check_passes_only_if_the_container_listens() {
         };
         passing.push(scheduler.launch(checked(server, &network, is_pod)));
     }
-    let loopback = checked("exec httpd -f -p 127.0.0.1:8080 -h /tmp", &Network::Bridge, false);
-    failing.push((scheduler.launch(loopback), "only on loopback"));
+    for (address, cause) in [("3000", ":3000"), ("127.0.0.1:8080", "only on loopback (127.0.0.1)")] {
+        let mut spec = checked(&format!("exec httpd -f -p {address} -h /tmp"), &Network::Bridge, false);
+        failing.push((scheduler.launch(spec.clone()), cause));
+        spec.policy.health_checks[0].kind =
+            HealthKind::Http { path: "/".to_owned(), port: CheckPort::Index(0), tls: false, ignore_1xx: false };
+        failing.push((scheduler.launch(spec), cause));
+    }
     // This server closes each connection immediately, as the proxy does when nothing listens.
     passing.push(scheduler.launch(checked("exec nc -ll -p 8080 -e true", &Network::Bridge, false)));
     scheduler.assign(&passing);

@@ -7,6 +7,7 @@ use crate::transport::error::{Error, Missing, json};
 use crate::transport::request::Request;
 use crate::transport::response::{add_deployment, add_location_of, add_warnings, with_applied_warnings};
 use axum::response::Response;
+use cluster::state::format_version::TAKEOVERS;
 use cluster::{
     AppId, Command, DeployCommand, DeploymentId, DeploymentOptions, Hash128, IdempotencyKey, Rejected, State, Version,
 };
@@ -106,6 +107,8 @@ impl ParsedDeploy {
         let warnings = self.warnings.iter().cloned().chain(warned).collect();
         let mut command =
             DeployCommand { apps, force: self.force, once: None, options: self.options.clone(), passwords: Vec::new() };
+        // Until every server is upgraded, a failing deployment keeps its lock.
+        command.options.takes_over &= state.format_version() >= TAKEOVERS;
         passwords::generate(api, state, &mut command)?;
         Ok((command, warnings))
     }

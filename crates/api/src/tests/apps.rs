@@ -351,7 +351,7 @@ async fn conflict_responses_match_marathon() {
         locked.json(),
         json!({
             "message": "App is locked by one or more deployments. Override with the option '?force=true'. View details at '/v2/deployments/<DEPLOYMENT_ID>'.",
-            "deployments": [{ "id": deployment, "since": created.json()["version"], "waiting": ["/a: 1 to launch"] }],
+            "deployments": [{ "id": deployment, "since": created.json()["version"], "waiting": ["/a: launching 1 instance"] }],
         })
     );
     assert_eq!(world.call("POST /v2/apps/a/restart", Value::Null).await.status, 409);

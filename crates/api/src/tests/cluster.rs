@@ -303,7 +303,7 @@ async fn lock_conflict_reports_since_and_reason() {
     assert_eq!(deployment["id"], posted.json()["deployments"][0]["id"]);
     assert_eq!(deployment["since"], posted.json()["version"]);
     let waiting = deployment["waiting"].as_array().unwrap();
-    assert!(waiting.iter().any(|it| it.as_str().unwrap().contains("3 to launch")), "{waiting:?}");
+    assert!(waiting.iter().any(|it| it.as_str().unwrap().contains(" 3 ")), "{waiting:?}");
 }
 
 #[tokio::test]

@@ -11,5 +11,6 @@ pub(crate) mod handover;
 pub(crate) mod pause;
 mod removals;
 pub(crate) mod rollback;
+mod takeover;
 pub(crate) mod tree;
 pub(crate) mod versions;

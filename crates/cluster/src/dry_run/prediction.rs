@@ -9,7 +9,7 @@ use crate::dry_run::simulator::DryRun;
 use crate::scheduling::explain;
 use crate::state::State;
 use crate::state::format_version::SAFE_PRUNING;
-use model::{AppId, AppSpec, AppVersion, Change, ClusterTime, NodeId, PathId, Version};
+use model::{App, AppId, AppSpec, AppVersion, Change, ClusterTime, NodeId, PathId, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ pub enum Warning {
     MutableImage { image: String },
     /// There is no health check, so a hung instance is never replaced.
     NoHealthCheck,
-    /// There is only one instance, so any exit causes downtime.
+    /// The only instance stops before its replacement starts.
     OneInstance,
     /// A pruned app stops before the new apps start, because one of them needs its path, host port or external volume.
     RemovedFirst,
@@ -123,6 +123,10 @@ fn predict_app(
     let (ended, stay): (Vec<_>, Vec<_>) = there.partition(|it| tally.stopped.contains(&it.id));
     let routes = dry_run.state.app(app).into_iter().flat_map(|it| dry_run.state.route_problems(it, false));
     let routes = routes.map(|message| Warning::Route { message });
+    let stops_first = |it: &Arc<App>| !it.is_job() && it.instance_count() == 1 && it.limits(&it.current).0 == 0;
+    let is_replaced = !ended.is_empty() && stay.is_empty();
+    let downtime =
+        dry_run.state.live_app(app).filter(|it| is_replaced && stops_first(it)).map(|_| Warning::OneInstance);
     AppPrediction {
         app: app.clone(),
         before: before.live_app(app).map(|it| Arc::clone(&it.current)),
@@ -136,7 +140,7 @@ fn predict_app(
             .live_app(app)
             .zip(wanted)
             .map_or_else(Vec::new, |(now, then)| secrets(&dry_run.state, &now.current, then)),
-        warnings: wanted.into_iter().flat_map(|it| warnings(&it.spec)).chain(routes).collect(),
+        warnings: wanted.into_iter().flat_map(|it| warnings(&it.spec)).chain(downtime).chain(routes).collect(),
     }
 }
 
@@ -163,9 +167,6 @@ pub fn warnings(spec: &AppSpec) -> Vec<Warning> {
     }
     if spec.policy.health_checks.is_empty() {
         warnings.push(Warning::NoHealthCheck);
-    }
-    if spec.instances == 1 {
-        warnings.push(Warning::OneInstance);
     }
     warnings
 }

@@ -101,7 +101,8 @@ pub fn deployment(state: &State, deployment: &Deployment, now: ClusterTime) -> V
         sentences.extend(state.app(app.0).into_iter().flat_map(|it| self::sentences(state, it, now)));
     }
     let (pruned, dependent): (Vec<_>, Vec<_>) = later.into_iter().partition(|(_, change)| change.to.is_none());
-    for (reason, held) in [("waiting for their dependencies", dependent), ("kept until the others are healthy", pruned)]
+    for (reason, held) in
+        [("not started until dependencies are ready", dependent), ("kept until the others are healthy", pruned)]
     {
         if !held.is_empty() {
             let mut apps: Vec<String> = held.iter().take(NODES_LISTED).map(|(app, _)| app.to_string()).collect();
@@ -162,7 +163,7 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
     let n_groups = groups.len();
     for (wait, (n, first)) in groups.into_iter().take(SENTENCES) {
         let singular = if n == 1 { instance_wait(state, app, first, now, SINGULAR) } else { None };
-        sentences.push(format!("{id}: {n} of its instances {}", singular.unwrap_or(wait)));
+        sentences.push(format!("{id}: {n} {} {}", noun(n), singular.unwrap_or(wait)));
     }
     sentences.extend(n_groups.checked_sub(SENTENCES + 1).map(|n| format!("{id}: and {} other reasons", n + 1)));
     if let Some(failure) = &app.last_failure
@@ -176,31 +177,32 @@ pub fn sentences(state: &State, app: &App, now: ClusterTime) -> Vec<String> {
 
 fn sentence(state: &State, app: &App, waiting: &Waiting, now: ClusterTime) -> String {
     let Waiting { app: id, count, backoff_until, reasons, n_declining, nodes, .. } = waiting;
+    let needs = format!("{id}: needs {count} more {}", noun(*count));
     if let Some(hold) = LaunchHold::of(state, app) {
-        return format!("{id}: {count} to launch; {}", hold.describe());
+        return format!("{needs}; {}", hold.describe());
     }
     if let Some(volume) = app.missing.first().filter(|_| state.awaits_data(app)) {
         return format!(
-            "{id}: {count} to launch; it does not start on an empty volume, because {} (see `ekiden status {id}`)",
+            "{needs}; it does not start on an empty volume, because {} (see `ekiden status {id}`)",
             describe_missing(volume)
         );
     }
     if let Some(current) = app.finishing_move() {
-        return format!("{id}: {count} to launch; the last changes of its volume are being copied to {}", current.to);
+        return format!("{needs}; the last changes of its volume are being copied to {}", current.to);
     }
     if let Some(until) = backoff_until {
         let seconds = until.since_ms(now).div_ceil(1000);
         let n = app.backoff.failures;
         let failures = if n == 1 { "failure" } else { "failures" };
-        return format!("{id}: {count} to launch; backing off for another {seconds} s after {n} {failures}");
+        return format!("{needs}; backing off for another {seconds} s after {n} {failures}");
     }
     if state.n_nodes() == 0 {
-        return format!("{id}: {count} to launch; the cluster has no nodes: start an agent");
+        return format!("{needs}; the cluster has no nodes: start an agent");
     }
     if *n_declining as usize == state.n_nodes() {
         let mut holders = state.active_volumes(app).filter_map(|volume| state.instance(volume.holder?));
         if holders.any(|holder| !holder.is_desired() && !state.is_unreachable(holder)) {
-            return format!("{id}: {count} to launch; waiting for its previous instance to release its volume");
+            return format!("{needs}; waiting for its previous instance to release its volume");
         }
         let why: Vec<_> = reasons.iter().filter(|it| it.1 > 0).map(|(reason, n, _)| reason.describe(*n)).collect();
         let example =
@@ -211,14 +213,16 @@ fn sentence(state: &State, app: &App, waiting: &Waiting, now: ClusterTime) -> St
                  the old instance first"
             )
         });
-        return format!("{id}: {count} to launch; no eligible node: {}{example}{hint}", why.join(", "));
+        return format!("{needs}; no eligible node: {}{example}{hint}", why.join(", "));
     }
     if rollout::decide(state, app, now).launch == 0 {
-        return format!(
-            "{id}: {count} to launch; the update strategy allows no more until other instances become healthy or stop"
-        );
+        return format!("{needs}; the update strategy allows no more until other instances become healthy or stop");
     }
-    format!("{id}: {count} to launch")
+    format!("{id}: launching {count} {}", noun(*count))
+}
+
+const fn noun(instances: u32) -> &'static str {
+    if instances == 1 { "instance" } else { "instances" }
 }
 
 /// The words that must agree with the number of instances.

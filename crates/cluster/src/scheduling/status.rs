@@ -5,7 +5,7 @@
 use crate::scheduling::launch_hold::LaunchHold;
 use crate::scheduling::place::{PlacementRules, Reason};
 use crate::scheduling::replica_status;
-use crate::scheduling::{pull_first, rollout};
+use crate::scheduling::{diagnosis, pull_first, rollout};
 use crate::state::replicas::is_up;
 use crate::state::{State, Tally};
 use model::{App, ClusterTime, Failure, Instance, StartFailureCause, Streak, TerminationKind, Timestamp};
@@ -323,7 +323,11 @@ pub fn top_rejection_reason(declined: &BTreeMap<Reason, u32>) -> &'static str {
 /// Returns a short description of a failure.
 fn cause(it: &Failure) -> String {
     match (it.kind, it.exit_code) {
-        (TerminationKind::NotStarted, _) => StartFailureCause::of(&it.text).name().to_owned(),
+        (TerminationKind::NotStarted, _) => match StartFailureCause::of(&it.text) {
+            StartFailureCause::Refused if diagnosis::is_bad_command(it) => "cannot run its command".to_owned(),
+            StartFailureCause::Refused => "cannot start".to_owned(),
+            cause => cause.name().to_owned(),
+        },
         (TerminationKind::OutOfMemory, _) => "out of memory".to_owned(),
         (TerminationKind::Unhealthy, _) => "health check".to_owned(),
         (TerminationKind::Vanished, None) => "container gone".to_owned(),

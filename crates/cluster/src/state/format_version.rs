@@ -184,6 +184,9 @@ const NODE_DEFAULTS: u32 = 12;
 /// Adds replicated services.
 pub(crate) const REPLICAS: u32 = 12;
 
+/// A deploy may take over from a failing deployment of the same apps.
+pub const TAKEOVERS: u32 = 12;
+
 impl Command {
     /// Returns the format version required to write this command. Version announcements are readable by every binary
     /// that has format versions.
@@ -236,6 +239,8 @@ impl Command {
             Self::Configure { settings } if *settings != writable_settings(settings, VOLUMES - 1) => VOLUMES,
             Self::Execute { steps } if steps.iter().any(|it| matches!(it, Step::ExpireVolume { .. })) => VOLUMES,
             Self::Apply { request } if !request.override_environments.is_empty() => SEPARATE_ENVIRONMENTS,
+            Self::Apply { request } if request.deploy.options.takes_over => TAKEOVERS,
+            Self::Deploy { request } | Self::PutEnvironment { request, .. } if request.options.takes_over => TAKEOVERS,
             Self::Apply { .. } => DIRECTORIES,
             Self::RestoreApps { .. } => GROUP_ROLLBACKS,
             Self::PutEnvironment { request, .. }

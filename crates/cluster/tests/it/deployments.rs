@@ -12,4 +12,5 @@ pub(crate) mod port_readiness;
 pub(crate) mod pruning;
 pub(crate) mod pull_first;
 pub(crate) mod rollbacks;
+pub(crate) mod takeovers;
 pub(crate) mod versions;

@@ -2,6 +2,7 @@
 
 pub(crate) mod autoscaling;
 pub(crate) mod consolidation;
+pub(crate) mod diagnoses;
 pub(crate) mod draining;
 pub(crate) mod dry_run;
 pub(crate) mod failing;

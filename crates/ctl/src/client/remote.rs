@@ -548,6 +548,15 @@ fn parse_error_response(status: StatusCode, body: &[u8], retry_after: Option<&st
     let Ok(problem) = serde_json::from_slice::<Problem>(body) else {
         return status_error(status, serde_json::from_slice(body).unwrap_or_default(), retry_after);
     };
+    error_of(status, problem, retry_after)
+}
+
+/// Converts a rejection that a plan predicts.
+pub(crate) fn problem_error(problem: Problem) -> Error {
+    error_of(StatusCode::from_u16(problem.status).unwrap_or(StatusCode::CONFLICT), problem, None)
+}
+
+fn error_of(status: StatusCode, problem: Problem, retry_after: Option<&str>) -> Error {
     let Problem { title, detail, code, hint, violations, deployments, .. } = problem;
     let (message, details) = match violations[..] {
         // The violations make `detail` redundant.

@@ -473,6 +473,11 @@ impl<'a> Session<'a> {
         self.io.stdout_is_terminal && !self.io.ci
     }
 
+    /// Returns whether `--wait-for-lock` is set.
+    pub(crate) const fn waits_for_locks(&self) -> bool {
+        self.lock_timeout.is_some()
+    }
+
     pub(crate) const fn is_quiet(&self) -> bool {
         self.quiet
     }

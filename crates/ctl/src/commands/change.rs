@@ -205,6 +205,9 @@ fn report(
         if let Some(end) = failed.filter(|it| !it.evidence.is_empty()) {
             json["evidence"] = json!(end.evidence);
         }
+        if let Some(end) = failed.filter(|it| !it.diagnoses.is_empty()) {
+            json["diagnoses"] = json!(end.diagnoses);
+        }
         // A closed pipe must not turn a failure into success.
         let printed = session.json(&json);
         return failure.map_or(printed, Err);
@@ -277,6 +280,7 @@ pub(crate) fn failure(end: &WatchResult, wait: &Wait) -> Error {
         WatchOutcome::InstanceFailed => {
             Error::new(Kind::Failed, format!("{app}: an instance failed; the deployment continues and retries"))
         }
+        WatchOutcome::CertainFailure => return certain_failure(end),
         WatchOutcome::Failed => Error::new(Kind::Failed, format!("{app}: the deployment failed")),
         WatchOutcome::RolledBack(by) => {
             Error::new(Kind::RolledBack, format!("{app}: the deployment was rolled back")).detail(by_line(by.as_ref()))
@@ -288,8 +292,10 @@ pub(crate) fn failure(end: &WatchResult, wait: &Wait) -> Error {
         WatchOutcome::Cancelled => Error::new(Kind::Superseded, format!("{app}: the deployment was cancelled"))
             .detail("changes that it already made are kept"),
     };
-    let why = end.reasons.iter().map(|it| format!("why: {it}"));
-    let evidence = end.evidence.iter().flat_map(failure_lines);
+    let reasons = end.reasons.iter().filter(|reason| !end.evidence.iter().any(|it| follow::repeats(reason, it)));
+    let why = reasons.map(|it| format!("why: {it}"));
+    let diagnoses = follow::diagnosis_lines(&end.diagnoses, end.apps.len() > 1);
+    let evidence = end.evidence.iter().flat_map(failure_lines).chain(diagnoses);
     if !end.outcome.is_in_progress() {
         return why.chain(evidence).fold(err, Error::detail);
     }
@@ -298,6 +304,21 @@ pub(crate) fn failure(end: &WatchResult, wait: &Wait) -> Error {
         "follow it with `ekiden deployment watch {id}`, or roll it back with `ekiden deployment rollback {id}`"
     );
     last.chain(why).chain(evidence).fold(err, Error::detail).hint(hint)
+}
+
+/// Returns the error for a wait that stopped because an app cannot recover.
+fn certain_failure(end: &WatchResult) -> Error {
+    let apps: Vec<&str> = end.diagnoses.iter().filter(|it| it.certain).map(|it| it.app.as_str()).collect();
+    let err = Error::new(Kind::Failed, format!("{} will not become healthy without a change", apps.join(", ")));
+    // Without log lines, a failure adds nothing to its diagnosis.
+    let unseen = end.evidence.iter().filter(|it| !it.lines.is_empty() && !end.printed.contains(&it.task));
+    let diagnoses = follow::diagnosis_lines(&end.diagnoses, end.diagnoses.len() > 1);
+    let hint = format!(
+        "the deployment keeps trying until you deploy a fix or run `ekiden deployment rollback {}`; --keep-waiting waits \
+         for it",
+        end.deployment
+    );
+    unseen.flat_map(failure_lines).chain(diagnoses).fold(err, Error::detail).hint(hint)
 }
 
 /// Formats a change's author, comment, commit and build.

@@ -1,9 +1,10 @@
 //! Builds the deploy request for `ekiden deploy` and `ekiden plan`.
 
+use crate::client::remote;
 use crate::client::session::Session;
 use crate::error::{Error, Kind, Result};
 use crate::manifest::file::{self, AppFileOptions, Source};
-use appfile::{App, Diagnostic};
+use appfile::{App, Diagnostic, Version};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -55,6 +56,9 @@ pub(crate) struct SavedPlan {
 /// The `kind` of a saved plan.
 const PLAN_KIND: &str = "Plan/v1";
 
+/// The request's field that lets it replace a failing deployment. Version 2 app files set it.
+const TAKE_OVER: &str = "takeOver";
+
 impl DeployOptions {
     /// Reads the files and builds the request.
     pub(crate) fn read(&self, session: &mut Session<'_>) -> Result<PreparedDeploy> {
@@ -74,6 +78,9 @@ impl DeployOptions {
             if wanted {
                 body.insert(name.to_owned(), true.into());
             }
+        }
+        if are_version_2(&sources) {
+            body.insert(TAKE_OVER.to_owned(), true.into());
         }
         let apps = sources.iter().flat_map(Source::apps).map(|it| it.definition.to_json());
         body.extend(self.reading.env.clone().map(|it| ("environment".to_owned(), it.into())));
@@ -105,6 +112,19 @@ impl PreparedDeploy {
         file::write(&session.path(file), &(text + "\n"))
     }
 
+    /// Returns whether the apps come from version 2 app files, directly or through a saved plan.
+    pub(crate) fn is_version_2(&self) -> bool {
+        self.body.contains_key(TAKE_OVER)
+    }
+
+    /// Fails if the plan shows that a version 2 deploy would be rejected, unless the user waits for locks.
+    pub(crate) fn check_accepted(&self, session: &Session<'_>, plan: Plan) -> Result<()> {
+        match plan.refused {
+            Some(problem) if self.is_version_2() && !session.waits_for_locks() => Err(remote::problem_error(problem)),
+            _ => Ok(()),
+        }
+    }
+
     /// Replaces the images of some apps, given by app ID.
     pub(crate) fn set_images(&mut self, images: &BTreeMap<String, String>) {
         let apps = self.body.get_mut("apps").and_then(Value::as_array_mut).into_iter().flatten();
@@ -127,6 +147,12 @@ impl PreparedDeploy {
             None => err,
         }
     }
+}
+
+/// Returns whether every file that defines apps has `version: 2`.
+fn are_version_2(sources: &[Source]) -> bool {
+    let mut files = sources.iter().map(Source::apps).filter(|apps| !apps.is_empty()).peekable();
+    files.peek().is_some() && files.all(|apps| apps.iter().any(|app| app.version >= Version::V2))
 }
 
 fn unique_ids(sources: &[Source]) -> Result<Vec<String>> {

@@ -729,3 +729,28 @@ async fn a_crash_is_shown_once_while_the_deployment_continues() {
     }
     assert!(seen.ends_with("-- exit 0\n"), "{seen}");
 }
+
+#[tokio::test]
+async fn only_a_version_2_file_stops_at_a_certain_failure() {
+    let failing = |certain: bool, task: &str| {
+        let mut state = with_diagnostics(deployment("running", 0, 2, &["/demo/web: last failure on vm-2: exited"]));
+        state["evidence"][0]["task"] = json!(task);
+        state["diagnoses"] = json!([{ "app": "/demo/web", "kind": "exit", "cause": "exit code 3", "fix": "correct it", "certain": certain }]);
+        state
+    };
+    let file = "project: demo\napps: { web: { image: web:2 } }";
+    for (version, options, is_certain, code, mentions_flag) in [
+        ("version: 2\n", "--wait", true, 3, false),
+        ("version: 2\n", "--wait", false, 0, false),
+        ("version: 2\n", "--wait --keep-waiting", true, 0, false),
+        ("", "--wait", true, 0, true),
+    ] {
+        let fake =
+            cluster_with_update(vec![failing(true, "a"), failing(is_certain, "b"), deployment("succeeded", 3, 0, &[])]);
+        let seen = deploy(&fake, &User::default(), &format!("{version}{file}"), options).await;
+        assert!(seen.ends_with(&format!("-- exit {code}\n")), "{seen}");
+        assert!(seen.contains("/demo/web is failing: exit code 3\n  fix: correct it\n"), "{seen}");
+        assert_eq!(seen.contains("  cause: exit code 3\n  fix: correct it\n  hint: "), code == 3, "{seen}");
+        assert_eq!((seen.matches("no such table").count(), seen.contains("--fail-fast")), (1, mentions_flag), "{seen}");
+    }
+}

@@ -60,7 +60,7 @@ pub struct App {
     /// The image pulls that its running instances wait for before they are replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image_pulls: Option<Arc<ImagePulls>>,
-    /// Its recent history, used only for its status.
+    /// Its recent history.
     #[serde(rename = "standing", default)]
     pub status_history: StatusHistory,
     /// Its runs, if it is a job.

@@ -253,4 +253,7 @@ pub struct DeploymentOptions {
     /// The source of the change. The caller is taken from the log entry.
     #[serde(default)]
     pub provenance: Provenance,
+    /// Whether to supersede a failing deployment of the same apps.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub takes_over: bool,
 }

@@ -1,5 +1,4 @@
-//! An app's recent history, from which its status derives a start time and restart count. Only [`cluster::scheduling::status`] reads
-//! it.
+//! An app's recent history, from which its status derives a start time and restart count.
 
 use crate::{ClusterTime, Instance, TerminationKind, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -73,6 +72,13 @@ impl FailedInstance {
     }
 }
 
+impl Streak {
+    /// Returns how long the app must stay healthy to end the streak.
+    pub fn calm_ms(&self) -> u64 {
+        self.lived_ms.saturating_mul(2).clamp(RECOVERY_MS_MIN, RECOVERY_MS_MAX)
+    }
+}
+
 impl StatusHistory {
     /// Records whether all desired instances are healthy.
     pub fn set_healthy(&mut self, whole: bool, (since, moment): (Timestamp, ClusterTime)) {
@@ -101,9 +107,6 @@ impl StatusHistory {
 
     /// Returns the failure streak, unless it has ended.
     pub fn failing(&self, now: ClusterTime) -> Option<Streak> {
-        self.streak.filter(|it| {
-            let calm_ms = it.lived_ms.saturating_mul(2).clamp(RECOVERY_MS_MIN, RECOVERY_MS_MAX);
-            !self.whole || now.since_ms(self.moment) < calm_ms
-        })
+        self.streak.filter(|it| !self.whole || now.since_ms(self.moment) < it.calm_ms())
     }
 }

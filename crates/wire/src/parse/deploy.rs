@@ -31,8 +31,20 @@ pub enum RequestedApp {
     Patch(Map<String, Value>),
 }
 
-const KNOWN: &[&str] =
-    &["apps", "force", "comment", "deadline", "rollback", "git", "ci", "plan", "refresh", "release", "environment"];
+const KNOWN: &[&str] = &[
+    "apps",
+    "force",
+    "comment",
+    "deadline",
+    "rollback",
+    "takeOver",
+    "git",
+    "ci",
+    "plan",
+    "refresh",
+    "release",
+    "environment",
+];
 /// The fields allowed in a patch item.
 const PATCH_FIELDS: &[&str] = &["id", "version", "set", "image"];
 
@@ -69,6 +81,7 @@ pub(super) fn deploy_fields(problems: &mut Problems, object: &Object, others: &[
     let options = DeploymentOptions {
         deadline_ms: deadline_ms(problems, object),
         rolls_back: object.boolean(problems, "rollback"),
+        takes_over: object.boolean(problems, "takeOver").unwrap_or(false),
         provenance: Provenance {
             comment: metadata_text(problems, object, "comment", COMMENT_BYTES_MAX),
             git: object.object(problems, "git").map(|it| commit(problems, &it)).unwrap_or_default(),

@@ -86,6 +86,9 @@ pub struct AppSummary {
     /// The last instance failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<FailureSummary>,
+    /// The cause and the fix, if it is failing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diagnosis: Option<super::Diagnosis>,
     /// Why its last import failed, truncated to 200 bytes. Absent after a day, or once its definition has changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub import_error: Option<String>,

@@ -51,6 +51,9 @@ pub struct Deployment {
     /// Diagnostics of the last failed instance of each app, if any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<FailureDiagnostics>,
+    /// The cause and the fix for each of up to five apps that are failing with its version.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub diagnoses: Vec<super::Diagnosis>,
 }
 
 /// A deployment's pause.

@@ -3,6 +3,21 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// Why an app is failing, and how to fix it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Diagnosis {
+    /// The app.
+    pub app: String,
+    /// `image`, `command`, `start`, `memory`, `exit`, `port` or `health`.
+    pub kind: String,
+    /// What goes wrong.
+    pub cause: String,
+    /// What to change.
+    pub fix: String,
+    /// Whether the app is not expected to recover without a change.
+    pub certain: bool,
+}
+
 /// Diagnostics of a failed instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

@@ -37,6 +37,9 @@ pub struct Explanation {
     /// Diagnostics of the last failed instance, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<FailureDiagnostics>,
+    /// The cause and the fix, if it is failing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diagnosis: Option<super::Diagnosis>,
     /// The certificates of its routes that have a problem.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<super::Certificate>,

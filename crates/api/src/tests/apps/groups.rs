@@ -323,7 +323,7 @@ async fn deploying_group_is_locked() {
     assert_eq!(locked.status, 409);
     let locking = &locked.json()["deployments"];
     assert_eq!(locking[0]["id"], json!(made.header("marathon-deployment-id")));
-    assert!(locking[0]["waiting"].to_string().contains("waiting for their dependencies"), "{locking}");
+    assert!(locking[0]["waiting"].to_string().contains("not started until dependencies are ready"), "{locking}");
     assert_eq!(world.call("DELETE /v2/groups/shop", Value::Null).await.status, 409);
     assert_eq!(world.call("PUT /v2/groups/shop?force=true", json!({ "scaleBy": 2 })).await.status, 200);
 }

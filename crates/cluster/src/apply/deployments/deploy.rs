@@ -1,5 +1,6 @@
 //! Starts deployments, carries over work from superseded ones and advances their steps.
 
+use super::takeover;
 use super::versions::held_at;
 use crate::apply::Applier;
 use crate::apply::targets::{Target, Targets};
@@ -24,6 +25,8 @@ pub(crate) struct Inherited {
     pub(crate) target_versions: BTreeMap<AppId, Option<Version>>,
     /// The deployments that hand over their apps and keep observing.
     pub(crate) predecessors: Vec<DeploymentId>,
+    /// The versions that a rollback restores for the apps of failing deployments that were taken over.
+    pub(crate) fallbacks: BTreeMap<AppId, Version>,
 }
 
 impl Applier<'_> {
@@ -110,10 +113,15 @@ impl Applier<'_> {
         let held = targets.apps.iter().filter_map(|it| Some((it, self.state.apps.get(it.app())?.deployment?)));
         let matters = |it: &Target| targets.is_deploy_request || self.is_change(it);
         let holders: BTreeSet<DeploymentId> = held.filter(|it| matters(it.0)).map(|it| it.1).collect();
+        let taken = holders.iter().filter(|it| self.may_take_over(**it, &targets));
+        let taken: BTreeMap<DeploymentId, _> =
+            taken.filter_map(|it| Some((*it, Arc::clone(self.state.deployment(*it)?)))).collect();
+        let observers = holders.iter().filter(|it| !force && !taken.contains_key(*it));
         let observers: BTreeMap<DeploymentId, _> =
-            holders.iter().filter(|_| !force).filter_map(|it| Some((*it, self.min_live_ends(*it)?))).collect();
+            observers.filter_map(|it| Some((*it, self.min_live_ends(*it)?))).collect();
         let yields = |it: DeploymentId| {
             observers.contains_key(&it)
+                || taken.contains_key(&it)
                 || self.only_suspends(it)
                 || self.fixes_port_conflict(it, &targets)
                 || self.fixes_missing_image(it, &targets)
@@ -140,6 +148,10 @@ impl Applier<'_> {
                 Some(until) => self.hand_over(holder, *until),
                 None => self.supersede(holder, id),
             }
+        }
+        for deployment in taken.values() {
+            self.fail_versions_of(deployment);
+            inherited.fallbacks.extend(takeover::fallbacks(deployment));
         }
         for (app, instances) in scaled_while_blocked.iter().filter(|it| !targets.jobs.unblocks(&it.0)) {
             self.scale_fallback(app, *instances);
@@ -298,7 +310,7 @@ impl Applier<'_> {
         let is_adoption = targets.is_adoption;
         let deferred = self.deferred_removals(&targets);
         self.hold_routes(&deferred, &targets.apps);
-        let DeploymentOptions { deadline_ms, rolls_back, provenance } = targets.options;
+        let DeploymentOptions { deadline_ms, rolls_back, provenance, takes_over: _ } = targets.options;
         let provenance = Arc::new(Provenance { by: self.principal.requester(), ..provenance });
         let arrival = VersionOrigin { deployment: id, provenance: Arc::clone(&provenance), failed: None };
         let aims = inherited.target_versions;
@@ -349,6 +361,7 @@ impl Applier<'_> {
                 changes.insert(app, Change { carried: true, progress: ChangeProgress::default(), ..change });
             }
         }
+        takeover::set_fallbacks(&mut changes, inherited.fallbacks);
         let differs = |(path, spec): &(PathId, Option<GroupSpec>)| {
             !unmade.contains(path) && self.state.group(path).and_then(|it| it.current()) != spec.as_ref()
         };

@@ -78,7 +78,7 @@ impl Applier<'_> {
     pub(crate) fn revert(&mut self, deployment: &Deployment, targets: Targets, by: DeploymentId, outcome: Outcome) {
         let changes: Vec<_> = self.unfinished(deployment).into_iter().filter(|(_, it)| it.carried).collect();
         let inherited =
-            Inherited { target_versions: self.target_versions_of(deployment), changes, predecessors: Vec::new() };
+            Inherited { target_versions: self.target_versions_of(deployment), changes, ..Inherited::default() };
         self.end_deployment(deployment.id, outcome);
         // The previous state had no cycle. If other changes have added one since, ignore the ordering.
         let steps = self.steps(&targets, &inherited.changes).unwrap_or_default();

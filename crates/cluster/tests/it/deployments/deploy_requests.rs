@@ -129,6 +129,7 @@ fn versions_record_provenance_and_outcome() {
             deadline_ms: Some(5_000),
             rolls_back: Some(sha == "bad"),
             provenance: Provenance { git, ..Provenance::default() },
+            takes_over: false,
         };
         DeployCommand { options, ..deploy_request(vec![image(app("/web", 1), image_name)], None) }
     };

@@ -63,7 +63,7 @@ fn changed_health_checks_must_pass_before_deployment_ends() {
     spec.policy.health_checks[0].kind = HealthKind::Command { value: "true".to_owned() };
     cluster.put(spec).unwrap();
     let [instance] = cluster.wanted("/web")[..] else { panic!("expected the same instance") };
-    let message = "1 of its instances has not passed its new health checks yet";
+    let message = "1 instance has not passed its new health checks yet";
     let waits = explain::deployment(
         &cluster.state,
         cluster.state.active_deployments().next().unwrap(),

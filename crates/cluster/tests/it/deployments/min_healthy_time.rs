@@ -69,7 +69,7 @@ fn deployment_ends_after_min_healthy_time() {
         cluster.run_agents(Health::Healthy);
         cluster.wait(MIN_LIVE_MS - 100);
         assert!(cluster.is_deploying());
-        assert!(explanation(&cluster).contains("3 of its instances are healthy, and must stay healthy for 5 s"));
+        assert!(explanation(&cluster).contains("3 instances are healthy, and must stay healthy for 5 s"));
         cluster.wait(100);
         assert_eq!(latest(&cluster).outcome, Some(Outcome::Succeeded));
     }
@@ -262,7 +262,7 @@ fn new_health_checks_apply_to_one_instance_first() {
         cluster.wait(60_000);
         assert_eq!(switched_instances(&cluster), [first], "it has not passed them yet");
         assert!(
-            explanation(&cluster).contains("3 of its instances are waiting for another instance to pass"),
+            explanation(&cluster).contains("3 instances are waiting for another instance to pass"),
             "{}",
             explanation(&cluster)
         );

@@ -119,7 +119,7 @@ fn waiting_app_keeps_its_old_version() {
     assert_eq!(cluster.state.spec_of(replacement).unwrap().run.image, "web:1", "the old image");
     let deployment = cluster.state.active_deployments().next().unwrap().clone();
     let why = explain::deployment(&cluster.state, &deployment, ClusterTime(cluster.now)).join("; ");
-    assert!(why.ends_with("waiting for their dependencies: /web"), "{why}");
+    assert!(why.ends_with("not started until dependencies are ready: /web"), "{why}");
     cluster.settle();
     assert_eq!(cluster.wanted("/web").len(), 3);
     assert_eq!(cluster.summary("/web"), "3 new healthy");
@@ -292,7 +292,7 @@ fn a_new_instance_takes_over_only_when_it_is_ready() {
     cluster.report(new, running(false, 503));
     let deployment = cluster.state.active_deployments().next().unwrap().clone();
     let why = explain::deployment(&cluster.state, &deployment, ClusterTime(cluster.now)).join("; ");
-    assert!(why.contains("1 of its instances is not ready: its readiness check returns 503"), "{why}");
+    assert!(why.contains("1 instance is not ready: its readiness check returns 503"), "{why}");
     cluster.report(new, running(true, 200));
     assert_eq!(cluster.wanted("/web"), [new]);
     cluster.settle();

@@ -62,7 +62,7 @@ fn reports_what_would_wait_and_why() {
     let seen = run_dry(&cluster, put(large.clone()));
     assert_eq!(figures(&seen.apps[0]), (2, 0, 0, 2));
     assert!(
-        seen.waiting[0].contains("/large: 1 to launch; no eligible node: 2 nodes lack free memory"),
+        seen.waiting[0].contains("/large: needs 1 more instance; no eligible node: 2 nodes lack free memory"),
         "{:?}",
         seen.waiting
     );
@@ -107,7 +107,22 @@ fn warns_about_risky_definitions() {
     assert_eq!(odd(app("/web", 2)), []);
     let mut bare = image(app("/web", 1), "host:5000/web");
     bare.policy.health_checks.clear();
-    assert_eq!(odd(bare), [mutable("host:5000/web"), Warning::NoHealthCheck, Warning::OneInstance]);
+    assert_eq!(odd(bare), [mutable("host:5000/web"), Warning::NoHealthCheck]);
     assert_eq!(odd(image(app("/web", 2), "web:latest")), [mutable("web:latest")]);
     assert_eq!(odd(image(app("/web", 2), "web@sha256:0123")), []);
+}
+
+#[test]
+fn warns_of_downtime_only_if_the_only_instance_stops_first() {
+    let mut cluster = Cluster::with_nodes(1);
+    let stops_first = || upgrade(app("/web", 1), 0, 0);
+    cluster.put(app("/web", 1)).unwrap();
+    cluster.settle();
+    for (spec, expect) in [
+        (stops_first(), vec![]),
+        (image(app("/web", 1), "web:2"), vec![]),
+        (image(stops_first(), "web:2"), vec![Warning::OneInstance]),
+    ] {
+        assert_eq!(run_dry(&cluster, put(spec)).apps[0].warnings, expect);
+    }
 }

@@ -294,7 +294,7 @@ fn nothing_is_placed_on_a_degraded_node() {
     assert_eq!(
         why,
         [
-            "/web: 1 to launch; no eligible node: 1 node is unavailable; n1: the node is degraded: Docker does not answer"
+            "/web: needs 1 more instance; no eligible node: 1 node is unavailable; n1: the node is degraded: Docker does not answer"
         ]
     );
     cluster.submit(Command::Degrade { node, reason: None, consul_error: None, clock: None }).unwrap();

@@ -104,7 +104,7 @@ fn placement_failure_is_reported_once() {
     let put = |spec: AppSpec| Command::PutApps { apps: vec![(spec, Expect::Any)], force: true };
     let first: Vec<_> = output(&mut cluster, put(large(9_000))).collect();
     assert_eq!(first.len(), 1, "{first:?}");
-    assert!(first[0].starts_with("/big: 1 to launch; no eligible node: "), "{first:?}");
+    assert!(first[0].starts_with("/big: needs 1 more instance; no eligible node: "), "{first:?}");
 
     // Another small node causes no new event, but a new definition does.
     assert_eq!(output(&mut cluster, Command::Register { node: node("n3", &[]) }).count(), 0);

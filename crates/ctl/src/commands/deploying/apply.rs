@@ -1,11 +1,11 @@
 //! `ekiden apply`.
 
-use super::deploy::random_key;
-use super::plan::directory;
+use super::deploy::{DeployWait, random_key};
+use super::plan::{Plan, directory};
 use crate::builds::{self, BuildOptions, Builds, Push};
 use crate::client::remote::Request;
 use crate::client::session::Session;
-use crate::commands::change::{self, Accepted, Wait};
+use crate::commands::change::{self, Accepted};
 use crate::error::{Error, Result};
 use crate::manifest::deploy_request::DeployOptions;
 use crate::manifest::directory::{DirectoryOptions, PreparedApply};
@@ -31,8 +31,11 @@ pub struct Apply {
     /// Override running deployments
     #[arg(long)]
     force: bool,
+    /// Run `ekiden plan` instead
+    #[arg(long, hide = true)]
+    dry_run: bool,
     #[command(flatten)]
-    wait: Wait,
+    wait: DeployWait,
 }
 
 const AFTER_HELP: &str = "\
@@ -48,6 +51,10 @@ fn directory_argument(files: Arg) -> Arg {
 impl Apply {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         let dir = self.order.files.first().map_or(".", String::as_str);
+        if self.dry_run {
+            let plan = Plan::of(self.order.clone(), self.directory.clone(), &self.build);
+            return plan.plan_directory(session, dir).await;
+        }
         let mut wanted = self.directory.read(session, dir, &self.order)?;
         wanted.deploy.keep_shared_services(session).await?;
         if self.force {
@@ -56,12 +63,13 @@ impl Apply {
         self.build_images(session, &mut wanted).await?;
         let plan = self.plan(session, &wanted).await?;
         if session.is_human_readable() && !session.is_quiet() {
-            let text = directory::print(session, &wanted, &plan);
+            let text = directory::print(session, &wanted, &plan, &Builds::default());
             session.data(&text).map_err(|err| err.fail_on_closed_pipe("nothing was changed"))?;
         }
         self.confirm(session, &plan)?;
         if plan.up_to_date {
-            return change::finish_with_urls(session, Vec::new(), &self.wait, &wanted.deploy.ids).await;
+            return change::finish_with_urls(session, Vec::new(), &self.wait.of(&wanted.deploy), &wanted.deploy.ids)
+                .await;
         }
         wanted.deploy.body.insert("plan".to_owned(), plan.plan.token.as_str().into());
         let deployed = self.send(session, &wanted).await?;
@@ -71,7 +79,7 @@ impl Apply {
             return change::done(session, if plan.plan.changes == 0 { change::UNCHANGED } else { "succeeded" });
         }
         let accepted = plan.plan.apps.iter().map(|it| accepted(it, &deployed)).collect();
-        change::finish_with_urls(session, accepted, &self.wait, &wanted.deploy.ids).await
+        change::finish_with_urls(session, accepted, &self.wait.of(&wanted.deploy), &wanted.deploy.ids).await
     }
 
     /// Puts the final image of each app that has `build` into the request.
@@ -87,7 +95,8 @@ impl Apply {
         }
         // A dry run finds invalid definitions and missing permissions before the build starts.
         wanted.deploy.set_images(&builds.pending_images());
-        self.plan(session, wanted).await?;
+        let plan = self.plan(session, wanted).await?;
+        wanted.deploy.check_accepted(session, plan.plan)?;
         wanted.deploy.set_images(&builds.run_for_cluster(session, Push::AllTags).await?);
         Ok(())
     }

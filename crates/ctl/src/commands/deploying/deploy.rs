@@ -1,12 +1,15 @@
 //! `ekiden deploy`.
 
+use super::plan::Plan;
 use crate::builds::{self, BuildOptions, Builds, Push};
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::commands::change::{self, Accepted, Wait};
 use crate::diff;
 use crate::error::{Kind, Result};
+use crate::follow::OnCertainFailure;
 use crate::manifest::deploy_request::{DeployOptions, PreparedDeploy};
+use crate::manifest::directory::DirectoryOptions;
 use crate::output::table::Tone;
 use clap::Args;
 use serde_json::{Map, Value};
@@ -33,13 +36,40 @@ pub struct Deploy {
     /// Apply the change only once, even if the command is repeated with this key within 24 hours
     #[arg(long, value_name = "KEY")]
     idempotency_key: Option<String>,
+    /// Run `ekiden plan` instead
+    #[arg(long, hide = true, conflicts_with = "plan")]
+    dry_run: bool,
+    #[command(flatten)]
+    wait: DeployWait,
+}
+
+/// The options for waiting that `deploy` and `apply` share.
+#[derive(Clone, Debug, Args)]
+pub(super) struct DeployWait {
     #[command(flatten)]
     wait: Wait,
+    /// With --wait and a version 2 app file, do not stop at a failure that needs a change, such as a crash loop
+    #[arg(long, conflicts_with = "fail_fast")]
+    keep_waiting: bool,
+}
+
+impl DeployWait {
+    /// Returns how to wait for this request.
+    pub(super) fn of(&self, request: &PreparedDeploy) -> Wait {
+        let on_certain_failure = if self.keep_waiting {
+            OnCertainFailure::KeepWaiting
+        } else if request.is_version_2() {
+            OnCertainFailure::Stop
+        } else {
+            OnCertainFailure::Unspecified
+        };
+        Wait { on_certain_failure, ..self.wait.clone() }
+    }
 }
 
 const AFTER_HELP: &str = "\
 The file is an app's complete definition: omitted fields revert to their defaults. All apps go into one deployment, \
-and either all are accepted or none.
+and either all are accepted or none. With a version 2 app file, it replaces a failing deployment of the same apps.
 
 Apps that have `build` are built with the Docker CLI first, and pushed if their `image` names a registry. Otherwise \
 the layers that the cluster lacks are uploaded to it. With --no-build, they run the tag in `image` if it names a \
@@ -50,6 +80,9 @@ Buildkite and Jenkins, and from the Git work tree. `ekiden app versions ID` show
 
 impl Deploy {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
+        if self.dry_run {
+            return Plan::of(self.order.clone(), DirectoryOptions::default(), &self.build).run(session).await;
+        }
         let mut wanted = match &self.plan {
             Some(file) => PreparedDeploy::from_saved_plan(session, file)?,
             None => self.order.read(session)?,
@@ -92,7 +125,7 @@ impl Deploy {
             };
             accepted.push(Accepted::new(id, result, did));
         }
-        change::finish_with_urls(session, accepted, &self.wait, &wanted.ids).await
+        change::finish_with_urls(session, accepted, &self.wait.of(&wanted), &wanted.ids).await
     }
 
     /// Puts the final image of each app that has `build` into the request.
@@ -106,10 +139,12 @@ impl Deploy {
         if builds.is_empty() {
             return Ok(builds);
         }
-        // A dry run finds invalid definitions and missing permissions. A lock may end before the build does.
+        // A dry run finds invalid definitions and missing permissions.
         wanted.set_images(&builds.pending_images());
         let dry_run = Request::post("/v3/plan", Value::Object(wanted.body.clone()).to_string());
-        match session.request_empty(self.order.reading.care.apply_to(dry_run)).await {
+        match session.request::<wire::v3::Plan>(self.order.reading.care.apply_to(dry_run)).await {
+            // A repeated request is answered even while its own deployment holds the lock.
+            Ok((plan, _)) if self.idempotency_key.is_none() => wanted.check_accepted(session, plan)?,
             Err(err) if err.kind != Kind::Locked => return Err(wanted.locate_errors(err)),
             _ => {}
         }

@@ -2,7 +2,7 @@
 
 pub(super) mod directory;
 
-use crate::builds::{self, Builds};
+use crate::builds::{self, BuildOptions, Builds};
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::diff;
@@ -46,6 +46,11 @@ Nothing is built, so the plan cannot tell whether the image of an app with `buil
 --detailed-exit-code counts a build as a change.";
 
 impl Plan {
+    /// Returns the command that `deploy --dry-run` or `apply --dry-run` stands for.
+    pub(super) const fn of(order: DeployOptions, directory: DirectoryOptions, build: &BuildOptions) -> Self {
+        Self { order, no_build: build.no_build, out: None, detailed_exit_code: false, directory }
+    }
+
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
         if let [dir] = &self.order.files[..]
             && session.path(dir).is_dir()
@@ -66,7 +71,7 @@ impl Plan {
         if session.is_json() {
             session.json(&value)?;
         } else {
-            let text = print(session, &plan);
+            let text = print_with_builds(session, &plan, &builds);
             session.data(&text)?;
         }
         builds.describe(session);
@@ -79,7 +84,7 @@ impl Plan {
         self.finish(changes, &builds)
     }
 
-    async fn plan_directory(&self, session: &mut Session<'_>, dir: &str) -> Result<()> {
+    pub(super) async fn plan_directory(&self, session: &mut Session<'_>, dir: &str) -> Result<()> {
         if self.out.is_some() {
             let err =
                 Error::new(Kind::Usage, "cannot save the plan of a directory, because it would contain its secrets");
@@ -95,7 +100,7 @@ impl Plan {
         if session.is_json() {
             session.json(&value)?;
         } else {
-            let text = directory::print(session, &wanted, &plan);
+            let text = directory::print(session, &wanted, &plan, &builds);
             session.data(&text)?;
         }
         builds.describe(session);
@@ -128,12 +133,22 @@ impl Plan {
 
 /// Formats a plan as text.
 pub(crate) fn print(session: &Session<'_>, plan: &PlanResponse) -> String {
+    print_with_builds(session, plan, &Builds::default())
+}
+
+/// Formats a plan whose images are not built yet.
+fn print_with_builds(session: &Session<'_>, plan: &PlanResponse, builds: &Builds) -> String {
     let mut output = String::new();
     for it in &plan.apps {
         let _ = writeln!(output, "{}", app(session, it));
     }
     for id in &plan.unchanged {
-        let _ = writeln!(output, "{}  {}", text::line(id), session.paint(Tone::Muted, "unchanged"));
+        let action = if builds.includes(id) {
+            format!("{}  updated if its image changes", session.paint(Tone::Busy, "build"))
+        } else {
+            session.paint(Tone::Muted, "unchanged")
+        };
+        let _ = writeln!(output, "{}  {action}", text::line(id));
     }
     if let Some(it) = &plan.cost {
         let _ = writeln!(output, "{}", cost(it));

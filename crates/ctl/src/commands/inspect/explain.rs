@@ -6,6 +6,7 @@ use crate::client::session::Session;
 use crate::commands::apps::cert;
 use crate::commands::change::failure_lines;
 use crate::error::{Error, Kind, Result};
+use crate::follow::{diagnosis_lines, repeats};
 use crate::text;
 use clap::Args;
 use serde_json::{Value, json};
@@ -110,7 +111,11 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
         page.line(&format!("restarts: {restarts}"));
     }
     let prefix = format!("{}: ", it.app);
-    for sentence in &it.waiting {
+    for line in diagnosis_lines(it.diagnosis.as_slice(), false) {
+        page.line(&line);
+    }
+    let is_repeated = |sentence: &str| it.evidence.as_ref().is_some_and(|failure| repeats(sentence, failure));
+    for sentence in it.waiting.iter().filter(|it| !is_repeated(it)) {
         page.line(sentence.strip_prefix(&prefix).unwrap_or(sentence));
     }
     for step in &it.recovery {
@@ -131,7 +136,7 @@ pub(crate) fn app(session: &Session<'_>, it: &Explanation) -> String {
         page.line(&format!("closest: {} lacks {}", closest.node, closest.lacks.join(", ")));
     }
     match &it.evidence {
-        Some(failure) if !causes_status(failure, &it.how) => {
+        Some(failure) if failure.app == it.app && !causes_status(failure, &it.how) => {
             let FailureDiagnostics { at, node, message, task, .. } = failure;
             page.line(&format!("earlier failure, {} ago on {node}: {message}", text::age(session.now_ms(), at)));
             if !failure.lines.is_empty() {

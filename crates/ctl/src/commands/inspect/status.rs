@@ -19,6 +19,9 @@ use wire::v3::{
 /// Further problems are only counted, unless the output is wide.
 const LISTED_MAX: usize = 30;
 
+/// The causes of further problems are left to `ekiden explain`.
+const DIAGNOSES_MAX: usize = 10;
+
 /// Further URLs are only counted.
 const URLS_MAX: usize = 5;
 
@@ -65,7 +68,11 @@ impl<'a> AttentionItem<'a> {
         let outdated = outdated(it).filter(|_| !is_blocked(it));
         let failed_import = it.import_error.as_ref().map(|_| "its last import failed".to_owned());
         let mut parts = vec![status_text(&it.how)];
-        parts.extend([outdated, failing_new_checks(it), failed_import].into_iter().flatten());
+        let failing = failing_new_checks(it).or_else(|| {
+            let is_unnamed = is_fine && it.diagnosis.is_some();
+            is_unnamed.then(|| "new instances fail".to_owned())
+        });
+        parts.extend([outdated, failing, failed_import].into_iter().flatten());
         (!is_fine || parts.len() > 1).then(|| Self {
             id: &it.id,
             status,
@@ -201,8 +208,16 @@ async fn print_cluster(session: &mut Session<'_>, group: &str) -> Result<()> {
     if troubles.len() > n_listed {
         session.note(&format!("and {} more; list them all with `ekiden status -o wide`", troubles.len() - n_listed));
     }
+    print_diagnoses(session, &apps.apps);
     recovery::print(session, &steps);
     Ok(())
+}
+
+fn print_diagnoses(session: &mut Session<'_>, apps: &[AppSummary]) {
+    for it in apps.iter().filter_map(|app| app.diagnosis.as_ref()).take(DIAGNOSES_MAX) {
+        session.note(&format!("{}: {}", it.app, it.cause));
+        session.note(&format!("  fix: {}", it.fix));
+    }
 }
 
 /// Formats counts by status, most frequent first: `3: 2 ready, 1 lost`.
@@ -260,12 +275,17 @@ async fn print_app(session: &mut Session<'_>, app: &AppSummary, value: &Value) -
         let age = text::age(now_ms, &failure.at);
         field("last failure", format!("{age} ago on {}: {}", failure.node, failure.message));
     }
+    if let Some(diagnosis) = &app.diagnosis {
+        field("cause", diagnosis.cause.clone());
+        field("fix", diagnosis.fix.clone());
+    }
     session.card(&card)?;
     urls::warn(session, &routes);
     let steps = recovery::fetch(session, &app.id).await?;
     recovery::print(session, &steps);
     if let Some(next) = explain_command(app).filter(|_| steps.is_empty()) {
-        session.note(&format!("run `{next}` for the cause and a fix"));
+        let what = if app.diagnosis.is_some() { "details" } else { "the cause and a fix" };
+        session.note(&format!("run `{next}` for {what}"));
     }
     Ok(())
 }

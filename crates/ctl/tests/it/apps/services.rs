@@ -49,3 +49,16 @@ async fn files_share_a_service_unless_their_declarations_conflict() {
     let broken = fake.run_as(&user, "validate a.yaml").await;
     assert!(broken.contains("postgres.yaml:1:1") && broken.contains("exit 65"), "{broken}");
 }
+
+#[tokio::test]
+async fn warns_when_an_app_joins_the_service_of_another_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let user = User { dir: dir.path().to_owned(), ..User::default() };
+    let apps = json!({ "apps": [{ "id": "/db" }, { "id": "/blog", "dependencies": ["/db"] }] });
+    for (app, db, warns) in [("wiki", "postgres", true), ("wiki", "postgres:16", true), ("blog", "postgres", false)] {
+        fs::write(dir.path().join("ekiden.yaml"), format!("apps: {{ {app}: {{ image: x, use: {{ db: {db} }} }} }}"))
+            .unwrap();
+        let seen = FakeServer::new().on("GET /v2/apps?id=/", 200, &apps).run_as(&user, "plan").await;
+        assert_eq!(seen.contains("warning: /db already belongs to /blog"), warns, "{seen}");
+    }
+}

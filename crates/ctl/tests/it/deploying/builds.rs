@@ -264,3 +264,33 @@ async fn init_builds_a_dockerfile() {
     assert!(text.contains("    build: ..\n"), "{text}");
     assert_exit(&project.user.run("", "validate deploy/app.yaml").await, "would build /web", 0);
 }
+
+#[tokio::test]
+async fn a_version_2_deploy_that_would_be_rejected_builds_nothing() {
+    let mut plan = empty_plan();
+    plan["refused"] = json!({
+        "type": "", "title": "Locked", "status": 409, "detail": "held by d1", "code": "E0301", "hint": "",
+        "deployments": [{ "id": "d1" }],
+    });
+    for (version, options, builds) in
+        [("version: 2\n", "", false), ("version: 2\n", " --idempotency-key k", true), ("", "", true)]
+    {
+        let project = Project::new(&format!("{version}{WITH_REGISTRY}"), &[]);
+        let fake = with_node(FakeServer::new(), "OTHER").on(PLAN, 200, &plan);
+        let seen = fake.run_as(&project.user, &format!("deploy{options}")).await;
+        assert_eq!(project.calls("build|").len(), usize::from(builds), "{seen}");
+        assert_eq!(seen.contains("error E0301") && seen.ends_with("-- exit 6\n"), !builds, "{seen}");
+        assert_eq!(fake.changes()[0].contains(r#""takeOver":true"#), !version.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_plan_does_not_call_an_app_unchanged_that_would_be_built() {
+    let project = Project::new(WITH_REGISTRY, &[]);
+    let plan = json!({ "token": "f00d", "changes": 0, "apps": [], "unchanged": ["/web"] });
+    let fake = FakeServer::new().on("GET /v2/apps/web", 200, running(PUSHED)).on(PLAN, 200, plan);
+    for line in ["plan", "deploy --dry-run"] {
+        assert_exit(&fake.run_as(&project.user, line).await, "/web  build  updated if its image changes\n", 0);
+    }
+    assert_exit(&fake.run_as(&project.user, "plan --no-build").await, "/web  unchanged\n", 0);
+}

@@ -24,7 +24,7 @@ pub struct Watch {
 
 impl Watch {
     pub(crate) async fn run(&self, session: &mut Session<'_>) -> Result<()> {
-        let wait = Wait { is_wanted: true, timeout: self.timeout, fail_fast: self.fail_fast, is_terse: false };
+        let wait = Wait { is_wanted: true, timeout: self.timeout, fail_fast: self.fail_fast, ..Wait::default() };
         let ends = follow::follow(session, self.ids.clone(), &wait).await?;
         let accepted: Vec<Accepted> = ends.iter().flat_map(accepted).collect();
         change::report_outcomes(session, &accepted, &ends, &wait)

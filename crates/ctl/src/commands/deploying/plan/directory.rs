@@ -1,5 +1,6 @@
 //! Requests and formats the plan of a directory, for `ekiden plan DIR` and `ekiden apply`.
 
+use crate::builds::Builds;
 use crate::client::remote::Request;
 use crate::client::session::Session;
 use crate::error::Result;
@@ -26,7 +27,7 @@ pub(crate) async fn fetch(
 }
 
 /// Formats a plan as text. Unchanged objects are only counted.
-pub(crate) fn print(session: &Session<'_>, wanted: &PreparedApply, plan: &ApplyPlan) -> String {
+pub(crate) fn print(session: &Session<'_>, wanted: &PreparedApply, plan: &ApplyPlan, builds: &Builds) -> String {
     let heading = |kind: &str, path: &str, tone, action: &str| {
         format!("{} {}  {}\n", text::line(kind), text::line(path), session.paint(tone, action))
     };
@@ -45,7 +46,9 @@ pub(crate) fn print(session: &Session<'_>, wanted: &PreparedApply, plan: &ApplyP
             None => {}
         }
     }
-    output += &super::print(session, &Plan { unchanged: Vec::new(), ..plan.plan.clone() });
+    let built: Vec<String> = plan.plan.unchanged.iter().filter(|it| builds.includes(it)).cloned().collect();
+    let n_built = built.len();
+    output += &super::print_with_builds(session, &Plan { unchanged: built, ..plan.plan.clone() }, builds);
     if !plan.not_owned.is_empty() {
         let line = format!(
             "not created by this directory, so never pruned unless you pass --adopt: {}",
@@ -57,8 +60,9 @@ pub(crate) fn print(session: &Session<'_>, wanted: &PreparedApply, plan: &ApplyP
         0 => "no changes".to_owned(),
         n => text::count(n as usize, "change"),
     };
-    let n_unchanged = unchanged.len() + plan.plan.unchanged.len();
-    output + &format!("{changes}, {n_unchanged} unchanged, from {}\n", text::line(&names(&wanted.files)))
+    let n_unchanged = unchanged.len() + plan.plan.unchanged.len() - n_built;
+    let to_build = if n_built == 0 { String::new() } else { format!("{n_built} to build, ") };
+    output + &format!("{changes}, {to_build}{n_unchanged} unchanged, from {}\n", text::line(&names(&wanted.files)))
 }
 
 fn names(all: &[String]) -> String {
