@@ -66,7 +66,7 @@ pub use services::{Declaration, Templates};
 pub use settings::key_path;
 pub use shorten::{build_app_file, export, in_order, shorten, size, to_yaml};
 pub use sources::BuildSources;
-pub use tree::{Data, Field, Node, Position, parse};
+pub use tree::{Data, Field, Node, Position, aliased_values, parse};
 pub use units::{mebibytes, time};
 pub use version::Version;
 pub use version::upgrade::upgrade_file;

@@ -14,10 +14,13 @@ use super::expand::insert_at;
 use super::tree::{Data, Field, Node};
 use std::collections::BTreeMap;
 use templates::Template;
-use wire::definition::{PASSWORD_SUFFIX, full_service_name};
+use wire::definition::{PASSWORD_SUFFIX, SECRETS_PER_APP_MAX, full_service_name};
 
 /// Leaves room for the suffix of the password within a DNS label.
 const NAME_BYTES_MAX: usize = 50;
+
+/// Each service is a dependency, and an app can have this many.
+const SERVICES_MAX: usize = 256;
 
 /// Rewrites each `NAME: TYPE:VERSION` in an app's `use` as a map, so that an override of another key keeps the type.
 pub(super) fn normalize(app: &mut Node) {
@@ -61,10 +64,14 @@ impl<'a> Services<'a> {
             let what = format!("`use` must be a map of services by name, but is {}", used.kind());
             faults.push(Diagnostic::new(used.at, what).hint("write `use: { db: postgres:17 }`"));
         }
+        let entries: Vec<&Field> = used.fields().unwrap_or_default().iter().filter(|it| !it.node.is_null()).collect();
+        if let Some(fault) = self.too_many(&entries) {
+            return faults.push(fault);
+        }
         let is_in_project = id.strip_prefix(project).is_some_and(|it| it.starts_with('/'));
         let group = if is_in_project { project } else { id.rsplit_once('/').map_or("", |it| it.0) };
         let mut parts = Vec::new();
-        for entry in used.fields().unwrap_or_default().iter().filter(|it| !it.node.is_null()) {
+        for entry in entries {
             let service = format!("{group}/{}", entry.name);
             let connected = check_name(entry).and_then(|()| {
                 let (declaration, template) = Declaration::parse(entry, service.clone(), self.templates, faults)?;
@@ -80,6 +87,19 @@ impl<'a> Services<'a> {
         for (name, value) in parts {
             insert_at(fields, value.at, &["env", &name], value);
         }
+    }
+
+    /// Reports a `use` that exceeds an app's limit on dependencies or secrets, in terms of services.
+    fn too_many(&self, entries: &[&Field]) -> Option<Diagnostic> {
+        let has_password = |entry: &&&Field| {
+            let kind = entry.node.get("type").and_then(Node::as_text);
+            kind.and_then(|it| self.templates.get(it)).is_some_and(Template::has_password)
+        };
+        let with_password = entries.iter().filter(has_password).count();
+        let limits = [(with_password, SECRETS_PER_APP_MAX, " with a password"), (entries.len(), SERVICES_MAX, "")];
+        let (count, limit, which) = limits.into_iter().find(|(count, limit, _)| count > limit)?;
+        let what = format!("the app uses {count} services{which}, but the limit is {limit}");
+        Some(Diagnostic::new(entries[limit].at, what).hint("split it into several apps"))
     }
 
     /// Returns each service with its unexpanded app.

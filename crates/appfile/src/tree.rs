@@ -2,6 +2,8 @@
 
 mod limits;
 
+pub use limits::aliased_values;
+
 use super::diagnostic::Diagnostic;
 pub use super::diagnostic::Position;
 use super::names;

@@ -1,5 +1,6 @@
 //! The output formats that all commands share.
 
+mod interruption;
 pub(crate) mod io;
 pub(crate) mod table;
 

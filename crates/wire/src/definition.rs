@@ -10,8 +10,8 @@ use serde_json::{Map, Value};
 pub use crate::parse::{KNOWN as FIELDS, nearest};
 pub use model::{APP_ONLY_PARAMETERS, ReleaseCommand};
 
-pub use model::SECRET_BYTES_MAX;
 pub use model::{PASSWORD_SUFFIX, REPLICAS_MAX};
+pub use model::{SECRET_BYTES_MAX, SECRETS_PER_APP_MAX};
 
 /// Returns the name under which every app can call the app `id`, or `None` if the ID is invalid.
 pub fn full_service_name(id: &str) -> Option<String> {

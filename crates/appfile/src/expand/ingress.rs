@@ -4,13 +4,17 @@ use super::super::diagnostic::Diagnostic;
 use super::super::names;
 use super::super::tree::{Data, Field, Node};
 use super::Expander;
-use wire::settings::{Declaration, RouteSettings, route_label};
+use wire::settings::{Declaration, ROUTES_MAX, RouteSettings, route_label};
 
 impl Expander<'_> {
     /// Expands a host name, a route, or a list of either.
     pub(super) fn ingress(&mut self) {
         let Some(ingress) = self.take("ingress") else { return };
         match &ingress.node.data {
+            Data::List(items) if items.len() > ROUTES_MAX => {
+                let what = format!("the app has {} routes, but the limit is {ROUTES_MAX}", items.len());
+                self.faults.push(Diagnostic::new(ingress.at, what).hint("use a wildcard such as `*.example.com`"));
+            }
             Data::List(items) => {
                 for (n, node) in items.iter().enumerate() {
                     self.route(n, &Field { name: ingress.name.clone(), at: node.at, node: node.clone() });
@@ -130,6 +134,7 @@ mod tests {
             ("ingress: { host: a.b, tls: maybe }", "`tls` must be"),
             ("ingress: { host: a.b, stickey: true }", "did you mean `sticky`?"),
             ("ingress: { path: /a }", "a route needs a `host`"),
+            (&*format!("ingress: [{}]", "a.b, ".repeat(2000)), "the app has 2000 routes, but the limit is 100"),
             ("ingress: 80", "a route must be a host name or a map"),
             ("ingress: a.b\n    job: true", "ingress: is not allowed for a job"),
             ("stopDelay: 2h", "stopDelay: must be a whole number of seconds, at most 3600"),

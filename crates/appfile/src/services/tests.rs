@@ -218,3 +218,16 @@ fn rejects_replicas_that_cannot_work() {
         assert!(errors.contains(error), "{settings}: {errors}");
     }
 }
+
+#[test]
+fn too_many_services_are_reported_as_services() {
+    for (kind, expected) in [
+        ("postgres", "the app uses 500 services with a password, but the limit is 64"),
+        ("memcached", "the app uses 500 services, but the limit is 256"),
+    ] {
+        let services: Vec<String> = (0..500).map(|it| format!("s{it}: {kind}")).collect();
+        let text = format!("apps: {{ web: {{ image: web, use: {{ {} }} }} }}", services.join(", "));
+        let (_, faults) = crate::read(&text, &crate::Overrides::default());
+        assert_eq!(faults.iter().map(|it| &it.message).collect::<Vec<_>>(), [expected]);
+    }
+}

@@ -3,12 +3,14 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | `scan` | finds the files, and tells them from unrelated ones |
+//! | `limits` | rejects a directory that is too large to read |
 //! | `lookalikes` | tells files with a mistake from unrelated ones |
 //! | `environments` | finds misspelled environment names |
 //! | `name` | names the directory for the cluster |
 //! | `policies` | reads policy files |
 
 mod environments;
+mod limits;
 mod lookalikes;
 mod name;
 mod policies;

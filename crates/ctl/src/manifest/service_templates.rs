@@ -57,5 +57,5 @@ fn add(templates: &mut Templates, path: &Path) -> Result<()> {
 }
 
 fn unreadable(path: &Path, err: &io::Error) -> Error {
-    Error::new(Kind::NotFound, format!("cannot read {}: {err}", path.display()))
+    super::file::unreadable(&path.display().to_string(), err)
 }

@@ -97,7 +97,7 @@ impl Io {
             config_dir: platform::config_dir().unwrap_or_default(),
             browse,
             var: Box::new(|name| std::env::var(name).ok()),
-            interrupted: Box::pin(platform::interrupted()),
+            interrupted: Box::pin(super::interruption::watch()),
             now_ms: system_now_ms,
             intervals: PollIntervals::default(),
         }

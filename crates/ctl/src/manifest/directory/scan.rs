@@ -3,6 +3,7 @@
 //! A project has many other YAML and JSON files, so a file counts only if its name or its content says so. One that
 //! comes close is reported.
 
+use super::limits;
 use super::lookalikes::{self, Lookalike};
 use super::policies;
 use crate::client::session::Session;
@@ -15,7 +16,7 @@ use std::io;
 use std::path::{Component, Path, PathBuf};
 
 /// The file that lists paths to leave out, one per line.
-const IGNORE_FILE: &str = ".ekidenignore";
+pub(super) const IGNORE_FILE: &str = ".ekidenignore";
 
 /// Directories of dependencies and build output. Hidden directories are left out too.
 const IGNORED_DIRECTORIES: [&str; 5] = ["node_modules", "vendor", "target", "venv", "__pycache__"];
@@ -75,7 +76,8 @@ struct Paths {
 /// Lists the files of `dir` for an environment.
 pub(super) fn scan(session: &Session<'_>, dir: &str, env: Option<&str>) -> Result<Listing> {
     let paths = paths_in(session, dir)?;
-    let mut listing = Listing::default();
+    limits::check_aliases(session, dir, &paths.files, may_define_objects)?;
+    let (mut listing, mut n_app_files) = (Listing::default(), 0);
     for name in paths.files {
         let shown = shown_path(dir, &name);
         if encrypted_secrets::is_secrets_file(Path::new(&name)) {
@@ -88,6 +90,8 @@ pub(super) fn scan(session: &Session<'_>, dir: &str, env: Option<&str>) -> Resul
                 }
             }
         } else if let Some(entry) = inspect(session, &name, &shown, env)? {
+            n_app_files += usize::from(matches!(entry.content, Content::Apps { .. }));
+            limits::check_app_files(dir, n_app_files)?;
             listing.entries.push(entry);
         } else {
             listing.warnings.extend(check_skipped(session, &shown)?);

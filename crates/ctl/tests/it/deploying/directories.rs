@@ -336,3 +336,21 @@ async fn hints_lead_to_a_forgotten_or_misspelled_environment() {
         assert!(output.contains(expect) && !output.contains(wrong), "{line}: {output}");
     }
 }
+
+#[tokio::test]
+async fn a_directory_or_template_that_is_too_large_is_invalid() {
+    // About 120,000 values, which is within the limit of one file.
+    let levels = (1..5).map(|n| format!("x-{n}: &a{n} [{}]\n", format!("*a{}, ", n - 1).repeat(10)));
+    let aliased = format!("x-0: &a0 [{}]\n{}{WEB}", "0, ".repeat(10), levels.collect::<String>());
+    for (count, name, text, expected) in [
+        (50, "#.yaml", aliased, "expand to more than the limit of 1000000 keys and values"),
+        (10_001, "#.yaml", "apps: {}".to_owned(), "has more than the limit of 10000 app files"),
+        (1, ".ekiden/services/#.yaml", "#".repeat(17 << 20), "larger than the limit of 16 MiB"),
+    ] {
+        let names: Vec<String> = (0..count).map(|n| name.replace('#', &n.to_string())).collect();
+        let files: Vec<_> = names.iter().map(|name| (&**name, &*text)).chain([("ekiden.yaml", WEB)]).collect();
+        let (user, _dir) = user_with(&files);
+        let seen = FakeServer::new().run_as(&user, "plan .").await;
+        assert!(seen.contains(expected) && seen.ends_with("-- exit 65\n"), "{seen}");
+    }
+}
